@@ -47,7 +47,7 @@ func (k *Client) CheckAccess() <-chan struct{} {
 	}
 	defer v.lib.lock()()
 	if v.access.task == nil {
-		v.access.task = &task{job: (*accessJob)(v)}
+		v.access.task = &task{job: v.readAccess}
 	}
 	if v.access.task.done != nil {
 		return v.access.task.done
@@ -55,11 +55,8 @@ func (k *Client) CheckAccess() <-chan struct{} {
 	return v.lib.submit(v.access.task, blocking).done
 }
 
-// accessJob asks whether a view's login sees every definition.
-type accessJob View
-
-func (j *accessJob) run(ctx context.Context, w *worker) error {
-	v := (*View)(j)
+// readAccess asks whether the view's login sees every definition.
+func (v *View) readAccess(ctx context.Context, w *worker) error {
 	event := v.lib.events.Load()
 	rows, err := v.ask(ctx, w, fullVisibilityQuery(v.place.Database))
 	if err == nil || !transient(err) {

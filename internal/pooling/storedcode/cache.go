@@ -3,7 +3,6 @@ package storedcode
 import (
 	"cmp"
 	"container/list"
-	"crypto/rand"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,7 +25,6 @@ type Cache struct {
 	searched   map[string]*codeSet // by digest: a set with the findings that the digest implies
 	claims     map[string]progress // by digest: the latest search in progress
 	setBytes   int                 // memory used by the code sets; included in the bytes field
-	saltText   string
 
 	override   atomic.Int64 // replaces MaxBytes unless it is 0
 	bytes      atomic.Int64
@@ -87,16 +85,6 @@ func (c *Cache) SetLimit(bytes int) {
 		victim.mu.Unlock()
 	}
 	c.override.Store(int64(bytes))
-}
-
-// salt returns the salt of all digests.
-func (c *Cache) salt() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.saltText == "" {
-		c.saltText = rand.Text()
-	}
-	return c.saltText
 }
 
 // put adds or resizes a value and makes it the most recently used. The caller must

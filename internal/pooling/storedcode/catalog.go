@@ -81,7 +81,7 @@ type names struct {
 type wantedRef struct {
 	view       *View
 	ref        statement.Reference
-	footprints lookup // replaces ref if it has an access
+	footprints lookup // replaces ref if it asks for footprints
 }
 
 // maxWanted bounds the references that wait for a catalog's next read. Callers ask again for
@@ -104,12 +104,15 @@ func (c *catalog) recheckDue(now time.Time) bool {
 
 func newCatalog(l *Library, k catalogKey) *catalog {
 	c := &catalog{lib: l, key: k}
-	c.read.job = (*readJob)(c)
-	c.search.job = (*searchJob)(c)
+	c.read.job = c.runRead
+	c.search.job = c.runSearch
 	c.search.slow = true
-	c.version.Store(l.cache().versions.Add(1))
+	c.advanceVersion()
 	return c
 }
+
+// advanceVersion makes requests repeat their analysis, and discards the results of reads in progress.
+func (c *catalog) advanceVersion() { c.version.Store(c.lib.cache().versions.Add(1)) }
 
 // validAt reports whether a request that began after the given change event can use the
 // catalog without waiting for a check.
@@ -222,7 +225,7 @@ func (c *catalog) clear(outdated func(*entry) bool) {
 		}
 	}
 	c.recheckAt = time.Time{}
-	c.version.Store(c.lib.cache().versions.Add(1))
+	c.advanceVersion()
 }
 
 // updateSize records the catalog's size, and evicts values that no longer fit. It also marks the

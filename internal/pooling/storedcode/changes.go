@@ -92,13 +92,8 @@ func (s ChangeSet) Abandon(changed func(Change)) {
 	time.AfterFunc(rollbackTime, func() { s.Announce(changed) })
 }
 
-// ddl reports one Client's DDL as a code change: after each request, and again when the
-// transaction ends.
-type ddl struct {
-	pending *pendingDDL // nil unless the client has pending DDL
-}
-
-// pendingDDL is DDL that is uncommitted, or that other nodes may not know of yet.
+// pendingDDL is a client's DDL that is uncommitted, or that other nodes may not know of yet. It is reported
+// as a code change after each request, and again when the transaction ends.
 type pendingDDL struct {
 	lib         *Library
 	uncommitted ChangeSet
@@ -124,59 +119,59 @@ func (k *Client) record(v *statement.Verdict) {
 }
 
 // RolledBack must precede TransactionEnded if any of the transaction may have been rolled back.
-func (d *ddl) RolledBack() {
-	if p := d.pending; p != nil {
+func (k *Client) RolledBack() {
+	if p := k.pending; p != nil {
 		p.uncommitted = p.uncommitted.Undone()
 	}
 }
 
 // UncommittedCode reports whether the client's transaction has changed code, which others cannot read yet.
-func (d *ddl) UncommittedCode() bool { return d.pending != nil && d.pending.changesCode }
+func (k *Client) UncommittedCode() bool { return k.pending != nil && k.pending.changesCode }
 
 // mayHaveChanged reports whether pending DDL may concern a database; "" is the client's current one.
-func (d *ddl) mayHaveChanged(database string) bool {
+func (k *Client) mayHaveChanged(database string) bool {
 	matches := func(c Change) bool { return c.Database == AnyDatabase || strings.EqualFold(c.Database, database) }
-	return d.pending != nil && (database == "" || slices.ContainsFunc(d.pending.uncommitted, matches))
+	return k.pending != nil && (database == "" || slices.ContainsFunc(k.pending.uncommitted, matches))
 }
 
 // abandon is called when the client's transaction is discarded.
-func (d *ddl) abandon() {
-	if p := d.pending; p != nil && len(p.uncommitted) > 0 {
+func (k *Client) abandon() {
+	if p := k.pending; p != nil && len(p.uncommitted) > 0 {
 		p.uncommitted.Abandon(p.lib.ChangedByClient)
-		d.Concluded(false)
+		k.Concluded(false)
 	}
 }
 
 // TransactionEnded announces the transaction's code changes a second time, because they have now
 // been committed or rolled back. The "open" flag means that the session still has a transaction.
 // That may be the same transaction, so the changes then stay pending.
-func (d *ddl) TransactionEnded(open bool) {
-	if p := d.pending; p != nil {
+func (k *Client) TransactionEnded(open bool) {
+	if p := k.pending; p != nil {
 		p.uncommitted.Announce(p.lib.ChangedByClient)
 	}
-	d.Concluded(open)
+	k.Concluded(open)
 }
 
 // Concluded is called after each response that has not ended a transaction. If
 // no transaction is open, it clears the uncommitted changes.
-func (d *ddl) Concluded(open bool) {
-	if p := d.pending; p != nil && !open {
+func (k *Client) Concluded(open bool) {
+	if p := k.pending; p != nil && !open {
 		p.uncommitted, p.changesCode = nil, false
 	}
 }
 
 // HasPendingChanges reports whether the client has run DDL for which AwaitAnnounced has not waited yet.
-func (d *ddl) HasPendingChanges() bool { return d.pending != nil }
+func (k *Client) HasPendingChanges() bool { return k.pending != nil }
 
 // AwaitAnnounced waits briefly until the other nodes know of the client's committed code changes,
 // because the application's next request may reach another node. It also clears the pending DDL.
 // While changes are uncommitted, it does nothing.
-func (d *ddl) AwaitAnnounced() {
-	p := d.pending
+func (k *Client) AwaitAnnounced() {
+	p := k.pending
 	if p == nil || len(p.uncommitted) > 0 {
 		return
 	}
-	d.pending = nil
+	k.pending = nil
 	if p.lib.AwaitAnnounced != nil {
 		p.lib.AwaitAnnounced()
 	}

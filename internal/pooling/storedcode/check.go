@@ -177,7 +177,9 @@ func readStamp(ask queryFunc, name string, list listing) (*database, error) {
 	_, d.severalSchemas = findTaggedRow(rows, rowSchemas)
 	_, d.hasTriggers = findTaggedRow(rows, rowTriggers)
 	_, triggers := findTaggedRow(rows, rowTable)
-	d.queried = parseQueried(rows)
+	if queried := taggedRows(rows, rowQueried); queried != nil {
+		d.queried = statement.NewNames(queried, nil)
+	}
 	_, d.ddlTriggers = findTaggedRow(rows, rowDDLTriggers)
 	d.unlistedCascades = cascades != "" && !triggers
 	if !d.staleDates && !d.undated() {

@@ -26,9 +26,9 @@ type Client struct {
 	counted bool          // the client is included in view.clients
 	// callsUnsearched means that the current request names code in another database, whose searches are due.
 	callsUnsearched bool
-	ddl
-	holder *holder // nil unless the client keeps its connection until code is read
-	hidden *[]Call // the current request's calls to unreadable code; usually nil
+	pending         *pendingDDL // nil unless the client has pending DDL
+	holder          *holder     // nil unless the client keeps its connection until code is read
+	hidden          *[]Call     // the current request's calls to unreadable code; usually nil
 }
 
 // Begin prepares the analysis of a request. It selects the View for the given Place, and notes the

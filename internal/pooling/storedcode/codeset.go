@@ -158,7 +158,7 @@ func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manife
 	if known == nil && full || !worthListing(key.digest) {
 		return nil
 	}
-	m, _ := readManifest(ask, database, c.salt()) // the worker reports any error; the code is then not shared
+	m, _ := readManifest(ask, database, digestSalt) // the worker reports any error; the code is then not shared
 	return m
 }
 
@@ -258,24 +258,24 @@ func (c *catalog) share(m *manifest, proven bool) {
 	for _, e := range c.entries {
 		offered = append(offered, e.analysis)
 	}
-	unlock := cache.lockOnce()
-	defer unlock()
-	s := cache.sets[key]
-	if s == nil {
-		s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.commonCodeKey])
-	}
-	if proven && cache.searched[m.digest] == nil {
-		s.findings, cache.searched[m.digest] = c.searchFindings, s
-		cache.growSet(s, s.findings.size())
-	}
-	c.shared.move(cache, s)
-	if s.users > 1 {
-		s.wasShared = true
-		c.lib.commonCodeKey = key
-	}
-	adopted := cache.adopt(s, offered)
-	unlock()
-	own.names = s.tables
+	var adopted map[*analysis]bool
+	cache.locked(func() {
+		s := cache.sets[key]
+		if s == nil {
+			s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.commonCodeKey])
+		}
+		if proven && cache.searched[m.digest] == nil {
+			s.findings, cache.searched[m.digest] = c.searchFindings, s
+			cache.growSet(s, s.findings.size())
+		}
+		c.shared.move(cache, s)
+		if s.users > 1 {
+			s.wasShared = true
+			c.lib.commonCodeKey = key
+		}
+		adopted = cache.adopt(s, offered)
+		own.names = s.tables
+	})
 	c.databases[""] = &own
 	c.publish()
 	c.releaseEntries(adopted)

@@ -32,10 +32,6 @@ func defaultsSelect(tag, sys, view, condition string) string {
 	return "SELECT CONCAT(" + literal(tag) + ", COUNT(1), N' ', " + sum + ") FROM " + sys + view + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id WHERE " + condition
 }
 
-func allDefaultsSelect(sys string) string {
-	return defaultsSelect(string(rowDefaults), sys, ".objects", "k.type = 'D'")
-}
-
 func activeDefaultsSelect(sys string) string {
 	return defaultsSelect(string(rowActiveDefaults), sys, ".default_constraints", activeDefault())
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
@@ -42,16 +41,16 @@ func definitionsQuery(database string, batch []*node, policies bool, part lookup
 	}
 	var selects []string
 	switch first := batch[0]; { // the first two kinds of lookups are not mixed with others
-	case first.access == readonly.Selects:
+	case first.kind == queryFootprints:
 		selects = append(q.sources(), usableSelect(database))
-	case first.queried:
-		q.triggers = true
+	case first.kind == querySummary:
+		q.indirect = true
 		selects = append(q.sources(), q.defaults())
-	case slices.ContainsFunc(batch, func(n *node) bool { return !n.triggers }):
+	case slices.ContainsFunc(batch, func(n *node) bool { return !n.indirect() }):
 		selects = append(selects, q.objects("o", "", "('P', 'PC', 'X', 'RF', 'SN', 'FN', 'FS')"))
 	}
-	if slices.ContainsFunc(batch, func(n *node) bool { return n.kind() == triggerLookups }) {
-		q.triggers = true
+	if slices.ContainsFunc(batch, func(n *node) bool { return n.kind == writeSummary }) {
+		q.indirect = true
 		selects = append(selects, q.writes()...)
 	}
 	query.Text = strings.Join(append(selects, endSelect(database)), unionAll)
@@ -63,7 +62,7 @@ type definitionSelects struct {
 	sys, all string // prefixes of the catalog views' names
 	batch    []*node
 	params   []lookupParams // for each node of the batch
-	triggers bool
+	indirect bool           // the selects are for the lookups of the batch for which lookup.indirect is true
 	policies bool
 	part     lookupPart
 }
@@ -89,7 +88,7 @@ func (q definitionSelects) match(object, schema string) (indexes, where string) 
 	var names, conditions []string
 	seeks := true
 	for i, n := range q.batch {
-		if n.triggers != q.triggers {
+		if n.indirect() != q.indirect {
 			continue
 		}
 		condition := n.condition(object, schema, q.params[i])
@@ -118,7 +117,7 @@ func (q definitionSelects) objects(object, join, types string) string {
 
 // version extends a row by definition.version.
 func (q definitionSelects) version() string {
-	if q.triggers && !q.batch[0].queried {
+	if q.indirect && q.batch[0].kind != querySummary {
 		return ""
 	}
 	return ", NCHAR(3), o.object_id, N' ', o.schema_id, N' ', " + modifyDate + ", N' ', CONVERT(nvarchar(30), GETDATE(), 126)"
@@ -162,7 +161,7 @@ func (q definitionSelects) defaults() string {
 		" WHERE 1 = 1" + where // a condition on the text could wait for the lock of another table's default
 }
 
-func (l *lookup) anyTable() bool { return l.triggers && !l.queried && l.name == statement.AnyName }
+func (l *lookup) anyTable() bool { return l.kind == writeSummary && l.name == statement.AnyName }
 
 // condition returns the SQL condition for the rows of a catalog view that match the lookup.
 func (l *lookup) condition(object, schema string, p lookupParams) string {

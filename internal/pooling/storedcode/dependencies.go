@@ -69,12 +69,3 @@ func completeDependencies(component []*node) {
 		n.dependencies = all
 	}
 }
-
-// dependenciesOf returns only the lookup's own names unless its summary is cached. The caller holds the
-// library's lock.
-func (c *catalog) dependenciesOf(l lookup) (d dependencies, cached bool) {
-	if r := c.cached([]byte(l.key())); r.module != nil {
-		return r.dependencies, true
-	}
-	return d.with(l), false
-}

@@ -38,9 +38,7 @@ func (p progress) wait() {
 func (k *Client) Check() {
 	l := k.view.lib
 	unlock := l.lock()
-	c := k.view.use(nil)
-	c.checkDue = true
-	p := l.submit(&c.read, requested)
+	p := k.view.use(nil).submitCheck(requested)
 	unlock()
 	p.wait()
 	k.Read(nil)

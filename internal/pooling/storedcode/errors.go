@@ -1,6 +1,7 @@
 package storedcode
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -45,6 +46,11 @@ func failedToConnect(err error) bool {
 	_, ok := errors.AsType[connectError](err)
 	return ok
 }
+
+// timedOut reports whether a query, or the wait for its connection, has timed out.
+func timedOut(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
+
+func queryTimedOut(err error) bool { return timedOut(err) && !failedToConnect(err) }
 
 // isQueryRefused reports whether the server responded to a query, but without a usable result.
 func isQueryRefused(err error) bool {

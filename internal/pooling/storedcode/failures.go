@@ -15,27 +15,8 @@ type failures struct {
 	problem *Problem // the latest cause; nil if there are no lookups
 	retryAt time.Time
 
-	answered kindSet // the kinds of lookups that the server has ever answered
-	conceded bool    // see Client.Concede
-}
-
-// kindSet is a set of kinds of lookups, each of which has its own query.
-type kindSet uint8
-
-const (
-	procedureLookups kindSet = 1 << iota
-	triggerLookups
-	queriedLookups
-)
-
-func (l *lookup) kind() kindSet {
-	switch {
-	case l.queried:
-		return queriedLookups
-	case l.triggers:
-		return triggerLookups
-	}
-	return procedureLookups
+	answered lookupKind // the kinds of lookups that the server has ever answered
+	conceded bool       // see Client.Concede
 }
 
 // record notes the result of a lookup. cause may be nil.
@@ -55,15 +36,12 @@ func (f *failures) record(l lookup, k knowledge, cause *Problem, now time.Time) 
 	}
 }
 
-// mayConcede reports whether a lookup that the server has rejected may never have been possible.
-func (f *failures) mayConcede(l lookup) bool { return f.answered&l.kind() == 0 }
-
 // doubtHidden makes a hidden trigger count as not known, if a client's login has looked it up in place of
 // the bucket's rejected one. The login that is meant to read it has then had no answer.
 func (g *graphRead) doubtHidden(n *node) {
 	c := g.source.catalog
 	b := c.lib.login.Load()
-	if n.queried || g.databases[n.database].canViewDefinitions || b == nil || !b.rejected() || b.conceded.Load() {
+	if n.kind == querySummary || g.databases[n.database].canViewDefinitions || b == nil || !b.rejected() || b.conceded.Load() {
 		return
 	}
 	n.knowledge = codeUnknown
@@ -104,9 +82,6 @@ func (c *catalog) withhold(e *entry, n *node) bool {
 		return false
 	}
 	e.assumption = n.module
-	if c.lib.withholding == nil {
-		c.lib.withholding = map[*catalog]struct{}{}
-	}
 	c.lib.withholding[c] = struct{}{}
 	return true
 }
@@ -132,7 +107,7 @@ func (l *Library) concede() (changed bool) {
 			}
 		}
 	}
-	l.withholding = nil
+	clear(l.withholding)
 	if b := l.login.Load(); changed && b != nil && b.rejected() {
 		b.conceded.Store(true) // each login has its own catalog, and must not cause the same wait again
 	}

@@ -13,8 +13,8 @@ import (
 // clockTick exceeds the resolution of the server's dates.
 const clockTick = 20 * time.Millisecond
 
-// footprints is the result of a lookup with an access: what the objects behind one name leave in a
-// transaction. Unlike a summary, it has IDs and dates, so databases never share it. It is immutable.
+// footprints is the result of a lookup for an idle transaction: the footprint of each object that
+// one name may mean. Unlike a summary, it has IDs and dates, so databases never share it. It is immutable.
 type footprints struct {
 	objects []footprint
 	readAt  time.Time // when the query was sent
@@ -49,17 +49,17 @@ func (f *footprints) size() (n int) {
 // procedures, views and functions that were fetched for their summaries.
 func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []string, sent time.Time) {
 	end, _ := findTaggedRow(rows, rowEnd)
-	hidden := end != string(rowPermission) || batch[0].access == readonly.Selects && g.source.reader.missesObjects(rows)
+	hidden := end != string(rowPermission) || batch[0].kind == queryFootprints && g.source.reader.missesObjects(rows)
 	for i, n := range batch {
-		if n.access == 0 {
-			if n.kind() == triggerLookups || n.database != "" || n.systemScope() != 0 || len(found[i]) == 0 {
+		if !n.wantsFootprints() {
+			if n.kind == writeSummary || n.database != "" || n.systemScope() != 0 || len(found[i]) == 0 {
 				continue
 			}
-			access := readonly.Calls
-			if n.queried {
-				access = readonly.Selects
+			kind := callFootprints
+			if n.kind == querySummary {
+				kind = queryFootprints
 			}
-			n = &node{lookup: lookup{access: access, scope: n.scope, schema: n.schema, name: n.name}}
+			n = &node{lookup: lookup{kind: kind, scope: n.scope, schema: n.schema, name: n.name}}
 			g.derived = append(g.derived, n)
 		}
 		n.fetched = true
@@ -68,7 +68,7 @@ func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []st
 			continue
 		}
 		n.knowledge = codeRead
-		if !g.analyzes(n, func() { n.footprints = newFootprints(found[i], n.access == readonly.Calls, sent) }) {
+		if !g.analyzes(n, func() { n.footprints = newFootprints(found[i], n.kind == callFootprints, sent) }) {
 			n.hide()
 			continue
 		}

@@ -1,8 +1,6 @@
 package storedcode
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -193,7 +191,7 @@ func (k *Client) Precede(refs []statement.Reference, wake func()) (late bool) {
 		c := k.view.forDatabase(ref.Database).current.Load()
 		defer c.lib.lock()()
 		p := c.problem
-		return p != nil && !c.searchedAt(k.event) && errors.Is(p.Err, context.DeadlineExceeded) && !failedToConnect(p.Err)
+		return p != nil && !c.searchedAt(k.event) && queryTimedOut(p.Err)
 	})
 }
 

@@ -19,7 +19,7 @@ const (
 type result struct {
 	module       *statement.Module // nil until the code is summarized, or if that has failed
 	analysis     *analysis         // for sharing in a codeSet; nil if the summary depends on code outside the manifest
-	footprints   *footprints       // of a lookup with an access, if its code was read
+	footprints   *footprints       // nil unless the lookup asks for footprints, and its code was read
 	dependencies dependencies
 	provisional  bool      // the result may become outdated without a code change, as after a GRANT
 	knowledge    knowledge // of the name's own definitions, and once it is summarized, of all code that it reaches

@@ -46,6 +46,7 @@ type Library struct {
 	login     atomic.Pointer[bucketLogin]
 	stateless atomic.Pointer[[]string]
 	holders   holders
+	workers   sync.WaitGroup
 
 	loginWorked atomic.Bool // a bucket login has read code since the node started
 
@@ -56,11 +57,12 @@ type Library struct {
 	affected      map[string][]*catalog // catalogs to invalidate when a database changes, by its lower-case name
 	otherSearches map[searchKey]*otherSearch
 	withholding   map[*catalog]struct{} // the catalogs that may have an entry.assumption
-	popular       popularNames
-	commonCodeKey codeKey // key of the code set most recently found in several databases
+	popular       []lookup              // the names that were read last in any database
+	commonCodeKey codeKey               // key of the code set most recently found in several databases
 	scheduler     scheduler
 	rotation      rotation
-	work          background
+	ctx           context.Context // ends with Close
+	cancel        context.CancelFunc
 }
 
 // Place is a database as one login sees it. The same name may resolve to different objects for
@@ -89,6 +91,14 @@ func (l *Library) lock() (unlock func()) {
 func (l *Library) acquire() {
 	l.part.mu.Lock()
 	l.part.cache = l.cache() // initialized here, because Library has no constructor
+	if l.ctx == nil {
+		l.ctx, l.cancel = context.WithCancel(context.Background())
+		l.views = map[Place]*View{}
+		l.catalogs = map[catalogKey]*catalog{}
+		l.affected = map[string][]*catalog{}
+		l.otherSearches = map[searchKey]*otherSearch{}
+		l.withholding = map[*catalog]struct{}{}
+	}
 }
 
 // defaultPoolSize is assumed if Library.Pool is nil.
@@ -106,9 +116,6 @@ func (l *Library) pool() (size, inUse int) {
 func (l *Library) view(p Place) *View {
 	v := l.views[p]
 	if v == nil {
-		if l.views == nil {
-			l.views = map[Place]*View{}
-		}
 		v = newView(l, p)
 		l.views[p] = v
 	}
@@ -121,9 +128,6 @@ func (l *Library) view(p Place) *View {
 func (l *Library) catalog(k catalogKey) *catalog {
 	c := l.catalogs[k]
 	if c == nil {
-		if l.catalogs == nil {
-			l.catalogs, l.affected = map[catalogKey]*catalog{}, map[string][]*catalog{}
-		}
 		c = newCatalog(l, k)
 		l.catalogs[k] = c
 		c.subscribe(k.Database)
@@ -257,34 +261,13 @@ func (l *Library) Clear() {
 // Close ends all reading, and returns when every connection has been released.
 func (l *Library) Close() {
 	unlock := l.lock()
-	l.work.stop()
+	l.cancel()
 	l.scheduler.abandon()
 	l.rotation.stop()
 	unlock()
-	l.work.running.Wait()
+	l.workers.Wait()
 	l.Clear()
 }
 
-// background tracks the library's goroutines. The library's lock guards all fields
-// except running.
-type background struct {
-	ctx     context.Context
-	cancel  context.CancelFunc
-	stopped bool
-	running sync.WaitGroup
-}
-
-func (b *background) start(f func(context.Context)) {
-	if b.ctx == nil {
-		b.ctx, b.cancel = context.WithCancel(context.Background())
-	}
-	ctx := b.ctx
-	b.running.Go(func() { f(ctx) })
-}
-
-func (b *background) stop() {
-	b.stopped = true
-	if b.cancel != nil {
-		b.cancel()
-	}
-}
+// closed reports whether Close has been called. The caller holds the library's lock.
+func (l *Library) closed() bool { return l.ctx.Err() != nil }

@@ -184,12 +184,8 @@ func firstPage(all []candidate, budget int) []candidate {
 // parseCandidates orders the rows of listQuery by ID. An empty list is incomplete, because the search has
 // just seen the word.
 func parseCandidates(rows []string) (all []candidate, complete bool) {
-	for _, row := range rows {
-		rest, tagged := strings.CutPrefix(row, string(rowCandidate))
-		if !tagged {
-			continue
-		}
-		idText, rest, _ := strings.Cut(rest, " ")
+	for _, row := range taggedRows(rows, rowCandidate) {
+		idText, rest, _ := strings.Cut(row, " ")
 		bytesText, name, _ := strings.Cut(rest, " ")
 		id, idErr := strconv.Atoi(idText)
 		bytes, bytesErr := strconv.Atoi(bytesText)

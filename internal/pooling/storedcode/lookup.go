@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
 // scope says in which schemas a name is looked up.
@@ -21,12 +20,27 @@ const (
 	inMaster     scope = 'm' // users' procedures in master, which every database can call
 )
 
-// lookup is a name to be resolved: a procedure, or the code that a write to a table runs.
+// lookupKind says which definitions a lookup finds, and what it derives from them. The values are bits, so
+// that a set of kinds has the same type.
+type lookupKind byte
+
+const (
+	callSummary  lookupKind = 1 << iota // a procedure
+	writeSummary                        // the code that a write to a table runs
+	querySummary                        // the code that naming an object runs; see unsearched.go
+	callFootprints
+	queryFootprints
+)
+
+// indirect reports whether the lookup summarizes code that runs without an EXEC.
+func (l *lookup) indirect() bool { return l.kind == writeSummary || l.kind == querySummary }
+
+func (l *lookup) wantsFootprints() bool { return l.kind == callFootprints || l.kind == queryFootprints }
+
+// lookup is a name to be resolved.
 type lookup struct {
-	triggers bool
-	queried  bool            // with triggers: the code that naming the object runs, instead of a write
-	access   readonly.Access // Calls or Selects asks for footprints instead of a summary
-	scope    scope
+	kind  lookupKind
+	scope scope
 	// anyUser is set with inDefault if schema is a module's, and the user who runs that module may have
 	// another default schema. Otherwise schema is also the user's default schema.
 	anyUser  bool
@@ -38,7 +52,12 @@ type lookup struct {
 // newLookup returns the lookup for a reference. The parameter "home" is the referring
 // code's default schema, or "" if that is unknown.
 func newLookup(ref statement.Reference, home string) lookup {
-	l := lookup{triggers: ref.Triggers, queried: ref.Queried, scope: inSchema, database: ref.Database, schema: ref.Schema, name: ref.Name}
+	l := lookup{kind: callSummary, scope: inSchema, database: ref.Database, schema: ref.Schema, name: ref.Name}
+	if ref.Queried {
+		l.kind = querySummary
+	} else if ref.Triggers {
+		l.kind = writeSummary
+	}
 	switch {
 	case l.schema == statement.AnyName, l.schema == "" && home == "":
 		l.scope, l.schema = inAnySchema, ""
@@ -48,25 +67,16 @@ func newLookup(ref statement.Reference, home string) lookup {
 	return l
 }
 
-// appendKey appends the lookup's cache key, without the object name.
+// appendKey appends the lookup's cache key, up to the end of the schema.
 func (l *lookup) appendKey(b []byte) []byte {
-	kind := byte('p')
-	switch {
-	case l.access != 0:
-		kind = byte(l.access)
-	case l.queried:
-		kind = 'q'
-	case l.triggers:
-		kind = 't'
-	}
-	b = append(append(b, kind, byte(l.scope)), l.database...)
+	b = append(append(b, byte(l.kind), byte(l.scope)), l.database...)
 	if l.anyUser {
 		b = append(b, 0)
 	}
-	return append(append(append(b, 0), l.schema...), 0)
+	return append(append(b, 0), l.schema...)
 }
 
-func (l *lookup) key() string { return string(l.appendKey(nil)) + l.name }
+func (l *lookup) key() string { return string(l.appendKey(nil)) + "\x00" + l.name }
 
 // databaseOfKey extracts the database name from a lookup's cache key.
 func databaseOfKey(key string) string { return key[2:strings.IndexByte(key, 0)] }
@@ -74,17 +84,16 @@ func databaseOfKey(key string) string { return key[2:strings.IndexByte(key, 0)] 
 // appendKeyOf appends newLookup(...).key() for a name of the catalog's own database,
 // without allocating.
 func appendKeyOf(b []byte, triggers bool, n statement.ObjectName, home string) []byte {
-	if len(n.Schema) == 0 || string(n.Schema) == statement.AnyName+"\x00" {
-		if len(n.Schema) > 0 {
-			home = ""
-		}
-		l := newLookup(statement.Reference{Triggers: triggers, Queried: n.Queried}, home)
-		return appendUTF8(l.appendKey(b), n.Name)
+	ref := statement.Reference{Triggers: triggers, Queried: n.Queried}
+	if string(n.Schema) == statement.AnyName+"\x00" {
+		ref.Schema, n.Schema = statement.AnyName, nil
 	}
-	l := lookup{triggers: triggers, queried: n.Queried, scope: inSchema}
-	b = l.appendKey(b)
-	b = append(appendUTF8(b[:len(b)-1], n.Schema), 0)
-	return appendUTF8(b, n.Name)
+	l := newLookup(ref, home)
+	if len(n.Schema) > 0 {
+		l.scope, l.schema = inSchema, ""
+	}
+	b = appendUTF8(l.appendKey(b), n.Schema)
+	return appendUTF8(append(b, 0), n.Name)
 }
 
 // appendUTF8 appends UTF-16LE text as UTF-8.
@@ -107,7 +116,7 @@ func appendUTF8(b, text []byte) []byte {
 // every name: invalid UTF-16 is replaced, and a backslash can join two lines.
 func (l *lookup) inCatalog() bool {
 	odd := func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }
-	return l.name != "" && (l.triggers || l.name[0] != '#') && !strings.ContainsFunc(l.database+l.schema+l.name, odd)
+	return l.name != "" && (l.indirect() || l.name[0] != '#') && !strings.ContainsFunc(l.database+l.schema+l.name, odd)
 }
 
 // mayBeSystemCode reports whether the server looks for the procedure in master too.
@@ -129,5 +138,5 @@ func (l *lookup) systemScope() scope {
 // The lookup must be for an object of the catalog's own database, and the name must be ASCII. For
 // other names, only the server knows which spellings its collation treats as equal.
 func (l *lookup) inManifest() bool {
-	return !l.queried && l.database == "" && l.systemScope() == 0 && printableASCII(l.schema+l.name)
+	return l.kind != querySummary && l.database == "" && l.systemScope() == 0 && printableASCII(l.schema+l.name)
 }

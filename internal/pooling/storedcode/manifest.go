@@ -2,6 +2,7 @@ package storedcode
 
 import (
 	"cmp"
+	"crypto/rand"
 	"crypto/sha256"
 	byteorder "encoding/binary"
 	"fmt"
@@ -41,7 +42,10 @@ type manifestEntry struct {
 // MaxResponse.
 const maxManifestEntries = 20_000
 
-var hashSeed = maphash.MakeSeed()
+var (
+	hashSeed   = maphash.MakeSeed()
+	digestSalt = rand.Text() // see digestQuery
+)
 
 func hashOf[T comparable](v T) uint64 { return maphash.Comparable(hashSeed, v) }
 
@@ -77,7 +81,7 @@ func (m *manifest) content(l lookup) (sum uint64) {
 	schema, dbo := nameHash(l.schema), nameHash("dbo")
 	for _, o := range objects {
 		inScope := l.scope == inAnySchema || o.schema == schema || l.scope == inDefault && o.schema == dbo
-		if inScope && (l.triggers && o.written || !l.triggers && o.called) {
+		if inScope && (l.indirect() && o.written || !l.indirect() && o.called) {
 			sum += o.content
 		}
 	}

@@ -131,8 +131,12 @@ func (v *View) awaitsCheck(c *catalog, ref statement.Reference, event uint64) (a
 	}
 	schema, _ := v.defaultSchema(n)
 	ref.Database = ""
-	d, cached := c.dependenciesOf(newLookup(ref, schema))
-	return c.objects.pending.affect(d, event), cached || ref.Triggers && listedSummary(n.current, utf16Of(ref.Name), ref.Queried) != nil
+	l := newLookup(ref, schema)
+	if r := c.cached([]byte(l.key())); r.module != nil {
+		return c.objects.pending.affect(r.dependencies, event), true
+	}
+	needsNoLookup := ref.Triggers && listedSummary(n.current, utf16Of(ref.Name), ref.Queried) != nil
+	return c.objects.pending.affect(dependencies{}.with(l), event), needsNoLookup
 }
 
 // unaffected reports whether a name is known to depend on no unchecked change up to the given event.

@@ -196,7 +196,7 @@ func (c *catalog) applyDiff(own *database, d objectDiff) {
 			e.evict()
 		}
 	}
-	c.version.Store(c.lib.cache().versions.Add(1))
+	c.advanceVersion()
 }
 
 // unshare leaves the catalog's code set, whose manifest is outdated, but keeps its summaries.

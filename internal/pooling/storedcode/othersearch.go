@@ -44,11 +44,8 @@ func (c *catalog) addOther(name string, d database) {
 	l, key := c.lib, c.searchKey(name)
 	s := l.otherSearches[key]
 	if s == nil {
-		if l.otherSearches == nil {
-			l.otherSearches = map[searchKey]*otherSearch{}
-		}
 		s = &otherSearch{key: key, users: map[*catalog]struct{}{}}
-		s.task.job = s
+		s.task.job = s.run
 		s.task.slow = true
 		l.otherSearches[key] = s
 	}

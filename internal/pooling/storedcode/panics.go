@@ -3,7 +3,6 @@ package storedcode
 import (
 	"sync"
 
-	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/panics"
 )
 
@@ -13,12 +12,6 @@ import (
 // lockOnce is like lock, but further calls of its result do nothing. A job that unlocks early also
 // defers that call, so that a panic leaves no lock behind.
 func (l *Library) lockOnce() (unlock func()) { return sync.OnceFunc(l.lock()) }
-
-// lockOnce is like Library.lockOnce.
-func (c *Cache) lockOnce() (unlock func()) {
-	c.mu.Lock()
-	return sync.OnceFunc(c.mu.Unlock)
-}
 
 func (c *Cache) locked(f func()) {
 	c.mu.Lock()
@@ -42,15 +35,4 @@ func (g *graphRead) analyzes(n *node, analyze func()) bool {
 		return nil
 	}
 	return g.source.catalog.lib.Panics.Guard(panics.StoredCode, run, "database", g.databaseName(n), "name", n.name) == nil
-}
-
-// summaryOf returns the result of analyze. After a panic, the definition is treated like an encrypted one.
-func (g *graphRead) summaryOf(n *node, d definition, analyze func() *statement.Module) (m *statement.Module) {
-	switch {
-	case g.analyzes(n, func() { m = analyze() }):
-		return m
-	case n.triggers:
-		return n.hide()
-	}
-	return g.unreadableSummary(n, d.schema, "could not be analyzed; please report this as a bug")
 }

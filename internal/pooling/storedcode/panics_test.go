@@ -18,15 +18,15 @@ func TestPanicInTheAnalyzerMakesCodeUnreadable(t *testing.T) {
 		unlock()
 		analyze := func(n *node) *statement.Module {
 			d := definition{kind: "P", schema: "dbo", text: "CREATE PROCEDURE p AS EXEC q"}
-			if n.triggers {
+			if n.indirect() {
 				d = definition{kind: "TR", schema: "dbo", text: "CREATE TRIGGER g ON t AFTER INSERT AS EXEC q"}
 			}
 			m := g.analyzeWith(statement.NewNames(nil, nil), n, d, func(lookup) *statement.Module { panic("bug") })
 			r.equal("knowledge", n.knowledge, codeHidden)
 			return m
 		}
-		r.equal("the procedure", analyze(&node{lookup: lookup{name: "p"}}).Unseen(), "dbo.p: could not be analyzed; please report this as a bug")
-		r.equal("the trigger counts as hidden", analyze(&node{lookup: lookup{name: "t", triggers: true}}).Same(statement.Trusted()), true)
+		r.equal("the procedure", analyze(&node{lookup: lookup{kind: callSummary, name: "p"}}).Unseen(), "dbo.p: could not be analyzed; please report this as a bug")
+		r.equal("the trigger counts as hidden", analyze(&node{lookup: lookup{kind: writeSummary, name: "t"}}).Same(statement.Trusted()), true)
 		r.equal("panics", r.lib.Panics.Counts()["stored_code"], 2)
 	})
 }

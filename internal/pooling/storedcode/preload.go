@@ -1,8 +1,6 @@
 package storedcode
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -35,9 +33,6 @@ type preload struct {
 	answeredAt [maxPreloadAttempts]time.Time // when the last attempts that did not time out ended, oldest first
 	refused    bool                          // the last run of the read task failed, but did not time out
 }
-
-// timedOut reports whether a query, or the wait for its connection, was only too slow.
-func timedOut(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
 
 // recordRun notes the result of a run of the read task, given whether a preload was due. A pool of one has
 // no other connection for its transactions, so there a timeout counts as an attempt too.

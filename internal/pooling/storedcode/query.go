@@ -83,9 +83,7 @@ func plainDefault(d definition) bool {
 
 func bracket(s string) string { return "[" + strings.ReplaceAll(s, "]", "]]") + "]" }
 
-func escape(s string) string { return strings.ReplaceAll(s, "'", "''") }
-
-func literal(s string) string { return "N'" + escape(s) + "'" }
+func literal(s string) string { return "N'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
 func hasPermission(database, permission string) string {
 	return "HAS_PERMS_BY_NAME(" + literal(bracket(database)) + ", N'DATABASE', N'" + permission + "') = 1"
@@ -184,11 +182,11 @@ const (
 func stampSelects(database, sys, filter string, tables listing) string {
 	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascading + filter
 	q := "SELECT CONCAT(N's', COUNT(*), N' ', " +
-		sumOfHashes("o.object_id", "o.schema_id", "CONVERT(nvarchar(30), o.modify_date, 126)", "o.name"+collateBinary, "p.name"+collateBinary) +
+		sumOfHashes("o.object_id", "o.schema_id", modifyDate, "o.name"+collateBinary, "p.name"+collateBinary) +
 		", N' ', CONVERT(nvarchar(30), MAX(o.modify_date), 126), CASE WHEN MAX(CASE WHEN " + recentDate + " THEN 1 ELSE 0 END) = 1 THEN " + literal(recentMark) + " END)" +
 		" FROM " + sys + ".objects o LEFT JOIN " + sys + ".objects p ON p.object_id = o.parent_object_id WHERE (o.type IN " + moduleTypes +
 		" OR o.type = 'F' AND o.object_id IN (SELECT f.object_id FROM " + sys + ".foreign_keys f WHERE " + cascading + "))" + filter +
-		unionAll + allDefaultsSelect(sys) + filter +
+		unionAll + defaultsSelect(string(rowDefaults), sys, ".objects", "k.type = 'D'") + filter +
 		unionAll + "SELECT TOP 1 N'G' FROM " + sys + ".triggers WHERE parent_class = 0 AND is_disabled = 0" + filter +
 		unionAll + "SELECT CONCAT(N'c', " + sumOfHashes("p.schema_id", "p.name"+collateBinary) + ")" + cascades +
 		unionAll + "SELECT " + seesDefinitions(database) +
@@ -197,10 +195,15 @@ func stampSelects(database, sys, filter string, tables listing) string {
 	if tables == noTables {
 		return q
 	}
-	defaults, relevant := ".default_constraints", sessionDefault()
-	if tables == supersetTables {
-		defaults, relevant = ".objects", "k.type = 'D'"
-	} else {
+	withDefault := func(tag, condition string) string { // lists the tables with such a default
+		view := ".default_constraints"
+		if tables == supersetTables {
+			view, condition = ".objects", "k.type = 'D'"
+		}
+		return unionAll + "SELECT DISTINCT CONCAT(" + literal(tag) + ", p.name" + collateBinary + ") FROM " + sys + view + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
+			" WHERE " + condition + filter
+	}
+	if tables != supersetTables {
 		q += unionAll + activeDefaultsSelect(sys) + filter
 	}
 	if tables == indexedTables {
@@ -213,8 +216,9 @@ func stampSelects(database, sys, filter string, tables listing) string {
 		unionAll + "SELECT DISTINCT N'g' FROM " + sys + ".objects WHERE type IN ('TR', 'TA')" + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N't', name" + collateBinary + ") FROM " + sys + ".objects WHERE type IN ('V', 'SN')" + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N'f', p.name" + collateBinary + ")" + cascades +
-		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + collateBinary + ") FROM " + sys + defaults + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
-		" WHERE " + relevant + filter + queriedSelects(sys, filter, tables)
+		withDefault(string(rowTable), sessionDefault()) +
+		unionAll + "SELECT DISTINCT CONCAT(N'q', name" + collateBinary + ") FROM " + sys + ".objects WHERE type IN " + searchedTypes + filter +
+		withDefault(string(rowQueried), callsFunction)
 }
 
 func stampQuery(database string, tables listing) Query {

@@ -57,8 +57,8 @@ type graphRead struct {
 	fullyVisible     map[string]bool // by database: the login sees every object
 	unreadableReason string          // why the first unreadable procedure cannot be read
 
-	answered kindSet  // the kinds of lookups that the server has answered
-	denial   *Problem // set by doubtHidden
+	answered lookupKind // the kinds of lookups that the server has answered
+	denial   *Problem   // set by doubtHidden
 
 	modules, bytes, queries int
 }
@@ -130,8 +130,8 @@ func (g *graphRead) run(needed, optional []lookup) error {
 	c.failures.answered |= g.answered
 	for _, n := range roots[:len(needed)] {
 		c.failures.record(n.lookup, n.knowledge, cmp.Or(g.source.worker.problem, g.denial, c.problem), time.Now())
-		if n.exists && !n.provisional && !g.overBudget() && !n.anyTable() && !n.queried {
-			c.lib.popular.add(n.lookup)
+		if n.exists && !n.provisional && !g.overBudget() && !n.anyTable() && n.kind != querySummary {
+			c.lib.addPopular(n.lookup)
 		}
 	}
 	return nil
@@ -156,8 +156,7 @@ func (g *graphRead) node(l lookup) *node {
 	if l.inCatalog() {
 		g.pending = append(g.pending, n)
 	} else {
-		n.fetched, n.leafSummary = true, statement.Unreadable(l.name+" is not in the catalog")
-		n.knowledge = codeHidden
+		n.complete(statement.Unreadable(l.name+" is not in the catalog"), codeHidden)
 	}
 	return n
 }
@@ -165,10 +164,11 @@ func (g *graphRead) node(l lookup) *node {
 // nextBatch dequeues the oldest pending node, and any others that can be fetched in the
 // same query.
 func (g *graphRead) nextBatch() (batch []*node) {
+	const mixable = callSummary | writeSummary
 	first := g.pending[0]
 	g.pending = slices.DeleteFunc(g.pending, func(n *node) bool {
 		fits := n == first || len(batch) < maxBatch && !n.needsOwnQuery && !first.needsOwnQuery &&
-			n.database == first.database && n.queried == first.queried && n.access == first.access && n.systemScope() == first.systemScope()
+			n.database == first.database && (n.kind == first.kind || n.kind|first.kind == mixable) && n.systemScope() == first.systemScope()
 		if fits {
 			batch = append(batch, n)
 		}
@@ -231,14 +231,14 @@ func (g *graphRead) fetch(batch []*node) error {
 		return ErrPermission
 	}
 	g.addFootprints(batch, found, rows, sent)
-	if batch[0].access != 0 {
+	if batch[0].wantsFootprints() {
 		return nil
 	}
 	for i, n := range batch {
-		g.answered |= n.kind()
+		g.answered |= n.kind
 		n.knowledge = codeRead
 		n.analysis = nil
-		if n.inManifest() && (n.triggers || len(found[i]) > 0) {
+		if n.inManifest() && (n.indirect() || len(found[i]) > 0) {
 			n.analysis = &analysis{lookup: n.lookup, content: contentOf(found[i])}
 		}
 		found[i] = slices.DeleteFunc(found[i], n.ignores)
@@ -252,13 +252,13 @@ func (g *graphRead) fetch(batch []*node) error {
 		if !n.exists && (n.failed || slices.Contains(g.pending, n)) {
 			continue
 		}
-		if !n.exists && !n.triggers {
+		if !n.exists && !n.indirect() {
 			if err := g.handleAbsent(n); err != nil {
 				return err
 			}
 		}
 		if n.exists && n.scope == inMaster { // read it from master, so that master is checked for changes
-			n.alias(g.node(lookup{scope: inSchema, database: "master", schema: "dbo", name: n.name}))
+			n.alias(g.node(lookup{kind: callSummary, scope: inSchema, database: "master", schema: "dbo", name: n.name}))
 			found[i] = nil
 		}
 		for _, def := range found[i] {
@@ -276,9 +276,9 @@ func (g *graphRead) fetch(batch []*node) error {
 // that itself depends on the backend concerns only writes.
 func (l *lookup) ignores(d definition) bool {
 	if d.kind == "D" {
-		return plainDefault(d) != l.queried
+		return plainDefault(d) != (l.kind == querySummary)
 	}
-	return l.queried && !strings.Contains(searchedTypes, "'"+d.kind+"'")
+	return l.kind == querySummary && !strings.Contains(searchedTypes, "'"+d.kind+"'")
 }
 
 // retry handles a batch whose query failed with err or returned malformed rows. One object may be
@@ -296,10 +296,9 @@ func (g *graphRead) retry(batch []*node, err error) {
 	for _, n := range batch {
 		switch {
 		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // master is out of reach, so its procedures cannot be called either
-			n.fetched, n.leafSummary = true, missingSummary
-			n.knowledge = codeRead
+			n.complete(missingSummary, codeRead)
 		case n.scope == inMaster && isDatabaseUnavailable(err):
-			n.fetched, n.leafSummary = true, g.unreadableSummary(n, "", "is not visible"+remedies)
+			n.complete(g.unreadableSummary(n, "", "is not visible"+remedies), codeHidden)
 		case len(batch) > 1 && !n.optional:
 			n.needsOwnQuery, g.pending = true, append(g.pending, n)
 		case err != nil && !transient(err) && !isDatabaseUnavailable(err) && !errors.Is(err, ErrNoResult) && !n.optional:
@@ -316,26 +315,32 @@ func (g *graphRead) retry(batch []*node, err error) {
 func (g *graphRead) reject(n *node, err error) {
 	c := g.source.catalog
 	unlock := c.lib.lock()
-	mayConcede := c.failures.mayConcede(n.lookup)
+	neverAnswered := c.failures.answered&n.kind == 0 // the server may not support this kind of query
 	unlock()
 	switch {
-	case !n.triggers:
-		n.leafSummary = g.unreadableSummary(n, n.schema, "cannot be read: "+err.Error())
-	case mayConcede:
-		n.leafSummary = n.hide()
+	case !n.indirect():
+		n.complete(g.unreadableSummary(n, n.schema, "cannot be read: "+err.Error()), codeUnknown)
+	case neverAnswered:
+		n.complete(n.hide(), codeUnknown)
 		n.assumed = true
 	default:
+		n.complete(nil, codeUnknown)
 		n.failed = true
 	}
+}
+
+// complete gives a node its result without a definition.
+func (n *node) complete(m *statement.Module, k knowledge) {
 	n.fetched = true
-	n.knowledge = codeUnknown
+	n.leafSummary = m
+	n.knowledge = k
 }
 
 // hide marks the node of a table, view or function as hidden, and returns the summary of such code.
 func (n *node) hide() *statement.Module {
 	n.knowledge = codeHidden
 	n.provisional = true
-	if n.queried {
+	if n.kind == querySummary {
 		return noEffectSummary
 	}
 	return statement.Trusted()
@@ -346,31 +351,28 @@ func (n *node) hide() *statement.Module {
 // a query.
 func (g *graphRead) resolveWithoutQuery(n *node, d *database) (settled bool) {
 	var listed *statement.Module
-	if d != nil && d.status == readable && n.triggers {
-		listed = listedSummary(d.names, utf16Of(n.name), n.queried)
+	if d != nil && d.status == readable && n.indirect() {
+		listed = listedSummary(d.names, utf16Of(n.name), n.kind == querySummary)
 	}
 	switch {
 	case d == nil:
+		n.fetched = true
 		n.failed = true
 	case d == tooManyDatabases:
-		n.leafSummary = statement.Unreadable(n.database + ": the code uses too many databases")
-		n.knowledge = codeHidden
+		n.complete(statement.Unreadable(n.database+": the code uses too many databases"), codeHidden)
 	case d.gone():
-		n.leafSummary = missingSummary
-		n.knowledge = codeRead
+		n.complete(missingSummary, codeRead)
 	case listed != nil:
-		n.leafSummary = listed
-		n.knowledge = codeRead
+		n.complete(listed, codeRead)
 	case d.status == readable:
 		return false
-	case n.triggers && d.rejection != nil:
+	case n.indirect() && d.rejection != nil:
 		g.reject(n, d.rejection)
-	case n.triggers:
-		n.leafSummary = n.hide()
+	case n.indirect():
+		n.complete(n.hide(), codeHidden)
 	default:
-		n.leafSummary = g.unreadableSummary(n, n.schema, "is not visible"+remedies)
+		n.complete(g.unreadableSummary(n, n.schema, "is not visible"+remedies), codeHidden)
 	}
-	n.fetched = true
 	return true
 }
 
@@ -449,11 +451,11 @@ func (g *graphRead) add(n *node, d definition) {
 	g.bytes += len(d.text)
 	var m *statement.Module
 	switch {
-	case d.kind == "FN" && !n.queried, d.kind == "FS": // functions cannot change session state
+	case d.kind == "FN" && n.kind != querySummary, d.kind == "FS": // functions cannot change session state
 		m = noEffectSummary
 	case d.kind == "X" && strings.EqualFold(d.schema, "sys"): // extended procedures that change state are known by name
 		m = noEffectSummary
-	case n.triggers && !d.hasText:
+	case n.indirect() && !d.hasText:
 		m = n.hide()
 		g.doubtHidden(n)
 	case !d.hasText || d.kind == "PC" || d.kind == "X":

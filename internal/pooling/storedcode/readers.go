@@ -104,7 +104,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 				w.fail(r, c.key.Database, err)
 			case errors.Is(err, errStarved) && len(limited) == 0: // a pinned client may read the code with its own login
 				bucket = nil
-			case isLoginRejected(err), failedToConnect(err) && r.bucket == nil && !errors.Is(err, context.DeadlineExceeded):
+			case isLoginRejected(err), failedToConnect(err) && r.bucket == nil && !timedOut(err):
 			case transient(err):
 				return true
 			}

@@ -9,12 +9,9 @@ import (
 	"time"
 )
 
-// readJob brings a catalog up to date: it checks the databases if that is due, and then fetches
-// the definitions that clients want.
-type readJob catalog
-
-func (j *readJob) run(ctx context.Context, w *worker) error {
-	c := (*catalog)(j)
+// runRead is the job of the read task. It brings the catalog up to date: it checks the databases if that
+// is due, and then fetches the definitions that clients want.
+func (c *catalog) runRead(ctx context.Context, w *worker) error {
 	unlock := c.lib.lockOnce()
 	defer unlock()
 	wanted, checkDue := c.wanted, c.takeCheckDue()
@@ -67,7 +64,7 @@ func (s source) update(wanted map[wantedRef]struct{}, checkDue bool) (hidden str
 	var summaries []wantedRef
 	var footprints []lookup
 	for w := range wanted {
-		if w.footprints.access == 0 {
+		if !w.footprints.wantsFootprints() {
 			summaries = append(summaries, w)
 		} else if !slices.Contains(footprints, w.footprints) {
 			footprints = append(footprints, w.footprints)
@@ -112,14 +109,14 @@ func (c *catalog) lookupsFor(wanted []wantedRef) (needed, optional []lookup) {
 		if expectsShared { // the search will probably find the popular names in a shared code set
 			return needed, nil
 		}
-		optional = slices.DeleteFunc(slices.Clone(c.lib.popular.lookups), func(l lookup) bool {
-			return !c.needsLookup(l, now) || slices.Contains(needed, l) || l.triggers && !n.current.Has(utf16Of(l.name))
+		optional = slices.DeleteFunc(slices.Clone(c.lib.popular), func(l lookup) bool {
+			return !c.needsLookup(l, now) || slices.Contains(needed, l) || l.indirect() && !n.current.Has(utf16Of(l.name))
 		})
 	}
 	return needed, optional
 }
 
-// recordOutcome records the outcome of a readJob, and reports whether a search is due.
+// recordOutcome records the outcome of runRead, and reports whether a search is due.
 func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (search bool) {
 	defer c.lib.lock()()
 	c.expired.Store(false) // after a failure, the last good analysis applies again
@@ -354,10 +351,6 @@ func (s source) database(name string) (*database, error) {
 	return d.withUses(), nil
 }
 
-// popularNames lists the names that have most recently been read in any database of the bucket. Tenants
-// tend to run the same application, so these are fetched for a database before its clients use them.
-type popularNames struct{ lookups []lookup }
-
 // prefetchState says when a catalog prefetches the names recently read in other
 // databases.
 type prefetchState uint8
@@ -372,10 +365,12 @@ const (
 
 const maxPopular = maxBatch - 4 // leaves room in the query for the names that are needed
 
-func (p *popularNames) add(l lookup) {
-	p.lookups = slices.DeleteFunc(p.lookups, func(o lookup) bool { return o == l })
-	p.lookups = append(p.lookups, l)
-	if len(p.lookups) > maxPopular {
-		p.lookups = slices.Delete(p.lookups, 0, 1)
+// addPopular records a name that has been read. Tenants tend to run the same application, so the latest
+// names are fetched for a database before its clients use them. The caller holds the library's lock.
+func (l *Library) addPopular(name lookup) {
+	l.popular = slices.DeleteFunc(l.popular, func(o lookup) bool { return o == name })
+	l.popular = append(l.popular, name)
+	if len(l.popular) > maxPopular {
+		l.popular = slices.Delete(l.popular, 0, 1)
 	}
 }

@@ -28,7 +28,7 @@ func (g *graphRead) askDefinitions(batch []*node) ([]string, error) {
 	database, earlier := g.databaseName(batch[0]), g.source.worker.problem
 	policies := g.source.catalog.hasPolicies()
 	rows, err := g.source.ask(definitionsQuery(database, batch, policies, allParts))
-	if !errors.Is(err, ErrTooLong) || len(batch) > 1 || !batch[0].triggers || batch[0].optional {
+	if !errors.Is(err, ErrTooLong) || len(batch) > 1 || !batch[0].indirect() || batch[0].optional {
 		return rows, err
 	}
 	var all []string

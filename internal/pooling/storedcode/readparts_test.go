@@ -31,7 +31,7 @@ func TestPartsAddUpToTheLookup(t *testing.T) {
 	}
 	ask := e.newQueryFunc(false)
 	read := func(p lookupPart) []string {
-		rows, err := ask(definitionsQuery("db", []*node{{lookup: lookup{triggers: true, scope: inAnySchema, name: "*"}}}, false, p))
+		rows, err := ask(definitionsQuery("db", []*node{{lookup: lookup{kind: writeSummary, scope: inAnySchema, name: "*"}}}, false, p))
 		if err != nil {
 			t.Fatal(err)
 		}

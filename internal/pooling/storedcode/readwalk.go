@@ -161,7 +161,7 @@ func (w *readWalk) find(v *View, name use) ([]footprint, knowledge) {
 		home, resolved = v.defaultSchema(c.names.Load())
 	}
 	l := newLookup(statement.Reference{Schema: name.Schema, Name: name.Name}, home)
-	l.access = readonly.Calls
+	l.kind = callFootprints
 	names, notBefore := dependencies{}.with(l), w.read.refuted
 	if name.Access != readonly.Calls {
 		s := c.useSources()
@@ -179,7 +179,7 @@ func (w *readWalk) find(v *View, name use) ([]footprint, knowledge) {
 		case last.at.Sub(c.turn.confirmed) >= uncheckedLifetime:
 			return nil, codeUnknown
 		}
-		l.access = readonly.Selects
+		l.kind = queryFootprints
 		notBefore = time.Time{}
 		if list.tables.Has(encoded) {
 			notBefore = list.ended // an earlier lookup may have left out security predicates

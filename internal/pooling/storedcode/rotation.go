@@ -140,7 +140,7 @@ func (l *Library) scheduleSchemaChecks(v *View) {
 }
 
 func (l *Library) startRotation() {
-	if l.rotation.timer == nil && !l.work.stopped {
+	if l.rotation.timer == nil && !l.closed() {
 		l.rotation.timer = time.AfterFunc(minInterval, l.rotate)
 	}
 }
@@ -154,7 +154,7 @@ func (l *Library) rotate() {
 		}
 	}
 	switch {
-	case l.work.stopped || r.catalogs.Len()+r.views.Len() == 0:
+	case l.closed() || r.catalogs.Len()+r.views.Len() == 0:
 		r.timer = nil
 	case rate > 0:
 		r.timer.Reset(time.Duration(float64(time.Second) / rate))

@@ -3,7 +3,6 @@ package storedcode
 import (
 	"container/list"
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,15 +28,12 @@ const (
 	blocking                  // a client can neither continue nor release its connection
 )
 
-// job is the work of a task. It runs without the library's lock.
-type job interface {
-	run(ctx context.Context, w *worker) error
-}
-
 // task is a job with its scheduling state. All clients that ask for the job share one attempt, so
 // the job is never queued twice or run twice at once. The library's lock guards the task.
 type task struct {
-	job  job
+	// job is the work. It runs without the library's lock.
+	job func(context.Context, *worker) error
+
 	slow bool // the job is a search that is expected to take long
 	hung bool // its last attempt has timed out
 	// overran means that the job is a search whose last attempt was slow. Requests do not wait for the
@@ -105,7 +101,7 @@ func (l *Library) workerLimit() (workers, poolSize int) {
 // library has stopped. The caller holds the library's lock.
 func (l *Library) submit(t *task, p priority) progress {
 	now := time.Now()
-	if l.work.stopped || t.done == nil && now.Before(t.retryAt) {
+	if l.closed() || t.done == nil && now.Before(t.retryAt) {
 		return progress{}
 	}
 	t.priority = max(t.priority, p)
@@ -120,7 +116,7 @@ func (l *Library) submit(t *task, p priority) progress {
 	s.enqueue(t)
 	if workers, size := l.workerLimit(); s.workers < s.allowedWorkers(workers, size) && s.workers-s.busy < s.runnable(workers) {
 		s.workers++
-		l.work.start((&worker{lib: l}).run)
+		l.workers.Go(func() { (&worker{lib: l}).run(l.ctx) })
 	}
 	return t.progress()
 }
@@ -212,7 +208,7 @@ func (l *Library) finish(t *task, slow bool, err error) {
 		s.slowWorkers--
 	}
 	again, p := t.resubmitted, t.priority
-	t.hung = errors.Is(err, context.DeadlineExceeded) && !failedToConnect(err)
+	t.hung = queryTimedOut(err)
 	t.end()
 	l.holders.attemptEnded()
 	if err != nil {

@@ -150,7 +150,7 @@ func (s *searcher) search(ctx context.Context, r reader, ask queryFunc) error {
 	s.searchResult = searchResult{}
 	denials := r.bucket == nil && !r.partial
 	if tolerates != hidesAny && !s.state.staleDates {
-		rows, err := ask(digestQuery(s.database, s.worker.lib.cache().salt(), denials))
+		rows, err := ask(digestQuery(s.database, digestSalt, denials))
 		if err != nil && (transient(err) || isDatabaseUnavailable(err)) { // after another refusal, the code is only not shared
 			return err
 		}
@@ -272,11 +272,9 @@ func (c *catalog) resumeSearch() {
 	}
 }
 
-// searchJob searches a catalog's own database. Until it succeeds, the previous findings apply.
-type searchJob catalog
-
-func (j *searchJob) run(ctx context.Context, w *worker) error {
-	c, cache := (*catalog)(j), j.lib.cache()
+// runSearch searches the catalog's own database. Until it succeeds, the previous findings apply.
+func (c *catalog) runSearch(ctx context.Context, w *worker) error {
+	cache := c.lib.cache()
 	unlock := c.lib.lockOnce()
 	defer unlock()
 	own, due := c.databases[""], c.searchDue.Load()
@@ -321,7 +319,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 			c.clear(everything)
 			c.preload.reset()
 		} else {
-			c.version.Store(cache.versions.Add(1))
+			c.advanceVersion()
 		}
 	}
 	if current {

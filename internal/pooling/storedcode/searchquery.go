@@ -2,7 +2,6 @@ package storedcode
 
 import (
 	"strings"
-	"sync"
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
@@ -60,9 +59,8 @@ func dependentsQuery(database string, names []string) Query {
 // mentions, and what the login sees.
 func searchQuery(database string, denials bool) Query {
 	sys := bracket(database) + ".sys."
-	from, where := loginValuesSelect()
 	text := backendUseSelects(database, expressions(backendWords(), literal)) +
-		from + sys + "sql_modules" + where + from + sys + "default_constraints" + where + visibilitySelects(database, denials)
+		loginValuesSelect(sys+"sql_modules") + loginValuesSelect(sys+"default_constraints") + visibilitySelects(database, denials)
 	return Query{Kind: roundtrip.CatalogSearch, Text: text}
 }
 
@@ -76,13 +74,12 @@ func visibilitySelects(database string, denials bool) string {
 	return text
 }
 
-// loginValuesSelect returns the two halves of a SELECT that yields rowLoginValues rows. The caller
-// puts the name of a catalog view between them.
-var loginValuesSelect = sync.OnceValues(func() (from, where string) {
+// loginValuesSelect extends a query by the rowLoginValues rows for the definitions in a catalog view.
+func loginValuesSelect(view string) string {
 	var calls []string
 	for _, call := range statement.LoginValueCalls {
 		calls = append(calls, "CASE WHEN "+containsAny("m.definition", literal(call))+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
 	}
-	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM ",
+	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM " + view +
 		" m WHERE " + containsAny("m.definition", expressions(statement.LoginValueCalls, literal)...)
-})
+}

@@ -58,18 +58,18 @@ func (s source) checkOwn(start checkStart) *checkResult {
 // submitRoutineCheck starts a check that no request needs. The caller holds the library's lock.
 func (c *catalog) submitRoutineCheck() progress {
 	if c.turn.took < slowCheck || c.read.failures > 0 {
-		return c.submitCheck()
+		return c.submitCheck(routine)
 	}
 	if c.side == nil {
 		c.side = &sideCheck{catalog: c}
-		c.side.task.job = c.side
+		c.side.task.job = c.side.run
 	}
 	return c.lib.submit(&c.side.task, routine)
 }
 
-func (c *catalog) submitCheck() progress {
+func (c *catalog) submitCheck(p priority) progress {
 	c.checkDue = true
-	return c.lib.submit(&c.read, routine)
+	return c.lib.submit(&c.read, p)
 }
 
 // pending reports whether the check is queued or running. k may be nil.
@@ -99,7 +99,7 @@ func (k *sideCheck) run(ctx context.Context, w *worker) error {
 		switch {
 		case !c.turn.inRotation(): // it was evicted, or Vacate has stopped its checks
 		case result == nil:
-			c.submitCheck()
+			c.submitCheck(routine)
 		default:
 			k.result = result
 			c.lib.submit(&c.read, routine)

@@ -183,21 +183,28 @@ func (g *graphRead) analyze(n *node, d definition, callee func(lookup) *statemen
 	return g.analyzeWith(g.databases[n.database].names, n, d, callee)
 }
 
-func (g *graphRead) analyzeWith(names *statement.Names, n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
+// analyzeWith is analyze with the given names. After a panic, it treats the definition like an encrypted one.
+func (g *graphRead) analyzeWith(names *statement.Names, n *node, d definition, callee func(lookup) *statement.Module) (m *statement.Module) {
 	code := &moduleCode{g.source.catalog.key.Database, n, d.schema, d.userSchema, names, callee}
 	if d.kind == "SN" { // a synonym's base object is resolved with the caller's default schema
 		code.schema = d.userSchema
 	}
-	return g.summaryOf(n, d, func() *statement.Module { return analyzeDefinition(statement.Judge{Code: code}, n, d) })
+	switch {
+	case g.analyzes(n, func() { m = analyzeDefinition(statement.Judge{Code: code}, n, d) }):
+		return m
+	case n.indirect():
+		return n.hide()
+	}
+	return g.unreadableSummary(n, d.schema, "could not be analyzed; please report this as a bug")
 }
 
 func analyzeDefinition(j statement.Judge, n *node, d definition) *statement.Module {
 	switch {
-	case n.queried:
+	case n.kind == querySummary:
 		return j.Queried(d.text)
 	case d.kind == "FK":
 		return j.MayWrite(bracket(d.schema) + "." + bracket(d.text))
-	case n.triggers && d.kind != "TR":
+	case n.kind == writeSummary && d.kind != "TR":
 		return j.MayWrite(d.text)
 	case d.kind == "SN":
 		return j.Call(d.text)
@@ -229,7 +236,7 @@ func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.M
 		home = ""
 	}
 	sameSchema := c.schema != "" && ref.Database == c.node.database && cmp.Or(ref.Schema, home) == c.schema
-	if n.Queried && c.node.queried && ref.Name == c.node.name && sameSchema {
+	if n.Queried && c.node.kind == querySummary && ref.Name == c.node.name && sameSchema {
 		return noEffectSummary // the definition names its own object
 	}
 	if triggers && !n.Queried && ref.Database == c.node.database && !c.names.Has(n.Name) {

@@ -58,7 +58,7 @@ func (c *catalog) resetSources() {
 func (c *catalog) useSources() *sources {
 	if c.sources == nil {
 		c.sources = &sources{catalog: c}
-		c.sources.task.job = c.sources
+		c.sources.task.job = c.sources.run
 	}
 	return c.sources
 }

@@ -31,7 +31,7 @@ func (p Problem) Cause() string {
 		return "lock"
 	case errors.Is(err, ErrPermission), hasNumber(err, permissionDenied):
 		return "permission"
-	case errors.Is(err, ErrCredentials), errors.Is(err, ErrDatabase):
+	case isLoginRejected(err):
 		return "login"
 	case !isQueryRefused(err):
 		return "connection"

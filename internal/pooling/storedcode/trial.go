@@ -39,7 +39,7 @@ func Try(kind roundtrip.Kind, database string, query func(Query) ([]string, erro
 	case roundtrip.CatalogDefinitions:
 		return t.definitions()
 	case roundtrip.CatalogSystem:
-		_, err := t.lookUp(database, lookup{scope: inSystemCode, name: "sp_help"})
+		_, err := t.lookUp(database, lookup{kind: callSummary, scope: inSystemCode, name: "sp_help"})
 		return err
 	case roundtrip.CatalogMaster:
 		return t.master()
@@ -186,7 +186,7 @@ func (t trial) reads() error {
 	if err != nil {
 		return err
 	}
-	source := &node{lookup: lookup{access: readonly.Selects, scope: inDefault, schema: "dbo", name: absentName}}
+	source := &node{lookup: lookup{kind: queryFootprints, scope: inDefault, schema: "dbo", name: absentName}}
 	if err := t.expect(definitionsQuery(t.database, []*node{source}, list.policies, allParts), rowEnd); err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (t trial) reads() error {
 }
 
 func (t trial) master() error {
-	_, err := t.lookUp("master", lookup{scope: inMaster, name: absentName})
+	_, err := t.lookUp("master", lookup{kind: callSummary, scope: inMaster, name: absentName})
 	if isDatabaseUnavailable(err) { // as on Azure SQL Database; a worker expects that
 		return nil
 	}

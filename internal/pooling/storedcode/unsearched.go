@@ -3,33 +3,13 @@ package storedcode
 import "sluice.internal/sluice.git/actors/statement"
 
 // A search that has not ended proves nothing. Meanwhile, the objects that it could find are read by
-// name when a request or a module names them (lookup.queried).
+// name when a request or a module names them (querySummary).
 
 // searchedTypes are the objects, besides column defaults, that a search can find.
 const searchedTypes = "('V', 'SN', 'FN', 'IF', 'TF')"
 
 // callsFunction is a SQL condition on a column default k. A call of a user's function needs a schema.
 const callsFunction = "k.definition" + collateBinary + " LIKE N'%.%(%'"
-
-// queriedSelects extends a stamp query by the rowQueried rows. The arguments are those of stampSelects.
-func queriedSelects(sys, filter string, tables listing) string {
-	defaults, relevant := ".default_constraints", callsFunction
-	if tables == supersetTables {
-		defaults, relevant = ".objects", "k.type = 'D'"
-	}
-	return unionAll + "SELECT DISTINCT CONCAT(N'q', name" + collateBinary + ") FROM " + sys + ".objects WHERE type IN " + searchedTypes + filter +
-		unionAll + "SELECT DISTINCT CONCAT(N'q', p.name" + collateBinary + ") FROM " + sys + defaults + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
-		" WHERE " + relevant + filter
-}
-
-// parseQueried returns the names of the rowQueried rows, or nil if there are none.
-func parseQueried(rows []string) *statement.Names {
-	names := taggedRows(rows, rowQueried)
-	if names == nil {
-		return nil
-	}
-	return statement.NewNames(names, nil)
-}
 
 // markUnsearched returns the names with which to analyze code, given whether the database's search is due.
 func (d *database) markUnsearched(names *statement.Names, due bool) *statement.Names {
@@ -63,5 +43,5 @@ func listedSummary(names *statement.Names, name []byte, queried bool) *statement
 // addsNothing reports whether n only confirms that an unsearched object does not depend on the backend.
 // Its callers then have the summaries that they would have after the search.
 func (n *node) addsNothing() bool {
-	return n.queried && n.knowledge == codeRead && n.module.Same(noEffectSummary)
+	return n.kind == querySummary && n.knowledge == codeRead && n.module.Same(noEffectSummary)
 }

@@ -34,7 +34,7 @@ type View struct {
 
 func newView(l *Library, p Place) *View {
 	v := &View{lib: l, place: p}
-	v.schemaTask.job = (*schemaJob)(v)
+	v.schemaTask.job = v.readSchema
 	v.attach()
 	return v
 }
@@ -261,8 +261,7 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	valid := c.validAt(event)
 	reads := !valid
 	if c.recheckDue(now) && c.read.done == nil { // do not wait for the next routine check
-		c.checkDue = true
-		v.lib.submit(&c.read, routine)
+		c.submitCheck(routine)
 	}
 	for _, ref := range refs {
 		if awaits, _ := v.awaitsCheck(c, ref, event); awaits {
@@ -324,11 +323,8 @@ func (v *View) ask(ctx context.Context, w *worker, q Query) ([]string, error) {
 	return w.asker(ctx, reader{login: login, view: v}, v.place.Database)(q)
 }
 
-// schemaJob asks for a login's default schema.
-type schemaJob View
-
-func (j *schemaJob) run(ctx context.Context, w *worker) error {
-	v := (*View)(j)
+// readSchema asks for the login's default schema.
+func (v *View) readSchema(ctx context.Context, w *worker) error {
 	if w.awaited && v.schema.Load() != nil { // an earlier attempt has already fetched the schema
 		return nil
 	}
@@ -339,7 +335,7 @@ func (j *schemaJob) run(ctx context.Context, w *worker) error {
 	schema, _ := findTaggedRow(rows, rowSchema) // without a default schema, names are looked up in every schema
 	defer v.lib.lock()()
 	if old := v.schema.Swap(&schema); old != nil && *old != schema {
-		v.current.Load().version.Store(v.lib.cache().versions.Add(1))
+		v.current.Load().advanceVersion()
 	}
 	v.lib.scheduleSchemaChecks(v)
 	return nil

@@ -86,7 +86,7 @@ func (w *worker) run(ctx context.Context) {
 		w.problem = nil
 		w.borrowed = false
 		unlock()
-		err := w.guard(func() error { return t.job.run(ctx, w) })
+		err := w.guard(func() error { return t.job(ctx, w) })
 		l.holders.recountUnread()
 		unlock = l.lock()
 		// After the last task, release the connection before waking the task's clients, so that
