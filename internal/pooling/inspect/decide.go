@@ -24,7 +24,7 @@ func (c *Counts) fields() []*uint64 {
 func (c Counts) empty(ignoreTempdb bool) bool {
 	if ignoreTempdb {
 		c.TempdbLogRecords = 0
-		c.TempdbLocks = 0 // those that matter are also in SharedTempdbLocks
+		c.TempdbLocks = 0 // the locks on shared objects are also in SharedTempdbLocks
 	}
 	return c == Counts{}
 }
@@ -41,8 +41,8 @@ type report struct {
 	sessions map[uint16][]transaction
 }
 
-// only returns a session's transaction, if it has exactly one.
-func (r report) only(spid uint16) (t transaction, ok bool) {
+// soleTransaction returns a session's transaction, if it has exactly one.
+func (r report) soleTransaction(spid uint16) (t transaction, ok bool) {
 	if list := r.sessions[spid]; len(list) == 1 {
 		return list[0], true
 	}
@@ -51,7 +51,7 @@ func (r report) only(spid uint16) (t transaction, ok bool) {
 
 // decide answers a question about a session.
 func (r report) decide(spid uint16, ignoreTempdb bool) Answer {
-	switch t, ok := r.only(spid); {
+	switch t, ok := r.soleTransaction(spid); {
 	case !ok:
 		return Answer{State: Pending}
 	case !t.counts.empty(ignoreTempdb):

@@ -67,7 +67,7 @@ func FuzzParseReport(f *testing.F) {
 		if r, err := parseReport(rows); err != nil && r.decide(51, true).State != Pending {
 			t.Error("a malformed result gave an answer")
 		}
-		if server, err := selfChecks()[0].judge(rows); (err == nil) == (server == "") {
+		if server, err := selfChecks()[0].verify(rows); (err == nil) == (server == "") {
 			t.Errorf("server %q with error %v", server, err)
 		}
 	})

@@ -20,7 +20,7 @@ type Options struct {
 	// Inspector is inactive. Status also calls it, so it must not block.
 	Pool func() (size int)
 
-	// OnStatus is called after a round whose Reason differs from that of the round before.
+	// OnStatus is called after a round that has changed Status.Reason.
 	OnStatus func(Status)
 	// OnQuery is called for each query that is sent.
 	OnQuery func(roundtrip.Kind)
@@ -38,7 +38,7 @@ type Inspector struct {
 	cancel  context.CancelFunc
 	rounds  sync.WaitGroup
 
-	trusted string // the identity of the server that has passed the self-test; only the running round uses it
+	testedServer string // the identity of the server that has passed the self-test; only the running round uses it
 
 	mu        sync.Mutex
 	pending   map[*Question]struct{}
@@ -47,8 +47,8 @@ type Inspector struct {
 	running   bool
 	notBefore time.Time // the earliest start of the next round
 	failures  int       // consecutive rounds that have failed
-	problem   error     // that of the last round
-	reported  Reason    // the last one that OnStatus got
+	problem   error     // the error of the last round
+	reported  Reason    // the last Reason that was passed to OnStatus
 	empty     uint64
 	notEmpty  uint64
 }
@@ -59,7 +59,7 @@ func New(o Options) *Inspector {
 	return &Inspector{options: o, ctx: ctx, cancel: cancel, pending: map[*Question]struct{}{}}
 }
 
-// Close disables the Inspector for good, and waits for a running round.
+// Close disables the Inspector permanently, and waits for a running round.
 func (in *Inspector) Close() {
 	if in == nil {
 		return

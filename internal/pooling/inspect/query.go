@@ -93,7 +93,7 @@ var (
 // QueryFunc runs a query as storedcode.Conn does.
 type QueryFunc func(storedcode.Query) (rows []string, err error)
 
-// run sends a text, and classifies the server's error.
+// run sends a query, and classifies the server's error.
 func (query QueryFunc) run(kind roundtrip.Kind, text string) ([]string, error) {
 	rows, err := query(storedcode.Query{Kind: kind, Text: text})
 	switch e, byServer := errors.AsType[*tds.ServerError](err); {
@@ -105,7 +105,7 @@ func (query QueryFunc) run(kind roundtrip.Kind, text string) ([]string, error) {
 	return rows, err
 }
 
-// read runs the query.
+// read runs the inspection query.
 func (query QueryFunc) read() (report, error) {
 	rows, err := query.run(roundtrip.Inspection, queryText)
 	if err != nil {
@@ -125,17 +125,17 @@ func parseReport(rows []string) (report, error) {
 		return report{}, errMalformed
 	}
 	r := report{server: server, sessions: map[uint16][]transaction{}}
-	users := map[int64]int{}
+	sessionCount := map[int64]int{}
 	for _, row := range rows[:len(rows)-1] {
 		spid, t, ok := parseTransaction(row)
 		if !ok {
 			return report{}, errMalformed
 		}
 		r.sessions[spid] = append(r.sessions[spid], t)
-		users[t.id]++
+		sessionCount[t.id]++
 	}
 	for _, list := range r.sessions {
-		if users[list[0].id] > 1 { // the server does not mark the session to which others are bound
+		if sessionCount[list[0].id] > 1 { // the server does not mark the session to which others are bound
 			list[0].counts.Foreign = 1
 		}
 	}

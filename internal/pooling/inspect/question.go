@@ -19,7 +19,7 @@ const (
 
 func (s State) String() string { return [...]string{"pending", "empty", "not empty"}[s] }
 
-// Answer is the answer to a Question. It holds only until the client sends its next request.
+// Answer is the answer to a Question. It is valid only until the client sends its next request.
 type Answer struct {
 	State       State
 	transaction int64
@@ -49,7 +49,7 @@ type Question struct {
 
 	// The inspector's mutex guards these fields.
 	answer Answer
-	misses int       // the results that had no single row for the session
+	misses int       // how many results had no row, or several, for the session
 	due    time.Time // the question causes no query before this time
 }
 

@@ -15,7 +15,7 @@ var errOtherServer = errors.New("the query reached a server that has not passed 
 
 // outcome is what a round has learned.
 type outcome struct {
-	asked   []*Question // those that were pending before the query was sent
+	asked   []*Question // the questions that were pending before the query was sent
 	report  report
 	slowest time.Duration
 	err     error
@@ -24,12 +24,12 @@ type outcome struct {
 // round runs the query once, and delivers its answers.
 func (in *Inspector) round() {
 	var o outcome
-	o.err = in.obstacle()
+	o.err = in.precondition()
 	if o.err == nil {
 		o.err = in.inspect(&o)
 	}
 	if o.err != nil {
-		in.trusted = ""
+		in.testedServer = ""
 	}
 	answered, changed := in.record(o)
 	for q, state := range answered {
@@ -58,8 +58,8 @@ func (in *Inspector) inspect(o *outcome) error {
 		defer func(began time.Time) { o.slowest = max(o.slowest, time.Since(began)) }(time.Now())
 		return in.send(conn, q)
 	})
-	if in.trusted == "" {
-		if in.trusted, err = query.selfTest(); err != nil {
+	if in.testedServer == "" {
+		if in.testedServer, err = query.selfTest(); err != nil {
 			return err
 		}
 	}
@@ -70,7 +70,7 @@ func (in *Inspector) inspect(o *outcome) error {
 		return nil
 	}
 	o.report, err = query.read()
-	if err == nil && o.report.server != in.trusted {
+	if err == nil && o.report.server != in.testedServer {
 		return errOtherServer
 	}
 	return err
@@ -104,7 +104,7 @@ func (in *Inspector) record(o outcome) (answered map[*Question]State, changed bo
 	now := time.Now()
 	in.problem = nil
 	switch {
-	case errors.Is(o.err, errOneSlot): // costs the server nothing, and Status tests it itself
+	case errors.Is(o.err, errOneSlot): // no backoff: no query was sent, and Status tests the pool size itself
 		in.failures = 0
 	case o.err != nil:
 		in.failures++

@@ -12,15 +12,15 @@ import (
 
 var errSelfTest = errors.New("the server failed the self-test")
 
-// selfCheck is something that the inspecting session does in a transaction of its own, and must then
-// find with the query.
+// selfCheck is a write or lock that the inspecting session makes in a transaction of its own, and
+// that the inspection query must then detect.
 type selfCheck struct {
 	what         string
 	sql          string
 	ignoreTempdb bool
-	// signals returns the counts that must show it. The running query may hold locks of its own, so the
-	// decision alone would prove nothing.
-	signals func(Counts) []Counts
+	// evidence returns the counts that must each show the write or lock. The running query may hold locks
+	// of its own, so an answer of NotEmpty alone would prove nothing.
+	evidence func(Counts) []Counts
 }
 
 func selfChecks() []selfCheck {
@@ -28,15 +28,15 @@ func selfChecks() []selfCheck {
 	write := func(table string) string { return "CREATE TABLE " + table + " (n int) INSERT " + table + " VALUES (1)" }
 	return []selfCheck{{
 		what: "an application lock", sql: "EXEC sp_getapplock N'" + name + "', 'Exclusive', 'Transaction', 0", ignoreTempdb: true,
-		signals: func(c Counts) []Counts { return []Counts{{AppLocks: c.AppLocks}} },
+		evidence: func(c Counts) []Counts { return []Counts{{AppLocks: c.AppLocks}} },
 	}, {
 		what: "a write to a #table", sql: write("#sluice_inspect"),
-		signals: func(c Counts) []Counts {
+		evidence: func(c Counts) []Counts {
 			return []Counts{{TempdbLogRecords: c.TempdbLogRecords}, {TempdbLocks: c.TempdbLocks}}
 		},
 	}, {
 		what: "a write to a ##table", sql: write("##" + name), ignoreTempdb: true,
-		signals: func(c Counts) []Counts { return []Counts{{SharedTempdbLocks: c.SharedTempdbLocks}} },
+		evidence: func(c Counts) []Counts { return []Counts{{SharedTempdbLocks: c.SharedTempdbLocks}} },
 	}}
 }
 
@@ -52,8 +52,8 @@ func scoped(sql string) string {
 	return "EXEC sp_executesql N'" + strings.ReplaceAll(sql, "'", "''") + "'"
 }
 
-// judge tests the rows of the check's batch, and returns the server's identity.
-func (c selfCheck) judge(rows []string) (server string, err error) {
+// verify tests the rows of the check's batch, and returns the server's identity.
+func (c selfCheck) verify(rows []string) (server string, err error) {
 	if len(rows) == 0 {
 		return "", errMalformed
 	}
@@ -67,13 +67,13 @@ func (c selfCheck) judge(rows []string) (server string, err error) {
 	if err != nil {
 		return "", err
 	}
-	t, listed := r.only(uint16(spid))
+	t, listed := r.soleTransaction(uint16(spid))
 	if !listed || strconv.FormatInt(t.id, 10) != id {
 		return "", fmt.Errorf("%w: the query did not report the transaction with its CURRENT_TRANSACTION_ID()", errSelfTest)
 	}
 	detected := r.decide(uint16(spid), c.ignoreTempdb).State == NotEmpty
-	for _, signal := range c.signals(t.counts) {
-		detected = detected && !signal.empty(c.ignoreTempdb)
+	for _, counts := range c.evidence(t.counts) {
+		detected = detected && !counts.empty(c.ignoreTempdb)
 	}
 	if !detected {
 		return "", fmt.Errorf("%w: the query did not detect %s", errSelfTest, c.what)
@@ -89,7 +89,7 @@ func (query QueryFunc) selfTest() (server string, err error) {
 		if err != nil {
 			return "", err
 		}
-		if server, err = c.judge(rows); err != nil {
+		if server, err = c.verify(rows); err != nil {
 			return "", err
 		}
 	}

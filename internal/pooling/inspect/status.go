@@ -19,7 +19,7 @@ type Mode string
 // The modes.
 const (
 	Off      Mode = "off"
-	Active   Mode = "active" // no obstacle is known; the first question tests the login and the server
+	Active   Mode = "active" // no problem is known; the first question tests the login and the server
 	Inactive Mode = "inactive"
 )
 
@@ -46,24 +46,24 @@ type Status struct {
 	NotEmpty uint64
 }
 
-// Status returns the current status. An obstacle that a query has found is reported until the next query.
+// Status returns the current status. A problem that a query has found is reported until the next query.
 func (in *Inspector) Status() Status {
 	if in == nil {
 		return Status{Mode: Off}
 	}
-	obstacle := in.obstacle()
+	problem := in.precondition()
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	s := Status{Mode: Active, Queries: in.queries.Load(), Empty: in.empty, NotEmpty: in.notEmpty}
-	if obstacle == nil {
-		obstacle = in.problem
+	if problem == nil {
+		problem = in.problem
 	}
-	reason, detail := explain(obstacle)
-	resting := !in.running && !time.Now().Before(in.notBefore) && len(in.pending) == 0
+	reason, detail := explain(problem)
+	idle := !in.running && !time.Now().Before(in.notBefore) && len(in.pending) == 0
 	switch {
 	case !in.Enabled():
 		s.Mode = Off
-	case reason != "" && (reason != BackingOff || !resting):
+	case reason != "" && (reason != BackingOff || !idle):
 		s.Mode = Inactive
 		s.Reason = reason
 		s.Detail = detail
@@ -71,8 +71,8 @@ func (in *Inspector) Status() Status {
 	return s
 }
 
-// obstacle returns what prevents a round from even connecting, or nil.
-func (in *Inspector) obstacle() error {
+// precondition returns the error that prevents a round from even connecting, or nil.
+func (in *Inspector) precondition() error {
 	switch {
 	case in.options.Connect == nil:
 		return ErrNoLogin

@@ -26,9 +26,9 @@ func Try(kind roundtrip.Kind, query QueryFunc, timings *roundtrip.Timings) (err 
 }
 
 // Look runs the query once, without a self-test. It returns the answer that an Inspector would give about
-// a session, and the reasons. It is for sluice verify.
+// a session, and the counts behind it. It is for sluice verify.
 func Look(query QueryFunc, spid uint16, ignoreTempdb bool) (Answer, Counts, error) {
 	r, err := query.read()
-	t, _ := r.only(spid)
+	t, _ := r.soleTransaction(spid)
 	return r.decide(spid, ignoreTempdb), t.counts, err
 }

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// Access is the way in which a text uses an object.
+// Access is the way in which SQL text uses an object.
 type Access byte
 
 // The kinds of access. The values are control characters, which Footprint accepts in no name.
@@ -18,7 +18,7 @@ const (
 	Calls                     // a procedure
 )
 
-// Object is a name as a text spells it. Omitted parts are empty.
+// Object is a name as the SQL text spells it. Omitted parts are empty.
 type Object struct {
 	Access                 Access
 	Database, Schema, Name string
@@ -27,8 +27,8 @@ type Object struct {
 // maxNameBytes bounds the names of one Footprint.
 const maxNameBytes = 16 << 10
 
-// Footprint is what a text shows of its effect on a transaction: an obstacle, and the objects whose
-// definitions could hide one. It can be copied, and a few names need no allocation.
+// Footprint is what a batch or definition does to a transaction: its obstacle, and the objects whose
+// definitions could hide another. It can be copied, and a few names need no allocation.
 type Footprint struct {
 	Obstacle Obstacle // the first one found; with Full, a final one takes precedence
 	// Full makes the footprint keep and collect objects until it has a final obstacle.
@@ -152,6 +152,6 @@ func (f *Footprint) Objects() iter.Seq[Object] {
 	}
 }
 
-// Unconfirmed is the T-SQL variable of a confirmation: statements that declare it, and leave it 0 only if
-// the server has found a transaction's objects to be what the node assumes.
+// Unconfirmed is the T-SQL variable that the statements of storedcode.Confirmation declare. They leave it 0
+// only if the server has found that a transaction's objects are what the node assumes.
 const Unconfirmed = "@unconfirmed"

@@ -1,4 +1,4 @@
-// Package readonly names what makes a transaction differ from an empty one.
+// Package readonly lists the reasons why an idle transaction cannot be released.
 //
 // At READ COMMITTED and READ UNCOMMITTED, a plain read keeps no lock or snapshot after its
 // statement. A transaction that has run only such reads can therefore be ended on the server and
@@ -69,8 +69,8 @@ func (o Obstacle) String() string { return explanations[o] }
 // Temporary reports whether the transaction may yet be released without another request.
 func (o Obstacle) Temporary() bool { return o == None || o == Recent || o == CodeNotYetRead }
 
-// Inspectable reports whether the obstacle is only a suspicion, which the server's records of the
-// transaction can refute.
+// Inspectable reports whether the obstacle may be a false alarm, which the server's record of the
+// transaction's locks and writes can refute (package inspect).
 func (o Obstacle) Inspectable() bool {
 	switch o {
 	case Writes, LockHint, OtherStatement, ControlsTransaction, UnreadableCode, CodeUnconfirmed:
@@ -79,7 +79,7 @@ func (o Obstacle) Inspectable() bool {
 	return false
 }
 
-// Final reports whether neither time nor an answer of the server can remove the obstacle.
+// Final reports whether neither time nor an inspection can remove the obstacle.
 func (o Obstacle) Final() bool { return !o.Temporary() && !o.Inspectable() }
 
 // Or returns the first of two obstacles, unless only the second is final.

@@ -17,7 +17,7 @@ type access struct {
 
 type accessAnswer struct {
 	seesAll bool
-	read    moment
+	read    moment // the last event before the query, and the time of its result
 }
 
 // currentAccess returns the last answer, or nil if a permission may have changed since.
@@ -91,7 +91,7 @@ func (v *View) lastAnalysis(triggers bool, name statement.ObjectName) *statement
 	return v.storedSummary(c, triggers, name)
 }
 
-// storedSummary returns a complete summary from c, however old its last check is, unless a change has been
+// storedSummary returns a complete summary from c, however old the last check is, unless a change has been
 // announced since.
 func (v *View) storedSummary(c *catalog, triggers bool, name statement.ObjectName) *statement.Module {
 	unlock := v.lib.lock()

@@ -34,7 +34,7 @@ type catalog struct {
 	overdue         atomic.Bool
 	searchDue       atomic.Bool // the code changed after the last successful search (search.go) began
 	expectsDatabase atomic.Bool // a database that the code uses is unavailable, but may return soon
-	searching       atomic.Bool // a search is pending, and requests wait for it
+	searchAwaited   atomic.Bool // a search is pending, and requests wait for it
 	// othersUnsearched means that the search of another database, whose code the entries include, is due.
 	othersUnsearched atomic.Bool
 	used             atomic.Bool // used since the last routine check; never set on an evicted catalog
@@ -43,7 +43,7 @@ type catalog struct {
 	// The rest is guarded by the library's lock.
 	slot           lruSlot
 	evicted        bool
-	reconnectedAt  uint64            // the last event that only closed all of the bucket's connections, if no change was unchecked then
+	reconnectedAt  uint64            // the last event for a RECONNECT of the whole bucket that found the code unchanged
 	entries        map[string]*entry // by lookup.key; they take precedence over shared summaries
 	shared         codeSetRef
 	databases      map[string]*database // databases that the entries come from; "" is the catalog's own
@@ -56,8 +56,8 @@ type catalog struct {
 	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run
 	checkDue     bool                   // the read task's next run also checks for code changes
 	preload      preload
-	sources      *sources   // nil until an idle transaction needs them
-	side         *sideCheck // nil until a check has been slow
+	sources      *sourceLister // nil until an idle transaction needs them
+	side         *sideCheck    // nil until a check has been slow
 	read, search task
 	readers      readerChoice
 	turn         turn
@@ -193,7 +193,7 @@ func (c *catalog) evict() {
 	c.evicted = true
 	c.names.Store(nil)
 	c.used.Store(false)
-	c.searching.Store(false)
+	c.searchAwaited.Store(false)
 	l.rotation.remove(&c.turn)
 	l.part.remove(&c.slot)
 	delete(l.catalogs, c.key)
@@ -263,7 +263,7 @@ type entry struct {
 	slot       lruSlot
 	catalog    *catalog
 	key        string
-	assumption *statement.Module // the module after Client.Concede; usually nil
+	assumption *statement.Module // the summary that applies after Client.Concede; usually nil
 	retryAt    int64             // when to retry a failed lookup, in Unix nanoseconds
 	failures   uint8
 }
@@ -309,8 +309,8 @@ func (c *catalog) cached(key []byte) result {
 	return c.shared.get(c.lib.cache(), key).result()
 }
 
-// load gives a node its cached result, and reports whether there is one. Code that is not known is
-// looked up again. It takes the library's lock.
+// load gives a node its cached result, and reports whether there is one. A result with codeUnknown
+// does not count. It takes the library's lock.
 func (c *catalog) load(n *node) bool {
 	defer c.lib.lock()()
 	defer c.lib.part.touch(&c.slot)
@@ -354,7 +354,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		key := n.key()
 		e := c.entries[key]
 		if e != nil && e.module != nil && e.knowledge == codeUnknown && n.knowledge != codeUnknown {
-			c.clear(provisionalOnly) // other summaries, and verdicts, may rest on the same rejection
+			c.clear(provisionalOnly) // other summaries and verdicts may depend on the same rejected query
 			e = nil
 		}
 		switch {

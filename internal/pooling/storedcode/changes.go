@@ -27,7 +27,7 @@ type Change struct {
 func (c Change) addsCode() bool { return c.Object.Name != "" && !c.Object.Removes }
 
 // ChangesOf returns the changes of a request that began in the given database. searched means that the
-// verdict knew all of that database's code that depends on the backend.
+// request was analyzed with up-to-date findings of that database's search.
 func ChangesOf(v *statement.Verdict, database string, searched bool) (s ChangeSet) {
 	objects, named := v.ChangedObjects()
 	for _, name := range v.ChangedDatabases() {
@@ -64,7 +64,7 @@ func (s *ChangeSet) Add(c Change) {
 }
 
 // Undone returns the changes that a rollback of s makes. Checks see uncommitted DDL, so a rollback
-// may restore code of which nothing is known any more.
+// may restore code that the catalog has already dropped.
 func (s ChangeSet) Undone() (undone ChangeSet) {
 	for _, c := range s {
 		if c.Object.Name != "" {

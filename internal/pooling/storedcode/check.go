@@ -36,7 +36,7 @@ type database struct {
 	unlistedCascades   bool // names omits the tables whose changes cascade, because no write runs code
 	modules            int  // the number of objects in the stamp
 	defaults           *defaultsStamp
-	listing            *objectListing // set only until source.diff has taken it
+	listing            *objectListing // set only until source.diff has used it
 	names              *statement.Names
 	namesHash          uint64           // hash of the object names
 	queried            *statement.Names // the objects that a search could find; nil if there are none
@@ -100,7 +100,7 @@ func (d *database) withUses() *database {
 var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", ErrNoResult)
 
 type checkOptions struct {
-	likelyChanged bool
+	likelyChanged bool // read the stamp and the names in one query
 	indexed       bool // read an objectListing with the names
 	routine       bool // the check may end with errDefaultsLocked
 }

@@ -149,9 +149,9 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	footprint, _ := v.Footprint()
 	l := Lookup{view: k.view, refs: refs, event: k.event}
 	if transacts {
-		l.purpose = k.footprintsBefore(footprint)
+		l.mode = k.footprintsToAwait(footprint)
 	}
-	if l.purpose != requestNothing {
+	if l.mode != requestNothing {
 		l.read = k.newRead(k.event)
 		l.footprint = *footprint
 	}
@@ -166,9 +166,10 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	return new(l)
 }
 
-// footprintsBefore returns which footprints a request in a transaction waits for. Those of procedures spare
-// it the comparison of clocks. The others can wait, unless the request takes the only connection for them.
-func (k *Client) footprintsBefore(f *readonly.Footprint) walkPurpose {
+// footprintsToAwait returns which footprints a request in a transaction waits for. A procedure's
+// footprint that is read before the call can be confirmed without comparing clocks. Other footprints
+// can be read later, unless the request takes the only connection that could read them.
+func (k *Client) footprintsToAwait(f *readonly.Footprint) requestMode {
 	if k.needsBucketLogin() {
 		if size, _ := k.view.lib.pool(); size == 1 {
 			return requestAll
@@ -236,11 +237,11 @@ type Lookup struct {
 	// The request's names, if it also waits for footprints.
 	footprint readonly.Footprint
 	read      read
-	purpose   walkPurpose
+	mode      requestMode
 }
 
 func (l *Lookup) requestFootprints() progress {
-	_, pending := l.read.walkRequest(&l.footprint, l.purpose)
+	_, pending := l.read.walkRequest(&l.footprint, l.mode)
 	return pending
 }
 
@@ -252,7 +253,7 @@ func (l *Lookup) advance() bool {
 			l.pending = l.view.forDatabase(ref.Database).searchProgress()
 		}
 	}
-	if l.pending.done == nil { // last, because most come with the summaries
+	if l.pending.done == nil { // last, because the lookups for summaries also yield most footprints
 		l.pending = l.requestFootprints()
 	}
 	return l.pending.done != nil

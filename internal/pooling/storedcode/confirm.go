@@ -28,7 +28,8 @@ func Confirmation(conditions ...Query) string {
 }
 
 // callCondition is true if a name means the procedure o, unchanged. The procedure must be in the first
-// schema that the server tries: a dropped one leaves no trace there. OBJECT_ID would wait for locks.
+// schema that the server tries, because a procedure that ran there and was dropped could not be detected.
+// The condition reads sys.objects, because OBJECT_ID would wait for locks.
 func callCondition(name readonly.Object, o *footprint) (q Query) {
 	id, schemaID := "CAST("+q.param(o.id)+" AS int)", "CAST("+q.param(o.schemaID)+" AS int)"
 	q.Text = "EXISTS (SELECT 1 FROM " + bracket(name.Database) + ".sys.objects o WITH (NOLOCK) WHERE o.object_id = " + id + " AND o.schema_id = " + schemaID +
@@ -36,7 +37,7 @@ func callCondition(name readonly.Object, o *footprint) (q Query) {
 	if name.Schema == "" {
 		q.Text += " AND DB_ID() = DB_ID(" + literal(name.Database) + ") AND SCHEMA_ID() = " + schemaID
 	}
-	if l := (lookup{name: name.Name}); l.mayBeSystemCode() { // the system's procedure would win
+	if l := (lookup{name: name.Name}); l.mayBeSystemCode() { // a system procedure would take precedence
 		q.Text += " AND OBJECT_ID(" + q.param("sys."+bracket(name.Name)) + ") IS NULL"
 	}
 	return q

@@ -9,8 +9,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// Most column defaults are constants, and come and go with scratch tables. Only their text shows that, and
-// reading it waits for the locks of DDL. So the text is read only if the set of all defaults has changed.
+// Most column defaults are constants, and are created and dropped with scratch tables. Only a default's text
+// shows that it is constant, and reading the text waits for DDL locks. So a check reads the text only if the
+// set of all defaults has changed.
 
 const (
 	rowDefaults       = 'D' // a fingerprint of all column defaults
@@ -42,8 +43,8 @@ func activeDefaultsQuery(database string) Query {
 
 // defaultsStamp fingerprints a database's column defaults. It is nil if the database has not been read.
 type defaultsStamp struct {
-	active string                 // "" if the text has not been read
-	all    atomic.Pointer[string] // the latest set of defaults that is known to have those active ones
+	active string                 // from rowActiveDefaults; "" if the text has not been read
+	all    atomic.Pointer[string] // the latest rowDefaults value for which active is known to be correct
 }
 
 func parseDefaultsStamp(rows []string) *defaultsStamp {
@@ -71,7 +72,7 @@ func (s *defaultsStamp) advance(later *defaultsStamp) {
 	}
 }
 
-// readDefaults completes a stamp without names, if only its defaults differ from those of old.
+// readDefaults reads the fingerprint of the active defaults, if d differs from old only in its defaults.
 func (d *database) readDefaults(ask queryFunc, name string, old *database) error {
 	if !d.sameModules(old) || d.defaults.same(old.defaults) {
 		return nil

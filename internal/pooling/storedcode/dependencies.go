@@ -13,7 +13,7 @@ type objectKey struct{ schema, name uint32 }
 func newObjectKey(schema, name string) objectKey { return objectKey{partHash(schema), partHash(name)} }
 
 func partHash(part string) uint32 {
-	if part == "" || part == statement.AnyName || !printableASCII(part) { // only the server can compare other names
+	if part == "" || part == statement.AnyName || !printableASCII(part) { // only the server can compare non-ASCII names
 		return 0
 	}
 	return max(uint32(nameHash(part)), 1)
@@ -39,8 +39,8 @@ func (d dependencies) with(l lookup) dependencies {
 	return append(d, newObjectKey(l.schema, l.name))
 }
 
-// noteDependencies records the names in one of a node's definitions. The real analysis skips tables
-// without triggers, so this one assumes that all have some.
+// noteDependencies records the names in one of a node's definitions. The analysis for the summary skips
+// tables without triggers, so this extra pass assumes that every table has triggers.
 func (g *graphRead) noteDependencies(n *node, d definition) {
 	g.analyzeWith(g.databases[n.database].names.WithAnyTable(), n, d, func(l lookup) *statement.Module {
 		n.dependencies = n.dependencies.with(l)

@@ -8,15 +8,15 @@ import (
 // maxFailed bounds the failed lookups that a catalog repeats without being asked.
 const maxFailed = maxBatch
 
-// failures tracks a catalog's lookups whose result is not known. Unlike their entries, it outlasts
-// changes and evictions, so the problem is reported without a gap. The library's lock guards it.
+// failures tracks a catalog's lookups whose result is codeUnknown. Unlike their cache entries, it survives
+// changes and evictions, so the problem is reported continuously. The library's lock guards it.
 type failures struct {
 	lookups []lookup // the least recently attempted first
 	problem *Problem // the latest cause; nil if there are no lookups
 	retryAt time.Time
 
 	answered lookupKind // the kinds of lookups that the server has ever answered
-	conceded bool       // see Client.Concede
+	conceded bool       // Client.Concede has applied withheld summaries
 }
 
 // record notes the result of a lookup. cause may be nil.
@@ -36,9 +36,9 @@ func (f *failures) record(l lookup, k knowledge, cause *Problem, now time.Time) 
 	}
 }
 
-// doubtHidden makes a hidden trigger count as not known, if a client's login has looked it up in place of
-// the bucket's rejected one. The login that is meant to read it has then had no answer.
-func (g *graphRead) doubtHidden(n *node) {
+// markTriggerUnknown gives a hidden trigger the result codeUnknown, if a client's login has looked it up
+// because the server rejects the bucket's login. The bucket's login might be able to read the trigger.
+func (g *graphRead) markTriggerUnknown(n *node) {
 	c := g.source.catalog
 	b := c.lib.login.Load()
 	if n.kind == querySummary || g.databases[n.database].canViewDefinitions || b == nil || !b.rejected() || b.conceded.Load() {
@@ -46,7 +46,7 @@ func (g *graphRead) doubtHidden(n *node) {
 	}
 	n.knowledge = codeUnknown
 	n.assumed = true
-	g.denial = &Problem{Database: c.key.Database, User: c.key.User, Err: ErrPermission, At: time.Now()}
+	g.permissionProblem = &Problem{Database: c.key.Database, User: c.key.User, Err: ErrPermission, At: time.Now()}
 }
 
 // retryFailed repeats failed lookups until one fails again, so that a problem ends even if no client
@@ -74,8 +74,8 @@ func (c *catalog) nextFailed(now time.Time) []lookup {
 	return []lookup{f.lookups[0]}
 }
 
-// withhold keeps the summary of n from requests until the catalog concedes, if it assumes that code
-// which is not known leaves no state. It reports whether it did. The caller holds the library's lock.
+// withhold keeps the summary of n from requests until Client.Concede, if the summary assumes that code
+// whose lookup failed leaves no state. It reports whether it did. The caller holds the library's lock.
 func (c *catalog) withhold(e *entry, n *node) bool {
 	e.assumption = nil
 	if !n.assumed || n.module == nil || c.failures.conceded {
@@ -87,7 +87,7 @@ func (c *catalog) withhold(e *entry, n *node) bool {
 }
 
 // Concede reports that unread-code pins make other clients wait. On a server that always rejects the
-// lookups, they would never end. So triggers, functions and views that have never been readable
+// lookups, those pins would never end. So triggers, functions and views that have never been readable
 // count as hidden from now on, until they are read.
 func (k *Client) Concede() {
 	if k.view != nil && k.view.lib.concede() {

@@ -24,8 +24,8 @@ type footprints struct {
 type footprint struct {
 	kind, schema       string
 	id, schemaID, date string
-	// Bounds of the last change, on the node's clock. modifiedBefore is at most the end of the lookup, so a
-	// later call does not depend on the server's clock.
+	// Bounds of the last change, on the node's clock. modifiedBefore is at most the end of the lookup, so
+	// confirming a call that began after the lookup does not depend on the server's clock.
 	modifiedAfter, modifiedBefore time.Time
 
 	obstacle readonly.Obstacle
@@ -45,11 +45,11 @@ func (f *footprints) size() (n int) {
 	return n
 }
 
-// addFootprints settles the nodes of a batch that ask for footprints. It also derives those of the
+// addFootprints completes the nodes of a batch that ask for footprints. It also derives footprints for the
 // procedures, views and functions that were fetched for their summaries.
 func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []string, sent time.Time) {
 	end, _ := findTaggedRow(rows, rowEnd)
-	hidden := end != string(rowPermission) || batch[0].kind == queryFootprints && g.source.reader.missesObjects(rows)
+	hidden := end != string(rowPermission) || batch[0].kind == queryFootprints && g.source.reader.hasHiddenObjects(rows)
 	for i, n := range batch {
 		if !n.wantsFootprints() {
 			if n.kind == writeSummary || n.database != "" || n.systemScope() != 0 || len(found[i]) == 0 {
@@ -68,7 +68,7 @@ func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []st
 			continue
 		}
 		n.knowledge = codeRead
-		if !g.analyzes(n, func() { n.footprints = newFootprints(found[i], n.kind == callFootprints, sent) }) {
+		if !g.guardAnalyzer(n, func() { n.footprints = newFootprints(found[i], n.kind == callFootprints, sent) }) {
 			n.hide()
 			continue
 		}

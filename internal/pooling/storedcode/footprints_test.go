@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// call is read for a request that waits for its lookup.
+// call is like readRig.read, for a request that waits for its lookup.
 func (r *readRig) call(text string) *readTransaction {
 	k := &readTransaction{rig: r}
 	if l := k.Request(k.analyze(text), true); l != nil {

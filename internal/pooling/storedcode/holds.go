@@ -101,7 +101,7 @@ func (h *holders) attemptEnded() {
 	}
 }
 
-// wakeAll makes the pinned clients look at their code again.
+// wakeAll makes the pinned clients check whether their code has been read.
 func (h *holders) wakeAll() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -153,7 +153,8 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	return k.follow(next)
 }
 
-// FollowReads is Follow for the lookups that the last CheckReads has requested. If there are none, it is Unfollow.
+// FollowReads is like Follow, for the lookups that the last CheckReads has requested. If there are none,
+// it calls Unfollow.
 func (k *Client) FollowReads(r *Reads, wake func()) (reading bool) {
 	if !r.AwaitsLookup() {
 		k.Unfollow()

@@ -2,8 +2,8 @@ package storedcode
 
 import "sluice.internal/sluice.git/actors/statement"
 
-// knowledge is the result of a lookup or a search. Only codeRead proves anything. The values
-// ascend, so a result that rests on several others has their minimum.
+// knowledge says whether a lookup or a search could read the code. Only codeRead proves anything. The
+// values ascend, so a result that depends on several others has their minimum.
 type knowledge uint8
 
 const (

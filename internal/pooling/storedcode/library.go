@@ -2,6 +2,15 @@
 // leave behind. A Library reads definitions in the background, on connections of its own, and
 // caches their summaries. Each client accesses them through a Client, which also tracks the
 // code that has run before it was read. See DESIGN.md.
+//
+// The package uses these terms:
+//   - A summary (statement.Module) is the session state that a piece of code can leave.
+//   - A footprint tells whether code prevents the release of a transaction, and which names it uses.
+//   - A catalog is the cache for one database. A reader is a login with which it is filled.
+//   - An event is an announced change of code. Events are numbered.
+//   - A stamp is a fingerprint of a database's objects. A check is the query that compares it.
+//   - A search scans all definitions for uses of @@SPID and login values. Its results are findings.
+//   - The source list names the objects that run code when a query reads them, such as views.
 package storedcode
 
 import (

@@ -2,11 +2,11 @@ package storedcode
 
 import "time"
 
-// Whatever the library has read is outdated by a change event. Checks find the changes that were not
+// A change event invalidates what the library has read. Checks find the changes that were not
 // announced, but they do not see permissions, computed columns or security policies. Results that
 // depend on those also expire: the source list, a login's access, and provisional entries.
 
-// uncheckedLifetime is how long such a result is used.
+// uncheckedLifetime is how long a result is used if checks cannot confirm it.
 const uncheckedLifetime = time.Minute
 
 // moment is a time, and the number of the last change event then.
@@ -18,7 +18,7 @@ type moment struct {
 func (l *Library) now() moment { return moment{l.events.Load(), time.Now()} }
 
 // includes reports whether a query that began after the event "read" has seen the catalog's changes up to
-// the event "use". Later changes are concurrent with the use and are ignored; otherwise frequent DDL
+// the event "use". Later changes are concurrent with the request and are ignored; otherwise frequent DDL
 // would keep a request waiting.
 func (c *catalog) includes(read, use uint64) bool { return read >= min(c.changedAt.Load(), use) }
 

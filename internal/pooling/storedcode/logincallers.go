@@ -12,11 +12,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// One call of HOST_NAME() makes every transaction of its database need a backend with the client's name.
+// One call of HOST_NAME() makes every transaction of its database need a backend with the client's host name.
 // The server can only find the word, so the matching definitions are read until one really has a call.
 // A definition beyond these limits is assumed to have one.
 const (
-	maxCandidates   = 10_000 // modules, and as many defaults
+	maxCandidates   = 10_000 // applies to modules and to column defaults separately
 	maxCallerPages  = 16
 	firstCallerPage = 64 << 10 // bytes; usually the first definition decides
 	maxCallerPage   = MaxResponse / 2
@@ -95,7 +95,7 @@ func mentionedIn(text string) (values statement.LoginValues) {
 	return values
 }
 
-// addCaller records a module for those of the values that have none yet.
+// addCaller records a module as the caller of each of the values that has no caller yet.
 func (f *findings) addCaller(module string, values statement.LoginValues) {
 	for _, value := range searchedValues {
 		if values&value&^f.login == 0 {

@@ -25,11 +25,11 @@ type objectEvent struct {
 	event uint64
 }
 
-// objectTracking is a catalog's record of single objects. It is written under the library's lock.
+// objectTracking is a catalog's record of changes to individual objects. It is written under the library's lock.
 type objectTracking struct {
 	pending   pendingChanges
 	unchecked atomic.Bool    // pending is not empty; requests read this without the lock
-	awaited   uint64         // the last event for which a request needs those checked
+	awaited   uint64         // a request waits for a check of the pending changes up to this event
 	index     *objectIndex   // the objects at the last check; may be nil
 	overlap   *searchOverlap // nil if the changes during the last search are not known
 	checkedAt time.Duration  // when the last complete check began, since clockStart
@@ -97,7 +97,7 @@ func (d *database) reachOf(o statement.ObjectChange, uses map[string]statement.B
 		return reachesAll
 	case o.Name == "":
 		return reachesNothing
-	case findings{uses: uses}.name(newObjectKey("", o.Name)):
+	case findings{uses: uses}.mention(newObjectKey("", o.Name)):
 		return reachesAll
 	case o.Removes && !d.names.Has(utf16Of(o.Name)):
 		return reachesNothing
@@ -107,8 +107,8 @@ func (d *database) reachOf(o statement.ObjectChange, uses map[string]statement.B
 	return reachesDependents
 }
 
-// name reports whether the findings may be about an object.
-func (f findings) name(k objectKey) bool {
+// mention reports whether the findings may include an object.
+func (f findings) mention(k objectKey) bool {
 	for name := range f.uses {
 		if partHash(name) == k.name {
 			return true
@@ -122,9 +122,9 @@ func (f findings) name(k objectKey) bool {
 	return false
 }
 
-// awaitsCheck reports whether a reference depends on an unchecked change up to the given event. settled
+// awaitsCheck reports whether a reference depends on an unchecked change up to the given event. complete
 // means that no lookup can add to its dependencies. The caller holds the library's lock.
-func (v *View) awaitsCheck(c *catalog, ref statement.Reference, event uint64) (awaits, settled bool) {
+func (v *View) awaitsCheck(c *catalog, ref statement.Reference, event uint64) (awaits, complete bool) {
 	n := c.names.Load()
 	if !c.objects.unchecked.Load() || n == nil {
 		return false, true
@@ -145,8 +145,8 @@ func (v *View) unaffected(c *catalog, triggers bool, name statement.ObjectName, 
 		return true
 	}
 	defer v.lib.lock()()
-	awaits, settled := v.awaitsCheck(c, referenceTo(triggers, name), event)
-	return settled && !awaits
+	awaits, complete := v.awaitsCheck(c, referenceTo(triggers, name), event)
+	return complete && !awaits
 }
 
 // objectCheckDue reports whether a request waits for changed objects to be checked. The caller holds the
@@ -162,7 +162,7 @@ func (c *catalog) objectsChecked(event uint64) {
 	if pending.events == nil {
 		return
 	}
-	for _, e := range c.entries { // the stamp does not show what these depend on
+	for _, e := range c.entries { // the stamp does not cover permissions or computed columns
 		if e.module == nil || (e.provisional || e.footprints != nil) && pending.affect(e.dependencies, event) {
 			e.evict()
 		}

@@ -12,12 +12,12 @@ import (
 
 const (
 	// A database gets an index if its bucket has at most fewDatabases in use, or if it has manyModules.
-	// Others probably have one tenant each, and code sets make their migrations cheaper than an index would.
+	// Other databases probably have one tenant each, and code sets make their migrations cheaper than an index would.
 	fewDatabases = 16
 	manyModules  = 5000
 	// indexesDivisor limits all indexes to a fraction of the cache.
 	indexesDivisor = 3
-	// maxDiff is how many old and new versions of objects one check handles singly.
+	// maxDiff is how many old and new versions of objects one check handles individually.
 	maxDiff = 2 * maxBatch * maxQueries
 )
 
@@ -39,12 +39,12 @@ func (c *catalog) setIndex(x *objectIndex) {
 // objectDiff is the difference between two states of a catalog's own database.
 type objectDiff struct {
 	from, to *objectIndex // either may be nil
-	complete bool         // only the changed objects differ
-	exact    bool         // also, the last search still applies, so only their dependents are outdated
+	complete bool         // the states differ only in the objects that changed lists
+	exact    bool         // complete, and the findings still apply, so only those objects' dependents are outdated
 	changed  []indexedObject
 }
 
-// diff compares a new state, which must not be shared yet, with old, which may be nil. After any failure, the
+// diff compares own, which no other goroutine may see yet, with old, which may be nil. After any failure, the
 // result is not exact.
 func (s source) diff(old, own *database) objectDiff {
 	c, cache, listing := s.catalog, s.catalog.lib.cache(), own.listing
@@ -52,7 +52,7 @@ func (s source) diff(old, own *database) objectDiff {
 	unlock := c.lib.lockOnce()
 	defer unlock()
 	d := objectDiff{from: c.objects.index}
-	found, searched, sharesCode := c.searchFindings, !c.searchDue.Load(), c.sharesWithTenants()
+	found, searched, sharesCode := c.searchFindings, !c.searchDue.Load(), c.hasSharedCode()
 	unlock()
 	room := cache.Limit()/indexesDivisor - int(cache.indexBytes.Load()) + d.from.size()
 	if listing == nil || listing.count() > maxIndexed || indexBytes(listing.count()) > room {
@@ -66,17 +66,17 @@ func (s source) diff(old, own *database) objectDiff {
 	if err != nil {
 		return d
 	}
-	index, changed, settled := listing.index(objects, known)
+	index, changed, stable := listing.index(objects, known)
 	d.to = index
-	if !settled && own.hasReliableStamp() {
+	if !stable && own.hasReliableStamp() {
 		own.stamp += recentMark
 	}
-	if d.from == nil || sharesCode || len(changed) > maxDiff || !own.sameRules(old) {
+	if d.from == nil || sharesCode || len(changed) > maxDiff || !own.sameAnalysisInputs(old) {
 		return d
 	}
 	d.changed = changed
 	d.complete = true
-	d.exact = searched && s.keepsFindings(found, changed)
+	d.exact = searched && s.findingsStillApply(found, changed)
 	return d
 }
 
@@ -93,21 +93,22 @@ func (c *catalog) recordDiff(d objectDiff) {
 	c.setIndex(d.to)
 }
 
-// catchUp returns the latest state to which the findings of a search of an earlier one apply. Without it,
-// a search that takes longer than the pause between changes would never count.
-func (s source) catchUp(searched *database, found findings) *database {
+// latestCoveredState returns the catalog's current state if the findings for the state "searched" still
+// apply to it, and otherwise searched. Without this, a search that takes longer than the interval between
+// changes would never be accepted.
+func (s source) latestCoveredState(searched *database, found findings) *database {
 	c := s.catalog
 	unlock := c.lib.lock()
 	own, overlap, indexed := c.databases[""], c.objects.overlap, c.objects.index != nil
 	unlock()
-	if own != searched && indexed && overlap != nil && s.keepsFindings(found, overlap.changed) {
+	if own != searched && indexed && overlap != nil && s.findingsStillApply(found, overlap.changed) {
 		return own
 	}
 	return searched
 }
 
-// sharesWithTenants reports whether the catalog is one of several databases with equal code.
-func (c *catalog) sharesWithTenants() bool {
+// hasSharedCode reports whether the catalog is one of several databases with equal code.
+func (c *catalog) hasSharedCode() bool {
 	if c.shared.set == nil || len(c.lib.affected) == 1 {
 		return false
 	}
@@ -117,8 +118,8 @@ func (c *catalog) sharesWithTenants() bool {
 	return c.shared.set.wasShared
 }
 
-// sameRules reports whether equal definitions have equal summaries and keys in both states. o may be nil.
-func (d *database) sameRules(o *database) bool {
+// sameAnalysisInputs reports whether equal definitions have equal summaries and keys in both states. o may be nil.
+func (d *database) sameAnalysisInputs(o *database) bool {
 	return o != nil && d.status == o.status && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables &&
 		d.severalSchemas == o.severalSchemas && d.unlistedCascades == o.unlistedCascades && d.ddlTriggers == o.ddlTriggers
 }
@@ -141,12 +142,12 @@ func changedTextQuery(database string, ids []int32, denials bool) Query {
 	return q
 }
 
-// keepsFindings searches the changed definitions. It returns false if a search of all might have other
+// findingsStillApply searches the changed definitions. It returns false if a full search might have other
 // findings, or if an object that seems dropped may only be hidden.
-func (s source) keepsFindings(found findings, changed []indexedObject) bool {
+func (s source) findingsStillApply(found findings, changed []indexedObject) bool {
 	var ids []int32
 	for _, o := range changed {
-		if found.name(o.objectKey) {
+		if found.mention(o.objectKey) {
 			return false
 		}
 		ids = append(ids, o.id)

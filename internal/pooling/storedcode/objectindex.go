@@ -139,7 +139,7 @@ func sumsOf(objects []indexedObject) (sums [indexGroups]groupSum) {
 	return sums
 }
 
-// complete returns all objects. It takes the groups whose sums are unchanged from old.
+// complete returns all objects. It copies the groups with unchanged sums from old, and queries the others.
 func (l *objectListing) complete(ask queryFunc, database string, old []indexedObject) ([]indexedObject, error) {
 	if len(l.objects) < firstListing {
 		return l.objects, nil
@@ -174,16 +174,17 @@ func (l *objectListing) complete(ask queryFunc, database string, old []indexedOb
 	return objects, nil
 }
 
-// index returns the index of the result of complete, and the old and new versions of the objects that
-// differ from old. Unless settled is true, the next check must read the index even if the stamp is equal.
-func (l *objectListing) index(objects, old []indexedObject) (x *objectIndex, changed []indexedObject, settled bool) {
+// index builds an index of objects, which come from complete. It also returns the old and new versions of
+// the objects that differ from old. Unless stable is true, the next check must read the index even if the
+// stamp is equal.
+func (l *objectListing) index(objects, old []indexedObject) (x *objectIndex, changed []indexedObject, stable bool) {
 	x = &objectIndex{slices.Clone(objects)}
 	missing := make(map[indexedObject]bool, len(old))
 	for _, o := range old {
 		missing[o] = true
 	}
 	sums := sumsOf(objects)
-	settled = sums == l.sums
+	stable = sums == l.sums
 	for i, o := range objects {
 		if missing[o] && !o.recent {
 			delete(missing, o)
@@ -193,11 +194,11 @@ func (l *objectListing) index(objects, old []indexedObject) (x *objectIndex, cha
 		// An object that has changed after the sums were read may be newer than the check's table names.
 		if o.recent || sums[o.group()] != l.sums[o.group()] {
 			x.objects[i].recent = true
-			settled = false
+			stable = false
 		}
 	}
 	for o := range missing {
 		changed = append(changed, o)
 	}
-	return x, changed, settled
+	return x, changed, stable
 }

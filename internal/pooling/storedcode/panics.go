@@ -28,8 +28,8 @@ func (w *worker) guard(f func() error) error {
 	return err
 }
 
-// analyzes runs the analyzer on a definition, and reports whether it has returned.
-func (g *graphRead) analyzes(n *node, analyze func()) bool {
+// guardAnalyzer runs the analyzer on a definition, and reports whether it has returned.
+func (g *graphRead) guardAnalyzer(n *node, analyze func()) bool {
 	run := func() error {
 		analyze()
 		return nil

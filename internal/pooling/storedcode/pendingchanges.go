@@ -28,7 +28,7 @@ func (p *pendingChanges) add(e objectEvent) {
 	}
 }
 
-// patternsFor returns the parts of patterns that match a part of a key.
+// patternsFor returns the two values in a keyPattern that match the schema or name of a dependency.
 func patternsFor(part uint32) [2]int64 {
 	if part == 0 {
 		return [2]int64{everyPart, 0}

@@ -29,14 +29,14 @@ type preload struct {
 	attempts atomic.Int32
 	missedAt atomic.Pointer[time.Time] // when the catalog last needed a lookup; may be nil
 
-	// The rest outlasts changes of the code, and is guarded by the library's lock.
-	answeredAt [maxPreloadAttempts]time.Time // when the last attempts that did not time out ended, oldest first
+	// The rest survives changes of the code, and is guarded by the library's lock.
+	answeredAt [maxPreloadAttempts]time.Time // end times of the last attempts without a timeout, oldest first
 	refused    bool                          // the last run of the read task failed, but did not time out
 }
 
-// recordRun notes the result of a run of the read task, given whether a preload was due. A pool of one has
-// no other connection for its transactions, so there a timeout counts as an attempt too.
-func (c *catalog) recordRun(preloads bool, err error) {
+// recordPreloadOutcome notes the result of a run of the read task, given whether a preload was due. A pool of
+// one has no other connection for its transactions, so there a timeout counts as an attempt too.
+func (c *catalog) recordPreloadOutcome(preloads bool, err error) {
 	size, _ := c.lib.pool()
 	defer c.lib.lock()()
 	p := &c.preload

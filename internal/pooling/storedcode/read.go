@@ -31,7 +31,7 @@ var noEffectSummary, missingSummary = statement.Nothing(), statement.Missing()
 type node struct {
 	lookup
 	result
-	assumed       bool // the summary treats code that is not known as hidden; see Client.Concede
+	assumed       bool // the summary treats code whose lookup has failed as hidden; see Client.Concede
 	cached        bool // the summary (module) came from the catalog's cache
 	fetched       bool
 	failed        bool // a query for the node has failed, or a prefetch did not find it
@@ -57,8 +57,8 @@ type graphRead struct {
 	fullyVisible     map[string]bool // by database: the login sees every object
 	unreadableReason string          // why the first unreadable procedure cannot be read
 
-	answered lookupKind // the kinds of lookups that the server has answered
-	denial   *Problem   // set by doubtHidden
+	answered          lookupKind // the kinds of lookups that the server has answered
+	permissionProblem *Problem   // set by markTriggerUnknown
 
 	modules, bytes, queries int
 }
@@ -115,7 +115,7 @@ func (g *graphRead) run(needed, optional []lookup) error {
 		case n.module != nil, g.overBudget() && together:
 			continue
 		case g.overBudget():
-			n.module = statement.Unreadable(n.name + " references more code than Sluice analyzes")
+			n.module = statement.Unreadable(n.name + " references more code than Sluice guardAnalyzer")
 			n.dependencies = dependencies{{}}
 			n.knowledge = codeHidden
 			n.assumed = false
@@ -129,7 +129,7 @@ func (g *graphRead) run(needed, optional []lookup) error {
 	defer c.lib.lock()()
 	c.failures.answered |= g.answered
 	for _, n := range roots[:len(needed)] {
-		c.failures.record(n.lookup, n.knowledge, cmp.Or(g.source.worker.problem, g.denial, c.problem), time.Now())
+		c.failures.record(n.lookup, n.knowledge, cmp.Or(g.source.worker.problem, g.permissionProblem, c.problem), time.Now())
 		if n.exists && !n.provisional && !g.overBudget() && !n.anyTable() && n.kind != querySummary {
 			c.lib.addPopular(n.lookup)
 		}
@@ -309,9 +309,9 @@ func (g *graphRead) retry(batch []*node, err error) {
 	}
 }
 
-// reject settles a node whose query the server has rejected. A procedure gets the summary of a hidden
-// one, which keeps its callers' connections until it is read. Other hidden code does not, so there that
-// summary is only an assumption.
+// reject completes a node whose query the server has rejected. A procedure gets the summary of a hidden
+// procedure, which pins its callers until it is read. Hidden triggers, views and functions pin no client,
+// so that summary applies to them only after Client.Concede.
 func (g *graphRead) reject(n *node, err error) {
 	c := g.source.catalog
 	unlock := c.lib.lock()
@@ -457,7 +457,7 @@ func (g *graphRead) add(n *node, d definition) {
 		m = noEffectSummary
 	case n.indirect() && !d.hasText:
 		m = n.hide()
-		g.doubtHidden(n)
+		g.markTriggerUnknown(n)
 	case !d.hasText || d.kind == "PC" || d.kind == "X":
 		why := "is not T-SQL; list it in pool.stateless_procedures if it leaves no session state"
 		if d.kind != "PC" && d.kind != "X" {

@@ -34,7 +34,7 @@ func (c *catalog) runRead(ctx context.Context, w *worker) error {
 		}
 		return err
 	})
-	c.recordRun(preloads, err)
+	c.recordPreloadOutcome(preloads, err)
 	if err == nil && w.queryCount == asked && w.problem == nil {
 		return nil // no query ran (all lookups are cached or backing off), so an earlier failure stays recorded
 	}
@@ -73,7 +73,7 @@ func (s source) update(wanted map[wantedRef]struct{}, checkDue bool) (hidden str
 	if hidden, err = s.read(c.lookupsFor(summaries)); err != nil {
 		return hidden, err
 	}
-	if _, err = s.read(footprints, nil); err != nil { // last, because most have come with the summaries
+	if _, err = s.read(footprints, nil); err != nil { // last, because the lookups for summaries also yield most footprints
 		return hidden, err
 	}
 	if len(wanted) == 0 && !s.worker.awaited {
@@ -135,7 +135,7 @@ func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (sear
 	case !c.searchFails():
 		c.problem = nil
 	}
-	return !c.evicted && (c.searchDue.Load() && (err == nil || c.searching.Load()) || c.othersUnsearched.Load() && err == nil)
+	return !c.evicted && (c.searchDue.Load() && (err == nil || c.searchAwaited.Load()) || c.othersUnsearched.Load() && err == nil)
 }
 
 // searchFails reports whether the last attempt of a search that is due has failed.
@@ -217,7 +217,7 @@ func (s source) refresh(needed bool) error {
 	spent := s.worker.queryTime
 	if result == nil {
 		result = s.checkOwn(start)
-	} else { // its queries count as this task's
+	} else { // the sideCheck's queries count as this task's
 		s.worker.queryCount += result.queries
 		s.worker.queryTime += result.queryTime
 	}
@@ -278,7 +278,7 @@ func (s source) refresh(needed bool) error {
 		if own.status == readable {
 			c.prefetch = prefetchDue
 		}
-		c.searching.Store(c.searchDue.Load() && !c.search.overran)
+		c.searchAwaited.Store(c.searchDue.Load() && !c.search.overran)
 		c.publish()
 		c.clear(func(e *entry) bool {
 			d := after[databaseOfKey(e.key)]

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// maxReads bounds the names of one transaction that are not yet known to be plain, and its procedures.
+	// maxReads bounds the names of one transaction that may still hide an obstacle, and its procedures.
 	maxReads = 1024
-	// settleEvery is after how many new names a transaction drops the plain ones without being idle.
-	settleEvery = 64
+	// resolveEvery is the number of new names after which a busy transaction drops those that hide no obstacle.
+	resolveEvery = 64
 	// confirmTablesAfter is how long a name waits for a lookup before the server is asked whether it is a plain
 	// table. That needs no other connection or login, but is slow in a large database.
 	confirmTablesAfter = 250 * time.Millisecond
@@ -27,30 +27,31 @@ var clockStart = time.Now()
 type Reads struct{ set *readSet }
 
 type readSet struct {
-	obstacleSearch
-	waits   bool // as of the last settle, a lookup may still find an obstacle
-	refused bool // as of the last settle, a pending name is hidden or its lookup was rejected
+	firstObstacle
+	waits   bool // as of the last resolve, a lookup may still find an obstacle
+	refused bool // as of the last resolve, a pending name is hidden or its lookup was rejected
 	cursors readonly.Cursors
 	pending []read
 
-	// What the last settle was waiting for.
+	// The lookups that the last resolve has requested.
 	unread  []string // databases
 	attempt progress
 }
 
-// obstacleSearch keeps the first obstacle. A full search goes on after one that the server could refute.
-type obstacleSearch struct {
+// firstObstacle keeps the first obstacle that is noted. If full is set, analysis continues after an
+// obstacle that an inspection could refute, because a final one may follow.
+type firstObstacle struct {
 	obstacle readonly.Obstacle
 	full     bool
 }
 
-func (s *obstacleSearch) note(o readonly.Obstacle) {
+func (s *firstObstacle) note(o readonly.Obstacle) {
 	if !s.ended() {
 		s.obstacle = s.obstacle.Or(o)
 	}
 }
 
-func (s *obstacleSearch) ended() bool {
+func (s *firstObstacle) ended() bool {
 	return s.obstacle != readonly.None && (!s.full || s.obstacle.Final())
 }
 
@@ -60,8 +61,8 @@ type read struct {
 	view    *View     // nil if the client has no access to stored code
 	first   time.Time // before its first request was sent
 	last    moment    // the time when its last request began, and the last event when it ended
-	missing string    // the message of the server if the request has failed for a name that did not exist
-	refuted time.Time // when the server refused its condition, so that older footprints are outdated; may be zero
+	missing string    // the text of error 208 (invalid object name), if the request failed with it
+	refuted time.Time // when its Confirmation failed, so that older footprints are outdated; may be zero
 }
 
 // newRead returns a read by the current request, without its name.
@@ -71,12 +72,12 @@ func (k *Client) newRead(event uint64) read {
 }
 
 // walkRequest reports whether the names in a request that has yet to run lead to a missing footprint.
-func (p read) walkRequest(f *readonly.Footprint, purpose walkPurpose) (incomplete bool, pending progress) {
+func (p read) walkRequest(f *readonly.Footprint, mode requestMode) (incomplete bool, pending progress) {
 	if f.Obstacle != readonly.None {
 		return false, pending
 	}
 	for p.Object = range f.Objects() {
-		if w := p.walk(purpose, false); w.incomplete() {
+		if w := p.walk(mode, false); w.incomplete() {
 			incomplete = true
 			pending = pending.or(w.pending)
 		}
@@ -87,7 +88,7 @@ func (p read) walkRequest(f *readonly.Footprint, purpose walkPurpose) (incomplet
 // RecordReads adds a request that has run, with its first error or nil. It must precede the next Begin.
 func (k *Client) RecordReads(r *Reads, v *statement.Verdict, failure *tds.ServerError) {
 	if r.set == nil {
-		r.set = &readSet{obstacleSearch: obstacleSearch{full: true}}
+		r.set = &readSet{firstObstacle: firstObstacle{full: true}}
 	}
 	s := r.set
 	s.full = s.full && v.FullFootprint()
@@ -125,8 +126,8 @@ func (s *readSet) add(next read) {
 		s.note(readonly.UnreadableCode)
 	default:
 		s.pending = append(s.pending, next)
-		if len(s.pending)%settleEvery == 0 {
-			s.settle()
+		if len(s.pending)%resolveEvery == 0 {
+			s.resolve()
 		}
 	}
 }
@@ -140,7 +141,7 @@ func (k *Client) CheckReads(r *Reads) (o readonly.Obstacle, confirm string) {
 	if s == nil {
 		return readonly.None, ""
 	}
-	conditions := s.settle()
+	conditions := s.resolve()
 	switch {
 	case s.obstacle != readonly.None:
 		return s.obstacle, ""
@@ -155,7 +156,7 @@ func (k *Client) CheckReads(r *Reads) (o readonly.Obstacle, confirm string) {
 // Full reports whether every request was recorded with statement.Judge.FullFootprint.
 func (r *Reads) Full() bool { return r.set != nil && r.set.full }
 
-// Complete reports whether the last CheckReads has had all the code that can be read.
+// Complete reports whether the last CheckReads needed no further lookup.
 func (r *Reads) Complete() bool { return r.set != nil && !r.set.waits }
 
 // AwaitsAccess reports whether the last obstacle from CheckReads may pass, as after a GRANT.
@@ -166,8 +167,8 @@ func (r *Reads) AwaitsAccess() bool {
 // AwaitsLookup reports whether the last CheckReads has requested a lookup.
 func (r *Reads) AwaitsLookup() bool { return r.set != nil && r.set.attempt.done != nil }
 
-// Refuted records that the server has found the condition of CheckReads false. The footprints may be
-// outdated, so the names are looked up once more. After a second refusal, the obstacle stays.
+// Refuted records that the server has found the Confirmation from CheckReads false. The footprints may be
+// outdated, so the names are looked up once more. After a second failure, the obstacle is permanent.
 func (r *Reads) Refuted() {
 	s := r.set
 	if s.wasRefuted() {
@@ -184,8 +185,9 @@ func (s *readSet) wasRefuted() bool {
 	return slices.ContainsFunc(s.pending, func(p read) bool { return !p.refuted.IsZero() })
 }
 
-// settle drops the names that are plain without a condition, and requests the missing lookups.
-func (s *readSet) settle() (conditions []Query) {
+// resolve follows the pending names through the footprints, and requests the missing lookups. It drops the
+// names that hide no obstacle and need no confirmation, and returns the conditions for the server to confirm.
+func (s *readSet) resolve() (conditions []Query) {
 	s.waits = false
 	s.refused = false
 	s.unread = nil
@@ -222,13 +224,13 @@ func (s *readSet) settle() (conditions []Query) {
 	return conditions
 }
 
-// wasMissing reports whether the server has said that an object did not exist, so that no earlier version of it
-// can have run. In every language, the message has the name as the text spells it.
+// wasMissing reports whether the server has reported that an object did not exist, so that no earlier version
+// can have run. In every language, the error message has the name as the request spells it.
 func (p read) wasMissing(name string) bool {
 	return strings.Contains(p.missing, "'"+name+"'") || strings.Contains(p.missing, "."+name+"'")
 }
 
-// mayConfirmAsTable is false for an observer, which cannot ask the server.
+// mayConfirmAsTable is false in observe mode, where the client cannot query the server.
 func (p read) mayConfirmAsTable() bool {
 	return p.Access != readonly.Calls && p.Database == "" && p.view.place.User != "" && time.Since(p.first) >= confirmTablesAfter
 }

@@ -295,7 +295,7 @@ func TestReadsAreBounded(t *testing.T) {
 			k.read(fmt.Sprintf("SELECT a FROM t%d EXEC reader", i))
 			synctest.Wait()
 		}
-		if n := len(k.reads.set.pending); n > settleEvery {
+		if n := len(k.reads.set.pending); n > resolveEvery {
 			t.Errorf("%d names are kept", n)
 		}
 		k.expect("many tables", readonly.None)

@@ -16,31 +16,31 @@ const (
 	maxWalkProcedures = 32
 )
 
-// walkPurpose says which missing footprints a walk requests.
-type walkPurpose uint8
+// requestMode says which missing footprints a walk requests.
+type requestMode uint8
 
 const (
-	requestNothing walkPurpose = iota
+	requestNothing requestMode = iota
 	requestCalls               // the walk also ignores all other names
 	requestAll
 )
 
-// use is a name together with the schema of the module that contains it, or "" for a request.
-type use struct {
+// nameUse is a name together with the schema of the module that contains it, or "" for a request.
+type nameUse struct {
 	readonly.Object
 	home      string
-	otherUser bool // of any footprint that has led to the name
+	otherUser bool // a module on the path to the name may run as another user
 }
 
 // readWalk follows a name through the cached footprints.
 type readWalk struct {
-	read    read
-	purpose walkPurpose
-	seen    []use
+	read read
+	mode requestMode
+	seen []nameUse
 
-	obstacleSearch
+	firstObstacle
 	unknown    bool     // a lookup has no result yet
-	refused    bool     // the obstacle is a lookup that has read nothing, which a later one may do
+	refused    bool     // the obstacle is code that a lookup could not read; a later lookup may succeed
 	listed     bool     // a source list has one of the names
 	unread     []string // the databases whose catalogs lack a footprint
 	pending    progress
@@ -52,9 +52,9 @@ type calledProcedure struct {
 	code *footprint
 }
 
-func (p read) walk(purpose walkPurpose, full bool) readWalk {
-	w := readWalk{read: p, purpose: purpose, obstacleSearch: obstacleSearch{full: full}}
-	w.visit(use{Object: p.Object}, p.view.place.Database)
+func (p read) walk(mode requestMode, full bool) readWalk {
+	w := readWalk{read: p, mode: mode, firstObstacle: firstObstacle{full: full}}
+	w.visit(nameUse{Object: p.Object}, p.view.place.Database)
 	return w
 }
 
@@ -62,21 +62,21 @@ func (p read) walk(purpose walkPurpose, full bool) readWalk {
 func (w *readWalk) incomplete() bool { return w.unknown && !w.ended() }
 
 // visit follows a name that is used in the given database.
-func (w *readWalk) visit(name use, database string) {
+func (w *readWalk) visit(name nameUse, database string) {
 	name.Database = cmp.Or(name.Database, database)
 	called := name.Access == readonly.Calls
 	if len(w.seen) == maxWalkNames || len(w.procedures) > maxWalkProcedures || called && name.Schema == statement.AnyName {
 		w.note(readonly.UnreadableCode)
 		return
 	}
-	if w.ended() || w.purpose == requestCalls && !called || slices.Contains(w.seen, name) {
+	if w.ended() || w.mode == requestCalls && !called || slices.Contains(w.seen, name) {
 		return
 	}
 	w.seen = append(w.seen, name)
 	view := w.read.view.forDatabase(name.Database)
 	unlock := view.lib.lock()
 	objects, known := w.find(view, name)
-	if known == codeHidden && w.purpose == requestAll { // a permission may have changed since
+	if known == codeHidden && w.mode == requestAll { // a permission may have changed since
 		w.renew(view, view.lib.now())
 	}
 	unlock()
@@ -96,13 +96,13 @@ func (w *readWalk) visit(name use, database string) {
 			if o.kind != "U" && o.modifiedAfter.After(w.read.first) && !w.read.wasMissing(name.Name) {
 				w.note(readonly.CodeUnconfirmed)
 			}
-			w.enter(&objects[i], name)
+			w.visitUses(&objects[i], name)
 		}
 	}
 }
 
 // visitCall follows the procedure that a name probably means. The server's confirmation proves that it does.
-func (w *readWalk) visitCall(view *View, name use, objects []footprint) {
+func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 	schema := name.home
 	if known := view.schema.Load(); known != nil && schema == "" {
 		schema = *known
@@ -115,42 +115,42 @@ func (w *readWalk) visitCall(view *View, name use, objects []footprint) {
 	o := &objects[max(i, 0)]
 	name.Schema = cmp.Or(name.Schema, name.home)
 	w.procedures = append(w.procedures, calledProcedure{name.Object, o})
-	w.enter(o, name)
+	w.visitUses(o, name)
 	if o.modifiedBefore.After(w.read.first) { // an earlier version may have run, and written
 		w.note(readonly.CodeUnconfirmed)
 	}
 }
 
-// enter follows the names in the object that the name "from" means.
-func (w *readWalk) enter(o *footprint, from use) {
+// visitUses follows the names in o, which is the object that the name "from" resolves to.
+func (w *readWalk) visitUses(o *footprint, from nameUse) {
 	w.note(o.obstacle)
 	for _, name := range o.uses {
-		next := use{name, o.schema, from.otherUser || o.otherUser}
+		next := nameUse{name, o.schema, from.otherUser || o.otherUser}
 		if name.Schema != statement.AnyName || next.otherUser || o.kind == "SN" && name.Access == readonly.Calls {
 			w.visit(next, from.Database)
 			continue
 		}
 		next.Schema = ""
-		for _, next.home = range o.homes(from) {
+		for _, next.home = range o.schemasFor(from) {
 			w.visit(next, from.Database)
 		}
 	}
 }
 
-// homes returns where a name is looked up if its schema depends on the user, and that is the client's
-// login. It resolves as in a request. The server's rule for a synonym's base object is not documented, so
-// the schemas of the synonym and of the module that names it count too. Every lookup includes dbo.
-func (o *footprint) homes(from use) []string {
-	homes := []string{""}
+// schemasFor returns the schemas in which to look up a name that the client's own login resolves; ""
+// is its default schema. The server's rule for a synonym's base object is not documented, so the
+// schemas of the synonym and of the module that names it count too. Every lookup includes dbo.
+func (o *footprint) schemasFor(from nameUse) []string {
+	schemas := []string{""}
 	if o.kind == "SN" {
-		homes = append(homes, from.home, o.schema)
+		schemas = append(schemas, from.home, o.schema)
 	}
-	return slices.DeleteFunc(homes, func(home string) bool { return home == "dbo" })
+	return slices.DeleteFunc(schemas, func(home string) bool { return home == "dbo" })
 }
 
 // find returns the objects behind a name. If they are not known, it requests the next stage: a check, the
 // source list, the default schema or the definitions. The caller holds the library's lock.
-func (w *readWalk) find(v *View, name use) ([]footprint, knowledge) {
+func (w *readWalk) find(v *View, name nameUse) ([]footprint, knowledge) {
 	c, last := v.attach(), w.read.last
 	if !c.usableAt(last.event) {
 		w.submit(v, &c.read)
@@ -164,13 +164,13 @@ func (w *readWalk) find(v *View, name use) ([]footprint, knowledge) {
 	l.kind = callFootprints
 	names, notBefore := dependencies{}.with(l), w.read.refuted
 	if name.Access != readonly.Calls {
-		s := c.useSources()
+		s := c.ensureSources()
 		list, encoded := s.list, utf16Of(name.Name)
 		listed := list.has(encoded)
 		w.listed = w.listed || listed
 		w.renew(v, last)
 		switch {
-		case !s.cover(last, uncheckedLifetime):
+		case !s.validAt(last, uncheckedLifetime):
 			return nil, codeUnknown
 		case list.refused:
 			return nil, codeHidden
@@ -213,30 +213,30 @@ func (w *readWalk) load(v *View, l lookup, notBefore time.Time) ([]footprint, kn
 		c.lib.part.touch(&c.slot)
 		return e.footprints.objects, codeRead
 	}
-	if w.purpose != requestNothing && c.needsLookup(l, time.Now()) {
+	if w.mode != requestNothing && c.needsLookup(l, time.Now()) {
 		c.want(wantedRef{view: v, footprints: l})
 		w.submit(v, &c.read)
 	}
 	return nil, codeUnknown
 }
 
-// renew requests a check and a source list, where the last one will soon be too old for a read at m.
+// renew requests a new check and a new source list, each only if the last will soon be too old at m.
 func (w *readWalk) renew(v *View, m moment) {
 	c := v.current.Load()
-	if w.purpose != requestAll {
+	if w.mode != requestAll {
 		return
 	}
 	if !c.usableAt(m.event) || m.at.Sub(c.turn.confirmed) >= sourcesRenewal || c.recheckDue(m.at) {
 		c.checkDue = c.checkDue || !c.read.running()
 		w.submit(v, &c.read)
 	}
-	if s := c.useSources(); !s.cover(m, sourcesRenewal) {
+	if s := c.ensureSources(); !s.validAt(m, sourcesRenewal) {
 		w.submit(v, &s.task)
 	}
 }
 
 func (w *readWalk) submit(v *View, t *task) {
-	if w.purpose != requestNothing {
+	if w.mode != requestNothing {
 		v.use(nil)
 		w.pending = w.pending.or(v.lib.submit(t, requested))
 	}

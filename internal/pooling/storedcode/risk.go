@@ -47,7 +47,7 @@ func (k *Client) NeedsOtherConnection(v *statement.Verdict) bool {
 }
 
 // lacksFootprints reports whether a request reads code that only the bucket's login could still look up. It
-// asks the cache what CheckReads will ask after the request.
+// follows the same footprints as CheckReads will after the request.
 func (k *Client) lacksFootprints(v *statement.Verdict) (lacks bool) {
 	if footprint, _ := v.Footprint(); k.needsBucketLogin() {
 		lacks, _ = k.newRead(k.event).walkRequest(footprint, requestNothing)

@@ -128,8 +128,8 @@ type searcher struct {
 	worker   *worker
 	database string
 	state    *database
-	// tolerates is how much may be hidden from a reader that is not partial. Beyond that, search
-	// returns ErrPermission.
+	// tolerates is how much code may be hidden from a login, unless reader.partial is set. Beyond that,
+	// search returns ErrPermission.
 	tolerates hiding
 	known     *findings // the findings, if another search of this state has them already
 
@@ -229,7 +229,7 @@ func (s *searcher) run(ctx context.Context, c *catalog, after func(source)) erro
 	})
 }
 
-// finish records the error of run, and schedules later attempts of its task. The caller holds the
+// finish records the error of run, and sets the pause and queue for the next attempt of t. The caller holds the
 // library's lock.
 func (s *searcher) finish(c *catalog, t *task, err error) {
 	if err != nil && s.worker.problem != nil {
@@ -245,7 +245,7 @@ func (s *searcher) finish(c *catalog, t *task, err error) {
 // startSearch submits the searches that are due. The caller holds the library's lock.
 func (c *catalog) startSearch() {
 	if !c.searchDue.Load() || c.lib.submit(&c.search, routine).done == nil {
-		c.searching.Store(false)
+		c.searchAwaited.Store(false)
 	}
 	for _, s := range c.otherSearches {
 		s.serve(c)
@@ -294,7 +294,7 @@ func (c *catalog) runSearch(ctx context.Context, w *worker) error {
 			s.manifest = cache.manifestFor(newCodeKey(s.digest, own, s.findings), from.ask, c.key.Database)
 			proven = s.manifest != nil && s.manifest.digest == s.digest && !s.manifest.unhashed && s.unchanged(from.ask)
 		}
-		own = from.catchUp(s.state, s.findings)
+		own = from.latestCoveredState(s.state, s.findings)
 		if own != s.state {
 			s.manifest = nil // it may describe the earlier state
 		}
@@ -304,7 +304,7 @@ func (c *catalog) runSearch(ctx context.Context, w *worker) error {
 	s.finish(c, &c.search, err)
 	current := c.databases[""] == own
 	if current || err != nil || c.search.overran {
-		defer c.searching.Store(false)
+		defer c.searchAwaited.Store(false)
 	}
 	if !s.succeeded || c.evicted {
 		return err

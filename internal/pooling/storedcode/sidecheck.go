@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// slowCheck is the duration of a check from which the next routine one is a sideCheck.
+// slowCheck is a threshold: after a check that took this long, the next routine check is a sideCheck.
 const slowCheck = 50 * time.Millisecond
 
-// sideCheck runs the queries of a routine check beside the catalog's read task, so that lookups do not
+// sideCheck runs the queries of a routine check concurrently with the catalog's read task, so that lookups do not
 // wait for the scan of a large database. Only the read task applies the result. The library's lock
 // guards it.
 type sideCheck struct {
 	catalog *catalog
 	task    task
-	result  *checkResult // nil unless one waits for the read task
+	result  *checkResult // nil unless the read task has yet to apply it
 }
 
-// checkStart is what a check of a catalog's own database begins with.
+// checkStart holds the inputs of a check of a catalog's own database.
 type checkStart struct {
 	begun   time.Time
 	event   uint64    // the last change event that the check covers
@@ -108,8 +108,8 @@ func (k *sideCheck) run(ctx context.Context, w *worker) error {
 	return nil
 }
 
-// takeCheckDue reports whether the read task must now check the catalog. Whoever has set checkDue needs a
-// check that begins afterwards, so the result of a sideCheck is then dropped.
+// takeCheckDue reports whether the read task must now check the catalog. The caller that set checkDue needs
+// a check that begins later, so the result of a sideCheck is then dropped.
 func (c *catalog) takeCheckDue() bool {
 	due := c.checkDue || c.objectCheckDue()
 	c.checkDue = false
@@ -119,8 +119,8 @@ func (c *catalog) takeCheckDue() bool {
 	return due || c.side != nil && c.side.result != nil
 }
 
-// take returns the result if it can stand for the given check by r, and otherwise nil. It cannot if a
-// request needs a newer check, or if another one has overtaken it. k may be nil.
+// take returns the result if it can replace the given check by r, and otherwise nil. It cannot if a
+// request needs a newer check, or if a later check has already ended. k may be nil.
 func (k *sideCheck) take(start checkStart, r reader) *checkResult {
 	if k == nil || k.result == nil {
 		return nil

@@ -99,7 +99,7 @@ func (g *graphRead) summarize(component []*node) bool {
 // any node or callee cannot be shared, every node's analysis is set to nil.
 func completeAnalyses(component []*node) {
 	unlisted := func(n *node) bool { return n.analysis == nil || n.provisional || len(n.module.Unread()) > 0 }
-	obstructs := func(to *node) bool { return unlisted(to) && !to.addsNothing() }
+	obstructs := func(to *node) bool { return unlisted(to) && !to.isBackendIndependent() }
 	local := slices.ContainsFunc(component, func(n *node) bool { return unlisted(n) || slices.ContainsFunc(n.edges, obstructs) })
 	for _, n := range component {
 		if local {
@@ -109,7 +109,7 @@ func completeAnalyses(component []*node) {
 		n.analysis.module = n.module
 		n.analysis.dependencies = n.dependencies
 		for _, to := range n.edges {
-			if !to.addsNothing() {
+			if !to.isBackendIndependent() {
 				n.analysis.callees = append(n.analysis.callees, to.analysis)
 			}
 		}
@@ -169,7 +169,7 @@ func (g *graphRead) userSchema(n *node, d definition) (schema string) {
 	if n.scope != inDefault || n.anyUser {
 		return ""
 	}
-	g.analyzes(n, func() {
+	g.guardAnalyzer(n, func() {
 		if f := statement.FootprintOf(d.text, d.kind == "P" || d.kind == "TR"); !f.Impersonates && !f.Partial {
 			schema = n.schema
 		}
@@ -190,7 +190,7 @@ func (g *graphRead) analyzeWith(names *statement.Names, n *node, d definition, c
 		code.schema = d.userSchema
 	}
 	switch {
-	case g.analyzes(n, func() { m = analyzeDefinition(statement.Judge{Code: code}, n, d) }):
+	case g.guardAnalyzer(n, func() { m = analyzeDefinition(statement.Judge{Code: code}, n, d) }):
 		return m
 	case n.indirect():
 		return n.hide()

@@ -10,11 +10,12 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// Most names in a query are plain tables, which need no lookup. The source list has the others. It is not
-// part of a check, because only transactions need it, and its query scans all columns.
+// Most names in a query are plain tables, which need no lookup. The source list has the other names. It is not
+// part of a check, because only transactions need it, and its query scans all columns. For the same
+// reason it has its own task: in the read task, it would delay the lookups that requests wait for.
 
 const (
-	// sourcesRenewal is the age from which the use of a list starts the next one.
+	// sourcesRenewal is the age at which using a source list starts the query for a new one.
 	sourcesRenewal = uncheckedLifetime * 3 / 4
 
 	sourceTypes = "('V', 'SN', 'FN', 'IF', 'TF', 'FS', 'FT', 'AF', 'ET')"
@@ -28,7 +29,7 @@ type sourceList struct {
 	begun    moment
 	ended    time.Time
 	modules  *statement.Names
-	tables   *statement.Names // the objects whose changes no check sees
+	tables   *statement.Names // tables with computed columns or security predicates, and other objects outside the stamp
 	policies bool
 	refused  bool // the query was rejected, or a DENY hides objects, so no name is known to be plain
 }
@@ -38,8 +39,8 @@ func (l *sourceList) has(name []byte) bool {
 	return l != nil && (l.modules.Has(name) || l.tables.Has(name))
 }
 
-// sources keeps a catalog's source list up to date. The library's lock guards it.
-type sources struct {
+// sourceLister keeps a catalog's source list up to date. The library's lock guards it.
+type sourceLister struct {
 	catalog *catalog
 	task    task
 	list    *sourceList    // may be nil
@@ -54,17 +55,17 @@ func (c *catalog) resetSources() {
 	c.sources = nil
 }
 
-// useSources creates the sources on first use, because most catalogs never need them.
-func (c *catalog) useSources() *sources {
+// ensureSources creates the sourceLister on first use, because most catalogs never need one.
+func (c *catalog) ensureSources() *sourceLister {
 	if c.sources == nil {
-		c.sources = &sources{catalog: c}
+		c.sources = &sourceLister{catalog: c}
 		c.sources.task.job = c.sources.run
 	}
 	return c.sources
 }
 
 // current returns the list, or nil. Like add and size, it accepts a nil receiver.
-func (s *sources) current() *sourceList {
+func (s *sourceLister) current() *sourceList {
 	if s == nil {
 		return nil
 	}
@@ -79,7 +80,7 @@ func (c *catalog) hasPolicies() bool {
 }
 
 // add lists a changed object.
-func (s *sources) add(e objectEvent) {
+func (s *sourceLister) add(e objectEvent) {
 	switch {
 	case s == nil:
 	case len(s.changed.events) == maxDiff:
@@ -89,7 +90,7 @@ func (s *sources) add(e objectEvent) {
 	}
 }
 
-func (s *sources) size() int {
+func (s *sourceLister) size() int {
 	if s == nil {
 		return 0
 	}
@@ -99,17 +100,17 @@ func (s *sources) size() int {
 	return s.list.modules.Size() + s.list.tables.Size() + s.changed.size()
 }
 
-// cover reports whether the list has seen every change before m, and was younger than maxAge then.
-func (s *sources) cover(m moment, maxAge time.Duration) bool {
+// validAt reports whether the list has seen every change before m, and was younger than maxAge then.
+func (s *sourceLister) validAt(m moment, maxAge time.Duration) bool {
 	return s.list != nil && s.catalog.fresh(s.list.begun, m, maxAge)
 }
 
-func (s *sources) run(ctx context.Context, w *worker) error {
+func (s *sourceLister) run(ctx context.Context, w *worker) error {
 	c := s.catalog
 	unlock := c.lib.lockOnce()
 	defer unlock()
 	now := c.lib.now()
-	needless := c.sources != s || s.cover(now, sourcesRenewal)
+	needless := c.sources != s || s.validAt(now, sourcesRenewal)
 	unlock()
 	if needless {
 		return nil
@@ -160,7 +161,7 @@ func readSources(ask queryFunc, database string, r reader) (*sourceList, error) 
 	}
 	return &sourceList{
 		modules: statement.NewNames(taggedRows(rows, rowQueried), nil), tables: statement.NewNames(taggedRows(rows, rowTable), nil),
-		policies: policies, refused: r.missesObjects(rows),
+		policies: policies, refused: r.hasHiddenObjects(rows),
 	}, nil
 }
 
@@ -173,9 +174,9 @@ func predicatesJoin(sys string) string {
 	return " JOIN " + sys + "security_predicates k ON k.target_object_id = o.object_id"
 }
 
-// seesUsableObjects returns a condition that is true if no DENY hides an object from the login. One on
-// the server hides all of them. The denials of other users can be told apart only in the current database;
-// id is the expression for the ID of the one in question.
+// seesUsableObjects returns a condition that is true if no DENY hides an object from the login. A
+// server-level DENY hides all objects. Outside the current database, a DENY to any user counts, because
+// the login's roles cannot be tested there. id is an expression for the database's ID.
 func seesUsableObjects(sys, id string) string {
 	return "EXISTS (SELECT 1 FROM " + sys + "objects WITH (NOLOCK) WHERE type IN ('U', 'V', 'P', 'SN'))" +
 		" AND NOT EXISTS (SELECT 1 FROM " + sys + "database_permissions WITH (NOLOCK) WHERE state = 'D' AND type IN ('VW', 'CL')" +
@@ -186,7 +187,7 @@ func usableSelect(database string) string {
 	return "SELECT N'U' WHERE " + seesUsableObjects(bracket(database)+".sys.", "DB_ID("+literal(database)+")")
 }
 
-// missesObjects evaluates a usableSelect. As in a search, denials are taken not to concern the bucket's login.
-func (r reader) missesObjects(rows []string) bool {
+// hasHiddenObjects evaluates a usableSelect. As in a search, no DENY is assumed to apply to the bucket's login.
+func (r reader) hasHiddenObjects(rows []string) bool {
 	return r.bucket == nil && !slices.Contains(rows, string(rowUsable))
 }

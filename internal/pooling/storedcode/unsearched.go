@@ -2,7 +2,7 @@ package storedcode
 
 import "sluice.internal/sluice.git/actors/statement"
 
-// A search that has not ended proves nothing. Meanwhile, the objects that it could find are read by
+// Until a search has ended, its findings may be outdated. Meanwhile, the objects that it could find are read by
 // name when a request or a module names them (querySummary).
 
 // searchedTypes are the objects, besides column defaults, that a search can find.
@@ -40,8 +40,8 @@ func listedSummary(names *statement.Names, name []byte, queried bool) *statement
 	return nil
 }
 
-// addsNothing reports whether n only confirms that an unsearched object does not depend on the backend.
+// isBackendIndependent reports whether n only confirms that an unsearched object does not depend on the backend.
 // Its callers then have the summaries that they would have after the search.
-func (n *node) addsNothing() bool {
+func (n *node) isBackendIndependent() bool {
 	return n.kind == querySummary && n.knowledge == codeRead && n.module.Same(noEffectSummary)
 }

@@ -293,7 +293,7 @@ func (v *View) searchProgress() (p progress) {
 		return p
 	}
 	defer v.lib.lock()()
-	if c.searching.Load() {
+	if c.searchAwaited.Load() {
 		p = c.search.searchProgress()
 	}
 	for _, s := range c.otherSearches {
@@ -302,7 +302,7 @@ func (v *View) searchProgress() (p progress) {
 	return p
 }
 
-func (c *catalog) mayAwaitSearch() bool { return c.searching.Load() || c.othersUnsearched.Load() }
+func (c *catalog) mayAwaitSearch() bool { return c.searchAwaited.Load() || c.othersUnsearched.Load() }
 
 func (t *task) searchProgress() progress {
 	p := t.progress()
