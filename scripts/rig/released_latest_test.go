@@ -28,7 +28,8 @@ func sameResponsesAsLatest(t *testing.T, p programs) {
 			err = nil
 		}
 		f := fieldTypes{}
-		if f.addJSONValues(out); err != nil || len(f) == 0 {
+		f.addJSONValues(out)
+		if err != nil || len(f) == 0 {
 			t.Fatalf("%s status: %v\n%s", program, err, out)
 		}
 		return f
