@@ -23,7 +23,7 @@ var names = [obstacleCount]string{
 	Failed:              "failed",
 	Pinned:              "pinned",
 	SilencedState:       "silenced_state",
-	LastValue:           "last_value",
+	UnrestorableValue:   "last_value",
 	Server:              "server",
 	Disabled:            "raised",
 }

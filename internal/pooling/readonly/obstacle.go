@@ -26,12 +26,12 @@ const (
 	CodeNotYetRead // the only obstacle of analysis that can end before the transaction does
 	CodeUnconfirmed
 
-	Recent
+	NotIdleLongEnough
 	NotDeferred
 	Failed
 	Pinned
 	SilencedState
-	LastValue
+	UnrestorableValue
 	Server
 	Disabled
 	obstacleCount
@@ -53,12 +53,12 @@ var explanations = [obstacleCount]string{
 	UnreadableCode:      "it has run code that Sluice cannot read",
 	CodeNotYetRead:      "it has run code that Sluice has not read yet",
 	CodeUnconfirmed:     "the server has not confirmed that its procedures are unchanged",
-	Recent:              "its last request has only just ended",
+	NotIdleLongEnough:   "its last request has only just ended",
 	NotDeferred:         "a SQL statement began it on the server",
 	Failed:              "a request in it failed or was cancelled",
 	Pinned:              "the client is pinned",
 	SilencedState:       "it has session state that pins.silence lists",
-	LastValue:           "a value such as @@ROWCOUNT could not be restored",
+	UnrestorableValue:   "a value such as @@ROWCOUNT could not be restored",
 	Server:              "the server does not behave like SQL Server",
 	Disabled:            "pins.raise lists transaction",
 }
@@ -67,7 +67,7 @@ var explanations = [obstacleCount]string{
 func (o Obstacle) String() string { return explanations[o] }
 
 // Temporary reports whether the transaction may yet be released without another request.
-func (o Obstacle) Temporary() bool { return o == None || o == Recent || o == CodeNotYetRead }
+func (o Obstacle) Temporary() bool { return o == None || o == NotIdleLongEnough || o == CodeNotYetRead }
 
 // Inspectable reports whether the obstacle may be a false alarm, which the server's record of the
 // transaction's locks and writes can refute (package inspect).

@@ -17,7 +17,7 @@ func TestObstacleIsBlamedOnItsStatement(t *testing.T) {
 		obstacle  readonly.Obstacle
 		want      string
 	}{
-		{true, "read", readonly.Recent, ""},
+		{true, "read", readonly.NotIdleLongEnough, ""},
 		{false, "write", readonly.Writes, "write"},
 		{false, "read", readonly.Writes, "write"},
 		{false, "save", readonly.Nested, "save"},

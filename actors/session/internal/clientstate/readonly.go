@@ -108,7 +108,7 @@ func (s *State) ForgetTransaction() {
 func (s *State) SessionObstacle() readonly.Obstacle {
 	o := cmp.Or(s.obstacle, s.currentObstacle())
 	if o == readonly.None && s.lastValue() != idle.NoLastValue {
-		return readonly.LastValue
+		return readonly.UnrestorableValue
 	}
 	return o
 }
@@ -121,7 +121,7 @@ func (s *State) currentObstacle() readonly.Obstacle {
 	case s.hasLastingPin(), s.parseFailed, !s.session.Settings.Executes():
 		return readonly.Pinned
 	case s.doubt != 0 && s.lastValue() != idle.NoLastValue:
-		return readonly.LastValue
+		return readonly.UnrestorableValue
 	case s.doubt != 0:
 		return readonly.Failed
 	}

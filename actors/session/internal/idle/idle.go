@@ -123,7 +123,7 @@ func inTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	switch {
 	case (c.Obstacle == readonly.None && (wanted || idleLongEnough) || inspects) && !c.Done.Has(CheckCode):
 		d.Step = CheckCode
-		d.Obstacle = cmp.Or(c.Obstacle, readonly.Recent)
+		d.Obstacle = cmp.Or(c.Obstacle, readonly.NotIdleLongEnough)
 	case inspects && c.Inspection == InspectNow && !c.Done.Has(Inspect):
 		d.Step = Inspect
 	case c.LastValue != NoLastValue && c.Obstacle.Temporary():
@@ -136,7 +136,7 @@ func inTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) De
 		d.After = c.Due
 	default:
 		if idle < MinIdle {
-			d.Obstacle = cmp.Or(c.Obstacle, readonly.Recent)
+			d.Obstacle = cmp.Or(c.Obstacle, readonly.NotIdleLongEnough)
 		} else if c.AwaitsLookup {
 			d.Obstacle = cmp.Or(c.Obstacle, readonly.CodeNotYetRead)
 		}
@@ -158,7 +158,7 @@ func nextReview(c *Client, idle time.Duration) time.Duration {
 
 // withLastValue decides for a transaction that, as far as is known, keeps its backend only for a LastValue.
 func withLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
-	d := Decision{Reason: InTransaction, Obstacle: readonly.LastValue}
+	d := Decision{Reason: InTransaction, Obstacle: readonly.UnrestorableValue}
 	othersWait := cause == Timer && demand == Urgent || cause == Observed
 	switch {
 	case c.LastValue == ExpectedLastValue:

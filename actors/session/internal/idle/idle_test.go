@@ -125,9 +125,9 @@ func TestOnlyACheckedReaderLosesItsTransaction(t *testing.T) {
 func TestReaderIsShownAsSuchOnceItsCodeIsKnown(t *testing.T) {
 	checked := Steps(0).With(CheckCode)
 	for want, c := range map[readonly.Obstacle]Client{
-		readonly.Recent:         {},
-		readonly.CodeNotYetRead: {Done: checked, AwaitsLookup: true},
-		readonly.None:           {Done: checked},
+		readonly.NotIdleLongEnough: {},
+		readonly.CodeNotYetRead:    {Done: checked, AwaitsLookup: true},
+		readonly.None:              {Done: checked},
 	} {
 		c.Reason = InTransaction
 		if d := Next(&c, Timer, Quiet, MinIdle); d.Obstacle != want {

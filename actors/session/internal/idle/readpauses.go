@@ -22,7 +22,7 @@ type ReadPauses struct {
 
 // BeginIdle records the first decision after a request that leaves the client with a backend.
 func (r *ReadPauses) BeginIdle(d Decision) {
-	r.afterRead = d.Reason == InTransaction && (d.Obstacle == readonly.None || d.Obstacle == readonly.Recent)
+	r.afterRead = d.Reason == InTransaction && (d.Obstacle == readonly.None || d.Obstacle == readonly.NotIdleLongEnough)
 }
 
 // EndIdle records the time that the client was idle before a request.

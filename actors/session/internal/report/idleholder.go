@@ -13,7 +13,7 @@ const minIdleHold = time.Second
 
 // obstacle returns why an idle client's transaction cannot be released, or None.
 func (s Status) obstacle() readonly.Obstacle {
-	if s.Phase != phase.Idle || s.Transaction == 0 || !s.LeasesPerRequest || s.Obstacle == readonly.Recent {
+	if s.Phase != phase.Idle || s.Transaction == 0 || !s.LeasesPerRequest || s.Obstacle == readonly.NotIdleLongEnough {
 		return readonly.None
 	}
 	return s.Obstacle

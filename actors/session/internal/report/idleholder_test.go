@@ -18,7 +18,7 @@ func TestIdleHold(t *testing.T) {
 		"a possible write":  {func(*Status) {}, "transaction_writes"},
 		"a brief hold":      {func(s *Status) { s.Usage.Backend.Held-- }, ""},
 		"a reader":          {func(s *Status) { s.Obstacle = readonly.None }, ""},
-		"a recent reader":   {func(s *Status) { s.Obstacle = readonly.Recent }, ""},
+		"a recent reader":   {func(s *Status) { s.Obstacle = readonly.NotIdleLongEnough }, ""},
 		"a past obstacle":   {func(s *Status) { s.Transaction = 0 }, ""},
 		"a running request": {func(s *Status) { s.Phase = phase.Busy }, ""},
 		"an unread result":  {func(s *Status) { s.Phase, s.Unread = phase.Busy, blockedWriteThreshold }, "unread_result"},
