@@ -61,7 +61,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"serversession.Protocol": {"packetSize encoding", "", ""},
 	"response.Format":        {"Version ColumnEncryption SensitivityRank", "", ""},
 	"backend.Traits":         {"Silent Uncounted OneLevel Contextless Keyless Seedless Keeps Lasting LastingInside", "", ""},
-	"storedcode.Client":      {"", "view counted", "event version begun callsUnsearched ddl holder hidden"},
+	"storedcode.Client":      {"", "view counted", "event version begun callsUnsearched pending holder hidden"},
 	"txstate.Machine": {
 		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending clientGone failedBackends",
 	},

@@ -22,6 +22,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	r.run.sent = c.conn.Now()
 	f.start = r.run.sent
 	f.forwarded = 0
+	f.refill = relay.NewRefill(c.lease.Conn.Answer.PacketSize, c.conn.PacketSize())
 	f.unparsable = c.state.OutOfStep()
 	r.run.long = !r.msg.complete
 	f.translator = c.tran.Translator(c.machine.Transaction())
@@ -126,6 +127,7 @@ type relayedResponse struct {
 	walker          tds.Walker
 	message         relay.Message
 	omitted         omissions
+	refill          relay.Refill
 	translator      deferred.Translator
 	held            heldPackets
 	start           time.Time        // when the request was sent
@@ -143,6 +145,7 @@ func (f *relayedResponse) Follow(b []byte, from, at int, h tds.Header) (moved in
 	payload := b[at+tds.HeaderSize : at+h.Length]
 	hold = f.walk(payload) || !h.EOM() && f.mayContainFinalDone(payload)
 	moved = f.omitted.strip(b, from, at, h)
+	f.refill.Note(h, moved)
 	if h.EOM() {
 		f.checkParsed(f.walker.EndOfMessage())
 	}
@@ -328,7 +331,7 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 		clearEOM(prefix)
 		packets = append(prefix, packets...)
 	}
-	return f.forward(packets, eom)
+	return f.refill.Send(packets, eom, f.forward)
 }
 
 // Sent implements relay.Follower. Received stops the relay at the final message, so Sent is called

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/statement"
@@ -128,6 +129,7 @@ func (r *request) free() {
 	f := &r.response
 	f.summary = response.Summary{}
 	f.held = nil
+	f.refill = relay.Refill{}
 	f.translator = deferred.Translator{}
 	f.omitted = omissions{cuts: f.omitted.cuts[:0]}
 	f.writtenAt = time.Time{}
