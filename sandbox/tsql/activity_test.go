@@ -3,6 +3,7 @@ package tsql
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // valuesOf returns the rows that a query selects, as "a b; c d". Each must be one string.
@@ -68,6 +69,19 @@ func TestGlobalTableOfATransaction(t *testing.T) {
 	if got := valuesOf(t, writer, "SELECT CONCAT(OBJECT_ID('tempdb..##g'), '')"); got != "" {
 		t.Errorf("table %s outlasts its session", got)
 	}
+}
+
+func TestResetDropsAGlobalTableBesideALongWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := testEngine(t)
+		s, writer := testSession(t, e, 51), testSession(t, e, 52)
+		run(t, s, "CREATE TABLE ##g (n int)")
+		run(t, writer, "CREATE TABLE t (n int) BEGIN TRAN INSERT t VALUES (1)")
+		s.Reset(false)
+		if got := valuesOf(t, writer, "SELECT CONCAT(OBJECT_ID('tempdb..##g'), '')"); got != "" {
+			t.Errorf("table %s outlasts the reset", got)
+		}
+	})
 }
 
 func TestTransactionViewsNeedAGrant(t *testing.T) {

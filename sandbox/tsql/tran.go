@@ -419,10 +419,9 @@ func (s *Session) dropGlobals() {
 		}
 		timeout := s.opts.lockTimeout
 		s.opts.lockTimeout = 5000
-		err := s.writeTable(context.Background(), t, func(st *store) error { return st.control("DROP TABLE IF EXISTS " + t.store) })
+		// If another transaction keeps the write lock, SQLite's table stays, but no name refers to it.
+		_ = s.writeTable(context.Background(), t, func(st *store) error { return st.control("DROP TABLE IF EXISTS " + t.store) })
 		s.opts.lockTimeout = timeout
-		if err == nil || s.closed {
-			s.eng.cat.put(s.eng.tempdb, "dbo", t.name, nil)
-		}
+		s.eng.cat.put(s.eng.tempdb, "dbo", t.name, nil)
 	}
 }
