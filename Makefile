@@ -101,13 +101,18 @@ test-full: ## run the tests at full length, shuffled, with the race detector (ne
 	$(TEST) -shuffle=on -skip Failover $(BOTH_WAYS)
 	cd scripts/dist && $(TEST) -shuffle=on .
 
-# One package at a time, because these tests start fleets and measure them. With earlier
-# releases, the race detector would see only the clients and servers that the other tests
-# use too, so it runs with the latest release alone.
+PROGRAM_TESTS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' .)))
+
+# The packages whose tests put fleets under load, and judge the outcome.
+LOAD_TESTS := ./cmd/node/internal/node/ $(foreach name,bench chaos drivers failover mission overload scenarios tenants,./scripts/$(name)/)
+
+# Load tests run one package at a time. The others mostly wait, so two run at once. With
+# earlier releases, the race detector would see only the code that the other tests use too,
+# so it runs with the latest release alone.
 program: ## test the binary with Redis, HAProxy and Prometheus, and inject faults
-	$(TEST) -shuffle=on -p 1 -parallel 2 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
-	$(RACE_TEST) -p 1 -parallel 2 -run '^TestProgram' -skip 'EarlierRelease/^older_' \
-		$$(grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' . | xargs -n 1 dirname | sort -u)
+	$(TEST) -shuffle=on -p 2 -parallel 2 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
+	$(RACE_TEST) -p 2 -parallel 2 -run '^TestProgram' -skip 'EarlierRelease/^older_' $(filter-out $(LOAD_TESTS),$(PROGRAM_TESTS))
+	$(RACE_TEST) -p 1 -parallel 2 -run '^TestProgram' $(LOAD_TESTS)
 
 # The longest of these tests use a connection or two at a time, which gives the race
 # detector little to find.

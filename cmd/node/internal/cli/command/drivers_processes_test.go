@@ -25,6 +25,7 @@ var bulkDrivers = []string{"go-mssqldb", "tedious", "mssql", "pymssql", "SqlClie
 // started node. An idle client must hold no server connection, whether it has only connected or has
 // run its workload.
 func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
+	t.Parallel()
 	needsEmbedded(t, "it starts a new server for each driver")
 	const processes = 3
 	suites := driverSuites(driversPython(t))

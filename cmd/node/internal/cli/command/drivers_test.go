@@ -20,6 +20,7 @@ import (
 // scripts/drivers; each runs against the embedded server directly, then through nodes in front of
 // it, and the results are compared line by line.
 func TestDriversSeeNoDifference(t *testing.T) {
+	t.Parallel()
 	needsEmbedded(t, "TestDriversOnExternalServer replaces it")
 	python := driversPython(t)
 	certFile, keyFile := nodetest.CertificateFiles(t)

@@ -64,6 +64,7 @@ var (
 
 // Drivers' own requests and common application patterns do not keep a backend outside transactions.
 func TestDriversDoNotPin(t *testing.T) {
+	t.Parallel()
 	needsEmbedded(t, "its expected pins are those of that server")
 	python := driversPython(t)
 	s := nodetest.Server(t, sandbox.Options{})
