@@ -22,6 +22,7 @@ func TestDriversGoOnAfterARestart(t *testing.T) {
 	for _, name := range []string{"dotnet", "jdbc"} {
 		for _, encrypt := range []string{"off", "on"} {
 			t.Run(name+"/encrypt="+encrypt, func(t *testing.T) {
+				t.Parallel()
 				suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == name })].require(t)
 				r := startRestartableNode(t)
 				dsn := fmt.Sprintf("tds://%s:%s@%v/app1?database2=app2&encrypt=%s", nodetest.User, nodetest.Password, r.node.TDS(), encrypt)
@@ -40,6 +41,7 @@ type restarted struct {
 	server          *sandbox.Server
 	node            *nodetest.Node
 	port            int                // the same across restarts
+	restartURL      string             // where a client requests a restart
 	restartRequests chan chan struct{} // restart requests; the inner channel is closed when the node is back
 }
 
@@ -52,7 +54,7 @@ func startRestartableNode(t *testing.T) *restarted {
 		<-back
 	}))
 	t.Cleanup(web.Close)
-	t.Setenv("TDS_RESTART", web.URL)
+	r.restartURL = web.URL
 	return r
 }
 
@@ -65,6 +67,7 @@ func (r *restarted) start() {
 
 // runWithRestarts runs a command, and restarts the node whenever the command requests it.
 func (r *restarted) runWithRestarts(cmd *exec.Cmd) (out string, err error) {
+	cmd.Env = append(cmd.Environ(), "TDS_RESTART="+r.restartURL)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
