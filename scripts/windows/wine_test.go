@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -109,8 +110,18 @@ func (w *wine) command(argv ...string) []string {
 	return slices.Concat([]string{
 		"env", "--ignore-environment", "--chdir=" + w.prefix(), "PATH=" + os.Getenv("PATH"), "HOME=" + w.dir, "TMPDIR=" + w.dir, "LANG=C.UTF-8",
 		"WINEPREFIX=" + w.prefix(), "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe,winedbg.exe=",
-	}, argv)
+	}, withFixedAddresses(), argv)
 }
+
+// withFixedAddresses returns a command prefix that turns address randomization off, unless a container forbids
+// that. Debian's Wine has no preloader, so a random heap can cover 0x7ffe0000, which Windows programs need.
+// Wine then exits with status 1 and no output.
+var withFixedAddresses = sync.OnceValue(func() []string {
+	if exec.Command("setarch", "--addr-no-randomize", "true").Run() != nil {
+		return nil
+	}
+	return []string{"setarch", "--addr-no-randomize"}
+})
 
 // run runs a Windows program, and returns all its output and its exit status.
 func (w *wine) run(t *testing.T, program string, args ...string) (output string, status int) {
