@@ -1,6 +1,7 @@
 package memlimit
 
 import (
+	"context"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -59,6 +60,22 @@ type heapTuner struct {
 	percent   int    // the one in effect; 0 before the first step
 	allocated uint64 // bytes until the previous step
 	release   releaseTimer
+}
+
+// tuneHeap runs a heapTuner until ctx ends, and then restores Go's default.
+func tuneHeap(ctx context.Context, shortOfCPU func() bool) {
+	defer debug.SetGCPercent(defaultGCPercent)
+	tick := time.NewTicker(heapInterval)
+	defer tick.Stop()
+	var h heapTuner
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			h.step(shortOfCPU())
+		}
+	}
 }
 
 // step is called once per heapInterval.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -73,36 +74,25 @@ func (m *Monitor) Reader() func() int64 {
 // Run adjusts the collector until ctx ends, and then restores its settings. If GOGC is set, it adjusts only
 // the limit.
 func (m *Monitor) Run(ctx context.Context, shortOfCPU func() bool) {
-	var limitTicks, heapTicks <-chan time.Time
-	adjustLimit := m.limitAdjuster()
-	if m.limited() {
-		defer m.setGoLimit(m.goLimit)
-		limitTicks = time.Tick(readInterval)
-		adjustLimit()
-	}
-	var heap heapTuner
+	var tuning sync.WaitGroup
+	defer tuning.Wait()
 	if os.Getenv("GOGC") == "" {
-		defer debug.SetGCPercent(defaultGCPercent)
-		heapTicks = time.Tick(heapInterval)
+		tuning.Go(func() { tuneHeap(ctx, shortOfCPU) }) // a Release takes too long for the cgroup's loop
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-limitTicks:
-			adjustLimit()
-		case <-heapTicks:
-			heap.step(shortOfCPU())
-		}
+	if m.limited() {
+		m.followCgroup(ctx)
 	}
 }
 
-// limitAdjuster returns a function that reads the cgroup's use, and applies the plan for it.
-func (m *Monitor) limitAdjuster() func() {
+// followCgroup reads the cgroup's use, and applies the plan for it, until ctx ends.
+func (m *Monitor) followCgroup(ctx context.Context) {
+	defer m.setGoLimit(m.goLimit)
+	tick := time.NewTicker(readInterval)
+	defer tick.Stop()
 	live := admission.NewMemoryReader()
 	var r reading
 	var warned time.Time
-	return func() {
+	for {
 		if u, ok := m.group.usage(); ok {
 			r.usage = u
 			r.resident = resident()
@@ -115,6 +105,11 @@ func (m *Monitor) limitAdjuster() func() {
 			warned = time.Now()
 			m.log.Warn("memory is low, so clients that read slowly keep their server connections",
 				"limit_bytes", m.group.limit, "process_bytes", r.processes, "kernel_bytes", r.kernel)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
 		}
 	}
 }
