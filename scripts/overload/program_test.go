@@ -55,7 +55,7 @@ func checkCounts(t *testing.T, c comparison) {
 	f := c.figures(run.calls, 0)
 	t.Logf("%s: capacity %.1f, %+v", c.name, run.capacity, f)
 	// The capacity of the servers is the only one that other work on the machine cannot change.
-	if c.queryTime > 0 && (len(f.failures) == 0 || f.completed < run.capacity/3) {
+	if f.completed == 0 || c.queryTime > 0 && (len(f.failures) == 0 || f.completed < run.capacity/3) {
 		t.Errorf("%s: %.1f of %.1f calls per second completed; failed calls: %v", c.name, f.completed, run.capacity, f.failures)
 	}
 	for failure, n := range f.failures {
