@@ -75,7 +75,7 @@ API_INTERIM := 16aa93e980386686dd6e3e16b0e408a6fc4c1e54 e641f30f8831bf67a972e934
 	5ee5e76531df065aebff5d09baf350885f759ad3
 
 .DEFAULT_GOAL := help
-.PHONY: help build generate demo test test-full program releases race lint linter lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day atomicity bench pooling mission tenants tenants-full overload failover upgrades drivers external sqlserver pins stack-up stack-down dist clean
+.PHONY: help build generate demo test test-full test-race test-norace program releases race lint linter lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day atomicity bench pooling mission tenants tenants-full overload failover upgrades drivers external sqlserver pins stack-up stack-down dist clean
 
 ##@ Start here
 
@@ -92,13 +92,17 @@ build: ## build bin/sluice and bin/loadgen
 
 ##@ Checks that CI runs
 
-# Redis failovers take as long either way, so they run once. The race detector makes
-# packages CPU-bound, so each gets a processor. More tests at a time would only delay
-# their nodes past the time limits of lookups and logins.
-test-full: ## run the tests at full length, shuffled, with the race detector (needs a C compiler)
+test-full: test-race test-norace ## run the tests at full length, shuffled, with the race detector (needs a C compiler)
+
+# The race detector makes packages CPU-bound, so each gets a processor. More tests at a
+# time would only delay their nodes past the time limits of lookups and logins.
+test-race:
 	$(RACE_TEST) -p $$(getconf _NPROCESSORS_ONLN) -parallel 5 -skip '$(SEPARATE)' $(CONCURRENT)
-	$(TEST) -shuffle=on -skip '$(SEPARATE)' $(SEQUENTIAL)
+
+# Redis failovers take as long without the race detector, so they run only with it.
+test-norace:
 	$(TEST) -shuffle=on -skip Failover $(BOTH_WAYS)
+	$(TEST) -shuffle=on -skip '$(SEPARATE)' $(SEQUENTIAL)
 	cd scripts/dist && $(TEST) -shuffle=on .
 
 PROGRAM_TESTS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' .)))
@@ -110,7 +114,7 @@ LOAD_TESTS := ./cmd/node/internal/node/ $(foreach name,bench chaos drivers failo
 # earlier releases, the race detector would see only the code that the other tests use too,
 # so it runs with the latest release alone.
 program: ## test the binary with Redis, HAProxy and Prometheus, and inject faults
-	$(TEST) -shuffle=on -p 2 -parallel 2 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
+	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
 	$(RACE_TEST) -p 2 -parallel 2 -run '^TestProgram' -skip 'EarlierRelease/^older_' $(filter-out $(LOAD_TESTS),$(PROGRAM_TESTS))
 	$(RACE_TEST) -p 1 -parallel 2 -run '^TestProgram' $(LOAD_TESTS)
 

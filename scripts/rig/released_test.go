@@ -59,6 +59,7 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 	releases := releasetest.All()
 	for _, r := range releases {
 		t.Run(r.TestName(), func(t *testing.T) {
+			t.Parallel()
 			p := programs{release: r, current: now}
 			p.old, p.source = r.Build(t)
 			for _, check := range []struct {
