@@ -191,7 +191,7 @@ func announce(out io.Writer, cfg *configs.Config, n *node.Node) {
 	fmt.Fprintf(out, "http=%s\n", page)
 	fmt.Fprintf(out, "metrics=http://%s/metrics\n\n", net.JoinHostPort(dialable(n.Addr("metrics"))))
 	fmt.Fprintf(out, "This port serves databases app1 and app2, on two emulated servers. Connect with:\n\n")
-	fmt.Fprintf(out, byPlatform("  tsql -H %s -p %s -U %s -P '%s' -D app2\n", "  sqlcmd -S \"%s,%s\" -U %s -P \"%s\" -d app2 -C\n"), host, port, demoUser, demoPassword)
+	fmt.Fprintf(out, byPlatform("  tsql -H %s -p %s -U %s -P '%s' -D app1\n", "  sqlcmd -S \"%s,%s\" -U %s -P \"%s\" -d app1 -C\n"), host, port, demoUser, demoPassword)
 	fmt.Fprintf(out, "  sqlserver://%s:%s@%s?database=app1\n\n", demoUser, "Sluice%21123", net.JoinHostPort(host, port))
 	fmt.Fprintf(out, "For the admin console, connect to database %s and run SHOW HELP.\n", cfg.Admin.Database)
 	fmt.Fprintf(out, "Status page: %s/debug/actors (from another machine, use the same user and password).\nPress Ctrl-C to stop the demo.\n", page)
