@@ -88,7 +88,7 @@ func (g *Gossip) open(ml *memberlist.Config) error {
 	logger := libraryLogger(g.log, g.noteProblem)
 	var inner endpoint = cfg.Transport
 	if inner == nil {
-		t, err := listenNet(cfg.BindAddr, cfg.BindPort, logger)
+		t, err := openSockets(cfg.BindAddr, cfg.BindPort, logger)
 		if err != nil {
 			return err
 		}

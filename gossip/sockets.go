@@ -16,52 +16,52 @@ import (
 )
 
 const (
-	anyAddress  = "0.0.0.0"
-	maxDatagram = 64 << 10
-	// receiveBuffer is the preferred size of the UDP socket's receive buffer.
-	receiveBuffer = 2 << 20
-	// socketRetry is the pause after a failed accept or read, as when descriptors have run out.
-	socketRetry = 50 * time.Millisecond
+	anyAddress      = "0.0.0.0"
+	maxDatagramSize = 64 << 10
+	// receiveBufferSize is the preferred size of the UDP socket's receive buffer.
+	receiveBufferSize = 2 << 20
+	// socketRetryDelay is the pause after a failed accept or read, as when descriptors have run out.
+	socketRetryDelay = 50 * time.Millisecond
 )
 
 // sockets is the gossip port, for UDP and TCP. memberlist.NetTransport would allocate 64 KiB for each
 // packet, or 2 MB per second in a busy fleet.
 type sockets struct {
-	bind    string
-	tcp     *net.TCPListener
-	udp     *net.UDPConn
-	packets chan *memberlist.Packet
-	streams chan net.Conn
+	bindAddr string
+	tcp      *net.TCPListener
+	udp      *net.UDPConn
+	packets  chan *memberlist.Packet
+	streams  chan net.Conn
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
-// listenNet opens the port. With port 0 it retries, because the chosen port may be free only for TCP.
-func listenNet(bind string, port int, l *log.Logger) (*sockets, error) {
-	s := &sockets{bind: cmp.Or(bind, anyAddress), packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
+// openSockets opens the port. With port 0 it retries, because the chosen port may be free only for TCP.
+func openSockets(bind string, port int, l *log.Logger) (*sockets, error) {
+	s := &sockets{bindAddr: cmp.Or(bind, anyAddress), packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
 	err := s.open(port)
 	for tries := 1; err != nil && port == 0 && tries < 10; tries++ {
 		err = s.open(port)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("gossip: listen on %s port %d: %w", s.bind, port, err)
+		return nil, fmt.Errorf("gossip: listen on %s port %d: %w", s.bindAddr, port, err)
 	}
-	for size := receiveBuffer; size >= maxDatagram; size /= 2 {
+	for size := receiveBufferSize; size >= maxDatagramSize; size /= 2 {
 		if s.udp.SetReadBuffer(size) == nil { // some systems refuse a size over their limit
 			break
 		}
 	}
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
-	buffer := make([]byte, maxDatagram)
+	buffer := make([]byte, maxDatagramSize)
 	s.running.Go(func() { repeat(ctx, l, func() error { return s.receive(ctx, buffer) }) })
 	s.running.Go(func() { repeat(ctx, l, func() error { return s.accept(ctx) }) })
 	return s, nil
 }
 
 func (s *sockets) open(port int) (err error) {
-	ip := net.ParseIP(s.bind)
+	ip := net.ParseIP(s.bindAddr)
 	s.tcp, err = net.ListenTCP("tcp", &net.TCPAddr{IP: ip, Port: port})
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func repeat(ctx context.Context, l *log.Logger, step func() error) {
 		if err := step(); err != nil && ctx.Err() == nil {
 			l.Printf("[ERR] %v", err)
 			select {
-			case <-time.After(socketRetry):
+			case <-time.After(socketRetryDelay):
 			case <-ctx.Done():
 			}
 		}
@@ -130,7 +130,7 @@ func (s *sockets) FinalAdvertiseAddr(configured string, port int) (net.IP, int, 
 		}
 		return ip, port, nil
 	}
-	if s.bind != anyAddress {
+	if s.bindAddr != anyAddress {
 		return s.addr().IP, s.addr().Port, nil
 	}
 	private, err := sockaddr.GetPrivateIP()

@@ -12,7 +12,7 @@ import (
 
 func loopbackSockets(t *testing.T) *sockets {
 	t.Helper()
-	s, err := listenNet("127.0.0.1", 0, log.New(io.Discard, "", 0))
+	s, err := openSockets("127.0.0.1", 0, log.New(io.Discard, "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}

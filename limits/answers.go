@@ -355,7 +355,7 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			b.owned = sh.Held
 		}
 		b.limit, b.recalled = sh.Limit, sh.Owe
-		b.unclaimed = sh.Free - sh.Unmet
+		b.freeAfterDemand = sh.Free - sh.Unmet
 		b.overLimit = sh.Free < 0
 		b.claimExpiry = 0
 		// If this node's limit is not in effect, declare it again. The last session that disagreed

@@ -22,10 +22,10 @@ type borrowedLoan struct {
 
 // pendingBorrow is a pending request for a new loan.
 type pendingBorrow struct {
-	loan  string
-	from  Process
-	slots int
-	sent  time.Duration
+	loanID string
+	from   Process
+	slots  int
+	sent   time.Duration
 	// session is this node's session, as named in the request; see borrowedLoan.session.
 	session Session
 }
@@ -39,9 +39,9 @@ const (
 // request may be pending.
 func (l *loans) borrow(from Process, slots, due int, at sessionState) {
 	l.requestSeq++
-	w := &pendingBorrow{loan: fmt.Sprintf("%s-%d", at.session, l.requestSeq), from: from, slots: slots, sent: at.now, session: at.owner()}
+	w := &pendingBorrow{loanID: fmt.Sprintf("%s-%d", at.session, l.requestSeq), from: from, slots: slots, sent: at.now, session: at.owner()}
 	l.borrowing = w
-	l.emit(Send{from, Borrow{Loan: w.loan, Bucket: l.bucket, N: slots, Session: w.session, Due: min(max(due, 0), slots), NoLedger: at.noLedger}})
+	l.emit(Send{from, Borrow{Loan: w.loanID, Bucket: l.bucket, N: slots, Session: w.session, Due: min(max(due, 0), slots), NoLedger: at.noLedger}})
 }
 
 func (l *loans) recordRefusal(p Process, now time.Duration) { l.lenders.refused(p, now+l.p.Loan/4) }
@@ -49,7 +49,7 @@ func (l *loans) recordRefusal(p Process, now time.Duration) { l.lenders.refused(
 // expects reports whether a Lend for the loan concerns this bucket.
 func (l *loans) expects(loan string) bool {
 	_, abandoned := l.abandonedRequests[loan]
-	return abandoned || l.borrowedLoans[loan] != nil || l.borrowing != nil && l.borrowing.loan == loan
+	return abandoned || l.borrowedLoans[loan] != nil || l.borrowing != nil && l.borrowing.loanID == loan
 }
 
 // refresh asks lenders to extend the loans whose refresh is due, or can now be transferred.
@@ -85,7 +85,7 @@ func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 		clear(x.sent)
 		return
 	}
-	if w := l.borrowing; w != nil && w.loan == m.Loan {
+	if w := l.borrowing; w != nil && w.loanID == m.Loan {
 		l.borrowing = nil
 		l.acceptLoan(w, from, m, at)
 		return
@@ -204,7 +204,7 @@ func (l *loans) returnAll() {
 // the lender about this loan is ignored.
 func (l *loans) convertToOwned(id string) int {
 	delete(l.abandonedRequests, id)
-	if l.borrowing != nil && l.borrowing.loan == id {
+	if l.borrowing != nil && l.borrowing.loanID == id {
 		l.borrowing = nil
 	}
 	x := l.borrowedLoans[id]

@@ -15,22 +15,22 @@ type bucketState struct {
 
 	// version, target and forced describe the last Entitle. committed is an upper bound
 	// on the connections that the governor has open or may open.
-	version   uint64
-	target    int
-	forced    bool
-	committed int
-	use       Usage
-	usedAt    time.Duration // when use arrived
+	version       uint64
+	target        int
+	forced        bool
+	committed     int
+	use           Usage
+	useReportedAt time.Duration // when use arrived
 
 	claimed     int // the node's fair share of the slots; see updateClaim
 	protected   int // the part of claimed that the node keeps despite bursts on other nodes; see division.addStandby
 	claimExpiry time.Duration
 
-	recalled  int  // slots that the ledger has recalled
-	surplus   int  // slots to give back to the ledger unasked; see updateSurplus
-	unclaimed int  // free slots in the ledger minus the sessions' unmet demand; negative if the ledger recalls slots
-	overLimit bool // sessions own more than a lowered limit
-	asked     askedHolders
+	recalled        int  // slots that the ledger has recalled
+	surplus         int  // slots to give back to the ledger unasked; see updateSurplus
+	freeAfterDemand int  // free slots in the ledger minus the sessions' unmet demand; negative if the ledger recalls slots
+	overLimit       bool // sessions own more than a lowered limit
+	asked           askedHolders
 
 	resting bool // the last update found the bucket at rest, and nothing has changed it since
 
@@ -64,18 +64,18 @@ func (b *bucketState) oldestWait(now time.Duration) time.Duration {
 	if b.use.Waiting == 0 {
 		return b.use.Age
 	}
-	return b.use.Age + max(now-b.usedAt, 0)
+	return b.use.Age + max(now-b.useReportedAt, 0)
 }
 
-// stalled returns the node's Need.Stalled.
-func (b *bucketState) stalled(now time.Duration) time.Duration {
+// stalledFor returns the node's Need.Stalled.
+func (b *bucketState) stalledFor(now time.Duration) time.Duration {
 	if b.use.Waiting == 0 {
 		return 0
 	}
-	return b.use.Stalled + max(now-b.usedAt, 0)
+	return b.use.Stalled + max(now-b.useReportedAt, 0)
 }
 
 // reassertable returns how many slots this node would claim if the ledger were lost. Heartbeats
 // report this number to the witnesses. Besides the owned slots, it includes slots just transferred
 // to a borrower, because the borrower may not yet know that it owns them.
-func (b *bucketState) reassertable() int { return b.owned + b.loans.count(lentMoved) }
+func (b *bucketState) reassertable() int { return b.owned + b.loans.slotsInState(lentMoved) }

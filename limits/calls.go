@@ -30,10 +30,10 @@ type ledgerView struct {
 }
 
 const (
-	minSyncInterval = 5 * time.Millisecond   // minimum interval between Syncs
-	minFallInterval = 100 * time.Millisecond // minimum interval before a Sync that only reports falling demand
-	slowCall        = 300 * time.Millisecond // if a ledger call takes longer, the node borrows from peers instead
-	retryMin        = 20 * time.Millisecond
+	minSyncInterval        = 5 * time.Millisecond   // minimum interval between Syncs
+	demandFallSyncInterval = 100 * time.Millisecond // minimum interval before a Sync that only reports falling demand
+	slowCall               = 300 * time.Millisecond // if a ledger call takes longer, the node borrows from peers instead
+	retryMin               = 20 * time.Millisecond
 )
 
 // canGrant reports whether the ledger can be expected to grant slots now.
@@ -96,7 +96,7 @@ func (n *Node) syncDueAt() time.Duration {
 	case n.heartbeats.pinsMissing(), slices.ContainsFunc(n.active.list, n.isUrgent):
 		pause = minSyncInterval
 	case slices.ContainsFunc(n.active.list, (*bucketState).demandFell):
-		pause = minFallInterval
+		pause = demandFallSyncInterval
 	case !n.heartbeats.pinsOutdated():
 		return l.nextSync
 	}
@@ -264,7 +264,7 @@ func (n *Node) newSync() *Sync {
 func (n *Node) syncItem(b *bucketState) Item {
 	i := Item{Bucket: b.name, Return: n.returnable(b), Age: b.oldestWait(n.now).Milliseconds(), Ahead: int(b.growth / 4)}
 	for _, id := range n.transferable(b) {
-		i.Moves = append(i.Moves, b.loans.move(id))
+		i.Moves = append(i.Moves, b.loans.startMove(id))
 	}
 	i.Demand = b.demand()
 	n.deductReturned(b, i.Return)

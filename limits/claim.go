@@ -33,21 +33,21 @@ const claimLifetime = 250 * time.Millisecond
 // nodes.
 func (n *Node) updateClaim(b *bucketState) {
 	if n.now >= b.claimExpiry {
-		b.claimed, b.protected = n.claim(b)
+		b.claimed, b.protected = n.computeClaim(b)
 		b.claimExpiry = n.now + claimLifetime
 	}
 }
 
-// claim returns the values for b.claimed and b.protected. If the ledger cannot grant slots, the nodes
+// computeClaim returns the values for b.claimed and b.protected. If the ledger cannot grant slots, the nodes
 // can divide only those that they own.
-func (n *Node) claim(b *bucketState) (claimed, protected int) {
+func (n *Node) computeClaim(b *bucketState) (claimed, protected int) {
 	if b.need() == 0 && b.use.Keys == 0 {
 		return 0, 0
 	}
 	d := division{nodes: make([]nodeNeed, 0, 32)}
 	d.add(n.self, Need{
 		Slots: b.need(), Tenants: b.use.Tenants, Keys: b.use.Keys, Kept: b.use.Kept, Owned: b.owned, Usable: b.entitled(),
-		Waited: b.oldestWait(n.now), Stalled: b.stalled(n.now),
+		Waited: b.oldestWait(n.now), Stalled: b.stalledFor(n.now),
 	})
 	for _, p := range n.peers {
 		d.add(p, n.needs[p][b.name])
@@ -59,9 +59,9 @@ func (n *Node) claim(b *bucketState) (claimed, protected int) {
 			d.slots += p.Owned
 		}
 	}
-	forKeys := d.forKeys()
+	forKeys := d.shareForKeys()
 	protected = d.addStandby()
-	return max(d.forRequests(), forKeys), protected
+	return max(d.shareForRequests(), forKeys), protected
 }
 
 // slotsOfDeadProcesses returns the slots that were last reported by processes that have left gossip and no
@@ -79,10 +79,10 @@ func (n *Node) slotsOfDeadProcesses(b *bucketState) (slots int) {
 // the lender's. Slots that no node has asked for may go to any node that needs them.
 func (b *bucketState) demand() int {
 	slots := b.claimed
-	if b.unclaimed > 0 {
-		slots = max(slots, min(b.need(), b.entitled()+b.unclaimed))
+	if b.freeAfterDemand > 0 {
+		slots = max(slots, min(b.need(), b.entitled()+b.freeAfterDemand))
 	}
-	return slots + b.loans.count(lentOut)
+	return slots + b.loans.slotsInState(lentOut)
 }
 
 // demandFell reports whether the ledger may be keeping slots for demand that has passed.

@@ -23,8 +23,8 @@ type division struct {
 // Need.Stalled), to take that slot when there are too few for both. Each move costs a login.
 const minStallLead = time.Second
 
-// turnover returns the needed slots whose connections will be released again soon: all but Need.Kept.
-func (n Need) turnover() int { return n.Slots - n.Kept }
+// transientSlots returns the needed slots whose connections will be released again soon: all but Need.Kept.
+func (n Need) transientSlots() int { return n.Slots - n.Kept }
 
 // sharedSlots returns the number of slots that remain after every node's Need.Kept.
 func (d division) sharedSlots() int {
@@ -51,7 +51,7 @@ func (d division) addStandby() int {
 		if p.Waited >= longWait {
 			return 0
 		}
-		if p.Keys > 0 || p.turnover() > 0 {
+		if p.Keys > 0 || p.transientSlots() > 0 {
 			active++
 		}
 	}
@@ -69,18 +69,18 @@ func (d division) addStandby() int {
 	return 0
 }
 
-// forRequests returns how many slots this node may ask for to serve its requests. Every node gets its
+// shareForRequests returns how many slots this node may ask for to serve its requests. Every node gets its
 // Need.Kept. The other slots are divided with max-min fairness, weighted by tenants if all nodes report
 // them.
 //
 // If all slots are kept, the next slot that any node releases goes to the node that has stalled longest.
-func (d division) forRequests() int {
+func (d division) shareForRequests() int {
 	mine, slots := d.nodes[0], d.sharedSlots()
 	wanted := 0
 	for _, p := range d.nodes {
-		wanted += p.turnover()
+		wanted += p.transientSlots()
 	}
-	if wanted <= max(slots, 0) || wanted == mine.turnover() {
+	if wanted <= max(slots, 0) || wanted == mine.transientSlots() {
 		return mine.Slots
 	}
 	share := d.divide(max(slots, 1))
@@ -90,20 +90,20 @@ func (d division) forRequests() int {
 	return mine.Kept + share
 }
 
-// divide returns this node's part of slots, which are fewer than the sum of all nodes' turnover. It
+// divide returns this node's part of slots, which are fewer than all nodes' transientSlots. It
 // raises a common limit per node, the level, until the slots run out. The first level gives one slot to
 // every node.
 func (d division) divide(slots int) int {
 	weighted, heaviest := true, 1
 	for _, p := range d.nodes {
-		weighted = weighted && (p.Tenants > 0 || p.turnover() == 0)
+		weighted = weighted && (p.Tenants > 0 || p.transientSlots() == 0)
 		heaviest = max(heaviest, p.Tenants)
 	}
 	at := func(p nodeNeed, level int) int {
 		if weighted {
 			level = ceil(level*p.Tenants, heaviest)
 		}
-		return min(p.turnover(), level)
+		return min(p.transientSlots(), level)
 	}
 	total := func(level int) (n int) {
 		for _, p := range d.nodes {
@@ -140,19 +140,19 @@ func (d division) divide(slots int) int {
 	return at(mine, level)
 }
 
-// forKeys returns how many slots this node may ask for so that each pool key can keep a connection open,
+// shareForKeys returns how many slots this node may ask for so that each pool key can keep a connection open,
 // in addition to Need.Kept. The peers' requests come first, and the remaining slots are divided among the
 // nodes with max-min fairness.
 //
-// A peer's reported need is only a sample. To leave a margin, forKeys assumes that each peer wants
-// twice its turnover, plus one slot per pool key.
-func (d division) forKeys() int {
+// A peer's reported need is only a sample. To leave a margin, shareForKeys assumes that each peer wants
+// twice its transientSlots, plus one slot per pool key.
+func (d division) shareForKeys() int {
 	mine, slots := d.nodes[0], d.sharedSlots()
 	keys := sort.Search(min(mine.Keys, max(slots, 0)), func(below int) bool {
 		level := below + 1
 		total := level
 		for _, p := range d.nodes[1:] {
-			total += max(p.turnover(), min(p.Keys+2*p.turnover(), level))
+			total += max(p.transientSlots(), min(p.Keys+2*p.transientSlots(), level))
 		}
 		return total > slots
 	})
@@ -162,16 +162,16 @@ func (d division) forKeys() int {
 	return mine.Kept + keys
 }
 
-// maxCount caps the numbers that peers report, so that their products cannot overflow.
-const maxCount = 1 << 20
+// maxReportedCount caps the numbers that peers report, so that their products cannot overflow.
+const maxReportedCount = 1 << 20
 
 func (d *division) add(p Process, n Need) {
-	n.Slots = min(n.Slots, maxCount)
+	n.Slots = min(n.Slots, maxReportedCount)
 	n.Kept = min(n.Kept, n.Slots)
-	n.Owned = min(n.Owned, maxCount)
-	n.Usable = min(n.Usable, maxCount)
-	n.Tenants = min(n.Tenants, maxCount)
-	n.Keys = min(n.Keys, maxCount)
-	n.Stalled = min(n.Stalled, maxCount*time.Second)
+	n.Owned = min(n.Owned, maxReportedCount)
+	n.Usable = min(n.Usable, maxReportedCount)
+	n.Tenants = min(n.Tenants, maxReportedCount)
+	n.Keys = min(n.Keys, maxReportedCount)
+	n.Stalled = min(n.Stalled, maxReportedCount*time.Second)
 	d.nodes = append(d.nodes, nodeNeed{p, n})
 }

@@ -50,23 +50,23 @@ func (n *Node) holdersToAsk(b *bucketState, listed []Session) []Session {
 func (n *Node) possibleHolders(b *bucketState, listed []Session) []Session {
 	var live, unlisted, absent []Session
 	for _, s := range listed {
-		if n.isLive(s) {
+		if n.canNudge(s) {
 			live = append(live, s)
 		} else {
 			absent = append(absent, s)
 		}
 	}
 	if len(listed) == maxPeers {
-		unlisted = slices.DeleteFunc(slices.Clone(n.members.sessions), func(s Session) bool { return !n.isLive(s) || slices.Contains(listed, s) })
+		unlisted = slices.DeleteFunc(slices.Clone(n.members.sessions), func(s Session) bool { return !n.canNudge(s) || slices.Contains(listed, s) })
 		offers := b.loans.lenders.offers
 		slices.SortStableFunc(unlisted, func(x, y Session) int { return cmp.Compare(offers[y.Process()].slots, offers[x.Process()].slots) })
 	}
 	return slices.Concat(live, unlisted, absent)
 }
 
-// isLive reports whether s is a session of another process that a nudge can reach. A node's previous
+// canNudge reports whether s is a session of another process that a nudge can reach. A node's previous
 // process is not a peer, but the process with the same name passes nudges on to it.
-func (n *Node) isLive(s Session) bool {
+func (n *Node) canNudge(s Session) bool {
 	name := s.Name()
 	return s.Process() != n.self && (name == n.self.Name() || slices.ContainsFunc(n.peers, func(p Process) bool { return p.Name() == name }))
 }

@@ -130,8 +130,8 @@ func (l *loans) transferable(lastReplyAt, now time.Duration) (ids []string) {
 	return ids
 }
 
-// move starts the transfer of a loan.
-func (l *loans) move(id string) Move {
+// startMove starts the transfer of a loan.
+func (l *loans) startMove(id string) Move {
 	x := l.lent[id]
 	x.state = lentMoving
 	return Move{id, x.session, x.n}
@@ -163,7 +163,7 @@ func (l *loans) settleMoves(moved []string) {
 //
 // The result is the number of slots in finished transfers. The caller counts them as owned again.
 func (l *loans) handleLedgerLoss() int {
-	again := l.count(lentMoved)
+	again := l.slotsInState(lentMoved)
 	for _, x := range l.lent {
 		if x.state == lentMoving || x.state == lentMoved {
 			x.state = lentMaybeMoved

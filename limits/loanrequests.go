@@ -7,9 +7,9 @@ import (
 
 // loanRequest is a peer's request for slots that waits for the governor to release them.
 type loanRequest struct {
-	msg  Borrow
-	from Process
-	end  time.Duration
+	msg      Borrow
+	from     Process
+	deadline time.Duration
 }
 
 // releaseTimeout is how long a request for idle slots waits for the governor to release them. A request
@@ -38,7 +38,7 @@ func (l *loans) handleBorrow(from Process, m Borrow, at sessionState) {
 		return
 	}
 	if m.Due > 0 {
-		r.end = max(r.end, at.now+l.p.Loan/4)
+		r.deadline = max(r.deadline, at.now+l.p.Loan/4)
 	}
 	l.loanRequests = slices.DeleteFunc(l.loanRequests, func(x *loanRequest) bool {
 		return x.msg.Loan == m.Loan || x.from == from && x.msg.Session == m.Session
@@ -59,7 +59,7 @@ func (n *Node) serveLoanRequests(b *bucketState, at sessionState) {
 	l.loanRequests = slices.DeleteFunc(l.loanRequests, func(r *loanRequest) bool {
 		r.msg.N = b.slotsToGive(r.msg, setAside)
 		switch k := min(r.msg.N, b.spare()); {
-		case r.msg.N <= 0, !n.mayLend(), l.loanTime(at) <= n.p.Loan/4, k <= 0 && n.now >= r.end:
+		case r.msg.N <= 0, !n.mayLend(), l.loanTime(at) <= n.p.Loan/4, k <= 0 && n.now >= r.deadline:
 			l.refuse(r, "")
 		case k > 0:
 			b.give(r, k, at)

@@ -60,8 +60,8 @@ func (l *loans) lentSlots() int {
 	return n
 }
 
-// count returns the number of slots in the loans to peers that are in a state.
-func (l *loans) count(state lentState) int {
+// slotsInState returns the number of slots in the loans to peers that are in a state.
+func (l *loans) slotsInState(state lentState) int {
 	n := 0
 	for _, x := range l.lent {
 		if x.state == state {
@@ -120,7 +120,7 @@ func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 	if w := l.borrowing; w != nil && now-w.sent > lendTimeout {
 		l.recordRefusal(w.from, now)
 		l.borrowing = nil
-		l.abandonedRequests[w.loan] = w
+		l.abandonedRequests[w.loanID] = w
 	}
 	return disputed
 }
@@ -132,7 +132,7 @@ func (l *loans) nextDeadline() time.Duration {
 		at = l.borrowing.sent + lendTimeout
 	}
 	for _, r := range l.loanRequests {
-		at = min(at, r.end)
+		at = min(at, r.deadline)
 	}
 	for _, x := range l.borrowedLoans {
 		at = min(at, x.until-l.p.Guard(), x.nextRefresh)

@@ -158,7 +158,7 @@ func (n *Node) applyUsage(u Usage) {
 	if b == nil || n.quit {
 		return
 	}
-	b.use, b.usedAt = u, n.now
+	b.use, b.useReportedAt = u, n.now
 	b.claimExpiry = 0
 	n.outdated.add(b)
 	if u.Version == b.version {

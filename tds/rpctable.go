@@ -5,10 +5,10 @@ import "fmt"
 // tableWalker steps over a table-valued parameter (MS-TDS 2.2.5.5.5), one field at a time. It
 // keeps only the layout of the columns, so the number and size of the rows do not matter.
 type tableWalker struct {
-	stage   tableStage
-	unread  int           // columns whose metadata is still to come
-	columns []tableColumn // the columns that have values in the rows
-	column  int           // index of the current value in its row
+	stage       tableStage
+	columnsLeft int           // columns whose metadata is still to come
+	columns     []tableColumn // the columns that have values in the rows
+	column      int           // index of the current value in its row
 }
 
 type tableColumn struct {
@@ -19,11 +19,11 @@ type tableColumn struct {
 type tableStage byte
 
 const (
-	tableCount    tableStage = iota // at the number of columns
-	tableMetadata                   // at a column, or at an ordering token after the columns
-	tableRow                        // at the token of a row, or at the end of the rows
-	tableValue                      // at a value
-	tableChunk                      // at the length of a PLP chunk
+	tableColumnCount tableStage = iota // at the number of columns
+	tableMetadata                      // at a column, or at an ordering token after the columns
+	tableRow                           // at the token of a row, or at the end of the rows
+	tableValue                         // at a value
+	tableChunk                         // at the length of a PLP chunk
 	tableEnded
 )
 
@@ -32,10 +32,10 @@ const (
 func (t *tableWalker) step(c *cursor) (data uint64) {
 	next := *t
 	switch t.stage {
-	case tableCount:
+	case tableColumnCount:
 		next.stage = tableMetadata
 		if n := c.u16(); n != tvpNoColumns {
-			next.unread = int(n)
+			next.columnsLeft = int(n)
 		}
 	case tableMetadata:
 		data = next.readMetadata(c)
@@ -57,7 +57,7 @@ func (t *tableWalker) step(c *cursor) (data uint64) {
 }
 
 func (t *tableWalker) readMetadata(c *cursor) (data uint64) {
-	if t.unread > 0 {
+	if t.columnsLeft > 0 {
 		return t.readColumn(c)
 	}
 	switch token := c.u8(); token {
@@ -87,7 +87,7 @@ func (t *tableWalker) readColumn(c *cursor) (name uint64) {
 	case flags&tvpColumnDefault == 0:
 		t.columns = append(t.columns, tableColumn{typ.form(true), typ.Size})
 	}
-	t.unread--
+	t.columnsLeft--
 	return 2 * uint64(c.u8())
 }
 

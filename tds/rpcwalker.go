@@ -62,7 +62,7 @@ type RPCWalker struct {
 	endReported bool // Next has reported the final step
 	calls       int
 	err         error
-	size        int          // size of the latest payload
+	payloadSize int          // size of the latest payload
 	rest        []byte       // unparsed part of the latest payload
 	buffered    []byte       // buffered bytes of an incomplete element
 	skip        uint64       // remaining bytes of ALL_HEADERS, or of a part of a value
@@ -72,14 +72,14 @@ type RPCWalker struct {
 type rpcState byte
 
 const (
-	rpcCall      rpcState = iota // at the header of a call
-	rpcParam                     // at a parameter or a separator
-	rpcLength                    // at a length field of a streamed value
-	rpcBytes                     // in the data of a streamed value
-	rpcHeaders                   // at ALL_HEADERS
-	rpcSkip                      // inside ALL_HEADERS
-	rpcTable                     // at a field of a streamed table
-	rpcTableData                 // in the data after such a field
+	rpcCall        rpcState = iota // at the header of a call
+	rpcParam                       // at a parameter or a separator
+	rpcLength                      // at a length field of a streamed value
+	rpcValueData                   // in the data of a streamed value
+	rpcHeaders                     // at ALL_HEADERS
+	rpcHeadersData                 // inside ALL_HEADERS
+	rpcTable                       // at a field of a streamed table
+	rpcTableData                   // in the data after such a field
 )
 
 // Reset prepares the walker for a new message in TDS version v. Set headers if the input will be
@@ -95,7 +95,7 @@ func (w *RPCWalker) Reset(v Version, headers bool) {
 // must not change until Next has returned false.
 func (w *RPCWalker) Feed(payload []byte, last bool) {
 	w.rest = payload
-	w.size = len(payload)
+	w.payloadSize = len(payload)
 	w.last = last
 }
 
@@ -115,9 +115,9 @@ func (w *RPCWalker) Pending() int {
 func (w *RPCWalker) Next() bool {
 	w.Step = 0
 	for w.err == nil && len(w.rest) > 0 {
-		w.At = w.size - len(w.rest)
+		w.At = w.payloadSize - len(w.rest)
 		switch {
-		case w.state == rpcBytes || w.state == rpcSkip || w.state == rpcTableData:
+		case w.state == rpcValueData || w.state == rpcHeadersData || w.state == rpcTableData:
 			w.consumeBytes()
 		case w.state == rpcParam && len(w.buffered) == 0 && IsRPCSeparator(w.rest[0], w.version):
 			w.rest = w.rest[1:]
@@ -151,7 +151,7 @@ func (w *RPCWalker) consumeBytes() {
 	part := w.rest[:n]
 	w.rest, w.skip = w.rest[n:], w.skip-uint64(n)
 	switch {
-	case w.state == rpcSkip:
+	case w.state == rpcHeadersData:
 		if w.skip == 0 {
 			w.state = rpcCall
 		}
@@ -219,7 +219,7 @@ func (w *RPCWalker) parseElement(view []byte) (size int, err error) {
 		if n < 4 {
 			return 0, fmt.Errorf("ALL_HEADERS of %d bytes", n)
 		}
-		w.state = rpcSkip
+		w.state = rpcHeadersData
 		if n == 4 {
 			w.state = rpcCall
 		}
@@ -295,7 +295,7 @@ func (w *RPCWalker) parseLength(view []byte) (size int, err error) {
 	case null || done:
 		w.endValue(null)
 	case w.skip > 0:
-		w.state = rpcBytes
+		w.state = rpcValueData
 	}
 	return len(view) - len(c.b), nil
 }

@@ -37,18 +37,18 @@ func DecodeUTF16(b []byte) string {
 	var chunk [256]byte
 	for len(b) >= 2 {
 		var text []byte
-		text, b = decodeSome(chunk[:0], b)
+		text, b = decodeUTF16Chunk(chunk[:0], b)
 		out.Write(text)
 	}
 	return out.String()
 }
 
-// decodeSome appends as much of b as fits in the capacity of dst, and returns the rest of b too.
-func decodeSome(dst, b []byte) (text, rest []byte) {
-	const notASCII = 0xFF80_FF80_FF80_FF80 // in four units
+// decodeUTF16Chunk appends as much of b as fits in the capacity of dst, and returns the rest of b too.
+func decodeUTF16Chunk(dst, b []byte) (text, rest []byte) {
+	const nonASCIIMask = 0xFF80_FF80_FF80_FF80 // in four units
 	for len(b) >= 2 && len(dst)+utf8.UTFMax <= cap(dst) {
 		if len(b) >= 8 {
-			if units := binary.LittleEndian.Uint64(b); units&notASCII == 0 {
+			if units := binary.LittleEndian.Uint64(b); units&nonASCIIMask == 0 {
 				dst = append(dst, byte(units), byte(units>>16), byte(units>>32), byte(units>>48))
 				b = b[8:]
 				continue

@@ -48,7 +48,7 @@ func (c *PacketConn) decryptSupplied(b []byte) (n int, err error) {
 type recordSource struct {
 	net.Conn
 	supplied []byte
-	end      error // follows the supplied bytes; nil outside ReadRecords
+	endErr   error // follows the supplied bytes; nil outside ReadRecords
 }
 
 // supply stores the result of a read from the socket.
@@ -57,20 +57,20 @@ func (s *recordSource) supply(b []byte, err error) {
 		err = wouldBlockError{}
 	}
 	s.supplied = b
-	s.end = err
+	s.endErr = err
 }
 
 func (s *recordSource) passThrough() {
 	s.supplied = nil
-	s.end = nil
+	s.endErr = nil
 }
 
 func (s *recordSource) Read(b []byte) (int, error) {
 	switch {
-	case s.end == nil:
+	case s.endErr == nil:
 		return s.Conn.Read(b)
 	case len(s.supplied) == 0:
-		return 0, s.end
+		return 0, s.endErr
 	}
 	n := copy(b, s.supplied)
 	s.supplied = s.supplied[n:]

@@ -49,10 +49,10 @@ type HandshakeConn struct {
 	moreRecords atomic.Bool   // WriteRecords is about to write another record
 	batch       *bufio.Writer // the unsent records of WriteRecords; nil between its calls
 
-	budget int              // bytes that may still be read before Finish
-	header [HeaderSize]byte // header of the packet being read
-	nhead  int32            // bytes of header read so far
-	left   int32            // payload bytes of the current packet not yet read
+	budget      int              // bytes that may still be read before Finish
+	header      [HeaderSize]byte // header of the packet being read
+	headerRead  int32            // bytes of header read so far
+	payloadLeft int32            // payload bytes of the current packet not yet read
 
 	// sendMu is held while c.out is written or sent, while c.finished is set, and by WriteRecords.
 	sendMu sync.Mutex
@@ -143,7 +143,7 @@ func (c *HandshakeConn) Write(b []byte) (int, error) {
 // Read returns handshake bytes without their packet headers.
 func (c *HandshakeConn) Read(b []byte) (int, error) {
 	switch {
-	case c.finished && c.left == 0:
+	case c.finished && c.payloadLeft == 0:
 		return c.conn.Read(b)
 	case len(b) == 0:
 		return 0, nil
@@ -153,14 +153,14 @@ func (c *HandshakeConn) Read(b []byte) (int, error) {
 	if err := c.Flush(); err != nil {
 		return 0, err
 	}
-	for c.left == 0 {
+	for c.payloadLeft == 0 {
 		if err := c.readHeader(); err != nil {
 			return 0, err
 		}
 	}
-	n, err := c.readBudget(b[:min(len(b), int(c.left))])
-	c.left -= int32(n)
-	if errors.Is(err, io.EOF) && c.left > 0 {
+	n, err := c.readBudget(b[:min(len(b), int(c.payloadLeft))])
+	c.payloadLeft -= int32(n)
+	if errors.Is(err, io.EOF) && c.payloadLeft > 0 {
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err
@@ -169,17 +169,17 @@ func (c *HandshakeConn) Read(b []byte) (int, error) {
 // readHeader reads the next packet's header. A read that fails partway because
 // of a deadline can be resumed.
 func (c *HandshakeConn) readHeader() error {
-	for c.nhead < HeaderSize {
-		n, err := c.readBudget(c.header[c.nhead:])
-		c.nhead += int32(n)
-		if err != nil && c.nhead < HeaderSize {
-			if errors.Is(err, io.EOF) && c.nhead > 0 {
+	for c.headerRead < HeaderSize {
+		n, err := c.readBudget(c.header[c.headerRead:])
+		c.headerRead += int32(n)
+		if err != nil && c.headerRead < HeaderSize {
+			if errors.Is(err, io.EOF) && c.headerRead > 0 {
 				err = io.ErrUnexpectedEOF
 			}
 			return err
 		}
 	}
-	c.nhead = 0
+	c.headerRead = 0
 	h, err := ParseHeader(c.header[:])
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (c *HandshakeConn) readHeader() error {
 	if h.Type != PacketPreLogin && (c.server || h.Type != PacketReply) {
 		return fmt.Errorf("%w: %v", ErrHandshakePacket, h.Type)
 	}
-	c.left = int32(h.Length - HeaderSize)
+	c.payloadLeft = int32(h.Length - HeaderSize)
 	return nil
 }
 

@@ -25,9 +25,9 @@ const (
 	maxAddresses = 64
 	// connectAttemptTimeout bounds one TCP handshake, and allows for one lost SYN.
 	connectAttemptTimeout = 2 * time.Second
-	// minAttemptTimeout is the timeout of the first TCP handshakes in a failover; see
+	// minMultiSubnetTimeout is the timeout of the first TCP handshakes in a failover; see
 	// Target.multiSubnetTimeout.
-	minAttemptTimeout = 250 * time.Millisecond
+	minMultiSubnetTimeout = 250 * time.Millisecond
 )
 
 // dialFunc is net.Dialer's DialContext.
@@ -114,7 +114,7 @@ func (t *Target) multiSubnetTimeout(elapsed, remaining time.Duration) time.Durat
 	if !t.AfterFailure || runtime.GOOS != "linux" || t.searching || remaining <= max(elapsed, 2*connectAttemptTimeout) {
 		return connectAttemptTimeout
 	}
-	return min(max(elapsed/4, minAttemptTimeout), connectAttemptTimeout)
+	return min(max(elapsed/4, minMultiSubnetTimeout), connectAttemptTimeout)
 }
 
 func timedOut(err error) bool {

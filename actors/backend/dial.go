@@ -334,7 +334,7 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 		t.socket.record(w.closer) // w may belong to the Spare
 		t.reportProgress()
 		defer t.reportProgress()
-		return w.finishDial(ctx, l, with)
+		return w.logInOrClose(ctx, l, with)
 	}
 	if c, err := t.Spare.logIn(ctx, address, with.Federated(), login); c != nil || err != nil {
 		return c, err
@@ -346,8 +346,8 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 	return login(w)
 }
 
-// finishDial logs in, and closes w if that fails.
-func (w *Wire) finishDial(ctx context.Context, l *tds.Login7, with credential.Credential) (*Conn, error) {
+// logInOrClose logs in, and closes w if that fails.
+func (w *Wire) logInOrClose(ctx context.Context, l *tds.Login7, with credential.Credential) (*Conn, error) {
 	a, m, err := w.login(ctx, *l, with)
 	if err == nil {
 		w.recordLoginResponse(a.serverName())

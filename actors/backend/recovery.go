@@ -53,15 +53,15 @@ func cannotOpenDatabase(err error) bool {
 	return refusedWith(err, offline, cannotOpen, cannotOpenDefault)
 }
 
-// deniesMaster reports whether repeating a login to master would not help.
-func deniesMaster(err error) bool {
+// masterLoginDenied reports whether repeating a login to master would not help.
+func masterLoginDenied(err error) bool {
 	const noAccess, logonTrigger, azureFirewall = 916, 17892, 40615
 	return rejectsCredentials(err) || isCredentialError(err) || cannotOpenDatabase(err) || refusedWith(err, noAccess, logonTrigger, azureFirewall)
 }
 
-// runOrDetectRecovery is Search.run, but it adds ErrRecovering to a refusal if Target.DetectRecovery is
+// runDetectingRecovery is Search.run, but it adds ErrRecovering to a refusal if Target.DetectRecovery is
 // set.
-func (s *Search) runOrDetectRecovery(ctx context.Context, key Key) (*Conn, error) {
+func (s *Search) runDetectingRecovery(ctx context.Context, key Key) (*Conn, error) {
 	c, err := s.run(ctx, key)
 	if !s.target.DetectRecovery || !cannotOpenDatabase(err) || errors.Is(err, ErrNoPrimary) || strings.EqualFold(s.login.Database, NeutralDatabase) {
 		return c, err
@@ -71,7 +71,7 @@ func (s *Search) runOrDetectRecovery(ctx context.Context, key Key) (*Conn, error
 		if !cannotOpenDatabase(f.err) {
 			continue
 		}
-		state := s.askMaster(ctx, f.address)
+		state := s.queryDatabaseState(ctx, f.address)
 		if state == stateRecovering {
 			return nil, fmt.Errorf("%w: %w", ErrRecovering, err)
 		}
@@ -83,9 +83,9 @@ func (s *Search) runOrDetectRecovery(ctx context.Context, key Key) (*Conn, error
 	return nil, err
 }
 
-// askMaster returns the state of the login's database at a server. Without a response, or while
+// queryDatabaseState returns the state of the login's database at a server. Without a response, or while
 // the slot is taken by a connection that is closing, the database counts as recovering.
-func (s *Search) askMaster(ctx context.Context, address string) databaseState {
+func (s *Search) queryDatabaseState(ctx context.Context, address string) databaseState {
 	if !s.mayContinue() {
 		return stateRecovering
 	}
@@ -95,7 +95,7 @@ func (s *Search) askMaster(ctx context.Context, address string) databaseState {
 	login.Database = NeutralDatabase
 	c, _, err := dialServer(ctx, at, &login, Key{})
 	switch {
-	case deniesMaster(err):
+	case masterLoginDenied(err):
 		return stateOther
 	case err != nil:
 		return stateRecovering

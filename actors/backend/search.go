@@ -140,7 +140,7 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 		return dialNeutral(ctx, t, l, key)
 	}
 	s := t.Search(l)
-	c, err := s.runOrDetectRecovery(ctx, key)
+	c, err := s.runDetectingRecovery(ctx, key)
 	if err != nil {
 		return nil, err
 	}

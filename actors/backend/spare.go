@@ -13,38 +13,38 @@ import (
 //
 // Call Open once, on any goroutine. Dial and Close may start meanwhile, but must not overlap each other.
 type Spare struct {
-	at        *Target
+	target    *Target
 	federated bool
 	mayBeOpen *atomic.Bool // the connection was closed, but may still be open at the server
 
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	opened chan struct{} // closed when Open returns
-	wire   *Wire         // nil if the handshake has failed, or the connection was taken
-	used   bool
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	openDone chan struct{} // closed when Open returns
+	wire     *Wire         // nil if the handshake has failed, or the connection was taken
+	used     bool
 }
 
 // NewSpare returns an unopened spare for the server that a login with the given key would try first.
 // federated is as for the function Open. ctx limits the handshake.
 func NewSpare(ctx context.Context, t *Target, key Key, federated bool) *Spare {
 	search := t.Search(&tds.Login7{UserName: key.User, Database: key.Database, TypeFlags: key.TypeFlags})
-	s := &Spare{at: search.Next(), federated: federated, mayBeOpen: search.mayBeOpen, opened: make(chan struct{})}
+	s := &Spare{target: search.Next(), federated: federated, mayBeOpen: search.mayBeOpen, openDone: make(chan struct{})}
 	if key.Server != "" {
-		s.at = search.targetAt(key.Server)
+		s.target = search.targetAt(key.Server)
 	}
-	s.at.socket = new(dialSocket)
+	s.target.socket = new(dialSocket)
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	return s
 }
 
 // Open connects and completes the handshake up to LOGIN7, unless the spare's context has ended.
 func (s *Spare) Open() (err error) {
-	defer close(s.opened)
+	defer close(s.openDone)
 	defer s.cancel(nil)
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
 	}
-	s.at.socket.closeOnPanic(func() { s.wire, err = open(s.ctx, s.at, s.at.Address, s.federated) })
+	s.target.socket.closeOnPanic(func() { s.wire, err = open(s.ctx, s.target, s.target.Address, s.federated) })
 	return err
 }
 
@@ -66,7 +66,7 @@ func (s *Spare) Close(abort bool) (used bool) {
 
 // take waits for the handshake, and returns its connection at most once.
 func (s *Spare) take() *Wire {
-	<-s.opened
+	<-s.openDone
 	w := s.wire
 	s.wire = nil
 	return w
@@ -78,7 +78,7 @@ func (s *Spare) logIn(ctx context.Context, address string, federated bool, login
 	if s == nil {
 		return nil, nil
 	}
-	suits := address == s.at.Address && federated == s.federated
+	suits := address == s.target.Address && federated == s.federated
 	if !suits {
 		s.cancel(nil)
 	}

@@ -91,7 +91,7 @@ type Target struct {
 	// mayScout lets the connection exceed the limit in order to learn the server's name. Only Dial reads
 	// that name, so only Dial sets it; see census.Entry.MayDial.
 	mayScout bool
-	socket   *dialSocket // set by Dial and Spare.Open
+	socket   *dialSocket // set by Dial and NewSpare
 
 	// The remaining fields are set by Search for one attempt.
 	alternate      bool // this attempt uses another server than the configured Address

@@ -10,16 +10,16 @@ import (
 // A cached login response is valid only while its database exists. Any open connection to that database
 // proves that it does, whichever login the connection belongs to.
 
-// servedDatabase is a database at one version of the server. An upgrade can change login responses.
-type servedDatabase struct {
+// versionedDatabase is a database at one version of the server. An upgrade can change login responses.
+type versionedDatabase struct {
 	destination
 	version [4]byte
 }
 
-func servedDatabaseOf(k *backend.Key, a *backend.Answer) servedDatabase {
+func versionedDatabaseOf(k *backend.Key, a *backend.Answer) versionedDatabase {
 	to := destinationOf(k)
 	to.database = a.Database // the key names none if the login uses its default
-	return servedDatabase{to, a.Ack.ProgVersion}
+	return versionedDatabase{to, a.Ack.ProgVersion}
 }
 
 // pruneAnswers drops the cached login responses that no open connection shows to be valid.
@@ -29,12 +29,12 @@ func (s *state) pruneAnswers() {
 	if s.paused || !s.logins.HasNewAnswers() && s.prunedFor != nil && maps.Equal(open, s.prunedFor) {
 		return
 	}
-	served := map[servedDatabase]bool{}
+	served := map[versionedDatabase]bool{}
 	for _, c := range slices.AppendSeq(s.conns.idle.oldestFirst(), s.conns.inUse()) {
 		if c.Answer != nil && c.Answer.Database != "" {
-			served[servedDatabaseOf(&c.Key, c.Answer)] = true
+			served[versionedDatabaseOf(&c.Key, c.Answer)] = true
 		}
 	}
-	s.logins.PruneAnswers(open.has, func(k backend.Key, a *backend.Answer) bool { return served[servedDatabaseOf(&k, a)] })
+	s.logins.PruneAnswers(open.has, func(k backend.Key, a *backend.Answer) bool { return served[versionedDatabaseOf(&k, a)] })
 	s.prunedFor = open
 }

@@ -71,7 +71,7 @@ func TestSharingIsTestedForEachPassword(t *testing.T) {
 	}{{"p", true, true}, {"p", false, false}, {"other", true, false}} {
 		r := sharedLogin("ann", tt.password)
 		r.Trusted = tt.connected
-		if skips := s.earlierSharingTest(r) != nil; skips != tt.skips {
+		if skips := s.cachedSharingResult(r) != nil; skips != tt.skips {
 			t.Errorf("%+v: skips is %t", tt, skips)
 		}
 	}

@@ -59,7 +59,7 @@ func (i *idleSet) reservedForOthers(in *idleStack, n *tenant) bool {
 // or for background requests, and so may be replaced.
 func (i *idleSet) unreservedCount() int {
 	n := i.len()
-	if i.protected() != nil {
+	if i.protectedConn() != nil {
 		n--
 	}
 	for c := range i.reservations {

@@ -33,8 +33,8 @@ func (s *state) backgroundSlotFree() bool {
 // onlyBackgroundSlotLeft reports whether the next request would use the background slot.
 func (s *state) onlyBackgroundSlotLeft() bool { return s.backgroundSlotFree() && s.headroom() <= 0 }
 
-// getsBackgroundSlot reports whether r may use the background slot now.
-func (s *state) getsBackgroundSlot(r *Request) bool { return r.Background && s.backgroundSlotFree() }
+// mayUseBackgroundSlot reports whether r may use the background slot now.
+func (s *state) mayUseBackgroundSlot(r *Request) bool { return r.Background && s.backgroundSlotFree() }
 
 // blockedByBackgroundSlot reports whether r must wait because clients have all of their slots.
 func (s *state) blockedByBackgroundSlot(r *Request) bool {
@@ -46,9 +46,9 @@ func (s *state) lacksBackgroundSlot() bool {
 	return s.settings.BackgroundSlot && s.settings.Limit > 1 && (s.backgroundSlots() == 0 || s.headroom() < 0)
 }
 
-// protectCatalogConn decides whether the idle connection with the bucket's login is exempt from
+// updateCatalogProtection decides whether the idle connection with the bucket's login is exempt from
 // replacement. Only a background request may replace it. r is the request that is being served, or nil.
-func (s *state) protectCatalogConn(r *Request) {
+func (s *state) updateCatalogProtection(r *Request) {
 	s.conns.idle.protectsCatalog = s.backgroundSlots() > 0 && len(s.queue.background) == 0 && (r == nil || !r.Background)
 }
 
@@ -59,10 +59,10 @@ func (cs *connections) servesBackground() bool {
 		slices.ContainsFunc(cs.slotRecipients, func(r *Request) bool { return r.Background })
 }
 
-// protected returns the idle connection that must not be replaced, or nil.
-func (i *idleSet) protected() *backend.Conn {
+// protectedConn returns the idle connection that must not be replaced, or nil.
+func (i *idleSet) protectedConn() *backend.Conn {
 	if !i.protectsCatalog {
 		return nil
 	}
-	return i.catalog
+	return i.catalogConn
 }

@@ -72,8 +72,8 @@ func TestBackgroundSlotIsKeptFromClients(t *testing.T) {
 			x.wantLeases(time.Second, c.clients)
 			last := x.risky(c.level, holdForever)
 			why := (&Governor{state: x.st}).explainQueue()
-			if last.why != c.reason || why.Reason != c.reason {
-				t.Errorf("a client waits for %s, and the queue for %s", last.why, why.Reason)
+			if last.waitReason != c.reason || why.Reason != c.reason {
+				t.Errorf("a client waits for %s, and the queue for %s", last.waitReason, why.Reason)
 			}
 			if c.reason == wait.PoolFull && strings.Contains(why.Text, "inspect_transactions") != (c.limit > 1) {
 				t.Errorf("the reason is %q", why.Text)
@@ -119,7 +119,7 @@ func TestBackgroundSlotTurnedOnInAFullPool(t *testing.T) {
 func TestClientsDoNotReplaceTheCatalogConnection(t *testing.T) {
 	x := backgroundSlotTraffic(t, 3)
 	x.wantLookup("", true)
-	opened := x.st.conns.idle.catalog
+	opened := x.st.conns.idle.catalogConn
 	for _, user := range []string{"ann", "bob", "eve", "joe"} {
 		x.loop(2, user, user)
 	}
@@ -181,7 +181,7 @@ func TestKeptConnections(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
 		kept  int
-	}{{longLease / 2, 1}, {longLease, 3}} {
+	}{{longLeaseThreshold / 2, 1}, {longLeaseThreshold, 3}} {
 		x.run(c.after)
 		x.st.now = x.now
 		if u := x.st.usage(); u.InUse != 3 || u.Kept != c.kept {

@@ -95,35 +95,35 @@ func destinationOf(k *backend.Key) destination {
 // reachability tracks whether the server and each of its databases are available,
 // and the logins in progress.
 type reachability struct {
-	address        string // the server's address
-	responded      bool   // the current server has responded to a login at least once
-	server         breaker
-	unreachableAt  time.Time // time of the last login that could not reach the server
-	unavailable    map[destination]*breaker
-	dialing        int                 // number of backend logins in progress or about to start
-	dialingTo      map[destination]int // logins in progress by destination; the values sum to the total above
-	slow           int                 // number of logins in progress that are slow; see markSlowLogins
-	stallThreshold stallThreshold
+	address         string // the server's address
+	hasResponded    bool   // the current server has responded to a login at least once
+	serverBreaker   breaker
+	unreachableAt   time.Time // time of the last login that could not reach the server
+	unavailable     map[destination]*breaker
+	pendingLogins   int                 // number of backend logins in progress or about to start
+	pendingLoginsTo map[destination]int // logins in progress by destination; the values sum to the total above
+	slowLogins      int                 // number of logins in progress that are slow; see markSlowLogins
+	stallThreshold  stallThreshold
 	// neutralServer is backend.Target.NeutralServer, or nil if there is only
 	// one server.
 	neutralServer func(database string) (string, bool)
 }
 
 func newReachability() reachability {
-	return reachability{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
+	return reachability{unavailable: map[destination]*breaker{}, pendingLoginsTo: map[destination]int{}}
 }
 
 // addPendingLogin counts a backend login as in progress until removePendingLogin is called. The
 // count includes a login that is still waiting for its slot.
 func (s *reachability) addPendingLogin(to destination) {
-	s.dialing++
-	s.dialingTo[to]++
+	s.pendingLogins++
+	s.pendingLoginsTo[to]++
 }
 
 func (s *reachability) removePendingLogin(to destination) {
-	s.dialing--
-	if s.dialingTo[to]--; s.dialingTo[to] == 0 {
-		delete(s.dialingTo, to)
+	s.pendingLogins--
+	if s.pendingLoginsTo[to]--; s.pendingLoginsTo[to] == 0 {
+		delete(s.pendingLoginsTo, to)
 	}
 }
 
@@ -132,9 +132,9 @@ func (s *reachability) removePendingLogin(to destination) {
 // otherwise block all others. It also sets breaker.stalledProbe.
 func (s *reachability) markSlowLogins(dials []*dial) {
 	for _, d := range dials {
-		d.silentTicks.Add(1)
+		d.ticksSinceProgress.Add(1)
 		if d.ticks++; d.ticks == 2 {
-			s.slow++
+			s.slowLogins++
 		}
 		if b := s.unavailable[d.to]; b != nil && b.stalledProbe == nil && isRefusal(b.lastErr) && !isServerFull(b.lastErr) {
 			b.stalledProbe = d
@@ -145,12 +145,12 @@ func (s *reachability) markSlowLogins(dials []*dial) {
 func (d *dial) slow() bool { return d.ticks >= 2 }
 
 // atLoginLimit reports whether the limit on parallel logins is reached.
-func (s *reachability) atLoginLimit(most int) bool { return s.dialing-s.slow >= most }
+func (s *reachability) atLoginLimit(most int) bool { return s.pendingLogins-s.slowLogins >= most }
 
 // degraded reports whether requests may have to wait because of an outage or
 // slow logins, and not only for capacity.
 func (s *reachability) degraded() bool {
-	return s.server.failures > 0 || len(s.unavailable) > 0 || s.slow > 0
+	return s.serverBreaker.failures > 0 || len(s.unavailable) > 0 || s.slowLogins > 0
 }
 
 // mayDial reports whether a login for key k may start. The second argument is the
@@ -162,14 +162,14 @@ func (s *reachability) mayDial(k *backend.Key, most int) bool {
 	if !s.degraded() {
 		return true
 	}
-	if s.server.failures > 0 && (s.server.open || s.dialing > s.slow) {
+	if s.serverBreaker.failures > 0 && (s.serverBreaker.open || s.pendingLogins > s.slowLogins) {
 		return false
 	}
 	to := destinationOf(k)
-	if b := s.unavailable[to]; b != nil && (b.open || s.dialingTo[to] >= b.maxProbes()) {
+	if b := s.unavailable[to]; b != nil && (b.open || s.pendingLoginsTo[to] >= b.maxProbes()) {
 		return false
 	}
-	return s.dialingTo[to] < most
+	return s.pendingLoginsTo[to] < most
 }
 
 // mayOpen reports whether a connection may be opened for r now, either by the
@@ -189,36 +189,36 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 		b.stalledProbe = nil
 	}
 	if d.slow() {
-		s.slow--
+		s.slowLogins--
 	}
 	switch s.outcome(d.req, err, now) {
 	case loginDecided:
 		s.stallThreshold.recordResponse(d)
-		s.responded, s.server = true, breaker{}
+		s.hasResponded, s.serverBreaker = true, breaker{}
 		if !s.stillRecovering(d, err) {
 			delete(s.unavailable, d.to)
 		}
 	case destinationUnavailable:
-		s.responded = s.responded || isServerFull(err) // a "server full" error is a response too
+		s.hasResponded = s.hasResponded || isServerFull(err) // a "server full" error is a response too
 		if isRefusal(err) || errors.Is(err, backend.ErrNoPrimary) {
-			s.server = breaker{} // close the server's breaker: only this database is unavailable
+			s.serverBreaker = breaker{} // close the server's breaker: only this database is unavailable
 		}
-		if !s.responded && !inconclusive(err) {
+		if !s.hasResponded && !inconclusive(err) {
 			return nil
 		}
 		b := s.unavailable[d.to]
 		if b == nil {
 			if len(s.unavailable) >= maxUnavailable {
-				return s.server.fail(err, 1, now)
+				return s.serverBreaker.fail(err, 1, now)
 			}
 			b = &breaker{}
 			s.unavailable[d.to] = b
 		}
 		return b.fail(err, len(s.unavailable), now)
 	case serverUnreachable:
-		if s.responded {
+		if s.hasResponded {
 			s.unreachableAt = now
-			return s.server.fail(err, 1, now)
+			return s.serverBreaker.fail(err, 1, now)
 		}
 	}
 	return nil
@@ -245,7 +245,7 @@ func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 	if inconclusive(err) {
 		return true
 	}
-	if !s.responded {
+	if !s.hasResponded {
 		return false
 	}
 	switch s.outcome(r, err, now) {
@@ -263,8 +263,8 @@ func (s *reachability) outageFor(r *Request) error {
 	if r.Dedicated {
 		return nil
 	}
-	if s.server.failures > 0 {
-		return s.server.lastErr
+	if s.serverBreaker.failures > 0 {
+		return s.serverBreaker.lastErr
 	}
 	if b := s.unavailable[destinationOf(&r.Key)]; b != nil {
 		return b.lastErr
@@ -275,12 +275,12 @@ func (s *reachability) outageFor(r *Request) error {
 // expireBreakers drops the breakers of databases that are no longer requested,
 // and allows a probe where a retry timer was lost.
 func (s *reachability) expireBreakers(now time.Time) {
-	if s.server.open && now.Sub(s.server.retryAt) > maxRetryDelay {
-		s.server.open = false
+	if s.serverBreaker.open && now.Sub(s.serverBreaker.retryAt) > maxRetryDelay {
+		s.serverBreaker.open = false
 	}
 	for to, b := range s.unavailable {
 		switch late := now.Sub(b.retryAt); {
-		case late > 10*maxRetryDelay && s.dialingTo[to] == 0:
+		case late > 10*maxRetryDelay && s.pendingLoginsTo[to] == 0:
 			delete(s.unavailable, to)
 		case late > maxRetryDelay:
 			b.open = false

@@ -9,7 +9,7 @@ import (
 // next dequeues a request that can be served now, or returns nil.
 func (s *state) next() *Request {
 	s.pace.next = time.Time{}
-	s.protectCatalogConn(nil)
+	s.updateCatalogProtection(nil)
 	s.reviewPins(nil)
 	if s.room.waiting > 0 {
 		s.countCodeLoad()
@@ -58,7 +58,7 @@ func (c *chooser) init(s *state) {
 // waiter might be served.
 func (c *chooser) hasAnythingToOffer() bool {
 	open, limit := c.conns.open, c.limit()
-	c.mayLogIn = (open < limit || open == limit && c.conns.replaceable()) &&
+	c.mayLogIn = (open < limit || open == limit && c.conns.hasReplaceableSlot()) &&
 		!c.reach.atLoginLimit(c.settings.MaxParallelLogins) && !c.rateLimited()
 	c.reusable = c.queue.groups.match(&c.conns.idle)
 	return c.mayLogIn || c.reusable || len(c.queue.background) > 0

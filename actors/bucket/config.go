@@ -59,14 +59,14 @@ type Config struct {
 	dial  func(context.Context, *backend.Target, *tds.Login7, backend.Key) (*backend.Conn, error)
 	clean func(context.Context, *backend.Conn) error
 	close func(*backend.Conn)
-	// dialsSpares means that the dial function can log in on a backend.Spare.
-	dialsSpares bool
+	// dialSupportsSpares means that the dial function can log in on a backend.Spare.
+	dialSupportsSpares bool
 }
 
 func (c *Config) setDefaults() {
 	if c.dial == nil {
 		c.dial = backend.Dial
-		c.dialsSpares = true
+		c.dialSupportsSpares = true
 	}
 	if c.clean == nil {
 		c.clean = func(ctx context.Context, conn *backend.Conn) error { return conn.Clean(ctx) }

@@ -49,7 +49,7 @@ type dial struct {
 	ticks    int // number of governor ticks since the dial began
 	cancel   context.CancelCauseFunc
 
-	silentTicks atomic.Int32 // number of ticks since a step of the login last completed
+	ticksSinceProgress atomic.Int32 // number of ticks since a step of the login last completed
 
 	spare     *spare // the connection, opened in advance, on which the dial logs in; may be nil
 	usedSpare bool   // the login ran on the spare; owned by the dial's goroutine until it reports
@@ -151,7 +151,7 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 		session: r.Session, process: r.Process, charge: r.charge, cancelWatch: r.cancelWatch, onConnDied: r.onConnDied,
 	}
 	if r.waited > 0 && r.Trusted {
-		l.queuedAs = r
+		l.queuedRequest = r
 	}
 	if l.dedicated {
 		l.socket = newDedicatedSocket(r.loginDeadline)

@@ -215,7 +215,7 @@ func (s *state) handleResetRefused(m ResetRefused) {
 		return
 	}
 	s.logins.Reverify(m.User)
-	if s.entitled.governed {
+	if s.entitlement.governed {
 		s.lockout.Suspect(m.User)
 	}
 }

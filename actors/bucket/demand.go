@@ -23,7 +23,7 @@ func (s *state) demand() int {
 	switch {
 	case s.paused || s.shortOfDescriptors() || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
 		return 0
-	case s.reach.server.failures > 0: // the server is unreachable, so logins start one at a time
+	case s.reach.serverBreaker.failures > 0: // the server is unreachable, so logins start one at a time
 		return 1
 	case !s.sharesConnections():
 		return kept + waiting
@@ -49,13 +49,13 @@ func (s *state) sharesConnections() bool {
 	return false
 }
 
-// longLease is the time after which a connection in use is no longer expected to be released soon, as when
+// longLeaseThreshold is the time after which a connection in use is no longer expected to be released soon, as when
 // a user has a record open.
-const longLease = time.Second
+const longLeaseThreshold = time.Second
 
 func (l *Lease) heldLong(now time.Time) bool {
 	since, _ := l.Held()
-	return now.Sub(since) >= longLease && l.phase.Load() != resting
+	return now.Sub(since) >= longLeaseThreshold && l.phase.Load() != resting
 }
 
 // localWaitRemaining returns the time until the queue starts asking other nodes for
@@ -76,7 +76,7 @@ func (demandDue) bucketMsg() {}
 // demandTimer returns the delay after which the caller must send demandDue, and records that timer
 // as started. It returns 0 if no timer is needed or one is already running.
 func (s *state) demandTimer() time.Duration {
-	if !s.entitled.governed || s.now.Before(s.demandAt) {
+	if !s.entitlement.governed || s.now.Before(s.demandAt) {
 		return 0
 	}
 	after := s.localWaitRemaining()

@@ -18,7 +18,7 @@ import (
 
 func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 	r := m.dial.req
-	g.countSpare(m.dial)
+	g.recordSpareOutcome(m.dial)
 	if m.conn != nil {
 		g.conns[m.conn] = struct{}{}
 		countConnection(m.conn, 1)
@@ -82,7 +82,7 @@ func (g *Governor) dial(d *dial) {
 	target.DetectRecovery = r != nil && r.Trusted
 	target.AfterFailure = r != nil && g.state.reach.outageFor(r) != nil
 	target.Progress = d.recordProgress
-	tested := g.state.earlierSharingTest(r)
+	tested := g.state.cachedSharingResult(r)
 	target.ShareDatabases = target.ShareDatabases && tested == nil
 	var (
 		login *tds.Login7

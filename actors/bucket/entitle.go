@@ -65,7 +65,7 @@ func (e *entitlement) share(most, configured int) int {
 }
 
 // slots returns how many connections this node may have open at each server.
-func (s *state) slots() int { return s.entitled.limit(s.settings.Limit) }
+func (s *state) slots() int { return s.entitlement.limit(s.settings.Limit) }
 
 // limit returns how many connections this node may have open at all of the bucket's servers together.
 func (s *state) limit() int {
@@ -77,10 +77,10 @@ func (s *state) limit() int {
 
 // entitle applies a new number of slots.
 func (s *state) entitle(e Entitle) []effect {
-	if e.Version < s.entitled.version {
+	if e.Version < s.entitlement.version {
 		return nil
 	}
-	s.entitled = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), reported: s.entitled.reported}
+	s.entitlement = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), reported: s.entitlement.reported}
 	// The connections that remain must fit within the slots at every server, so none
 	// is exempt from the limit. The next turn recounts the exempt ones.
 	if e.Force {

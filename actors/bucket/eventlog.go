@@ -49,9 +49,9 @@ func (l *eventLog) expire(now time.Time) {
 	}
 }
 
-// noteOrder logs a change of the queue's order. The return to FIFO is logged only after it has lasted
+// logOrderChange logs a change of the queue's order. The return to FIFO is logged only after it has lasted
 // for logRepeatInterval, so that a load near the capacity does not fill the log.
-func (l *eventLog) noteOrder(overloaded bool, waiting int, now time.Time) {
+func (l *eventLog) logOrderChange(overloaded bool, waiting int, now time.Time) {
 	switch logged := !l.overloadedAt.IsZero(); {
 	case overloaded:
 		l.overloadedAt = now
@@ -93,7 +93,7 @@ func (l *eventLog) logDialFailure(m dialed, now time.Time) {
 		inc(l.metrics.Dials.Refused)
 		if isServerFull(refused) {
 			what = "server is not accepting logins"
-			level = l.warnUnlessRepeated(what, now)
+			level = l.throttledWarnLevel(what, now)
 			l.serverFullAt = now
 			text := refused.Error()
 			l.metrics.Gauges.NoRoom.Store(&text)
@@ -101,7 +101,7 @@ func (l *eventLog) logDialFailure(m dialed, now time.Time) {
 	} else if backend.CredentialRefusal(m.err) != nil {
 		what = "cannot use a credential to log in to the server"
 		inc(l.metrics.Dials.CalledOff)
-		level = l.warnUnlessRepeated(what, now)
+		level = l.throttledWarnLevel(what, now)
 	} else {
 		inc(l.metrics.Dials.Unreachable)
 		text := underlyingError(m.err).Error()
@@ -117,7 +117,7 @@ func (l *eventLog) logDialFailure(m dialed, now time.Time) {
 	l.log.Log(context.Background(), level, what, "bucket", l.bucket, "user", m.login.Key.User, "database", m.login.Key.Database, "err", underlyingError(m.err))
 }
 
-func (l *eventLog) warnUnlessRepeated(message string, now time.Time) slog.Level {
+func (l *eventLog) throttledWarnLevel(message string, now time.Time) slog.Level {
 	if _, ok := l.warnings.Allow(message, logRepeatInterval, now); ok {
 		return slog.LevelWarn
 	}

@@ -48,6 +48,6 @@ func (s *state) exportLogin(m Export) *tds.Login7 {
 }
 
 func (s *state) importLogin(m Import) (kept uint64) {
-	s.reach.responded = true // the server has responded to the other process, so a failed login means an outage; see shouldRetry
+	s.reach.hasResponded = true // the server has responded to the other process, so a failed login means an outage; see shouldRetry
 	return s.logins.Import(logins.ID{Key: m.Key, Digest: m.Digest}, m.Login)
 }

@@ -16,17 +16,17 @@ func (r *Request) expiry() time.Time { return later(r.deadline, r.extendedTo) }
 // expired reports whether r may wait no longer.
 func (r *Request) expired(now time.Time) bool { return !r.expiry().After(now) }
 
-// extend brings r's expiry up to date, and never moves it back. The queue may keep an earlier expiry
+// updateExpiry brings r's expiry up to date, and never moves it back. The queue may keep an earlier expiry
 // until that time; see refuseTimedOut.
-func (s *state) extend(r *Request) {
+func (s *state) updateExpiry(r *Request) {
 	e := &r.Extension
 	if e.Scope == wait.Never || r.finished { // after the reply, the session owns the extension
 		return
 	}
-	if s.paused && !r.extendedAt.IsZero() {
-		e.NotePause(s.now.Sub(r.extendedAt))
+	if s.paused && !r.expiryUpdatedAt.IsZero() {
+		e.NotePause(s.now.Sub(r.expiryUpdatedAt))
 	}
-	r.extendedAt = s.now
+	r.expiryUpdatedAt = s.now
 	if !e.Active() && (s.reach.outageFor(r) != nil || s.hasSlowLogin(r)) {
 		e.NoteOutage()
 	}
@@ -39,16 +39,16 @@ func (s *state) extend(r *Request) {
 // hasSlowLogin reports whether a login to r's database gets no response. A server that drops packets
 // shows no other sign of its outage until connection_timeout.
 func (s *state) hasSlowLogin(r *Request) bool {
-	return s.reach.slow > 0 && slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.slow() && d.to == destinationOf(&r.Key) })
+	return s.reach.slowLogins > 0 && slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.slow() && d.to == destinationOf(&r.Key) })
 }
 
-// extendAll runs at each tick, and just before a pause begins or ends.
-func (s *state) extendAll() {
-	s.queue.extended = 0
+// updateExpiries runs at each tick, and just before a pause begins or ends.
+func (s *state) updateExpiries() {
+	s.queue.extendedWaiters = 0
 	for _, r := range s.pending {
-		s.extend(r)
+		s.updateExpiry(r)
 		if r.Extension.Active() && !r.deadline.After(s.now) {
-			s.queue.extended++
+			s.queue.extendedWaiters++
 		}
 	}
 }

@@ -62,10 +62,10 @@ func (s *state) closeRetired(now time.Time) []effect {
 	return out
 }
 
-// reviewMovedNames makes the census look for unresponsive IP addresses that DNS has removed from the host
+// detectStuckIPs makes the census look for unresponsive IP addresses that DNS has removed from the host
 // name. Slow logins may hang at such an address, and would use up MaxParallelLogins, so they are
 // restarted.
-func (g *Governor) reviewMovedNames(now time.Time) {
+func (g *Governor) detectStuckIPs(now time.Time) {
 	timeout := g.cfg.Target.DeadServerTimeout
 	if timeout <= 0 {
 		return

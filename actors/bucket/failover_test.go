@@ -25,7 +25,7 @@ func TestSessionsWaitForADatabaseAfterAnOutage(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	cannotOpen := &backend.LoginError{Errors: []*tds.ServerError{{Number: 4060}, {Number: 18456}}}
 	s := newReachability()
-	s.responded = true
+	s.hasResponded = true
 	waits := func(trusted bool, after time.Duration) bool {
 		return s.shouldRetry(&Request{Trusted: trusted, deadline: now.Add(time.Hour)}, cannotOpen, now.Add(after))
 	}
@@ -44,7 +44,7 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	now, key := time.Unix(1e9, 0), &backend.Key{Database: "sales"}
 	resolving := &backend.LoginError{Errors: []*tds.ServerError{{Number: 983}}}
 	s := newReachability()
-	s.responded = true
+	s.hasResponded = true
 	begin := func() *dial {
 		s.addPendingLogin(destinationOf(key))
 		return &dial{to: destinationOf(key)}

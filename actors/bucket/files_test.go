@@ -19,8 +19,8 @@ func TestRequestsWaitForDescriptors(t *testing.T) {
 	x.wantLeases(time.Second, 2)
 	r := x.risky(coderisk.None, holdForever)
 	x.wantLeases(time.Second, 2)
-	if r.why != wait.OutOfFiles || x.st.demand() != 0 {
-		t.Errorf("the request waits for %q, and the bucket wants %d more slots", r.why, x.st.demand())
+	if r.waitReason != wait.OutOfFiles || x.st.demand() != 0 {
+		t.Errorf("the request waits for %q, and the bucket wants %d more slots", r.waitReason, x.st.demand())
 	}
 	x.st.fileCeiling = 1
 	release()

@@ -177,7 +177,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 			g.run(c, g.state.withdraw(m.Request))
 		}
 	case AllHeld:
-		m.Reply(m.answer(g.state))
+		m.Reply(m.evaluate(g.state))
 		g.run(c, g.state.serveNext()) // the sender's hold may have starved a lookup
 	case dialed:
 		g.handleDialDone(c, m, now)
@@ -272,7 +272,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.publishRefusal()
 		g.publishKeys()
 		g.events.expire(now)
-		g.events.noteOrder(g.state.queue.overloaded(now), g.state.queue.waiting, now)
+		g.events.logOrderChange(g.state.queue.overloaded(now), g.state.queue.waiting, now)
 		return true
 	}
 	return false

@@ -17,8 +17,8 @@ type idleSet struct {
 	key          backend.Key
 	reservations map[*backend.Conn]reservation // connections kept for a tenant's next request; some may no longer be idle
 
-	catalog         *backend.Conn // the connection with the bucket's login that became idle last; nil if it has been taken
-	protectsCatalog bool          // see protectCatalogConn
+	catalogConn     *backend.Conn // the connection with the bucket's login that became idle last; nil if it has been taken
+	protectsCatalog bool          // see updateCatalogProtection
 }
 
 // idleStack holds the idle connections of one key. An empty stack is kept until
@@ -63,7 +63,7 @@ func (i *idleSet) put(c *backend.Conn) {
 	s.conns = slices.Insert(s.conns, at, c)
 	i.n++
 	if c.Key.Catalog {
-		i.catalog = c
+		i.catalogConn = c
 	}
 }
 
@@ -76,8 +76,8 @@ func (i *idleSet) takeAt(s *idleStack, at int) *backend.Conn {
 	c := s.conns[at]
 	s.conns = slices.Delete(s.conns, at, at+1)
 	i.n--
-	if c == i.catalog {
-		i.catalog = nil
+	if c == i.catalogConn {
+		i.catalogConn = nil
 	}
 	return c
 }

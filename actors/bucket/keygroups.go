@@ -16,9 +16,9 @@ type keyGroups struct {
 
 // keyGroup counts the waiters of one pool key. Equivalent keys share a group.
 type keyGroup struct {
-	waiting int
-	since   time.Time // since when the group has had waiters
-	round   uint64    // number of the last call of match that found an idle connection for this group
+	waiting      int
+	waitingSince time.Time // since when the group has had waiters
+	matchedRound uint64    // number of the last call of match that found an idle connection for this group
 }
 
 // join counts r as waiting.
@@ -30,7 +30,7 @@ func (g *keyGroups) join(r *Request) {
 		g.byKey[k] = r.group
 	}
 	if r.group.waiting == 0 {
-		r.group.since = r.arrived
+		r.group.waitingSince = r.arrived
 	}
 	r.group.waiting++
 }
@@ -50,7 +50,7 @@ func (g *keyGroups) match(idle *idleSet) bool {
 	// Keys are costly to look up, so the search ends once every group is marked.
 	mark := func(k backend.Key) (all bool) {
 		if group := g.byKey[k]; group != nil && group.waiting > 0 && !g.matched(group) {
-			group.round = g.round
+			group.matchedRound = g.round
 			marked++
 		}
 		return marked == len(g.byKey)
@@ -68,7 +68,7 @@ func (g *keyGroups) match(idle *idleSet) bool {
 }
 
 // matched reports whether the latest call of match found an idle connection for the group.
-func (g *keyGroups) matched(group *keyGroup) bool { return group.round == g.round }
+func (g *keyGroups) matched(group *keyGroup) bool { return group.matchedRound == g.round }
 
 // purge drops the groups without waiters.
 func (g *keyGroups) purge() {

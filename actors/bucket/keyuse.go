@@ -14,8 +14,8 @@ const (
 	useWindow = 10 * time.Second
 	// activeInterval is the longest mean time between grants at which a pool key still counts as active.
 	activeInterval = 2 * time.Second
-	// duplicateFactor makes a pool key's spare connections close before another key's last one, by
-	// multiplying their idle time. Losing a spare may cost a short wait, whereas losing the last
+	// duplicateFactor makes a pool key's extra connections close before another key's last one, by
+	// multiplying their idle time. Losing an extra one may cost a short wait, whereas losing the last
 	// connection costs a login.
 	duplicateFactor = 8
 	// briefUse is how long a leased connection still counts as available, because it should return soon.
@@ -91,7 +91,7 @@ func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
 	}
 	options := make([]option, 0, 64)
 	for _, s := range idle.byKey {
-		at := slices.IndexFunc(s.conns, func(c *backend.Conn) bool { return idle.reservations[c].tenant == nil && c != idle.protected() })
+		at := slices.IndexFunc(s.conns, func(c *backend.Conn) bool { return idle.reservations[c].tenant == nil && c != idle.protectedConn() })
 		if at < 0 {
 			continue
 		}

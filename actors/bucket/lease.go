@@ -42,7 +42,7 @@ type Lease struct {
 	socket                *dedicatedSocket       // nil unless the lease is dedicated
 	user                  atomic.Value           // holds a User once SetUser has been called
 
-	queuedAs      *Request                  // the request, if it waited in the queue after its login
+	queuedRequest *Request                  // the request, if it waited in the queue after its login
 	abandonedAt   atomic.Pointer[time.Time] // nil until Abandon is called
 	answeredAfter atomic.Int64              // nanoseconds from Granted to the first call of Answered; 0 until then
 }

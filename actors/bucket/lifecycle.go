@@ -19,7 +19,7 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 		return s.handleUnclaimedDialResult(d, r.loginID(), c, err, now)
 	}
 	out := s.recordDialEnd(d, err, now)
-	s.extend(r)
+	s.updateExpiry(r)
 	if err != nil {
 		out = append(out, s.handleLoginFailure(r, err, now)...)
 		switch {
@@ -239,7 +239,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		s.stall.recordCompletion(l, now)
 		s.pins.recordRelease(l, s.currentPinLoad, now)
 	}
-	if l.queuedAs != nil {
+	if l.queuedRequest != nil {
 		s.recordOutcome(l, now)
 	}
 	s.accounts.chargeUntil(l, now)

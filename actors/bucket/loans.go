@@ -27,7 +27,7 @@ type lender struct {
 func (l *lender) review(s *state) (out []effect) {
 	l.due = time.Time{}
 	for _, r := range s.queue.background {
-		if r.onHeld == nil || r.notified == wait.LookupStarved {
+		if r.onHeld == nil || r.notifiedReason == wait.LookupStarved {
 			continue
 		}
 		if !l.starving {
@@ -38,7 +38,7 @@ func (l *lender) review(s *state) (out []effect) {
 			l.due = s.now.Add(min(codeReviewInterval, r.arrived.Add(starvedAfter).Sub(s.now)))
 			break
 		}
-		out, r.notified = append(out, doNotifyHeld{r.onHeld, coderisk.Reason(wait.LookupStarved)}), wait.LookupStarved
+		out, r.notifiedReason = append(out, doNotifyHeld{r.onHeld, coderisk.Reason(wait.LookupStarved)}), wait.LookupStarved
 	}
 	return out
 }
@@ -53,7 +53,7 @@ type AllHeld struct {
 
 func (AllHeld) bucketMsg() {}
 
-func (m AllHeld) answer(s *state) bool {
+func (m AllHeld) evaluate(s *state) bool {
 	held := s.loans.allHeld(s)
 	return held || m.OrKept && s.room.load.Kept >= s.room.load.Pool
 }

@@ -97,7 +97,7 @@ func (g *Governor) Inspect() any {
 	info := Info{
 		Bucket: g.cfg.ID, Address: g.cfg.Target.Address, Limit: s.settings.Limit, Slots: s.slots(),
 		Open: s.conns.open, Leased: len(s.conns.leases) - len(resting), Idle: s.conns.idle.len() + len(resting),
-		Dialing: s.reach.dialing + len(s.conns.spares), Spare: len(s.conns.spares),
+		Dialing: s.reach.pendingLogins + len(s.conns.spares), Spare: len(s.conns.spares),
 		Cleaning: len(s.conns.cleanings), Closing: s.conns.closing, Unanswered: s.conns.unacknowledgedCloses,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,
 		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.minIdleKey()),
@@ -145,8 +145,8 @@ func (cs *connections) pools(resting []*Lease, now time.Time) []PoolInfo {
 // outages describes the unreachable server and the unavailable databases.
 func (s *reachability) outages() []string {
 	var out []string
-	if s.server.failures > 0 {
-		out = append(out, fmt.Sprintf("server: %v", underlyingError(s.server.lastErr)))
+	if s.serverBreaker.failures > 0 {
+		out = append(out, fmt.Sprintf("server: %v", underlyingError(s.serverBreaker.lastErr)))
 	}
 	for to, b := range s.unavailable {
 		if len(out) == maxPoolInfos {

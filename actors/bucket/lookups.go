@@ -26,10 +26,10 @@ const (
 
 // codeWait is the part of a Request that lookupRoom manages.
 type codeWait struct {
-	onHeld   func(coderisk.Reason) // see Acquire.Held
-	notified wait.Reason           // the argument of the last call of onHeld
-	heldBy   wait.Reason           // as of the last review
-	withdrew bool                  // the session has withdrawn the request in order to replace it
+	onHeld         func(coderisk.Reason) // see Acquire.Held
+	notifiedReason wait.Reason           // the argument of the last call of onHeld
+	heldReason     wait.Reason           // as of the last review
+	withdrew       bool                  // the session has withdrawn the request in order to replace it
 }
 
 // lookupRoom decides which waiters must leave connections to lookups.
@@ -89,17 +89,17 @@ func (m *lookupRoom) track(r *Request, by int) {
 	if r.Code.Level >= coderisk.Unprepared && !r.Code.Lends {
 		m.unprepared += by
 	}
-	if r.heldBy != "" {
+	if r.heldReason != "" {
 		m.blocked += by
 	}
-	if r.heldBy == wait.CodeShare {
+	if r.heldReason == wait.CodeShare {
 		m.overShare += by
 	}
 }
 
-// reason returns the rule that makes r wait. If no connection is free, the rule for the last one is
+// blockingRule returns the rule that makes r wait. If no connection is free, the rule for the last one is
 // not what r waits for.
-func (m *lookupRoom) reason(r *Request, free bool) wait.Reason {
+func (m *lookupRoom) blockingRule(r *Request, free bool) wait.Reason {
 	if why := m.load.Blocks(&r.Code); free || why == wait.CodeShare {
 		return why
 	}
@@ -115,7 +115,7 @@ func (m *lookupRoom) review(s *state) (out []effect) {
 	}
 	var oldest *Request
 	notify := func(r *Request) {
-		out, r.notified = append(out, doNotifyHeld{r.onHeld, coderisk.Reason(r.heldBy)}), r.heldBy
+		out, r.notifiedReason = append(out, doNotifyHeld{r.onHeld, coderisk.Reason(r.heldReason)}), r.heldReason
 	}
 	for _, r := range s.pending {
 		if !r.queued || r.Code.Level == coderisk.None || r.expired(s.now) {
@@ -124,13 +124,13 @@ func (m *lookupRoom) review(s *state) (out []effect) {
 		m.track(r, -1)
 		s.recordWaitReason(r)
 		m.track(r, 1)
-		if r.heldBy == "" {
+		if r.heldReason == "" {
 			continue
 		}
 		m.due = s.now.Add(codeReviewInterval)
-		switch prepares := r.Code.Level == coderisk.Unprepared && r.heldBy == wait.LastForCalls; {
-		case r.onHeld == nil, r.notified == r.heldBy:
-		case r.Code.Level == coderisk.Unread, r.heldBy == wait.LastForLookup, prepares && m.load.Stalled:
+		switch prepares := r.Code.Level == coderisk.Unprepared && r.heldReason == wait.LastForCalls; {
+		case r.onHeld == nil, r.notifiedReason == r.heldReason:
+		case r.Code.Level == coderisk.Unread, r.heldReason == wait.LastForLookup, prepares && m.load.Stalled:
 			notify(r)
 		case prepares && (oldest == nil || r.order < oldest.order):
 			oldest = r
@@ -183,7 +183,7 @@ func (r *Request) takePlace(now time.Time) {
 		r.arrived = old.arrived
 		r.deadline = old.deadline
 		r.waited = now.Sub(old.arrived)
-		r.why = old.why
+		r.waitReason = old.waitReason
 	}
 }
 

@@ -225,7 +225,7 @@ func (m *model) checkLookupRoom() {
 	}
 	m.lastNeedy = needy
 	for _, r := range st.queue.background {
-		if r.onHeld != nil && r.notified == "" && !m.noQueue && (st.loginAt.IsZero() || st.loginAt.After(later(m.now, r.arrived.Add(starvedAfter)))) {
+		if r.onHeld != nil && r.notifiedReason == "" && !m.noQueue && (st.loginAt.IsZero() || st.loginAt.After(later(m.now, r.arrived.Add(starvedAfter)))) {
 			m.fail("no timer will tell the lookup of session %d that it is starved", r.Session)
 		}
 	}

@@ -76,7 +76,8 @@ type Gauges struct {
 	// nanoseconds; 0 if none waits.
 	Oldest atomic.Int64
 	Paused atomic.Int64 // 1 while the bucket is paused, otherwise 0
-	// NewestFirst is 1 while requests keep timing out in the queue, otherwise 0.
+	// NewestFirst is 1 while queued requests keep timing out, so that newer ones may pass those that
+	// cannot finish. Otherwise it is 0.
 	NewestFirst atomic.Int64
 	// Extended is the number of requests that wait beyond the queue timeout. It is updated every second.
 	Extended atomic.Int64
@@ -161,7 +162,7 @@ func (g *Governor) publish() {
 	if r := s.queue.head; r != nil {
 		oldest = r.arrived.UnixNano()
 	}
-	setGauge(&m.Extended, min(s.queue.extended, len(s.pending)))
+	setGauge(&m.Extended, min(s.queue.extendedWaiters, len(s.pending)))
 	setGauge(&m.Oldest, oldest)
 	setGauge(&m.NewestFirst, min(s.queue.overloadedWaiters(s.now), 1))
 	if paused := m.Paused.Load() != 0; paused != s.paused {

@@ -217,7 +217,7 @@ func (m *model) mayBeOvertaken(c *client) bool {
 	if p, _ := m.st.loginPermission(c.req); p != logins.Parallel {
 		return true
 	}
-	return m.st.reach.outageFor(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.settings.MaxParallelLogins
+	return m.st.reach.outageFor(c.req) != nil || m.st.reach.pendingLoginsTo[destinationOf(&c.req.Key)] >= m.st.settings.MaxParallelLogins
 }
 
 // checkSlotOrder checks that the first request in the queue gets the slot.
@@ -242,11 +242,11 @@ func (m *model) dial(e doDial) {
 	if m.st.conns.open > m.limit {
 		m.fail("a login begins with %d open, limit %d", m.st.conns.open, m.limit)
 	}
-	if m.dials-m.st.reach.slow > m.st.settings.MaxParallelLogins {
-		m.fail("%d logins at once, %d of them slow", m.dials, m.st.reach.slow)
+	if m.dials-m.st.reach.slowLogins > m.st.settings.MaxParallelLogins {
+		m.fail("%d logins at once, %d of them slow", m.dials, m.st.reach.slowLogins)
 	}
-	if m.outageDetected && m.dials-m.st.reach.slow > 1 {
-		m.fail("%d logins at once to a server that is away, %d of them slow", m.dials, m.st.reach.slow)
+	if m.outageDetected && m.dials-m.st.reach.slowLogins > 1 {
+		m.fail("%d logins at once to a server that is away, %d of them slow", m.dials, m.st.reach.slowLogins)
 	}
 	if b := m.st.reach.unavailable[e.dial.to]; b != nil && m.dialsTo[e.dial.to] > b.maxProbes() {
 		m.fail("%d logins at once to a database that is away", m.dialsTo[e.dial.to])
@@ -373,7 +373,7 @@ func (m *model) check() {
 		m.fail("what the gauges show does not add up: %+v", *st)
 	case open > m.lastOpen && open > m.limit:
 		m.fail("%d open, limit %d", open, m.limit)
-	case st.conns.open < 0, st.reach.dialing < m.dials, st.reach.dialing-st.reach.slow > st.settings.MaxParallelLogins, st.queue.waiting < 0, st.conns.closing < 0, st.conns.closing > at[placeClosing]+m.fleet.abortingDedicated:
+	case st.conns.open < 0, st.reach.pendingLogins < m.dials, st.reach.pendingLogins-st.reach.slowLogins > st.settings.MaxParallelLogins, st.queue.waiting < 0, st.conns.closing < 0, st.conns.closing > at[placeClosing]+m.fleet.abortingDedicated:
 		m.fail("counts out of range: %+v", *st)
 	case !m.noQueue && (st.queue.waiting != m.q.Len() || st.queue.head != m.q.Oldest()):
 		m.fail("%d wait by the state's count, %d in fact", st.queue.waiting, m.q.Len())

@@ -28,7 +28,7 @@ type fleet struct {
 func newFleet(m *model) fleet {
 	f := fleet{on: m.rng.IntN(2) == 0, forcedTo: -1, canceledDials: map[*dial]bool{}, aborted: map[*backend.Conn]bool{}}
 	if f.on && m.rng.IntN(2) == 0 {
-		m.st.entitled.governed, m.limit = true, 0
+		m.st.entitlement.governed, m.limit = true, 0
 	}
 	return f
 }
@@ -182,7 +182,7 @@ func (m *model) checkReport(u Usage) {
 	if m.st.sharesConnections() && u.Waiting < waiting && (u.Waiting > 0 || m.st.now.Sub(u.Oldest) < localWait) {
 		waiting = u.Waiting // the unreported requests still wait for the node's own connections
 	}
-	if m.st.reach.server.failures > 0 {
+	if m.st.reach.serverBreaker.failures > 0 {
 		waiting = min(waiting, 1) // more slots are of no use while the server is unreachable
 	}
 	idle := len(m.spares.open)

@@ -89,7 +89,7 @@ func (m *model) checkQuiescent() {
 		p, _ := st.loginPermission(r)
 		return p != logins.Never
 	})
-	if m.q.Len() > 0 && !st.closed && free && st.reach.dialing-st.reach.slow < st.settings.MaxParallelLogins && (mayLogIn && !m.tenants || m.servable()) {
+	if m.q.Len() > 0 && !st.closed && free && st.reach.pendingLogins-st.reach.slowLogins < st.settings.MaxParallelLogins && (mayLogIn && !m.tenants || m.servable()) {
 		m.fail("%d wait although %d of %d are open and %d idle", m.q.Len(), st.conns.open, m.limit, st.conns.idle.len())
 	}
 	if f := m.fleet.forcedTo; f >= 0 && st.conns.open > f {

@@ -45,7 +45,7 @@ func (m *model) useOwnLogin(r *Request, password string) {
 	r.Key.User = fmt.Sprintf("t%05d", r.Session) // tenantOf derives a weight of 0 from this length
 	r.Trusted = true
 	m.passwords[r.Key.User+"/"+r.Key.Database] = password
-	m.st.sparePlan.demand = spareDemand{last: m.now, gap: time.Millisecond, handshake: time.Millisecond, credit: maxCredit, replacements: 256}
+	m.st.sparePlan.demand = spareDemand{lastReplacement: m.now, meanGap: time.Millisecond, meanHandshakeTime: time.Millisecond, credit: maxCredit, replacements: 256}
 }
 
 // steerSpares makes spares likely, which need a healthy pool with several idle connections. It also

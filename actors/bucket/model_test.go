@@ -311,7 +311,7 @@ func (m *model) tick() {
 func (m *model) configure() {
 	set := m.st.settings
 	set.Limit = 1 + m.rng.IntN(6)
-	if !m.st.entitled.governed {
+	if !m.st.entitlement.governed {
 		m.limit = set.Limit
 	}
 	m.lastOpen = max(m.lastOpen, m.st.conns.open)

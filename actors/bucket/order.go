@@ -14,8 +14,8 @@ import (
 // waiters of its tenant, or behind all others without fair queuing. Package patience decides which
 // waiters are late.
 
-// asWait describes r to the queue's patience.Estimator.
-func (r *Request) asWait() patience.Wait {
+// patienceWait describes r to the queue's patience.Estimator.
+func (r *Request) patienceWait() patience.Wait {
 	w := patience.Wait{Source: patience.Source{Tenant: r.Tenant.Name}, Since: cmp.Or(r.Since, r.arrived)}
 	if r.Tenant.Name == "" {
 		w.Source = patience.Source{User: r.Key.User, Database: cmp.Or(r.LoginDatabase, r.Key.Database)}
@@ -30,34 +30,34 @@ func (r *Request) mayYield() bool {
 	return r.Trusted && !r.Dedicated && !r.Background && !r.Pins && !r.hadTurn
 }
 
-// tooLate reports whether r must yield.
-func (l *waitList) tooLate(r *Request, now time.Time) bool {
-	return r.mayYield() && l.patience.Late(r.asWait(), now)
+// mustYield reports whether r must yield.
+func (l *waitList) mustYield(r *Request, now time.Time) bool {
+	return r.mayYield() && l.patience.Late(r.patienceWait(), now)
 }
 
 // orderMatters reports whether another queue order could have served r, or another waiter in its place.
 func (s *state) orderMatters(r *Request) bool {
-	return s.queue.waiting > 0 && r.Trusted && !r.Background && !r.Pins && r.heldBy != wait.CodeShare && !s.paused && s.limit() > 0 && s.reach.outageFor(r) == nil
+	return s.queue.waiting > 0 && r.Trusted && !r.Background && !r.Pins && r.heldReason != wait.CodeShare && !s.paused && s.limit() > 0 && s.reach.outageFor(r) == nil
 }
 
-// recordLoss notes that r has expired in the queue, or that its client has given up there.
-func (s *state) recordLoss(r *Request, now time.Time) {
+// recordUnserved notes that r has expired in the queue, or that its client has given up there.
+func (s *state) recordUnserved(r *Request, now time.Time) {
 	if !s.orderMatters(r) {
 		return
 	}
-	s.queue.patience.Left(r.asWait(), now)
+	s.queue.patience.Left(r.patienceWait(), now)
 	if r.expired(now) {
-		s.queue.expiries.add(now)
+		s.queue.timeouts.add(now)
 	}
 	if now.After(r.expiry()) {
-		s.queue.patience.Expired(r.asWait(), now)
+		s.queue.patience.Expired(r.patienceWait(), now)
 	}
 }
 
 // recordOutcome reports to the patience.Estimator whether the request of a released lease finished or was
 // abandoned. The request must have waited in the queue.
 func (s *state) recordOutcome(l *Lease, now time.Time) {
-	r := l.queuedAs
+	r := l.queuedRequest
 	turn := r.arrived.Add(l.Waited)
 	after := l.answeredAfter.Load()
 	if after > 0 {
@@ -67,9 +67,9 @@ func (s *state) recordOutcome(l *Lease, now time.Time) {
 	case at == nil:
 		s.queue.patience.Finished(now.Sub(turn))
 	case s.orderMatters(r):
-		s.queue.patience.Wasted(r.asWait(), turn, *at)
+		s.queue.patience.Wasted(r.patienceWait(), turn, *at)
 		if after > 0 && l.Granted.Add(time.Duration(after)).Before(*at) {
-			s.queue.patience.Interrupted(r.asWait(), *at)
+			s.queue.patience.Interrupted(r.patienceWait(), *at)
 		}
 	}
 }
@@ -83,32 +83,32 @@ func (s *state) reviewOrder() {
 	}
 	l.ask(func(q *queue.State[*Request]) {
 		q.Reorder(func(r *Request) bool {
-			l.setYields(r, l.tooLate(r, s.now))
+			l.setYields(r, l.mustYield(r, s.now))
 			return r.yields
 		})
 	})
 }
 
-// expiries is a series of requests that reached their queue timeout.
-type expiries struct{ first, last time.Time }
+// queueTimeouts is a series of requests that reached their queue timeout.
+type queueTimeouts struct{ first, last time.Time }
 
-// A series shows an overload once it spans minExpirySpan, and ends after a gap of maxExpiryGap.
-const minExpirySpan, maxExpiryGap = 500 * time.Millisecond, 15 * time.Second
+// A series shows an overload once it spans minTimeoutSpan, and ends after a gap of maxTimeoutGap.
+const minTimeoutSpan, maxTimeoutGap = 500 * time.Millisecond, 15 * time.Second
 
-func (e *expiries) add(now time.Time) {
-	if now.Sub(e.last) > maxExpiryGap {
+func (e *queueTimeouts) add(now time.Time) {
+	if now.Sub(e.last) > maxTimeoutGap {
 		e.first = now
 	}
 	e.last = now
 }
 
-func (e *expiries) ongoing(now time.Time) bool {
-	return !e.last.IsZero() && e.last.Sub(e.first) >= minExpirySpan && now.Sub(e.last) <= maxExpiryGap
+func (e *queueTimeouts) ongoing(now time.Time) bool {
+	return !e.last.IsZero() && e.last.Sub(e.first) >= minTimeoutSpan && now.Sub(e.last) <= maxTimeoutGap
 }
 
 // overloaded reports whether waiters keep reaching their clients' timeout or the queue's.
 func (l *waitList) overloaded(now time.Time) bool {
-	return l.patience.Active() || l.expiries.ongoing(now)
+	return l.patience.Active() || l.timeouts.ongoing(now)
 }
 
 // overloadedWaiters returns the length of an overloaded queue, and otherwise 0.

@@ -246,7 +246,7 @@ func TestOrderLogDoesNotFlap(t *testing.T) {
 	var out bytes.Buffer
 	l := eventLog{log: slog.New(slog.NewTextHandler(&out, nil))}
 	for i := range 1000 {
-		l.noteOrder(i < 600 && i%50 == 1, 1, epoch.Add(time.Duration(i)*sec))
+		l.logOrderChange(i < 600 && i%50 == 1, 1, epoch.Add(time.Duration(i)*sec))
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if len(lines) != 2 || !strings.Contains(lines[0], "can still finish") || !strings.Contains(lines[1], "FIFO") {

@@ -19,13 +19,13 @@ func (Resume) bucketMsg() {}
 
 // pause closes the idle connections. The others are closed later, by state.release and state.makeIdle.
 func (s *state) pause() []effect {
-	s.extendAll()
+	s.updateExpiries()
 	s.paused = true
 	return append(s.recallAll(s.now), s.closeIdle("paused")...)
 }
 
 func (s *state) resume() []effect {
-	s.extendAll()
+	s.updateExpiries()
 	s.paused = false
 	return s.serveNext()
 }

@@ -108,9 +108,9 @@ func (m *pinMargin) recordQueued(r *Request, now time.Time) {
 	}
 }
 
-// recordLoss closes the margin if a non-pinning request has expired or was canceled in the queue,
+// recordUnserved closes the margin if a non-pinning request has expired or was canceled in the queue,
 // which is how a pool deadlock ends.
-func (m *pinMargin) recordLoss(r *Request) {
+func (m *pinMargin) recordUnserved(r *Request) {
 	if !r.Pins && !r.Background {
 		m.openedToPins = 0
 	}

@@ -108,13 +108,13 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"a storm on a server that is away", "to a server that is away", once(func(m *model, e effect) []effect {
-			m.st.reach.server = breaker{}
+			m.st.reach.serverBreaker = breaker{}
 			return []effect{e}
 		})},
 		{"a storm on a database that is away", "to a database that is away", once(func(m *model, e effect) []effect {
 			for to := range m.st.reach.unavailable {
 				m.st.reach.unavailable[to] = &breaker{failures: 1}
-				m.st.reach.dialingTo[to] = 0
+				m.st.reach.pendingLoginsTo[to] = 0
 			}
 			return []effect{e}
 		})},
@@ -171,11 +171,11 @@ func TestModelNotices(t *testing.T) {
 			}
 		}},
 		{"one entitled slot too many", "limit", once(func(m *model, e effect) []effect {
-			m.st.entitled.slots = m.limit + 1
+			m.st.entitlement.slots = m.limit + 1
 			return []effect{e}
 		})},
 		{"old version obeyed", "old version", once(func(m *model, e effect) []effect {
-			m.st.entitled.version = 0
+			m.st.entitlement.version = 0
 			return []effect{e}
 		})},
 		{"lost lease forgotten", "in fact", once(func(m *model, e effect) []effect {
@@ -185,12 +185,12 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"one cut too many", "are left", once(func(m *model, e effect) []effect {
-			if _, ok := e.(doRevokeLease); !ok || m.st.entitled.slots < 1 {
+			if _, ok := e.(doRevokeLease); !ok || m.st.entitlement.slots < 1 {
 				return []effect{e}
 			}
-			m.st.entitled.slots--
+			m.st.entitlement.slots--
 			out := m.st.conns.abortExcess(m.st.limit(), m.st.accounts, m.st.now)
-			m.st.entitled.slots++
+			m.st.entitlement.slots++
 			return append(out, e)
 		})},
 		{"force spares leases", "are kept open", once(func(m *model, e effect) []effect {
@@ -212,16 +212,16 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"acknowledgement forgotten", "not reported", once(func(m *model, e effect) []effect {
-			m.st.entitled.acked = true
+			m.st.entitlement.acked = true
 			return []effect{e}
 		})},
 		{"fall not reported", "not reported", once(func(m *model, e effect) []effect {
-			m.st.entitled.reported.Open = m.st.conns.open
+			m.st.entitlement.reported.Open = m.st.conns.open
 			return []effect{e}
 		})},
 		{"every grant reported", "needless", once(func(m *model, e effect) []effect {
 			if _, ok := e.(doGrant); ok {
-				m.st.entitled.acked = false
+				m.st.entitlement.acked = false
 			}
 			return []effect{e}
 		})},

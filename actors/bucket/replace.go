@@ -37,9 +37,9 @@ const (
 	// unusedAfter is how long a connection must be idle to show that its pool key is not using it. If
 	// two logins take less time than this, their duration is used instead.
 	unusedAfter = 500 * time.Millisecond
-	// unneededFor is how long a connection must go without use to count as unneeded. Under steady load,
+	// unneededAfter is how long a connection must go without use to count as unneeded. Under steady load,
 	// a key's second and third connections are often idle for a second by chance.
-	unneededFor = 4 * time.Second
+	unneededAfter = 4 * time.Second
 	// minLoginTime is the least that a login is assumed to cost, because it also loads the server.
 	minLoginTime = 10 * time.Millisecond
 )
@@ -55,7 +55,7 @@ type replacementRequest struct {
 	// overtaken too. Or the rival would lose its only usable connection, while this request can wait
 	// for a busy one.
 	rivalHasPriority bool
-	shortSince       time.Time // see state.shortSince; set only if contested and not stranded
+	shortageSince    time.Time // see state.shortageSince; set only if contested and not stranded
 
 	// The remaining fields are set only if stranded and contested are both false.
 	idleSince          time.Time // when the connection that would be closed became idle
@@ -93,10 +93,10 @@ func (p *pace) recordLoginTime(took time.Duration) {
 	p.meanLoginTime += (took - p.meanLoginTime) / 4
 }
 
-// cost returns the time that a replacement takes from the pool, but at most bound. Replacing a connection
+// replacementCost returns the time that a replacement takes from the pool, but at most bound. Replacing a connection
 // that its pool key still needs costs two logins: one now, and one when that key needs a connection
 // again.
-func (p *pace) cost(bound time.Duration) time.Duration {
+func (p *pace) replacementCost(bound time.Duration) time.Duration {
 	return min(2*cmp.Or(p.meanLoginTime, unusedAfter), unusedAfter, bound)
 }
 
@@ -104,7 +104,7 @@ func (p *pace) cost(bound time.Duration) time.Duration {
 // waiter can use the idle connections. paced is when the rate limit allows the next replacement.
 // bound is the limit from overtakenFor.
 func (p *pace) uncontestedAt(c replacementRequest, paced time.Time, bound time.Duration) time.Time {
-	cost := p.cost(bound)
+	cost := p.replacementCost(bound)
 	// A pool key that has just used the connection may be about to use it again, as after a stall.
 	at := c.idleSince.Add(cost)
 	if paced.Before(at) {
@@ -146,7 +146,7 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 	}
 	paced := p.last.Add(interval)
 	// A pool key's queue often forms by chance, and is gone before a login would end.
-	p.next = later(paced, c.shortSince.Add(p.cost(bound)))
+	p.next = later(paced, c.shortageSince.Add(p.replacementCost(bound)))
 	if !c.contested {
 		p.next = p.uncontestedAt(c, paced, bound)
 	}
@@ -168,26 +168,26 @@ func (s *state) mayReplace(r, rival *Request) bool {
 	if len(s.conns.spares) > 0 && s.conns.idle.unreservedCount() == 0 {
 		return true // the spare connections have the only slots that r could get
 	}
-	if rival != nil && r.farAheadOf(rival) {
+	if rival != nil && r.arrivedLongBefore(rival) {
 		return true
 	}
 	c := replacementRequest{Request: r, contested: rival != nil, stranded: s.conns.needsNewLogin(r, s.hasVerifiedLogin(r, s.now))}
 	if !c.contested && !c.stranded {
 		idle := s.keyUsage.leastNeeded(&s.conns, s.now)
 		c.idleSince, c.busySince = idle.conn.IdleSince, s.conns.busySince(r)
-		c.idleConnUnneeded, c.idleConnNeededSoon = idle.unusedFor >= unneededFor, idle.neededIn < unusedAfter
+		c.idleConnUnneeded, c.idleConnNeededSoon = idle.unusedFor >= unneededAfter, idle.neededIn < unusedAfter
 	}
 	if c.contested && !c.stranded {
-		c.shortSince = s.shortSince(r)
+		c.shortageSince = s.shortageSince(r)
 	}
 	c.rivalHasPriority = c.contested && (!rival.overtakenAt.IsZero() || !c.stranded && !s.conns.hasAtLeast(2, rival))
 	return s.pace.admit(c, s.limit(), s.conns.granted, s.now)
 }
 
-// shortSince returns since when the pool key of a queued request has been short of connections: it has
+// shortageSince returns since when the pool key of a queued request has been short of connections: it has
 // had waiters, or long transactions have had all of its connections.
-func (s *state) shortSince(r *Request) time.Time {
-	since := r.group.since
+func (s *state) shortageSince(r *Request) time.Time {
+	since := r.group.waitingSince
 	if s.now.Sub(since) >= unusedAfter { // an earlier time would make no difference
 		return since
 	}
@@ -197,10 +197,10 @@ func (s *state) shortSince(r *Request) time.Time {
 	return since
 }
 
-// farAheadOf reports whether r arrived so long before rival that rival may not overtake it. Each grant
+// arrivedLongBefore reports whether r arrived so long before rival that rival may not overtake it. Each grant
 // sets overtakenAt for only one waiter, so that field alone would let a pool key fall ever further
 // behind. If fair queuing has put r first, arrival times are ignored.
-func (r *Request) farAheadOf(rival *Request) bool {
+func (r *Request) arrivedLongBefore(rival *Request) bool {
 	return rival.tenant.totalCharge <= r.tenant.totalCharge && rival.arrived.Sub(r.arrived) >= maxOvertakenTime
 }
 

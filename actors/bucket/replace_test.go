@@ -342,7 +342,7 @@ func TestPace(t *testing.T) {
 		after time.Duration // time since the last replacement, in a pool of 20
 	}{
 		"contested":            {replacementRequest{Request: patient, contested: true}, 500 * ms},
-		"a new queue":          {replacementRequest{Request: patient, contested: true, shortSince: epoch.Add(100 * ms)}, 100*ms + unusedAfter},
+		"a new queue":          {replacementRequest{Request: patient, contested: true, shortageSince: epoch.Add(100 * ms)}, 100*ms + unusedAfter},
 		"overdue":              {replacementRequest{Request: overdue, contested: true}, 125 * ms},
 		"at the bound":         {replacementRequest{Request: waiter(time.Minute, maxOvertakenTime), contested: true, rivalHasPriority: true}, 0},
 		"stranded":             {replacementRequest{Request: patient, stranded: true, contested: true}, 125 * ms},

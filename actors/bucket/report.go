@@ -29,7 +29,7 @@ type Usage struct {
 func (s *state) usage() Usage {
 	idle := s.conns.idle.len() + len(s.conns.spares) + int(s.conns.rests.restingCount.Load())
 	u := Usage{
-		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.activeWeight,
+		Version: s.entitlement.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.activeWeight,
 		InUse: s.conns.open - idle - len(s.conns.cleanings) - s.conns.closing - s.conns.unclaimedDials,
 	}
 	if u.InUse > 0 && s.backgroundSlotFree() && !s.lacksBackgroundSlot() { // so that the node does not lend the background slot to a peer
@@ -55,9 +55,9 @@ func (s *state) usage() Usage {
 // just handled. At a tick, any change is reported. Between ticks, a grant is not
 // reported if it stays within the slots and no request waits.
 func (s *state) reportDue(tick bool) bool {
-	t, open := &s.entitled.reported, s.slotsInUse()
+	t, open := &s.entitlement.reported, s.slotsInUse()
 	switch {
-	case !s.entitled.acked, (s.demand() > 0) != (t.Waiting > 0):
+	case !s.entitlement.acked, (s.demand() > 0) != (t.Waiting > 0):
 		return true
 	case open != t.Open && (s.queue.waiting > 0 || s.closed || max(open, t.Open) > s.slots()):
 		return true
@@ -67,8 +67,8 @@ func (s *state) reportDue(tick bool) bool {
 
 // report returns the current usage and records it as reported.
 func (s *state) report() Usage {
-	s.entitled.acked, s.entitled.reported = true, s.usage()
-	return s.entitled.reported
+	s.entitlement.acked, s.entitlement.reported = true, s.usage()
+	return s.entitlement.reported
 }
 
 // endTurn publishes the gauges and, if due, reports the usage.

@@ -24,7 +24,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	case s.pending[r.Session] != nil || s.conns.leases[r.Session] != nil:
 		return []effect{doRefuse{r, errDuplicateRequest}}
 	}
-	s.shareIfUseful(r)
+	s.chooseLoginDatabase(r)
 	s.reach.route(r)
 	s.arrivals++
 	r.order = s.arrivals
@@ -34,7 +34,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	}
 	s.accounts.lookUp(r)
 	s.pending[r.Session] = r
-	s.extend(r)
+	s.updateExpiry(r)
 	if out := s.replyFromCache(r, now); out != nil {
 		return out
 	}
@@ -50,7 +50,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	// It may also pass waiters whose unread code has used up its share of the pool.
 	yielded = yielded || r.Code.Level != coderisk.Unread && s.queue.waiting == s.room.overShare
 	// The background slot is of no use to waiting clients.
-	yielded = yielded || s.getsBackgroundSlot(r) && len(s.queue.background) == 0
+	yielded = yielded || s.mayUseBackgroundSlot(r) && len(s.queue.background) == 0
 	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.hasConnectionLimit() && r.tenant.queued > 0) || s.paused && s.servedDuringPause(r) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
@@ -61,7 +61,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	}
 	if r.Code.Level != coderisk.None {
 		s.countCodeLoad()
-		if s.room.reason(r, s.headroom() > 0) != "" {
+		if s.room.blockingRule(r, s.headroom() > 0) != "" {
 			r.deadline = later(r.deadline, r.arrived.Add(minCodeWait))
 		}
 	}
@@ -92,7 +92,7 @@ func (s *state) blockedByReservation(in *idleStack, r *Request) bool {
 // Such replacements are rate limited, except for background requests and requests chosen from the
 // queue.
 func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok bool) {
-	s.protectCatalogConn(r)
+	s.updateCatalogProtection(r)
 	if r.Pins && !chosen {
 		s.reviewPins(r)
 	}
@@ -124,7 +124,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if !may {
 		return nil, false
 	}
-	if s.conns.open < s.limit() || s.conns.open == s.limit() && s.conns.replaceable() && (chosen || r.Background || s.mayReplace(r, nil)) {
+	if s.conns.open < s.limit() || s.conns.open == s.limit() && s.conns.hasReplaceableSlot() && (chosen || r.Background || s.mayReplace(r, nil)) {
 		s.recordLoginStart(r, now)
 		s.accounts.chargeInAdvance(r, now)
 		return s.openFor(r), true
@@ -227,8 +227,8 @@ func (s *state) forget(r *Request) {
 func (s *state) cancelRequest(r *Request) (out []effect) {
 	if r.queued {
 		out = []effect{doCancelled{r}}
-		s.recordLoss(r, s.now)
-		s.pins.recordLoss(r)
+		s.recordUnserved(r, s.now)
+		s.pins.recordUnserved(r)
 	}
 	s.forget(r)
 	return out

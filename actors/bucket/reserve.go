@@ -31,7 +31,7 @@ func (s *state) reserveSize() int {
 	if s.settings.Reserve == 0 {
 		return 0
 	}
-	return max(min(s.entitled.share(s.settings.Reserve, s.settings.Limit), s.clientLimit()-1), 0)
+	return max(min(s.entitlement.share(s.settings.Reserve, s.settings.Limit), s.clientLimit()-1), 0)
 }
 
 // headroom returns how many more clients can get a connection within the limit.
@@ -53,7 +53,7 @@ func (s *state) onlyReserveLeft() bool {
 // granted only during a stall. If the reserve has several connections, the last one is kept for a
 // client process that already holds a connection. That process may be the head blocker.
 func (s *state) blockedByReserve(r *Request) bool {
-	if !s.onlyReserveLeft() || s.getsBackgroundSlot(r) {
+	if !s.onlyReserveLeft() || s.mayUseBackgroundSlot(r) {
 		return false
 	}
 	return !s.stall.active || s.headroom() == 1 && s.reserveSize() > 1 && s.oldestLeases()[r.Process] == 0

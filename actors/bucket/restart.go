@@ -53,12 +53,12 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
 	g.spares = map[*spare]*backend.Spare{}
-	g.state.sparePlan.enabled = cfg.dialsSpares
+	g.state.sparePlan.enabled = cfg.dialSupportsSpares
 	g.events = eventLog{bucket: cfg.ID, log: cfg.Log, metrics: cfg.Metrics}
 	g.state.conns.rests = &restSignals{restingCount: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
 	if before == nil {
 		g.cfg.Target = g.bindTarget(cfg.Target)
-		g.state.entitled.governed, g.state.reach.address = cfg.Governed, cfg.Target.Address
+		g.state.entitlement.governed, g.state.reach.address = cfg.Governed, cfg.Target.Address
 	} else {
 		g.inheritFrom(before)
 	}
@@ -87,7 +87,7 @@ func (g *Governor) inheritFrom(before *Governor) {
 	g.cfg.Target = g.bindTarget(before.cfg.Target)
 	s.apply(old.settings)
 	s.reach.address = old.reach.address
-	s.entitled = entitlement{governed: old.entitled.governed, slots: old.entitled.slots, version: old.entitled.version}
+	s.entitlement = entitlement{governed: old.entitlement.governed, slots: old.entitlement.slots, version: old.entitlement.version}
 	s.closed = old.closed
 	s.paused = old.paused
 	s.retireBefore = old.retireBefore
@@ -96,7 +96,7 @@ func (g *Governor) inheritFrom(before *Governor) {
 	s.lockout = old.lockout
 	s.minIdle = old.minIdle
 	s.arrivals = old.arrivals
-	s.conns.inherit(&old.conns, old.entitled.reported.Open)
+	s.conns.inherit(&old.conns, old.entitlement.reported.Open)
 }
 
 // handlePredecessorClosed records that the connections of one failed governor are closed. Grants

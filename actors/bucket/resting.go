@@ -28,16 +28,16 @@ const (
 
 // restSignals is the state that a governor shares with its leases.
 type restSignals struct {
-	wanted       atomic.Bool               // sessions must release their leases instead of keeping them with Rest
-	inDemand     atomic.Bool               // a copy of the wanted flag from the end of the governor's last turn
-	crowded      atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
-	clientsWait  atomic.Bool               // the queue has a request that is not a background request
-	scarce       atomic.Bool               // idle clients should release their connections; see Scarce
-	stopped      atomic.Bool               // the bucket is paused or closed
-	retireBefore atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
-	lifetime     atomic.Int64              // Settings.MaxLifetime
-	restingCount *atomic.Int64             // number of resting leases
-	metrics      *Metrics                  // may be nil
+	wanted         atomic.Bool               // sessions must release their leases instead of keeping them with Rest
+	inDemand       atomic.Bool               // a copy of the wanted flag from the end of the governor's last turn
+	crowded        atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
+	clientsWaiting atomic.Bool               // the queue has a request that is not a background request
+	scarce         atomic.Bool               // idle clients should release their connections; see Scarce
+	stopped        atomic.Bool               // the bucket is paused or closed
+	retireBefore   atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
+	lifetime       atomic.Int64              // Settings.MaxLifetime
+	restingCount   *atomic.Int64             // number of resting leases
+	metrics        *Metrics                  // may be nil
 }
 
 // Claim is how urgently the bucket needs a leased connection back.

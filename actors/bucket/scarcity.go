@@ -21,13 +21,13 @@ func (l *Lease) Scarce(now time.Time, wake func()) bool {
 
 // Contended reports whether other clients, or a pause, wait for the bucket's connections.
 func (l *Lease) Contended(now time.Time) bool {
-	return l.Claim(now) == Revoking || l.rests != nil && l.rests.clientsWait.Load()
+	return l.Claim(now) == Revoking || l.rests != nil && l.rests.clientsWaiting.Load()
 }
 
 // publishScarcity updates the flags that Lease.Scarce and Lease.Contended read.
 func (s *state) publishScarcity(now time.Time) {
-	if wait := s.queue.waiting > len(s.queue.background); s.conns.rests.clientsWait.Load() != wait {
-		s.conns.rests.clientsWait.Store(wait)
+	if wait := s.queue.waiting > len(s.queue.background); s.conns.rests.clientsWaiting.Load() != wait {
+		s.conns.rests.clientsWaiting.Store(wait)
 	}
 	needed := s.queue.waiting > 0 || s.paused || s.closed || len(s.vacancies.vacant) > 0
 	if needed || 2*s.headroom() < s.clientLimit() {

@@ -194,7 +194,7 @@ func (s *script) message(args []string) ([]effect, error) {
 		set, err := settingsOf(st.settings, opt)
 		return st.configure(set), err
 	case "governed":
-		st.entitled.governed, s.reports = true, true
+		st.entitlement.governed, s.reports = true, true
 		return nil, nil
 	case "entitle":
 		slots, err := strconv.Atoi(opt["slots"])
@@ -209,7 +209,7 @@ func (s *script) message(args []string) ([]effect, error) {
 		}
 		return st.tick(s.now, nil), nil
 	case "retry":
-		b := &st.reach.server
+		b := &st.reach.serverBreaker
 		if about != "server" {
 			b = st.reach.unavailable[destination{database: about}]
 		}

@@ -70,7 +70,7 @@ func (s *script) effect(e effect) string {
 func (s *script) counts() string {
 	st := s.state
 	return fmt.Sprintf("open %d: %d dialing, %d idle, %d leased, %d busy, %d closing; %d waiting",
-		st.conns.open, st.reach.dialing, st.conns.idle.len(), len(st.conns.leases), len(st.conns.cleanings), st.conns.closing, st.queue.waiting)
+		st.conns.open, st.reach.pendingLogins, st.conns.idle.len(), len(st.conns.leases), len(st.conns.cleanings), st.conns.closing, st.queue.waiting)
 }
 
 func (s *script) dialName(d *dial) string {

@@ -9,8 +9,8 @@ import (
 // A connection to backend.NeutralDatabase helps only a login that uses several databases. For any other
 // login it would be a second connection, next to the one that verified the password.
 
-// shareIfUseful makes r log in to its own database, unless its login has used several databases.
-func (s *state) shareIfUseful(r *Request) {
+// chooseLoginDatabase makes r log in to its own database, unless its login has used several databases.
+func (s *state) chooseLoginDatabase(r *Request) {
 	if r.LoginDatabase == "" {
 		return
 	}
@@ -28,11 +28,11 @@ func (s *state) recordDatabase(c *backend.Conn) {
 	}
 }
 
-// earlierSharingTest returns a cached login response whose Shareable field applies to r's login. That saves
+// cachedSharingResult returns a cached login response whose Shareable field applies to r's login. That saves
 // the two round trips that test whether the login can share connections across databases. The result is
 // nil if the test must run. The password must be the same, because another one may belong to a contained
 // user. r may be nil.
-func (s *state) earlierSharingTest(r *Request) *backend.Answer {
+func (s *state) cachedSharingResult(r *Request) *backend.Answer {
 	if r == nil || !r.Trusted || s.logins.UsesSeveralDatabases(r.Key.User) {
 		return nil
 	}

@@ -101,7 +101,7 @@ func TestSlowLoginsDoNotCancelEachOther(t *testing.T) {
 func TestStallPatience(t *testing.T) {
 	silentFor := func(ticks int) *dial {
 		d := &dial{ticks: ticks}
-		d.silentTicks.Store(int32(ticks))
+		d.ticksSinceProgress.Store(int32(ticks))
 		return d
 	}
 	var p stallThreshold

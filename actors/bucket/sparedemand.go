@@ -26,22 +26,22 @@ const (
 	minCredit   = 32
 	maxCredit   = 1000
 
-	// maxExtraLogins is the fraction by which spares may raise the number of logins. A spare takes the
+	// maxExtraLoginRatio is the fraction by which spares may raise the number of logins. A spare takes the
 	// place of an idle connection, which might have been used again.
-	maxExtraLogins = 0.01
-	// recentEvictions is the number of closed connections from which that fraction is estimated.
-	recentEvictions = 8
+	maxExtraLoginRatio = 0.01
+	// evictionSampleSize is the number of closed connections from which that fraction is estimated.
+	evictionSampleSize = 8
 )
 
 // spareDemand decides how many spares a pool should have, from its recent replacements for pool keys that
 // had no connection.
 type spareDemand struct {
-	last      time.Time     // time of the latest replacement
-	gap       time.Duration // moving average of the time between replacements
-	handshake time.Duration // moving average of the duration of a spare's handshake
-	credit    int
+	lastReplacement   time.Time     // time of the latest replacement
+	meanGap           time.Duration // moving average of the time between replacements
+	meanHandshakeTime time.Duration // moving average of the duration of a spare's handshake
+	credit            int
 
-	evicted []eviction // the latest recentEvictions, oldest first
+	evicted []eviction // at most evictionSampleSize of the latest, oldest first
 	// Both counts decay. A near miss is a replacement that one of the evicted connections would have avoided.
 	replacements, nearMisses float64
 }
@@ -53,19 +53,19 @@ type eviction struct {
 }
 
 func (d *spareDemand) recordEviction(c *backend.Conn) {
-	if len(d.evicted) == recentEvictions {
+	if len(d.evicted) == evictionSampleSize {
 		d.evicted = slices.Delete(d.evicted, 0, 1)
 	}
 	d.evicted = append(d.evicted, eviction{c.Key, negotiatedBy(c)})
 }
 
 func (d *spareDemand) recordReplacement(r *Request, now time.Time) {
-	if gap := now.Sub(d.last); gap >= spareLifetime {
-		d.gap = spareLifetime
+	if gap := now.Sub(d.lastReplacement); gap >= spareLifetime {
+		d.meanGap = spareLifetime
 	} else {
-		d.gap += (gap - d.gap) / 8
+		d.meanGap += (gap - d.meanGap) / 8
 	}
-	d.last = now
+	d.lastReplacement = now
 	d.credit = min(d.credit+1, maxCredit)
 
 	const decay = 1 - 1.0/256
@@ -77,23 +77,23 @@ func (d *spareDemand) recordReplacement(r *Request, now time.Time) {
 }
 
 func (d *spareDemand) recordHandshake(took time.Duration) {
-	d.handshake = cmp.Or(d.handshake, took)
-	d.handshake += (took - d.handshake) / 8
+	d.meanHandshakeTime = cmp.Or(d.meanHandshakeTime, took)
+	d.meanHandshakeTime += (took - d.meanHandshakeTime) / 8
 }
 
 func (d *spareDemand) recordAbandoned() { d.credit -= abandonCost }
 
-// wanted returns the number of spares for a pool of the given size, including those in preparation.
-func (d *spareDemand) wanted(limit int) int {
-	if d.credit < minCredit || d.gap > maxReplacementGap {
+// targetCount returns the number of spares for a pool of the given size, including those in preparation.
+func (d *spareDemand) targetCount(limit int) int {
+	if d.credit < minCredit || d.meanGap > maxReplacementGap {
 		return 0
 	}
-	gap := max(d.gap, time.Microsecond).Seconds()
+	gap := max(d.meanGap, time.Microsecond).Seconds()
 	// The close adds one round trip to the handshake's four.
-	preparing := 1.25 * d.handshake.Seconds() / gap
+	preparing := 1.25 * d.meanHandshakeTime.Seconds() / gap
 	// Allow for handshakes that take twice as long, and for four standard deviations of the arrivals.
 	needed := 1.5 + 2*preparing + 4*math.Sqrt(preparing)
 	usedInTime := spareLifetime.Seconds() / 2 / gap
-	affordable := maxExtraLogins * recentEvictions * d.replacements / max(d.nearMisses, 1)
+	affordable := maxExtraLoginRatio * evictionSampleSize * d.replacements / max(d.nearMisses, 1)
 	return min(int(min(needed, usedInTime, affordable)), limit/slotsPerSpare, maxSpares)
 }

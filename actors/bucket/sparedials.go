@@ -63,8 +63,8 @@ func (g *Governor) abortSpares() {
 	}
 }
 
-// countSpare records what a finished dial did with its spare.
-func (g *Governor) countSpare(d *dial) {
+// recordSpareOutcome records what a finished dial did with its spare.
+func (g *Governor) recordSpareOutcome(d *dial) {
 	switch {
 	case d.spare == nil:
 	case d.usedSpare:

@@ -43,8 +43,8 @@ type (
 func (doOpenSpare) effect()  {}
 func (doCloseSpare) effect() {}
 
-// replaceable reports whether a full pool has a slot that a login can take over.
-func (cs *connections) replaceable() bool {
+// hasReplaceableSlot reports whether a full pool has a slot that a login can take over.
+func (cs *connections) hasReplaceableSlot() bool {
 	return len(cs.spares) > 0 || cs.idle.unreservedCount() > 0
 }
 
@@ -79,7 +79,7 @@ func (s *state) openFor(r *Request) (out []effect) {
 		if !r.Dedicated {
 			s.reach.addPendingLogin(destinationOf(&r.Key))
 		}
-		out = []effect{cs.closeAndTransfer(s.evict(), r)}
+		out = []effect{cs.closeAndTransfer(s.takeForEviction(), r)}
 	}
 	if unavoidable {
 		out = append(out, s.planSpares(r)...)
@@ -87,8 +87,8 @@ func (s *state) openFor(r *Request) (out []effect) {
 	return out
 }
 
-// evict removes the least needed idle connection, which the caller must close.
-func (s *state) evict() *backend.Conn {
+// takeForEviction removes the least needed idle connection, which the caller must close.
+func (s *state) takeForEviction() *backend.Conn {
 	c := s.keyUsage.takeLeastNeeded(&s.conns, s.now)
 	s.sparePlan.demand.recordEviction(c)
 	return c
@@ -99,7 +99,7 @@ func (s *state) planSpares(r *Request) (out []effect) {
 	if !s.mayOpenSpare() {
 		return nil
 	}
-	missing := s.sparePlan.demand.wanted(s.limit()) - len(s.conns.spares) - len(s.sparePlan.planned)
+	missing := s.sparePlan.demand.targetCount(s.limit()) - len(s.conns.spares) - len(s.sparePlan.planned)
 	for range min(missing, 2) {
 		_, with := s.credentials(r)
 		p := &spare{poolKey: r.Key, federated: with != nil && with.Federated()}
@@ -107,7 +107,7 @@ func (s *state) planSpares(r *Request) (out []effect) {
 		case s.conns.open < s.limit():
 			out = append(out, s.openSpare(p))
 		case s.conns.idle.unreservedCount() > 1:
-			closing := s.close(s.evict(), "evicted").(doClose)
+			closing := s.close(s.takeForEviction(), "evicted").(doClose)
 			closing.plannedSpare = p
 			s.sparePlan.planned = append(s.sparePlan.planned, p)
 			out = append(out, closing)

@@ -91,7 +91,7 @@ type Request struct {
 	arrived           time.Time
 	deadline          time.Time     // end of the queue timeout
 	extendedTo        time.Time     // end of the extended wait; zero if there is none
-	extendedAt        time.Time     // when state.extend last ran
+	expiryUpdatedAt   time.Time     // when extendedTo was last updated
 	loginDeadline     time.Time     // deadline for a login response, queued or not; zero if there is none
 	order             uint64        // position in arrival order
 	waited            time.Duration // time spent in the queue
@@ -105,7 +105,7 @@ type Request struct {
 	lostSlot          bool         // a slot was revoked during a login for this request
 	slowLoginCanceled bool         // cancelSlowLogin has canceled a login for this request
 	expiredInOutage   bool         // see ExpiredInOutage
-	why               wait.Reason  // see WaitReason
+	waitReason        wait.Reason  // see WaitReason
 	charge
 	codeWait
 	group          *keyGroup    // the waiters with an equivalent pool key; set while the request is queued
@@ -158,15 +158,15 @@ type state struct {
 
 	// The remaining fields are components with one job each. Their methods get any
 	// other state as arguments.
-	conns    connections
-	queue    waitList
-	accounts *accounts
-	entitled entitlement
+	conns       connections
+	queue       waitList
+	accounts    *accounts
+	entitlement entitlement
 	// fileCeiling is the last result of Config.FileCeiling.
 	fileCeiling int
 
 	logins    *logins.Cache
-	prunedFor families // those that were open when the login responses were last pruned
+	prunedFor families // the key families that had connections when login responses were last pruned
 	throttle  *logins.Throttle
 	lockout   *logins.Lockout
 	stall     stall
@@ -242,17 +242,17 @@ func (doNotifyDied) effect()     {}
 func newState(set Settings) *state {
 	waiting := queue.NewState[*Request](0)
 	s := &state{
-		pending:   map[actor.ID]*Request{},
-		conns:     newConnections(),
-		queue:     waitList{runOnQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
-		keyUsage:  keyUse{byKey: map[backend.Key]*keyRate{}},
-		accounts:  newAccounts(),
-		entitled:  entitlement{acked: true},
-		logins:    logins.NewCache(),
-		throttle:  logins.NewThrottle(),
-		lockout:   logins.NewLockout(),
-		reach:     newReachability(),
-		vacancies: newVacancies(),
+		pending:     map[actor.ID]*Request{},
+		conns:       newConnections(),
+		queue:       waitList{runOnQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
+		keyUsage:    keyUse{byKey: map[backend.Key]*keyRate{}},
+		accounts:    newAccounts(),
+		entitlement: entitlement{acked: true},
+		logins:      logins.NewCache(),
+		throttle:    logins.NewThrottle(),
+		lockout:     logins.NewLockout(),
+		reach:       newReachability(),
+		vacancies:   newVacancies(),
 	}
 	s.apply(set)
 	return s

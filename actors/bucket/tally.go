@@ -75,7 +75,7 @@ func (g *Governor) recountExemptConnections() {
 // servers, and recounts the exempt connections. Detection is off without a DeadServerTimeout. A bucket
 // with one address only checks whether DNS has moved its host name.
 func (g *Governor) detectUnresponsiveServers(now time.Time) {
-	g.reviewMovedNames(now)
+	g.detectStuckIPs(now)
 	t, target := &g.counts, g.cfg.Target
 	if len(t.addresses) < 2 || target.DeadServerTimeout <= 0 {
 		t.census.ForgetStates()

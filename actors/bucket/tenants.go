@@ -223,4 +223,4 @@ func (s *state) atTenantLimit(r *Request) bool {
 }
 
 // share returns how many connections a tenant or user may use on this node.
-func (s *state) share(n *tenant) int { return s.entitled.share(n.Most, s.settings.Limit) }
+func (s *state) share(n *tenant) int { return s.entitlement.share(n.Most, s.settings.Limit) }

@@ -24,7 +24,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
 	s.reach.markSlowLogins(s.conns.dials)
 	s.queue.throughput.tick()
-	s.extendAll()
+	s.updateExpiries()
 	s.reviewOrder()
 	s.keyUsage.tick(now)
 	s.reach.expireBreakers(now)
@@ -88,8 +88,8 @@ func (s *state) recycle(now time.Time) []effect {
 	s.logins.ForgetServer()
 	s.lockout = logins.NewLockout()
 	clear(s.reach.unavailable)
-	s.reach.responded = false
-	s.reach.server = breaker{}
+	s.reach.hasResponded = false
+	s.reach.serverBreaker = breaker{}
 	s.reach.unreachableAt = time.Time{}
 	return slices.Concat(s.closeSpares(), s.recallAll(now), s.closeIdle("target changed"))
 }

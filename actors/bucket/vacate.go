@@ -75,18 +75,18 @@ func (s scope) mayInclude(user, database string) bool {
 	return s.all() || database == "" || strings.EqualFold(database, s.database)
 }
 
-// vacancy is the remaining effect of Vacate messages. Connections that were opened before since, or
-// are released before until, are closed.
+// vacancy is the remaining effect of Vacate messages. A connection is closed if it was opened before the
+// first of its two times, or is released before the second.
 type vacancy struct {
-	since, until time.Time
-	reuse        reuse // applies only while the vacancy is open
+	openedBefore, releasedBefore time.Time
+	reuse                        reuseState // applies only while the vacancy is open
 }
 
 // openVacancy is a Vacate whose Until channel has not been seen closed.
 type openVacancy struct {
-	which scope
-	until <-chan struct{}
-	reuse bool
+	which    scope
+	until    <-chan struct{}
+	mayReuse bool
 }
 
 // vacancies tracks the databases and logins for which a Vacate is in effect, and all
@@ -106,11 +106,11 @@ func newVacancies() vacancies {
 // extend records a vacancy without shortening an earlier one of the same scope.
 func (s *vacancies) extend(which scope, since, until time.Time) {
 	v := s.vacant[which]
-	if since.After(v.since) {
-		v.since = since
+	if since.After(v.openedBefore) {
+		v.openedBefore = since
 	}
-	if until.After(v.until) {
-		v.until = until
+	if until.After(v.releasedBefore) {
+		v.releasedBefore = until
 	}
 	s.vacant[which] = v
 }
@@ -128,7 +128,7 @@ func (s *state) vacate(m Vacate, now time.Time) []effect {
 	switch {
 	case m.Until != nil:
 		s.vacancies.open = append(s.vacancies.open, openVacancy{which, m.Until, m.Reuse})
-		s.vacancies.startPeriod(which, now.Add(vacateDuration))
+		s.vacancies.startReusePeriod(which, now.Add(vacateDuration))
 	case which.login != "":
 		s.vacancies.extend(which, now.Add(loginChangeDelay), now.Add(loginChangeDelay))
 	default:
@@ -192,7 +192,7 @@ func (s *state) endVacancies(now time.Time) (out []effect) {
 // applies to its database or login.
 func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 	for which, v := range s.vacant {
-		if which.has(c) && (c.Born.Before(v.since) || !which.all() && now.Before(v.until) || s.forbidsReuse(which)) {
+		if which.has(c) && (c.Born.Before(v.openedBefore) || !which.all() && now.Before(v.releasedBefore) || s.forbidsReuse(which)) {
 			return true
 		}
 	}
@@ -208,7 +208,7 @@ func (s *vacancies) markClosing(c *backend.Conn) { s.closing[c] = struct{}{} }
 func (s *vacancies) countToClose(cs *connections) (n int) {
 	for _, l := range cs.leases {
 		for which, v := range s.vacant {
-			if c := l.Conn; c != nil && c.Born.Before(v.since) && which.has(c) || c == nil && which.all() && l.Granted.Before(v.since) {
+			if c := l.Conn; c != nil && c.Born.Before(v.openedBefore) && which.has(c) || c == nil && which.all() && l.Granted.Before(v.openedBefore) {
 				n++
 				break
 			}
@@ -221,7 +221,7 @@ func (s *vacancies) countToClose(cs *connections) (n int) {
 // connection with key k.
 func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 	for which, v := range s.vacant {
-		if !which.all() && which.mayInclude(k.User, k.Database) && (now.Before(v.until) || s.isOpen(which)) {
+		if !which.all() && which.mayInclude(k.User, k.Database) && (now.Before(v.releasedBefore) || s.isOpen(which)) {
 			return true
 		}
 	}
@@ -246,7 +246,7 @@ func (s *vacancies) expire(cs *connections, now time.Time) {
 		}
 	}
 	for which, v := range s.vacant {
-		if !now.Before(v.until) && !oldest.Before(v.since) && !s.isOpen(which) {
+		if !now.Before(v.releasedBefore) && !oldest.Before(v.openedBefore) && !s.isOpen(which) {
 			delete(s.vacant, which)
 		}
 	}

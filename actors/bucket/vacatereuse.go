@@ -25,25 +25,25 @@ const (
 	reuseCheckInterval = reuseIdleTime / 2
 )
 
-// reuse is the current reusePeriod of an openVacancy. The first period starts vacateDuration after the
+// reuseState is the current reusePeriod of an openVacancy. The first period starts vacateDuration after the
 // Vacate.
-type reuse struct {
+type reuseState struct {
 	start  time.Time
 	closes int // released connections that were closed since start
 }
 
-func (r reuse) allowed() bool { return r.closes >= closesBeforeReuse }
+func (r reuseState) allowed() bool { return r.closes >= closesBeforeReuse }
 
 // forbidsReuse reports whether any open vacancy of a scope needs a released connection to be closed.
 func (s *vacancies) forbidsReuse(which scope) bool {
 	return slices.ContainsFunc(s.open, func(o openVacancy) bool {
-		return o.which == which && (!o.reuse || !s.vacant[which].reuse.allowed())
+		return o.which == which && (!o.mayReuse || !s.vacant[which].reuse.allowed())
 	})
 }
 
-func (s *vacancies) startPeriod(which scope, start time.Time) {
+func (s *vacancies) startReusePeriod(which scope, start time.Time) {
 	v := s.vacant[which]
-	v.reuse = reuse{start: start}
+	v.reuse = reuseState{start: start}
 	s.vacant[which] = v
 }
 
@@ -64,7 +64,7 @@ func (s *state) limitReuse(now time.Time) (out []effect) {
 		r := s.vacancies.vacant[o.which].reuse
 		over := now.Sub(r.start) >= reusePeriod
 		if over {
-			s.vacancies.startPeriod(o.which, now)
+			s.vacancies.startReusePeriod(o.which, now)
 		}
 		switch {
 		case !r.allowed():

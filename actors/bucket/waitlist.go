@@ -14,20 +14,20 @@ import (
 // the waiters cannot change during a call.
 type waitList struct {
 	// runOnQueue runs f on the queue actor, and waits for it.
-	runOnQueue  func(f func(*queue.State[*Request]))
-	turn        func(*queue.State[*Request]) // runs currentCall and updates head; allocated once
-	currentCall func(*queue.State[*Request]) // the function passed to the current call of ask
-	waiting     int                          // requests in the queue
-	head        *Request                     // the longest-waiting request; nil if none waits
-	background  []*Request                   // the waiting background requests, in arrival order
-	pinning     []*Request                   // the waiting requests that will pin, in arrival order
-	logins      []*Request                   // the waiting logins of transaction pooling, in arrival order
-	expiries    expiries
-	yielding    int // waiters that are too late to finish; see order.go
-	extended    int // requests that waited beyond the queue timeout at the last tick
-	patience    patience.Estimator
-	groups      keyGroups
-	throughput  throughput
+	runOnQueue      func(f func(*queue.State[*Request]))
+	turn            func(*queue.State[*Request]) // runs currentCall and updates head; allocated once
+	currentCall     func(*queue.State[*Request]) // the function passed to the current call of ask
+	waiting         int                          // requests in the queue
+	head            *Request                     // the longest-waiting request; nil if none waits
+	background      []*Request                   // the waiting background requests, in arrival order
+	pinning         []*Request                   // the waiting requests that will pin, in arrival order
+	logins          []*Request                   // the waiting logins of transaction pooling, in arrival order
+	timeouts        queueTimeouts
+	yielding        int // waiters that are too late to finish; see order.go
+	extendedWaiters int // requests that waited beyond the queue timeout at the last tick
+	patience        patience.Estimator
+	groups          keyGroups
+	throughput      throughput
 
 	entry   entry
 	pick    pick
@@ -72,8 +72,8 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	if e.ask == nil {
 		e.ask = func(q *queue.State[*Request]) { e.err = q.Enqueue(e.waiter, e.again, s.now) }
 	}
-	s.queue.setYields(r, s.queue.tooLate(r, s.now))
-	s.extend(r)
+	s.queue.setYields(r, s.queue.mustYield(r, s.now))
+	s.updateExpiry(r)
 	e.waiter = r.waiter()
 	e.again = again || r.Background || r.Extension.Active()
 	e.err = nil // err stays nil if the queue has failed; the next queue gets r
@@ -122,7 +122,7 @@ func (s *state) recordDequeue(r *Request) {
 	s.room.track(r, -1)
 	if l.waiting--; l.waiting == 0 {
 		l.head = nil
-		l.expiries = expiries{}
+		l.timeouts = queueTimeouts{}
 		l.patience.Emptied()
 	}
 	l.setYields(r, false)
@@ -197,7 +197,7 @@ func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Requ
 	p.found = nil
 	p.choose = nil
 	if r != nil {
-		s.queue.patience.Served(r.asWait())
+		s.queue.patience.Served(r.patienceWait())
 		s.recordDequeue(r)
 	}
 	return r
@@ -231,14 +231,14 @@ func (s *state) refuseTimedOut(now time.Time) (out []effect) {
 	var late []*Request
 	s.queue.ask(func(q *queue.State[*Request]) { late = q.Expire(now) })
 	for _, r := range late {
-		s.extend(r)
+		s.updateExpiry(r)
 		if !r.expired(now) {
 			s.recordDequeue(r)
 			out = append(out, s.enqueue(r, true)...)
 			continue
 		}
-		s.recordLoss(r, now)
-		s.pins.recordLoss(r)
+		s.recordUnserved(r, now)
+		s.pins.recordUnserved(r)
 		s.recordDequeue(r)
 		out = append(out, s.refuse(r, queue.TimedOut)...)
 	}

@@ -9,7 +9,7 @@ import (
 
 // WaitReason returns why the request was in the queue, or "" if it never was. It may be called only
 // after the reply.
-func (r *Request) WaitReason() string { return r.why.Text() }
+func (r *Request) WaitReason() string { return r.waitReason.Text() }
 
 // ExpiredInOutage reports whether the request was refused because its server or database was still
 // unavailable at its deadline. It may be called only after the reply.
@@ -25,35 +25,35 @@ func (s *state) recordOutageExpiry(r *Request, err error, now time.Time) {
 
 // recordWaitReason notes why r, which is in the queue or about to join it, cannot be served.
 func (s *state) recordWaitReason(r *Request) {
-	r.heldBy = ""
-	switch code := s.room.reason(r, s.headroom() > 0); {
+	r.heldReason = ""
+	switch code := s.room.blockingRule(r, s.headroom() > 0); {
 	case s.paused:
-		r.why = wait.BucketPaused
+		r.waitReason = wait.BucketPaused
 	case s.reach.outageFor(r) != nil:
-		r.why = s.outageReason(r)
+		r.waitReason = s.outageReason(r)
 		if s.mayOpen(r) && !s.atTenantLimit(r) { // only the connections reserved for lookups can keep r from retrying the server
-			r.heldBy = code
+			r.heldReason = code
 		}
 	case s.atTenantLimit(r):
-		r.why = s.limitReason(r)
+		r.waitReason = s.limitReason(r)
 	case code != "":
-		r.why = code
-		r.heldBy = code
+		r.waitReason = code
+		r.heldReason = code
 	case s.headroom() <= 0:
-		r.why = s.shortageReason()
+		r.waitReason = s.shortageReason()
 	case s.onlyReserveLeft():
-		r.why = wait.Reserve
+		r.waitReason = wait.Reserve
 	case s.blockedByPinMargin(r):
-		r.why = wait.PinMargin
-	case r.why == "":
-		r.why = wait.Preparing
+		r.waitReason = wait.PinMargin
+	case r.waitReason == "":
+		r.waitReason = wait.Preparing
 	}
 }
 
 // outageReason classifies the outage that blocks r.
 func (s *state) outageReason(r *Request) wait.Reason {
 	switch {
-	case s.reach.server.failures > 0:
+	case s.reach.serverBreaker.failures > 0:
 		return wait.ServerUnreachable
 	case isServerFull(s.reach.outageFor(r)):
 		return wait.ServerFull
@@ -90,8 +90,8 @@ func (s *state) explainWaiter(r *Request) wait.Explanation {
 			return wait.UserLimit.Explain(r.user.Name, s.share(r.user))
 		}
 		return wait.TenantLimit.Explain(r.tenant.Name, s.share(r.tenant))
-	case r.heldBy != "":
-		return r.heldBy.Explain()
+	case r.heldReason != "":
+		return r.heldReason.Explain()
 	case !s.paused && s.blockedByPinMargin(r) && s.headroom() > 0:
 		return wait.PinMargin.Explain(s.headroom())
 	}
@@ -112,11 +112,11 @@ func (g *Governor) explainQueue() wait.Explanation {
 	case s.closed:
 		return wait.BucketRemoved.Explain()
 	case s.limit() == 0:
-		return g.explainSlots()
-	case s.reach.server.failures > 0:
-		return wait.ServerUnreachable.Explain(underlyingError(s.reach.server.lastErr))
+		return g.explainSlotShortage()
+	case s.reach.serverBreaker.failures > 0:
+		return wait.ServerUnreachable.Explain(underlyingError(s.reach.serverBreaker.lastErr))
 	case s.reach.atLoginLimit(s.settings.MaxParallelLogins):
-		return wait.LoginLimit.Explain(s.reach.dialing)
+		return wait.LoginLimit.Explain(s.reach.pendingLogins)
 	case s.onlyReserveLeft() && s.headroom() > 0:
 		return wait.Reserve.Explain(s.headroom())
 	case head != nil && s.awaitsOpenConnection(head):
@@ -126,7 +126,7 @@ func (g *Governor) explainQueue() wait.Explanation {
 	case full && s.shortOfDescriptors():
 		return wait.OutOfFiles.Explain()
 	case full && s.shortageReason() == wait.NodeFull:
-		return g.explainSlots()
+		return g.explainSlotShortage()
 	case full:
 		why := wait.PoolFull.Explain(s.limit())
 		if s.backgroundSlots() > 0 {
@@ -141,8 +141,8 @@ func (g *Governor) explainQueue() wait.Explanation {
 	return wait.DatabaseUnavailable.Explain(head.Key.Database, underlyingError(s.reach.outageFor(head)))
 }
 
-// explainSlots returns why a node with only part of the bucket's slots has no free connection.
-func (g *Governor) explainSlots() wait.Explanation {
+// explainSlotShortage returns why a node with only part of the bucket's slots has no free connection.
+func (g *Governor) explainSlotShortage() wait.Explanation {
 	s := g.state
 	why := wait.NodeFull.Explain(s.conns.open, s.settings.Limit)
 	if s.limit() == 0 {
@@ -163,8 +163,8 @@ func (g *Governor) timeoutError(r *Request) *refusal.Error {
 	if why.Reason == "" && s.conns.open >= s.limit() && s.shortOfDescriptors() {
 		why = wait.OutOfFiles.Explain()
 	}
-	if why.Reason == "" && s.entitled.governed && s.slots() < s.settings.Limit {
-		why = g.explainSlots()
+	if why.Reason == "" && s.entitlement.governed && s.slots() < s.settings.Limit {
+		why = g.explainSlotShortage()
 	}
 	err := why.Refusal(s.now.Sub(r.arrived)).At(g.cfg.Node, g.cfg.ID)
 	if r.expired(r.arrived) { // queuing is disabled

@@ -63,7 +63,7 @@ func Nudge(buckets ...string) []byte {
 // IsNudge reports whether msg is a sync hint (see [Nudge]). Unlike other messages, a
 // hint may be forwarded, or delivered to a process other than its addressee.
 func IsNudge(msg []byte) bool {
-	_, ok := protocolMessage(msg).(limits.Nudge)
+	_, ok := decodeLimitsMsg(msg).(limits.Nudge)
 	return ok
 }
 

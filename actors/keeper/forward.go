@@ -14,8 +14,8 @@ import (
 
 // Flags in the number of a ledger call that was forwarded. Every process counts its calls from 1.
 const (
-	forwardedCall = 1 << 63
-	secondProcess = 1 << 62
+	forwardedCallBit = 1 << 63
+	secondProcessBit = 1 << 62
 )
 
 // Forwarder forwards the messages of one of the node's two previous processes.
@@ -26,9 +26,9 @@ type Forwarder struct {
 
 func (f Forwarder) callFlags() uint64 {
 	if f.Second {
-		return forwardedCall | secondProcess
+		return forwardedCallBit | secondProcessBit
 	}
-	return forwardedCall
+	return forwardedCallBit
 }
 
 // ForwardRequest returns what to send to a peer for a message of the node's previous process. ok is false
@@ -43,7 +43,7 @@ func (f Forwarder) Request(msg []byte) (_ []byte, ok bool) {
 		call.Call |= f.callFlags()
 		return encodeTagged(tagCall, call)
 	}
-	switch protocolMessage(msg).(type) {
+	switch decodeLimitsMsg(msg).(type) {
 	case limits.Heartbeat, limits.Borrow, limits.Return, limits.Nudge:
 		return msg, true
 	}
@@ -59,11 +59,11 @@ func ForwardReply(msg []byte, previous limits.Process) (_ []byte, ok bool) {
 // Reply is [ForwardReply] for f's process.
 func (f Forwarder) Reply(msg []byte) (_ []byte, ok bool) {
 	var reply relayedReply
-	if decodeTagged(msg, tagReply, &reply) && reply.Call&(forwardedCall|secondProcess) == f.callFlags() {
+	if decodeTagged(msg, tagReply, &reply) && reply.Call&(forwardedCallBit|secondProcessBit) == f.callFlags() {
 		reply.Call &^= f.callFlags()
 		return encodeTagged(tagReply, reply)
 	}
-	switch m := protocolMessage(msg).(type) {
+	switch m := decodeLimitsMsg(msg).(type) {
 	case limits.HeartbeatAck:
 		return msg, m.Session.Process() == f.Previous
 	case limits.Lend: // a loan's id begins with the borrower's session
@@ -72,8 +72,8 @@ func (f Forwarder) Reply(msg []byte) (_ []byte, ok bool) {
 	return nil, false
 }
 
-// protocolMessage returns the limits.Msg in msg, or nil if it has none.
-func protocolMessage(msg []byte) limits.Msg {
+// decodeLimitsMsg returns the limits.Msg in msg, or nil if it has none.
+func decodeLimitsMsg(msg []byte) limits.Msg {
 	if len(msg) == 0 || msg[0] != tagMsg {
 		return nil
 	}

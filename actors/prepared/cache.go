@@ -54,11 +54,11 @@ func (s *Store) NewCache() *Cache {
 	// The LRU has no size limit. Cache.trim evicts instead, because the statements of
 	// the current request must stay even if they exceed the limit.
 	c := &Cache{store: s}
-	c.entries, _ = simplelru.NewLRU(math.MaxInt, c.removed) // cannot fail: the size is positive
+	c.entries, _ = simplelru.NewLRU(math.MaxInt, c.onRemove) // cannot fail: the size is positive
 	return c
 }
 
-func (c *Cache) removed(k key, _ *entry) {
+func (c *Cache) onRemove(k key, _ *entry) {
 	c.bytes -= k.stmt.size()
 	c.store.releaseCached(k.stmt)
 }
@@ -139,8 +139,8 @@ func (c *Cache) trim(more int) {
 	}
 }
 
-// shrink enforces maxCachedBytes after a request.
-func (c *Cache) shrink() {
+// trimBytes enforces maxCachedBytes after a request.
+func (c *Cache) trimBytes() {
 	for c.bytes > maxCachedBytes {
 		c.evictOldest()
 	}

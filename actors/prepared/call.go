@@ -58,13 +58,13 @@ type Call struct {
 	// Cut means that the call may continue beyond the inspected bytes.
 	Cut bool
 
-	hasUnusualParam   bool // a leading parameter has a type or name that drivers do not send
-	mayBeServerHandle bool // Handle may be a server handle of the pinned connection
-	handleOut         bool // Handle is an output parameter
-	tooLong           bool // the statement to prepare exceeds maxUntranslatedBytes
-	untranslated      Pin  // why a call that prepares does not have actRecordHandle
-	act               action
-	stmt              *Statement // the statement that Handle refers to, if act is actRun
+	hasUnusualParam    bool // a leading parameter has a type or name that drivers do not send
+	mayBeServerHandle  bool // Handle may be a server handle of the pinned connection
+	handleOut          bool // Handle is an output parameter
+	tooLong            bool // the statement to prepare exceeds maxUntranslatedBytes
+	untranslatedReason Pin  // why a call that prepares does not have actRecordHandle
+	act                action
+	stmt               *Statement // the statement that Handle refers to, if act is actRun
 }
 
 // start is the offset of the call's first byte.

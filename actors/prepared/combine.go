@@ -41,7 +41,7 @@ func (p *Plan) Combined() []byte { return p.combined }
 // sp_prepexec. It returns false if it cannot, for example if the request is too long or runs a
 // missing statement twice. The second call could not use a handle that the same message creates.
 func (p *Plan) combine(payload []byte, r *Request) bool {
-	if len(p.missing) == 0 || len(p.named) > 0 || !r.Whole {
+	if len(p.missing) == 0 || len(p.namedCalls) > 0 || !r.Whole {
 		return false
 	}
 	calls := make([]combinedCall, 0, len(p.missing))

@@ -23,7 +23,7 @@ type cursorColumns struct {
 
 type keptColumns struct {
 	tds.Columns
-	open bool // the handle is that of a cursor, not of a prepared one
+	open bool // the handle is that of an open cursor, not of a prepared one
 }
 
 // cost counts the map entry as 8 more columns.
@@ -36,7 +36,7 @@ func (h *Handles) keepColumns(handle int32, columns tds.Columns, open bool) {
 	if !columns.Known() {
 		return
 	}
-	c := &h.needDetail().cursors
+	c := &h.ensureDetail().cursors
 	if c.byHandle == nil {
 		c.byHandle = map[int32]keptColumns{}
 	}
@@ -78,7 +78,7 @@ func (p *Plan) expectColumns() {
 	}
 	p.walker.ForgetColumns()
 	if kept := p.handles.detail; kept != nil {
-		p.walker.Expect(kept.cursors.byHandle[c.handle].Columns)
+		p.walker.Expect(kept.cursors.byHandle[c.inputHandle].Columns)
 	}
 }
 
@@ -94,7 +94,7 @@ func (p *Plan) onlyCall() (c trackedCall) {
 // ok is false for other requests. Changes covers any request.
 func (p *Plan) Cursor() (handle int32, ok bool) {
 	c := p.onlyCall()
-	return c.opened, c.opens()
+	return c.cursorHandle, c.opensCursor()
 }
 
 // PreparedCursor describes the handle that a single-call request got for a prepared cursor. ok is
@@ -106,7 +106,7 @@ func (p *Plan) PreparedCursor() (handle int32, told, ok bool) {
 		return 0, false, false
 	}
 	if c.pin != "" {
-		handle = c.prepared
+		handle = c.preparedHandle
 	}
-	return handle, c.prepared != 0, true
+	return handle, c.preparedHandle != 0, true
 }

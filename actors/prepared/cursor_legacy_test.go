@@ -22,8 +22,8 @@ func TestCursorHandleInTDS71(t *testing.T) {
 		for _, n := range tt.outputs {
 			c.recordOutput(tds.ReturnValue{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Value: []byte{4, n, 0, 0, 0}}, tds.V71)
 		}
-		if c.opened != tt.want {
-			t.Errorf("%v with outputs %v: cursor %d, want %d", tt.proc, tt.outputs, c.opened, tt.want)
+		if c.cursorHandle != tt.want {
+			t.Errorf("%v with outputs %v: cursor %d, want %d", tt.proc, tt.outputs, c.cursorHandle, tt.want)
 		}
 	}
 }

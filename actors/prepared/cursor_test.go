@@ -153,7 +153,7 @@ func testColumnsOfPreparedCursors(t *testing.T, v tds.Version) {
 // call replaces is freed. The server must never receive a handle that the node issued.
 func TestFullSessionPreparesACursorAgain(t *testing.T) {
 	c := newClient(t, NewStore(Limits{Handles: 1}))
-	c.handles.add(c.handles.store.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, "a"), Present: true}, prepareForm{cursor: true}, 0), 1)
+	c.handles.issue(c.handles.store.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, "a"), Present: true}, prepareForm{cursor: true}, 0), 1)
 	old := c.handles.held[0].number
 	b := appendIntParam(tds.RPCHeader{ProcID: tds.ProcCursorPrepExec}.Append(tds.AppendAllHeaders(nil, 0, c.v)), old)
 	b = append(tds.ParamHeader{Status: tds.ParamByRef, Type: intType}.Append(b), 0)

@@ -88,8 +88,8 @@ func (c *Call) executes() bool { return c.Proc == tds.ProcExecute || c.Proc == t
 // isUnprepare reports whether a procedure does nothing but free a prepared statement.
 func isUnprepare(p tds.ProcID) bool { return p == tds.ProcUnprepare || p == tds.ProcCursorUnprepare }
 
-// prepares reports whether a procedure returns the handle of a new statement.
-func prepares(p tds.ProcID) bool {
+// isPrepare reports whether a procedure returns the handle of a new statement.
+func isPrepare(p tds.ProcID) bool {
 	switch p {
 	case tds.ProcPrepare, tds.ProcPrepExec, tds.ProcPrepExecRPC, tds.ProcCursorPrepare, tds.ProcCursorPrepExec:
 		return true
@@ -116,15 +116,15 @@ func (c *Call) decidePrepare(pinned *Cache) Pin {
 	if c.Proc == tds.ProcPrepExecRPC {
 		c.Params = Text{Present: true, Null: true}
 	}
-	c.untranslated = c.whyUntranslatable()
+	c.untranslatedReason = c.whyUntranslatable()
 	c.act = actRelay
-	if c.untranslated == "" {
+	if c.untranslatedReason == "" {
 		c.act = actRecordHandle
 	}
 	if isCursor(c.Proc) {
 		return "" // only the response shows whether a cursor call pins
 	}
-	return c.untranslated
+	return c.untranslatedReason
 }
 
 // whyUntranslatable returns why the call's statement could not be prepared on another connection, or "".

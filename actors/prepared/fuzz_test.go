@@ -50,7 +50,7 @@ func FuzzInspect(f *testing.F) {
 		}
 		h, cache := s.NewHandles(), s.NewCache()
 		for _, text := range []string{"a", "b"} {
-			h.add(s.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, text), Present: true}, prepareForm{}, 0), 1)
+			h.issue(s.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, text), Present: true}, prepareForm{}, 0), 1)
 		}
 		cache.put(key{stmt: h.held[0].stmt, scope: Scope{}}, 5)
 		if d := Decide(&r, &h, nil); d.Answer == nil {
@@ -108,7 +108,7 @@ func FuzzLong(f *testing.F) {
 		}
 		h, cache := s.NewHandles(), s.NewCache()
 		for _, text := range []string{"a", "b", "{call p(?)}"} {
-			h.add(s.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, text), Present: true}, prepareForm{call: len(text) > 1}, 0), 1)
+			h.issue(s.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, text), Present: true}, prepareForm{call: len(text) > 1}, 0), 1)
 		}
 		cache.put(key{stmt: h.held[0].stmt, scope: Scope{}}, 5)
 		Decide(&r, &h, nil)

@@ -49,7 +49,7 @@ type handleDetail struct {
 	cursors cursorColumns
 }
 
-func (h *Handles) needDetail() *handleDetail {
+func (h *Handles) ensureDetail() *handleDetail {
 	if h.detail == nil {
 		h.detail = &handleDetail{uses: map[boundStatement]statementUse{}}
 	}
@@ -118,7 +118,7 @@ func (h *Handles) Reset() {
 	for _, held := range h.held {
 		h.store.release(held.stmt)
 	}
-	if n := h.charged(); n > 0 {
+	if n := h.chargedHandles(); n > 0 {
 		h.store.chargeHandles(-n)
 	}
 	h.held = nil
@@ -128,21 +128,21 @@ func (h *Handles) Reset() {
 // Close drops all handles at the end of the session.
 func (h *Handles) Close() { h.Reset() }
 
-// charged returns the number of handles that count toward Limits.Bytes.
-func (h *Handles) charged() int { return max(len(h.held)-unchargedHandles, 0) }
+// chargedHandles returns the number of handles that count toward Limits.Bytes.
+func (h *Handles) chargedHandles() int { return max(len(h.held)-unchargedHandles, 0) }
 
 // hasRoom reports whether a handle can be issued for st, in addition to the pending handles that the
 // request already expects.
 func (h *Handles) hasRoom(st *Statement, pending int) bool {
-	if h.reusable(st) != nil {
+	if h.reusableHandle(st) != nil {
 		return true
 	}
 	n := len(h.held) + pending
 	return n < h.store.limits.Handles && int(h.last)+pending < firstHandle-1 && (n < unchargedHandles || !h.store.onlyReserveLeft())
 }
 
-// reusable returns the handle to issue again for st, or nil if st needs a new one.
-func (h *Handles) reusable(st *Statement) *heldHandle {
+// reusableHandle returns the handle to issue again for st, or nil if st needs a new one.
+func (h *Handles) reusableHandle(st *Statement) *heldHandle {
 	if len(h.held) < unchargedHandles || h.last == serverNumbers {
 		return nil
 	}
@@ -152,10 +152,10 @@ func (h *Handles) reusable(st *Statement) *heldHandle {
 	return nil
 }
 
-// add issues a handle for a statement that has the given server handle. It takes over the caller's
+// issue issues a handle for a statement that has the given server handle. It takes over the caller's
 // reference.
-func (h *Handles) add(st *Statement, real int32) int32 {
-	if held := h.reusable(st); held != nil {
+func (h *Handles) issue(st *Statement, real int32) int32 {
+	if held := h.reusableHandle(st); held != nil {
 		held.copies++
 		h.store.release(st)
 		return held.number
@@ -177,11 +177,11 @@ func (h *Handles) insert(held heldHandle) {
 		i--
 	}
 	h.held = slices.Insert(h.held, i, held)
-	if h.charged() > 0 {
+	if h.chargedHandles() > 0 {
 		h.store.chargeHandles(1)
 	}
 	k := boundStatement{held.stmt, held.bound}
-	others := h.needDetail().uses[k].handles
+	others := h.ensureDetail().uses[k].handles
 	if others == 0 {
 		h.detail.bytes += held.stmt.size()
 	}
@@ -229,7 +229,7 @@ func (h *Handles) remove(i int) {
 		h.detail.bytes -= k.stmt.size()
 	}
 	h.store.release(k.stmt)
-	if h.charged() > 0 {
+	if h.chargedHandles() > 0 {
 		h.store.chargeHandles(-1)
 	}
 	h.held = slices.Delete(h.held, i, i+1)

@@ -31,7 +31,7 @@ func newStreamedRequest(p *Plan, r *Request) *streamedRequest {
 	if c := &l.call; c.Cut && c.Handle.Kind == HandleNone && l.takesHandle() {
 		l.pendingCallAt = c.start()
 	}
-	if n := len(p.named); n > 0 && p.named[n-1].call == last {
+	if n := len(p.namedCalls); n > 0 && p.namedCalls[n-1].index == last {
 		l.ordinalShift = namedCallShift
 	}
 	return l
@@ -72,13 +72,13 @@ func (p *Plan) Streamed(i int) *Call {
 // Add appends the next payload. Call it before feeding the payload to the walker.
 func (p *Plan) Add(payload []byte) {
 	l := p.long
-	if len(p.named) > 0 { // this is the inspected part
+	if len(p.namedCalls) > 0 { // this is the inspected part
 		rewritten := p.withNamedCalls(payload)
 		if l.pendingCallAt >= 0 {
 			l.pendingCallAt += len(rewritten) - len(payload)
 		}
 		payload = rewritten
-		p.named = nil
+		p.namedCalls = nil
 	}
 	// Drop the bytes that Ready has returned. If there are none, skip the copy, which
 	// could otherwise repeat for many small packets.
@@ -169,7 +169,7 @@ func (l *streamedRequest) end() {
 		return
 	}
 	c.Cut = false
-	if prepares(c.Proc) {
+	if isPrepare(c.Proc) {
 		c.decidePrepare(l.pinned)
 	}
 	l.plan.track(c, l.calls-1)
@@ -191,7 +191,7 @@ func (l *streamedRequest) rewriteParam(w *tds.RPCWalker, at int) {
 	switch role := roles[w.Index]; {
 	case w.Index == 0 && role == roleHandle:
 		l.translateHandle(at + w.Param.Size)
-	case !prepares(c.Proc):
+	case !isPrepare(c.Proc):
 	case role == roleParams:
 		c.Params.UTF16 = bytes.Clone(c.Params.UTF16) // the text points into the walker's buffer
 	case role == roleStmt:

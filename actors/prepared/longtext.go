@@ -6,7 +6,7 @@ import "sluice.internal/sluice.git/tds"
 // statement that the call prepares, so that their size does not decide whether the client is pinned.
 func (c *Call) collectText(w *tds.RPCWalker) {
 	roles := rolesOf(c.Proc)
-	if !prepares(c.Proc) || w.Index >= len(roles) || c.tooLong || c.hasUnusualParam {
+	if !isPrepare(c.Proc) || w.Index >= len(roles) || c.tooLong || c.hasUnusualParam {
 		return
 	}
 	text := &c.Stmt
@@ -27,7 +27,7 @@ func (c *Call) collectText(w *tds.RPCWalker) {
 // only Unicode texts can be that long.
 func (c *Call) beginStreamedParam(w *tds.RPCWalker) {
 	roles := rolesOf(c.Proc)
-	if !prepares(c.Proc) || w.Index >= len(roles) {
+	if !isPrepare(c.Proc) || w.Index >= len(roles) {
 		return
 	}
 	role := roles[w.Index]

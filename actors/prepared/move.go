@@ -9,7 +9,7 @@ func (h *Handles) MoveTo(to *Store, r *Request) bool {
 	}
 	moved := Handles{Server: h.Server, store: to, bound: h.bound, last: h.last}
 	if h.detail != nil {
-		moved.needDetail().cursors = h.detail.cursors
+		moved.ensureDetail().cursors = h.detail.cursors
 	}
 	copies := make(map[*Statement]*Statement, len(h.held))
 	for _, held := range h.held {

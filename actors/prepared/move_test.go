@@ -5,8 +5,8 @@ import "testing"
 func TestHandlesMoveAllOrNothing(t *testing.T) {
 	from, small, to := NewStore(Limits{}), NewStore(Limits{Bytes: 2 * (statementOverhead + 10)}), NewStore(Limits{})
 	h := from.NewHandles()
-	first := h.add(from.intern(Text{Null: true}, Text{UTF16: []byte("a\x00")}, prepareForm{}, 0), 1)
-	h.add(from.intern(Text{}, Text{UTF16: []byte("b\x00")}, prepareForm{}, 0), 2)
+	first := h.issue(from.intern(Text{Null: true}, Text{UTF16: []byte("a\x00")}, prepareForm{}, 0), 1)
+	h.issue(from.intern(Text{}, Text{UTF16: []byte("b\x00")}, prepareForm{}, 0), 2)
 	r := Request{First: Call{stmt: h.statement(first)}}
 	counts := func() [3]int { return [3]int{from.Stats().Statements, small.Stats().Statements, to.Stats().Statements} }
 	if h.MoveTo(small, &r) || counts() != [3]int{2, 0, 0} {

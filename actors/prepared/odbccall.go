@@ -21,9 +21,9 @@ var noOp = &Statement{PreparedText: statement.PreparedText{Text: tds.AppendUTF16
 // namedCall is an sp_execute whose header and handle, payload[from:to], are replaced by the header
 // of a direct call.
 type namedCall struct {
-	call, from, to int
-	stmt           *Statement
-	options        uint16
+	index, from, to int
+	stmt            *Statement
+	options         uint16
 }
 
 // namedCallShift restores the ordinal of an output parameter: a direct call has no handle.
@@ -31,7 +31,7 @@ const namedCallShift = 1
 
 // planNamedCall arranges for call i to be made by name.
 func (p *Plan) planNamedCall(c *Call, i int) {
-	p.named = append(p.named, namedCall{i, c.start(), c.ValuesAt, c.stmt, c.sentOptions()})
+	p.namedCalls = append(p.namedCalls, namedCall{i, c.start(), c.ValuesAt, c.stmt, c.sentOptions()})
 	p.setShift(i, namedCallShift)
 	if !c.Cut {
 		p.setShift(i+1, 0)
@@ -41,15 +41,15 @@ func (p *Plan) planNamedCall(c *Call, i int) {
 // finishNamedCalls builds the payload to send, once the other calls have their server handles. For
 // a long request, Add does that.
 func (p *Plan) finishNamedCalls(payload []byte) {
-	if len(p.named) > 0 && p.long == nil {
+	if len(p.namedCalls) > 0 && p.long == nil {
 		p.combined = p.withNamedCalls(payload)
 	}
 }
 
 func (p *Plan) withNamedCalls(payload []byte) []byte {
-	b := make([]byte, 0, len(payload)+len(p.named[0].stmt.Text))
+	b := make([]byte, 0, len(payload)+len(p.namedCalls[0].stmt.Text))
 	done := 0
-	for _, c := range p.named {
+	for _, c := range p.namedCalls {
 		b = appendNamedHeader(append(b, payload[done:c.from]...), c.stmt, c.options)
 		done = c.to
 	}
@@ -65,7 +65,7 @@ func appendNamedHeader(dst []byte, st *Statement, options uint16) []byte {
 // Instead returns the result of Combined if the request has a call that is made by name, and otherwise
 // nil. Prepare can also produce such a call. Call Instead after any BeforeEnd.
 func (p *Plan) Instead() []byte {
-	if len(p.named) == 0 {
+	if len(p.namedCalls) == 0 {
 		return nil
 	}
 	return p.combined

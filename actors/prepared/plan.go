@@ -35,17 +35,17 @@ type Plan struct {
 	call               int  // index of the call whose response is being read
 	encrypted          bool
 	long               *streamedRequest
-	named              []namedCall // see odbccall.go
+	namedCalls         []namedCall // see odbccall.go
 	shifts             []shift     // corrections to the ordinals of output parameters, sorted by call
 
 	tracked           []trackedCall // sorted by call; see tracking.go
-	answered          int           // number of tracked calls whose response has ended
+	trackedCallsDone  int           // number of tracked calls whose response has ended
 	changes           []Change
 	afterCursorCall   int  // index of the call that follows the latest sp_cursor call
 	ambiguousDoneProc bool // a DONEPROC had DoneMore without DoneRPCInBatch, so it may not have ended a call
 	maybeMissedCall   int  // index of a call whose handle may have been missed, unless the response reaches that call
 	expectedBytes     int  // size of the statements in expectedHandles
-	keptBytes         int  // size of the texts in tracked
+	trackedTextBytes  int  // size of the texts in tracked
 	walker            *tds.Walker
 
 	combined             []byte         // the request with sp_execute rewritten as sp_prepexec; see combine.go
@@ -331,7 +331,7 @@ func (p *Plan) End() {
 			p.handles.drop(n)
 		}
 	}
-	p.cache.shrink()
+	p.cache.trimBytes()
 	*p = Plan{}
 }
 

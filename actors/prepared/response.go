@@ -47,7 +47,7 @@ func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 // to Walk. It caches a new server handle and replaces it with the client's handle.
 func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 	if c := p.currentCall(); c != nil {
-		c.note(t, body)
+		c.recordToken(t, body)
 	}
 	switch t {
 	case tds.TokenReturnValue:
@@ -114,7 +114,7 @@ func (p *Plan) issueHandle(rv tds.ReturnValue, ranWithoutCursor bool) int32 {
 		p.cache.put(l.key, real)
 		l.done = true
 		p.pending--
-		return p.handles.add(l.key.stmt, real)
+		return p.handles.issue(l.key.stmt, real)
 	}
 	return 0
 }

@@ -42,9 +42,9 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// ceiling returns the size up to which a session may fill the store, given the bytes that the session
+// fillLimit returns the size up to which a session may fill the store, given the bytes that the session
 // holds. Tenants may share a login and a database, so a session's own use is the only fair measure.
-func (l Limits) ceiling(holding int) int {
+func (l Limits) fillLimit(holding int) int {
 	switch {
 	case holding <= l.Bytes/2048:
 		return l.Bytes
@@ -151,7 +151,7 @@ func (s *Store) intern(params, stmt Text, f prepareForm, holding int) *Statement
 		st = st.next
 	}
 	if st == nil || st.sessionRefs == 0 {
-		if s.chargedBytes+size > s.limits.ceiling(holding+size) {
+		if s.chargedBytes+size > s.limits.fillLimit(holding+size) {
 			return nil
 		}
 		s.chargedBytes += size
@@ -180,7 +180,7 @@ func (s *Store) chargeHandles(n int) {
 func (s *Store) onlyReserveLeft() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.chargedBytes >= s.limits.ceiling(s.limits.Bytes)
+	return s.chargedBytes >= s.limits.fillLimit(s.limits.Bytes)
 }
 
 func (s *Store) hash(params, stmt Text) uint64 {

@@ -25,7 +25,7 @@ func (p *Plan) Changes() []Change { return p.changes }
 // MissesCursor reports whether a call that opens or prepares a cursor has not returned its handle.
 func (p *Plan) MissesCursor() bool {
 	for i := range p.tracked {
-		if c := &p.tracked[i]; c.opens() && c.opened == 0 || c.preparesCursor() && c.prepared == 0 {
+		if c := &p.tracked[i]; c.opensCursor() && c.cursorHandle == 0 || c.preparesCursor() && c.preparedHandle == 0 {
 			return true
 		}
 	}
@@ -42,15 +42,15 @@ const (
 
 // trackedCall is a call that uses a cursor, or that may create or free a server handle.
 type trackedCall struct {
-	call int        // position in the request
-	pin  Pin        // why the client gets the server's handle for the statement that the call prepares
-	text *Statement // that statement, unless it is too long to keep
+	index int        // position in the request
+	pin   Pin        // why the client gets the server's handle for the statement that the call prepares
+	text  *Statement // that statement, unless it is too long to keep
 
-	proc     tds.ProcID
-	outputs  uint16 // output parameters seen so far
-	handle   int32  // the first parameter, as the client sent it
-	opened   int32  // handle of a cursor, from the response
-	prepared int32  // handle of a statement, as the client receives it
+	proc           tds.ProcID
+	outputCount    uint16 // output parameters seen so far
+	inputHandle    int32  // the first parameter, as the client sent it
+	cursorHandle   int32  // handle of a cursor, from the response
+	preparedHandle int32  // handle of a statement, as the client receives it
 
 	passesServerHandle bool // handle is a statement's server handle
 	ranWithoutCursor   bool
@@ -58,21 +58,21 @@ type trackedCall struct {
 	failed             bool // an error may have kept the call from freeing its handle
 }
 
-func (c *trackedCall) opens() bool {
+func (c *trackedCall) opensCursor() bool {
 	return c.proc == tds.ProcCursorOpen || c.proc == tds.ProcCursorExecute || c.proc == tds.ProcCursorPrepExec
 }
 
-func (c *trackedCall) preparesCursor() bool { return isCursor(c.proc) && prepares(c.proc) }
+func (c *trackedCall) preparesCursor() bool { return isCursor(c.proc) && isPrepare(c.proc) }
 
-func (c *trackedCall) creates() bool { return c.opens() || prepares(c.proc) }
+func (c *trackedCall) createsHandle() bool { return c.opensCursor() || isPrepare(c.proc) }
 
 // track plans the response to call i, once its leading parameters are known.
 func (p *Plan) track(c *Call, i int) {
-	t := trackedCall{call: i, proc: c.Proc, handle: c.Handle.Value, pin: c.untranslated}
+	t := trackedCall{index: i, proc: c.Proc, inputHandle: c.Handle.Value, pin: c.untranslatedReason}
 	if c.act == actRecordHandle {
 		t.pin = p.expectHandle(c, i)
 	}
-	if text, ok := p.cache.untranslated.texts[t.handle]; ok && c.act != actUnknown {
+	if text, ok := p.cache.untranslated.texts[t.inputHandle]; ok && c.act != actUnknown {
 		t.passesServerHandle = true
 		if text == nil && c.Proc == tds.ProcExecute {
 			p.pin.add(PinUntracked) // the statement cannot be analyzed, so it may leave any state
@@ -98,21 +98,21 @@ func (p *Plan) repeatsCursorUse(t *trackedCall) bool {
 	if t.proc != tds.ProcCursor {
 		return false
 	}
-	repeats := t.call > 0 && p.afterCursorCall == t.call && p.tracked[len(p.tracked)-1].handle == t.handle
-	p.afterCursorCall = t.call + 1
+	repeats := t.index > 0 && p.afterCursorCall == t.index && p.tracked[len(p.tracked)-1].inputHandle == t.inputHandle
+	p.afterCursorCall = t.index + 1
 	return repeats
 }
 
 // currentCall returns the call whose response is being read, or nil if that call is not tracked.
 func (p *Plan) currentCall() *trackedCall {
-	if p.answered < len(p.tracked) && p.tracked[p.answered].call == p.call {
-		return &p.tracked[p.answered]
+	if p.trackedCallsDone < len(p.tracked) && p.tracked[p.trackedCallsDone].index == p.call {
+		return &p.tracked[p.trackedCallsDone]
 	}
 	return nil
 }
 
-// note records an INFO, RETURNSTATUS or ERROR token of the call. Each of them begins with a number.
-func (c *trackedCall) note(t tds.Token, body []byte) {
+// recordToken records an INFO, RETURNSTATUS or ERROR token of the call. Each of them begins with a number.
+func (c *trackedCall) recordToken(t tds.Token, body []byte) {
 	if len(body) < 4 {
 		return
 	}
@@ -129,8 +129,8 @@ func (c *trackedCall) note(t tds.Token, body []byte) {
 // nextOrdinal infers the ordinal of the next output parameter, which TDS 7.1 and
 // earlier do not send.
 func (c *trackedCall) nextOrdinal() uint16 {
-	n := c.outputs
-	c.outputs++
+	n := c.outputCount
+	c.outputCount++
 	if c.proc == tds.ProcCursorExecute || c.proc == tds.ProcCursorOpen && n > 0 {
 		n++ // skip an input parameter: the prepared handle or the statement
 	}
@@ -147,10 +147,10 @@ func (c *trackedCall) recordOutput(rv tds.ReturnValue, v tds.Version) {
 		return
 	}
 	switch ordinal := rv.Ordinal; {
-	case prepares(c.proc) && ordinal == 0:
-		c.prepared = n
-	case c.opens() && !c.ranWithoutCursor && c.opened == 0 && (ordinal == 1 || c.proc == tds.ProcCursorOpen && ordinal == 0):
-		c.opened = n
+	case isPrepare(c.proc) && ordinal == 0:
+		c.preparedHandle = n
+	case c.opensCursor() && !c.ranWithoutCursor && c.cursorHandle == 0 && (ordinal == 1 || c.proc == tds.ProcCursorOpen && ordinal == 0):
+		c.cursorHandle = n
 	}
 }
 
@@ -159,26 +159,26 @@ func (c *trackedCall) recordOutput(rv tds.ReturnValue, v tds.Version) {
 func (p *Plan) trackOutput(c *trackedCall, rv tds.ReturnValue, issued int32) {
 	before := *c
 	c.recordOutput(rv, p.version)
-	if c.opened != before.opened {
-		p.changes = append(p.changes, Change{Handle: c.opened, Pin: PinCursor})
-		p.handles.keepColumns(c.opened, p.walker.Columns(), true)
+	if c.cursorHandle != before.cursorHandle {
+		p.changes = append(p.changes, Change{Handle: c.cursorHandle, Pin: PinCursor})
+		p.handles.keepColumns(c.cursorHandle, p.walker.Columns(), true)
 	}
-	if c.prepared == before.prepared {
+	if c.preparedHandle == before.preparedHandle {
 		return
 	}
 	if c.proc == tds.ProcPrepExec || c.proc == tds.ProcCursorPrepExec || c.proc == tds.ProcPrepExecRPC {
-		p.statementFreed(c) // the new statement replaces the one whose handle was passed in
+		p.recordStatementFreed(c) // the new statement replaces the one whose handle was passed in
 	}
 	switch {
 	case issued != 0:
-		c.prepared = issued
-	case p.cache.untranslated.add(c.prepared, c.text):
-		p.changes = append(p.changes, Change{Handle: c.prepared, Pin: c.pin})
+		c.preparedHandle = issued
+	case p.cache.untranslated.add(c.preparedHandle, c.text):
+		p.changes = append(p.changes, Change{Handle: c.preparedHandle, Pin: c.pin})
 	default:
 		p.pin.add(PinUntracked)
 	}
 	if isCursor(c.proc) {
-		p.handles.keepColumns(c.prepared, p.walker.Columns(), false)
+		p.handles.keepColumns(c.preparedHandle, p.walker.Columns(), false)
 	}
 }
 
@@ -191,7 +191,7 @@ func (p *Plan) endCall(status tds.DoneStatus) {
 	}
 	if c := p.currentCall(); c != nil {
 		p.applyFrees(c)
-		p.answered++
+		p.trackedCallsDone++
 	}
 	if another {
 		p.call++
@@ -204,23 +204,23 @@ func (p *Plan) applyFrees(c *trackedCall) {
 	switch {
 	case c.failed:
 	case isUnprepare(c.proc):
-		p.statementFreed(c)
+		p.recordStatementFreed(c)
 	case c.proc == tds.ProcCursorClose, c.proc == tds.ProcCursorFetch && c.autoClosed && !p.ambiguousDoneProc:
-		p.cursorClosed(c.handle)
-	case c.opened != 0 && c.autoClosed && !p.ambiguousDoneProc:
-		p.cursorClosed(c.opened)
+		p.recordCursorClosed(c.inputHandle)
+	case c.cursorHandle != 0 && c.autoClosed && !p.ambiguousDoneProc:
+		p.recordCursorClosed(c.cursorHandle)
 	}
 }
 
-func (p *Plan) statementFreed(c *trackedCall) {
+func (p *Plan) recordStatementFreed(c *trackedCall) {
 	if c.passesServerHandle {
-		p.changes = append(p.changes, Change{Handle: c.handle, Freed: true})
-		p.cache.untranslated.remove(c.handle)
-		p.handles.forgetColumns(c.handle)
+		p.changes = append(p.changes, Change{Handle: c.inputHandle, Freed: true})
+		p.cache.untranslated.remove(c.inputHandle)
+		p.handles.forgetColumns(c.inputHandle)
 	}
 }
 
-func (p *Plan) cursorClosed(handle int32) {
+func (p *Plan) recordCursorClosed(handle int32) {
 	p.changes = append(p.changes, Change{Handle: handle, Freed: true, Pin: PinCursor})
 	p.handles.forgetColumns(handle)
 }
@@ -228,9 +228,9 @@ func (p *Plan) cursorClosed(handle int32) {
 // noteAmbiguousOutput handles an output parameter after a DONEPROC that did not mark the end of a call. If
 // the server never sets DoneRPCInBatch, the parameter may be a handle of a later call.
 func (p *Plan) noteAmbiguousOutput() {
-	for i := len(p.tracked) - 1; i >= 0 && p.tracked[i].call > p.call; i-- {
-		if p.tracked[i].creates() {
-			p.maybeMissedCall = p.tracked[i].call
+	for i := len(p.tracked) - 1; i >= 0 && p.tracked[i].index > p.call; i-- {
+		if p.tracked[i].createsHandle() {
+			p.maybeMissedCall = p.tracked[i].index
 			return
 		}
 	}

@@ -45,11 +45,11 @@ func (l *untranslatedHandles) sizeOf(handle int32) int {
 // the connection has no room for it.
 func (p *Plan) keepText(c *Call) *Statement {
 	size := statementSize(c.Params, c.Stmt)
-	used := p.cache.untranslated.bytes + p.keptBytes
+	used := p.cache.untranslated.bytes + p.trackedTextBytes
 	if c.tooLong || !c.Stmt.Present || used+size > maxUntranslatedBytes {
 		return nil
 	}
-	p.keptBytes += size
+	p.trackedTextBytes += size
 	return newStatement(c.Params, c.Stmt, prepareForm{})
 }
 

@@ -97,7 +97,7 @@ func (a *Arrival) route(r *Routing, p *passed.Connection) (*Bucket, *Transaction
 	case t.Certificate != "" && t.Certificate != p.CertificateRule:
 		return nil, nil, errors.New("the rule for the client's certificate has changed")
 	}
-	settings := r.pooling(who, b)
+	settings := r.poolingSettings(who, b)
 	if settings == nil && r.Unconverted != nil {
 		settings = r.Unconverted(routedLogin(who), b)
 	}

@@ -14,8 +14,8 @@ import (
 
 var sessionPooling = statement.SetOf(statement.SessionPooling)
 
-// pooling returns the settings that a client's login gets in a bucket; nil means session pooling.
-func (r *Routing) pooling(who Client, b *Bucket) *TransactionSettings {
+// poolingSettings returns the settings that a client's login gets in a bucket; nil means session pooling.
+func (r *Routing) poolingSettings(who Client, b *Bucket) *TransactionSettings {
 	if r.Pooling == nil {
 		return b.Transaction
 	}
@@ -23,14 +23,14 @@ func (r *Routing) pooling(who Client, b *Bucket) *TransactionSettings {
 	return settings
 }
 
-// missingReasons returns the pin reasons that a new login would get in addition to raised.
-func (r *Routing) missingReasons(c *client.Conn, raised statement.ReasonSet) statement.ReasonSet {
+// missingPinReasons returns the pin reasons that a new login would get in addition to raised.
+func (r *Routing) missingPinReasons(c *client.Conn, raised statement.ReasonSet) statement.ReasonSet {
 	who := c.Client()
 	b := r.Buckets[who.Bucket]
 	if b == nil || raised.Has(statement.SessionPooling) {
 		return 0
 	}
-	if settings := r.pooling(who, b); settings != nil {
+	if settings := r.poolingSettings(who, b); settings != nil {
 		return settings.Raised &^ raised
 	}
 	return sessionPooling
@@ -41,10 +41,10 @@ func (r *Routing) missingReasons(c *client.Conn, raised statement.ReasonSet) sta
 // true. For all other clients, it withdraws any earlier conversion that has not taken effect.
 func (s *Server) SurveyConversions() (counts map[string]conversion.Count, convert func(fits func(bucket string) bool)) {
 	type candidate struct {
-		conn    *client.Conn
-		service *txpool.Client
-		bucket  string
-		lacks   statement.ReasonSet
+		conn        *client.Conn
+		service     *txpool.Client
+		bucket      string
+		missingPins statement.ReasonSet
 	}
 	var candidates []candidate
 	r, counts := s.Routing.Load(), map[string]conversion.Count{}
@@ -58,7 +58,7 @@ func (s *Server) SurveyConversions() (counts map[string]conversion.Count, conver
 		var lacks statement.ReasonSet
 		if pooled {
 			raised := service.Raised()
-			lacks = r.missingReasons(m.conn, raised)
+			lacks = r.missingPinReasons(m.conn, raised)
 			keeps = keeps || raised.Has(statement.SessionPooling)
 			if lacks != 0 || service.HasOffer() {
 				candidates = append(candidates, candidate{m.conn, service, b.ID, lacks})
@@ -80,7 +80,7 @@ func (s *Server) SurveyConversions() (counts map[string]conversion.Count, conver
 	return counts, func(fits func(string) bool) {
 		for _, c := range candidates {
 			if fits(c.bucket) && c.conn.Bucket().ID == c.bucket { // the client may have moved since
-				c.service.Offer(c.lacks)
+				c.service.Offer(c.missingPins)
 			} else {
 				c.service.Offer(0)
 			}
@@ -99,13 +99,13 @@ func keepsBackend(c *client.Conn) bool {
 
 // TakeUnconverted reports whether an unconverted client has appeared since the last call, other than by a
 // reload: it has arrived in an upgrade, or was logging in or moving during a reload.
-func (s *Server) TakeUnconverted() bool { return s.unconverted.Swap(false) }
+func (s *Server) TakeUnconverted() bool { return s.sawUnconverted.Swap(false) }
 
 // noteUnconverted checks a client that has just got its settings. SurveyConversions must be able to find
 // the client by then.
 func (s *Server) noteUnconverted(c *client.Conn) {
-	if service, pooled := c.Service().(*txpool.Client); pooled && s.Routing.Load().missingReasons(c, service.Raised()) != 0 {
-		s.unconverted.Store(true)
+	if service, pooled := c.Service().(*txpool.Client); pooled && s.Routing.Load().missingPinReasons(c, service.Raised()) != 0 {
+		s.sawUnconverted.Store(true)
 	}
 }
 
@@ -113,7 +113,7 @@ func (s *Server) noteUnconverted(c *client.Conn) {
 // A client that is not yet pinned for session pooling is converted again there.
 func (s *Server) exportUnconverted(c *client.Conn, service *txpool.Client) *passed.Unconverted {
 	raised := service.Raised() &^ sessionPooling
-	if s.Routing.Load().missingReasons(c, raised) == 0 {
+	if s.Routing.Load().missingPinReasons(c, raised) == 0 {
 		return nil
 	}
 	return &passed.Unconverted{Raised: uint32(raised)}

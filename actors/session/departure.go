@@ -20,23 +20,23 @@ const (
 )
 
 const (
-	// A scan for clients that can depart follows the last one after minScanPause, plus scanPausePerClient
+	// A scan for clients that can depart follows the last one after minScanDelay, plus scanDelayPerClient
 	// for each client. That bounds the CPU time that is spent on clients that stay.
-	minScanPause       = 50 * time.Millisecond
-	scanPausePerClient = 20 * time.Microsecond
+	minScanDelay       = 50 * time.Millisecond
+	scanDelayPerClient = 20 * time.Microsecond
 
-	resumedPause  = time.Second      // how long a client is left alone after Departure.Resume
-	declinedPause = 30 * time.Second // the same after Departure.Decline
+	resumeRetryDelay  = time.Second      // how long a client is left alone after Departure.Resume
+	declineRetryDelay = 30 * time.Second // the same after Departure.Decline
 )
 
 // Departures offers a Server's clients to another process of the node, in an upgrade. A client is first
 // "stopped": it is idle, and nothing reads its socket.
 type Departures struct {
-	srv     *Server
-	stopped chan struct{} // a semaphore with an element for each stopped client
-	ready   chan *Departure
-	quit    chan struct{}
-	scans   sync.WaitGroup
+	srv           *Server
+	stopSemaphore chan struct{} // a semaphore with an element for each stopped client
+	ready         chan *Departure
+	quit          chan struct{}
+	scans         sync.WaitGroup
 
 	mu       sync.Mutex
 	closed   bool
@@ -46,7 +46,7 @@ type Departures struct {
 // departureFailure is why a stopped client did not depart.
 type departureFailure struct {
 	reason, detail string
-	retry          time.Time
+	retryAt        time.Time
 }
 
 // BeginDepartures offers each client as soon as it can do without a backend, until Close. At most
@@ -54,7 +54,7 @@ type departureFailure struct {
 // Departures first.
 func (s *Server) BeginDepartures(window int) *Departures {
 	d := &Departures{
-		srv: s, stopped: make(chan struct{}, window), ready: make(chan *Departure, window), quit: make(chan struct{}),
+		srv: s, stopSemaphore: make(chan struct{}, window), ready: make(chan *Departure, window), quit: make(chan struct{}),
 		failures: map[actor.ID]departureFailure{},
 	}
 	s.departures.Store(d)
@@ -95,25 +95,25 @@ func (d *Departures) scan() {
 		select {
 		case <-d.quit:
 			return
-		case <-time.After(minScanPause + scanPausePerClient*time.Duration(d.srv.Connections())):
+		case <-time.After(minScanDelay + scanDelayPerClient*time.Duration(d.srv.Connections())):
 		}
 	}
 }
 
 // requestStop waits until another client may be stopped, and asks this one to stop.
 func (d *Departures) requestStop(m member) {
-	if _, pooled := m.conn.Service().(*txpool.Client); !pooled || d.srv.credentialObstacle(m.conn) != "" || time.Now().Before(d.lastFailure(m.ref.ID()).retry) {
+	if _, pooled := m.conn.Service().(*txpool.Client); !pooled || d.srv.credentialStayReason(m.conn) != "" || time.Now().Before(d.lastFailure(m.ref.ID()).retryAt) {
 		return
 	}
 	select {
 	case <-d.quit:
 		return
-	case d.stopped <- struct{}{}:
+	case d.stopSemaphore <- struct{}{}:
 	}
 	if m.conn.StopSoon() {
 		m.conn.Go(func() { (*collector)(d).Collect(m.conn) })
 	} else {
-		<-d.stopped
+		<-d.stopSemaphore
 	}
 }
 
@@ -143,7 +143,7 @@ type collector Departures
 // Reserve implements client.Collector.
 func (d *collector) Reserve() bool {
 	select {
-	case d.stopped <- struct{}{}:
+	case d.stopSemaphore <- struct{}{}:
 		return true
 	default:
 		return false
@@ -152,14 +152,14 @@ func (d *collector) Reserve() bool {
 
 // Collect implements client.Collector.
 func (d *collector) Collect(c *client.Conn) {
-	p := &Departure{from: (*Departures)(d), conn: c}
+	p := &Departure{departures: (*Departures)(d), conn: c}
 	switch err := p.export(); {
 	case errors.Is(err, txpool.ErrNeedsBackend):
 		c.Resume(true)
-		<-d.stopped
+		<-d.stopSemaphore
 	case err != nil:
-		p.keep(stayState, err.Error(), declinedPause)
-	case !p.from.offer(p):
+		p.resumeAfterFailure(stayExportFailed, err.Error(), declineRetryDelay)
+	case !p.departures.offer(p):
 		p.Resume()
 	}
 }
@@ -171,9 +171,9 @@ type Departure struct {
 	Socket net.Conn // the connection that was passed to Server.Accept or Server.Arrive
 	TLS    net.Conn // the decrypted stream; nil if Socket carries plain TDS
 
-	from    *Departures
-	conn    *client.Conn
-	service *txpool.Client
+	departures *Departures
+	conn       *client.Conn
+	service    *txpool.Client
 }
 
 func (p *Departure) export() error {
@@ -186,8 +186,8 @@ func (p *Departure) export() error {
 		return err
 	}
 	defer clear(state.Login.Stored)
-	state.Session.Unconverted = p.from.srv.exportUnconverted(p.conn, p.service)
-	state.Identity, err = p.from.srv.exportIdentity(p.conn)
+	state.Session.Unconverted = p.departures.srv.exportUnconverted(p.conn, p.service)
+	state.Identity, err = p.departures.srv.exportIdentity(p.conn)
 	if err != nil {
 		return err
 	}
@@ -200,21 +200,21 @@ func (p *Departure) export() error {
 // then may the other process read. Commit returns false if the session was killed, drained or timed
 // out meanwhile. The client then stays, and the other process must abort.
 func (p *Departure) Commit() bool {
-	defer func() { <-p.from.stopped }()
+	defer func() { <-p.departures.stopSemaphore }()
 	return p.conn.Depart(p.service)
 }
 
 // Decline serves the client as before, because the other process does not accept it.
-func (p *Departure) Decline(why string) { p.keep(stayDeclined, why, declinedPause) }
+func (p *Departure) Decline(why string) { p.resumeAfterFailure(stayDeclined, why, declineRetryDelay) }
 
 // Resume serves the client as before, after a temporary failure. It is soon offered again.
-func (p *Departure) Resume() { p.keep("", "", resumedPause) }
+func (p *Departure) Resume() { p.resumeAfterFailure("", "", resumeRetryDelay) }
 
-func (p *Departure) keep(reason, detail string, pause time.Duration) {
-	d := p.from
+func (p *Departure) resumeAfterFailure(reason, detail string, pause time.Duration) {
+	d := p.departures
 	d.mu.Lock()
 	d.failures[p.conn.Owner().ID()] = departureFailure{reason, detail, time.Now().Add(pause)}
 	d.mu.Unlock()
 	p.conn.Resume(false)
-	<-d.stopped
+	<-d.stopSemaphore
 }

@@ -202,7 +202,7 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 	if b.Disabled != nil && b.Disabled.Load() {
 		return txpool.Destination{}, &refusal.Error{Cause: refusal.Paused, Bucket: id, Detail: "an operator has disabled the bucket for new clients"}
 	}
-	to := txpool.Destination{Bucket: b.forClients(), Settings: r.pooling(who, b)}
+	to := txpool.Destination{Bucket: b.forClients(), Settings: r.poolingSettings(who, b)}
 	if to.Settings == nil {
 		return cannot("that bucket uses session pooling")
 	}

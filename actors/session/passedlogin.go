@@ -28,8 +28,8 @@ type ticketImporter interface {
 // passedProof is the credential.Login.Proof of a Kerberos ticket from another process. No real login has it.
 const passedProof = "passed"
 
-// credentialObstacle returns the Stay.Reason of a client whose credential cannot pass, or "".
-func (s *Server) credentialObstacle(c *client.Conn) string {
+// credentialStayReason returns the Stay.Reason of a client whose credential cannot pass, or "".
+func (s *Server) credentialStayReason(c *client.Conn) string {
 	own := s.identified.of(c)
 	if own == nil || own.mapped != nil {
 		return ""
@@ -38,7 +38,7 @@ func (s *Server) credentialObstacle(c *client.Conn) string {
 	case ticketExporter:
 		return ""
 	case nil:
-		return stayExpired
+		return stayCredentialExpired
 	}
 	return stayAccessToken
 }

@@ -48,9 +48,9 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 
 	"txpool.Client": {
 		"conn login control machine state code recovery handles tran resets sharesFrom raised",
-		"settings onBackendLost owner resumableLease timer resetHistory admissionUnused extendsNext holdsNext", "lease listedAsReclaimable",
+		"settings onBackendLost owner resumableLease timer resetHistory admissionUnused inheritsExtension nextStartsIdentityHold", "lease listedAsReclaimable",
 	},
-	"txpool.control":         {"machine", "mu admissionWait", "lease waiting shared sent attentionPending querying hasDeadline graceGiven queued stopped broken"},
+	"txpool.control":         {"machine", "mu admissionWait", "lease waiting branchState sent attentionPending querying hasDeadline graceGiven queued stopped broken"},
 	"txpool.raisedReasons":   {"adopted", "offered", ""},
 	"txpool.resets":          {"count pending rolledBack", "", ""},
 	"txpool.backendLogin":    {"Login answer", "governor digest storedLoginID", "pending"},
@@ -61,7 +61,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"serversession.Protocol": {"packetSize encoding", "", ""},
 	"response.Format":        {"Version ColumnEncryption SensitivityRank", "", ""},
 	"backend.Traits":         {"Silent Uncounted OneLevel Contextless Keyless Seedless Keeps Lasting LastingInside", "", ""},
-	"storedcode.Client":      {"", "view counted", "event version begun callsUnsearched pending holder hidden"},
+	"storedcode.Client":      {"", "view counted", "event version analyzedAt callsUnsearched pending holder hiddenCalls"},
 	"txstate.Machine": {
 		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending clientGone failedBackends",
 	},

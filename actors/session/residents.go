@@ -20,7 +20,7 @@ func (s *Server) Residents() (all []resident.Client) {
 		who := m.conn.Client()
 		c := resident.Client{
 			ID: uint64(m.ref.ID()), Console: m.conn.Service().Traits().Console,
-			Login: resident.Login{Names: namesOf(who), Bucket: who.Bucket, Security: m.conn.Security()},
+			Login: resident.Login{Names: residentNames(who), Bucket: who.Bucket, Security: m.conn.Security()},
 		}
 		if who.Bucket == "" && !c.Console {
 			return
@@ -41,7 +41,7 @@ func (s *Server) Residents() (all []resident.Client) {
 	return all
 }
 
-func namesOf(who Client) resident.Names {
+func residentNames(who Client) resident.Names {
 	return resident.Names{User: who.User, UserAlias: who.UserAlias, Database: who.Database, App: who.App, Server: who.Server, ReadOnly: who.ReadOnly}
 }
 
@@ -63,7 +63,7 @@ func (s *Server) Judge(l resident.Login) (v resident.Verdict) {
 		v.Refusal = "no route matches the login"
 	case terms.Forbidden, terms.Certificate != "" && l.Security&resident.Certified == 0:
 		v.Refusal = "the users list does not allow the login"
-	case r.Mapping.On && l.Security&resident.Identified == 0 && !r.hasAccount(who):
+	case r.Mapping.On && l.Security&resident.Identified == 0 && !r.hasMappedAccount(who):
 		v.Refusal = "auth.users does not allow the login"
 	default:
 		v.Refusal = s.tlsPolicy().Refusal(l.Security)
@@ -71,7 +71,7 @@ func (s *Server) Judge(l resident.Login) (v resident.Verdict) {
 	return v
 }
 
-func (r *Routing) hasAccount(who Client) bool {
+func (r *Routing) hasMappedAccount(who Client) bool {
 	_, ok := login.Remap(&r.Mapping, who.User, nil, new(tds.Login7), login.Target{Bucket: who.Bucket})
 	return ok
 }
@@ -102,7 +102,7 @@ func (s *Server) HoldResidents(misrouted map[resident.Names]bool) {
 
 // misroutedReason returns why HoldResidents holds a client that has entered the given databases, or "".
 func (st *gateState) misroutedReason(who Client, entered ...gate.Place) string {
-	names := namesOf(who)
+	names := residentNames(who)
 	held := st.misrouted[names]
 	for _, place := range entered {
 		names.Database = place.Name

@@ -59,7 +59,8 @@ type Server struct {
 	// Vacate, if set, is called instead of LetGo and RetireLogin, with either a database or a login.
 	// ended is closed when the request that changes it has ended.
 	Vacate func(bucket, database, login string, ended <-chan struct{})
-	// VacateWithReuse, if set, is called instead of Vacate. reuse is the value for bucket.Vacate.Reuse.
+	// VacateWithReuse, if set, is called instead of Vacate. reuse lets the bucket briefly reuse busy
+	// connections until ended is closed; see bucket.Vacate.Reuse.
 	VacateWithReuse func(bucket, database, login string, ended <-chan struct{}, reuse bool)
 
 	// Releasing returns an error while the node cannot serve and its clients should go elsewhere.
@@ -95,7 +96,7 @@ type Server struct {
 	drainBy        atomic.Pointer[time.Time]
 	loggedUnpooled sync.Map // the buckets and reasons for which a dedicated connection was logged
 	conns          atomic.Int64
-	unconverted    atomic.Bool // see TakeUnconverted
+	sawUnconverted atomic.Bool // see TakeUnconverted
 
 	departures atomic.Pointer[Departures] // the latest, even if it is closed
 
@@ -152,7 +153,7 @@ func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
-			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*unreadBudget)(s), Serving: &s.Serving,
+			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*backlogBudget)(s), Serving: &s.Serving,
 			Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()

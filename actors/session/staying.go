@@ -11,17 +11,17 @@ import (
 
 // The values of Stay.Reason.
 const (
-	stayLogin          = "login"
-	stayConsole        = "console"
-	staySessionPooling = "session_pooling" // or a dedicated connection
-	stayAccessToken    = "access_token"
-	stayExpired        = "credential_expired"
-	stayDraining       = "draining"
-	stayTransaction    = "transaction"
-	stayPinned         = "pinned"
-	stayBusy           = "busy"
-	stayDeclined       = "declined" // by the other process
-	stayState          = "state"    // the state cannot be exported
+	stayLogin             = "login"
+	stayConsole           = "console"
+	staySessionPooling    = "session_pooling" // or a dedicated connection
+	stayAccessToken       = "access_token"
+	stayCredentialExpired = "credential_expired"
+	stayDraining          = "draining"
+	stayTransaction       = "transaction"
+	stayPinned            = "pinned"
+	stayBusy              = "busy"
+	stayDeclined          = "declined" // by the other process
+	stayExportFailed      = "state"    // the state cannot be exported
 )
 
 // Stay is why a client has not passed to another process.
@@ -51,7 +51,7 @@ func (s *Server) Staying(limit int) (some []Stay, byReason map[string]int) {
 func (s *Server) reasonToStay(m member) (reason, detail string) {
 	status := m.conn.Status(m.conn.Now())
 	_, pooled := m.conn.Service().(*txpool.Client)
-	credential, last := s.credentialObstacle(m.conn), s.departures.Load().lastFailure(m.ref.ID())
+	credential, last := s.credentialStayReason(m.conn), s.departures.Load().lastFailure(m.ref.ID())
 	switch {
 	case status.Console:
 		return stayConsole, ""

@@ -44,7 +44,7 @@ func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 		r.followLoginValues(&t)
 	}
 	r.spid.endStatement()
-	if r.spid.found {
+	if r.spid.dependsOnSPID {
 		use |= BySPID
 	}
 	if r.spid.loginTime {
@@ -54,7 +54,7 @@ func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 		if r.v.LoginValues()&u.value != 0 {
 			use |= u.use
 		}
-		if r.spid.reads.columns()&u.value != 0 {
+		if r.spid.reads.viaColumns()&u.value != 0 {
 			use |= u.column
 		}
 	}
@@ -64,24 +64,24 @@ func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 // WithBackendUses returns a copy of n with more objects whose results depend on the backend.
 func (n *Names) WithBackendUses(uses map[string]BackendUse) *Names {
 	with := *n
-	with.uses = map[uint32]BackendUse{}
-	maps.Copy(with.uses, n.uses)
+	with.backendUses = map[uint32]BackendUse{}
+	maps.Copy(with.backendUses, n.backendUses)
 	for name, use := range uses {
-		with.uses[n.useKey(tds.AppendUTF16(nil, name))] |= use
+		with.backendUses[n.backendUseKey(tds.AppendUTF16(nil, name))] |= use
 	}
 	return &with
 }
 
-func (n *Names) hasBackendUses() bool { return n != nil && len(n.uses) > 0 }
+func (n *Names) hasBackendUses() bool { return n != nil && len(n.backendUses) > 0 }
 
 func (n *Names) backendUse(t *token) BackendUse {
 	switch {
 	case !n.hasBackendUses() || !t.isName():
 		return 0
 	case t.doubled:
-		return n.uses[n.useKey(tds.AppendUTF16(nil, t.value()))]
+		return n.backendUses[n.backendUseKey(tds.AppendUTF16(nil, t.value()))]
 	}
-	return n.uses[n.useKey(t.text)]
+	return n.backendUses[n.backendUseKey(t.text)]
 }
 
 // NamesObjects reports whether the request may name a view or a function. It
@@ -99,11 +99,11 @@ func (r *reader) mentionBackendUse(t *token, names *Names) {
 	if r.stmt == kwDrop || r.stmt == kwGrant {
 		return
 	}
-	r.useBackend(use)
+	r.noteBackendUse(use)
 }
 
-func (r *reader) useBackend(use BackendUse) {
-	r.spid.found = r.spid.found || use&BySPID != 0
+func (r *reader) noteBackendUse(use BackendUse) {
+	r.spid.dependsOnSPID = r.spid.dependsOnSPID || use&BySPID != 0
 	r.spid.loginTime = r.spid.loginTime || use&byLoginTime != 0
 	for _, u := range loginUses {
 		if use&u.use != 0 {

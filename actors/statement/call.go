@@ -27,17 +27,17 @@ func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 	case procCursorWrite:
 		r.noteCursorWrite(findArgument(args, "@optype", 1))
 	case procPrepare:
-		r.createHandle(Prepared, name, args, ok)
+		r.noteHandleCreated(Prepared, name, args, ok)
 	case procHandle:
-		r.useHandle(name, args, ok)
+		r.noteHandleUsed(name, args, ok)
 	case procCursorOpen:
-		r.createHandle(Cursor, name, args, ok)
+		r.noteHandleCreated(Cursor, name, args, ok)
 	case procMetadataCursor:
-		r.openMetadataCursor(args, ok)
+		r.noteMetadataCursor(args, ok)
 	case procCursorClose:
-		r.endHandle(Cursor, args, ok)
+		r.noteHandleFreed(Cursor, args, ok)
 	case procCursorUnprepare:
-		r.endHandle(Prepared, args, ok)
+		r.noteHandleFreed(Prepared, args, ok)
 	case procSetAppRole:
 		r.impersonations++
 		r.addEvent(event{kind: pinMade, reason: AppRole})

@@ -12,7 +12,7 @@ const maxChanged = 16
 // ChangedDatabases lists the databases whose objects or permissions the
 // request may change. "" is the database that it started in, and AnyName is an
 // unknown one. It requires Judge.Code.
-func (v *Verdict) ChangedDatabases() []string { return v.changed }
+func (v *Verdict) ChangedDatabases() []string { return v.changedDatabases }
 
 // DropsDatabase reports whether the request may drop a database.
 func (v *Verdict) DropsDatabase() bool { return v.dropsDatabase }
@@ -22,11 +22,11 @@ func (m *Module) Defines() bool { return m.defines }
 
 func (v *Verdict) addChanged(database string) {
 	switch {
-	case slices.Contains(v.changed, database), slices.Contains(v.changed, AnyName):
-	case len(v.changed) == maxChanged:
-		v.changed = []string{AnyName}
+	case slices.Contains(v.changedDatabases, database), slices.Contains(v.changedDatabases, AnyName):
+	case len(v.changedDatabases) == maxChanged:
+		v.changedDatabases = []string{AnyName}
 	default:
-		v.changed = append(slices.Clip(v.changed), database)
+		v.changedDatabases = append(slices.Clip(v.changedDatabases), database)
 	}
 }
 
@@ -34,11 +34,11 @@ func (v *Verdict) addChanged(database string) {
 // the request started. If known is false, it adds AnyName instead. Any of its objects may change.
 func (r *reader) noteChange(database []byte, known bool) {
 	r.v.unnamedChange = true
-	r.noteChangeIn(database, known)
+	r.noteNamedChange(database, known)
 }
 
-// noteChangeIn is like noteChange, for a statement whose changed objects followObjectDDL records.
-func (r *reader) noteChangeIn(database []byte, known bool) {
+// noteNamedChange is like noteChange, for a statement whose changed objects followObjectDDL records.
+func (r *reader) noteNamedChange(database []byte, known bool) {
 	if !known {
 		r.v.addChanged(AnyName)
 		return

@@ -22,10 +22,10 @@ type ObjectChange struct {
 // The result named is false if a change may add a BackendUse or LoginValues to Code.Names, because those
 // also affect requests that do not name the object.
 func (v *Verdict) ChangedObjects() (objects []ObjectChange, named bool) {
-	if v.objects == nil || v.unnamedChange {
+	if v.changedObjects == nil || v.unnamedChange {
 		return nil, !v.unnamedChange
 	}
-	return *v.objects, true
+	return *v.changedObjects, true
 }
 
 func (v *Verdict) addChangedObject(o ObjectChange) {
@@ -34,13 +34,13 @@ func (v *Verdict) addChangedObject(o ObjectChange) {
 	case len(objects) == maxChangedObjects:
 		v.unnamedChange = true
 	default:
-		v.objects = new(append(slices.Clip(objects), o))
+		v.changedObjects = new(append(slices.Clip(objects), o))
 	}
 }
 
 // addChangesOf adds the changes of nested SQL.
 func (v *Verdict) addChangesOf(inner *Verdict) {
-	for _, database := range inner.changed {
+	for _, database := range inner.changedDatabases {
 		v.addChanged(database)
 	}
 	objects, named := inner.ChangedObjects()
@@ -72,9 +72,9 @@ type objectDDL struct {
 
 	object, referenced ddlName
 	afterDot           bool
-	afterQualified     bool        // the last token has followed a dot
-	beforeAction       bool        // the last tokens were ON DELETE or ON UPDATE
-	function           LoginValues // the value whose function the last token names
+	afterQualifiedName bool        // the last token has followed a dot
+	beforeFKAction     bool        // the last tokens were ON DELETE or ON UPDATE
+	loginFunction      LoginValues // the value whose function the last token names
 }
 
 type ddlName struct {
@@ -199,7 +199,7 @@ func (r *reader) readDefinition(d *objectDDL, t *token) {
 		return
 	}
 	if !d.object.temporary() {
-		r.noteDefinedUses(d, t)
+		r.noteBackendUsesInDDL(d, t)
 		if d.objectType == kwTable {
 			r.noteTableCode(d, t)
 		}
@@ -209,15 +209,15 @@ func (r *reader) readDefinition(d *objectDDL, t *token) {
 	} else if t.is(')') {
 		d.depth--
 	}
-	d.afterQualified = d.afterDot
+	d.afterQualifiedName = d.afterDot
 	d.afterDot = t.is('.')
-	d.beforeAction = r.prev == kwOn && (t.kw == kwDelete || t.kw == kwUpdate)
+	d.beforeFKAction = r.prev == kwOn && (t.kw == kwDelete || t.kw == kwUpdate)
 }
 
 // endsAt reports whether t begins another statement. A module extends to the end of its text.
 func (d *objectDDL) endsAt(t *token, prev keyword) bool {
 	switch {
-	case d.objectType != kwTable && d.objectType != noKeyword, d.depth > 0, d.beforeAction:
+	case d.objectType != kwTable && d.objectType != noKeyword, d.depth > 0, d.beforeFKAction:
 		return false
 	case t.kw == kwDelete, t.kw == kwUpdate:
 		return prev != kwOn
@@ -233,24 +233,24 @@ func (r *reader) noteTableCode(d *objectDDL, t *token) {
 	case isAnyWord(t, "REFERENCES"):
 		d.stage = inReferencedName
 		d.referenced = ddlName{}
-	case d.beforeAction && !isAnyWord(t, "NO"):
+	case d.beforeFKAction && !isAnyWord(t, "NO"):
 		r.noteChangedObject(d.referenced, false)
-	case t.kw == kwAs, t.is('(') && d.afterQualified:
+	case t.kw == kwAs, t.is('(') && d.afterQualifiedName:
 		r.noteChangedObject(d.object, false)
 	}
 }
 
-// noteDefinedUses looks for @@SPID, login values and other dependencies on the backend in a definition.
-func (r *reader) noteDefinedUses(d *objectDDL, t *token) {
+// noteBackendUsesInDDL looks for @@SPID, login values and other dependencies on the backend in a definition.
+func (r *reader) noteBackendUsesInDDL(d *objectDDL, t *token) {
 	names := r.j.Code.Names()
 	var values LoginValues
 	if t.is('(') {
-		values = d.function
+		values = d.loginFunction
 	}
-	d.function = 0
+	d.loginFunction = 0
 	for _, f := range loginFunctions {
 		if isAnyWord(t, f.name) {
-			d.function = f.value
+			d.loginFunction = f.value
 		}
 	}
 	if t.kind == tokString || t.kind == tokDouble { // perhaps dynamic SQL
@@ -296,7 +296,7 @@ func (r *reader) followModuleBody() {
 // endObjectDDL is called at the end of the text.
 func (r *reader) endObjectDDL() {
 	d := &r.mentions.ddl
-	if d.stage == inObjectType || d.stage == inTriggerName || r.lex.ambiguous || r.fragment && len(r.v.changed) > 0 {
+	if d.stage == inObjectType || d.stage == inTriggerName || r.lex.ambiguous || r.fragment && len(r.v.changedDatabases) > 0 {
 		r.v.unnamedChange = true
 	}
 	r.followObjectDDL(&token{kind: tokPunct, punct: ';'})

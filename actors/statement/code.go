@@ -69,10 +69,10 @@ func (j Judge) Module(definition string) *Module {
 	r.run()
 	r.end()
 	m := r.module()
-	if r.selfContained() {
-		m.control = r.v.control.inner
+	if r.balancesTransactions() {
+		m.tranControl = r.v.tranControl.inner
 	}
-	m.exemptTrigger(r.params.declaration)
+	m.dropTriggerLoginTimePin(r.params.declaration)
 	m.defines, m.replacesDatabase = r.v.defines, r.v.replacesDatabase
 	return m
 }
@@ -156,7 +156,7 @@ func (r *reader) callStored(n ObjectName) bool {
 	r.noteImplicitBegin(kwExec)
 	if n, ok := r.qualifyName(n); ok {
 		m := r.j.Code.Procedure(n)
-		r.noteReadCall(n, m)
+		r.noteUserCall(n, m)
 		r.applyModule(m, n, false)
 	} else {
 		r.noteUnreadableCall()

@@ -42,9 +42,9 @@ func (p *Pin) OfContext() bool {
 	return !p.probed && (key && p.Name != "" || p.Reason == SetOption && p.Name == ContextInfo.String())
 }
 
-// rereadContext makes ContextQuestion ask again for the values that could not be restored. A new value
+// markContextUnprobed makes ContextQuestion ask again for the values that could not be restored. A new value
 // may have replaced one of them, or made room for it.
-func (st *State) rereadContext() {
+func (st *State) markContextUnprobed() {
 	for i := range st.pins {
 		st.pins[i].probed = false
 	}

@@ -4,16 +4,16 @@ import "sluice.internal/sluice.git/tds"
 
 // Limits on the data that is kept for one request, however long it is.
 const (
-	maxEvents     = 1024    // beyond this, older events are replaced by their net effect
-	recentEvents  = 256     // newest events, which compact keeps so that they can be undone
-	maxSummarized = 64      // names in that net effect
-	maxUnread     = maxPins // distinct references to stored code that has not been read yet
-	maxSysname    = 128     // UTF-16 units of an identifier
+	maxEvents          = 1024    // beyond this, older events are replaced by their net effect
+	recentEvents       = 256     // newest events, which compact keeps so that they can be undone
+	maxSummarizedNames = 64      // names in that net effect
+	maxUnread          = maxPins // distinct references to stored code that has not been read yet
+	maxSysname         = 128     // UTF-16 units of an identifier
 )
 
 // addEvent records an event of the statement that is being analyzed.
 func (r *reader) addEvent(e event) {
-	r.noteReadEvent(&e)
+	r.noteAnalysisGap(&e)
 	e.tran = r.tran
 	e.cond = e.cond || r.cond || r.noExecOptions() != 0
 	e.uncounted = e.uncounted || r.statementMayRepeat
@@ -54,7 +54,7 @@ func (r *reader) record(e event) {
 func (r *reader) compact() {
 	old := len(r.v.events) - recentEvents
 	events := make([]event, 0, maxEvents)
-	expand(limitChanges(summarize(r.v.events[:old], r.v.Effects), maxSummarized, NotUnderstood), func(e event) {
+	expand(limitChanges(summarize(r.v.events[:old], r.v.Effects), maxSummarizedNames, NotUnderstood), func(e event) {
 		e.loose = true
 		events = append(events, e)
 	})

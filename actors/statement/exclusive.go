@@ -105,8 +105,8 @@ func isDatabaseWord(payload []byte, at int) bool {
 // databases collects the names for Affected and LateChanges.
 type databases struct {
 	changedNames
-	late    changedNames
-	delayed bool // the next text or call follows work of unknown duration
+	late          changedNames
+	afterSlowWork bool // the next text or call follows work of unknown duration
 }
 
 type changedNames struct {
@@ -131,8 +131,8 @@ func (d *databaseNames) add(name string) {
 func (d *databases) scanText(text []byte, whole bool) {
 	eachRunText(text, whole, func(e *runText) bool {
 		delay := -1
-		if !d.delayed {
-			delay = firstDelay(e.toks)
+		if !d.afterSlowWork {
+			delay = firstSlowToken(e.toks)
 		}
 		for i := 1; i < len(e.toks); i++ {
 			d.scanStatement(e.toks, i)
@@ -150,7 +150,7 @@ func (d *databases) scanText(text []byte, whole bool) {
 				}
 			}
 		}
-		d.delayed = delay < 0 || !startsWithDynamicSQL(e.toks[delay:]) // that text is visited next
+		d.afterSlowWork = delay < 0 || !startsWithDynamicSQL(e.toks[delay:]) // that text is visited next
 		return true
 	})
 }
@@ -246,14 +246,14 @@ func (d *databases) scanRPC(b []byte, v tds.Version) {
 			}
 			b = b[p.Size:]
 		}
-		if d.delayed {
+		if d.afterSlowWork {
 			d.late.scanCall(proc, args)
 		}
 		if a := statementOf(proc, args); a != nil {
 			d.scanText(a.value.text, !a.value.incomplete)
 		}
 		d.scanCall(proc, args)
-		d.delayed = true
+		d.afterSlowWork = true
 		b = b[min(1, len(b)):] // skip the separator between calls
 	}
 }

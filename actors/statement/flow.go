@@ -284,7 +284,7 @@ func (r *reader) pop() {
 	default:
 		r.malformed, r.mayHaveExited = true, true
 	}
-	r.noteBlockLeft()
+	r.noteBlockEnd()
 }
 
 func (r *reader) blockCond() bool {

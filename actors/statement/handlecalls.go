@@ -9,8 +9,8 @@ import (
 // SQL text can create a statement or an API cursor, whose handle goes to a variable and is not
 // reported in the response. If the same text frees that variable's handle, the two calls cancel out.
 
-// cursorInText names the pin of an API cursor that SQL text has opened.
-const cursorInText = "API cursor in SQL text"
+// textCursorPin names the pin of an API cursor that SQL text has opened.
+const textCursorPin = "API cursor in SQL text"
 
 // maxTextHandles limits the handle variables that are tracked at a time.
 const maxTextHandles = 16
@@ -19,7 +19,7 @@ const maxTextHandles = 16
 type textHandle struct {
 	variable string
 	reason   Reason
-	pin      string
+	pinName  string
 	text     token
 }
 
@@ -27,15 +27,15 @@ type textHandle struct {
 // The verdict then pins unless the text also frees it.
 func (v *Verdict) CreatesHandles() bool {
 	return slices.ContainsFunc(v.events, func(e event) bool {
-		return e.kind == pinMade && (e.reason == Prepared || e.name == cursorInText)
+		return e.kind == pinMade && (e.reason == Prepared || e.name == textCursorPin)
 	})
 }
 
-// createHandle analyzes a call in SQL text that prepares a statement or opens a cursor.
-func (r *reader) createHandle(reason Reason, proc string, args []argument, ok bool) {
+// noteHandleCreated analyzes a call in SQL text that prepares a statement or opens a cursor.
+func (r *reader) noteHandleCreated(reason Reason, proc string, args []argument, ok bool) {
 	pin := proc
 	if reason == Cursor {
-		pin = cursorInText
+		pin = textCursorPin
 	}
 	r.addEvent(event{kind: pinMade, reason: reason, name: pin})
 	r.takeTextHandle(args) // the variable's previous handle can no longer be freed through it
@@ -48,24 +48,24 @@ func (r *reader) createHandle(reason Reason, proc string, args []argument, ok bo
 		}
 		return
 	}
-	r.mayRunLiteral(&text.value) // also for sp_prepare, because a later request may run the statement
+	r.analyzeConditionalText(&text.value) // also for sp_prepare, because a later request may run the statement
 	if reason == Cursor {
 		r.noteCursorOpen(nil)
 	}
-	r.followHandle(&args[0], textHandle{reason: reason, pin: pin, text: text.value})
+	r.trackHandle(&args[0], textHandle{reason: reason, pinName: pin, text: text.value})
 }
 
-// openMetadataCursor analyzes sp_ddopen in SQL text.
-func (r *reader) openMetadataCursor(args []argument, ok bool) {
-	r.addEvent(event{kind: pinMade, reason: Cursor, name: cursorInText})
+// noteMetadataCursor analyzes sp_ddopen in SQL text.
+func (r *reader) noteMetadataCursor(args []argument, ok bool) {
+	r.addEvent(event{kind: pinMade, reason: Cursor, name: textCursorPin})
 	r.takeTextHandle(args)
 	if ok && len(args) > 0 {
-		r.followHandle(&args[0], textHandle{reason: Cursor, pin: cursorInText})
+		r.trackHandle(&args[0], textHandle{reason: Cursor, pinName: textCursorPin})
 	}
 }
 
-// followHandle remembers the variable that receives a handle.
-func (r *reader) followHandle(receiver *argument, h textHandle) {
+// trackHandle remembers the variable that receives a handle.
+func (r *reader) trackHandle(receiver *argument, h textHandle) {
 	if receiver.value.kind == tokVar && !r.statementMayRepeat && len(r.textHandles) < maxTextHandles {
 		h.variable = receiver.value.value()
 		h.text.text = bytes.Clone(h.text.text)
@@ -73,8 +73,8 @@ func (r *reader) followHandle(receiver *argument, h textHandle) {
 	}
 }
 
-// mayRunLiteral analyzes a text that may or may not run.
-func (r *reader) mayRunLiteral(text *token) {
+// analyzeConditionalText analyzes a text that may or may not run.
+func (r *reader) analyzeConditionalText(text *token) {
 	r.v.Effects |= Unseen | Identity | Writes | Remembered
 	was := r.cond
 	r.cond = true
@@ -100,26 +100,26 @@ func (r *reader) takeTextHandle(args []argument) (h textHandle) {
 	return h
 }
 
-// useHandle analyzes sp_execute or sp_unprepare in SQL text.
-func (r *reader) useHandle(proc string, args []argument, ok bool) {
+// noteHandleUsed analyzes sp_execute or sp_unprepare in SQL text.
+func (r *reader) noteHandleUsed(proc string, args []argument, ok bool) {
 	r.v.Effects |= Handles
 	switch i := r.findTextHandle(args); {
 	case strings.EqualFold(proc, "sp_unprepare"):
-		r.endHandle(Prepared, args, ok)
+		r.noteHandleFreed(Prepared, args, ok)
 	case i >= 0:
-		r.mayRunLiteral(&r.textHandles[i].text)
+		r.analyzeConditionalText(&r.textHandles[i].text)
 	default:
 		r.noteUnseenCode(proc)
 	}
 }
 
-// endHandle analyzes a call that frees a statement or closes a cursor. Its only argument is the handle.
-func (r *reader) endHandle(reason Reason, args []argument, ok bool) {
+// noteHandleFreed analyzes a call that frees a statement or closes a cursor. Its only argument is the handle.
+func (r *reader) noteHandleFreed(reason Reason, args []argument, ok bool) {
 	if !ok || len(args) != 1 {
 		return
 	}
 	if h := r.takeTextHandle(args); h.reason == reason && r.noExecOptions() == 0 {
-		r.undo(event{reason: reason, name: h.pin})
+		r.undo(event{reason: reason, name: h.pinName})
 		return
 	}
 	n, isInt := args[0].value.integer()

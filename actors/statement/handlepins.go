@@ -12,7 +12,7 @@ const (
 	maxNamedCursors = 16      // a client with this many pins gets one pin for all further cursors
 	maxHandles      = 1 << 16 // per pin; beyond it, only a reset ends the pin
 
-	moreCursors = "API cursors"
+	moreCursorsPin = "API cursors"
 )
 
 // handleSet holds the handles of a pin, by handleName, which is also the name in the event that frees a
@@ -35,7 +35,7 @@ func (st *State) HoldHandle(r Reason, handle int32, why, digest string, now time
 	case len(st.pins) < maxNamedCursors:
 		why = name
 	default:
-		why = moreCursors
+		why = moreCursorsPin
 	}
 	p := st.pin(r, why, digest, now)
 	if p.Reason != r {

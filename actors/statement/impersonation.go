@@ -9,8 +9,8 @@ import (
 // names the impersonated context, and ORIGINAL_LOGIN() the original one. They are also equal if a login
 // impersonates itself or its own user, so the probe rules out the impersonated names as well.
 
-// noRevert names the pin for EXECUTE AS ... WITH NO REVERT, which lasts as long as the session.
-const noRevert = "no revert"
+// noRevertPin names the pin for EXECUTE AS ... WITH NO REVERT, which lasts as long as the session.
+const noRevertPin = "no revert"
 
 // maxPrincipalBytes limits Pin.principals.
 const maxPrincipalBytes = 4 << 10
@@ -37,7 +37,7 @@ func (p *Pin) addPrincipal(name string) {
 
 // revertedCondition is endedCondition for an ExecuteAs pin.
 func (p *Pin) revertedCondition() string {
-	if p.Name == noRevert {
+	if p.Name == noRevertPin {
 		return ""
 	}
 	// ORIGINAL_LOGIN() may keep the client's spelling, which a case-sensitive database would tell apart.

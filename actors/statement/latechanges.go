@@ -18,9 +18,9 @@ func (t *token) spellsAny(words ...string) bool {
 	return t.kind == tokWord && t.isOneOf(words)
 }
 
-// firstDelay returns the index of the first token that starts work of unknown duration. The result is
+// firstSlowToken returns the index of the first token that starts work of unknown duration. The result is
 // len(toks) if there is none, and -1 if the statements may run in another order.
-func firstDelay(toks []token) int {
+func firstSlowToken(toks []token) int {
 	if slices.ContainsFunc(toks, func(t token) bool { return t.spellsAny("GOTO") }) {
 		return -1
 	}
@@ -43,7 +43,7 @@ func mayTakeLong(toks []token) bool {
 	case is(0, "FROM", "JOIN"):
 		return !is(1, "SYS") && !is(3, "SYS")
 	case is(0, "ALTER") && is(1, "DATABASE"):
-		return !hasNoWait(toks[2:])
+		return !hasNoWaitClause(toks[2:])
 	case is(0, "CREATE", "ALTER", "DROP"):
 		return !is(1, "LOGIN", "USER", "ROLE")
 	case toks[0].is('.'): // a user-defined function
@@ -53,8 +53,8 @@ func mayTakeLong(toks []token) bool {
 		"BACKUP", "RESTORE", "DBCC", "CHECKPOINT", "RECONFIGURE", "COMMIT", "ROLLBACK", "TRIGGER")
 }
 
-// hasNoWait reports whether an ALTER DATABASE has the clause NO_WAIT. toks starts at the name.
-func hasNoWait(toks []token) bool {
+// hasNoWaitClause reports whether an ALTER DATABASE has the clause NO_WAIT. toks starts at the name.
+func hasNoWaitClause(toks []token) bool {
 	end := slices.IndexFunc(toks, func(t token) bool { return t.is(';') || t.spellsAny("NO_WAIT", "ALTER") })
 	return end >= 0 && toks[end].spellsAny("NO_WAIT")
 }
@@ -62,7 +62,7 @@ func hasNoWait(toks []token) bool {
 // toleratesSessions reports whether an ALTER DATABASE waits for other sessions, disconnects them, or
 // needs no exclusive access. toks starts at the name.
 func toleratesSessions(toks []token) bool {
-	return len(toks) > 2 && (toks[1].spellsAny("SET") && !hasNoWait(toks) || toks[2].spellsAny("FILE", "LOG"))
+	return len(toks) > 2 && (toks[1].spellsAny("SET") && !hasNoWaitClause(toks) || toks[2].spellsAny("FILE", "LOG"))
 }
 
 // startsWithDynamicSQL reports whether toks starts with EXEC (...) or EXEC sp_executesql.

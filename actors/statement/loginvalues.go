@@ -49,13 +49,13 @@ func LoginValueOf(call string) LoginValues {
 }
 
 // LoginValues returns the values that the request, or code that it runs, uses.
-func (v *Verdict) LoginValues() LoginValues { return v.login.called() }
+func (v *Verdict) LoginValues() LoginValues { return v.sessionInfo.viaFunctions() }
 
 // UsesLoginDatabase reports whether the request calls ORIGINAL_DB_NAME().
 func (v *Verdict) UsesLoginDatabase() bool { return v.LoginValues()&LoginDatabase != 0 }
 
 // LoginValues returns the values that the module, or code that it runs, uses.
-func (m *Module) LoginValues() LoginValues { return m.login.called() }
+func (m *Module) LoginValues() LoginValues { return m.sessionInfo.viaFunctions() }
 
 // UsesHostName reports whether the module calls a function that identifies the client, such as
 // HOST_NAME() or APP_NAME().
@@ -65,7 +65,7 @@ func (m *Module) UsesHostName() bool { return m.effects&UsesHostName != 0 }
 // by modules or column defaults.
 func (n *Names) WithLoginValues(used LoginValues) *Names {
 	with := *n
-	with.login |= used
+	with.loginValues |= used
 	return &with
 }
 
@@ -78,7 +78,7 @@ func (n *Names) LoginValues() LoginValues {
 	if n == nil {
 		return 0
 	}
-	return n.login
+	return n.loginValues
 }
 
 // CallsHostName reports whether any code of the database is known to call HOST_NAME().
@@ -102,7 +102,7 @@ func (r *reader) followLoginValues(t *token) {
 }
 
 func (r *reader) useLoginValues(used LoginValues) {
-	r.v.login |= sessionInfoReads(used)
+	r.v.sessionInfo |= sessionInfoReads(used)
 	if used&^LoginDatabase != 0 {
 		r.v.Effects |= UsesHostName
 	}

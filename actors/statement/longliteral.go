@@ -3,12 +3,12 @@ package statement
 // longLiteral analyzes the text of EXEC ('...') or sp_executesql N'...' as it arrives, because it is too
 // long to be kept.
 type longLiteral struct {
-	inner     *reader
-	parts     partReader
-	unquoted  []byte // buffer for the current part
-	statement int    // the number of the EXEC statement in the enclosing text
-	quote     byte
-	complete  bool
+	inner           *reader
+	parts           partReader
+	unquoted        []byte // buffer for the current part
+	statementNumber int    // the number of the EXEC statement in the enclosing text
+	quote           byte
+	complete        bool
 }
 
 // beginLongLiteral is called after each part of a streamed text. It starts a longLiteral if the part ends
@@ -19,17 +19,17 @@ func (r *reader) beginLongLiteral() {
 	if from == 0 || r.lex.mode == modeBracket || r.stmt != kwExec || r.truncated || r.level+1 >= maxLevels {
 		return
 	}
-	callee, ok := executesLastToken(r.toks[:r.n])
+	callee, ok := lastTokenIsSQLText(r.toks[:r.n])
 	if !ok {
 		return
 	}
 	r.callee = callee
-	r.longLiteral = &longLiteral{inner: r.newInnerReader(), statement: r.statements, quote: r.lex.b[from-2]}
+	r.longLiteral = &longLiteral{inner: r.newInnerReader(), statementNumber: r.statements, quote: r.lex.b[from-2]}
 	r.longLiteral.read(r.lex.b[from:], false)
 }
 
-// executesLastToken reports whether the last of an EXEC's tokens is in the position of its SQL text.
-func executesLastToken(toks []token) (callee ObjectName, ok bool) {
+// lastTokenIsSQLText reports whether the last of an EXEC's tokens is in the position of its SQL text.
+func lastTokenIsSQLText(toks []token) (callee ObjectName, ok bool) {
 	toks = toks[assignmentPrefixLen(toks):]
 	if len(toks) == 2 && toks[0].is('(') {
 		return callee, true
@@ -67,7 +67,7 @@ func (l *longLiteral) read(b []byte, final bool) {
 func (r *reader) applyLongLiteral() {
 	l := r.longLiteral
 	r.longLiteral = nil
-	if l == nil || !l.complete || l.statement != r.statements {
+	if l == nil || !l.complete || l.statementNumber != r.statements {
 		r.v.Effects |= Unseen
 		r.addEvent(event{kind: pinMade, reason: TooLong})
 		return

@@ -139,7 +139,7 @@ func (r *reader) noteWriteOrDefinition(t *token) {
 	case t.kw == kwProcedure, t.kw == kwFunction, t.kw == kwTrigger, t.kw == kwView:
 		if isDefiningKeyword(r.prev) {
 			s.defines = true
-			r.noteChangeIn(r.database())
+			r.noteNamedChange(r.database())
 			r.v.unnamedChange = r.v.unnamedChange || r.prev == kwEnable || r.prev == kwDisable
 		}
 	case t.kind == tokWord && t.kw == noKeyword:
@@ -255,7 +255,7 @@ func (r *reader) noteDDL(t *token) {
 	case s.inDDL && t.isName() && t.hasPrefix("#"):
 		s.inDDL = false
 	case s.inDDL && t.isName() && s.name.dot && s.name.parts == 2: // the last part of a three-part name
-		r.noteChangeIn(s.name.part(0), !r.placeholderIn(s.name.part(0)))
+		r.noteNamedChange(s.name.part(0), !r.placeholderIn(s.name.part(0)))
 	}
 }
 
@@ -265,7 +265,7 @@ func (r *reader) noteDDL(t *token) {
 func (r *reader) noteCatalogChange() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
-		r.noteChangeIn(r.database())
+		r.noteNamedChange(r.database())
 	}
 }
 

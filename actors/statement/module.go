@@ -17,7 +17,7 @@ const maxChanges = 64
 // maxUnread limit their lengths.
 type Module struct {
 	effects          Effects
-	control          Effects // see Verdict.TransactionControl
+	tranControl      Effects // see Verdict.TransactionControl
 	changes          []change
 	context          Settings // only the CONTEXT_INFO that the module sets, if it sets one
 	setsContextInfo  bool     // the module sets CONTEXT_INFO
@@ -26,7 +26,7 @@ type Module struct {
 	replacesDatabase bool // the module may replace a whole database
 	lastingWrites    bool // the module writes, and has a readonly.Obstacle; writes to scratch tables cause none (see scratch.go)
 
-	login sessionInfoReads
+	sessionInfo sessionInfoReads
 }
 
 // Unread lists the stored code that the module runs and that has not been analyzed yet, sorted and
@@ -48,8 +48,8 @@ func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
 
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
-	return m.effects == o.effects && m.setsContextInfo == o.setsContextInfo && m.defines == o.defines && m.replacesDatabase == o.replacesDatabase && m.context == o.context && m.login == o.login &&
-		m.control == o.control && m.lastingWrites == o.lastingWrites && slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
+	return m.effects == o.effects && m.setsContextInfo == o.setsContextInfo && m.defines == o.defines && m.replacesDatabase == o.replacesDatabase && m.context == o.context && m.sessionInfo == o.sessionInfo &&
+		m.tranControl == o.tranControl && m.lastingWrites == o.lastingWrites && slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
 }
 
 // Size is the approximate memory that the module holds, in bytes.
@@ -90,9 +90,9 @@ func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered 
 // another ends it.
 func Join(a, b *Module) *Module {
 	m := &Module{effects: a.effects | b.effects, setsContextInfo: a.setsContextInfo || b.setsContextInfo, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
-	m.control = a.control | b.control
+	m.tranControl = a.tranControl | b.tranControl
 	m.lastingWrites = a.lastingWrites || b.lastingWrites
-	m.login, m.replacesDatabase = a.login|b.login, a.replacesDatabase || b.replacesDatabase
+	m.sessionInfo, m.replacesDatabase = a.sessionInfo|b.sessionInfo, a.replacesDatabase || b.replacesDatabase
 	if m.setsContextInfo {
 		m.context = m.context.Forget(1 << ContextInfo)
 	}
@@ -179,8 +179,8 @@ func (r *reader) module() *Module {
 	if r.v.cursor.writes {
 		r.pinForUnknownCode("sp_cursor")
 	}
-	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity), unread: r.v.unread, login: r.v.login}
-	m.control = r.v.TransactionControl()
+	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity), unread: r.v.unread, sessionInfo: r.v.sessionInfo}
+	m.tranControl = r.v.TransactionControl()
 	m.lastingWrites = m.effects&Writes != 0 && r.v.reads.Obstacle != readonly.None
 	m.changes = summarize(r.v.events, r.v.Effects)
 	m.setsContextInfo = r.v.varied.Has(ContextInfo)
@@ -206,9 +206,9 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		r.noteDatabaseReplaced(AnyName)
 	}
 	r.noteModuleReads(m.effects, triggers)
-	r.noteSessionInfoReads(m.login)
+	r.noteSessionInfoReads(m.sessionInfo)
 	r.v.Effects |= m.effects &^ (NeedsEarlier | MayNeedIdentity)
-	r.v.control.inner |= m.control
+	r.v.tranControl.inner |= m.tranControl
 	for i := range m.unread {
 		r.pinForUnknownCode(truncateName(m.unread[i].Name))
 	}

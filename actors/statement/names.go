@@ -29,8 +29,8 @@ type Names struct {
 	partial  bool
 	anyTable bool // any name may be in the set
 
-	uses           map[uint32]BackendUse
-	login          LoginValues
+	backendUses    map[uint32]BackendUse
+	loginValues    LoginValues
 	ignoresAccents bool // applies to the keys of uses, because no lookup confirms a match there
 
 	unsearched *Names // the objects that may be missing from uses, or nil; see WithUnsearched
@@ -70,7 +70,7 @@ func (n *Names) IgnoringAccents() *Names {
 	return &with
 }
 
-func (n *Names) useKey(name []byte) uint32 { return foldedHash(name, n.ignoresAccents) }
+func (n *Names) backendUseKey(name []byte) uint32 { return foldedHash(name, n.ignoresAccents) }
 
 // Has reports whether a UTF-16LE name may be in the set.
 func (n *Names) Has(name []byte) bool {
@@ -83,7 +83,7 @@ func (n *Names) has(name []byte) bool {
 }
 
 // Size is the approximate memory that the names hold, in bytes.
-func (n *Names) Size() int { return 128 + 16*(len(n.objects)+len(n.uses)) }
+func (n *Names) Size() int { return 128 + 16*(len(n.objects)+len(n.backendUses)) }
 
 // foldedHash hashes a name. It ignores case and trailing spaces, and optionally accents. It treats
 // all other non-ASCII characters as equal.

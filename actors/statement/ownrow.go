@@ -10,7 +10,7 @@ type ownRow struct {
 	filter    sessionFilter
 	columns   LoginValues
 	loginTime bool
-	views     uint8 // how often the query reads one of the two views
+	viewCount uint8 // how often the query reads one of the two views
 	afterView bool
 	afterAs   bool
 }
@@ -18,7 +18,7 @@ type ownRow struct {
 // noteName consumes a token of any clause.
 func (o *ownRow) noteName(t *token) {
 	if o.afterView && t.is('.') { // the view's name only qualifies a column
-		o.views--
+		o.viewCount--
 	}
 	isAlias := o.afterAs
 	o.afterView = false
@@ -28,7 +28,7 @@ func (o *ownRow) noteName(t *token) {
 	}
 	switch name := t.text; {
 	case equalsWord(name, "SYSPROCESSES"), equalsWord(name, "DM_EXEC_SESSIONS"):
-		o.views++
+		o.viewCount++
 		o.afterView = true
 	case equalsWord(name, "HOSTNAME"), equalsWord(name, "HOST_NAME"):
 		o.columns |= LoginHostName
@@ -45,14 +45,14 @@ func (o *ownRow) noteName(t *token) {
 func (o *ownRow) include(table *ownRow) {
 	o.columns |= table.columns
 	o.loginTime = o.loginTime || table.loginTime
-	o.views += table.views
-	o.filter.selects = o.filter.selects || table.filter.onlyOwn()
+	o.viewCount += table.viewCount
+	o.filter.hasCondition = o.filter.hasCondition || table.filter.onlyOwnSession()
 }
 
 // ownColumns returns the login values that the query reads. spidStored means that a variable may
 // hold @@SPID.
 func (o *ownRow) ownColumns(spidStored bool) LoginValues {
-	if o.views > 0 && (o.filter.selects || spidStored && o.filter.byVariable) {
+	if o.viewCount > 0 && (o.filter.hasCondition || spidStored && o.filter.byVariable) {
 		return o.columns
 	}
 	return 0
@@ -60,21 +60,23 @@ func (o *ownRow) ownColumns(spidStored bool) LoginValues {
 
 // readsLoginTime is stricter than ownColumns, because the result is a pin: the query must read no other
 // session's row.
-func (o *ownRow) readsLoginTime() bool { return o.loginTime && o.views == 1 && o.filter.onlyOwn() }
+func (o *ownRow) readsLoginTime() bool {
+	return o.loginTime && o.viewCount == 1 && o.filter.onlyOwnSession()
+}
 
 // sessionFilter looks for a condition such as "session_id = @@SPID" after a query's select list.
 type sessionFilter struct {
-	selects    bool // the query has the condition
-	widened    bool // an OR admits other sessions too
-	byVariable bool // the query compares the session ID with a variable
+	hasCondition bool // the query compares the session ID with @@SPID
+	admitsOthers bool // an OR admits other sessions too
+	byVariable   bool // the query compares the session ID with a variable
 
-	seen    comparison
-	negated bool // a NOT applies to the current comparison
-	ended   bool
-	cases   uint8  // open CASE expressions, whose conditions select no rows
-	depth   uint8  // open parentheses
-	around  uint8  // how many of them enclose the condition
-	ors     uint16 // the open parentheses that have an OR, as one bit per depth
+	seen           comparison
+	negated        bool // a NOT applies to the current comparison
+	ended          bool
+	cases          uint8  // open CASE expressions, whose conditions select no rows
+	depth          uint8  // open parentheses
+	conditionDepth uint8  // how many parentheses enclose the comparison with @@SPID
+	orDepths       uint16 // the open parentheses that have an OR, as one bit per depth
 }
 
 // comparison is how much of the condition has been read.
@@ -88,7 +90,7 @@ const (
 	afterSPIDEquals
 )
 
-func (f *sessionFilter) onlyOwn() bool { return f.selects && !f.widened }
+func (f *sessionFilter) onlyOwnSession() bool { return f.hasCondition && !f.admitsOthers }
 
 func isSessionColumn(t *token) bool {
 	return t.isName() && (equalsWord(t.text, "SESSION_ID") || equalsWord(t.text, "SPID"))
@@ -108,24 +110,24 @@ func (f *sessionFilter) step(t *token) {
 	case t.is('('):
 		f.depth++
 	case t.is(')'):
-		f.ors &^= 1 << f.depth
+		f.orDepths &^= 1 << f.depth
 		f.depth--
-		f.around = min(f.around, f.depth)
+		f.conditionDepth = min(f.conditionDepth, f.depth)
 	case t.kw == kwIf, isBareWord(t, "ORDER"): // a function's definition is not split into statements
 		f.ended = true
 	case isBareWord(t, "OR"):
-		f.ors |= 1 << f.depth
-		f.widened = f.widened || f.selects && f.depth == f.around
+		f.orDepths |= 1 << f.depth
+		f.admitsOthers = f.admitsOthers || f.hasCondition && f.depth == f.conditionDepth
 		f.beginCondition()
 	case isBareWord(t, "AND"):
 		f.beginCondition()
 	case isBareWord(t, "WHERE"):
-		f.ors = 0
+		f.orDepths = 0
 		f.beginCondition()
 	case isBareWord(t, "NOT"):
 		f.negated = true
 	case !f.negated:
-		f.compare(t)
+		f.stepComparison(t)
 	}
 }
 
@@ -134,14 +136,14 @@ func (f *sessionFilter) beginCondition() {
 	f.negated = false
 }
 
-func (f *sessionFilter) compare(t *token) {
+func (f *sessionFilter) stepComparison(t *token) {
 	before := f.seen
 	f.seen = noOperand
 	switch {
 	case before == afterColumnEquals && isSPID(t), before == afterSPIDEquals && isSessionColumn(t):
-		f.selects = true
-		f.widened = f.ors != 0
-		f.around = f.depth
+		f.hasCondition = true
+		f.admitsOthers = f.orDepths != 0
+		f.conditionDepth = f.depth
 	case before == afterColumnEquals && t.kind == tokVar:
 		f.byVariable = true
 	case before == afterSPIDEquals && t.startsName(): // the column's qualifier

@@ -8,7 +8,7 @@ type transactionControl struct {
 
 // TransactionControl returns which of Begins, Commits and RollsBack the request has, apart from
 // those of stored code that ends every transaction that it begins.
-func (v *Verdict) TransactionControl() Effects { return v.control.own | v.control.inner }
+func (v *Verdict) TransactionControl() Effects { return v.tranControl.own | v.tranControl.inner }
 
 // transactionBalance finds out whether a text is self-contained: each BEGIN TRANSACTION reaches its
 // COMMIT, unless an error or a ROLLBACK comes first. Any other control flow counts as unbalanced.
@@ -34,28 +34,28 @@ func (r *reader) noteTransactionControl(k keyword) {
 	t := &r.tranBalance
 	switch k {
 	case kwBegin:
-		r.v.control.own |= Begins
+		r.v.tranControl.own |= Begins
 		*t = transactionBalance{open: true, depth: r.branchDepth(), unbalanced: t.unbalanced || t.open || r.guarded || r.statementMayRepeat}
 	case kwCommit:
-		r.v.control.own |= Commits
+		r.v.tranControl.own |= Commits
 		t.unbalanced = t.unbalanced || !t.open || r.guarded || r.branchDepth() != t.depth
 		t.open = false
 	case kwRollback:
-		r.v.control.own |= RollsBack
+		r.v.tranControl.own |= RollsBack
 		t.rolledBack = t.rolledBack || !r.guarded
 	case kwReturn, kwGoto:
 		t.unbalanced = t.unbalanced || t.open && !t.rolledBack
 	}
 }
 
-// noteBlockLeft runs after the END of each block.
-func (r *reader) noteBlockLeft() {
+// noteBlockEnd runs after the END of each block.
+func (r *reader) noteBlockEnd() {
 	t := &r.tranBalance
 	t.rolledBack = false
 	t.unbalanced = t.unbalanced || t.open && r.branchDepth() < t.depth
 }
 
-// selfContained reports whether the text begins transactions, and ends them all.
-func (r *reader) selfContained() bool {
-	return r.v.control.own&Begins != 0 && !r.tranBalance.open && !r.tranBalance.unbalanced && !r.malformed
+// balancesTransactions reports whether the text begins transactions, and ends them all.
+func (r *reader) balancesTransactions() bool {
+	return r.v.tranControl.own&Begins != 0 && !r.tranBalance.open && !r.tranBalance.unbalanced && !r.malformed
 }

@@ -85,7 +85,7 @@ func (r *reader) followReads(t *token) {
 	if r.v.reads.Obstacle == readonly.None && !r.followWrites(t) {
 		r.v.reads.Note(readonly.Writes)
 	}
-	if r.stmt == kwExec && r.reads.clauses.punct == ')' && equalsWord(t.text, "AT") {
+	if r.stmt == kwExec && r.reads.clauses.lastPunct == ')' && equalsWord(t.text, "AT") {
 		r.noteRemoteCall()
 	}
 	r.v.reads.Note(r.reads.statements.step(t, r.prev, r.stmt == kwExec))
@@ -110,8 +110,8 @@ func (r *reader) endReads() {
 	r.v.reads.finish(&r.j)
 }
 
-// noteReadEvent records an obstacle for any part of a request that was not analyzed.
-func (r *reader) noteReadEvent(e *event) {
+// noteAnalysisGap records an obstacle for any part of a request that was not analyzed.
+func (r *reader) noteAnalysisGap(e *event) {
 	if e.reason == NotUnderstood || e.reason == TooLong {
 		r.v.reads.NoteGap(readonly.OtherStatement)
 	}
@@ -126,9 +126,9 @@ func (r *reader) noteRemoteCall() {
 	r.v.reads.Note(readonly.Remote)
 }
 
-// noteReadCall records the call of a user procedure. Its summary m may be nil. If m shows that the
+// noteUserCall records the call of a user procedure. Its summary m may be nil. If m shows that the
 // procedure writes, no lookup is needed.
-func (r *reader) noteReadCall(n ObjectName, m *Module) {
+func (r *reader) noteUserCall(n ObjectName, m *Module) {
 	switch {
 	case m != nil && m.lastingWrites && m.effects&Unseen == 0 && m.Unseen() == "":
 		r.v.reads.Note(readonly.Writes)
@@ -136,11 +136,11 @@ func (r *reader) noteReadCall(n ObjectName, m *Module) {
 		r.v.reads.Note(readonly.UnreadableCode)
 		n.Schema = []byte(anyName)
 	}
-	r.addObject(readonly.Calls, n)
+	r.addToFootprint(readonly.Calls, n)
 }
 
-// addObject records a name, unless dynamic SQL computes a part of it.
-func (r *reader) addObject(a readonly.Access, n ObjectName) {
+// addToFootprint records a name, unless dynamic SQL computes a part of it.
+func (r *reader) addToFootprint(a readonly.Access, n ObjectName) {
 	if !r.placeholderIn(n.Database, n.Schema, n.Name) {
 		r.v.reads.Add(a, n.Database, n.Schema, n.Name)
 	}
@@ -163,7 +163,7 @@ func (r *reader) noteSystemCall(p procedure, name string, args []argument) {
 		allowed = traitsOf(name, r.callee.Schema).onlyReads
 	case procMetadataCursor: // the cursor reads a private copy of the result, so its options lock nothing else
 		source, _ := findArgument(args, "@procname", 1).text()
-		allowed = traitsOfText(source).onlyReads
+		allowed = traitsOfQualifiedName(source).onlyReads
 		reads.Cursors.Opened++
 	case procCursorClose:
 		reads.Cursors.Closed++
@@ -186,8 +186,8 @@ func (r *reader) noteSystemCall(p procedure, name string, args []argument) {
 	}
 }
 
-// noteReadRPC checks a call of an RPC request for obstacles, unless analyzeCall will.
-func (r *reader) noteReadRPC(q *rpcCall) {
+// noteRPCObstacles checks a call of an RPC request for obstacles, unless analyzeCall will.
+func (r *reader) noteRPCObstacles(q *rpcCall) {
 	switch q.proc {
 	case procCursorUse, procCursorClose, procCursorWrite:
 	case procPrepare, procCursorOpen:

@@ -22,13 +22,13 @@ type readScan struct {
 
 // statementFilter accepts only the statements that leave no write, lock or other state in a transaction.
 type statementFilter struct {
-	inStatement bool // a token has been read since the last semicolon or label
-	wantsColon  bool // the statement began with an unknown word, which must be a label
-	afterColon  bool
-	hasOffset   bool // the query has an OFFSET clause
-	afterRows   bool // the last token ended that clause
-	begins      bool // the text has BEGIN TRANSACTION
-	uses, loops bool // the text has USE; it has WHILE or GOTO
+	inStatement     bool // a token has been read since the last semicolon or label
+	wantsColon      bool // the statement began with an unknown word, which must be a label
+	afterColon      bool
+	hasOffset       bool // the query has an OFFSET clause
+	afterRows       bool // the last token ended that clause
+	hasBegin        bool // the text has BEGIN TRANSACTION
+	hasUse, hasLoop bool // the text has USE; it has WHILE or GOTO
 }
 
 // step consumes a token. inCall means that the reader takes it for a part of a procedure call.
@@ -38,17 +38,17 @@ func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obs
 	f.afterColon = t.is(':')
 	f.wantsColon = false
 	f.afterRows = f.hasOffset && (equalsWord(t.text, "ROWS") || equalsWord(t.text, "ROW"))
-	f.begins = f.begins || t.kw == kwTransaction && prev == kwBegin
+	f.hasBegin = f.hasBegin || t.kw == kwTransaction && prev == kwBegin
 	switch {
-	case f.begins && prev == kwWith && equalsWord(t.text, "MARK"):
+	case f.hasBegin && prev == kwWith && equalsWord(t.text, "MARK"):
 		return readonly.Nested
 	case label && !t.is(':'):
 		return readonly.OtherStatement
 	case t.kw == kwFetch && afterRows:
 		f.hasOffset = false
 	case t.kw > noKeyword && t.kw < lastStarter:
-		f.uses = f.uses || t.kw == kwUse
-		f.loops = f.loops || t.kw == kwWhile || t.kw == kwGoto
+		f.hasUse = f.hasUse || t.kw == kwUse
+		f.hasLoop = f.hasLoop || t.kw == kwWhile || t.kw == kwGoto
 		return obstacleOfStatement(t.kw)
 	case first && !inCall && t.kind != tokPunct && t.kw != kwWith:
 		f.wantsColon = true
@@ -61,7 +61,7 @@ func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obs
 }
 
 func (f *statementFilter) end() readonly.Obstacle {
-	if f.wantsColon || f.uses && f.loops { // in a loop, a name may resolve in several databases
+	if f.wantsColon || f.hasUse && f.hasLoop { // in a loop, a name may resolve in several databases
 		return readonly.OtherStatement
 	}
 	return readonly.None
@@ -104,7 +104,7 @@ func obstacleOfKeyword(k, prev keyword) readonly.Obstacle {
 type clauseFilter struct {
 	depth     int  // nesting of parentheses
 	hintDepth int  // the depth of the open list of table hints, or 0
-	punct     byte // the last token, if it was a punctuation mark
+	lastPunct byte // the last token, if it was a punctuation mark
 	phrase    phrase
 }
 
@@ -133,8 +133,8 @@ func (t *token) isOneOf(words []string) bool {
 }
 
 func (f *clauseFilter) step(t *token, prev keyword) readonly.Obstacle {
-	punct, before := f.punct, f.phrase
-	f.punct = t.punct
+	punct, before := f.lastPunct, f.phrase
+	f.lastPunct = t.punct
 	f.phrase = noPhrase
 	switch {
 	case before == afterIsolationLevel && !equalsWord(t.text, "READ"):
@@ -264,5 +264,5 @@ func (r *reader) addSource(a readonly.Access, o ObjectName) {
 		o.Schema = []byte(anyName)
 	}
 	o.Database = database
-	r.addObject(a, o)
+	r.addToFootprint(a, o)
 }

@@ -40,7 +40,7 @@ func procedureNamed(name string) procedure {
 	if len(name) < 4 || len(name) > maxProcedureName || !strings.EqualFold(name[:3], "sp_") && !strings.EqualFold(name[:3], "xp_") {
 		return procUser
 	}
-	return systemProcedures[strings.ToLower(name)].state
+	return systemProcedures[strings.ToLower(name)].effect
 }
 
 // maxProcedureName exceeds the length of every known system procedure name.

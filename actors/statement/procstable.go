@@ -4,8 +4,8 @@ import "strings"
 
 // procedureTraits are the columns of procedureTable.
 type procedureTraits struct {
-	// state is the call's effect on the session. procHarmless leaves no session state.
-	state procedure
+	// effect classifies what the call does to the session. procHarmless leaves no session state.
+	effect procedure
 	// onlyReads means that no call leaves a write, lock or other state in its transaction. For procedures
 	// that take a text or a handle, noteSystemCall decides by the arguments instead.
 	onlyReads bool
@@ -17,7 +17,7 @@ var systemProcedures = func() map[string]procedureTraits {
 	all := map[string]procedureTraits{}
 	for _, row := range procedureTable {
 		for name := range strings.FieldsSeq(row.names) {
-			all[name] = procedureTraits{row.state, row.onlyReads}
+			all[name] = procedureTraits{row.effect, row.onlyReads}
 		}
 	}
 	return all
@@ -27,7 +27,7 @@ var systemProcedures = func() map[string]procedureTraits {
 // procedures (Transact-SQL)", and the calls of Microsoft's drivers, jTDS and FreeTDS. A procedure
 // without a text or a handle runs no user code, except for DDL triggers.
 var procedureTable = []struct {
-	state     procedure
+	effect    procedure
 	onlyReads bool
 	names     string
 }{

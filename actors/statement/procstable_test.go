@@ -10,7 +10,7 @@ import (
 func TestEveryListedProcedureIsFound(t *testing.T) {
 	for _, row := range procedureTable {
 		for name := range strings.FieldsSeq(row.names) {
-			if procedureNamed(name) != row.state || traitsOf(name, nil).onlyReads != row.onlyReads {
+			if procedureNamed(name) != row.effect || traitsOf(name, nil).onlyReads != row.onlyReads {
 				t.Errorf("%s does not have the columns of its row", name)
 			}
 		}

@@ -37,8 +37,8 @@ func traitsOf(name string, schema []byte) procedureTraits {
 	return systemProcedures[unversionedName(name, schema)]
 }
 
-// traitsOfText is traitsOf for a name in a string, such as [sys].sp_tables.
-func traitsOfText(text string) procedureTraits {
+// traitsOfQualifiedName is traitsOf for a name in a string, such as [sys].sp_tables.
+func traitsOfQualifiedName(text string) procedureTraits {
 	var toks [12]token
 	n := lexInto(toks[:], toUTF16(text))
 	parsed := parseName(toks[:n])
@@ -54,7 +54,7 @@ func (r *reader) classifyCallee(name string) procedure {
 	switch p := procedureNamed(name); {
 	case p == procMsdb:
 		return r.classifyMsdbProcedure()
-	case p == procUser && traitsOf(name, r.callee.Schema).state == procHarmless:
+	case p == procUser && traitsOf(name, r.callee.Schema).effect == procHarmless:
 		return procHarmless
 	default:
 		return p

@@ -326,7 +326,7 @@ func (r *reader) handlePunct(t *token) {
 			return
 		}
 	case ',':
-		if r.dropListedName() {
+		if r.handleDropListComma() {
 			return
 		}
 	case '{':

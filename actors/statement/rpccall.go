@@ -114,7 +114,7 @@ func (c *rpc) endCall() {
 	r.bindPendingLocks(q.args[:min(q.n, maxArgs)])
 	r.didSetRowCount = r.didSetRowCount || !q.mayKeepRowCount(&c.inner)
 	r.noteDatabaseCall(q.name)
-	r.noteReadRPC(q)
+	r.noteRPCObstacles(q)
 	switch q.proc {
 	case procUser, procHarmless:
 	case procCatalog:

@@ -21,11 +21,11 @@ type scratchFilter struct {
 	merging      bool // inside a MERGE statement
 	hasTable     bool // the text may have declared or created a table
 	writes       bool // the text names a scratch table as a target
-	usesOwn      bool // the text relies on the creation of a #table
-	own          []ownTable
+	usesOwnTable bool // the text relies on the creation of a #table
+	ownTables    []ownTable
 
-	names shadowFilter
-	alias aliasTarget
+	shadowing shadowFilter
+	alias     aliasTarget
 }
 
 // ownTable is a #table whose creation precedes the current statement on every path.
@@ -53,22 +53,22 @@ var indexKinds = []string{"UNIQUE", "CLUSTERED", "NONCLUSTERED", "COLUMNSTORE"}
 
 func (t *token) isWord(upper string) bool { return t.kind == tokWord && equalsWord(t.text, upper) }
 
-// isLocalTable reports whether a token is a name such as #t. A heading such as [# of rows] is not.
-func (t *token) isLocalTable() bool {
+// isLocalTempTable reports whether a token is a name such as #t. A heading such as [# of rows] is not.
+func (t *token) isLocalTempTable() bool {
 	return t.isName() && t.hasPrefix("#") && len(t.text) > 2 && !t.hasPrefix("##") && !t.hasPrefix("# ")
 }
 
 // followWrites consumes a token. It returns false if the text may write to anything but scratch tables.
 func (r *reader) followWrites(t *token) bool {
 	f := &r.reads.scratch
-	for len(f.own) > 0 && f.own[len(f.own)-1].depth > r.frameCount {
-		f.own = f.own[:len(f.own)-1]
+	for len(f.ownTables) > 0 && f.ownTables[len(f.ownTables)-1].depth > r.frameCount {
+		f.ownTables = f.ownTables[:len(f.ownTables)-1]
 	}
-	if len(f.own) > 0 && r.stmt == kwCreate && t.isWord("CONSTRAINT") { // CREATE fails if another session uses the name
-		f.own = nil
+	if len(f.ownTables) > 0 && r.stmt == kwCreate && t.isWord("CONSTRAINT") { // CREATE fails if another session uses the name
+		f.ownTables = nil
 	}
-	ok := r.followAlias(t) && r.followWrite(t)
-	f.names.step(t, r.prev, f.expects == afterTarget, f.merging)
+	ok := r.followAlias(t) && r.stepWrite(t)
+	f.shadowing.step(t, r.prev, f.expects == afterTarget, f.merging)
 	f.afterThen = f.merging && t.isWord("THEN")
 	f.merging = f.merging && !t.is(';')
 	f.hasTable = f.hasTable || t.kw == kwTable
@@ -79,10 +79,10 @@ func (r *reader) followWrites(t *token) bool {
 func (r *reader) endWrites() bool {
 	f := &r.reads.scratch
 	return (f.expects == noWrite || f.expects == afterTarget) && f.alias.resolved() &&
-		(!f.writes || !f.names.mayShadow()) && (!f.usesOwn || !r.hasGoto)
+		(!f.writes || !f.shadowing.mayShadow()) && (!f.usesOwnTable || !r.hasGoto)
 }
 
-func (r *reader) followWrite(t *token) bool {
+func (r *reader) stepWrite(t *token) bool {
 	f := &r.reads.scratch
 	switch f.expects {
 	case noWrite:
@@ -131,7 +131,7 @@ func (f *scratchFilter) begin(t *token) {
 		return
 	}
 	f.verb = t.kw
-	f.mayFollowCTE = f.names.hasWith && f.names.afterParen
+	f.mayFollowCTE = f.shadowing.hasWith && f.shadowing.afterParen
 }
 
 func (f *scratchFilter) readObjectKind(t *token) bool {
@@ -173,11 +173,11 @@ func (r *reader) readNewTable(t *token) bool {
 	f := &r.reads.scratch
 	f.expects = afterTarget
 	f.hasTable = true
-	if !r.isModule || r.level > 0 || !t.isLocalTable() {
+	if !r.isModule || r.level > 0 || !t.isLocalTempTable() {
 		return false
 	}
-	if !r.guarded && r.overflowFrames == 0 && r.noExecOptions() == 0 && len(f.own) < maxOwnTables {
-		f.own = append(f.own, ownTable{t.text, r.frameCount})
+	if !r.guarded && r.overflowFrames == 0 && r.noExecOptions() == 0 && len(f.ownTables) < maxOwnTables {
+		f.ownTables = append(f.ownTables, ownTable{t.text, r.frameCount})
 	}
 	return true
 }
@@ -194,7 +194,7 @@ func (r *reader) readExistingTable(t *token) bool {
 	if f.verb != kwDrop {
 		return owned
 	}
-	f.own = slices.DeleteFunc(f.own, func(o ownTable) bool { return mayBeSameName(o.name, t.text) })
+	f.ownTables = slices.DeleteFunc(f.ownTables, func(o ownTable) bool { return mayBeSameName(o.name, t.text) })
 	return owned && !r.statementMayRepeat
 }
 
@@ -218,7 +218,7 @@ func (f *scratchFilter) isScratch(t *token) bool {
 
 // owns compares names exactly, because tempdb may be case-sensitive.
 func (f *scratchFilter) owns(t *token) bool {
-	found := t.isName() && slices.ContainsFunc(f.own, func(o ownTable) bool { return bytes.Equal(o.name, t.text) })
-	f.usesOwn = f.usesOwn || found
+	found := t.isName() && slices.ContainsFunc(f.ownTables, func(o ownTable) bool { return bytes.Equal(o.name, t.text) })
+	f.usesOwnTable = f.usesOwnTable || found
 	return found
 }

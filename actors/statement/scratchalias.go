@@ -5,19 +5,19 @@ import "bytes"
 // shadowFilter finds an alias or a common table expression that is spelled like a scratch table. A write
 // to that name could reach any table.
 type shadowFilter struct {
-	found      bool
-	pending    bool // the last token is such a name, unless a dot follows
-	introduces bool // the next token is neither an alias nor the name of a common table expression
-	afterParen bool
-	hasWith    bool // the text may have a common table expression
+	found          bool
+	pending        bool // the last token is such a name, unless a dot follows
+	nextIsNotAlias bool // the next token is neither an alias nor the name of a common table expression
+	afterParen     bool
+	hasWith        bool // the text may have a common table expression
 }
 
 // step consumes a token. target means that it is the target of a write.
 func (f *shadowFilter) step(t *token, prev keyword, target, merging bool) {
 	f.found = f.found || f.pending && !t.is('.') || mimicsScratch(t)
-	f.pending = !target && !f.introduces && t.isLocalTable()
+	f.pending = !target && !f.nextIsNotAlias && t.isLocalTempTable()
 	f.hasWith = f.hasWith || prev == kwWith && t.isName()
-	f.introduces = t.kw == kwFrom || t.isWord("JOIN") || merging && t.isWord("USING") ||
+	f.nextIsNotAlias = t.kw == kwFrom || t.isWord("JOIN") || merging && t.isWord("USING") ||
 		t.is('.') || t.is('(') || t.is(',') && (!f.afterParen || !f.hasWith)
 	f.afterParen = t.is(')')
 }
@@ -39,12 +39,12 @@ func mimicsScratch(t *token) bool {
 // aliasTarget follows a statement such as UPDATE a SET ... FROM #t a. In and after its FROM clause, the
 // target's name must occur once as the alias of a scratch table, and otherwise only before a dot.
 type aliasTarget struct {
-	name      []byte // nil outside such a statement
-	kind      kind
-	statement int
-	inFrom    bool
-	bound     bool
-	last      aliasContext
+	name            []byte // nil outside such a statement
+	kind            kind
+	statementNumber int
+	inFrom          bool
+	bound           bool
+	last            aliasContext
 }
 
 // aliasContext classifies the last token.
@@ -72,7 +72,7 @@ func (r *reader) beginAlias(t *token) bool {
 	case !t.isName(), t.kw != noKeyword, t.incomplete, len(t.text) == 0, t.hasPrefix("#"):
 		return false
 	}
-	f.alias = aliasTarget{name: bytes.Clone(t.text), kind: t.kind, statement: r.statements}
+	f.alias = aliasTarget{name: bytes.Clone(t.text), kind: t.kind, statementNumber: r.statements}
 	return true
 }
 
@@ -82,7 +82,7 @@ func (r *reader) followAlias(t *token) bool {
 	if a.name == nil {
 		return true
 	}
-	if a.statement != r.statements {
+	if a.statementNumber != r.statements {
 		ok := a.resolved()
 		*a = aliasTarget{}
 		return ok

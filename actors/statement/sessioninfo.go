@@ -7,41 +7,41 @@ import "slices"
 type sessionInfoReads uint16
 
 const (
-	// calledValues holds the LoginValues that are read through functions, such as HOST_NAME().
-	calledValues sessionInfoReads = 1<<columnShift - 1
+	// functionValuesMask holds the LoginValues that are read through functions, such as HOST_NAME().
+	functionValuesMask sessionInfoReads = 1<<columnShift - 1
 	// The LoginValues that are read from the session's row of a system view follow, shifted by columnShift.
 	columnShift = 4
 
 	fetchesSPID sessionInfoReads = 1 << (2 * columnShift)
 )
 
-func (i sessionInfoReads) called() LoginValues { return LoginValues(i & calledValues) }
+func (i sessionInfoReads) viaFunctions() LoginValues { return LoginValues(i & functionValuesMask) }
 
-func (i sessionInfoReads) columns() LoginValues { return (i >> columnShift).called() }
+func (i sessionInfoReads) viaColumns() LoginValues { return (i >> columnShift).viaFunctions() }
 
 func columnReads(values LoginValues) sessionInfoReads { return sessionInfoReads(values) << columnShift }
 
-// pins reports whether j pins a client for these reads.
-func (i sessionInfoReads) pins(j *Judge) bool { return j.PinsFetchedSPID && i&fetchesSPID != 0 }
+// causesPin reports whether j pins a client for these reads.
+func (i sessionInfoReads) causesPin(j *Judge) bool { return j.PinsFetchedSPID && i&fetchesSPID != 0 }
 
 // noteSessionInfoReads records what the text, or stored code that it runs, reads.
 func (r *reader) noteSessionInfoReads(reads sessionInfoReads) {
-	r.v.login |= reads
-	if reads.pins(&r.j) {
+	r.v.sessionInfo |= reads
+	if reads.causesPin(&r.j) {
 		r.record(event{kind: pinMade, reason: SPID, name: "pins.raise"})
 	}
 }
 
 // SessionColumns returns the login values that the request, or code that it runs, reads from its own
 // session's row of a system view. LoginValues does not include them.
-func (v *Verdict) SessionColumns() LoginValues { return v.login.columns() }
+func (v *Verdict) SessionColumns() LoginValues { return v.sessionInfo.viaColumns() }
 
 // SessionColumns is like Verdict.SessionColumns.
-func (m *Module) SessionColumns() LoginValues { return m.login.columns() }
+func (m *Module) SessionColumns() LoginValues { return m.sessionInfo.viaColumns() }
 
-// exemptTrigger removes the pin for the login time if the header of the module's definition is a
+// dropTriggerLoginTimePin removes the pin for the login time if the header of the module's definition is a
 // trigger's. Audit triggers log that time, but the client never learns it.
-func (m *Module) exemptTrigger(header []byte) {
+func (m *Module) dropTriggerLoginTimePin(header []byte) {
 	for s := NewScanner(header); s.Next(); {
 		if s.tok.kw == kwTrigger {
 			m.changes = slices.DeleteFunc(m.changes, func(c change) bool { return c.stateKey == stateKey{SPID, loginTimePin} })
@@ -52,7 +52,7 @@ func (m *Module) exemptTrigger(header []byte) {
 
 // FetchesSPID reports whether the request, or code that it runs, returns its session ID to the client,
 // as SELECT @@SPID does. That pins only with Judge.PinsFetchedSPID.
-func (v *Verdict) FetchesSPID() bool { return v.login&fetchesSPID != 0 }
+func (v *Verdict) FetchesSPID() bool { return v.sessionInfo&fetchesSPID != 0 }
 
 // FetchesSPID reports whether the module, or code that it runs, returns its session ID to the client.
-func (m *Module) FetchesSPID() bool { return m.login&fetchesSPID != 0 }
+func (m *Module) FetchesSPID() bool { return m.sessionInfo&fetchesSPID != 0 }

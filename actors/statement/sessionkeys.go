@@ -178,7 +178,7 @@ func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 	name, named := key.contextKey()
 	literal, isLiteral := value.literal()
 	r.assigned = true // even if the value is the same, which it need not be for another client
-	r.v.setsKeys = true
+	r.v.setsContextKey = true
 	next := r.v.Settings
 	switch {
 	case !named || !isLiteral || mode == keyModeUnknown || !next.setKey(name, literal, mode == keyReadOnly):

@@ -8,13 +8,13 @@ const maxQueryDepth = 8
 // counts, except for two that drivers and tools send: returning the value to the client, and looking up
 // the session in system views. It also records which session properties those two uses read; see ownRow.
 type spidUse struct {
-	found     bool // the text depends on @@SPID
-	reads     sessionInfoReads
-	loginTime bool // the text reads its session's login time
+	dependsOnSPID bool // the text depends on @@SPID
+	reads         sessionInfoReads
+	loginTime     bool // the text reads its session's login time
 
-	outside  ownRow // the statement without its queries, such as an UPDATE with a FROM clause
-	cte      ownRow // the common table expressions that the next outermost query may read
-	opensCTE bool   // the last tokens were AS and a parenthesis, outside any query
+	outsideQueries ownRow // the statement without its queries, such as an UPDATE with a FROM clause
+	cte            ownRow // the common table expressions that the next outermost query may read
+	opensCTE       bool   // the last tokens were AS and a parenthesis, outside any query
 
 	depth   int // nesting of parentheses
 	n       int // number of open queries
@@ -72,13 +72,13 @@ func (r *reader) followSPID(t *token) {
 	u := &r.spid
 	switch {
 	case u.n == 0 && isSPID(t):
-		u.found = u.found || !r.showsSPID()
-		u.outside.filter.step(t)
+		u.dependsOnSPID = u.dependsOnSPID || !r.showsSPID()
+		u.outsideQueries.filter.step(t)
 	default:
 		// A fragment of dynamic SQL may be part of any statement.
 		u.step(t, r.stmt != kwSelect || r.fragment)
 	}
-	r.v.login |= u.reads // a streamed request chooses its backend before its text ends
+	r.v.sessionInfo |= u.reads // a streamed request chooses its backend before its text ends
 }
 
 // showsSPID reports whether the current statement uses @@SPID only to display it or to describe the
@@ -99,7 +99,7 @@ func (r *reader) pinForSPID() {
 	if r.spid.loginTime {
 		r.record(event{kind: pinMade, reason: SPID, name: loginTimePin})
 	}
-	if r.spid.found {
+	if r.spid.dependsOnSPID {
 		r.record(event{kind: pinMade, reason: SPID})
 	}
 }
@@ -110,14 +110,14 @@ func isSPID(t *token) bool { return t.kind == tokVar && equalsWord(t.text, "@@SP
 // to the client.
 func (u *spidUse) step(t *token, stored bool) {
 	derived, isCTE := u.n > 0 && u.wantTable, u.opensCTE
-	u.opensCTE = u.n == 0 && u.outside.afterAs && t.is('(')
+	u.opensCTE = u.n == 0 && u.outsideQueries.afterAs && t.is('(')
 	if u.n > 0 {
 		u.stepInQuery(&u.queries[u.n-1], t)
 	} else {
-		u.found = u.found || isSPID(t)
-		u.outside.noteName(t)
-		if u.outside.views > 0 {
-			u.outside.filter.step(t)
+		u.dependsOnSPID = u.dependsOnSPID || isSPID(t)
+		u.outsideQueries.noteName(t)
+		if u.outsideQueries.viewCount > 0 {
+			u.outsideQueries.filter.step(t)
 		}
 	}
 	switch {
@@ -127,7 +127,7 @@ func (u *spidUse) step(t *token, stored bool) {
 		open := u.n
 		u.closeFrom(u.depth)
 		if u.n > 0 && u.n < open { // the enclosing query has seen the opening parenthesis
-			u.queries[u.n-1].stepRow(t)
+			u.queries[u.n-1].stepOwnRow(t)
 		}
 		u.depth = max(u.depth-1, 0)
 	case t.kw == kwSelect:
@@ -154,10 +154,10 @@ func (u *spidUse) stepInQuery(q *spidQuery, t *token) {
 	u.afterItem = false
 	u.wantTable = false
 	u.readName(q, t, wantTable)
-	q.stepRow(t)
+	q.stepOwnRow(t)
 	switch {
 	case isSPID(t):
-		u.found = u.found || u.tooDeep
+		u.dependsOnSPID = u.dependsOnSPID || u.tooDeep
 		if q.clause != selectList {
 			q.afterSelectList = true
 			break
@@ -242,8 +242,8 @@ func (u *spidUse) closeFrom(depth int) {
 		u.n--
 		q := &u.queries[u.n]
 		u.endName(q)
-		u.found = u.found || q.dependsOnSPID()
-		u.closeRow(q)
+		u.dependsOnSPID = u.dependsOnSPID || q.dependsOnSPID()
+		u.closeOwnRow(q)
 		if u.n > 0 {
 			outer := &u.queries[u.n-1]
 			outer.system, outer.user = outer.system || q.system, outer.user || q.user
@@ -251,15 +251,15 @@ func (u *spidUse) closeFrom(depth int) {
 	}
 }
 
-func (q *spidQuery) stepRow(t *token) {
+func (q *spidQuery) stepOwnRow(t *token) {
 	q.row.noteName(t)
 	if q.clause != selectList {
 		q.row.filter.step(t)
 	}
 }
 
-// closeRow records what a query that has just ended reads about its own session.
-func (u *spidUse) closeRow(q *spidQuery) {
+// closeOwnRow records what a query that has just ended reads about its own session.
+func (u *spidUse) closeOwnRow(q *spidQuery) {
 	row := &q.row
 	switch {
 	case q.isCTE:
@@ -270,17 +270,17 @@ func (u *spidUse) closeRow(q *spidQuery) {
 		row.include(&u.cte)
 		u.cte = ownRow{}
 	}
-	u.reads |= columnReads(row.ownColumns(u.found))
+	u.reads |= columnReads(row.ownColumns(u.dependsOnSPID))
 	u.loginTime = u.loginTime || row.readsLoginTime()
-	if !q.stored && (q.returned || q.idColumn && row.views <= 1 && row.filter.onlyOwn()) {
+	if !q.stored && (q.returned || q.idColumn && row.viewCount <= 1 && row.filter.onlyOwnSession()) {
 		u.reads |= fetchesSPID
 	}
 }
 
 func (u *spidUse) endStatement() {
 	u.closeFrom(0)
-	u.reads |= columnReads(u.outside.ownColumns(u.found))
-	u.outside = ownRow{}
+	u.reads |= columnReads(u.outsideQueries.ownColumns(u.dependsOnSPID))
+	u.outsideQueries = ownRow{}
 	u.depth = 0
 	u.tooDeep = false
 	u.afterItem = false

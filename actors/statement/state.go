@@ -62,8 +62,8 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	}
 	st.Settings = st.settingsAfter(v, o)
 	st.useCursors(v, o)
-	if v.setsKeys {
-		st.rereadContext()
+	if v.setsContextKey {
+		st.markContextUnprobed()
 	}
 	failed := -1
 	if o.NoDocument {

@@ -143,7 +143,7 @@ func (r *reader) executeAs(toks []token) {
 	name := r.scopeName()
 	for i := range toks {
 		if equalsWord(toks[i].text, "NO") {
-			name = noRevert
+			name = noRevertPin
 		}
 	}
 	r.impersonations++
@@ -238,7 +238,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.noteInnerReads(n.v.Effects)
 	r.v.reads.Merge(&n.v.reads.Footprint)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)
-	r.v.control.inner |= n.v.TransactionControl()
+	r.v.tranControl.inner |= n.v.TransactionControl()
 	for _, e := range n.v.events {
 		e.lock, e.endedInTry = 0, 0 // lock and TRY block numbers are valid only within the inner text
 		if e.kind != pinTransient {
@@ -256,10 +256,10 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.v.defines = r.v.defines || n.v.defines
 	r.v.hidesErrors = r.v.hidesErrors || n.v.hidesErrors
 	r.v.compacted = r.v.compacted || n.v.compacted
-	r.v.namesObjects, r.v.login = r.v.namesObjects || n.v.namesObjects, r.v.login|n.v.login
+	r.v.namesObjects, r.v.sessionInfo = r.v.namesObjects || n.v.namesObjects, r.v.sessionInfo|n.v.sessionInfo
 	r.v.dropsDatabase = r.v.dropsDatabase || n.v.dropsDatabase
 	r.v.cursor.writes = r.v.cursor.writes || n.v.cursor.writes
-	r.v.setsKeys = r.v.setsKeys || n.v.setsKeys
+	r.v.setsContextKey = r.v.setsContextKey || n.v.setsContextKey
 	r.setInInnerScope |= n.setInInnerScope
 	r.tran = n.tran
 	r.tranMayHaveEnded = n.tranMayHaveEnded

@@ -131,9 +131,9 @@ func (r *reader) doDrop() {
 	}
 }
 
-// dropListedName handles a comma in DROP TABLE or DROP PROCEDURE, and returns false for any other comma.
+// handleDropListComma handles a comma in DROP TABLE or DROP PROCEDURE, and returns false for any other comma.
 // It analyzes the preceding name and discards its tokens, so that the list may have any length.
-func (r *reader) dropListedName() bool {
+func (r *reader) handleDropListComma() bool {
 	if r.stmt != kwDrop || r.n < 2 || r.toks[0].kw != kwTable && r.toks[0].kw != kwProcedure {
 		return false
 	}

@@ -92,7 +92,7 @@ const (
 	effectsCached = 1 << (32 + iota) // the slot holds effects
 	namesObjects
 
-	loginShift = 40 // bit offset of the 16 bits of sessionInfoReads
+	sessionInfoShift = 40 // bit offset of the 16 bits of sessionInfoReads
 )
 
 // effectsSlot returns the element of p.cachedEffects to use. There is one for each combination of
@@ -116,7 +116,7 @@ func (p *PreparedText) effectsSlot(j *Judge, s *Settings, nested bool) *atomic.U
 func (p *PreparedText) addCached(j *Judge, v *Verdict, nested bool) (e Effects, ok bool) {
 	stored := p.effectsSlot(j, &v.Settings, nested).Load()
 	footprint := p.footprintSlot(j).Load()
-	if e = Effects(stored); stored == 0 || footprint == nil || sessionInfoReads(stored>>loginShift).pins(j) {
+	if e = Effects(stored); stored == 0 || footprint == nil || sessionInfoReads(stored>>sessionInfoShift).causesPin(j) {
 		return 0, false
 	}
 	if j.Code != nil {
@@ -125,7 +125,7 @@ func (p *PreparedText) addCached(j *Judge, v *Verdict, nested bool) (e Effects, 
 		}
 	}
 	v.Effects, v.namesObjects = v.Effects|e, v.namesObjects || stored&namesObjects != 0
-	v.login |= sessionInfoReads(stored >> loginShift)
+	v.sessionInfo |= sessionInfoReads(stored >> sessionInfoShift)
 	v.reads.Merge(footprint)
 	v.reads.finish(j)
 	return e, true
@@ -190,7 +190,7 @@ func (r *reader) analyzeCached(text []byte, p *PreparedText) {
 	if dependsOnNames(r.v.Effects, names) {
 		p.names.Store(names)
 	}
-	stored := uint64(r.v.Effects) | effectsCached | uint64(r.v.login)<<loginShift
+	stored := uint64(r.v.Effects) | effectsCached | uint64(r.v.sessionInfo)<<sessionInfoShift
 	if r.v.namesObjects {
 		stored |= namesObjects
 	}

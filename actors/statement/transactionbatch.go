@@ -68,11 +68,11 @@ func isTransactionName(t *token) bool {
 	}
 	irregular := func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	return t.kind == tokWord && (t.kw == noKeyword || t.kw > lastStarter) && !strings.ContainsFunc(name, irregular) &&
-		!strings.Contains(innerReservedWords, " "+strings.ToLower(name)+" ")
+		!strings.Contains(nonStarterReservedWords, " "+strings.ToLower(name)+" ")
 }
 
-// innerReservedWords are the reserved words of T-SQL that start no statement.
-const innerReservedWords = " add all and any as asc authorization between browse by cascade case check clustered coalesce collate column compute" +
+// nonStarterReservedWords are the reserved words of T-SQL that start no statement.
+const nonStarterReservedWords = " add all and any as asc authorization between browse by cascade case check clustered coalesce collate column compute" +
 	" constraint contains containstable convert cross current current_date current_time current_timestamp current_user cursor database default" +
 	" desc disk distinct distributed double dump errlvl escape except exists exit external file fillfactor for foreign freetext freetexttable" +
 	" from full function group having holdlock identity identity_insert identitycol in index inner intersect into is join key left like lineno" +

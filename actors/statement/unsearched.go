@@ -25,7 +25,7 @@ func (n *Names) hasUnsearched() bool { return n != nil && n.unsearched != nil }
 func (n *Names) Unsearched(name []byte) bool { return n.hasUnsearched() && n.unsearched.has(name) }
 
 // Searched returns the effect of naming an object, as far as n lists it.
-func (n *Names) Searched(name []byte) *Module { return n.uses[n.useKey(name)].module() }
+func (n *Names) Searched(name []byte) *Module { return n.backendUses[n.backendUseKey(name)].module() }
 
 func (use BackendUse) module() *Module {
 	if use == 0 {
@@ -33,7 +33,7 @@ func (use BackendUse) module() *Module {
 	}
 	var r reader
 	r.beginStored(Judge{})
-	r.useBackend(use)
+	r.noteBackendUse(use)
 	r.pinForSPID()
 	return r.module()
 }
@@ -50,7 +50,7 @@ func (j Judge) Queried(definition string) *Module {
 		r.noteMention(&t)
 	}
 	r.v.Effects = 0 // the CREATE statement itself does not run
-	r.useBackend(j.Code.Names().BackendUseOf(definition))
+	r.noteBackendUse(j.Code.Names().BackendUseOf(definition))
 	r.pinForSPID()
 	r.applyQueried()
 	return r.module()

@@ -108,8 +108,8 @@ type Verdict struct {
 	scoped           Options // which of Database and Language an inner scope has set
 	events           []event
 	unread           []Reference
-	changed          []string        // the databases for ChangedDatabases
-	objects          *[]ObjectChange // for ChangedObjects; may be nil
+	changedDatabases []string        // the databases for ChangedDatabases
+	changedObjects   *[]ObjectChange // for ChangedObjects; may be nil
 	unnamedChange    bool            // the request may change objects that are not listed in objects
 	defines          bool
 	replacesDatabase bool // the request may replace a whole database
@@ -117,11 +117,11 @@ type Verdict struct {
 	rollsBackToName  bool // a ROLLBACK names a savepoint or a transaction
 	leavesOpen       bool // the request begins a transaction and runs no query in it; see LeavesTransactionOpen
 	namesObjects     bool
-	login            sessionInfoReads
+	sessionInfo      sessionInfoReads
 	hidesErrors      bool // unread or unreadable code ran inside TRY, which hides its errors
-	setsKeys         bool // the request sets a session context key, perhaps to its tracked value
+	setsContextKey   bool // the request sets a session context key, perhaps to its tracked value
 	compacted        bool // events were replaced by their net effect
-	control          transactionControl
+	tranControl      transactionControl
 	cursor           cursorUse
 	reads            readAnalysis
 	initial          Settings // the settings before the request

@@ -18,19 +18,19 @@ type Waiter struct {
 	Unencrypted bool // a Login without a TLS handshake
 
 	// The remaining fields are guarded by Queue.mu.
-	id       actor.ID
-	admit    func()
-	joined   time.Time
-	admitted time.Time // zero until its turn
-	answered bool
+	id         actor.ID
+	admit      func()
+	joinedAt   time.Time
+	admittedAt time.Time // zero until its turn
+	answered   bool
 }
 
-func (w *Waiter) wait() patience.Wait { return patience.Wait{Source: w.Source, Since: w.Since} }
+func (w *Waiter) patienceWait() patience.Wait { return patience.Wait{Source: w.Source, Since: w.Since} }
 
 // line orders the waiters of one kind as a bucket's queue does: the oldest that can still finish is next.
 type line struct {
 	waiters  *queue.State[*Waiter] // nil until the first waiter joins
-	arrivals uint64
+	lastID   uint64
 	patience patience.Estimator
 }
 
@@ -46,24 +46,24 @@ func (l *line) join(w *Waiter, now time.Time) {
 		l.waiters = queue.NewState[*Waiter](0)
 	}
 	if w.id == 0 {
-		l.arrivals++
-		w.id = actor.ID(l.arrivals)
+		l.lastID++
+		w.id = actor.ID(l.lastID)
 	}
-	w.joined = now
-	entry := queue.Waiter[*Waiter]{ID: w.id, Order: uint64(w.id), Deadline: now, Request: w, Yields: l.patience.Late(w.wait(), now)}
+	w.joinedAt = now
+	entry := queue.Waiter[*Waiter]{ID: w.id, Order: uint64(w.id), Deadline: now, Request: w, Yields: l.patience.Late(w.patienceWait(), now)}
 	// Waiters time out on their own, so Enqueue always gets the zero time. It then accepts every new ID, because
 	// the queue has no size limit.
 	_ = l.waiters.Enqueue(entry, false, time.Time{})
 }
 
-// next removes the waiter whose turn it is. The line must not be empty.
-func (l *line) next(now time.Time) *Waiter {
+// popNext removes the waiter whose turn it is. The line must not be empty.
+func (l *line) popNext(now time.Time) *Waiter {
 	if l.patience.Review(l.len(), now) {
-		l.waiters.Reorder(func(w *Waiter) bool { return l.patience.Late(w.wait(), now) })
+		l.waiters.Reorder(func(w *Waiter) bool { return l.patience.Late(w.patienceWait(), now) })
 	}
 	w := l.waiters.Upcoming()
-	w.admitted = now
-	l.patience.Served(w.wait())
+	w.admittedAt = now
+	l.patience.Served(w.patienceWait())
 	l.patience.TimeTurn(now)
 	l.remove(w)
 	return w
@@ -81,33 +81,33 @@ func (l *line) abandon(w *Waiter, now time.Time) bool {
 	}
 	expired := w.Kind == Request && !now.Before(w.Deadline)
 	if expired {
-		l.patience.Expired(w.wait(), now)
+		l.patience.Expired(w.patienceWait(), now)
 	}
 	if wasNext && !expired {
-		l.wasted(w, now, now)
+		l.recordWastedTurn(w, now, now)
 	} else {
-		l.patience.Left(w.wait(), now)
+		l.patience.Left(w.patienceWait(), now)
 	}
 	return true
 }
 
-func (l *line) answered(w *Waiter, now time.Time) {
-	if !w.admitted.IsZero() && !w.answered {
+func (l *line) recordAnswer(w *Waiter, now time.Time) {
+	if !w.admittedAt.IsZero() && !w.answered {
 		w.answered = true
-		l.patience.Answered(now.Sub(w.admitted))
+		l.patience.Answered(now.Sub(w.admittedAt))
 	}
 }
 
-func (l *line) gaveUp(w *Waiter, now time.Time) {
-	if !w.admitted.IsZero() {
-		l.wasted(w, w.admitted, now)
+func (l *line) recordGiveUp(w *Waiter, now time.Time) {
+	if !w.admittedAt.IsZero() {
+		l.recordWastedTurn(w, w.admittedAt, now)
 	}
 }
 
-// wasted records a turn whose client has given up, unless no other waiter could have used that turn.
-func (l *line) wasted(w *Waiter, turn, now time.Time) {
+// recordWastedTurn records a turn whose client has given up, unless no other waiter could have used that turn.
+func (l *line) recordWastedTurn(w *Waiter, turn, now time.Time) {
 	if l.len() > 0 {
-		l.patience.Wasted(w.wait(), turn, now)
+		l.patience.Wasted(w.patienceWait(), turn, now)
 	}
 }
 
@@ -124,5 +124,5 @@ func (l *line) oldest(now time.Time) time.Duration {
 	if l.len() == 0 {
 		return 0
 	}
-	return now.Sub(l.waiters.Oldest().joined)
+	return now.Sub(l.waiters.Oldest().joinedAt)
 }

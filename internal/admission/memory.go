@@ -22,7 +22,7 @@ type memory struct {
 	limit   int64
 	waiters atomic.Int64
 	near    atomic.Bool // the last reading was near the limit
-	short   atomic.Bool // a recent reading was
+	short   atomic.Bool // a recent reading was near the limit
 
 	mu     sync.Mutex
 	places places
@@ -37,12 +37,14 @@ func (m *memory) observe(inUse int64) bool {
 	return near
 }
 
-// allowance is how many requests of any Owner may wait near the memory limit. The reserve admits as many
+// unreservedPlaces is how many requests of any Owner may wait near the memory limit. The reserve admits as many
 // again; see places.
-func (m *memory) allowance() int64 { return max(m.limit/bytesPerWaiter, minWaiters) }
+func (m *memory) unreservedPlaces() int64 { return max(m.limit/bytesPerWaiter, minWaiters) }
 
 // onlyReserveLeft reports whether further requests may wait only in the reserve.
-func (m *memory) onlyReserveLeft() bool { return m.near.Load() && m.waiters.Load() >= m.allowance() }
+func (m *memory) onlyReserveLeft() bool {
+	return m.near.Load() && m.waiters.Load() >= m.unreservedPlaces()
+}
 
 // Full reports whether the node has no memory for another waiting request of o.
 func (q *Queue) Full(o Owner) bool {
@@ -52,7 +54,7 @@ func (q *Queue) Full(o Owner) bool {
 	m := &q.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return !m.places.withinShare(o, int(m.allowance()))
+	return !m.places.withinShare(o, int(m.unreservedPlaces()))
 }
 
 // TakePlace counts a request that begins to wait, in this queue or for anything else.
@@ -60,7 +62,7 @@ func (q *Queue) TakePlace(o Owner) Place {
 	if q == nil {
 		return Place{}
 	}
-	p := Place{owner: o, reserved: q.memory.onlyReserveLeft()}
+	p := Place{owner: o, inReserve: q.memory.onlyReserveLeft()}
 	q.memory.add(p, 1)
 	return p
 }

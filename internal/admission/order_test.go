@@ -73,7 +73,7 @@ func (s *simulation) advance(c *call) {
 func (s *simulation) start(c *call) {
 	answer := func() {
 		for i, w := range c.turns {
-			s.lines[i].answered(w, timeOf(s.now))
+			s.lines[i].recordAnswer(w, timeOf(s.now))
 		}
 	}
 	if s.transaction {
@@ -90,7 +90,7 @@ func (s *simulation) giveUp(c *call) {
 	c.ended = s.now
 	for i, w := range c.turns {
 		if !s.lines[i].abandon(w, timeOf(s.now)) && !s.unnoticed {
-			s.lines[i].gaveUp(w, timeOf(s.now))
+			s.lines[i].recordGiveUp(w, timeOf(s.now))
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (c schedule) run(fifo bool) (calls []*call) {
 			l.patience.Emptied()
 		}
 		if l.len() > 0 && (s.now < s.stall[0] || s.now >= s.stall[1]) {
-			l.next(timeOf(s.now)).admit()
+			l.popNext(timeOf(s.now)).admit()
 		}
 	}
 	r := rand.New(rand.NewPCG(s.seed, 1))

@@ -10,33 +10,33 @@ type Owner struct {
 
 // Place is one waiting request's entry in the count that limits their memory.
 type Place struct {
-	owner    Owner
-	reserved bool // taken from the reserve
+	owner     Owner
+	inReserve bool // taken from the reserve
 }
 
 // places counts waiters by owner, and divides a reserve of further places among the owners once
-// memory.allowance requests are waiting.
+// memory.unreservedPlaces requests are waiting.
 //
 // Waiters are never evicted, so a share must leave room for owners that have not arrived yet. A bucket
 // may therefore hold only as much of the reserve as remains free, and a tenant may have only as many
 // waiters as its bucket could still add. The maps have no entries for owners without waiters.
 type places struct {
-	ofTenant map[Owner]int  // all waiters
-	ofBucket map[string]int // waiters in the reserve
-	reserved int
+	waitersByOwner   map[Owner]int  // all waiters
+	reservedByBucket map[string]int // waiters in the reserve
+	reserved         int
 }
 
 // withinShare reports whether o may take a place in a reserve of the given size.
 func (p *places) withinShare(o Owner, reserve int) bool {
 	free := reserve - p.reserved
-	return p.ofTenant[o] < free-p.ofBucket[o.Bucket]
+	return p.waitersByOwner[o] < free-p.reservedByBucket[o.Bucket]
 }
 
 // add counts a place that is taken (1) or freed (-1).
 func (p *places) add(place Place, n int) {
-	p.ofTenant = addCount(p.ofTenant, place.owner, n)
-	if place.reserved {
-		p.ofBucket = addCount(p.ofBucket, place.owner.Bucket, n)
+	p.waitersByOwner = addCount(p.waitersByOwner, place.owner, n)
+	if place.inReserve {
+		p.reservedByBucket = addCount(p.reservedByBucket, place.owner.Bucket, n)
 		p.reserved += n
 	}
 }

@@ -70,7 +70,7 @@ func TestWaitersAreBoundedWhateverTheirOwners(t *testing.T) {
 		for _, p := range taken {
 			q.FreePlace(p)
 		}
-		if p := q.memory.places; len(p.ofTenant) != 0 || len(p.ofBucket) != 0 || p.reserved != 0 {
+		if p := q.memory.places; len(p.waitersByOwner) != 0 || len(p.reservedByBucket) != 0 || p.reserved != 0 {
 			t.Errorf("%d owners leave %+v", owners, p)
 		}
 	}

@@ -184,7 +184,7 @@ func (q *Queue) abandon(w *Waiter) bool {
 		return false
 	}
 	q.totals[w.Kind].Abandoned++
-	q.totals[w.Kind].Waited += now.Sub(w.joined)
+	q.totals[w.Kind].Waited += now.Sub(w.joinedAt)
 	return true
 }
 
@@ -195,7 +195,7 @@ func (q *Queue) Answered(w *Waiter) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.lines[w.Kind].answered(w, time.Now())
+	q.lines[w.Kind].recordAnswer(w, time.Now())
 }
 
 // GaveUp reports that w's client has given up after its turn. w is nil for work that did not wait.
@@ -205,7 +205,7 @@ func (q *Queue) GaveUp(w *Waiter) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.lines[w.Kind].gaveUp(w, time.Now())
+	q.lines[w.Kind].recordGiveUp(w, time.Now())
 }
 
 func (q *Queue) requestPass() {
@@ -238,10 +238,10 @@ func (q *Queue) waiting() (n [kinds]int) {
 // release admits waiters until their costs add up to n. mu must be held.
 func (q *Queue) release(k Kind, n int, now time.Time) {
 	for left := float64(n); left > 0 && q.lines[k].len() > 0; {
-		w := q.lines[k].next(now)
+		w := q.lines[k].popNext(now)
 		left -= w.cost()
 		q.totals[k].Admitted++
-		q.totals[k].Waited += max(now.Sub(w.joined), 0)
+		q.totals[k].Waited += max(now.Sub(w.joinedAt), 0)
 		w.admit()
 	}
 }

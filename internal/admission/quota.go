@@ -34,43 +34,43 @@ func (w *Waiter) cost() float64 {
 	return 1
 }
 
-// sharedPeriod is the CPU time per core after which waiting requests are admitted without any logins.
-const sharedPeriod = 150 * time.Millisecond
+// maxSharedCPU is the CPU time per core after which waiting requests are admitted without any logins.
+const maxSharedCPU = 150 * time.Millisecond
 
 // requestPriority keeps new logins out of a quarter of the CPU time in which requests wait. The rates only
 // estimate what a login costs, and a large key or a slow processor must not starve requests.
 type requestPriority struct {
-	waiting bool          // the previous pass left requests in their line
-	shared  time.Duration // CPU time in which logins were admitted too
-	left    time.Duration // CPU time that remains for requests only
+	waiting          bool          // the previous pass left requests in their line
+	sharedCPU        time.Duration // CPU time in which logins were admitted too
+	exclusiveCPULeft time.Duration // CPU time that remains for requests only
 }
 
-// exclusive records a pass, and reports whether the next one is for requests only.
-func (t *requestPriority) exclusive(cpu time.Duration, waiting bool, cores int) bool {
+// nextIsExclusive records a pass, and reports whether the next one is for requests only.
+func (t *requestPriority) nextIsExclusive(cpu time.Duration, waiting bool, cores int) bool {
 	switch {
 	case !waiting || !t.waiting:
 		*t = requestPriority{waiting: waiting}
-	case t.left > 0:
-		t.left -= cpu
+	case t.exclusiveCPULeft > 0:
+		t.exclusiveCPULeft -= cpu
 	default:
-		t.shared += cpu
-		if t.shared >= sharedPeriod*time.Duration(cores) {
-			t.left = t.shared / 3
-			t.shared = 0
+		t.sharedCPU += cpu
+		if t.sharedCPU >= maxSharedCPU*time.Duration(cores) {
+			t.exclusiveCPULeft = t.sharedCPU / 3
+			t.sharedCPU = 0
 		}
 	}
-	return t.left > 0
+	return t.exclusiveCPULeft > 0
 }
 
 // quota decides how much work each pass admits.
 type quota struct {
 	cores int
-	// wasLong describes the previous pass. A busy runtime also polls sockets on a timer, which can end
+	// lastPassWasLong describes the previous pass. A busy runtime also polls sockets on a timer, which can end
 	// one pass early and leave its work to the next.
-	wasLong  bool
-	unused   [kinds]time.Duration // CPU time that has not yet added up to a share
-	pace     pace                 // of requests
-	requests requestPriority
+	lastPassWasLong bool
+	cpuCredit       [kinds]time.Duration // CPU time that has not yet added up to a share
+	pace            pace                 // of requests
+	priority        requestPriority
 }
 
 // pass is what a pass has cost.
@@ -83,16 +83,16 @@ type allowance struct{ waiters, arrivals int }
 // shares if this pass or the previous one was long, or if an earlier line has waiters left.
 func (q *quota) next(p pass, waiting [kinds]int) (a [kinds]allowance) {
 	long := p.took > longPass && p.cpu >= busyPass
-	behind := long || q.wasLong
-	q.wasLong = long
+	behind := long || q.lastPassWasLong
+	q.lastPassWasLong = long
 	q.pace.observe(p.took, p.cpu >= busyPass)
 	if waiting[Request] == 0 {
 		q.pace = pace{}
 	}
 	for k, r := range rates {
-		q.unused[k] += p.cpu
-		n := min(int(q.unused[k]/r.share), r.arrivals*q.cores)
-		q.unused[k] %= r.share
+		q.cpuCredit[k] += p.cpu
+		n := min(int(q.cpuCredit[k]/r.share), r.arrivals*q.cores)
+		q.cpuCredit[k] %= r.share
 		switch {
 		case behind:
 		case Kind(k) == Request:
@@ -105,7 +105,7 @@ func (q *quota) next(p pass, waiting [kinds]int) (a [kinds]allowance) {
 			a[k].arrivals = r.arrivals * q.cores
 		}
 	}
-	if q.requests.exclusive(p.cpu, a[Request].waiters < waiting[Request], q.cores) {
+	if q.priority.nextIsExclusive(p.cpu, a[Request].waiters < waiting[Request], q.cores) {
 		return [kinds]allowance{Request: a[Request]}
 	}
 	// A login leads to a request, so logins must not be admitted faster than requests.
@@ -116,7 +116,7 @@ func (q *quota) next(p pass, waiting [kinds]int) (a [kinds]allowance) {
 // rested records a rest between two passes. The CPU time used meanwhile counts for the shares.
 func (q *quota) rested(p pass) {
 	q.pace.observe(p.took, false)
-	for k := range q.unused {
-		q.unused[k] += p.cpu
+	for k := range q.cpuCredit {
+		q.cpuCredit[k] += p.cpu
 	}
 }

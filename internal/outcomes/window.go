@@ -17,12 +17,12 @@ const (
 // value is empty.
 type Window struct {
 	mu              sync.Mutex
-	seconds         [maxSeconds]second
+	seconds         [maxSeconds]secondCounts
 	timedOutClients [minClients]timedOutClient // the latest clients with a timeout
 }
 
-// second holds the counts of one second. Its atomic fields let Completed avoid the lock.
-type second struct {
+// secondCounts holds the counts of one second. Its atomic fields let Completed avoid the lock.
+type secondCounts struct {
 	unix, completed  atomic.Int64
 	timedOut, queued int64
 }
@@ -42,16 +42,16 @@ type timedOutClient struct {
 	at time.Time
 }
 
-// is reports whether c is v's connection or its replacement. One job that reconnects after each timeout is
+// isSameClient reports whether c is v's connection or its replacement. One job that reconnects after each timeout is
 // still one client. The node may see the new connection slightly before the end of the old one.
-func (v timedOutClient) is(c Client) bool {
+func (v timedOutClient) isSameClient(c Client) bool {
 	return v.ID == c.ID || v.Origin == c.Origin && c.Connected.After(v.at.Add(-MinClientTimeout/2))
 }
 
-func (w *Window) secondAt(unix int64) *second { return &w.seconds[uint64(unix)%maxSeconds] }
+func (w *Window) secondAt(unix int64) *secondCounts { return &w.seconds[uint64(unix)%maxSeconds] }
 
-// begin returns the counts for a time, after clearing those of another minute. The caller holds mu.
-func (w *Window) begin(unix int64) *second {
+// beginSecond returns the counts for a time, after clearing those of another minute. The caller holds mu.
+func (w *Window) beginSecond(unix int64) *secondCounts {
 	s := w.secondAt(unix)
 	if s.unix.Load() != unix {
 		s.completed.Store(0)
@@ -68,7 +68,7 @@ func (w *Window) Completed(now time.Time) {
 	s := w.secondAt(unix)
 	if s.unix.Load() != unix {
 		w.mu.Lock()
-		w.begin(unix)
+		w.beginSecond(unix)
 		w.mu.Unlock()
 	}
 	s.completed.Add(1)
@@ -78,19 +78,19 @@ func (w *Window) Completed(now time.Time) {
 func (w *Window) TimedOut(now time.Time, c Client, queued bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := w.begin(now.Unix())
+	s := w.beginSecond(now.Unix())
 	s.timedOut++
 	if queued {
 		s.queued++
 	}
-	w.timedOutClients[w.indexOf(c)] = timedOutClient{c, now}
+	w.timedOutClients[w.indexOrOldest(c)] = timedOutClient{c, now}
 }
 
-// indexOf returns the index of c in timedOutClients, or else that of the oldest entry. The caller holds
+// indexOrOldest returns the index of c in timedOutClients, or else that of the oldest entry. The caller holds
 // mu.
-func (w *Window) indexOf(c Client) (oldest int) {
+func (w *Window) indexOrOldest(c Client) (oldest int) {
 	for i, v := range w.timedOutClients {
-		if v.is(c) {
+		if v.isSameClient(c) {
 			return i
 		}
 		if v.at.Before(w.timedOutClients[oldest].at) {

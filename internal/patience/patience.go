@@ -19,7 +19,7 @@ const (
 	reviewIntervalPerWaiter = 50 * time.Microsecond
 	maxReviewInterval       = 250 * time.Millisecond
 	// A longer gap between two turns is a stall, and says nothing about their rate.
-	maxTurnTime = 500 * time.Millisecond
+	maxTurnInterval = 500 * time.Millisecond
 )
 
 // Source is a group of clients that probably have the same timeouts: a tenant with a fair share of its
@@ -37,18 +37,18 @@ type Estimator struct {
 	bySource map[Source]timeouts
 	common   timeouts // applies to all sources, and needs wasted turns of at least two sources
 
-	responses samples // times from a turn to its first response
-	turns     samples // durations of whole turns
+	responseTimes samples // times from a turn to its first response
+	turnDurations samples // durations of whole turns
 	// needsWholeTurn means that timeouts cover more than the first response, such as a transaction.
 	needsWholeTurn bool
-	service        time.Duration // the time that a waiter needs, as of the last review
+	serviceTime    time.Duration // the time that a waiter needs, as of the last review
 	// silentSince is the end of the first wasted turn after the latest response, or zero.
 	silentSince time.Time
 
-	lastTurn time.Time     // zero if the queue has been empty since
-	turnTime time.Duration // moving average of the time between turns; 0 without TimeTurn
+	lastTurn     time.Time     // zero if the queue has been empty since
+	turnInterval time.Duration // moving average of the time between turns; 0 without TimeTurn
 
-	reviewed      time.Time
+	reviewedAt    time.Time
 	extraInterval time.Duration // added to the interval until the next review
 	active        bool          // the last review found a confirmed timeout
 }
@@ -59,7 +59,7 @@ func (e *Estimator) Late(w Wait, now time.Time) bool {
 		return false
 	}
 	age := now.Sub(w.Since)
-	return e.common.near(age, e.service, e.turnTime) || e.bySource[w.Source].near(age, e.service, e.turnTime)
+	return e.common.isLate(age, e.serviceTime, e.turnInterval) || e.bySource[w.Source].isLate(age, e.serviceTime, e.turnInterval)
 }
 
 // Active reports whether waiters are being lost to a known timeout.
@@ -74,25 +74,25 @@ func (e *Estimator) Served(w Wait) {
 // TimeTurn records the time of a turn. Only a queue whose capacity is steady calls it, because
 // timeout.margin then relies on the rate of turns. A slow server, for example, may recover at any moment.
 func (e *Estimator) TimeTurn(now time.Time) {
-	if gap := now.Sub(e.lastTurn); gap <= maxTurnTime {
-		e.turnTime += (gap - e.turnTime) / 64
+	if gap := now.Sub(e.lastTurn); gap <= maxTurnInterval {
+		e.turnInterval += (gap - e.turnInterval) / 64
 	}
 	e.lastTurn = now
 }
 
 // Answered records the time from a waiter's turn to the start of its response.
 func (e *Estimator) Answered(took time.Duration) {
-	e.responses.add(took)
+	e.responseTimes.add(took)
 	e.silentSince = time.Time{}
 }
 
 // Finished records the duration of a turn whose client did not give up.
-func (e *Estimator) Finished(took time.Duration) { e.turns.add(took) }
+func (e *Estimator) Finished(took time.Duration) { e.turnDurations.add(took) }
 
 // Interrupted records, after Wasted, that w's client had received a response before it gave up.
 func (e *Estimator) Interrupted(w Wait, ended time.Time) {
 	age := ended.Sub(w.Since)
-	if e.common.confirms(age) || e.bySource[w.Source].confirms(age) {
+	if e.common.matchesConfirmed(age) || e.bySource[w.Source].matchesConfirmed(age) {
 		e.needsWholeTurn = true
 	}
 }
@@ -115,7 +115,7 @@ func (e *Estimator) Wasted(w Wait, served, ended time.Time) {
 	if served.Sub(w.Since) <= ended.Sub(served) { // the client spent more time on the server than in the queue
 		return
 	}
-	if e.silentSince.IsZero() && e.turnTime == 0 { // with TimeTurn, timeout.margin grows quickly anyway
+	if e.silentSince.IsZero() && e.turnInterval == 0 { // with TimeTurn, timeout.margin grows quickly anyway
 		e.silentSince = ended
 	}
 	own, known := e.bySource[w.Source]
@@ -138,21 +138,21 @@ func (e *Estimator) Review(waiters int, now time.Time) (reorder bool) {
 	if len(e.bySource) == 0 && len(e.common) == 0 {
 		return false
 	}
-	if now.Sub(e.reviewed) < e.extraInterval+min(time.Duration(waiters+len(e.bySource))*reviewIntervalPerWaiter, maxReviewInterval) {
+	if now.Sub(e.reviewedAt) < e.extraInterval+min(time.Duration(waiters+len(e.bySource))*reviewIntervalPerWaiter, maxReviewInterval) {
 		return false
 	}
 	wasActive := e.active
-	e.reviewed = now
-	e.service = e.responses.median()
+	e.reviewedAt = now
+	e.serviceTime = e.responseTimes.median()
 	if e.needsWholeTurn {
-		e.service = max(e.service, e.turns.median())
+		e.serviceTime = max(e.serviceTime, e.turnDurations.median())
 	}
-	e.common = e.common.current(e.service, now)
+	e.common = e.common.withoutOutdated(e.serviceTime, now)
 	e.common.reviewSilence(e.silentSince)
 	e.active = e.common.anyConfirmed()
-	e.extraInterval = e.common.reviewDelay(e.turnTime)
+	e.extraInterval = e.common.reviewDelay(e.turnInterval)
 	for source, all := range e.bySource {
-		own := all.current(e.service, now)
+		own := all.withoutOutdated(e.serviceTime, now)
 		own.reviewSilence(e.silentSince)
 		if len(own) == 0 {
 			delete(e.bySource, source)

@@ -33,51 +33,53 @@ type timeout struct {
 	noResponses bool   // no turn has got a response for a long time; see reviewSilence
 	source      Source // of the first wasted turn
 
-	first, last time.Time // of the losses
-	lost        int       // waiters that were lost at this age, with or without a turn
-	total       int       // turns, and waiters that were lost at this age without one
+	firstLoss, lastLoss time.Time
+	lost                int // waiters that were lost at this age, with or without a turn
+	total               int // turns, and waiters that were lost at this age without one
 
 	confirmedAt         time.Time
 	wastedDespiteMargin int // turns that were wasted although the margin applied to them
 	// meanTimeLeft is the mean time that the first wasted turns had until their clients gave up. Their
 	// work evidently takes longer. Later turns are not sampled, because a growing queue leaves each turn
 	// less time.
-	meanTimeLeft time.Duration
-	samples      int // in meanTimeLeft
+	meanTimeLeft    time.Duration
+	timeLeftSamples int // in meanTimeLeft
 }
 
-// slack covers the variation in the age at which clients with the same timeout are seen to give up.
-func (t *timeout) slack() time.Duration { return min(max(t.age/8, 250*time.Millisecond), time.Second) }
+// tolerance covers the variation in the age at which clients with the same timeout are seen to give up.
+func (t *timeout) tolerance() time.Duration {
+	return min(max(t.age/8, 250*time.Millisecond), time.Second)
+}
 
 // margin is the time that a waiter must have left before the timeout in order not to be late. After a
 // short disturbance it is the typical service time. In a lasting overload, other waiters can use every
 // turn, so it grows to cover slower work too.
-func (t *timeout) margin(service, turnTime time.Duration) time.Duration {
-	if turnTime > 0 {
+func (t *timeout) margin(service, turnInterval time.Duration) time.Duration {
+	if turnInterval > 0 {
 		service = max(service, t.meanTimeLeft)
 	}
 	switch {
-	case service > t.slack(): // slow work has so few turns that the margin would grow too late
+	case service > t.tolerance(): // slow work has so few turns that the margin would grow too late
 		service = min(service*5/4, max(service, t.age*3/4))
 	case t.outlasted && t.lost < fewLosses: // a waiter with a longer timeout can finish however late its turn comes
 		service = 0
 	}
-	lostTime := float64(t.last.Sub(t.first)) * float64(t.lost) / float64(max(t.total, t.lost))
-	return service + min(max(time.Duration(marginGrowth*lostTime), t.steadyMargin(turnTime)), (t.age-service)*3/4)
+	lostTime := float64(t.lastLoss.Sub(t.firstLoss)) * float64(t.lost) / float64(max(t.total, t.lost))
+	return service + min(max(time.Duration(marginGrowth*lostTime), t.steadyMargin(turnInterval)), (t.age-service)*3/4)
 }
 
-// steadyMargin is the margin that a queue with a steady rate can add. Each turnTime of margin drops at most
+// steadyMargin is the margin that a queue with a steady rate can add. Each turnInterval of margin drops at most
 // one waiter that could have been served, which is also the cost of each turn that too narrow a margin wastes.
-func (t *timeout) steadyMargin(turnTime time.Duration) time.Duration {
-	return time.Duration((marginGrowth*float64(t.lost) + float64(t.wastedDespiteMargin)) * float64(turnTime))
+func (t *timeout) steadyMargin(turnInterval time.Duration) time.Duration {
+	return time.Duration((marginGrowth*float64(t.lost) + float64(t.wastedDespiteMargin)) * float64(turnInterval))
 }
 
 // addUnfinished records work that had begun when its client gave up.
 func (t *timeout) addUnfinished(served, ended time.Time) {
 	const maxSamples = 8
-	if t.samples < maxSamples {
-		t.samples++
-		t.meanTimeLeft += (ended.Sub(served) - t.meanTimeLeft) / time.Duration(t.samples)
+	if t.timeLeftSamples < maxSamples {
+		t.timeLeftSamples++
+		t.meanTimeLeft += (ended.Sub(served) - t.meanTimeLeft) / time.Duration(t.timeLeftSamples)
 	}
 	if t.confirmed && served.After(t.confirmedAt) {
 		t.wastedDespiteMargin++
@@ -87,19 +89,19 @@ func (t *timeout) addUnfinished(served, ended time.Time) {
 func (t *timeout) addLoss(w Wait, ended time.Time) {
 	t.lost++
 	t.age += (ended.Sub(w.Since) - t.age) / time.Duration(min(t.lost, 64))
-	if ended.After(t.last) {
-		t.last = ended
+	if ended.After(t.lastLoss) {
+		t.lastLoss = ended
 	}
 }
 
 // timeouts are the confirmed and suspected timeouts of a source, or of all sources.
 type timeouts []timeout
 
-// near reports whether a waiter of this age is about to reach a timeout. One that has outlasted the
+// isLate reports whether a waiter of this age is about to reach a timeout. One that has outlasted the
 // timeout evidently has a longer one.
-func (ts timeouts) near(age, service, turnTime time.Duration) bool {
+func (ts timeouts) isLate(age, service, turnInterval time.Duration) bool {
 	for i := range ts {
-		if t := &ts[i]; t.confirmed && age <= t.age+t.slack() && (t.noResponses || age > t.age-t.margin(service, turnTime)) {
+		if t := &ts[i]; t.confirmed && age <= t.age+t.tolerance() && (t.noResponses || age > t.age-t.margin(service, turnInterval)) {
 			return true
 		}
 	}
@@ -107,10 +109,10 @@ func (ts timeouts) near(age, service, turnTime time.Duration) bool {
 }
 
 // reviewDelay is how much longer the next Review may wait. A wide margin needs few reviews.
-func (ts timeouts) reviewDelay(turnTime time.Duration) (d time.Duration) {
+func (ts timeouts) reviewDelay(turnInterval time.Duration) (d time.Duration) {
 	for i := range ts {
 		if t := &ts[i]; t.confirmed {
-			d = max(d, min(t.steadyMargin(turnTime)/4, t.slack()))
+			d = max(d, min(t.steadyMargin(turnInterval)/4, t.tolerance()))
 		}
 	}
 	return d
@@ -119,15 +121,15 @@ func (ts timeouts) reviewDelay(turnTime time.Duration) (d time.Duration) {
 // find returns the timeout that explains a loss at this age, or nil.
 func (ts timeouts) find(age time.Duration) *timeout {
 	for i := range ts {
-		if t := &ts[i]; (age - t.age).Abs() <= t.slack() {
+		if t := &ts[i]; (age - t.age).Abs() <= t.tolerance() {
 			return t
 		}
 	}
 	return nil
 }
 
-// confirms reports whether a confirmed timeout explains a loss at this age.
-func (ts timeouts) confirms(age time.Duration) bool {
+// matchesConfirmed reports whether a confirmed timeout explains a loss at this age.
+func (ts timeouts) matchesConfirmed(age time.Duration) bool {
 	t := ts.find(age)
 	return t != nil && t.confirmed
 }
@@ -162,9 +164,9 @@ func (ts timeouts) markOutlasted(age time.Duration) {
 func (ts timeouts) reviewSilence(since time.Time) {
 	for i := range ts {
 		t := &ts[i]
-		noResponses := !since.IsZero() && min(t.last.Sub(since), t.last.Sub(t.first)) >= t.age/2
+		noResponses := !since.IsZero() && min(t.lastLoss.Sub(since), t.lastLoss.Sub(t.firstLoss)) >= t.age/2
 		if t.noResponses && !noResponses {
-			t.first = t.last
+			t.firstLoss = t.lastLoss
 		}
 		t.noResponses = noResponses
 	}
@@ -175,11 +177,11 @@ func (ts timeouts) reviewSilence(since time.Time) {
 func (ts timeouts) withWastedTurn(w Wait, served, ended time.Time, needsTwoSources bool) timeouts {
 	age := ended.Sub(w.Since)
 	if t := ts.find(age); t != nil {
-		independent := w.Since.Before(t.last) && (!needsTwoSources || w.Source != t.source)
+		independent := w.Since.Before(t.lastLoss) && (!needsTwoSources || w.Source != t.source)
 		if ended.After(served) {
 			t.addUnfinished(served, ended)
 		}
-		if !t.confirmed && independent && ended.Sub(t.first) >= minEvidenceSpan {
+		if !t.confirmed && independent && ended.Sub(t.firstLoss) >= minEvidenceSpan {
 			t.confirmed = true
 			t.confirmedAt = ended
 		}
@@ -195,13 +197,13 @@ func (ts timeouts) withWastedTurn(w Wait, served, ended time.Time, needsTwoSourc
 		}
 		ts = slices.Delete(ts, weakest, weakest+1)
 	}
-	return append(ts, timeout{age: age, source: w.Source, first: ended, last: ended, lost: 1, total: 1})
+	return append(ts, timeout{age: age, source: w.Source, firstLoss: ended, lastLoss: ended, lost: 1, total: 1})
 }
 
-// current removes the timeouts at which waiters are no longer lost, or only rarely. Slow work has few
+// withoutOutdated removes the timeouts at which waiters are no longer lost, or only rarely. Slow work has few
 // turns to learn from, so its timeouts are kept longer.
-func (ts timeouts) current(service time.Duration, now time.Time) timeouts {
+func (ts timeouts) withoutOutdated(service time.Duration, now time.Time) timeouts {
 	return slices.DeleteFunc(ts, func(t timeout) bool {
-		return now.Sub(t.last) > max(t.age/2, minLifetime, min(3*service, 2*t.age)) || t.total > maxTurnsPerLoss*t.lost
+		return now.Sub(t.lastLoss) > max(t.age/2, minLifetime, min(3*service, 2*t.age)) || t.total > maxTurnsPerLoss*t.lost
 	})
 }

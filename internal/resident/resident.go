@@ -68,12 +68,12 @@ const (
 	// Identified means that the node has verified a Windows or Entra ID account, instead of a SQL login.
 	Identified Security = 0x40
 
-	minorVersion Security = 0x0f // the low byte of the TLS version
+	tlsMinorVersionMask Security = 0x0f // the low byte of the TLS version
 )
 
 // SecurityOf returns the Security of a completed handshake, without Encrypted.
 func SecurityOf(c *tls.ConnectionState) Security {
-	s := Security(c.Version & uint16(minorVersion))
+	s := Security(c.Version & uint16(tlsMinorVersionMask))
 	if len(c.PeerCertificates) > 0 {
 		s |= Certified
 	}
@@ -91,11 +91,11 @@ type Policy struct {
 // Refusal returns why p does not allow s, or "".
 func (p Policy) Refusal(s Security) string {
 	switch {
-	case s&minorVersion == 0 && !p.Required:
+	case s&tlsMinorVersionMask == 0 && !p.Required:
 		return ""
 	case s&Encrypted == 0 && (p.Required || p.Full):
 		return "tls.mode requires encryption"
-	case uint16(s&minorVersion) < p.MinVersion&uint16(minorVersion):
+	case uint16(s&tlsMinorVersionMask) < p.MinVersion&uint16(tlsMinorVersionMask):
 		return "the TLS version is below tls.min_version"
 	case s&Certified == 0 && p.Certificate:
 		return "tls.client_ca_file requires a certificate"

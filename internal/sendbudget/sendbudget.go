@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// step is the unit in which writes are counted, so that most small writes skip the shared counter.
-	step = 32 << 10
+	// stepBytes is the unit in which writes are counted, so that most small writes skip the shared counter.
+	stepBytes = 32 << 10
 	// maxUnsent is the amount of unsent data at which a bounded socket blocks its writer.
 	maxUnsent = 32 << 10
 	// systemDefault removes that bound.
@@ -36,15 +36,15 @@ func (b *Budget) Spend(socket net.Conn, n int, total uint64) {
 	if b == nil {
 		return
 	}
-	if steps := total/step - (total-uint64(n))/step; steps > 0 && b.left.Add(-int64(steps*step)) < 0 {
-		b.bound(socket)
+	if steps := total/stepBytes - (total-uint64(n))/stepBytes; steps > 0 && b.left.Add(-int64(steps*stepBytes)) < 0 {
+		b.boundSocket(socket)
 	}
 }
 
 // Spent reports whether memory is too low for further unread results.
 func (b *Budget) Spent() bool { return b != nil && b.left.Load() <= 0 }
 
-func (b *Budget) bound(socket net.Conn) {
+func (b *Budget) boundSocket(socket net.Conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if _, listed := b.bounded[socket]; listed || !limitUnsent(socket, maxUnsent) {

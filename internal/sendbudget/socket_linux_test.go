@@ -74,7 +74,7 @@ func TestSocketsStayWithinTheBudgetUntilItIsRenewed(t *testing.T) {
 func TestClosedSocketsAreForgotten(t *testing.T) {
 	var b Budget
 	c := unreadSocket(t)
-	b.Spend(c, step, step)
+	b.Spend(c, stepBytes, stepBytes)
 	c.Close()
 	if len(b.bounded) != 1 || b.Renew(0) {
 		t.Errorf("%d sockets are bounded", len(b.bounded))

@@ -47,13 +47,13 @@ const (
 
 // Texts, limits and remedies that several reasons share.
 const (
-	unavailable = "the server or the database is unavailable"
-	allInUse    = "all connections of this node are in use"
-	atOwnLimit  = "the tenant or user has reached its connection limit"
-	notReady    = "a connection must first be reset, replaced or allowed to log in"
+	unavailableText = "the server or the database is unavailable"
+	allInUseText    = "all connections of this node are in use"
+	atOwnLimitText  = "the tenant or user has reached its connection limit"
+	notReadyText    = "a connection must first be reset, replaced or allowed to log in"
 
-	queueLimit    = "`queue_timeout`"
-	codeWaitLimit = "`queue_timeout`, but at least 3 seconds if the reason applies on arrival"
+	queueWaitLimit = "`queue_timeout`"
+	codeWaitLimit  = "`queue_timeout`, but at least 3 seconds if the reason applies on arrival"
 
 	poolFullRemedy = "SHOW POOLING lists what uses the connections. Raise max_connections only if SQL Server has spare capacity."
 	lookupRemedy   = "SHOW POOLING names the lock or permission that delays the lookups."
@@ -95,7 +95,7 @@ var table = [...]Description{
 	{
 		Reason:       BucketPaused,
 		Text:         "the bucket is paused",
-		Limit:        queueLimit,
+		Limit:        queueWaitLimit,
 		Error:        refusal.Paused,
 		Remedy:       "Run RESUME or ENABLE for the bucket.",
 		ClientRemedy: "Retry after the operator has run RESUME or ENABLE.",
@@ -103,7 +103,7 @@ var table = [...]Description{
 	{
 		Reason: BucketRestarting,
 		Text:   "the bucket's governor failed, and its connections are being closed",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "The bucket recovers automatically. Report this as a bug, with the node's log.",
 	},
@@ -116,54 +116,54 @@ var table = [...]Description{
 	},
 	{
 		Reason: ServerUnreachable,
-		Text:   unavailable,
+		Text:   unavailableText,
 		Format: "the server is unreachable: %v",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.BackendUnavailable,
 		Remedy: "SHOW BUCKETS shows the server's last error",
 	},
 	{
 		Reason: ServerFull,
-		Text:   unavailable,
+		Text:   unavailableText,
 		Format: "the server has reached its connection limit: %v",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Remedy: "Lower max_connections to what the server allows, or raise the server's limit.",
 	},
 	{
 		Reason: DatabaseUnavailable,
-		Text:   unavailable,
+		Text:   unavailableText,
 		Format: "database %q is unavailable: %v",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Remedy: "Bring the database online.",
 	},
 	{
 		Reason: NoSlots,
-		Text:   allInUse,
+		Text:   allInUseText,
 		Format: "this node holds none of the bucket's %d slots",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Check that the node reaches Redis, and that max_connections is at least the number of nodes.",
 	},
 	{
 		Reason: NodeFull,
-		Text:   allInUse,
+		Text:   allInUseText,
 		Format: "all %d connections of this node are in use, out of max_connections %d for the fleet",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: poolFullRemedy,
 	},
 	{
 		Reason: OutOfFiles,
 		Text:   "this node has too few file descriptors for another server connection",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Raise the limit (LimitNOFILE in systemd, or ulimit -n) and restart the node, or add nodes.",
 	},
 	{
 		Reason: PoolFull,
-		Text:   allInUse,
+		Text:   allInUseText,
 		Format: "all %d connections are in use",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: poolFullRemedy,
 	},
@@ -171,23 +171,23 @@ var table = [...]Description{
 		Reason: Reserve,
 		Text:   "all connections are in use except the reserve",
 		Format: "all connections are in use except %d of the reserve, which is for stalls (reserve_connections)",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: poolFullRemedy,
 	},
 	{
 		Reason: LoginLimit,
-		Text:   notReady,
+		Text:   notReadyText,
 		Format: "%d logins to the server are in progress, which is the limit (pool.max_parallel_logins)",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Check the server's load and logon triggers, or raise pool.max_parallel_logins.",
 	},
 	{
 		Reason: TenantLimit,
-		Text:   atOwnLimit,
+		Text:   atOwnLimitText,
 		Format: "%q has reached its limit of %d connections on this node",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reduce the tenant's load, or raise its max_connections in the fairness settings.",
 
@@ -195,9 +195,9 @@ var table = [...]Description{
 	},
 	{
 		Reason: UserLimit,
-		Text:   atOwnLimit,
+		Text:   atOwnLimitText,
 		Format: "user %q has reached its limit of %d connections on this node",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reduce the user's load, or raise users[].max_connections.",
 
@@ -207,7 +207,7 @@ var table = [...]Description{
 		Reason: PinMargin,
 		Text:   "the request would pin a connection, and the last ones are kept for requests that do not pin",
 		Format: "the request would pin a connection, and the last %d on this node are kept for requests that do not pin (see SHOW POOLING)",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "SHOW PINS lists the pins. Remove their causes, or raise max_connections.",
 	},
@@ -242,22 +242,22 @@ var table = [...]Description{
 	{
 		Reason: TicketExpired,
 		Text:   "the client's ticket has expired, so the request waits for an open connection",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reconnect the client with a new ticket.",
 	},
 	{
 		Reason: PasswordRefused,
 		Text:   "the server refused the client's password, so the request waits for an open connection",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reconnect the client with the current password.",
 	},
 	{
 		Reason: Preparing,
-		Text:   notReady,
+		Text:   notReadyText,
 		Format: "the request is about to be served",
-		Limit:  queueLimit,
+		Limit:  queueWaitLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "If this lasts, check the server's load.",
 	},

@@ -34,7 +34,7 @@ const slowCall = 300 * time.Millisecond
 // apply and, in a cluster, the same node serves it. idle is how long a node may leave
 // its connection unused.
 func Probe(ctx context.Context, c Config, idle time.Duration) []Finding {
-	p := prober{ctx: ctx, idle: idle}
+	p := prober{ctx: ctx, idleTime: idle}
 	c.Key = strings.TrimSuffix(c.Key, "ledger") + fmt.Sprintf("check-%d", time.Now().UnixNano())
 	var err error
 	if p.l, err = Open(c); err != nil {
@@ -58,19 +58,19 @@ func Probe(ctx context.Context, c Config, idle time.Duration) []Finding {
 	}
 	for _, step := range steps {
 		warning, err := step.try()
-		p.found = append(p.found, Finding{step.what, warning, err, p.replicas})
+		p.findings = append(p.findings, Finding{step.what, warning, err, p.replicas})
 		if err != nil {
 			break
 		}
 	}
-	return p.found
+	return p.findings
 }
 
 type prober struct {
 	ctx      context.Context
 	l        *Ledger
-	idle     time.Duration
-	found    []Finding
+	idleTime time.Duration
+	findings []Finding
 	replicas int
 }
 
@@ -199,7 +199,7 @@ func field(info, name string) string {
 // checkIdleConnection checks whether the client has to reconnect after being idle.
 func (p *prober) checkIdleConnection() (string, error) {
 	before := p.l.client.PoolStats().Misses
-	t := time.NewTimer(p.idle)
+	t := time.NewTimer(p.idleTime)
 	defer t.Stop()
 	select {
 	case <-t.C:

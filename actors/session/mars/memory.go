@@ -7,13 +7,13 @@ import (
 
 // Memory is the node-wide budget for buffering results that clients have not read.
 type Memory struct {
-	Limit     int // in bytes; 0 disables MARS
-	usedBytes atomic.Int64
-	override  atomic.Int64 // replaces Limit unless it is 0
+	Limit         int // in bytes; 0 disables MARS
+	usedBytes     atomic.Int64
+	limitOverride atomic.Int64 // replaces Limit unless it is 0
 }
 
 // SetLimit replaces Limit with a positive value while the Memory is in use. Buffered results stay.
-func (m *Memory) SetLimit(bytes int) { m.override.Store(int64(bytes)) }
+func (m *Memory) SetLimit(bytes int) { m.limitOverride.Store(int64(bytes)) }
 
 // allows reports whether a client that has buffered "held" bytes may buffer n more. Its new total
 // must not exceed a quarter of the limit, nor the memory that would remain free. So a large result
@@ -24,7 +24,7 @@ func (m *Memory) allows(held, n int) bool {
 	return held+n <= limit/4 && int64(held+n) <= free
 }
 
-func (m *Memory) limit() int { return cmp.Or(int(m.override.Load()), m.Limit) }
+func (m *Memory) limit() int { return cmp.Or(int(m.limitOverride.Load()), m.Limit) }
 
 // ReserveSpare takes n more bytes for a client that has "held" bytes and does not fail without more. It
 // lets a client take at most half of what is free in one half of the limit. The other half is enough for the

@@ -174,7 +174,7 @@ func (c *Conn) fill() error {
 		c.to = int32(copy(c.buf.bytes[:], c.buf.bytes[c.from:c.to]))
 		c.from = 0
 	}
-	n, err := readArrived(c.conn, c.buf.bytes[c.to:])
+	n, err := readAvailable(c.conn, c.buf.bytes[c.to:])
 	c.to += int32(n)
 	if n > 0 {
 		return nil
@@ -185,8 +185,8 @@ func (c *Conn) fill() error {
 	return err
 }
 
-// readArrived is conn.Read, but is not limited to one TLS record from a server.
-func readArrived(conn net.Conn, b []byte) (int, error) {
+// readAvailable is conn.Read, but is not limited to one TLS record from a server.
+func readAvailable(conn net.Conn, b []byte) (int, error) {
 	if secure, ok := conn.(*tds.PacketConn); ok {
 		return secure.ReadRecords(b)
 	}

@@ -29,7 +29,7 @@ func (c *Conn) TrySend(b []byte) (rest []byte, err error) { return c.sendRaw(b, 
 func (c *Conn) sendRaw(b []byte, waits bool) (rest []byte, err error) {
 	op := sends.Get().(*sendOp)
 	op.rest, op.err = b, nil
-	op.waits = waits
+	op.blocking = waits
 	if err = c.raw.Write(op.write); err == nil {
 		err = op.err
 	}
@@ -41,10 +41,10 @@ func (c *Conn) sendRaw(b []byte, waits bool) (rest []byte, err error) {
 // sendOp is one write that a syscall.RawConn carries out. It is pooled to avoid allocating its
 // method value for every write.
 type sendOp struct {
-	rest  []byte
-	err   error
-	waits bool // for a full socket
-	write func(fd uintptr) bool
+	rest     []byte
+	err      error
+	blocking bool // wait while the socket is full
+	write    func(fd uintptr) bool
 }
 
 var sends = sync.Pool{New: func() any {
@@ -58,7 +58,7 @@ func (o *sendOp) writeRaw(fd uintptr) bool {
 	for len(o.rest) > 0 {
 		n, no := rawio.WriteFD(fd, o.rest)
 		if no == syscall.EAGAIN {
-			return !o.waits
+			return !o.blocking
 		}
 		if no != 0 {
 			o.err = no

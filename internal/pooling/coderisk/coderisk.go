@@ -46,9 +46,9 @@ var ErrChanged = errors.New("the request's stored code has been read")
 
 // Mark is the part of a lease that shows its risk. It is safe for concurrent use.
 type Mark struct {
-	atRisk  atomic.Bool
-	curable atomic.Bool            // a lookup may end the client's pin; see Curable
-	hold    atomic.Pointer[string] // the database of the client's hold; nil if it has none
+	atRisk       atomic.Bool
+	curable      atomic.Bool            // a lookup may end the client's pin; see Curable
+	holdDatabase atomic.Pointer[string] // the database of the client's hold; nil if it has none
 }
 
 func (u *Use) atRisk() bool { return u.Level >= Partial && !u.Lends }
@@ -76,9 +76,9 @@ func (m *Mark) Hold(holds bool, database string) {
 	switch {
 	case m == nil:
 	case holds:
-		m.hold.Store(new(database))
-	case m.hold.Load() != nil:
-		m.hold.Store(nil)
+		m.holdDatabase.Store(new(database))
+	case m.holdDatabase.Load() != nil:
+		m.holdDatabase.Store(nil)
 	}
 }
 
@@ -91,8 +91,8 @@ type Load struct {
 	// Stalled means that AtLast has been true for so long that no transaction is expected to end.
 	Stalled bool
 
-	curable    int            // connections whose pins a lookup may end
-	byDatabase map[string]int // parts of Holds
+	curablePins int            // connections whose pins a lookup may end
+	byDatabase  map[string]int // parts of Holds
 }
 
 // Reset starts a new count.
@@ -103,7 +103,7 @@ func (l *Load) Reset(pool int) {
 
 // AddLease counts a connection that a client has.
 func (l *Load) AddLease(m *Mark, pinned bool) {
-	l.add(m.hold.Load(), pinned, m.atRisk.Load(), m.curable.Load())
+	l.add(m.holdDatabase.Load(), pinned, m.atRisk.Load(), m.curable.Load())
 }
 
 // AddRequest counts a connection that is being opened for a request.
@@ -117,7 +117,7 @@ func (l *Load) AddRequest(u *Use, pins bool) {
 
 func (l *Load) add(hold *string, pinned, atRisk, curable bool) {
 	if curable {
-		l.curable++
+		l.curablePins++
 	}
 	if hold != nil || pinned || atRisk {
 		l.Kept++
@@ -141,7 +141,7 @@ func (l *Load) AtLast() bool { return l.Pool > 1 && l.Kept >= l.Pool-1 }
 // client without a connection. The bucket's login may never be corrected, so in any other case the call
 // must run.
 func (l *Load) wouldPinWholePool(u *Use) bool {
-	return u.Level == Curable && l.curable >= l.Pool-1 && (u.Clients == nil || u.Clients.Load() > int64(l.Pool))
+	return u.Level == Curable && l.curablePins >= l.Pool-1 && (u.Clients == nil || u.Clients.Load() > int64(l.Pool))
 }
 
 // Reason is the argument of bucket.Acquire.Held. It is a separate type to keep that API compatible.

@@ -37,7 +37,7 @@ type transaction struct {
 
 // report is a complete result of the query.
 type report struct {
-	server   string // the value of serverIdentity
+	server   string // the value of serverIdentityExpr
 	sessions map[uint16][]transaction
 }
 
@@ -57,6 +57,6 @@ func (r report) decide(spid uint16, ignoreTempdb bool) Answer {
 	case !t.counts.empty(ignoreTempdb):
 		return Answer{State: NotEmpty}
 	default:
-		return Answer{State: Empty, transaction: t.id, server: r.server}
+		return Answer{State: Empty, transactionID: t.id, server: r.server}
 	}
 }

@@ -99,7 +99,7 @@ func TestQueryOnEmulator(t *testing.T) {
 	} {
 		client.batch("BEGIN TRAN")
 		out := client.batch(c.sql)
-		r, err := QueryFunc(inspector.query).read()
+		r, err := QueryFunc(inspector.query).readReport()
 		a := r.decide(client.SPID, true)
 		if strict := r.decide(client.SPID, false).State; err != nil || strict != c.strict || a.State != c.ignoring {
 			t.Errorf("%s (%s): %+v, error %v; want %v, and %v without tempdb", c.sql, out, r, err, c.strict, c.ignoring)

@@ -40,17 +40,17 @@ type Inspector struct {
 
 	testedServer string // the identity of the server that has passed the self-test; only the running round uses it
 
-	mu        sync.Mutex
-	pending   map[*Question]struct{}
-	timer     *time.Timer // starts the next round; nil if none is scheduled
-	timerAt   time.Time
-	running   bool
-	notBefore time.Time // the earliest start of the next round
-	failures  int       // consecutive rounds that have failed
-	problem   error     // the error of the last round
-	reported  Reason    // the last Reason that was passed to OnStatus
-	empty     uint64
-	notEmpty  uint64
+	mu             sync.Mutex
+	pending        map[*Question]struct{}
+	timer          *time.Timer // starts the next round; nil if none is scheduled
+	timerAt        time.Time
+	running        bool
+	notBefore      time.Time // the earliest start of the next round
+	failures       int       // consecutive rounds that have failed
+	problem        error     // the error of the last round
+	reportedReason Reason    // the last Reason that was passed to OnStatus
+	emptyCount     uint64
+	notEmptyCount  uint64
 }
 
 // New returns an Inspector that is not yet enabled.
@@ -134,7 +134,7 @@ func (in *Inspector) schedule() {
 func (in *Inspector) onTimer() {
 	if in.beginRound() {
 		defer in.rounds.Done()
-		in.round()
+		in.runRound()
 	}
 }
 

@@ -205,7 +205,7 @@ func TestObstacles(t *testing.T) {
 		"no grant":        {func(s *script) { s.err = &tds.ServerError{Number: 300} }, NoPermission, "VIEW SERVER STATE"},
 		"old server":      {func(s *script) { s.err = &tds.ServerError{Number: 195} }, SelfTestFailed, "2016"},
 		"no connection":   {func(s *script) { s.connectErr = errors.New("refused") }, BackingOff, "refused"},
-		"late":            {func(s *script) { s.delay = timeout + time.Second }, BackingOff, "did not finish"},
+		"late":            {func(s *script) { s.delay = queryTimeout + time.Second }, BackingOff, "did not finish"},
 		"no end":          {func(s *script) { s.rows = []string{emptyRow} }, BackingOff, "malformed"},
 		"other server":    {func(s *script) { s.identity = ".b" }, BackingOff, "has not passed"},
 		"other ID":        {func(s *script) { s.ownRow = "t60 8 0 1 0 1 1 1 0 0 0" }, SelfTestFailed, "CURRENT_TRANSACTION_ID"},

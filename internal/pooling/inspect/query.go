@@ -14,64 +14,64 @@ import (
 
 // The first character of a row gives its type.
 const (
-	rowTransaction = "t" // the session ID, the transaction ID and the Counts, separated by spaces
-	rowEnd         = "." // serverIdentity
-	rowSelf        = "s" // in a self-test: @@SPID and CURRENT_TRANSACTION_ID()
+	transactionRowTag = "t" // the session ID, the transaction ID and the Counts, separated by spaces
+	endRowTag         = "." // serverIdentityExpr
+	selfRowTag        = "s" // in a self-test: @@SPID and CURRENT_TRANSACTION_ID()
 )
 
-// serverIdentity names the instance, its host and its version. It needs no permission, and fits a
+// serverIdentityExpr names the instance, its host and its version. It needs no permission, and fits a
 // parameter of a storedcode.Query.
-const serverIdentity = "CONCAT(CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)), N' ', " +
+const serverIdentityExpr = "CONCAT(CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)), N' ', " +
 	"CAST(SERVERPROPERTY('ComputerNamePhysicalNetBIOS') AS nvarchar(64)), N' ', CAST(SERVERPROPERTY('ProductVersion') AS nvarchar(32)))"
 
-// logRecords has a row per transaction. The ID of tempdb is always 2.
-const logRecords = "SELECT transaction_id, " +
+// logRecordsSelect has a row per transaction. The ID of tempdb is always 2.
+const logRecordsSelect = "SELECT transaction_id, " +
 	"SUM(CASE WHEN database_id = 2 THEN 0 ELSE ISNULL(database_transaction_log_record_count, 1) END) AS outside, " +
 	"SUM(CASE WHEN database_id = 2 THEN ISNULL(database_transaction_log_record_count, 1) ELSE 0 END) AS inside " +
 	"FROM sys.dm_tran_database_transactions GROUP BY transaction_id"
 
 const (
-	ownedLock = "request_owner_type IN (N'TRANSACTION', N'CURSOR')"
-	// sharedLock is true for a lock in tempdb on anything but a #table, which has a negative ID, or a
+	ownedLockCondition = "request_owner_type IN (N'TRANSACTION', N'CURSOR')"
+	// sharedResourceCondition is true for a lock in tempdb on anything but a #table, which has a negative ID, or a
 	// system base table, which has an ID below 100. Every lock on a row or page comes with one on its
 	// object. Schemas, types, users and permissions are not objects.
-	sharedLock = "(resource_type = N'OBJECT' AND resource_associated_entity_id >= 100 OR resource_type = N'METADATA' AND request_mode = N'Sch-M' " +
+	sharedResourceCondition = "(resource_type = N'OBJECT' AND resource_associated_entity_id >= 100 OR resource_type = N'METADATA' AND request_mode = N'Sch-M' " +
 		"AND resource_subtype IN (N'SCHEMA', N'USER_TYPE', N'XML_COLLECTION', N'DATABASE_PRINCIPAL', N'PERMISSIONS'))"
 )
 
-// locksByDatabase is the only scan of the lock manager.
-const locksByDatabase = "SELECT request_session_id AS session_id, resource_database_id AS database_id, " +
-	"SUM(CASE WHEN " + ownedLock + " THEN 1 ELSE 0 END) AS owned, " +
-	"SUM(CASE WHEN " + ownedLock + " AND " + sharedLock + " THEN 1 ELSE 0 END) AS shared, " +
+// locksByDatabaseSelect is the only scan of the lock manager.
+const locksByDatabaseSelect = "SELECT request_session_id AS session_id, resource_database_id AS database_id, " +
+	"SUM(CASE WHEN " + ownedLockCondition + " THEN 1 ELSE 0 END) AS owned, " +
+	"SUM(CASE WHEN " + ownedLockCondition + " AND " + sharedResourceCondition + " THEN 1 ELSE 0 END) AS shared, " +
 	"SUM(CASE WHEN resource_type = N'APPLICATION' THEN 1 ELSE 0 END) AS app " +
 	"FROM sys.dm_tran_locks GROUP BY request_session_id, resource_database_id"
 
-// locks has a row per session. A write to a memory-optimized table has neither log records nor locks,
+// locksBySessionSelect has a row per session. A write to a memory-optimized table has neither log records nor locks,
 // and sys.dm_db_xtp_transactions may list only the current database. So any use of another database
 // with such tables counts, which the session's lock on that database shows.
-const locks = "SELECT k.session_id, " +
+const locksBySessionSelect = "SELECT k.session_id, " +
 	"SUM(CASE WHEN k.database_id = 2 THEN 0 ELSE k.owned END) AS outside, " +
 	"SUM(CASE WHEN k.database_id = 2 THEN k.owned ELSE 0 END) AS inside, " +
 	"SUM(CASE WHEN k.database_id = 2 THEN k.shared ELSE 0 END) AS shared, SUM(k.app) AS app, " +
 	"SUM(CASE WHEN m.name IS NULL OR k.database_id IN (2, DB_ID()) THEN 0 ELSE 1 END) AS xtp " +
-	"FROM (" + locksByDatabase + ") k " +
+	"FROM (" + locksByDatabaseSelect + ") k " +
 	"LEFT HASH JOIN (SELECT DISTINCT name FROM sys.dm_os_memory_clerks WHERE type = N'MEMORYCLERK_XTP') m ON m.name = CONCAT(N'DB_ID_', k.database_id) " +
 	"GROUP BY k.session_id"
 
 // queryText lists all transactions of the server's sessions. Hash joins read each view once.
-const queryText = "/* sluice: inspect transactions */ SELECT CONCAT(N'" + rowTransaction + "', s.session_id, N' ', s.transaction_id, " +
+const queryText = "/* sluice: inspect transactions */ SELECT CONCAT(N'" + transactionRowTag + "', s.session_id, N' ', s.transaction_id, " +
 	"N' ', ISNULL(d.outside, 0), N' ', ISNULL(d.inside, 0), " +
 	"N' ', ISNULL(l.outside, 0), N' ', ISNULL(l.inside, 0), N' ', ISNULL(l.shared, 0), N' ', ISNULL(l.app, 0), N' ', ISNULL(v.n, 0), " +
 	"N' ', CASE WHEN s.is_user_transaction = 1 AND s.is_local = 1 AND s.is_enlisted = 0 AND s.is_bound = 0 AND a.transaction_id IS NULL THEN 0 ELSE 1 END, " +
 	"N' ', ISNULL(x.n, 0) + ISNULL(l.xtp, 0)) " +
 	"FROM sys.dm_tran_session_transactions s " +
-	"LEFT HASH JOIN (" + logRecords + ") d ON d.transaction_id = s.transaction_id " +
-	"LEFT HASH JOIN (" + locks + ") l ON l.session_id = s.session_id " +
+	"LEFT HASH JOIN (" + logRecordsSelect + ") d ON d.transaction_id = s.transaction_id " +
+	"LEFT HASH JOIN (" + locksBySessionSelect + ") l ON l.session_id = s.session_id " +
 	"LEFT HASH JOIN (SELECT transaction_id, COUNT(*) AS n FROM sys.dm_tran_active_snapshot_database_transactions WHERE is_snapshot <> 0 GROUP BY transaction_id) v " +
 	"ON v.transaction_id = s.transaction_id " +
 	"LEFT HASH JOIN (SELECT DISTINCT transaction_id FROM sys.dm_tran_active_transactions WHERE transaction_type = 4) a ON a.transaction_id = s.transaction_id " +
 	"LEFT HASH JOIN (SELECT session_id, COUNT(*) AS n FROM sys.dm_db_xtp_transactions GROUP BY session_id) x ON x.session_id = s.session_id " +
-	"SELECT CONCAT(N'" + rowEnd + "', " + serverIdentity + ")"
+	"SELECT CONCAT(N'" + endRowTag + "', " + serverIdentityExpr + ")"
 
 // Errors of the query and the self-test.
 var (
@@ -105,8 +105,8 @@ func (query QueryFunc) run(kind roundtrip.Kind, text string) ([]string, error) {
 	return rows, err
 }
 
-// read runs the inspection query.
-func (query QueryFunc) read() (report, error) {
+// readReport runs the inspection query.
+func (query QueryFunc) readReport() (report, error) {
 	rows, err := query.run(roundtrip.Inspection, queryText)
 	if err != nil {
 		return report{}, err
@@ -120,7 +120,7 @@ func parseReport(rows []string) (report, error) {
 	if len(rows) == 0 {
 		return report{}, errMalformed
 	}
-	server, ended := strings.CutPrefix(rows[len(rows)-1], rowEnd)
+	server, ended := strings.CutPrefix(rows[len(rows)-1], endRowTag)
 	if !ended || strings.TrimSpace(server) == "" {
 		return report{}, errMalformed
 	}
@@ -143,7 +143,7 @@ func parseReport(rows []string) (report, error) {
 }
 
 func parseTransaction(row string) (spid uint16, t transaction, ok bool) {
-	rest, tagged := strings.CutPrefix(row, rowTransaction)
+	rest, tagged := strings.CutPrefix(row, transactionRowTag)
 	values, counts := strings.Split(rest, " "), t.counts.fields()
 	if !tagged || len(values) != 2+len(counts) {
 		return 0, t, false

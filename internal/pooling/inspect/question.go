@@ -21,9 +21,9 @@ func (s State) String() string { return [...]string{"pending", "empty", "not emp
 
 // Answer is the answer to a Question. It is valid only until the client sends its next request.
 type Answer struct {
-	State       State
-	transaction int64
-	server      string
+	State         State
+	transactionID int64
+	server        string
 }
 
 // Condition returns a condition for storedcode.Confirmation, which the client's session must run before
@@ -34,8 +34,8 @@ func (a Answer) Condition() storedcode.Query {
 		return storedcode.Query{Text: "1 = 0"}
 	}
 	return storedcode.Query{
-		Text:   "CURRENT_TRANSACTION_ID() = CAST(@p0 AS bigint) AND " + serverIdentity + " = @p1",
-		Params: []string{strconv.FormatInt(a.transaction, 10), a.server},
+		Text:   "CURRENT_TRANSACTION_ID() = CAST(@p0 AS bigint) AND " + serverIdentityExpr + " = @p1",
+		Params: []string{strconv.FormatInt(a.transactionID, 10), a.server},
 	}
 }
 

@@ -21,17 +21,17 @@ type outcome struct {
 	err     error
 }
 
-// round runs the query once, and delivers its answers.
-func (in *Inspector) round() {
+// runRound runs the query once, and delivers its answers.
+func (in *Inspector) runRound() {
 	var o outcome
-	o.err = in.precondition()
+	o.err = in.checkPreconditions()
 	if o.err == nil {
 		o.err = in.inspect(&o)
 	}
 	if o.err != nil {
 		in.testedServer = ""
 	}
-	answered, changed := in.record(o)
+	answered, changed := in.endRound(o)
 	for q, state := range answered {
 		if in.options.OnAnswer != nil {
 			in.options.OnAnswer(state)
@@ -47,7 +47,7 @@ func (in *Inspector) round() {
 
 // inspect does the I/O of a round.
 func (in *Inspector) inspect(o *outcome) error {
-	ctx, cancel := context.WithTimeout(in.ctx, timeout)
+	ctx, cancel := context.WithTimeout(in.ctx, queryTimeout)
 	defer cancel()
 	conn, err := in.options.Connect(ctx)
 	if err != nil {
@@ -65,11 +65,11 @@ func (in *Inspector) inspect(o *outcome) error {
 	}
 	// A question that arrives from here on must wait: the server may have listed its session before the
 	// last request ended.
-	o.asked = in.questions()
+	o.asked = in.pendingQuestions()
 	if len(o.asked) == 0 {
 		return nil
 	}
-	o.report, err = query.read()
+	o.report, err = query.readReport()
 	if err == nil && o.report.server != in.testedServer {
 		return errOtherServer
 	}
@@ -82,23 +82,23 @@ func (in *Inspector) send(conn storedcode.Conn, q storedcode.Query) ([]string, e
 	if in.options.OnQuery != nil {
 		in.options.OnQuery(q.Kind)
 	}
-	ctx, cancel := context.WithTimeout(in.ctx, timeout)
+	ctx, cancel := context.WithTimeout(in.ctx, queryTimeout)
 	defer cancel()
 	rows, err := conn.Query(ctx, q)
 	if ctx.Err() != nil {
-		return nil, fmt.Errorf("the inspection query did not finish within %v: %w", timeout, ctx.Err())
+		return nil, fmt.Errorf("the inspection query did not finish within %v: %w", queryTimeout, ctx.Err())
 	}
 	return rows, err
 }
 
-func (in *Inspector) questions() []*Question {
+func (in *Inspector) pendingQuestions() []*Question {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return slices.Collect(maps.Keys(in.pending))
 }
 
-// record ends a round and schedules the next. It returns the new answers, and whether the Reason has changed.
-func (in *Inspector) record(o outcome) (answered map[*Question]State, changed bool) {
+// endRound ends a round and schedules the next. It returns the new answers, and whether the Reason has changed.
+func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	now := time.Now()
@@ -111,25 +111,25 @@ func (in *Inspector) record(o outcome) (answered map[*Question]State, changed bo
 		in.problem = o.err
 	default:
 		in.failures = 0
-		if o.slowest > interval {
+		if o.slowest > minPause {
 			in.problem = fmt.Errorf("%w (%v)", errSlow, o.slowest.Round(time.Millisecond))
 		}
-		answered = in.answer(o, now)
+		answered = in.answerQuestions(o, now)
 	}
-	in.notBefore = now.Add(pause(o.slowest, in.failures))
+	in.notBefore = now.Add(pauseAfter(o.slowest, in.failures))
 	in.running = false
 	in.schedule()
 
-	reason, _ := explain(errors.Join(o.err, in.problem))
-	changed = reason != in.reported && in.Enabled()
+	reason, _ := reasonFor(errors.Join(o.err, in.problem))
+	changed = reason != in.reportedReason && in.Enabled()
 	if changed {
-		in.reported = reason
+		in.reportedReason = reason
 	}
 	return answered, changed
 }
 
-// answer applies a valid report to the questions that are still pending. mu is held.
-func (in *Inspector) answer(o outcome, now time.Time) map[*Question]State {
+// answerQuestions applies a valid report to the questions that are still pending. mu is held.
+func (in *Inspector) answerQuestions(o outcome, now time.Time) map[*Question]State {
 	answered := map[*Question]State{}
 	for _, q := range o.asked {
 		if _, pending := in.pending[q]; !pending || !in.Enabled() {
@@ -142,9 +142,9 @@ func (in *Inspector) answer(o outcome, now time.Time) map[*Question]State {
 			q.due = now.Add(backoff(q.misses))
 			continue
 		case Empty:
-			in.empty++
+			in.emptyCount++
 		case NotEmpty:
-			in.notEmpty++
+			in.notEmptyCount++
 		}
 		delete(in.pending, q)
 		answered[q] = q.answer.State

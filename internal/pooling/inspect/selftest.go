@@ -43,12 +43,12 @@ func selfChecks() []selfCheck {
 // text returns the check's batch. All that it creates is part of one transaction, which ends in the same
 // batch. The work has an inner scope, because CATCH misses the compilation errors of its own scope.
 func (c selfCheck) text() string {
-	const self = "SELECT CONCAT(N'" + rowSelf + "', @@SPID, N' ', CURRENT_TRANSACTION_ID())"
-	return "SET XACT_ABORT ON BEGIN TRY BEGIN TRANSACTION " + scoped(c.sql+" "+self+" "+scoped(queryText)) +
+	const self = "SELECT CONCAT(N'" + selfRowTag + "', @@SPID, N' ', CURRENT_TRANSACTION_ID())"
+	return "SET XACT_ABORT ON BEGIN TRY BEGIN TRANSACTION " + inInnerScope(c.sql+" "+self+" "+inInnerScope(queryText)) +
 		" ROLLBACK TRANSACTION END TRY BEGIN CATCH IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION; THROW; END CATCH"
 }
 
-func scoped(sql string) string {
+func inInnerScope(sql string) string {
 	return "EXEC sp_executesql N'" + strings.ReplaceAll(sql, "'", "''") + "'"
 }
 
@@ -57,7 +57,7 @@ func (c selfCheck) verify(rows []string) (server string, err error) {
 	if len(rows) == 0 {
 		return "", errMalformed
 	}
-	self, tagged := strings.CutPrefix(rows[0], rowSelf)
+	self, tagged := strings.CutPrefix(rows[0], selfRowTag)
 	session, id, _ := strings.Cut(self, " ")
 	spid, err := strconv.ParseUint(session, 10, 16)
 	if !tagged || err != nil {

@@ -51,14 +51,14 @@ func (in *Inspector) Status() Status {
 	if in == nil {
 		return Status{Mode: Off}
 	}
-	problem := in.precondition()
+	problem := in.checkPreconditions()
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	s := Status{Mode: Active, Queries: in.queries.Load(), Empty: in.empty, NotEmpty: in.notEmpty}
+	s := Status{Mode: Active, Queries: in.queries.Load(), Empty: in.emptyCount, NotEmpty: in.notEmptyCount}
 	if problem == nil {
 		problem = in.problem
 	}
-	reason, detail := explain(problem)
+	reason, detail := reasonFor(problem)
 	idle := !in.running && !time.Now().Before(in.notBefore) && len(in.pending) == 0
 	switch {
 	case !in.Enabled():
@@ -71,8 +71,8 @@ func (in *Inspector) Status() Status {
 	return s
 }
 
-// precondition returns the error that prevents a round from even connecting, or nil.
-func (in *Inspector) precondition() error {
+// checkPreconditions returns the error that prevents a round from even connecting, or nil.
+func (in *Inspector) checkPreconditions() error {
 	switch {
 	case in.options.Connect == nil:
 		return ErrNoLogin
@@ -82,8 +82,8 @@ func (in *Inspector) precondition() error {
 	return nil
 }
 
-// explain returns the reason for an error, which may be nil.
-func explain(err error) (r Reason, detail string) {
+// reasonFor returns the reason for an error, which may be nil.
+func reasonFor(err error) (r Reason, detail string) {
 	switch {
 	case err == nil:
 		return "", ""

@@ -16,7 +16,7 @@ func Try(kind roundtrip.Kind, query QueryFunc, timings *roundtrip.Timings) (err 
 	})
 	switch kind {
 	case roundtrip.Inspection:
-		_, err = timed.read()
+		_, err = timed.readReport()
 	case roundtrip.InspectionSelfTest:
 		_, err = timed.selfTest()
 	default:
@@ -28,7 +28,7 @@ func Try(kind roundtrip.Kind, query QueryFunc, timings *roundtrip.Timings) (err 
 // Look runs the query once, without a self-test. It returns the answer that an Inspector would give about
 // a session, and the counts behind it. It is for sluice verify.
 func Look(query QueryFunc, spid uint16, ignoreTempdb bool) (Answer, Counts, error) {
-	r, err := query.read()
+	r, err := query.readReport()
 	t, _ := r.soleTransaction(spid)
 	return r.decide(spid, ignoreTempdb), t.counts, err
 }

@@ -52,11 +52,11 @@ func (u *Use) Add(o Use) {
 // Meter derives a Use from periodic samples, so that it adds no work to requests. The zero value
 // is ready for concurrent use.
 type Meter struct {
-	mu           sync.Mutex
-	use          Use // the measurement so far, without P99
-	levels       demandHistogram
-	lastRequests uint64 // Sample.Requests of the last sample
-	firstLogins  int64  // Sample.Logins of the first sample
+	mu            sync.Mutex
+	use           Use // the measurement so far, without P99
+	levels        demandHistogram
+	lastRequests  uint64 // Sample.Requests of the last sample
+	loginsAtStart int64  // Sample.Logins of the first sample
 }
 
 // Record adds a sample.
@@ -65,9 +65,9 @@ func (m *Meter) Record(s Sample) {
 	defer m.mu.Unlock()
 	if m.use.Since.IsZero() {
 		m.use.Since, m.lastRequests = s.At, s.Requests
-		m.firstLogins = s.Logins
+		m.loginsAtStart = s.Logins
 	}
-	m.use.Logins = max(m.use.Logins, s.Logins-m.firstLogins)
+	m.use.Logins = max(m.use.Logins, s.Logins-m.loginsAtStart)
 	m.use.LoginRate = float64(m.use.Logins) / max(s.At.Sub(m.use.Since), time.Second).Seconds()
 	n := int64(s.Requests - m.lastRequests)
 	m.lastRequests = s.Requests

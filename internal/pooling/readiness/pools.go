@@ -15,16 +15,16 @@ type pools struct {
 	databases map[uint64]struct{} // pairs of user and database
 }
 
-// poolKey has the hashes of a user, and of the user with a database.
-type poolKey struct{ user, database uint64 }
+// poolKeyHashes has the hashes of a user, and of the user with a database.
+type poolKeyHashes struct{ user, database uint64 }
 
-func (p *pools) of(l Login) (*gauge, poolKey) {
+func (p *pools) gaugeFor(l Login) (*gauge, poolKeyHashes) {
 	if p.byLogin == nil {
 		*p = pools{seed: maphash.MakeSeed(), byLogin: map[uint64]*gauge{}, users: map[uint64]struct{}{}, databases: map[uint64]struct{}{}}
 	}
 	l.User, l.Database = strings.ToLower(l.User), strings.ToLower(l.Database)
 	key := maphash.Comparable(p.seed, l)
-	hashes := poolKey{maphash.String(p.seed, l.User), maphash.Comparable(p.seed, [2]string{l.User, l.Database})}
+	hashes := poolKeyHashes{maphash.String(p.seed, l.User), maphash.Comparable(p.seed, [2]string{l.User, l.Database})}
 	if p.byLogin[key] == nil {
 		if len(p.byLogin) >= maxPools {
 			return &p.rest, hashes

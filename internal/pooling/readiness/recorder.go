@@ -67,7 +67,7 @@ type period struct {
 	examples int
 	levels   demandHistogram
 	overhead overhead
-	reuse    reuse
+	reuse    reuseCollector
 }
 
 type gauge struct{ now, peak int }
@@ -120,8 +120,8 @@ type Client struct {
 	period         *period
 	app            *app
 	pool           *gauge
-	key            poolKey
-	episode        uint32 // the last Cause.Episode that was counted in this period
+	key            poolKeyHashes
+	lastEpisode    uint32 // the last Cause.Episode that was counted in this period
 	need           Need
 	causes         []Cause  // the causes that currently apply
 	countedReasons []string // reasons for which this client was already counted in this period
@@ -174,8 +174,8 @@ func (r *Recorder) Reset() {
 func (c *Client) join(p *period) {
 	c.period = p
 	c.app = p.app(clip(c.login.App))
-	c.pool, c.key = p.pools.of(c.login)
-	c.episode = 0
+	c.pool, c.key = p.pools.gaugeFor(c.login)
+	c.lastEpisode = 0
 	for _, u := range c.usages() {
 		u.clients++
 		u.connected.add(1)
@@ -226,7 +226,7 @@ func (c *Client) Answered(cost Cost) {
 	c.update(func() {
 		c.period.overhead.count(cost)
 		if cost.Checkout {
-			c.period.reuse.checkout(c.key, time.Since(c.period.since))
+			c.period.reuse.recordCheckout(c.key, time.Since(c.period.since))
 		}
 	})
 }
@@ -274,10 +274,10 @@ func (c *Client) Note(cause Cause) { c.update(func() { c.note(cause) }) }
 
 func (c *Client) note(cause Cause) {
 	if cause.Episode != 0 {
-		if cause.Episode == c.episode {
+		if cause.Episode == c.lastEpisode {
 			return
 		}
-		c.episode = cause.Episode
+		c.lastEpisode = cause.Episode
 	}
 	f := c.app.findings[cause.Reason]
 	if f == nil {

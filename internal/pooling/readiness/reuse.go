@@ -33,7 +33,7 @@ func binOf(distance int) int {
 	return 16*shift + distance>>shift
 }
 
-func (d *Distances) count(bin int, checkouts int64) {
+func (d *Distances) addToBin(bin int, checkouts int64) {
 	for len(*d) <= bin {
 		*d = append(*d, 0)
 	}
@@ -42,7 +42,7 @@ func (d *Distances) count(bin int, checkouts int64) {
 
 func (d *Distances) merge(o Distances) {
 	for bin, checkouts := range o {
-		d.count(bin, checkouts)
+		d.addToBin(bin, checkouts)
 	}
 }
 
@@ -65,43 +65,43 @@ type recentKeys struct {
 	distances Distances
 }
 
-// use does not count a key's first use, whose login no pool can avoid. Once the list is full, an
+// recordUse does not count a key's first use, whose login no pool can avoid. Once the list is full, an
 // unknown key counts as one that was dropped from it.
-func (r *recentKeys) use(key uint64) {
+func (r *recentKeys) recordUse(key uint64) {
 	at := slices.Index(r.keys, key)
 	switch {
 	case at >= 0:
-		r.distances.count(binOf(at), 1)
+		r.distances.addToBin(binOf(at), 1)
 	case len(r.keys) < maxPools:
 		at = len(r.keys)
 		r.keys = append(r.keys, key)
 	default:
 		at = maxPools - 1
-		r.distances.count(binOf(maxPools), 1)
+		r.distances.addToBin(binOf(maxPools), 1)
 	}
 	copy(r.keys[1:], r.keys[:at])
 	r.keys[0] = key
 }
 
-// reuse collects a Reuse.
-type reuse struct {
+// reuseCollector collects a Reuse.
+type reuseCollector struct {
 	byDatabase, byLogin recentKeys
-	minute              time.Duration // the start of the current minute, within the period
+	minuteStart         time.Duration // the start of the current minute, within the period
 	checkouts           gauge         // of that minute
 }
 
-// checkout records a checkout. age is the time since the recording period began.
-func (r *reuse) checkout(key poolKey, age time.Duration) {
-	r.byDatabase.use(key.database)
-	r.byLogin.use(key.user)
-	if minute := age.Truncate(time.Minute); minute != r.minute {
-		r.minute = minute
+// recordCheckout records a checkout. age is the time since the recording period began.
+func (r *reuseCollector) recordCheckout(key poolKeyHashes, age time.Duration) {
+	r.byDatabase.recordUse(key.database)
+	r.byLogin.recordUse(key.user)
+	if minute := age.Truncate(time.Minute); minute != r.minuteStart {
+		r.minuteStart = minute
 		r.checkouts.now = 0
 	}
 	r.checkouts.add(1)
 }
 
-func (r *reuse) snapshot(age time.Duration) Reuse {
+func (r *reuseCollector) snapshot(age time.Duration) Reuse {
 	return Reuse{
 		ByDatabase: slices.Clone(r.byDatabase.distances), ByLogin: slices.Clone(r.byLogin.distances),
 		PeakRate: float64(r.checkouts.peak) / min(max(age, time.Second), time.Minute).Seconds(),

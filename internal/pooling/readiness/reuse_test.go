@@ -26,7 +26,7 @@ func TestLoginShare(t *testing.T) {
 	} {
 		var r recentKeys
 		for call := range 5000 {
-			r.use(uint64(tc.key(call)))
+			r.recordUse(uint64(tc.key(call)))
 		}
 		if got := r.distances.LoginShare(tc.connections); math.Abs(got-tc.want) > 0.02 || len(r.keys) > maxPools {
 			t.Errorf("%s: %.3f with %d keys, want %.3f", tc.name, got, len(r.keys), tc.want)

@@ -41,9 +41,9 @@ type Footprint struct {
 	Cursors      Cursors
 
 	// An object is encoded as its Access and three zero-terminated parts.
-	used   uint8
-	inline [112]byte
-	more   string
+	inlineLen uint8
+	inline    [112]byte
+	overflow  string
 }
 
 // Cursors counts the uses of API cursors.
@@ -103,21 +103,21 @@ func (f *Footprint) Add(a Access, database, schema, name []byte) {
 // add appends one or more encoded objects.
 func (f *Footprint) add(entries []byte) {
 	switch {
-	case f.Settled(), bytes.Contains(f.inline[:f.used], entries):
-	case len(entries) <= len(f.inline)-int(f.used):
-		f.used += uint8(copy(f.inline[f.used:], entries))
+	case f.Settled(), bytes.Contains(f.inline[:f.inlineLen], entries):
+	case len(entries) <= len(f.inline)-int(f.inlineLen):
+		f.inlineLen += uint8(copy(f.inline[f.inlineLen:], entries))
 	default:
-		f.spill(string(entries))
+		f.addOverflow(string(entries))
 	}
 }
 
-func (f *Footprint) spill(entries string) {
+func (f *Footprint) addOverflow(entries string) {
 	switch {
-	case f.Settled(), strings.Contains(f.more, entries):
-	case len(f.more)+len(entries) > maxNameBytes:
+	case f.Settled(), strings.Contains(f.overflow, entries):
+	case len(f.overflow)+len(entries) > maxNameBytes:
 		f.NoteGap(UnreadableCode)
 	default:
-		f.more += entries
+		f.overflow += entries
 	}
 }
 
@@ -128,19 +128,19 @@ func (f *Footprint) Merge(o *Footprint) {
 	f.Impersonates = f.Impersonates || o.Impersonates
 	f.Note(o.Obstacle)
 	f.Cursors.Add(o.Cursors)
-	f.add(o.inline[:o.used])
-	f.spill(o.more)
+	f.add(o.inline[:o.inlineLen])
+	f.addOverflow(o.overflow)
 }
 
 // Has reports whether any object is accessed in the given way.
 func (f *Footprint) Has(a Access) bool {
-	return bytes.IndexByte(f.inline[:f.used], byte(a)) >= 0 || strings.IndexByte(f.more, byte(a)) >= 0
+	return bytes.IndexByte(f.inline[:f.inlineLen], byte(a)) >= 0 || strings.IndexByte(f.overflow, byte(a)) >= 0
 }
 
 // Objects returns the objects, perhaps with repetitions. A settled footprint has none.
 func (f *Footprint) Objects() iter.Seq[Object] {
 	return func(yield func(Object) bool) {
-		for rest := string(f.inline[:f.used]) + f.more; rest != ""; {
+		for rest := string(f.inline[:f.inlineLen]) + f.overflow; rest != ""; {
 			o := Object{Access: Access(rest[0])}
 			o.Database, rest, _ = strings.Cut(rest[1:], "\x00")
 			o.Schema, rest, _ = strings.Cut(rest, "\x00")

@@ -37,7 +37,7 @@ const (
 	obstacleCount
 )
 
-const nested = "it is nested or has a savepoint"
+const nestedExplanation = "it is nested or has a savepoint"
 
 var explanations = [obstacleCount]string{
 	None:                "it has only read",
@@ -47,8 +47,8 @@ var explanations = [obstacleCount]string{
 	Remote:              "it may have used a linked server",
 	SessionID:           "it has read @@SPID",
 	TransactionID:       "it has read its transaction ID",
-	Nested:              nested,
-	ControlsTransaction: nested,
+	Nested:              nestedExplanation,
+	ControlsTransaction: nestedExplanation,
 	Isolation:           "its isolation level may keep locks or a snapshot",
 	UnreadableCode:      "it has run code that Sluice cannot read",
 	CodeNotYetRead:      "it has run code that Sluice has not read yet",

@@ -5,18 +5,18 @@ package readonly
 // single-byte text.
 func MentionsSessionState(request []byte) bool {
 	for i, c := range request {
-		if c|lowerCase == 's' && startsWith(request[i:], "save tran") || c == '@' && startsWith(request[i:], "@@spid") {
+		if c|lowerCaseBit == 's' && hasPrefixFold(request[i:], "save tran") || c == '@' && hasPrefixFold(request[i:], "@@spid") {
 			return true
 		}
 	}
 	return false
 }
 
-// lowerCase is the bit in which the two cases of an ASCII letter differ.
-const lowerCase = 0x20
+// lowerCaseBit is the bit in which the two cases of an ASCII letter differ.
+const lowerCaseBit = 0x20
 
-// startsWith ignores case and zero bytes. A space in words matches any white space.
-func startsWith(b []byte, words string) bool {
+// hasPrefixFold ignores case and zero bytes. A space in words matches any white space.
+func hasPrefixFold(b []byte, words string) bool {
 	at := 0
 	for _, c := range b {
 		switch {
@@ -25,7 +25,7 @@ func startsWith(b []byte, words string) bool {
 		case c < ' ':
 			c = ' '
 		case 'A' <= c && c <= 'Z':
-			c |= lowerCase
+			c |= lowerCaseBit
 		}
 		if c != words[at] {
 			return false

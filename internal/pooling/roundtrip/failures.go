@@ -40,9 +40,9 @@ type kind struct {
 
 // Failures counts and logs the failed requests of one bucket. A nil value does neither.
 type Failures struct {
-	log    *slog.Logger
-	count  func(Purpose)
-	limits loglimit.Limiter[kind]
+	log        *slog.Logger
+	count      func(Purpose)
+	logLimiter loglimit.Limiter[kind]
 }
 
 // NewFailures returns Failures that call the count function for each failure.
@@ -88,7 +88,7 @@ func (fs *Failures) admit(f Failure, now time.Time) (suppressed int, ok bool) {
 	if f.Expected {
 		interval = expectedWindow
 	}
-	return fs.limits.AllowEach(k, f.Database, maxDatabases, interval, now)
+	return fs.logLimiter.AllowEach(k, f.Database, maxDatabases, interval, now)
 }
 
 // quotingErrors are the server errors whose message quotes a value: failed

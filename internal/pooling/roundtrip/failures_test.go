@@ -60,8 +60,8 @@ func TestKindsOfFailuresAreBounded(t *testing.T) {
 	for i := range int32(10 * loglimit.MaxKeys) {
 		fs.Report(Failure{Purpose: Prepare, Err: &tds.ServerError{Number: i + 1}})
 	}
-	if fs.limits.Len() > loglimit.MaxKeys+1 {
-		t.Errorf("%d kinds", fs.limits.Len())
+	if fs.logLimiter.Len() > loglimit.MaxKeys+1 {
+		t.Errorf("%d kinds", fs.logLimiter.Len())
 	}
 }
 

@@ -17,13 +17,13 @@ type access struct {
 
 type accessAnswer struct {
 	seesAll bool
-	read    moment // the last event before the query, and the time of its result
+	readAt  moment // the last event before the query, and the time of its result
 }
 
 // currentAccess returns the last answer, or nil if a permission may have changed since.
 func (k *Client) currentAccess() *accessAnswer {
 	a := k.view.access.answer.Load()
-	if a == nil || !k.view.current.Load().fresh(a.read, moment{k.event, time.Now()}, uncheckedLifetime) {
+	if a == nil || !k.view.current.Load().isFresh(a.readAt, moment{k.event, time.Now()}, uncheckedLifetime) {
 		return nil
 	}
 	return a

@@ -35,7 +35,7 @@ func TestStampNoticesAnAlterThatKeepsTheDate(t *testing.T) {
 		{"ALTER PROC p AS SELECT 2", true},
 	} {
 		e.exec(c.sql)
-		d, err := check(ask, "db", old, checkOptions{})
+		d, err := checkDatabase(ask, "db", old, checkOptions{})
 		if err != nil || (d != old) != c.changes {
 			t.Fatalf("after %s: %+v, then %+v: %v", c.sql, old, d, err)
 		}
@@ -59,7 +59,7 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 		"limited login":          {asBabelfish(e.newQueryFunc(true)), false},
 		"DENY on another server": {denied, false},
 	} {
-		if d, err := check(c.ask, "db", nil, checkOptions{likelyChanged: true}); err != nil || d.canViewDefinitions != c.want {
+		if d, err := checkDatabase(c.ask, "db", nil, checkOptions{likelyChanged: true}); err != nil || d.canViewDefinitions != c.want {
 			t.Errorf("%s: %+v, %v", name, d, err)
 		}
 		if rows, err := c.ask(fullVisibilityQuery("db")); err != nil || (fmt.Sprint(rows) == "[l1]") != c.want {

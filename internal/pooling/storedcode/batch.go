@@ -49,13 +49,13 @@ const batchOptions = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCO
 
 // scoped returns a call of sp_executesql.
 func scoped(sql string, params ...string) string {
-	declarations, values := parameters(params)
-	return executeSQL(sql, declarations, values)
+	declarations, values := declareParams(params)
+	return executeSQLCall(sql, declarations, values)
 }
 
-// parameters gives all parameters one length, because the declarations are part of the plan's key. It
+// declareParams gives all parameters one length, because the declarations are part of the plan's key. It
 // exceeds that of sysname, so that no name is truncated to another.
-func parameters(params []string) (declarations, values []string) {
+func declareParams(params []string) (declarations, values []string) {
 	for i, p := range params {
 		declarations = append(declarations, "@p"+strconv.Itoa(i)+" nvarchar(256)")
 		values = append(values, literal(p))
@@ -63,7 +63,7 @@ func parameters(params []string) (declarations, values []string) {
 	return declarations, values
 }
 
-func executeSQL(sql string, declarations, values []string) string {
+func executeSQLCall(sql string, declarations, values []string) string {
 	call := "EXEC sp_executesql " + literal(sql)
 	if len(values) == 0 {
 		return call

@@ -26,12 +26,12 @@ type Cache struct {
 	claims     map[string]progress // by digest: the latest search in progress
 	setBytes   int                 // memory used by the code sets; included in the bytes field
 
-	override   atomic.Int64 // replaces MaxBytes unless it is 0
-	bytes      atomic.Int64
-	indexBytes atomic.Int64  // memory used by object indexes; included in the bytes field
-	clock      atomic.Uint64 // advances with each value that is stored
-	versions   atomic.Uint64 // source of version numbers that never repeat
-	evictions  atomic.Uint64
+	limitOverride atomic.Int64 // replaces MaxBytes unless it is 0
+	bytes         atomic.Int64
+	indexBytes    atomic.Int64  // memory used by object indexes; included in the bytes field
+	lruClock      atomic.Uint64 // advances with each value that is stored
+	lastVersion   atomic.Uint64 // source of version numbers that never repeat
+	evictions     atomic.Uint64
 }
 
 // partition is one library's part of a Cache. Each has its own lock, so that buckets do not wait for each other.
@@ -56,7 +56,7 @@ type lruSlot struct {
 	element *list.Element
 	value   cacheValue
 	size    int
-	used    uint64 // Cache.clock at the last use
+	used    uint64 // Cache.lruClock at the last use
 }
 
 // slotBytes is the overhead that a list element and a map slot add to each value.
@@ -69,7 +69,9 @@ func (c *Cache) Bytes() int { return int(c.bytes.Load()) }
 func (c *Cache) Evictions() uint64 { return c.evictions.Load() }
 
 // Limit returns the limit in bytes.
-func (c *Cache) Limit() int { return cmp.Or(int(c.override.Load()), c.MaxBytes, DefaultCacheBytes) }
+func (c *Cache) Limit() int {
+	return cmp.Or(int(c.limitOverride.Load()), c.MaxBytes, DefaultCacheBytes)
+}
 
 // SetLimit changes the limit to a positive value. It evicts the excess first, one value at a time,
 // so that no request has to.
@@ -84,7 +86,7 @@ func (c *Cache) SetLimit(bytes int) {
 		victim.evictOldest()
 		victim.mu.Unlock()
 	}
-	c.override.Store(int64(bytes))
+	c.limitOverride.Store(int64(bytes))
 }
 
 // put adds or resizes a value and makes it the most recently used. The caller must
@@ -99,7 +101,7 @@ func (p *partition) put(s *lruSlot, v cacheValue, size int) {
 	if s.element == nil {
 		s.element, s.value = p.lru.PushFront(s), v
 	}
-	c.clock.Add(1)
+	c.lruClock.Add(1)
 	p.touch(s)
 	size += slotBytes
 	c.bytes.Add(int64(size - s.size))
@@ -108,7 +110,7 @@ func (p *partition) put(s *lruSlot, v cacheValue, size int) {
 
 func (p *partition) touch(s *lruSlot) {
 	if s.element != nil {
-		s.used = p.cache.clock.Load()
+		s.used = p.cache.lruClock.Load()
 		p.lru.MoveToFront(s.element)
 		p.publishOldest()
 	}

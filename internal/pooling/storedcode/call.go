@@ -38,11 +38,11 @@ const MaxCalls = 1024
 // noteHidden records that the request which is being analyzed calls code whose
 // definition cannot be read.
 func (k *Client) noteHidden(c Call) {
-	if k.hidden == nil {
-		k.hidden = new([]Call)
+	if k.hiddenCalls == nil {
+		k.hiddenCalls = new([]Call)
 	}
-	if len(*k.hidden) <= MaxCalls && !slices.ContainsFunc(*k.hidden, c.Repeats) {
-		*k.hidden = append(*k.hidden, c)
+	if len(*k.hiddenCalls) <= MaxCalls && !slices.ContainsFunc(*k.hiddenCalls, c.Repeats) {
+		*k.hiddenCalls = append(*k.hiddenCalls, c)
 	}
 }
 
@@ -52,9 +52,9 @@ func (k *Client) Ran(v *statement.Verdict) (calls []Call) {
 	if k.view == nil {
 		return nil
 	}
-	k.record(v)
-	if k.hidden != nil {
-		calls, k.hidden = *k.hidden, nil
+	k.announceChanges(v)
+	if k.hiddenCalls != nil {
+		calls, k.hiddenCalls = *k.hiddenCalls, nil
 	}
 	return append(calls, k.unreadCalls(v.Unread())...)
 }

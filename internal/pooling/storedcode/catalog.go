@@ -112,7 +112,7 @@ func newCatalog(l *Library, k catalogKey) *catalog {
 }
 
 // advanceVersion makes requests repeat their analysis, and discards the results of reads in progress.
-func (c *catalog) advanceVersion() { c.version.Store(c.lib.cache().versions.Add(1)) }
+func (c *catalog) advanceVersion() { c.version.Store(c.lib.cache().lastVersion.Add(1)) }
 
 // validAt reports whether a request that began after the given change event can use the
 // catalog without waiting for a check.
@@ -121,7 +121,7 @@ func (c *catalog) validAt(event uint64) bool { return c.usableAt(event) && !c.ov
 // usableAt reports whether a request may rely on the catalog. The argument is the number of the
 // last change event before the request began.
 func (c *catalog) usableAt(event uint64) bool {
-	return c.names.Load() != nil && !c.expired.Load() && c.includes(c.checkedEvent.Load(), event)
+	return c.names.Load() != nil && !c.expired.Load() && c.coversChanges(c.checkedEvent.Load(), event)
 }
 
 // subscribe makes changes of a database invalidate the catalog.
@@ -197,7 +197,7 @@ func (c *catalog) evict() {
 	l.rotation.remove(&c.turn)
 	l.part.remove(&c.slot)
 	delete(l.catalogs, c.key)
-	delete(l.withholding, c)
+	delete(l.catalogsWithAssumptions, c)
 	for _, name := range c.subscribed {
 		l.affected[name] = slices.DeleteFunc(l.affected[name], func(o *catalog) bool { return o == c })
 		if len(l.affected[name]) == 0 {
@@ -237,8 +237,8 @@ func (c *catalog) updateSize() {
 	size += c.objects.index.size() + c.objects.pending.size() + c.sources.size()
 	for name, d := range c.databases {
 		size += slotBytes + len(name) + len(d.stamp) + 16*len(d.uses)
-		if d.queried != nil {
-			size += d.queried.Size()
+		if d.searchable != nil {
+			size += d.searchable.Size()
 		}
 		if c.shared.set == nil || d.names != c.shared.set.tables {
 			size += d.names.Size()
@@ -260,12 +260,12 @@ func (c *catalog) publish() {
 type entry struct {
 	result
 
-	slot       lruSlot
-	catalog    *catalog
-	key        string
-	assumption *statement.Module // the summary that applies after Client.Concede; usually nil
-	retryAt    int64             // when to retry a failed lookup, in Unix nanoseconds
-	failures   uint8
+	slot           lruSlot
+	catalog        *catalog
+	key            string
+	assumedSummary *statement.Module // the summary that applies after Client.Concede; usually nil
+	retryAt        int64             // when to retry a failed lookup, in Unix nanoseconds
+	failures       uint8
 }
 
 func (c *catalog) newEntry(key string) *entry {
@@ -348,7 +348,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		for i, n := range nodes {
 			offered[i] = n.analysis
 		}
-		cache.locked(func() { adopted = cache.adopt(c.shared.set, offered) })
+		cache.withLock(func() { adopted = cache.adopt(c.shared.set, offered) })
 	}
 	for _, n := range nodes {
 		key := n.key()
@@ -367,7 +367,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		}
 		e.result = n.result
 		size := 0
-		if c.withhold(e, n) || n.module == nil {
+		if c.withholdAssumption(e, n) || n.module == nil {
 			e.module = nil
 			e.retryAt = now.Add(backoff(firstRetry, int(e.failures), maxRetryDelay)).UnixNano()
 			e.failures = min(e.failures+1, maxDoublings)

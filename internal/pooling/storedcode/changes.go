@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxChanged is how many changes a ChangeSet lists. A larger set stands for whole databases, or all of them.
-	maxChanged = 128
+	// maxChangeSetLen is how many changes a ChangeSet lists. A larger set stands for whole databases, or all of them.
+	maxChangeSetLen = 128
 	// rollbackTime is how long the server is given to roll back the work of a client that has left.
 	rollbackTime = time.Second
 )
@@ -51,12 +51,12 @@ type ChangeSet []Change
 
 // Add adds a change.
 func (s *ChangeSet) Add(c Change) {
-	if len(*s) == maxChanged {
+	if len(*s) == maxChangeSetLen {
 		*s = s.Undone()
 	}
 	switch {
 	case slices.Contains(*s, c):
-	case len(*s) == maxChanged:
+	case len(*s) == maxChangeSetLen:
 		*s = ChangeSet{{Database: AnyDatabase}}
 	default:
 		*s = append(*s, c)
@@ -100,8 +100,8 @@ type pendingDDL struct {
 	changesCode bool // the changes include code, so other sessions may see different definitions
 }
 
-// record announces the code changes made by a request.
-func (k *Client) record(v *statement.Verdict) {
+// announceChanges announces the code changes made by a request.
+func (k *Client) announceChanges(v *statement.Verdict) {
 	if len(v.ChangedDatabases()) == 0 {
 		return
 	}
@@ -134,8 +134,8 @@ func (k *Client) mayHaveChanged(database string) bool {
 	return k.pending != nil && (database == "" || slices.ContainsFunc(k.pending.uncommitted, matches))
 }
 
-// abandon is called when the client's transaction is discarded.
-func (k *Client) abandon() {
+// abandonChanges is called when the client's transaction is discarded.
+func (k *Client) abandonChanges() {
 	if p := k.pending; p != nil && len(p.uncommitted) > 0 {
 		p.uncommitted.Abandon(p.lib.ChangedByClient)
 		k.Concluded(false)

@@ -32,19 +32,19 @@ type database struct {
 	singleUser         bool // the database is offline to all but one session
 	severalSchemas     bool // more than one schema contains code
 	staleDates         bool // ALTER does not update an object's date; see rowStaleDates
-	ddlTriggers        bool
+	hasDDLTriggers     bool
 	unlistedCascades   bool // names omits the tables whose changes cascade, because no write runs code
-	modules            int  // the number of objects in the stamp
+	moduleCount        int  // the number of objects in the stamp
 	defaults           *defaultsStamp
 	listing            *objectListing // set only until source.diff has used it
 	names              *statement.Names
 	namesHash          uint64           // hash of the object names
-	queried            *statement.Names // the objects that a search could find; nil if there are none
+	searchable         *statement.Names // the objects that a search could find; nil if there are none
 	rejection          error            // with noCatalog: the server's error, unless it lacks the catalog views
 
 	// These fields are set only for a database other than the catalog's own (othersearch.go).
 	uses            map[string]statement.BackendUse
-	unsearchedSince uint64 // a number from Cache.versions, taken after the check; 0 if uses is up to date
+	unsearchedSince uint64 // from Cache.lastVersion, taken after the check; 0 if uses is up to date
 }
 
 // gone reports whether none of the database's code can run. d may be nil.
@@ -76,7 +76,7 @@ func (d *database) same(o *database) bool { return d.sameModules(o) && d.default
 
 // sameModules is like same, but ignores column defaults.
 func (d *database) sameModules(o *database) bool {
-	return o != nil && d.ddlTriggers == o.ddlTriggers && o.hasReliableStamp() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables
+	return o != nil && d.hasDDLTriggers == o.hasDDLTriggers && o.hasReliableStamp() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables
 }
 
 // outdatedCopy returns a copy of d that the next check treats as changed.
@@ -105,12 +105,12 @@ type checkOptions struct {
 	routine       bool // the check may end with errDefaultsLocked
 }
 
-// check queries the state of a database, and compares it with old, the result of the previous check
-// or nil. If nothing has changed, check returns the pointer old itself.
+// checkDatabase queries the state of a database, and compares it with old, the result of the previous check
+// or nil. If nothing has changed, it returns the pointer old itself.
 //
 // It normally reads only the stamp (a fingerprint of the code), and reads the object names in a
 // second query if the stamp differs. With likelyChanged, it reads both at once.
-func check(ask queryFunc, name string, old *database, o checkOptions) (*database, error) {
+func checkDatabase(ask queryFunc, name string, old *database, o checkOptions) (*database, error) {
 	d, err := readState(ask, name, old, o)
 	if errors.Is(err, errDefaultsLocked) {
 		return nil, err
@@ -132,7 +132,7 @@ func readState(ask queryFunc, name string, old *database, o checkOptions) (*data
 	if old != nil && !o.likelyChanged && old.status == readable && old.hasReliableStamp() {
 		d, err := readStamp(ask, name, noTables)
 		if err == nil {
-			err = d.readDefaults(ask, name, old)
+			err = d.readActiveDefaults(ask, name, old)
 		}
 		if errors.Is(err, errDefaultsLocked) && !o.routine {
 			return readStamp(ask, name, supersetTables)
@@ -148,9 +148,9 @@ func readState(ask queryFunc, name string, old *database, o checkOptions) (*data
 }
 
 func readStamp(ask queryFunc, name string, list listing) (*database, error) {
-	rows, stamp, err := askFor(ask, stampQuery(name, list), rowStamp)
+	rows, stamp, err := askForRow(ask, stampQuery(name, list), rowStamp)
 	if (list == exactTables || list == indexedTables) && hasNumber(err, errorLockTimeout) {
-		rows, stamp, err = askFor(ask, stampQuery(name, supersetTables), rowStamp)
+		rows, stamp, err = askForRow(ask, stampQuery(name, supersetTables), rowStamp)
 	}
 	if err != nil {
 		return nil, err
@@ -158,13 +158,13 @@ func readStamp(ask queryFunc, name string, list listing) (*database, error) {
 	cascades, _ := findTaggedRow(rows, rowCascadeStamp)
 	d := &database{stamp: stamp, defaults: parseDefaultsStamp(rows)}
 	count, _, _ := strings.Cut(stamp, " ")
-	d.modules, _ = strconv.Atoi(count)
+	d.moduleCount, _ = strconv.Atoi(count)
 	if cascades != "" {
 		d.stamp = cascades + "/" + stamp
 	}
 	_, d.staleDates = findTaggedRow(rows, rowStaleDates)
 	if d.staleDates {
-		_, texts, err := askFor(ask, textStampQuery(name), rowTextStamp)
+		_, texts, err := askForRow(ask, textStampQuery(name), rowTextStamp)
 		if err != nil {
 			return nil, err
 		}
@@ -177,10 +177,10 @@ func readStamp(ask queryFunc, name string, list listing) (*database, error) {
 	_, d.severalSchemas = findTaggedRow(rows, rowSchemas)
 	_, d.hasTriggers = findTaggedRow(rows, rowTriggers)
 	_, triggers := findTaggedRow(rows, rowTable)
-	if queried := taggedRows(rows, rowQueried); queried != nil {
-		d.queried = statement.NewNames(queried, nil)
+	if queried := taggedRows(rows, rowSearchable); queried != nil {
+		d.searchable = statement.NewNames(queried, nil)
 	}
-	_, d.ddlTriggers = findTaggedRow(rows, rowDDLTriggers)
+	_, d.hasDDLTriggers = findTaggedRow(rows, rowDDLTriggers)
 	d.unlistedCascades = cascades != "" && !triggers
 	if !d.staleDates && !d.undated() {
 		d.listing = parseListing(rows)
@@ -194,7 +194,7 @@ func readStamp(ask queryFunc, name string, list listing) (*database, error) {
 		}
 	}
 	d.names = statement.NewNames(tables, nil)
-	if _, ignores := findTaggedRow(rows, rowNoAccents); ignores {
+	if _, ignores := findTaggedRow(rows, rowIgnoresAccents); ignores {
 		d.names = d.names.IgnoringAccents()
 	}
 	if !d.seesAllTables {

@@ -19,16 +19,16 @@ const maxStages = 16
 // Client gives one client's requests access to stored code, and implements statement.Code. It
 // belongs to one goroutine at a time. The zero value is ready for Begin.
 type Client struct {
-	view    *View
-	event   uint64        // the last change event before the current request
-	version uint64        // the catalog's version when the current request was analyzed
-	begun   time.Duration // when the current request was last analyzed, since clockStart
-	counted bool          // the client is included in view.clients
+	view       *View
+	event      uint64        // the last change event before the current request
+	version    uint64        // the catalog's version when the current request was analyzed
+	analyzedAt time.Duration // when the current request was last analyzed, since clockStart
+	counted    bool          // the client is included in view.clients
 	// callsUnsearched means that the current request names code in another database, whose searches are due.
 	callsUnsearched bool
 	pending         *pendingDDL // nil unless the client has pending DDL
 	holder          *holder     // nil unless the client keeps its connection until code is read
-	hidden          *[]Call     // the current request's calls to unreadable code; usually nil
+	hiddenCalls     *[]Call     // the current request's calls to unreadable code; usually nil
 }
 
 // Begin prepares the analysis of a request. It selects the View for the given Place, and notes the
@@ -52,8 +52,8 @@ func (k *Client) Begin(l *Library, at Place, login Login) {
 		k.counted = true
 		k.view.clients.Add(1)
 	}
-	k.hidden, k.callsUnsearched = nil, false
-	k.begun = time.Since(clockStart)
+	k.hiddenCalls, k.callsUnsearched = nil, false
+	k.analyzedAt = time.Since(clockStart)
 	k.event, k.version = l.events.Load(), k.view.current.Load().version.Load()
 }
 
@@ -74,7 +74,7 @@ func (k *Client) Close() {
 func (k *Client) Reset(endsTransaction bool) {
 	k.Unfollow()
 	if endsTransaction {
-		k.abandon()
+		k.abandonChanges()
 	}
 }
 
@@ -152,7 +152,7 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 		l.mode = k.footprintsToAwait(footprint)
 	}
 	if l.mode != requestNothing {
-		l.read = k.newRead(k.event)
+		l.read = k.newNameRead(k.event)
 		l.footprint = *footprint
 	}
 	if c := k.view.current.Load(); len(refs) == 0 && c.validAt(k.event) && !c.mayAwaitSearch() {
@@ -236,7 +236,7 @@ type Lookup struct {
 
 	// The request's names, if it also waits for footprints.
 	footprint readonly.Footprint
-	read      read
+	read      nameRead
 	mode      requestMode
 }
 

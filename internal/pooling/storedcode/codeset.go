@@ -259,7 +259,7 @@ func (c *catalog) share(m *manifest, proven bool) {
 		offered = append(offered, e.analysis)
 	}
 	var adopted map[*analysis]bool
-	cache.locked(func() {
+	cache.withLock(func() {
 		s := cache.sets[key]
 		if s == nil {
 			s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.commonCodeKey])

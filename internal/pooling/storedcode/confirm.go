@@ -12,19 +12,19 @@ import (
 // Each condition has its own scope, so that the server compiles one text for all names. A condition that
 // raises an error stays unconfirmed.
 func Confirmation(conditions ...Query) string {
-	const count = readonly.Unconfirmed
+	const counter = readonly.Unconfirmed
 	if len(conditions) == 0 {
 		return ""
 	}
 	var calls []string
 	for _, q := range conditions {
-		declarations, values := parameters(q.Params)
-		text := "SET XACT_ABORT OFF SET LOCK_TIMEOUT 100 IF " + q.Text + " SET " + count + " = " + count + " - 1"
-		calls = append(calls, executeSQL(text, append(declarations, count+" int OUTPUT"), append(values, count+" OUTPUT")))
+		declarations, values := declareParams(q.Params)
+		text := "SET XACT_ABORT OFF SET LOCK_TIMEOUT 100 IF " + q.Text + " SET " + counter + " = " + counter + " - 1"
+		calls = append(calls, executeSQLCall(text, append(declarations, counter+" int OUTPUT"), append(values, counter+" OUTPUT")))
 	}
 	slices.Sort(calls)
 	calls = slices.Compact(calls)
-	return "DECLARE " + count + " int SET " + count + " = " + strconv.Itoa(len(calls)) + " " + strings.Join(calls, " ")
+	return "DECLARE " + counter + " int SET " + counter + " = " + strconv.Itoa(len(calls)) + " " + strings.Join(calls, " ")
 }
 
 // callCondition is true if a name means the procedure o, unchanged. The procedure must be in the first
@@ -33,7 +33,7 @@ func Confirmation(conditions ...Query) string {
 func callCondition(name readonly.Object, o *footprint) (q Query) {
 	id, schemaID := "CAST("+q.param(o.id)+" AS int)", "CAST("+q.param(o.schemaID)+" AS int)"
 	q.Text = "EXISTS (SELECT 1 FROM " + bracket(name.Database) + ".sys.objects o WITH (NOLOCK) WHERE o.object_id = " + id + " AND o.schema_id = " + schemaID +
-		" AND o.name = " + q.param(name.Name) + " AND " + modifyDate + " = " + q.param(o.date) + " AND NOT " + onBabelfish + ")"
+		" AND o.name = " + q.param(name.Name) + " AND " + modifyDateExpr + " = " + q.param(o.date) + " AND NOT " + onBabelfish + ")"
 	if name.Schema == "" {
 		q.Text += " AND DB_ID() = DB_ID(" + literal(name.Database) + ") AND SCHEMA_ID() = " + schemaID
 	}
@@ -51,7 +51,7 @@ func tableConditions(database, name string) []Query {
 	}
 	none := "NOT EXISTS (SELECT 1 FROM " + sys + "objects o WITH (NOLOCK) WHERE "
 	return []Query{
-		{Text: seesUsableObjects(sys, id) + " AND " + none + "o.type = 'SP')"},
-		{Text: none + "o.name = @p0 AND " + runsCode(sys) + ")", Params: []string{name}},
+		{Text: nothingHiddenCondition(sys, id) + " AND " + none + "o.type = 'SP')"},
+		{Text: none + "o.name = @p0 AND " + runsCodeCondition(sys) + ")", Params: []string{name}},
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 const (
 	rowDefaults       = 'D' // a fingerprint of all column defaults
-	rowActiveDefaults = 'A' // a fingerprint of those for which activeDefault is true
+	rowActiveDefaults = 'A' // a fingerprint of those for which activeDefaultCondition is true
 )
 
 // lockedDefaultsGrace is how long routine checks may leave out column defaults because one is locked.
@@ -24,17 +24,19 @@ const lockedDefaultsGrace = time.Minute
 // errDefaultsLocked means that nothing has changed, except perhaps a column default.
 var errDefaultsLocked = errors.New("a column default is locked")
 
-// activeDefault returns a SQL condition that is true for a default k that may depend on the backend, or
+// activeDefaultCondition returns a SQL condition that is true for a default k that may depend on the backend, or
 // call a user-defined function.
-func activeDefault() string { return "(" + sessionDefault() + " OR " + callsFunction + ")" }
+func activeDefaultCondition() string {
+	return "(" + sessionDefault() + " OR " + callsFunctionCondition + ")"
+}
 
-func defaultsSelect(tag, sys, view, condition string) string {
+func defaultsChecksumSelect(tag, sys, view, condition string) string {
 	sum := sumOfHashes("k.object_id", "CONVERT(nvarchar(30), k.modify_date, 126)", "p.schema_id", "p.name"+collateBinary)
 	return "SELECT CONCAT(" + literal(tag) + ", COUNT(1), N' ', " + sum + ") FROM " + sys + view + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id WHERE " + condition
 }
 
 func activeDefaultsSelect(sys string) string {
-	return defaultsSelect(string(rowActiveDefaults), sys, ".default_constraints", activeDefault())
+	return defaultsChecksumSelect(string(rowActiveDefaults), sys, ".default_constraints", activeDefaultCondition())
 }
 
 func activeDefaultsQuery(database string) Query {
@@ -72,12 +74,12 @@ func (s *defaultsStamp) advance(later *defaultsStamp) {
 	}
 }
 
-// readDefaults reads the fingerprint of the active defaults, if d differs from old only in its defaults.
-func (d *database) readDefaults(ask queryFunc, name string, old *database) error {
+// readActiveDefaults reads the fingerprint of the active defaults, if d differs from old only in its defaults.
+func (d *database) readActiveDefaults(ask queryFunc, name string, old *database) error {
 	if !d.sameModules(old) || d.defaults.same(old.defaults) {
 		return nil
 	}
-	_, active, err := askFor(ask, activeDefaultsQuery(name), rowActiveDefaults)
+	_, active, err := askForRow(ask, activeDefaultsQuery(name), rowActiveDefaults)
 	if hasNumber(err, errorLockTimeout) {
 		return errDefaultsLocked
 	}

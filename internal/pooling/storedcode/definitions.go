@@ -31,27 +31,27 @@ func definitionsQuery(database string, batch []*node, policies bool, part lookup
 	query := Query{Kind: roundtrip.CatalogDefinitions}
 	q := definitionSelects{sys: bracket(database) + ".sys.", batch: batch, policies: policies, part: part}
 	for _, n := range batch {
-		q.params = append(q.params, n.params(&query))
+		q.params = append(q.params, n.bindParams(&query))
 	}
 	switch batch[0].scope {
 	case inSystemCode:
-		query.Kind, q.all = roundtrip.CatalogSystem, "all_"
+		query.Kind, q.viewPrefix = roundtrip.CatalogSystem, "all_"
 	case inMaster:
 		query.Kind = roundtrip.CatalogMaster
 	}
 	var selects []string
 	switch first := batch[0]; { // the first two kinds of lookups are not mixed with others
 	case first.kind == queryFootprints:
-		selects = append(q.sources(), usableSelect(database))
+		selects = append(q.sourceSelects(), nothingHiddenSelect(database))
 	case first.kind == querySummary:
 		q.indirect = true
-		selects = append(q.sources(), q.defaults())
+		selects = append(q.sourceSelects(), q.columnDefaultsSelect())
 	case slices.ContainsFunc(batch, func(n *node) bool { return !n.indirect() }):
-		selects = append(selects, q.objects("o", "", "('P', 'PC', 'X', 'RF', 'SN', 'FN', 'FS')"))
+		selects = append(selects, q.objectsSelect("o", "", "('P', 'PC', 'X', 'RF', 'SN', 'FN', 'FS')"))
 	}
 	if slices.ContainsFunc(batch, func(n *node) bool { return n.kind == writeSummary }) {
 		q.indirect = true
-		selects = append(selects, q.writes()...)
+		selects = append(selects, q.writeSelects()...)
 	}
 	query.Text = strings.Join(append(selects, endSelect(database)), unionAll)
 	return query
@@ -59,19 +59,19 @@ func definitionsQuery(database string, batch []*node, policies bool, part lookup
 
 // definitionSelects builds the parts of a definitionsQuery for one kind of lookup.
 type definitionSelects struct {
-	sys, all string // prefixes of the catalog views' names
-	batch    []*node
-	params   []lookupParams // for each node of the batch
-	indirect bool           // the selects are for the lookups of the batch for which lookup.indirect is true
-	policies bool
-	part     lookupPart
+	sys, viewPrefix string // prefixes of the catalog views' names
+	batch           []*node
+	params          []lookupParams // for each node of the batch
+	indirect        bool           // the selects are for the lookups of the batch for which lookup.indirect is true
+	policies        bool
+	part            lookupPart
 }
 
 // lookupParams has the names of the parameters for a lookup's name and schema, where it needs them.
 type lookupParams struct{ name, schema string }
 
-func (l *lookup) params(q *Query) (p lookupParams) {
-	if !l.anyTable() {
+func (l *lookup) bindParams(q *Query) (p lookupParams) {
+	if !l.matchesAnyTable() {
 		p.name = q.param(l.name)
 	}
 	if l.scope == inSchema || l.scope == inDefault {
@@ -80,11 +80,11 @@ func (l *lookup) params(q *Query) (p lookupParams) {
 	return p
 }
 
-// match returns two SQL fragments. The first appends to each row the positions in q.batch of the
+// matchClauses returns two SQL fragments. The first appends to each row the positions in q.batch of the
 // lookups that the row matches; it is empty for a batch of one. The second extends a WHERE clause,
 // to keep only rows that match some lookup. The arguments are the aliases of the catalog views that
 // supply the object name and the schema name.
-func (q definitionSelects) match(object, schema string) (indexes, where string) {
+func (q definitionSelects) matchClauses(object, schema string) (indexes, where string) {
 	var names, conditions []string
 	seeks := true
 	for i, n := range q.batch {
@@ -94,7 +94,7 @@ func (q definitionSelects) match(object, schema string) (indexes, where string) 
 		condition := n.condition(object, schema, q.params[i])
 		conditions = append(conditions, condition)
 		names = append(names, q.params[i].name)
-		seeks = seeks && !n.anyTable()
+		seeks = seeks && !n.matchesAnyTable()
 		if len(q.batch) > 1 {
 			indexes += fmt.Sprintf(", CASE WHEN %s THEN CONCAT(NCHAR(2), %d) END", condition, i)
 		}
@@ -106,67 +106,67 @@ func (q definitionSelects) match(object, schema string) (indexes, where string) 
 	return indexes, q.part.condition(object) + where
 }
 
-func (q definitionSelects) objects(object, join, types string) string {
-	indexes, where := q.match(object, "c")
+func (q definitionSelects) objectsSelect(object, join, types string) string {
+	indexes, where := q.matchClauses(object, "c")
 	return "SELECT CONCAT(o.type" + collateBinary + ", CASE WHEN m.definition IS NULL AND y.base_object_name IS NULL THEN N'0' ELSE N'1' END, c.name" + collateBinary +
-		indexes + q.version() + ", NCHAR(1), m.definition" + collateBinary + ", y.base_object_name" + collateBinary + ")" +
-		" FROM " + q.sys + q.all + "objects o WITH (NOLOCK) JOIN " + q.sys + "schemas c ON c.schema_id = o.schema_id" + join +
-		" LEFT JOIN " + q.sys + q.all + "sql_modules m ON m.object_id = o.object_id LEFT JOIN " + q.sys + "synonyms y ON y.object_id = o.object_id" +
+		indexes + q.versionColumns() + ", NCHAR(1), m.definition" + collateBinary + ", y.base_object_name" + collateBinary + ")" +
+		" FROM " + q.sys + q.viewPrefix + "objects o WITH (NOLOCK) JOIN " + q.sys + "schemas c ON c.schema_id = o.schema_id" + join +
+		" LEFT JOIN " + q.sys + q.viewPrefix + "sql_modules m ON m.object_id = o.object_id LEFT JOIN " + q.sys + "synonyms y ON y.object_id = o.object_id" +
 		" WHERE o.type IN " + types + where
 }
 
-// version extends a row by definition.version.
-func (q definitionSelects) version() string {
+// versionColumns extends a row by definition.version.
+func (q definitionSelects) versionColumns() string {
 	if q.indirect && q.batch[0].kind != querySummary {
 		return ""
 	}
-	return ", NCHAR(3), o.object_id, N' ', o.schema_id, N' ', " + modifyDate + ", N' ', CONVERT(nvarchar(30), GETDATE(), 126)"
+	return ", NCHAR(3), o.object_id, N' ', o.schema_id, N' ', " + modifyDateExpr + ", N' ', CONVERT(nvarchar(30), GETDATE(), 126)"
 }
 
-// sources returns the selects for all code that reading an object may run.
-func (q definitionSelects) sources() []string {
-	indexes, where := q.match("o", "c")
+// sourceSelects returns the selects for all code that reading an object may run.
+func (q definitionSelects) sourceSelects() []string {
+	indexes, where := q.matchClauses("o", "c")
 	expressions := func(text, join string) string {
-		return "SELECT CONCAT(o.type" + collateBinary + ", N'1', c.name" + collateBinary + indexes + q.version() + ", NCHAR(1), " + text + collateBinary + ")" +
+		return "SELECT CONCAT(o.type" + collateBinary + ", N'1', c.name" + collateBinary + indexes + q.versionColumns() + ", NCHAR(1), " + text + collateBinary + ")" +
 			" FROM " + q.sys + "objects o WITH (NOLOCK) JOIN " + q.sys + "schemas c ON c.schema_id = o.schema_id" + join + " WHERE 1 = 1" + where
 	}
-	selects := []string{q.objects("o", "", sourceTypes), expressions("k.definition", " JOIN "+q.sys+"computed_columns k ON k.object_id = o.object_id")}
+	selects := []string{q.objectsSelect("o", "", sourceTypes), expressions("k.definition", " JOIN "+q.sys+"computed_columns k ON k.object_id = o.object_id")}
 	if q.policies {
 		selects = append(selects, expressions("k.predicate_definition", predicatesJoin(q.sys)))
 	}
 	return selects
 }
 
-// writes returns the selects for all code that a write to a table may run.
-func (q definitionSelects) writes() []string {
+// writeSelects returns the selects for all code that a write to a table may run.
+func (q definitionSelects) writeSelects() []string {
 	sys := q.sys
-	indexes, where := q.match("p", "d")
+	indexes, where := q.matchClauses("p", "d")
 	return []string{
-		q.objects("p", " JOIN "+sys+"objects p ON p.object_id = o.parent_object_id", "('TR', 'TA')"), // a trigger has its table's schema
-		q.objects("o", "", "('V', 'SN')"),
+		q.objectsSelect("p", " JOIN "+sys+"objects p ON p.object_id = o.parent_object_id", "('TR', 'TA')"), // a trigger has its table's schema
+		q.objectsSelect("o", "", "('V', 'SN')"),
 		"SELECT CONCAT(N'FK1', c.name" + collateBinary + indexes + ", NCHAR(1), o.name" + collateBinary + ") FROM " + sys + "foreign_keys f" +
 			" JOIN " + sys + "objects o ON o.object_id = f.parent_object_id JOIN " + sys + "schemas c ON c.schema_id = o.schema_id" +
 			" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
-			" WHERE " + cascading + where,
-		q.defaults(),
+			" WHERE " + cascadeCondition + where,
+		q.columnDefaultsSelect(),
 	}
 }
 
-// defaults returns the select for the column defaults of a table.
-func (q definitionSelects) defaults() string {
+// columnDefaultsSelect returns the select for the column defaults of a table.
+func (q definitionSelects) columnDefaultsSelect() string {
 	sys := q.sys
-	indexes, where := q.match("p", "d")
+	indexes, where := q.matchClauses("p", "d")
 	return "SELECT CONCAT(N'D 1', d.name" + collateBinary + indexes + ", NCHAR(1), k.definition" + collateBinary + ") FROM " + sys + "default_constraints k" +
 		" JOIN " + sys + "objects p ON p.object_id = k.parent_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
 		" WHERE 1 = 1" + where // a condition on the text could wait for the lock of another table's default
 }
 
-func (l *lookup) anyTable() bool { return l.kind == writeSummary && l.name == statement.AnyName }
+func (l *lookup) matchesAnyTable() bool { return l.kind == writeSummary && l.name == statement.AnyName }
 
 // condition returns the SQL condition for the rows of a catalog view that match the lookup.
 func (l *lookup) condition(object, schema string, p lookupParams) string {
 	c := object + ".name = " + p.name
-	if l.anyTable() {
+	if l.matchesAnyTable() {
 		c = "1 = 1"
 	}
 	switch l.scope {
@@ -188,7 +188,7 @@ func (l *lookup) condition(object, schema string, p lookupParams) string {
 func parseDefinitions(rows []string, n int) (found [][]definition, ok bool) {
 	found = make([][]definition, n)
 	for _, row := range rows {
-		if row != "" && row[0] == rowEnd || row == string(rowUsable) {
+		if row != "" && row[0] == rowEnd || row == string(rowNothingHidden) {
 			continue
 		}
 		head, text, ok := strings.Cut(row, "\x01")

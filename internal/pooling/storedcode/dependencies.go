@@ -10,9 +10,11 @@ import (
 // objectKey is the hashed name of an object in a catalog's own database. A part that is 0 matches any.
 type objectKey struct{ schema, name uint32 }
 
-func newObjectKey(schema, name string) objectKey { return objectKey{partHash(schema), partHash(name)} }
+func newObjectKey(schema, name string) objectKey {
+	return objectKey{namePartHash(schema), namePartHash(name)}
+}
 
-func partHash(part string) uint32 {
+func namePartHash(part string) uint32 {
 	if part == "" || part == statement.AnyName || !printableASCII(part) { // only the server can compare non-ASCII names
 		return 0
 	}

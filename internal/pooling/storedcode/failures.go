@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxFailed bounds the failed lookups that a catalog repeats without being asked.
-const maxFailed = maxBatch
+// maxFailedLookups bounds the failed lookups that a catalog repeats without being asked.
+const maxFailedLookups = maxBatch
 
 // failures tracks a catalog's lookups whose result is codeUnknown. Unlike their cache entries, it survives
 // changes and evictions, so the problem is reported continuously. The library's lock guards it.
@@ -15,8 +15,8 @@ type failures struct {
 	problem *Problem // the latest cause; nil if there are no lookups
 	retryAt time.Time
 
-	answered lookupKind // the kinds of lookups that the server has ever answered
-	conceded bool       // Client.Concede has applied withheld summaries
+	answeredKinds lookupKind // the kinds of lookups that the server has ever answered
+	conceded      bool       // Client.Concede has applied withheld summaries
 }
 
 // record notes the result of a lookup. cause may be nil.
@@ -25,7 +25,7 @@ func (f *failures) record(l lookup, k knowledge, cause *Problem, now time.Time) 
 	if k == codeUnknown && cause != nil {
 		f.problem = cause
 	}
-	if k == codeUnknown && f.problem != nil && len(f.lookups) < maxFailed {
+	if k == codeUnknown && f.problem != nil && len(f.lookups) < maxFailedLookups {
 		f.lookups = append(f.lookups, l)
 		f.retryAt = now.Add(maxRetryDelay)
 	}
@@ -52,7 +52,7 @@ func (g *graphRead) markTriggerUnknown(n *node) {
 // retryFailed repeats failed lookups until one fails again, so that a problem ends even if no client
 // needs the code.
 func (s source) retryFailed() error {
-	for range maxFailed {
+	for range maxFailedLookups {
 		due := s.catalog.nextFailed(time.Now())
 		if due == nil {
 			break
@@ -74,15 +74,15 @@ func (c *catalog) nextFailed(now time.Time) []lookup {
 	return []lookup{f.lookups[0]}
 }
 
-// withhold keeps the summary of n from requests until Client.Concede, if the summary assumes that code
+// withholdAssumption keeps the summary of n from requests until Client.Concede, if the summary assumes that code
 // whose lookup failed leaves no state. It reports whether it did. The caller holds the library's lock.
-func (c *catalog) withhold(e *entry, n *node) bool {
-	e.assumption = nil
+func (c *catalog) withholdAssumption(e *entry, n *node) bool {
+	e.assumedSummary = nil
 	if !n.assumed || n.module == nil || c.failures.conceded {
 		return false
 	}
-	e.assumption = n.module
-	c.lib.withholding[c] = struct{}{}
+	e.assumedSummary = n.module
+	c.lib.catalogsWithAssumptions[c] = struct{}{}
 	return true
 }
 
@@ -97,17 +97,17 @@ func (k *Client) Concede() {
 
 func (l *Library) concede() (changed bool) {
 	defer l.lock()()
-	for c := range l.withholding {
+	for c := range l.catalogsWithAssumptions {
 		for _, e := range c.entries {
-			if e.assumption != nil {
-				e.module = e.assumption
-				e.assumption = nil
+			if e.assumedSummary != nil {
+				e.module = e.assumedSummary
+				e.assumedSummary = nil
 				c.failures.conceded = true
 				changed = true
 			}
 		}
 	}
-	clear(l.withholding)
+	clear(l.catalogsWithAssumptions)
 	if b := l.login.Load(); changed && b != nil && b.rejected() {
 		b.conceded.Store(true) // each login has its own catalog, and must not cause the same wait again
 	}

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// clockTick exceeds the resolution of the server's dates.
-const clockTick = 20 * time.Millisecond
+// dateResolution is an upper bound on the resolution of the server's dates.
+const dateResolution = 20 * time.Millisecond
 
 // footprints is the result of a lookup for an idle transaction: the footprint of each object that
 // one name may mean. Unlike a summary, it has IDs and dates, so databases never share it. It is immutable.
@@ -30,8 +30,8 @@ type footprint struct {
 
 	obstacle readonly.Obstacle
 	uses     []readonly.Object
-	// otherUser means that the module, or a part of it, may run as another user than its caller.
-	otherUser bool
+	// impersonates means that the module, or a part of it, may run as another user than its caller.
+	impersonates bool
 }
 
 // size accepts a nil f.
@@ -60,7 +60,7 @@ func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []st
 				kind = queryFootprints
 			}
 			n = &node{lookup: lookup{kind: kind, scope: n.scope, schema: n.schema, name: n.name}}
-			g.derived = append(g.derived, n)
+			g.derivedFootprints = append(g.derivedFootprints, n)
 		}
 		n.fetched = true
 		if hidden {
@@ -92,13 +92,13 @@ func newFootprints(found []definition, called bool, sent time.Time) *footprints 
 		modified, badDate := time.Parse(layout, fields[2])
 		serverTime, badTime := time.Parse(layout, fields[3])
 		age := serverTime.Sub(modified)
-		if badDate != nil || badTime != nil || age < clockTick && -age < received.Sub(sent)+clockTick {
+		if badDate != nil || badTime != nil || age < dateResolution && -age < received.Sub(sent)+dateResolution {
 			return nil
 		}
 		o := footprint{kind: d.kind, schema: d.schema, id: fields[0], schemaID: fields[1], date: fields[2], modifiedBefore: received}
 		if age > 0 { // a restored database may have dates in the future
-			o.modifiedAfter = sent.Add(-age).Add(-clockTick)
-			o.modifiedBefore = received.Add(-age).Add(clockTick)
+			o.modifiedAfter = sent.Add(-age).Add(-dateResolution)
+			o.modifiedBefore = received.Add(-age).Add(dateResolution)
 		}
 		o.analyze(d.text, called)
 		f.objects = append(f.objects, o)
@@ -125,7 +125,7 @@ func (o *footprint) analyze(text string, called bool) {
 		f.Note(readonly.OtherStatement)
 	}
 	o.obstacle = f.Obstacle
-	o.otherUser = f.Impersonates
+	o.impersonates = f.Impersonates
 	o.uses = slices.Collect(f.Objects())
 	for i, name := range o.uses {
 		if name.Schema == "" && (o.kind == "SN" || name.Database != "") { // the schema depends on the executing user

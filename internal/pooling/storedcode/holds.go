@@ -29,7 +29,7 @@ type holder struct {
 	calls       []Call         // never modified, because workers read it without the lock
 	databases   []string       // the databases that contain the called code
 	unread      bool           // the client has an unread-code pin
-	mark        *coderisk.Mark // the mark of the client's lease; may be nil
+	mark        *coderisk.Mark // shows the unread-code pin to the governor; may be nil
 	since       time.Time
 	attemptDone <-chan struct{} // closed when the attempt to read the code ends
 	wake        func()          // wakes the client; nil until its request has run
@@ -161,7 +161,7 @@ func (k *Client) FollowReads(r *Reads, wake func()) (reading bool) {
 		return false
 	}
 	s := r.set
-	next := holder{view: k.view, databases: s.unread, attemptDone: s.attempt.done, wake: wake}
+	next := holder{view: k.view, databases: s.unreadDatabases, attemptDone: s.attempt.done, wake: wake}
 	select {
 	case <-s.attempt.done:
 		s.attempt = progress{} // an attempt that has ended wakes the client only once

@@ -17,12 +17,12 @@ type moment struct {
 
 func (l *Library) now() moment { return moment{l.events.Load(), time.Now()} }
 
-// includes reports whether a query that began after the event "read" has seen the catalog's changes up to
+// coversChanges reports whether a query that began after the event "read" has seen the catalog's changes up to
 // the event "use". Later changes are concurrent with the request and are ignored; otherwise frequent DDL
 // would keep a request waiting.
-func (c *catalog) includes(read, use uint64) bool { return read >= min(c.changedAt.Load(), use) }
+func (c *catalog) coversChanges(read, use uint64) bool { return read >= min(c.changedAt.Load(), use) }
 
-// fresh reports whether a result that checks cannot confirm may be used at the given moment.
-func (c *catalog) fresh(read, use moment, maxAge time.Duration) bool {
-	return c.includes(read.event, use.event) && use.at.Sub(read.at) < maxAge
+// isFresh reports whether a result that checks cannot confirm may be used at the given moment.
+func (c *catalog) isFresh(read, use moment, maxAge time.Duration) bool {
+	return c.coversChanges(read.event, use.event) && use.at.Sub(read.at) < maxAge
 }

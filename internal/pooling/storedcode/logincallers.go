@@ -16,10 +16,10 @@ import (
 // The server can only find the word, so the matching definitions are read until one really has a call.
 // A definition beyond these limits is assumed to have one.
 const (
-	maxCandidates   = 10_000 // applies to modules and to column defaults separately
-	maxCallerPages  = 16
-	firstCallerPage = 64 << 10 // bytes; usually the first definition decides
-	maxCallerPage   = MaxResponse / 2
+	maxCandidates        = 10_000 // applies to modules and to column defaults separately
+	maxCallerPages       = 16
+	firstCallerPageBytes = 64 << 10 // bytes; usually the first definition decides
+	maxCallerPageBytes   = MaxResponse / 2
 )
 
 // A LoginCaller is stored code that calls a function such as HOST_NAME().
@@ -31,7 +31,7 @@ type LoginCaller struct {
 }
 
 // Function returns the usual function for the value, such as "HOST_NAME()".
-func (c LoginCaller) Function() string { return strings.ToUpper(callsOf(c.Value)[0]) + ")" }
+func (c LoginCaller) Function() string { return strings.ToUpper(callPatterns(c.Value)[0]) + ")" }
 
 // LoginCallers names one calling module for each value in each cached database. The result is
 // ordered by database.
@@ -59,13 +59,13 @@ func (l *Library) LoginCallers() []LoginCaller {
 
 var searchedValues = [...]statement.LoginValues{statement.LoginHostName, statement.LoginAppName, statement.LoginProcessID}
 
-func callsOf(value statement.LoginValues) []string {
+func callPatterns(value statement.LoginValues) []string {
 	return slices.DeleteFunc(slices.Clone(statement.LoginValueCalls), func(call string) bool { return statement.LoginValueOf(call) != value })
 }
 
-// calledIn returns the values whose functions a definition calls. A call in quotes counts, because it may
+// loginValuesCalledIn returns the values whose functions a definition calls. A call in quotes counts, because it may
 // be part of dynamic SQL.
-func calledIn(definition string) (called statement.LoginValues) {
+func loginValuesCalledIn(definition string) (called statement.LoginValues) {
 	var word []byte
 	s := statement.NewScanner(utf16Of(definition))
 	for s.Next() {
@@ -73,19 +73,19 @@ func calledIn(definition string) (called statement.LoginValues) {
 		case s.Is('('):
 			called |= statement.LoginValueOf(tds.DecodeUTF16(word))
 		case quoted != nil:
-			called |= mentionedIn(tds.DecodeUTF16(quoted))
+			called |= loginValuesMentionedIn(tds.DecodeUTF16(quoted))
 		case s.Word() == nil && s.Name() != nil: // double quotes may delimit a string
-			called |= mentionedIn(tds.DecodeUTF16(s.Name()))
+			called |= loginValuesMentionedIn(tds.DecodeUTF16(s.Name()))
 		}
 		word = s.Word()
 	}
 	if !s.Clear() {
-		called |= mentionedIn(definition)
+		called |= loginValuesMentionedIn(definition)
 	}
 	return called
 }
 
-func mentionedIn(text string) (values statement.LoginValues) {
+func loginValuesMentionedIn(text string) (values statement.LoginValues) {
 	text = strings.ToLower(text)
 	for _, call := range statement.LoginValueCalls {
 		if strings.Contains(text, call) {
@@ -98,21 +98,21 @@ func mentionedIn(text string) (values statement.LoginValues) {
 // addCaller records a module as the caller of each of the values that has no caller yet.
 func (f *findings) addCaller(module string, values statement.LoginValues) {
 	for _, value := range searchedValues {
-		if values&value&^f.login == 0 {
+		if values&value&^f.loginValues == 0 {
 			continue
 		}
 		if f.callers == nil {
 			f.callers = map[statement.LoginValues]string{}
 		}
 		f.callers[value] = strings.Clone(module)
-		f.login |= value
+		f.loginValues |= value
 	}
 }
 
 // findCallers decides which of the mentioned values are really called.
 func (f *findings) findCallers(ask queryFunc, database string, mentioned statement.LoginValues) error {
 	for _, value := range searchedValues {
-		if mentioned&value&^f.login == 0 {
+		if mentioned&value&^f.loginValues == 0 {
 			continue
 		}
 		module, found, err := callerSearch{database, value}.run(ask)
@@ -145,8 +145,8 @@ func (s callerSearch) run(ask queryFunc) (module string, found bool, err error) 
 		return "", false, err
 	}
 	left, complete := parseCandidates(rows)
-	for pages, budget := 0, firstCallerPage; len(left) > 0; pages++ {
-		if pages == maxCallerPages || left[0].bytes > maxCallerPage {
+	for pages, budget := 0, firstCallerPageBytes; len(left) > 0; pages++ {
+		if pages == maxCallerPages || left[0].bytes > maxCallerPageBytes {
 			return left[0].name, true, nil
 		}
 		page := firstPage(left, budget)
@@ -160,12 +160,12 @@ func (s callerSearch) run(ask queryFunc) (module string, found bool, err error) 
 			texts[id] = text
 		}
 		for _, c := range page {
-			if text := texts[string(rowCandidate)+strconv.Itoa(c.id)]; text == "" || calledIn(text)&s.value != 0 {
+			if text := texts[string(rowCandidate)+strconv.Itoa(c.id)]; text == "" || loginValuesCalledIn(text)&s.value != 0 {
 				return c.name, true, nil
 			}
 		}
 		left = left[len(page):]
-		budget = min(8*budget, maxCallerPage)
+		budget = min(8*budget, maxCallerPageBytes)
 	}
 	return "", !complete, nil
 }
@@ -217,7 +217,7 @@ func (s callerSearch) selects(columns, condition string) string {
 	from := func(view, named string) string {
 		return "SELECT TOP " + strconv.Itoa(maxCandidates) + " CONCAT(N'i', m.object_id, " + columns + ") FROM " + sys + view +
 			" m LEFT JOIN " + sys + "objects o ON o.object_id = m." + named +
-			" WHERE " + condition + containsAny("m.definition", expressions(callsOf(s.value), literal)...) + unionAll
+			" WHERE " + condition + containsAny("m.definition", expressions(callPatterns(s.value), literal)...) + unionAll
 	}
 	return from("sql_modules", "object_id") + from("default_constraints", "parent_object_id") + "SELECT N'.'"
 }

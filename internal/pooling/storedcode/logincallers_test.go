@@ -14,7 +14,7 @@ func TestOnlyCallsOfLoginFunctionsCount(t *testing.T) {
 	e := newEmulator(t, "CREATE VIEW v AS SELECT 1 a /* HOST_NAME() /* nested */ HOST_ID() */",
 		"CREATE FUNCTION short_host_name() RETURNS int AS BEGIN RETURN 1 END")
 	for i := range 4 { // more than one page
-		e.exec(fmt.Sprintf("CREATE PROC p%d AS -- it's not HOST_NAME() or APP_NAME()%s\nRETURN", i, strings.Repeat(".", firstCallerPage/4)))
+		e.exec(fmt.Sprintf("CREATE PROC p%d AS -- it's not HOST_NAME() or APP_NAME()%s\nRETURN", i, strings.Repeat(".", firstCallerPageBytes/4)))
 	}
 	for _, step := range [][2]string{
 		{"SELECT 1", "map[]"},
@@ -34,7 +34,7 @@ func TestOnlyCallsOfLoginFunctionsCount(t *testing.T) {
 func TestUnreadCandidatesCountAsCallers(t *testing.T) {
 	many := []string{"."}
 	for id := range 10 * maxCallerPages {
-		many = append(many, fmt.Sprintf("i%d %d p", id, maxCallerPage))
+		many = append(many, fmt.Sprintf("i%d %d p", id, maxCallerPageBytes))
 	}
 	for name, tt := range map[string]struct {
 		list    []string
@@ -57,8 +57,8 @@ func TestUnreadCandidatesCountAsCallers(t *testing.T) {
 			}
 			return []string{"i" + q.Params[0] + "\x01-- HOST_NAME()", "."}, nil
 		}, "db", statement.LoginHostName)
-		if (err != nil) != tt.retries || (f.login == 0) != tt.retries {
-			t.Errorf("%s: values %b, error %v", name, f.login, err)
+		if (err != nil) != tt.retries || (f.loginValues == 0) != tt.retries {
+			t.Errorf("%s: values %b, error %v", name, f.loginValues, err)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func contentOf(found []definition) (sum uint64) {
 // content returns the hash (see contentOf) of all definitions that a lookup finds if case is ignored.
 func (m *manifest) content(l lookup) (sum uint64) {
 	objects := m.objects
-	if !l.anyTable() {
+	if !l.matchesAnyTable() {
 		name := nameHash(l.name)
 		from, _ := slices.BinarySearchFunc(objects, name, func(o manifestEntry, name uint64) int { return cmp.Compare(o.name, name) })
 		objects = objects[from:]
@@ -119,7 +119,7 @@ func manifestSelects(database string) string {
 		row("N'D'", "c.name", "(CASE WHEN "+notTableType+" THEN o.name END)", "c.name", "k.definition") + "default_constraints k" +
 		" LEFT JOIN " + sys + "objects o ON o.object_id = k.parent_object_id LEFT" + inSchema +
 		row("N'FK'", "d.name", "p.name", "c.name", "o.name") + "foreign_keys f JOIN " + sys + "objects o ON o.object_id = f.parent_object_id" + inSchema +
-		" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id WHERE " + cascading
+		" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id WHERE " + cascadeCondition
 }
 
 // digestQuery asks for a rowDigest row: the number of a manifest's rows, and the sum of their hashes. Without
@@ -150,7 +150,7 @@ func worthListing(digest string) bool {
 // readManifest fetches a manifest. It recomputes the digest from the rows, because the
 // code may have changed since the server computed it.
 func readManifest(ask queryFunc, database, salt string) (*manifest, error) {
-	rows, collation, err := askFor(ask, Query{Kind: roundtrip.CatalogDigest, Text: manifestSelects(database)}, rowCollation)
+	rows, collation, err := askForRow(ask, Query{Kind: roundtrip.CatalogDigest, Text: manifestSelects(database)}, rowCollation)
 	if err != nil {
 		return nil, err
 	}

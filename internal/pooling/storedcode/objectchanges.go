@@ -27,12 +27,12 @@ type objectEvent struct {
 
 // objectTracking is a catalog's record of changes to individual objects. It is written under the library's lock.
 type objectTracking struct {
-	pending   pendingChanges
-	unchecked atomic.Bool    // pending is not empty; requests read this without the lock
-	awaited   uint64         // a request waits for a check of the pending changes up to this event
-	index     *objectIndex   // the objects at the last check; may be nil
-	overlap   *searchOverlap // nil if the changes during the last search are not known
-	checkedAt time.Duration  // when the last complete check began, since clockStart
+	pending      pendingChanges
+	unchecked    atomic.Bool    // pending is not empty; requests read this without the lock
+	awaitedEvent uint64         // a request waits for a check of the pending changes up to this event
+	index        *objectIndex   // the objects at the last check; may be nil
+	overlap      *searchOverlap // nil if the changes during the last search are not known
+	checkedAt    time.Duration  // when the last complete check began, since clockStart
 }
 
 func (t *objectTracking) full() bool {
@@ -93,11 +93,11 @@ func (c *catalog) reachOf(change Change) (r reach) {
 // reachOf accepts a nil d.
 func (d *database) reachOf(o statement.ObjectChange, uses map[string]statement.BackendUse) reach {
 	switch {
-	case d == nil, d.status != readable, d.ddlTriggers: // a DDL trigger may change any object
+	case d == nil, d.status != readable, d.hasDDLTriggers: // a DDL trigger may change any object
 		return reachesAll
 	case o.Name == "":
 		return reachesNothing
-	case findings{uses: uses}.mention(newObjectKey("", o.Name)):
+	case findings{uses: uses}.mayInclude(newObjectKey("", o.Name)):
 		return reachesAll
 	case o.Removes && !d.names.Has(utf16Of(o.Name)):
 		return reachesNothing
@@ -107,15 +107,15 @@ func (d *database) reachOf(o statement.ObjectChange, uses map[string]statement.B
 	return reachesDependents
 }
 
-// mention reports whether the findings may include an object.
-func (f findings) mention(k objectKey) bool {
+// mayInclude reports whether the findings may include an object.
+func (f findings) mayInclude(k objectKey) bool {
 	for name := range f.uses {
-		if partHash(name) == k.name {
+		if namePartHash(name) == k.name {
 			return true
 		}
 	}
 	for _, name := range f.callers {
-		if name == "" || partHash(name) == k.name {
+		if name == "" || namePartHash(name) == k.name {
 			return true
 		}
 	}
@@ -135,7 +135,7 @@ func (v *View) awaitsCheck(c *catalog, ref statement.Reference, event uint64) (a
 	if r := c.cached([]byte(l.key())); r.module != nil {
 		return c.objects.pending.affect(r.dependencies, event), true
 	}
-	needsNoLookup := ref.Triggers && listedSummary(n.current, utf16Of(ref.Name), ref.Queried) != nil
+	needsNoLookup := ref.Triggers && summaryFromNames(n.current, utf16Of(ref.Name), ref.Queried) != nil
 	return c.objects.pending.affect(dependencies{}.with(l), event), needsNoLookup
 }
 
@@ -153,11 +153,11 @@ func (v *View) unaffected(c *catalog, triggers bool, name statement.ObjectName, 
 // library's lock.
 func (c *catalog) objectCheckDue() bool {
 	pending := c.objects.pending.events
-	return pending != nil && (pending[0].event <= c.objects.awaited || c.preload.due)
+	return pending != nil && (pending[0].event <= c.objects.awaitedEvent || c.preload.due)
 }
 
-// objectsChecked ends the pending changes up to an event, after the check has published its results.
-func (c *catalog) objectsChecked(event uint64) {
+// markObjectsChecked ends the pending changes up to an event, after the check has published its results.
+func (c *catalog) markObjectsChecked(event uint64) {
 	pending := &c.objects.pending
 	if pending.events == nil {
 		return

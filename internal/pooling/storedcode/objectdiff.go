@@ -15,10 +15,10 @@ const (
 	// Other databases probably have one tenant each, and code sets make their migrations cheaper than an index would.
 	fewDatabases = 16
 	manyModules  = 5000
-	// indexesDivisor limits all indexes to a fraction of the cache.
-	indexesDivisor = 3
-	// maxDiff is how many old and new versions of objects one check handles individually.
-	maxDiff = 2 * maxBatch * maxQueries
+	// indexCacheDivisor limits all indexes to a fraction of the cache.
+	indexCacheDivisor = 3
+	// maxDiffObjects is how many old and new versions of objects one check handles individually.
+	maxDiffObjects = 2 * maxBatch * maxQueries
 )
 
 // wantsIndex reports whether the next check should read an index. The caller holds the library's lock.
@@ -27,7 +27,7 @@ func (c *catalog) wantsIndex() bool {
 	if c.key.private() || own != nil && own.staleDates {
 		return false
 	}
-	return len(c.lib.affected) <= fewDatabases || own != nil && own.modules >= manyModules
+	return len(c.lib.affected) <= fewDatabases || own != nil && own.moduleCount >= manyModules
 }
 
 // setIndex replaces the catalog's index; x may be nil. The caller holds the library's lock.
@@ -54,7 +54,7 @@ func (s source) diff(old, own *database) objectDiff {
 	d := objectDiff{from: c.objects.index}
 	found, searched, sharesCode := c.searchFindings, !c.searchDue.Load(), c.hasSharedCode()
 	unlock()
-	room := cache.Limit()/indexesDivisor - int(cache.indexBytes.Load()) + d.from.size()
+	room := cache.Limit()/indexCacheDivisor - int(cache.indexBytes.Load()) + d.from.size()
 	if listing == nil || listing.count() > maxIndexed || indexBytes(listing.count()) > room {
 		return d
 	}
@@ -62,16 +62,16 @@ func (s source) diff(old, own *database) objectDiff {
 	if d.from != nil {
 		known = d.from.objects
 	}
-	objects, err := listing.complete(s.ask, c.key.Database, known)
+	objects, err := listing.fetchAll(s.ask, c.key.Database, known)
 	if err != nil {
 		return d
 	}
-	index, changed, stable := listing.index(objects, known)
+	index, changed, stable := listing.buildIndex(objects, known)
 	d.to = index
 	if !stable && own.hasReliableStamp() {
 		own.stamp += recentMark
 	}
-	if d.from == nil || sharesCode || len(changed) > maxDiff || !own.sameAnalysisInputs(old) {
+	if d.from == nil || sharesCode || len(changed) > maxDiffObjects || !own.sameAnalysisInputs(old) {
 		return d
 	}
 	d.changed = changed
@@ -85,7 +85,7 @@ type searchOverlap struct{ changed []indexedObject }
 
 // recordDiff is called for each new state of the catalog's own database, under the library's lock.
 func (c *catalog) recordDiff(d objectDiff) {
-	if o := c.objects.overlap; o != nil && d.complete && d.from == c.objects.index && len(o.changed) <= maxDiff {
+	if o := c.objects.overlap; o != nil && d.complete && d.from == c.objects.index && len(o.changed) <= maxDiffObjects {
 		c.objects.overlap = &searchOverlap{slices.Concat(o.changed, d.changed)}
 	} else {
 		c.objects.overlap = nil
@@ -121,7 +121,7 @@ func (c *catalog) hasSharedCode() bool {
 // sameAnalysisInputs reports whether equal definitions have equal summaries and keys in both states. o may be nil.
 func (d *database) sameAnalysisInputs(o *database) bool {
 	return o != nil && d.status == o.status && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables &&
-		d.severalSchemas == o.severalSchemas && d.unlistedCascades == o.unlistedCascades && d.ddlTriggers == o.ddlTriggers
+		d.severalSchemas == o.severalSchemas && d.unlistedCascades == o.unlistedCascades && d.hasDDLTriggers == o.hasDDLTriggers
 }
 
 // changedTextQuery asks for the definitions of up to maxBatch objects. A row is rowProcedure for code that
@@ -147,7 +147,7 @@ func changedTextQuery(database string, ids []int32, denials bool) Query {
 func (s source) findingsStillApply(found findings, changed []indexedObject) bool {
 	var ids []int32
 	for _, o := range changed {
-		if found.mention(o.objectKey) {
+		if found.mayInclude(o.objectKey) {
 			return false
 		}
 		ids = append(ids, o.id)
@@ -160,7 +160,7 @@ func (s source) findingsStillApply(found findings, changed []indexedObject) bool
 		}
 		switch tag, text := row[0], row[1:]; tag {
 		case rowProcedure, rowBackendUse:
-			return calledIn(text)&^found.login != 0 || tag == rowBackendUse && names.BackendUseOf(text) != 0
+			return loginValuesCalledIn(text)&^found.loginValues != 0 || tag == rowBackendUse && names.BackendUseOf(text) != 0
 		case rowLogin:
 			return text != "1"
 		default:
@@ -168,7 +168,7 @@ func (s source) findingsStillApply(found findings, changed []indexedObject) bool
 		}
 	}
 	for batch := range slices.Chunk(slices.Compact(ids), maxBatch) {
-		rows, _, err := askFor(s.ask, changedTextQuery(s.catalog.key.Database, batch, s.reader.bucket == nil), rowEnd)
+		rows, _, err := askForRow(s.ask, changedTextQuery(s.catalog.key.Database, batch, s.reader.bucket == nil), rowEnd)
 		if err != nil || slices.ContainsFunc(rows, adds) {
 			return false
 		}
@@ -180,7 +180,7 @@ func (s source) findingsStillApply(found findings, changed []indexedObject) bool
 // caller holds the library's lock.
 func (c *catalog) applyDiff(own *database, d objectDiff) {
 	c.databases[""] = own
-	c.unshare()
+	c.leaveCodeSet()
 	c.preload.reset()
 	if size, _ := c.lib.pool(); size == 1 {
 		c.preload.due = true
@@ -200,12 +200,12 @@ func (c *catalog) applyDiff(own *database, d objectDiff) {
 	c.advanceVersion()
 }
 
-// unshare leaves the catalog's code set, whose manifest is outdated, but keeps its summaries.
-func (c *catalog) unshare() {
+// leaveCodeSet leaves the catalog's code set, whose manifest is outdated, but keeps its summaries.
+func (c *catalog) leaveCodeSet() {
 	cache := c.lib.cache()
 	var analyses map[string]*analysis
 	if c.shared.current {
-		cache.locked(func() { analyses = maps.Clone(c.shared.set.analyses) })
+		cache.withLock(func() { analyses = maps.Clone(c.shared.set.analyses) })
 	}
 	c.shared.leave(cache)
 	for key, a := range analyses {

@@ -23,11 +23,11 @@ func (o indexedObject) group() uint8 { return uint8(o.id) }
 
 const (
 	indexGroups = 256
-	// firstListing is how many objects the stamp query lists itself.
-	firstListing = 2000
-	// listingPage is how many objects a further query lists. They fit in MaxResponse.
-	listingPage = 12_000
-	maxIndexed  = 500_000
+	// firstListingSize is how many objects the stamp query lists itself.
+	firstListingSize = 2000
+	// listingPageSize is how many objects a further query lists. They fit in MaxResponse.
+	listingPageSize = 12_000
+	maxIndexed      = 500_000
 )
 
 // Rows of an index.
@@ -47,28 +47,28 @@ func (x *objectIndex) size() int {
 	return indexBytes(len(x.objects))
 }
 
-// indexedObjects returns a FROM clause for the objects of an index.
-func indexedObjects(sys string) string {
+// indexFromClause returns a FROM clause for the objects of an index.
+func indexFromClause(sys string) string {
 	// o is the object, p its parent, and the last argument the one whose name a lookup uses.
 	objects := func(from, recent, named string) string {
-		hash := rowHash("o.object_id", "o.schema_id", modifyDate, "o.name"+collateBinary, "p.name"+collateBinary, "c.schema_id", named+".name"+collateBinary)
+		hash := rowHash("o.object_id", "o.schema_id", modifyDateExpr, "o.name"+collateBinary, "p.name"+collateBinary, "c.schema_id", named+".name"+collateBinary)
 		return "SELECT o.object_id AS id, " + hash + " AS code, CONCAT(" + recent + ", NCHAR(1), c.name" + collateBinary + ", NCHAR(1), ISNULL(" + named + ".name, o.name)" + collateBinary + ") AS info" +
 			" FROM " + sys + ".objects o" + from + " LEFT JOIN " + sys + ".objects p ON p.object_id = o.parent_object_id JOIN " + sys + ".schemas c ON c.schema_id = "
 	}
-	return " FROM (" + objects("", "CASE WHEN "+recentDate+" THEN 1 ELSE 0 END", "p") + "o.schema_id WHERE o.type IN " + moduleTypes +
-		unionAll + objects(" JOIN "+sys+".default_constraints k ON k.object_id = o.object_id", "0", "p") + "o.schema_id WHERE " + activeDefault() +
+	return " FROM (" + objects("", "CASE WHEN "+recentDateCondition+" THEN 1 ELSE 0 END", "p") + "o.schema_id WHERE o.type IN " + moduleTypes +
+		unionAll + objects(" JOIN "+sys+".default_constraints k ON k.object_id = o.object_id", "0", "p") + "o.schema_id WHERE " + activeDefaultCondition() +
 		unionAll + objects(" JOIN "+sys+".foreign_keys f ON f.object_id = o.object_id JOIN "+sys+".objects r ON r.object_id = f.referenced_object_id", "0", "r") +
-		"r.schema_id WHERE " + cascading + ") x"
+		"r.schema_id WHERE " + cascadeCondition + ") x"
 }
 
 func listingSelects(sys string, limit int, where string) string {
-	return "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(N'I', id, NCHAR(1), code, NCHAR(1), info)" + collateBinary + indexedObjects(sys) + where + unionAll + "SELECT N'J'"
+	return "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(N'I', id, NCHAR(1), code, NCHAR(1), info)" + collateBinary + indexFromClause(sys) + where + unionAll + "SELECT N'J'"
 }
 
 // indexSelects extends a stamp query with the sums of all groups, and the first objects.
 func indexSelects(sys string) string {
-	return unionAll + "SELECT CONCAT(N'B', id & 255, NCHAR(1), COUNT(1), NCHAR(1), SUM(CAST(code AS bigint)))" + indexedObjects(sys) + " GROUP BY id & 255" +
-		unionAll + listingSelects(sys, firstListing, "")
+	return unionAll + "SELECT CONCAT(N'B', id & 255, NCHAR(1), COUNT(1), NCHAR(1), SUM(CAST(code AS bigint)))" + indexFromClause(sys) + " GROUP BY id & 255" +
+		unionAll + listingSelects(sys, firstListingSize, "")
 }
 
 // listingQuery lists the objects of some groups.
@@ -78,7 +78,7 @@ func listingQuery(database string, groups []int) Query {
 		mask[g] = '1'
 	}
 	q := Query{Kind: roundtrip.CatalogStamp}
-	q.Text = listingSelects(bracket(database)+".sys", listingPage, " WHERE SUBSTRING("+q.param(string(mask))+", (id & 255) + 1, 1) = N'1'")
+	q.Text = listingSelects(bracket(database)+".sys", listingPageSize, " WHERE SUBSTRING("+q.param(string(mask))+", (id & 255) + 1, 1) = N'1'")
 	return q
 }
 
@@ -139,9 +139,9 @@ func sumsOf(objects []indexedObject) (sums [indexGroups]groupSum) {
 	return sums
 }
 
-// complete returns all objects. It copies the groups with unchanged sums from old, and queries the others.
-func (l *objectListing) complete(ask queryFunc, database string, old []indexedObject) ([]indexedObject, error) {
-	if len(l.objects) < firstListing {
+// fetchAll returns all objects. It copies the groups with unchanged sums from old, and queries the others.
+func (l *objectListing) fetchAll(ask queryFunc, database string, old []indexedObject) ([]indexedObject, error) {
+	if len(l.objects) < firstListingSize {
 		return l.objects, nil
 	}
 	objects := slices.DeleteFunc(slices.Clone(old), func(o indexedObject) bool { return o.recent })
@@ -155,7 +155,7 @@ func (l *objectListing) complete(ask queryFunc, database string, old []indexedOb
 		}
 		if want.count > room {
 			pages = append(pages, nil)
-			room = listingPage * 9 / 10 // objects may be added meanwhile
+			room = listingPageSize * 9 / 10 // objects may be added meanwhile
 		}
 		pages[len(pages)-1] = append(pages[len(pages)-1], g)
 		room -= want.count
@@ -166,7 +166,7 @@ func (l *objectListing) complete(ask queryFunc, database string, old []indexedOb
 			return nil, err
 		}
 		page := parseListing(rows)
-		if page == nil || len(page.objects) >= listingPage {
+		if page == nil || len(page.objects) >= listingPageSize {
 			return nil, errIncomplete
 		}
 		objects = append(objects, page.objects...)
@@ -174,10 +174,10 @@ func (l *objectListing) complete(ask queryFunc, database string, old []indexedOb
 	return objects, nil
 }
 
-// index builds an index of objects, which come from complete. It also returns the old and new versions of
-// the objects that differ from old. Unless stable is true, the next check must read the index even if the
-// stamp is equal.
-func (l *objectListing) index(objects, old []indexedObject) (x *objectIndex, changed []indexedObject, stable bool) {
+// buildIndex builds an index of objects, which come from fetchAll. It also returns the old and new
+// versions of the objects that differ from old. Unless stable is true, the next check must read the index
+// even if the stamp is equal.
+func (l *objectListing) buildIndex(objects, old []indexedObject) (x *objectIndex, changed []indexedObject, stable bool) {
 	x = &objectIndex{slices.Clone(objects)}
 	missing := make(map[indexedObject]bool, len(old))
 	for _, o := range old {

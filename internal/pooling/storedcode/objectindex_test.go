@@ -7,17 +7,17 @@ import (
 )
 
 func TestLargeIndexListsOnlyChangedGroups(t *testing.T) {
-	objects := make([]indexedObject, 2*listingPage)
+	objects := make([]indexedObject, 2*listingPageSize)
 	for i := range objects {
 		objects[i] = indexedObject{objectKey: newObjectKey("s", "p"), id: int32(i), hash: int32(-i)}
 	}
 	var known []indexedObject
 	step := func(want string, afterSums func()) {
 		t.Helper()
-		l := &objectListing{sumsOf(objects), objects[:firstListing]}
+		l := &objectListing{sumsOf(objects), objects[:firstListingSize]}
 		afterSums()
 		listed := 0
-		all, err := l.complete(func(q Query) (rows []string, _ error) {
+		all, err := l.fetchAll(func(q Query) (rows []string, _ error) {
 			for _, o := range objects {
 				if q.Params[0][o.group()] == '1' {
 					rows = append(rows, fmt.Sprintf("I%d\x01%d\x010\x01s\x01p", o.id, o.hash))
@@ -26,7 +26,7 @@ func TestLargeIndexListsOnlyChangedGroups(t *testing.T) {
 			listed += len(rows)
 			return append(rows, string(rowIndexEnd)), nil
 		}, "db", known)
-		x, changed, settled := l.index(all, known)
+		x, changed, settled := l.buildIndex(all, known)
 		known = x.objects
 		if got := fmt.Sprint(listed, len(changed), settled); err != nil || got != want || sumsOf(known) != sumsOf(objects) {
 			t.Errorf("listed, changed and settled: %s, want %s: %v", got, want, err)

@@ -17,7 +17,7 @@ type otherSearch struct {
 	findings findings  // the last findings that any user may have
 	state    *database // the state for which they were requested; nil if they apply to no other
 	proven   bool      // the state's stamp did not change during the search
-	begun    uint64    // a number from Cache.versions, taken before the search
+	begun    uint64    // a number from Cache.lastVersion, taken before the search
 }
 
 // searchKey identifies an otherSearch. A private catalog's login may see less than any other, so it
@@ -52,7 +52,7 @@ func (c *catalog) addOther(name string, d database) {
 	if !slices.Contains(c.otherSearches, s) {
 		s.users[c], c.otherSearches = struct{}{}, append(c.otherSearches, s)
 	}
-	d.uses, d.unsearchedSince = s.findings.uses, l.cache().versions.Add(1)
+	d.uses, d.unsearchedSince = s.findings.uses, l.cache().lastVersion.Add(1)
 	c.othersUnsearched.Store(true)
 	s.serve(c)
 }
@@ -148,7 +148,7 @@ func (s *otherSearch) waitingUser() *catalog {
 func (s *otherSearch) run(ctx context.Context, w *worker) error {
 	unlock := w.lib.lockOnce()
 	defer unlock()
-	c, begun := s.waitingUser(), w.lib.cache().versions.Add(1)
+	c, begun := s.waitingUser(), w.lib.cache().lastVersion.Add(1)
 	search := searcher{worker: w, database: s.key.database, tolerates: hidesAny}
 	if c != nil {
 		search.state = s.awaitedBy(c)

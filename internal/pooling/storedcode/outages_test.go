@@ -139,7 +139,7 @@ func TestLockedDefaultAffectsOnlyItsTable(t *testing.T) {
 	if _, err := ask(stampQuery("db", exactTables)); !hasNumber(err, errorLockTimeout) {
 		t.Fatalf("reading all defaults: %v", err)
 	}
-	d, err := check(ask, "db", nil, checkOptions{likelyChanged: true})
+	d, err := checkDatabase(ask, "db", nil, checkOptions{likelyChanged: true})
 	if err != nil || !d.names.Has(utf16Of("audit")) || d.names.Has(utf16Of("plain")) {
 		t.Errorf("%+v, %v", d, err)
 	}

@@ -30,12 +30,12 @@ func TestOutdatedReadIsNotStored(t *testing.T) {
 func TestCheckNoticesAChangedPermission(t *testing.T) {
 	rows := []string{"s1 1 2026-01-01", "a"}
 	ask := func(Query) ([]string, error) { return rows, nil }
-	before, err := check(ask, "db", nil, checkOptions{})
+	before, err := checkDatabase(ask, "db", nil, checkOptions{})
 	if err != nil || before.canViewDefinitions {
 		t.Fatalf("before the GRANT: %+v, %v", before, err)
 	}
 	rows = append(rows, "v")
-	if after, err := check(ask, "db", before, checkOptions{}); err != nil || !after.canViewDefinitions {
+	if after, err := checkDatabase(ask, "db", before, checkOptions{}); err != nil || !after.canViewDefinitions {
 		t.Errorf("after the GRANT: %+v, %v", after, err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // defers that call, so that a panic leaves no lock behind.
 func (l *Library) lockOnce() (unlock func()) { return sync.OnceFunc(l.lock()) }
 
-func (c *Cache) locked(f func()) {
+func (c *Cache) withLock(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()

@@ -5,24 +5,24 @@ import "slices"
 // pendingChanges lists the announced changes that no check has covered. Its cost per request does not
 // depend on their number. The zero value is empty.
 type pendingChanges struct {
-	events []objectEvent         // in ascending order
-	first  map[keyPattern]uint64 // the earliest event for each pattern that an event's key fits
+	events     []objectEvent         // in ascending order
+	firstEvent map[keyPattern]uint64 // the earliest event for each pattern that an event's key fits
 }
 
-// keyPattern is an objectKey in which a part may be everyPart.
+// keyPattern is an objectKey in which a part may be wildcardPart.
 type keyPattern struct{ schema, name int64 }
 
-const everyPart = -1
+const wildcardPart = -1
 
 func (p *pendingChanges) add(e objectEvent) {
-	if p.first == nil {
-		p.first = map[keyPattern]uint64{}
+	if p.firstEvent == nil {
+		p.firstEvent = map[keyPattern]uint64{}
 	}
 	p.events = append(p.events, e)
-	for _, schema := range [...]int64{int64(e.schema), everyPart} {
-		for _, name := range [...]int64{int64(e.name), everyPart} {
-			if _, listed := p.first[keyPattern{schema, name}]; !listed {
-				p.first[keyPattern{schema, name}] = e.event
+	for _, schema := range [...]int64{int64(e.schema), wildcardPart} {
+		for _, name := range [...]int64{int64(e.name), wildcardPart} {
+			if _, listed := p.firstEvent[keyPattern{schema, name}]; !listed {
+				p.firstEvent[keyPattern{schema, name}] = e.event
 			}
 		}
 	}
@@ -31,7 +31,7 @@ func (p *pendingChanges) add(e objectEvent) {
 // patternsFor returns the two values in a keyPattern that match the schema or name of a dependency.
 func patternsFor(part uint32) [2]int64 {
 	if part == 0 {
-		return [2]int64{everyPart, 0}
+		return [2]int64{wildcardPart, 0}
 	}
 	return [2]int64{int64(part), 0}
 }
@@ -41,7 +41,7 @@ func (p *pendingChanges) affect(d dependencies, event uint64) bool {
 	return slices.ContainsFunc(d, func(k objectKey) bool {
 		for _, schema := range patternsFor(k.schema) {
 			for _, name := range patternsFor(k.name) {
-				if first, listed := p.first[keyPattern{schema, name}]; listed && first <= event {
+				if first, listed := p.firstEvent[keyPattern{schema, name}]; listed && first <= event {
 					return true
 				}
 			}
@@ -59,4 +59,4 @@ func (p *pendingChanges) after(event uint64) (rest pendingChanges) {
 	return rest
 }
 
-func (p *pendingChanges) size() int { return 16*cap(p.events) + 40*len(p.first) }
+func (p *pendingChanges) size() int { return 16*cap(p.events) + 40*len(p.firstEvent) }

@@ -30,8 +30,8 @@ type preload struct {
 	missedAt atomic.Pointer[time.Time] // when the catalog last needed a lookup; may be nil
 
 	// The rest survives changes of the code, and is guarded by the library's lock.
-	answeredAt [maxPreloadAttempts]time.Time // end times of the last attempts without a timeout, oldest first
-	refused    bool                          // the last run of the read task failed, but did not time out
+	attemptEnds [maxPreloadAttempts]time.Time // end times of the last attempts without a timeout, oldest first
+	refused     bool                          // the last run of the read task failed, but did not time out
 }
 
 // recordPreloadOutcome notes the result of a run of the read task, given whether a preload was due. A pool of
@@ -42,8 +42,8 @@ func (c *catalog) recordPreloadOutcome(preloads bool, err error) {
 	p := &c.preload
 	p.refused = err != nil && !timedOut(err)
 	if preloads && (!timedOut(err) || size == 1) {
-		copy(p.answeredAt[:], p.answeredAt[1:])
-		p.answeredAt[len(p.answeredAt)-1] = time.Now()
+		copy(p.attemptEnds[:], p.attemptEnds[1:])
+		p.attemptEnds[len(p.attemptEnds)-1] = time.Now()
 	}
 }
 
@@ -55,7 +55,7 @@ func (k *Client) RiskAfterWait(u coderisk.Use, since time.Time) coderisk.Use {
 		return u
 	}
 	defer k.view.lib.lock()()
-	if p := &k.view.current.Load().preload; p.refused || !p.answeredAt[0].Before(since) {
+	if p := &k.view.current.Load().preload; p.refused || !p.attemptEnds[0].Before(since) {
 		u.Level = coderisk.Partial
 	}
 	return u

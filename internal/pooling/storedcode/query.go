@@ -13,32 +13,32 @@ import (
 // Every query returns at least one row, so that an empty result is never mistaken for a
 // valid one. The first character of a row gives its type.
 const (
-	rowStamp        = 's' // a fingerprint (stamp) that changes whenever any stored code does
-	rowCascadeStamp = 'c' // a fingerprint of the names of tables whose changes cascade
-	rowStaleDates   = 'x' // ALTER does not change an object's date
-	rowTextStamp    = 'y' // a fingerprint of the text of all definitions
-	rowSchemas      = 'm' // several schemas contain code
-	rowNoAccents    = 'e' // the catalog's collation ignores accents
-	rowTable        = 't' // a table with triggers or a session-dependent default, or a view or synonym
-	rowQueried      = 'q' // an object that a search could find
-	rowTriggers     = 'g' // the database has triggers
-	rowDDLTriggers  = 'G' // the database has enabled DDL triggers
-	rowNoPermission = 'n' // the login that runs the search lacks VIEW DEFINITION
-	rowProcedure    = 'p' // a procedure listed by inventoryQuery
-	rowLoginValues  = 'w' // the statement.LoginValueCalls that a module or a column default contains
-	rowBackendUse   = 'b' // a function, view, synonym or default that contains a word of the search
-	rowCandidate    = 'i' // the ID of a definition that may call a function such as HOST_NAME(); see callerSearch
-	rowCascade      = 'f' // a table whose changes cascade
-	rowAllTables    = 'a' // the login sees every table
-	rowPermission   = 'v' // the login has VIEW DEFINITION on the database
-	rowLogin        = 'l' // followed by 1 if the login sees every object and definition
-	rowSchema       = 'h' // the login's default schema
-	rowAccess       = 'd' // the result of HAS_DBACCESS
-	rowContained    = 'u' // followed by 1 if the database is contained
-	rowListed       = 'o' // a definition in a manifest
-	rowCollation    = 'k' // the collation in a manifest
-	rowDigest       = 'z' // the digest of a manifest
-	rowEnd          = '.' // the end of a query for definitions; rowPermission may follow
+	rowStamp          = 's' // a fingerprint (stamp) that changes whenever any stored code does
+	rowCascadeStamp   = 'c' // a fingerprint of the names of tables whose changes cascade
+	rowStaleDates     = 'x' // ALTER does not change an object's date
+	rowTextStamp      = 'y' // a fingerprint of the text of all definitions
+	rowSchemas        = 'm' // several schemas contain code
+	rowIgnoresAccents = 'e' // the catalog's collation ignores accents
+	rowTable          = 't' // a table with triggers or a session-dependent default, or a view or synonym
+	rowSearchable     = 'q' // an object that a search could find
+	rowTriggers       = 'g' // the database has triggers
+	rowDDLTriggers    = 'G' // the database has enabled DDL triggers
+	rowNoPermission   = 'n' // the login that runs the search lacks VIEW DEFINITION
+	rowProcedure      = 'p' // a procedure listed by inventoryQuery
+	rowLoginValues    = 'w' // the statement.LoginValueCalls that a module or a column default contains
+	rowBackendUse     = 'b' // a function, view, synonym or default that contains a word of the search
+	rowCandidate      = 'i' // the ID of a definition that may call a function such as HOST_NAME(); see callerSearch
+	rowCascade        = 'f' // a table whose changes cascade
+	rowAllTables      = 'a' // the login sees every table
+	rowPermission     = 'v' // the login has VIEW DEFINITION on the database
+	rowLogin          = 'l' // followed by 1 if the login sees every object and definition
+	rowSchema         = 'h' // the login's default schema
+	rowAccess         = 'd' // the result of HAS_DBACCESS
+	rowContained      = 'u' // followed by 1 if the database is contained
+	rowListed         = 'o' // a definition in a manifest
+	rowCollation      = 'k' // the collation in a manifest
+	rowDigest         = 'z' // the digest of a manifest
+	rowEnd            = '.' // the end of a query for definitions; rowPermission may follow
 )
 
 // codeTypes are the objects that may change what a request does: code, synonyms,
@@ -48,16 +48,16 @@ const codeTypes = "('P', 'PC', 'X', 'RF', 'TR', 'TA', 'V', 'SN', 'FN', 'IF', 'TF
 // moduleTypes are the codeTypes that are not constraints.
 const moduleTypes = "('P', 'PC', 'X', 'RF', 'TR', 'TA', 'V', 'SN', 'FN', 'IF', 'TF', 'FS', 'FT')"
 
-// recentDate is the SQL condition on an object o for recentMark.
-const recentDate = "o.modify_date BETWEEN DATEADD(millisecond, -100, GETDATE()) AND DATEADD(millisecond, 100, GETDATE())"
+// recentDateCondition is the SQL condition on an object o for recentMark.
+const recentDateCondition = "o.modify_date BETWEEN DATEADD(millisecond, -100, GETDATE()) AND DATEADD(millisecond, 100, GETDATE())"
 
 // collateBinary is a COLLATE clause that lets columns of different collations be combined.
 const collateBinary = " COLLATE Latin1_General_BIN2"
 
 const (
-	modifyDate = "CONVERT(nvarchar(30), o.modify_date, 126)"
-	unionAll   = " UNION ALL "
-	cascading  = "(f.delete_referential_action > 0 OR f.update_referential_action > 0)"
+	modifyDateExpr   = "CONVERT(nvarchar(30), o.modify_date, 126)"
+	unionAll         = " UNION ALL "
+	cascadeCondition = "(f.delete_referential_action > 0 OR f.update_referential_action > 0)"
 )
 
 // recentMark is appended to a stamp while an object's date is so recent that another
@@ -123,8 +123,8 @@ func taggedRows(rows []string, tag byte) (found []string) {
 	return found
 }
 
-// askFor runs a query, and returns the value of a row that its result must have.
-func askFor(ask queryFunc, q Query, tag byte) (rows []string, value string, err error) {
+// askForRow runs a query, and returns the value of a row that its result must have.
+func askForRow(ask queryFunc, q Query, tag byte) (rows []string, value string, err error) {
 	rows, err = ask(q)
 	value, found := findTaggedRow(rows, tag)
 	if err == nil && !found {
@@ -180,13 +180,13 @@ const (
 // for a list of tables. They read no module definitions. sys is the qualified schema of
 // the catalog views; filter is added to each WHERE clause.
 func stampSelects(database, sys, filter string, tables listing) string {
-	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascading + filter
+	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascadeCondition + filter
 	q := "SELECT CONCAT(N's', COUNT(*), N' ', " +
-		sumOfHashes("o.object_id", "o.schema_id", modifyDate, "o.name"+collateBinary, "p.name"+collateBinary) +
-		", N' ', CONVERT(nvarchar(30), MAX(o.modify_date), 126), CASE WHEN MAX(CASE WHEN " + recentDate + " THEN 1 ELSE 0 END) = 1 THEN " + literal(recentMark) + " END)" +
+		sumOfHashes("o.object_id", "o.schema_id", modifyDateExpr, "o.name"+collateBinary, "p.name"+collateBinary) +
+		", N' ', CONVERT(nvarchar(30), MAX(o.modify_date), 126), CASE WHEN MAX(CASE WHEN " + recentDateCondition + " THEN 1 ELSE 0 END) = 1 THEN " + literal(recentMark) + " END)" +
 		" FROM " + sys + ".objects o LEFT JOIN " + sys + ".objects p ON p.object_id = o.parent_object_id WHERE (o.type IN " + moduleTypes +
-		" OR o.type = 'F' AND o.object_id IN (SELECT f.object_id FROM " + sys + ".foreign_keys f WHERE " + cascading + "))" + filter +
-		unionAll + defaultsSelect(string(rowDefaults), sys, ".objects", "k.type = 'D'") + filter +
+		" OR o.type = 'F' AND o.object_id IN (SELECT f.object_id FROM " + sys + ".foreign_keys f WHERE " + cascadeCondition + "))" + filter +
+		unionAll + defaultsChecksumSelect(string(rowDefaults), sys, ".objects", "k.type = 'D'") + filter +
 		unionAll + "SELECT TOP 1 N'G' FROM " + sys + ".triggers WHERE parent_class = 0 AND is_disabled = 0" + filter +
 		unionAll + "SELECT CONCAT(N'c', " + sumOfHashes("p.schema_id", "p.name"+collateBinary) + ")" + cascades +
 		unionAll + "SELECT " + seesDefinitions(database) +
@@ -218,7 +218,7 @@ func stampSelects(database, sys, filter string, tables listing) string {
 		unionAll + "SELECT DISTINCT CONCAT(N'f', p.name" + collateBinary + ")" + cascades +
 		withDefault(string(rowTable), sessionDefault()) +
 		unionAll + "SELECT DISTINCT CONCAT(N'q', name" + collateBinary + ") FROM " + sys + ".objects WHERE type IN " + searchedTypes + filter +
-		withDefault(string(rowQueried), callsFunction)
+		withDefault(string(rowSearchable), callsFunctionCondition)
 }
 
 func stampQuery(database string, tables listing) Query {

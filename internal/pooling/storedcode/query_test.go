@@ -80,16 +80,16 @@ func TestQueriesOnTheEmulator(t *testing.T) {
 	}
 	var f searchResult
 	err = f.searchText(ask, "db", searchQuery("db", true))
-	if err != nil || len(f.uses) != 2 || f.uses["outside"] == 0 || f.login != statement.LoginValueOf("app_name(") || f.hiding != hidesNothing {
+	if err != nil || len(f.uses) != 2 || f.uses["outside"] == 0 || f.loginValues != statement.LoginValueOf("app_name(") || f.hiding != hidesNothing {
 		t.Errorf("search: %+v, %v", f, err)
 	}
 	if rows, err := ask(schemaQuery("other")); fmt.Sprint(rows) != "[hdbo]" {
 		t.Errorf("default schema: %q, %v", rows, err)
 	}
-	if d, err := check(ask, "nowhere", nil, checkOptions{}); err != nil || d.status != nonexistent {
+	if d, err := checkDatabase(ask, "nowhere", nil, checkOptions{}); err != nil || d.status != nonexistent {
 		t.Errorf("a database that does not exist: %+v, %v", d, err)
 	}
-	if d, err := check(e.newQueryFunc(true), "db", nil, checkOptions{}); err != nil || d.status != readable || d.canViewDefinitions {
+	if d, err := checkDatabase(e.newQueryFunc(true), "db", nil, checkOptions{}); err != nil || d.status != readable || d.canViewDefinitions {
 		t.Errorf("a limited login: %+v, %v", d, err)
 	}
 }

@@ -49,15 +49,15 @@ type node struct {
 // graphRead is one read of a call graph: it fetches all code that is reachable
 // from some lookups, and summarizes it.
 type graphRead struct {
-	source           source
-	nodes            map[lookup]*node
-	pending          []*node
-	derived          []*node // the footprints of code that was fetched for its summary
-	databases        map[string]*database
-	fullyVisible     map[string]bool // by database: the login sees every object
-	unreadableReason string          // why the first unreadable procedure cannot be read
+	source            source
+	nodes             map[lookup]*node
+	pending           []*node
+	derivedFootprints []*node // the footprints of code that was fetched for its summary
+	databases         map[string]*database
+	fullyVisible      map[string]bool // by database: the login sees every object
+	unreadableReason  string          // why the first unreadable procedure cannot be read
 
-	answered          lookupKind // the kinds of lookups that the server has answered
+	answeredKinds     lookupKind // the kinds of lookups that the server has answered
 	permissionProblem *Problem   // set by markTriggerUnknown
 
 	modules, bytes, queries int
@@ -109,7 +109,7 @@ func (g *graphRead) run(needed, optional []lookup) error {
 			return err
 		}
 	}
-	results, together := g.solve(slices.Concat(roots, g.derived)), len(roots) > 1
+	results, together := g.solve(slices.Concat(roots, g.derivedFootprints)), len(roots) > 1
 	for _, n := range roots[:len(needed)] {
 		switch {
 		case n.module != nil, g.overBudget() && together:
@@ -127,10 +127,10 @@ func (g *graphRead) run(needed, optional []lookup) error {
 	}
 	c.store(version, results, time.Now())
 	defer c.lib.lock()()
-	c.failures.answered |= g.answered
+	c.failures.answeredKinds |= g.answeredKinds
 	for _, n := range roots[:len(needed)] {
 		c.failures.record(n.lookup, n.knowledge, cmp.Or(g.source.worker.problem, g.permissionProblem, c.problem), time.Now())
-		if n.exists && !n.provisional && !g.overBudget() && !n.anyTable() && n.kind != querySummary {
+		if n.exists && !n.provisional && !g.overBudget() && !n.matchesAnyTable() && n.kind != querySummary {
 			c.lib.addPopular(n.lookup)
 		}
 	}
@@ -164,11 +164,11 @@ func (g *graphRead) node(l lookup) *node {
 // nextBatch dequeues the oldest pending node, and any others that can be fetched in the
 // same query.
 func (g *graphRead) nextBatch() (batch []*node) {
-	const mixable = callSummary | writeSummary
+	const batchableKinds = callSummary | writeSummary
 	first := g.pending[0]
 	g.pending = slices.DeleteFunc(g.pending, func(n *node) bool {
 		fits := n == first || len(batch) < maxBatch && !n.needsOwnQuery && !first.needsOwnQuery &&
-			n.database == first.database && (n.kind == first.kind || n.kind|first.kind == mixable) && n.systemScope() == first.systemScope()
+			n.database == first.database && (n.kind == first.kind || n.kind|first.kind == batchableKinds) && n.systemScope() == first.systemScope()
 		if fits {
 			batch = append(batch, n)
 		}
@@ -235,7 +235,7 @@ func (g *graphRead) fetch(batch []*node) error {
 		return nil
 	}
 	for i, n := range batch {
-		g.answered |= n.kind
+		g.answeredKinds |= n.kind
 		n.knowledge = codeRead
 		n.analysis = nil
 		if n.inManifest() && (n.indirect() || len(found[i]) > 0) {
@@ -315,7 +315,7 @@ func (g *graphRead) retry(batch []*node, err error) {
 func (g *graphRead) reject(n *node, err error) {
 	c := g.source.catalog
 	unlock := c.lib.lock()
-	neverAnswered := c.failures.answered&n.kind == 0 // the server may not support this kind of query
+	neverAnswered := c.failures.answeredKinds&n.kind == 0 // the server may not support this kind of query
 	unlock()
 	switch {
 	case !n.indirect():
@@ -352,7 +352,7 @@ func (n *node) hide() *statement.Module {
 func (g *graphRead) resolveWithoutQuery(n *node, d *database) (settled bool) {
 	var listed *statement.Module
 	if d != nil && d.status == readable && n.indirect() {
-		listed = listedSummary(d.names, utf16Of(n.name), n.kind == querySummary)
+		listed = summaryFromNames(d.names, utf16Of(n.name), n.kind == querySummary)
 	}
 	switch {
 	case d == nil:

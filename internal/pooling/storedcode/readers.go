@@ -147,7 +147,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 // first result is the server's error. A login to that database would only add a failure to the server's log.
 // The exception is a contained database, which may have a user with the login's name and password.
 func (c *catalog) attempt(ctx context.Context, w *worker, r reader, f func(reader, queryFunc) error) (noUser, err error) {
-	ask := w.asker(ctx, r, c.key.Database)
+	ask := w.queryFuncFor(ctx, r, c.key.Database)
 	err = f(r, func(q Query) ([]string, error) {
 		rows, err := ask(q)
 		if r.bucket != nil && r.database == "" && isQueryRefused(err) && hasNumber(err, errorNoUser) {

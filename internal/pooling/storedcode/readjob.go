@@ -163,12 +163,12 @@ func (s source) needsPermission(database string) bool {
 	return !s.reader.partial && (database == "" || s.reader.bucket == nil)
 }
 
-// check returns the state of a database that the catalog uses; "" is the catalog's own. Unlike the
-// package-level check, it rejects a result that another login or a later attempt could improve on.
+// check returns the state of a database that the catalog uses; "" is the catalog's own. Unlike
+// checkDatabase, it rejects a result that another login or a later attempt could improve on.
 // It then returns errUnavailable, or ErrPermission if the login lacks a required VIEW DEFINITION.
 func (s source) check(name string, old *database, o checkOptions) (*database, error) {
 	earlier := s.worker.problem
-	d, err := check(s.ask, cmp.Or(name, s.catalog.key.Database), old, o)
+	d, err := checkDatabase(s.ask, cmp.Or(name, s.catalog.key.Database), old, o)
 	if errors.Is(err, errDefaultsLocked) {
 		s.worker.problem = earlier
 	}
@@ -209,14 +209,14 @@ func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lockOnce()
 	defer unlock()
-	start, before := c.startCheck(), maps.Clone(c.databases)
+	start, before := c.newCheckStart(), maps.Clone(c.databases)
 	announced := c.checkedEvent.Load() < c.changedAt.Load()
-	result := c.side.take(start, s.reader)
+	result := c.side.takeResult(start, s.reader)
 	unlock()
 
 	spent := s.worker.queryTime
 	if result == nil {
-		result = s.checkOwn(start)
+		result = s.checkOwnDatabase(start)
 	} else { // the sideCheck's queries count as this task's
 		s.worker.queryCount += result.queries
 		s.worker.queryTime += result.queryTime
@@ -291,7 +291,7 @@ func (s source) refresh(needed bool) error {
 	c.expectsDatabase.Store(slices.ContainsFunc(slices.Collect(maps.Values(c.databases)), (*database).mayReturn))
 	if complete {
 		c.objects.checkedAt = begun.Sub(clockStart)
-		c.objectsChecked(event)
+		c.markObjectsChecked(event)
 	}
 	c.checkedEvent.Store(event)
 	if own.gone() {

@@ -34,7 +34,7 @@ func (g *graphRead) askDefinitions(batch []*node) ([]string, error) {
 	var all []string
 	size := g.bytes
 	for p := lookupPart(1); p <= lookupParts; p++ {
-		rows, _, err := askFor(g.source.ask, definitionsQuery(database, batch, policies, p), rowEnd)
+		rows, _, err := askForRow(g.source.ask, definitionsQuery(database, batch, policies, p), rowEnd)
 		for _, row := range rows {
 			size += len(row)
 		}

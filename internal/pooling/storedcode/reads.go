@@ -28,14 +28,14 @@ type Reads struct{ set *readSet }
 
 type readSet struct {
 	firstObstacle
-	waits   bool // as of the last resolve, a lookup may still find an obstacle
-	refused bool // as of the last resolve, a pending name is hidden or its lookup was rejected
-	cursors readonly.Cursors
-	pending []read
+	awaitsLookup bool // as of the last resolve, a lookup may still find an obstacle
+	refused      bool // as of the last resolve, a pending name is hidden or its lookup was rejected
+	cursors      readonly.Cursors
+	pending      []nameRead
 
 	// The lookups that the last resolve has requested.
-	unread  []string // databases
-	attempt progress
+	unreadDatabases []string // databases
+	attempt         progress
 }
 
 // firstObstacle keeps the first obstacle that is noted. If full is set, analysis continues after an
@@ -46,33 +46,33 @@ type firstObstacle struct {
 }
 
 func (s *firstObstacle) note(o readonly.Obstacle) {
-	if !s.ended() {
+	if !s.settled() {
 		s.obstacle = s.obstacle.Or(o)
 	}
 }
 
-func (s *firstObstacle) ended() bool {
+func (s *firstObstacle) settled() bool {
 	return s.obstacle != readonly.None && (!s.full || s.obstacle.Final())
 }
 
-// read is one name that a transaction has used, once or often.
-type read struct {
+// nameRead is one name that a transaction has used, once or often.
+type nameRead struct {
 	readonly.Object
-	view    *View     // nil if the client has no access to stored code
-	first   time.Time // before its first request was sent
-	last    moment    // the time when its last request began, and the last event when it ended
-	missing string    // the text of error 208 (invalid object name), if the request failed with it
-	refuted time.Time // when its Confirmation failed, so that older footprints are outdated; may be zero
+	view         *View     // nil if the client has no access to stored code
+	firstUse     time.Time // before its first request was sent
+	lastUse      moment    // the time when its last request began, and the last event when it ended
+	missingError string    // the text of error 208 (invalid object name), if the request failed with it
+	refutedAt    time.Time // when its Confirmation failed, so that older footprints are outdated; may be zero
 }
 
-// newRead returns a read by the current request, without its name.
-func (k *Client) newRead(event uint64) read {
-	begun := clockStart.Add(k.begun)
-	return read{view: k.view, first: begun, last: moment{event, begun}}
+// newNameRead returns a read by the current request, without its name.
+func (k *Client) newNameRead(event uint64) nameRead {
+	begun := clockStart.Add(k.analyzedAt)
+	return nameRead{view: k.view, firstUse: begun, lastUse: moment{event, begun}}
 }
 
 // walkRequest reports whether the names in a request that has yet to run lead to a missing footprint.
-func (p read) walkRequest(f *readonly.Footprint, mode requestMode) (incomplete bool, pending progress) {
+func (p nameRead) walkRequest(f *readonly.Footprint, mode requestMode) (incomplete bool, pending progress) {
 	if f.Obstacle != readonly.None {
 		return false, pending
 	}
@@ -100,28 +100,30 @@ func (k *Client) RecordReads(r *Reads, v *statement.Verdict, failure *tds.Server
 	if c := s.cursors; c.Fetched && (c.Opened == 0 || c.Closed > c.Opened) { // an earlier transaction's cursor may lock rows
 		s.note(readonly.LockHint)
 	}
-	var next read
+	var next nameRead
 	if withCode && k.view != nil {
-		next = k.newRead(k.view.lib.events.Load())
+		next = k.newNameRead(k.view.lib.events.Load())
 	}
 	if failure != nil && failure.Number == errorInvalidObject {
-		next.missing = failure.Text
+		next.missingError = failure.Text
 	}
 	for o := range footprint.Objects() {
 		next.Object = o
 		s.add(next)
 	}
-	if v.Changes().Has(statement.Database) && slices.ContainsFunc(s.pending, func(p read) bool { return p.view == nil }) {
+	if v.Changes().Has(statement.Database) && slices.ContainsFunc(s.pending, func(p nameRead) bool { return p.view == nil }) {
 		s.note(readonly.UnreadableCode) // tableConditions see only the current database
 	}
 }
 
-func (s *readSet) add(next read) {
-	i := slices.IndexFunc(s.pending, func(p read) bool { return p.view == next.view && p.Object == next.Object && p.missing == next.missing })
+func (s *readSet) add(next nameRead) {
+	i := slices.IndexFunc(s.pending, func(p nameRead) bool {
+		return p.view == next.view && p.Object == next.Object && p.missingError == next.missingError
+	})
 	switch {
-	case s.ended():
+	case s.settled():
 	case i >= 0:
-		s.pending[i].last = next.last
+		s.pending[i].lastUse = next.lastUse
 	case len(s.pending) == maxReads, next.view == nil && (next.Access == readonly.Calls || next.Database != ""):
 		s.note(readonly.UnreadableCode)
 	default:
@@ -147,7 +149,7 @@ func (k *Client) CheckReads(r *Reads) (o readonly.Obstacle, confirm string) {
 		return s.obstacle, ""
 	case s.refused:
 		return readonly.UnreadableCode, ""
-	case s.waits:
+	case s.awaitsLookup:
 		return readonly.CodeNotYetRead, ""
 	}
 	return readonly.None, Confirmation(conditions...)
@@ -157,7 +159,7 @@ func (k *Client) CheckReads(r *Reads) (o readonly.Obstacle, confirm string) {
 func (r *Reads) Full() bool { return r.set != nil && r.set.full }
 
 // Complete reports whether the last CheckReads needed no further lookup.
-func (r *Reads) Complete() bool { return r.set != nil && !r.set.waits }
+func (r *Reads) Complete() bool { return r.set != nil && !r.set.awaitsLookup }
 
 // AwaitsAccess reports whether the last obstacle from CheckReads may pass, as after a GRANT.
 func (r *Reads) AwaitsAccess() bool {
@@ -177,24 +179,24 @@ func (r *Reads) Refuted() {
 	}
 	now := time.Now()
 	for i := range s.pending {
-		s.pending[i].refuted = now
+		s.pending[i].refutedAt = now
 	}
 }
 
 func (s *readSet) wasRefuted() bool {
-	return slices.ContainsFunc(s.pending, func(p read) bool { return !p.refuted.IsZero() })
+	return slices.ContainsFunc(s.pending, func(p nameRead) bool { return !p.refutedAt.IsZero() })
 }
 
 // resolve follows the pending names through the footprints, and requests the missing lookups. It drops the
 // names that hide no obstacle and need no confirmation, and returns the conditions for the server to confirm.
 func (s *readSet) resolve() (conditions []Query) {
-	s.waits = false
+	s.awaitsLookup = false
 	s.refused = false
-	s.unread = nil
+	s.unreadDatabases = nil
 	s.attempt = progress{}
 	refuted := s.wasRefuted()
-	s.pending = slices.DeleteFunc(s.pending, func(p read) bool {
-		if s.ended() {
+	s.pending = slices.DeleteFunc(s.pending, func(p nameRead) bool {
+		if s.settled() {
 			return true
 		}
 		if p.view == nil {
@@ -205,19 +207,19 @@ func (s *readSet) resolve() (conditions []Query) {
 		switch {
 		case w.refused && !w.obstacle.Final():
 			s.refused = true
-			s.waits = s.waits || w.incomplete()
+			s.awaitsLookup = s.awaitsLookup || w.incomplete()
 		case !w.incomplete():
 			s.note(w.obstacle)
 			for _, called := range w.procedures {
 				conditions = append(conditions, callCondition(called.name, called.code))
 			}
 			return len(w.procedures) == 0 || s.obstacle != readonly.None
-		case !w.listed && !refuted && s.obstacle == readonly.None && p.mayConfirmAsTable():
+		case !w.inSourceList && !refuted && s.obstacle == readonly.None && p.mayConfirmAsTable():
 			conditions = append(conditions, tableConditions(p.view.place.Database, p.Name)...)
 		default:
-			s.waits = true
+			s.awaitsLookup = true
 		}
-		s.unread = append(s.unread, w.unread...)
+		s.unreadDatabases = append(s.unreadDatabases, w.unreadDatabases...)
 		s.attempt = s.attempt.or(w.pending)
 		return false
 	})
@@ -226,11 +228,11 @@ func (s *readSet) resolve() (conditions []Query) {
 
 // wasMissing reports whether the server has reported that an object did not exist, so that no earlier version
 // can have run. In every language, the error message has the name as the request spells it.
-func (p read) wasMissing(name string) bool {
-	return strings.Contains(p.missing, "'"+name+"'") || strings.Contains(p.missing, "."+name+"'")
+func (p nameRead) wasMissing(name string) bool {
+	return strings.Contains(p.missingError, "'"+name+"'") || strings.Contains(p.missingError, "."+name+"'")
 }
 
 // mayConfirmAsTable is false in observe mode, where the client cannot query the server.
-func (p read) mayConfirmAsTable() bool {
-	return p.Access != readonly.Calls && p.Database == "" && p.view.place.User != "" && time.Since(p.first) >= confirmTablesAfter
+func (p nameRead) mayConfirmAsTable() bool {
+	return p.Access != readonly.Calls && p.Database == "" && p.view.place.User != "" && time.Since(p.firstUse) >= confirmTablesAfter
 }

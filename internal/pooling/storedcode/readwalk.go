@@ -28,23 +28,23 @@ const (
 // nameUse is a name together with the schema of the module that contains it, or "" for a request.
 type nameUse struct {
 	readonly.Object
-	home      string
-	otherUser bool // a module on the path to the name may run as another user
+	moduleSchema string
+	impersonated bool // a module on the path to the name may run as another user
 }
 
 // readWalk follows a name through the cached footprints.
 type readWalk struct {
-	read read
+	read nameRead
 	mode requestMode
 	seen []nameUse
 
 	firstObstacle
-	unknown    bool     // a lookup has no result yet
-	refused    bool     // the obstacle is code that a lookup could not read; a later lookup may succeed
-	listed     bool     // a source list has one of the names
-	unread     []string // the databases whose catalogs lack a footprint
-	pending    progress
-	procedures []calledProcedure // for the server to confirm
+	unknown         bool     // a lookup has no result yet
+	refused         bool     // the obstacle is code that a lookup could not read; a later lookup may succeed
+	inSourceList    bool     // a source list has one of the names
+	unreadDatabases []string // the databases whose catalogs lack a footprint
+	pending         progress
+	procedures      []calledProcedure // for the server to confirm
 }
 
 type calledProcedure struct {
@@ -52,14 +52,14 @@ type calledProcedure struct {
 	code *footprint
 }
 
-func (p read) walk(mode requestMode, full bool) readWalk {
+func (p nameRead) walk(mode requestMode, full bool) readWalk {
 	w := readWalk{read: p, mode: mode, firstObstacle: firstObstacle{full: full}}
 	w.visit(nameUse{Object: p.Object}, p.view.place.Database)
 	return w
 }
 
 // incomplete reports whether the result depends on a lookup.
-func (w *readWalk) incomplete() bool { return w.unknown && !w.ended() }
+func (w *readWalk) incomplete() bool { return w.unknown && !w.settled() }
 
 // visit follows a name that is used in the given database.
 func (w *readWalk) visit(name nameUse, database string) {
@@ -69,7 +69,7 @@ func (w *readWalk) visit(name nameUse, database string) {
 		w.note(readonly.UnreadableCode)
 		return
 	}
-	if w.ended() || w.mode == requestCalls && !called || slices.Contains(w.seen, name) {
+	if w.settled() || w.mode == requestCalls && !called || slices.Contains(w.seen, name) {
 		return
 	}
 	w.seen = append(w.seen, name)
@@ -81,7 +81,7 @@ func (w *readWalk) visit(name nameUse, database string) {
 	}
 	unlock()
 	if known != codeRead {
-		w.unread = append(w.unread, name.Database)
+		w.unreadDatabases = append(w.unreadDatabases, name.Database)
 	}
 	switch {
 	case known == codeUnknown:
@@ -93,7 +93,7 @@ func (w *readWalk) visit(name nameUse, database string) {
 		w.visitCall(view, name, objects)
 	default: // without a schema, any of the objects may be meant
 		for i, o := range objects {
-			if o.kind != "U" && o.modifiedAfter.After(w.read.first) && !w.read.wasMissing(name.Name) {
+			if o.kind != "U" && o.modifiedAfter.After(w.read.firstUse) && !w.read.wasMissing(name.Name) {
 				w.note(readonly.CodeUnconfirmed)
 			}
 			w.visitUses(&objects[i], name)
@@ -103,20 +103,20 @@ func (w *readWalk) visit(name nameUse, database string) {
 
 // visitCall follows the procedure that a name probably means. The server's confirmation proves that it does.
 func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
-	schema := name.home
+	schema := name.moduleSchema
 	if known := view.schema.Load(); known != nil && schema == "" {
 		schema = *known
 	}
 	i := slices.IndexFunc(objects, func(o footprint) bool { return o.schema == cmp.Or(schema, "dbo") })
-	if len(objects) == 0 || i < 0 && name.Schema == "" && name.home != "" {
+	if len(objects) == 0 || i < 0 && name.Schema == "" && name.moduleSchema != "" {
 		w.note(readonly.UnreadableCode)
 		return
 	}
 	o := &objects[max(i, 0)]
-	name.Schema = cmp.Or(name.Schema, name.home)
+	name.Schema = cmp.Or(name.Schema, name.moduleSchema)
 	w.procedures = append(w.procedures, calledProcedure{name.Object, o})
 	w.visitUses(o, name)
-	if o.modifiedBefore.After(w.read.first) { // an earlier version may have run, and written
+	if o.modifiedBefore.After(w.read.firstUse) { // an earlier version may have run, and written
 		w.note(readonly.CodeUnconfirmed)
 	}
 }
@@ -125,13 +125,13 @@ func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 func (w *readWalk) visitUses(o *footprint, from nameUse) {
 	w.note(o.obstacle)
 	for _, name := range o.uses {
-		next := nameUse{name, o.schema, from.otherUser || o.otherUser}
-		if name.Schema != statement.AnyName || next.otherUser || o.kind == "SN" && name.Access == readonly.Calls {
+		next := nameUse{name, o.schema, from.impersonated || o.impersonates}
+		if name.Schema != statement.AnyName || next.impersonated || o.kind == "SN" && name.Access == readonly.Calls {
 			w.visit(next, from.Database)
 			continue
 		}
 		next.Schema = ""
-		for _, next.home = range o.schemasFor(from) {
+		for _, next.moduleSchema = range o.schemasFor(from) {
 			w.visit(next, from.Database)
 		}
 	}
@@ -143,7 +143,7 @@ func (w *readWalk) visitUses(o *footprint, from nameUse) {
 func (o *footprint) schemasFor(from nameUse) []string {
 	schemas := []string{""}
 	if o.kind == "SN" {
-		schemas = append(schemas, from.home, o.schema)
+		schemas = append(schemas, from.moduleSchema, o.schema)
 	}
 	return slices.DeleteFunc(schemas, func(home string) bool { return home == "dbo" })
 }
@@ -151,23 +151,23 @@ func (o *footprint) schemasFor(from nameUse) []string {
 // find returns the objects behind a name. If they are not known, it requests the next stage: a check, the
 // source list, the default schema or the definitions. The caller holds the library's lock.
 func (w *readWalk) find(v *View, name nameUse) ([]footprint, knowledge) {
-	c, last := v.attach(), w.read.last
+	c, last := v.attach(), w.read.lastUse
 	if !c.usableAt(last.event) {
 		w.submit(v, &c.read)
 		return nil, codeUnknown
 	}
-	home, resolved := name.home, true
+	home, resolved := name.moduleSchema, true
 	if home == "" && name.Schema == "" {
 		home, resolved = v.defaultSchema(c.names.Load())
 	}
 	l := newLookup(statement.Reference{Schema: name.Schema, Name: name.Name}, home)
 	l.kind = callFootprints
-	names, notBefore := dependencies{}.with(l), w.read.refuted
+	names, notBefore := dependencies{}.with(l), w.read.refutedAt
 	if name.Access != readonly.Calls {
 		s := c.ensureSources()
 		list, encoded := s.list, utf16Of(name.Name)
 		listed := list.has(encoded)
-		w.listed = w.listed || listed
+		w.inSourceList = w.inSourceList || listed
 		w.renew(v, last)
 		switch {
 		case !s.validAt(last, uncheckedLifetime):
@@ -187,7 +187,7 @@ func (w *readWalk) find(v *View, name nameUse) ([]footprint, knowledge) {
 	}
 	switch {
 	case c.objects.pending.affect(names, last.event):
-		c.objects.awaited = max(c.objects.awaited, last.event)
+		c.objects.awaitedEvent = max(c.objects.awaitedEvent, last.event)
 		w.submit(v, &c.read)
 	case !c.databases[""].canViewDefinitions:
 		return nil, codeHidden
@@ -226,11 +226,11 @@ func (w *readWalk) renew(v *View, m moment) {
 	if w.mode != requestAll {
 		return
 	}
-	if !c.usableAt(m.event) || m.at.Sub(c.turn.confirmed) >= sourcesRenewal || c.recheckDue(m.at) {
+	if !c.usableAt(m.event) || m.at.Sub(c.turn.confirmed) >= sourcesRenewalAge || c.recheckDue(m.at) {
 		c.checkDue = c.checkDue || !c.read.running()
 		w.submit(v, &c.read)
 	}
-	if s := c.ensureSources(); !s.validAt(m, sourcesRenewal) {
+	if s := c.ensureSources(); !s.validAt(m, sourcesRenewalAge) {
 		w.submit(v, &s.task)
 	}
 }

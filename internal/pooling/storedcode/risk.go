@@ -50,7 +50,7 @@ func (k *Client) NeedsOtherConnection(v *statement.Verdict) bool {
 // follows the same footprints as CheckReads will after the request.
 func (k *Client) lacksFootprints(v *statement.Verdict) (lacks bool) {
 	if footprint, _ := v.Footprint(); k.needsBucketLogin() {
-		lacks, _ = k.newRead(k.event).walkRequest(footprint, requestNothing)
+		lacks, _ = k.newNameRead(k.event).walkRequest(footprint, requestNothing)
 	}
 	return lacks
 }
@@ -59,7 +59,7 @@ func (k *Client) lacksFootprints(v *statement.Verdict) (lacks bool) {
 // the attempt ends, or nil if there is nothing to wait for.
 func (k *Client) RequestFootprints(v *statement.Verdict) <-chan struct{} {
 	footprint, _ := v.Footprint()
-	_, pending := k.newRead(k.event).walkRequest(footprint, requestAll)
+	_, pending := k.newNameRead(k.event).walkRequest(footprint, requestAll)
 	return pending.done
 }
 
@@ -68,7 +68,7 @@ func (k *Client) needsBucketLogin() bool { return !k.readsAlone() && !k.view.lac
 // CallsCurable reports whether the request will pin its client for code that the bucket's login may
 // still come to read. That excludes encrypted code in a database which it reads already.
 func (k *Client) CallsCurable() bool {
-	return k.hidden != nil && slices.ContainsFunc(*k.hidden, func(call Call) bool {
+	return k.hiddenCalls != nil && slices.ContainsFunc(*k.hiddenCalls, func(call Call) bool {
 		c := call.view.forDatabase(call.Ref.Database).current.Load()
 		defer c.lib.lock()()
 		return c.lacksAccess()

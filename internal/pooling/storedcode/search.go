@@ -34,16 +34,16 @@ func backendWords() []string { return append([]string{"@@spid"}, statement.Login
 // findings are the result of searching a database's definitions for
 // dependencies on the backend. They are immutable once the search has ended.
 type findings struct {
-	uses    map[string]statement.BackendUse  // backend dependencies, by name of function, view, synonym or table
-	login   statement.LoginValues            // the login values that any definition calls a function for
-	callers map[statement.LoginValues]string // one such definition for each value
+	uses        map[string]statement.BackendUse  // backend dependencies, by name of function, view, synonym or table
+	loginValues statement.LoginValues            // the login values that any definition calls a function for
+	callers     map[statement.LoginValues]string // one such definition for each value
 }
 
 func (f findings) addTo(names *statement.Names) *statement.Names {
 	if len(f.uses) > 0 {
 		names = names.WithBackendUses(f.uses)
 	}
-	return names.WithLoginValues(f.login)
+	return names.WithLoginValues(f.loginValues)
 }
 
 func (f findings) size() int { return 80 * (len(f.uses) + len(f.callers)) }
@@ -109,7 +109,7 @@ func (r *searchResult) recordRows(rows []string, names *statement.Names) map[str
 			}
 		case rowBackendUse:
 			name, text, _ := strings.Cut(row[1:], "\x01")
-			r.addCaller(name, calledIn(text))
+			r.addCaller(name, loginValuesCalledIn(text))
 			if use := names.BackendUseOf(text); use&^r.uses[name] != 0 {
 				if name = strings.Clone(name); r.uses == nil {
 					r.uses = map[string]statement.BackendUse{}
@@ -207,7 +207,7 @@ func (s *searcher) unchanged(ask queryFunc) bool {
 		return false
 	}
 	now, err := readStamp(ask, s.database, noTables)
-	return err == nil && now.readDefaults(ask, s.database, s.state) == nil && now.same(s.state)
+	return err == nil && now.readActiveDefaults(ask, s.database, s.state) == nil && now.same(s.state)
 }
 
 func (s *searcher) close() {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// slowCheck is a threshold: after a check that took this long, the next routine check is a sideCheck.
-const slowCheck = 50 * time.Millisecond
+// slowCheckThreshold is a threshold: after a check that took this long, the next routine check is a sideCheck.
+const slowCheckThreshold = 50 * time.Millisecond
 
 // sideCheck runs the queries of a routine check concurrently with the catalog's read task, so that lookups do not
 // wait for the scan of a large database. Only the read task applies the result. The library's lock
@@ -36,8 +36,8 @@ type checkResult struct {
 	queryTime time.Duration
 }
 
-// startCheck describes a check that begins now. The caller holds the library's lock.
-func (c *catalog) startCheck() checkStart {
+// newCheckStart describes a check that begins now. The caller holds the library's lock.
+func (c *catalog) newCheckStart() checkStart {
 	s := checkStart{begun: time.Now(), event: c.lib.events.Load(), before: c.databases[""]}
 	if c.expectsDatabase.Load() {
 		s.event = c.lib.events.Add(1) // a new event number, so that this check covers all waiting requests
@@ -48,7 +48,7 @@ func (c *catalog) startCheck() checkStart {
 	return s
 }
 
-func (s source) checkOwn(start checkStart) *checkResult {
+func (s source) checkOwnDatabase(start checkStart) *checkResult {
 	w := s.worker
 	count, spent := w.queryCount, w.queryTime
 	own, err := s.check("", start.before, start.options)
@@ -57,7 +57,7 @@ func (s source) checkOwn(start checkStart) *checkResult {
 
 // submitRoutineCheck starts a check that no request needs. The caller holds the library's lock.
 func (c *catalog) submitRoutineCheck() progress {
-	if c.turn.took < slowCheck || c.read.failures > 0 {
+	if c.turn.took < slowCheckThreshold || c.read.failures > 0 {
 		return c.submitCheck(routine)
 	}
 	if c.side == nil {
@@ -80,12 +80,12 @@ func (k *sideCheck) run(ctx context.Context, w *worker) error {
 	c := k.catalog
 	unlock := c.lib.lockOnce()
 	defer unlock()
-	start := c.startCheck()
+	start := c.newCheckStart()
 	unlock()
 	var result *checkResult
 	if start.before != nil && start.options.routine {
 		_ = c.withReader(ctx, w, func(r reader, ask queryFunc) error {
-			attempt := source{c, r, ask, w}.checkOwn(start)
+			attempt := source{c, r, ask, w}.checkOwnDatabase(start)
 			if attempt.err != nil && !errors.Is(attempt.err, errDefaultsLocked) {
 				return attempt.err
 			}
@@ -119,9 +119,9 @@ func (c *catalog) takeCheckDue() bool {
 	return due || c.side != nil && c.side.result != nil
 }
 
-// take returns the result if it can replace the given check by r, and otherwise nil. It cannot if a
+// takeResult returns the result if it can replace the given check by r, and otherwise nil. It cannot if a
 // request needs a newer check, or if a later check has already ended. k may be nil.
-func (k *sideCheck) take(start checkStart, r reader) *checkResult {
+func (k *sideCheck) takeResult(start checkStart, r reader) *checkResult {
 	if k == nil || k.result == nil {
 		return nil
 	}

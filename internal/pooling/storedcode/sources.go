@@ -15,13 +15,13 @@ import (
 // reason it has its own task: in the read task, it would delay the lookups that requests wait for.
 
 const (
-	// sourcesRenewal is the age at which using a source list starts the query for a new one.
-	sourcesRenewal = uncheckedLifetime * 3 / 4
+	// sourcesRenewalAge is the age at which using a source list starts the query for a new one.
+	sourcesRenewalAge = uncheckedLifetime * 3 / 4
 
 	sourceTypes = "('V', 'SN', 'FN', 'IF', 'TF', 'FS', 'FT', 'AF', 'ET')"
 
-	rowPolicies = 'P' // the database has security policies
-	rowUsable   = 'U' // the login sees every object that it may use
+	rowPolicies      = 'P' // the database has security policies
+	rowNothingHidden = 'U' // the login sees every object that it may use
 )
 
 // sourceList has the names whose use in a query may run code. It is immutable.
@@ -83,7 +83,7 @@ func (c *catalog) hasPolicies() bool {
 func (s *sourceLister) add(e objectEvent) {
 	switch {
 	case s == nil:
-	case len(s.changed.events) == maxDiff:
+	case len(s.changed.events) == maxDiffObjects:
 		s.catalog.resetSources()
 	case s.list != nil || s.task.running():
 		s.changed.add(e)
@@ -102,7 +102,7 @@ func (s *sourceLister) size() int {
 
 // validAt reports whether the list has seen every change before m, and was younger than maxAge then.
 func (s *sourceLister) validAt(m moment, maxAge time.Duration) bool {
-	return s.list != nil && s.catalog.fresh(s.list.begun, m, maxAge)
+	return s.list != nil && s.catalog.isFresh(s.list.begun, m, maxAge)
 }
 
 func (s *sourceLister) run(ctx context.Context, w *worker) error {
@@ -110,7 +110,7 @@ func (s *sourceLister) run(ctx context.Context, w *worker) error {
 	unlock := c.lib.lockOnce()
 	defer unlock()
 	now := c.lib.now()
-	needless := c.sources != s || s.validAt(now, sourcesRenewal)
+	needless := c.sources != s || s.validAt(now, sourcesRenewalAge)
 	unlock()
 	if needless {
 		return nil
@@ -139,11 +139,11 @@ func (s *sourceLister) run(ctx context.Context, w *worker) error {
 func readSources(ask queryFunc, database string, r reader) (*sourceList, error) {
 	sys := bracket(database) + ".sys."
 	objects := " FROM " + sys + "objects o WITH (NOLOCK)"
-	text := "SELECT DISTINCT CONCAT(CASE WHEN o.type IN " + moduleTypes + " THEN N'q' ELSE N't' END, o.name" + collateBinary + ")" + objects + " WHERE " + runsCode(sys) +
+	text := "SELECT DISTINCT CONCAT(CASE WHEN o.type IN " + moduleTypes + " THEN N'q' ELSE N't' END, o.name" + collateBinary + ")" + objects + " WHERE " + runsCodeCondition(sys) +
 		unionAll + "SELECT DISTINCT N'P'" + objects + " WHERE o.type = 'SP'" +
-		unionAll + usableSelect(database) +
+		unionAll + nothingHiddenSelect(database) +
 		unionAll + endSelect(database)
-	rows, end, err := askFor(ask, Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd)
+	rows, end, err := askForRow(ask, Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd)
 	if err != nil {
 		return nil, err
 	}
@@ -153,20 +153,20 @@ func readSources(ask queryFunc, database string, r reader) (*sourceList, error) 
 	policies := slices.Contains(rows, string(rowPolicies))
 	if policies { // the view does not exist before SQL Server 2016
 		text = "SELECT DISTINCT CONCAT(N't', o.name" + collateBinary + ")" + objects + predicatesJoin(sys) + unionAll + "SELECT N'.'"
-		protected, _, err := askFor(ask, Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd)
+		protected, _, err := askForRow(ask, Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd)
 		if err != nil {
 			return nil, err
 		}
 		rows = append(rows, protected...)
 	}
 	return &sourceList{
-		modules: statement.NewNames(taggedRows(rows, rowQueried), nil), tables: statement.NewNames(taggedRows(rows, rowTable), nil),
+		modules: statement.NewNames(taggedRows(rows, rowSearchable), nil), tables: statement.NewNames(taggedRows(rows, rowTable), nil),
 		policies: policies, refused: r.hasHiddenObjects(rows),
 	}, nil
 }
 
-// runsCode returns a condition that is true if reading the object o runs code, apart from security predicates.
-func runsCode(sys string) string {
+// runsCodeCondition returns a condition that is true if reading the object o runs code, apart from security predicates.
+func runsCodeCondition(sys string) string {
 	return "(o.type IN " + sourceTypes + " OR o.object_id IN (SELECT object_id FROM " + sys + "computed_columns WITH (NOLOCK)))"
 }
 
@@ -174,20 +174,21 @@ func predicatesJoin(sys string) string {
 	return " JOIN " + sys + "security_predicates k ON k.target_object_id = o.object_id"
 }
 
-// seesUsableObjects returns a condition that is true if no DENY hides an object from the login. A
+// nothingHiddenCondition returns a condition that is true if no DENY hides an object from the login. A
 // server-level DENY hides all objects. Outside the current database, a DENY to any user counts, because
 // the login's roles cannot be tested there. id is an expression for the database's ID.
-func seesUsableObjects(sys, id string) string {
+func nothingHiddenCondition(sys, id string) string {
 	return "EXISTS (SELECT 1 FROM " + sys + "objects WITH (NOLOCK) WHERE type IN ('U', 'V', 'P', 'SN'))" +
 		" AND NOT EXISTS (SELECT 1 FROM " + sys + "database_permissions WITH (NOLOCK) WHERE state = 'D' AND type IN ('VW', 'CL')" +
 		" AND (DB_ID() <> " + id + " OR grantee_principal_id IN (0, DATABASE_PRINCIPAL_ID()) OR IS_MEMBER(USER_NAME(grantee_principal_id)) = 1))"
 }
 
-func usableSelect(database string) string {
-	return "SELECT N'U' WHERE " + seesUsableObjects(bracket(database)+".sys.", "DB_ID("+literal(database)+")")
+func nothingHiddenSelect(database string) string {
+	return "SELECT N'U' WHERE " + nothingHiddenCondition(bracket(database)+".sys.", "DB_ID("+literal(database)+")")
 }
 
-// hasHiddenObjects evaluates a usableSelect. As in a search, no DENY is assumed to apply to the bucket's login.
+// hasHiddenObjects reports whether a DENY may hide objects from r's login. rows must include the result
+// of nothingHiddenSelect. The bucket's login is assumed to see every object.
 func (r reader) hasHiddenObjects(rows []string) bool {
-	return r.bucket == nil && !slices.Contains(rows, string(rowUsable))
+	return r.bucket == nil && !slices.Contains(rows, string(rowNothingHidden))
 }

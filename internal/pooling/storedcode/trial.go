@@ -48,7 +48,7 @@ func Try(kind roundtrip.Kind, database string, query func(Query) ([]string, erro
 	case roundtrip.CatalogSearch:
 		return t.expect(searchQuery(database, true), rowLogin, "0", "1")
 	case roundtrip.CatalogUsers:
-		return t.followUps()
+		return t.searchFollowUps()
 	case roundtrip.CatalogVisibility:
 		return t.expect(fullVisibilityQuery(database), rowLogin, "0", "1")
 	case roundtrip.CatalogReads:
@@ -64,8 +64,8 @@ type trial struct {
 	ask      queryFunc
 }
 
-// followUps tries the queries that follow a search if it has found something.
-func (t trial) followUps() error {
+// searchFollowUps tries the queries that follow a search if it has found something.
+func (t trial) searchFollowUps() error {
 	callers := callerSearch{t.database, searchedValues[0]}
 	for _, q := range []Query{dependentsQuery(t.database, []string{absentName}), callers.listQuery(), callers.textQuery(0, 0), changedTextQuery(t.database, []int32{0}, true)} {
 		q.Kind = roundtrip.CatalogUsers // the times of CatalogSearch must be those of whole searches
@@ -78,7 +78,7 @@ func (t trial) followUps() error {
 
 // expect runs q and requires a row with the tag. If values are given, the row must have one of them.
 func (t trial) expect(q Query, tag byte, values ...string) error {
-	_, value, err := askFor(t.ask, q, tag)
+	_, value, err := askForRow(t.ask, q, tag)
 	if err == nil && len(values) > 0 && !slices.Contains(values, value) {
 		return fmt.Errorf("got %q, expected one of %q", value, values)
 	}
@@ -133,7 +133,7 @@ func (t trial) digest() error {
 	if _, stale := findTaggedRow(rows, rowStaleDates); stale {
 		return roundtrip.NotSent("Babelfish's databases do not share code")
 	}
-	_, digest, err := askFor(t.ask, digestQuery(t.database, absentName, true), rowDigest)
+	_, digest, err := askForRow(t.ask, digestQuery(t.database, absentName, true), rowDigest)
 	if err != nil || !worthListing(digest) {
 		return err
 	}

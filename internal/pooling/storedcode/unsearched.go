@@ -8,13 +8,13 @@ import "sluice.internal/sluice.git/actors/statement"
 // searchedTypes are the objects, besides column defaults, that a search can find.
 const searchedTypes = "('V', 'SN', 'FN', 'IF', 'TF')"
 
-// callsFunction is a SQL condition on a column default k. A call of a user's function needs a schema.
-const callsFunction = "k.definition" + collateBinary + " LIKE N'%.%(%'"
+// callsFunctionCondition is a SQL condition on a column default k. A call of a user's function needs a schema.
+const callsFunctionCondition = "k.definition" + collateBinary + " LIKE N'%.%(%'"
 
 // markUnsearched returns the names with which to analyze code, given whether the database's search is due.
 func (d *database) markUnsearched(names *statement.Names, due bool) *statement.Names {
-	if due && d.queried != nil {
-		return names.WithUnsearched(d.queried)
+	if due && d.searchable != nil {
+		return names.WithUnsearched(d.searchable)
 	}
 	return names
 }
@@ -23,14 +23,14 @@ func (d *database) markUnsearched(names *statement.Names, due bool) *statement.N
 // published the findings.
 func (c *catalog) endSearch() {
 	c.searchDue.Store(false)
-	if !c.evicted && c.databases[""].queried != nil {
+	if !c.evicted && c.databases[""].searchable != nil {
 		c.publish()
 	}
 }
 
-// listedSummary returns the effect of writing to an object, or with queried of naming it, if the
+// summaryFromNames returns the effect of writing to an object, or with queried of naming it, if the
 // database's names alone determine it. Otherwise it returns nil.
-func listedSummary(names *statement.Names, name []byte, queried bool) *statement.Module {
+func summaryFromNames(names *statement.Names, name []byte, queried bool) *statement.Module {
 	switch {
 	case queried && !names.Unsearched(name):
 		return names.Searched(name)

@@ -175,7 +175,7 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 		return nil, false
 	}
 	if triggers {
-		if m = listedSummary(n.current, name.Name, name.Queried); m != nil {
+		if m = summaryFromNames(n.current, name.Name, name.Queried); m != nil {
 			return m, false
 		}
 	}
@@ -213,7 +213,7 @@ func (v *View) known(ref statement.Reference, event uint64) *statement.Module {
 // holds the library's lock.
 func (v *View) resolve(c *catalog, ref statement.Reference, now time.Time) (l lookup, needed bool, first *task) {
 	n := c.names.Load()
-	if n == nil || ref.Triggers && listedSummary(n.current, utf16Of(ref.Name), ref.Queried) != nil {
+	if n == nil || ref.Triggers && summaryFromNames(n.current, utf16Of(ref.Name), ref.Queried) != nil {
 		return l, false, nil
 	}
 	schema, ok := v.defaultSchema(n)
@@ -265,7 +265,7 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	}
 	for _, ref := range refs {
 		if awaits, _ := v.awaitsCheck(c, ref, event); awaits {
-			c.objects.awaited = max(c.objects.awaited, event)
+			c.objects.awaitedEvent = max(c.objects.awaitedEvent, event)
 		} else if valid {
 			l, needed, first := v.resolve(c, ref, now)
 			if first != nil {
@@ -320,7 +320,7 @@ func (v *View) ask(ctx context.Context, w *worker, q Query) ([]string, error) {
 	if login == nil {
 		return nil, errNoLogin
 	}
-	return w.asker(ctx, reader{login: login, view: v}, v.place.Database)(q)
+	return w.queryFuncFor(ctx, reader{login: login, view: v}, v.place.Database)(q)
 }
 
 // readSchema asks for the login's default schema.

@@ -104,9 +104,9 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// asker returns a function that runs queries under r's login. It gets a connection when it needs one, and
+// queryFuncFor returns a function that runs queries under r's login. It gets a connection when it needs one, and
 // reports failed queries as problems of the given database.
-func (w *worker) asker(ctx context.Context, r reader, database string) queryFunc {
+func (w *worker) queryFuncFor(ctx context.Context, r reader, database string) queryFunc {
 	return func(query Query) ([]string, error) {
 		rows, err := w.runQuery(ctx, r, database, query)
 		for errors.Is(err, ErrNotReset) { // this ends, because each attempt discards a connection that a client has used

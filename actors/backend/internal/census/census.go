@@ -34,7 +34,7 @@ const (
 type Census struct {
 	anyUnresponsive atomic.Bool  // some server is not responsive
 	declared        atomic.Bool  // see Declared
-	anyStuck        atomic.Bool  // an IP address with host.stuck may have connections
+	anyStuck        atomic.Bool  // a stuck IP address may have connections
 	distinctCount   atomic.Int32 // number of servers that an operator has declared distinct from others
 
 	mu                 sync.Mutex
@@ -54,10 +54,10 @@ type server struct {
 	respondedAt        time.Time    // time of the latest response of any kind
 	sessionRespondedAt time.Time    // when the server last sent a login response, or data on a logged-in connection
 	nameLookups        nameLookupSchedule
-	probe              *probe           // the handshake that tests whether the server hangs; nil if there is none
-	entries            int              // number of entries at this address
-	distinctFrom       []*server        // servers that an operator has declared distinct from this one; see Declare
-	hosts              map[string]*host // keyed by IP address; nil unless the address has a host name
+	probe              *probe             // the handshake that tests whether the server hangs; nil if there is none
+	entryCount         int                // number of entries at this address
+	distinctFrom       []*server          // servers that an operator has declared distinct from this one; see Declare
+	hostIPs            map[string]*hostIP // keyed by IP address; nil unless the address has a host name
 }
 
 // Entry is one connection. A nil *Entry is not counted.
@@ -67,8 +67,8 @@ type Entry struct {
 
 	// The remaining fields are guarded by Census.mu.
 	refs            int
-	host            *host  // the IP address; nil before Connected, or if the address has no host name
-	name            string // the server name from the login response
+	hostIP          *hostIP // the IP address; nil before Connected, or if the address has no host name
+	name            string  // the server name from the login response
 	admittedAt      time.Time
 	preLoginDone    bool                 // PRELOGIN was answered, so a login may have been sent
 	loggedIn        bool                 // the login response has arrived
@@ -107,7 +107,7 @@ func (c *Census) connectionsAt(s *server) (n int) {
 			n++
 		}
 	}
-	return n - c.exemptStuck(s).all
+	return n - c.stuckExemption(s).all
 }
 
 func (c *Census) server(address string) *server {
@@ -119,7 +119,7 @@ func (c *Census) server(address string) *server {
 		c.servers, c.entries = map[string]*server{}, map[*Entry]struct{}{}
 	}
 	if len(c.servers) >= maxServers+len(c.entries) {
-		maps.DeleteFunc(c.servers, func(_ string, s *server) bool { return s.entries == 0 })
+		maps.DeleteFunc(c.servers, func(_ string, s *server) bool { return s.entryCount == 0 })
 	}
 	c.servers[address] = &server{}
 	return c.servers[address]
@@ -143,7 +143,7 @@ func (c *Census) Add(address string, now time.Time) *Entry {
 func (c *Census) add(s *server, now time.Time) *Entry {
 	e := &Entry{census: c, server: s, refs: 1, admittedAt: now}
 	c.entries[e] = struct{}{}
-	s.entries++
+	s.entryCount++
 	return e
 }
 
@@ -155,7 +155,7 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	switch {
 	case c.connectionsAt(s) < c.limit && !c.awaitsProbe(s, now):
 		return c.add(s, now), nil
-	case c.exemptForScout(s).all > 0:
+	case c.scoutExemption(s).all > 0:
 		c.scout = c.add(s, now)
 		return c.scout, nil
 	case s.is(Silent):
@@ -173,7 +173,7 @@ func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 		return false
 	}
 	for e := range c.entries {
-		if e.server == s && !e.loggedIn && !e.stuck() && (!e.closed() || silent && now.Sub(e.admittedAt) < silentProbeInterval) {
+		if e.server == s && !e.loggedIn && !e.atStuckIP() && (!e.closed() || silent && now.Sub(e.admittedAt) < silentProbeInterval) {
 			return true
 		}
 	}
@@ -187,12 +187,12 @@ func (c *Census) Heaviest() (most int) {
 	defer c.mu.Unlock()
 	type place struct {
 		server *server
-		host   *host
+		hostIP *hostIP
 		name   string
 	}
 	seen := map[place]bool{}
 	for at := range c.entries {
-		p, n := place{at.server, at.host, at.serverName()}, 0
+		p, n := place{at.server, at.hostIP, at.serverName()}, 0
 		if seen[p] || at == c.scout {
 			continue
 		}
@@ -236,14 +236,14 @@ func (e *Entry) Release() {
 func (c *Census) remove(e *Entry) {
 	delete(c.entries, e)
 	s := e.server
-	s.entries--
-	if e.host != nil {
-		e.host.entries--
+	s.entryCount--
+	if e.hostIP != nil {
+		e.hostIP.entryCount--
 	}
 	if c.scout == e {
 		c.scout = nil
 	}
-	if s.entries == 0 && s.distinctFrom != nil {
+	if s.entryCount == 0 && s.distinctFrom != nil {
 		s.distinctFrom = nil
 		c.distinctCount.Add(-1)
 	}
@@ -267,8 +267,8 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 		e.lastData = lastData
 		s.sessionRespondedAt = now
 		e.recordResponse(now)
-		if e.host != nil {
-			e.host.name = cmp.Or(e.name, e.host.name)
+		if e.hostIP != nil {
+			e.hostIP.name = cmp.Or(e.name, e.hostIP.name)
 		}
 		switch {
 		case name == "" || s.ambiguous:
@@ -289,5 +289,5 @@ func (e *Entry) Answered(now time.Time) { e.update(func() { e.recordResponse(now
 
 func (e *Entry) recordResponse(now time.Time) {
 	e.server.recordResponse(now)
-	e.host.recordResponse(now)
+	e.hostIP.recordResponse(now)
 }

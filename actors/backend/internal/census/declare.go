@@ -15,15 +15,15 @@ func (c *Census) Declare(address string) (connections int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	declared := c.server(address)
-	for _, h := range declared.hosts {
-		if h.left && !h.listed && h.entries > 0 {
-			h.declared = true
+	for _, h := range declared.hostIPs {
+		if h.removalConfirmed && !h.inDNS && h.entryCount > 0 {
+			h.declaredDistinct = true
 			c.markStuck(h)
-			connections += h.entries
+			connections += h.entryCount
 		}
 	}
 	for _, s := range c.servers {
-		if s == declared || s.entries == 0 {
+		if s == declared || s.entryCount == 0 {
 			continue
 		}
 		c.declared.Store(true)
@@ -33,12 +33,12 @@ func (c *Census) Declare(address string) (connections int) {
 		if !slices.Contains(s.distinctFrom, declared) {
 			s.distinctFrom = append(s.distinctFrom, declared)
 		}
-		connections += s.entries
+		connections += s.entryCount
 	}
 	return connections
 }
 
-// Declared reports whether Declare has ever taken effect, or host.stuck has ever been set. From then on
+// Declared reports whether Declare has ever taken effect, or an IP address has ever been stuck. From then on
 // the bucket's own count no longer bounds each server, so connections need Admit instead of Add.
 func (c *Census) Declared() bool { return c.declared.Load() }
 

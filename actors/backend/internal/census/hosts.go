@@ -17,53 +17,53 @@ import (
 // ErrSameServer is the error of a login that has reached a full server by another IP address.
 var ErrSameServer = fmt.Errorf("the host name's new address reports no other server name: %w", ErrFull)
 
-// host is one IP address of a server's host name.
-type host struct {
-	name        string // the server name in the latest login response that had one
-	accepted    bool   // it has accepted a login, perhaps without giving a name
-	respondedAt time.Time
-	entries     int
-	listed      bool // the latest lookup returned the address
-	left        bool // lookups have confirmed the address's removal, and it has not been used since
-	stuck       bool // left is set, listed is not, and the address has sent nothing for a timeout
-	declared    bool // an operator has declared it distinct from the host name's other IP addresses
+// hostIP is one IP address of a server's host name.
+type hostIP struct {
+	name             string // the server name in the latest login response that had one
+	acceptedLogin    bool   // it has accepted a login, perhaps without giving a name
+	respondedAt      time.Time
+	entryCount       int
+	inDNS            bool // the latest lookup returned the address
+	removalConfirmed bool // lookups have confirmed the address's removal, and it has not been used since
+	stuck            bool // DNS has removed the address, and it has sent nothing for a timeout
+	declaredDistinct bool // an operator has declared it distinct from the host name's other IP addresses
 }
 
-func (h *host) identified() bool { return h.name != "" || h.accepted }
+func (h *hostIP) identified() bool { return h.name != "" || h.acceptedLogin }
 
 // recordResponse notes a response. h may be nil.
-func (h *host) recordResponse(at time.Time) {
+func (h *hostIP) recordResponse(at time.Time) {
 	if h != nil && at.After(h.respondedAt) {
 		h.respondedAt = at
 	}
 }
 
-func (s *server) host(ip string) *host {
-	if s.hosts == nil {
-		s.hosts = map[string]*host{}
+func (s *server) hostIP(ip string) *hostIP {
+	if s.hostIPs == nil {
+		s.hostIPs = map[string]*hostIP{}
 	}
-	if s.hosts[ip] == nil {
-		s.hosts[ip] = new(host)
+	if s.hostIPs[ip] == nil {
+		s.hostIPs[ip] = new(hostIP)
 	}
-	return s.hosts[ip]
+	return s.hostIPs[ip]
 }
 
-func (e *Entry) stuck() bool { return e.host != nil && e.host.stuck }
+func (e *Entry) atStuckIP() bool { return e.hostIP != nil && e.hostIP.stuck }
 
 // atOtherServer reports whether the connection is known to be at another server than h, which is an IP
 // address of s. h may be nil.
-func (e *Entry) atOtherServer(s *server, h *host) bool {
-	if h == nil || e.host == nil || e.server != s || e.host == h {
+func (e *Entry) atOtherServer(s *server, h *hostIP) bool {
+	if h == nil || e.hostIP == nil || e.server != s || e.hostIP == h {
 		return false
 	}
-	name := cmp.Or(e.name, e.host.name)
-	return e.host.declared != h.declared || name != "" && h.name != "" && name != h.name
+	name := cmp.Or(e.name, e.hostIP.name)
+	return e.hostIP.declaredDistinct != h.declaredDistinct || name != "" && h.name != "" && name != h.name
 }
 
 // mayShareServer reports whether Heaviest must count two connections of one address together. MayDial
 // keeps a new connection away from a stuck IP address that is full.
 func mayShareServer(a, b *Entry) bool {
-	return !a.atOtherServer(b.server, b.host) && !(a.host == nil && b.stuck()) && !(b.host == nil && a.stuck())
+	return !a.atOtherServer(b.server, b.hostIP) && !(a.hostIP == nil && b.atStuckIP()) && !(b.hostIP == nil && a.atStuckIP())
 }
 
 // Resolved records the IP addresses of a host name, and those whose removal this lookup confirms.
@@ -76,13 +76,13 @@ func (c *Census) Resolved(hostName string, ips, gone []string) {
 			continue
 		}
 		for _, ip := range ips {
-			s.host(ip).stuck = false
+			s.hostIP(ip).stuck = false
 		}
-		for ip, h := range s.hosts {
-			h.listed = slices.Contains(ips, ip)
-			h.left = h.left || slices.Contains(gone, ip)
+		for ip, h := range s.hostIPs {
+			h.inDNS = slices.Contains(ips, ip)
+			h.removalConfirmed = h.removalConfirmed || slices.Contains(gone, ip)
 		}
-		maps.DeleteFunc(s.hosts, func(_ string, h *host) bool { return !h.listed && h.entries == 0 })
+		maps.DeleteFunc(s.hostIPs, func(_ string, h *hostIP) bool { return !h.inDNS && h.entryCount == 0 })
 	}
 }
 
@@ -95,27 +95,27 @@ func (c *Census) ReviewHosts(wantsScout bool, timeout time.Duration, now time.Ti
 	c.wantsScout = wantsScout
 	anyStuck := false
 	for _, s := range c.servers {
-		for ip, h := range s.hosts {
-			if h.left && !h.listed && !h.stuck && h.entries > 0 && c.silenceOf(h, now) >= timeout {
+		for ip, h := range s.hostIPs {
+			if h.removalConfirmed && !h.inDNS && !h.stuck && h.entryCount > 0 && c.silentFor(h, now) >= timeout {
 				c.markStuck(h)
 				stuck = append(stuck, ip)
 			}
-			anyStuck = anyStuck || h.stuck && h.entries > 0
+			anyStuck = anyStuck || h.stuck && h.entryCount > 0
 		}
 	}
 	c.anyStuck.Store(anyStuck)
 	return stuck
 }
 
-func (c *Census) markStuck(h *host) {
+func (c *Census) markStuck(h *hostIP) {
 	h.stuck = true
 	c.declared.Store(true)
 	c.anyStuck.Store(true)
 }
 
-func (c *Census) silenceOf(h *host, now time.Time) time.Duration {
+func (c *Census) silentFor(h *hostIP, now time.Time) time.Duration {
 	for e := range c.entries {
-		if e.host != h || e.lastData == nil {
+		if e.hostIP != h || e.lastData == nil {
 			continue
 		}
 		if ago := e.lastData(); ago >= 0 {
@@ -136,7 +136,7 @@ func (x exemption) orLarger(y exemption) exemption {
 	return x
 }
 
-func (c *Census) exemptIf(matches func(*Entry) bool) (x exemption) {
+func (c *Census) exemptionOf(matches func(*Entry) bool) (x exemption) {
 	for e := range c.entries {
 		if !matches(e) {
 			continue
@@ -149,26 +149,26 @@ func (c *Census) exemptIf(matches func(*Entry) bool) (x exemption) {
 	return x
 }
 
-// exemptStuck returns the connections to stuck IP addresses that do not count toward the limit at some
+// stuckExemption returns the connections to stuck IP addresses that do not count toward the limit at some
 // current IP address of s.
-func (c *Census) exemptStuck(s *server) (x exemption) {
-	for _, h := range s.hosts {
-		if h.listed && c.anyStuck.Load() {
-			x = x.orLarger(c.exemptIf(func(e *Entry) bool { return e.stuck() && e.atOtherServer(s, h) }))
+func (c *Census) stuckExemption(s *server) (x exemption) {
+	for _, h := range s.hostIPs {
+		if h.inDNS && c.anyStuck.Load() {
+			x = x.orLarger(c.exemptionOf(func(e *Entry) bool { return e.atStuckIP() && e.atOtherServer(s, h) }))
 		}
 	}
 	return x
 }
 
-// exemptForScout returns the connections to stuck IP addresses that must be exempted for one more
+// scoutExemption returns the connections to stuck IP addresses that must be exempted for one more
 // connection to fit at s. It returns none if there is a scout already, or if a scout could learn nothing.
-func (c *Census) exemptForScout(s *server) exemption {
-	for _, h := range s.hosts {
-		if h.listed && h.identified() {
+func (c *Census) scoutExemption(s *server) exemption {
+	for _, h := range s.hostIPs {
+		if h.inDNS && h.identified() {
 			return exemption{}
 		}
 	}
-	stuck := c.exemptIf(func(e *Entry) bool { return e.server == s && e.stuck() && e.host.name != "" })
+	stuck := c.exemptionOf(func(e *Entry) bool { return e.server == s && e.atStuckIP() && e.hostIP.name != "" })
 	needed := c.connectionsAt(s) - c.limit + 1
 	if c.scout != nil || needed <= 0 || needed > stuck.all {
 		return exemption{}
@@ -177,7 +177,7 @@ func (c *Census) exemptForScout(s *server) exemption {
 }
 
 // fitsAt reports whether the server at h has room for the connection.
-func (e *Entry) fitsAt(h *host) bool {
+func (e *Entry) fitsAt(h *hostIP) bool {
 	c := e.census
 	if !c.declared.Load() {
 		return true // no IP address has ever been counted separately
@@ -195,7 +195,7 @@ func (e *Entry) fitsAt(h *host) bool {
 // mayScout means that the caller will call Accepted after the login.
 func (e *Entry) MayDial(ip string, mayScout bool) (err error) {
 	e.update(func() {
-		h := e.server.host(ip)
+		h := e.server.hostIP(ip)
 		scouts := mayScout && e.census.scout == e && !h.identified()
 		if !scouts && !e.fitsAt(h) {
 			err = ErrFull
@@ -207,9 +207,9 @@ func (e *Entry) MayDial(ip string, mayScout bool) (err error) {
 // Connected records the IP address that the connection has reached. Call it at most once.
 func (e *Entry) Connected(ip string) {
 	e.update(func() {
-		if e.server.hosts != nil { // the address has a host name
-			e.host = e.server.host(ip)
-			e.host.entries++
+		if e.server.hostIPs != nil { // the address has a host name
+			e.hostIP = e.server.hostIP(ip)
+			e.hostIP.entryCount++
 		}
 	})
 }
@@ -218,13 +218,13 @@ func (e *Entry) Connected(ip string) {
 // connection must be closed unused.
 func (e *Entry) Accepted() (err error) {
 	e.update(func() {
-		c, h := e.census, e.host
+		c, h := e.census, e.hostIP
 		if h == nil {
 			return
 		}
-		h.accepted = true
-		h.left = h.left && !h.listed
-		h.declared = h.declared && h.left
+		h.acceptedLogin = true
+		h.removalConfirmed = h.removalConfirmed && !h.inDNS
+		h.declaredDistinct = h.declaredDistinct && h.removalConfirmed
 		switch {
 		case (c.scout == e || c.anyStuck.Load()) && !e.fitsAt(h):
 			err = ErrSameServer

@@ -112,12 +112,12 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 	}
 	var most exemption
 	for _, s := range listed {
-		most = most.orLarger(c.exemptStuck(s))
+		most = most.orLarger(c.stuckExemption(s))
 		if c.wantsScout {
-			most = most.orLarger(c.exemptForScout(s))
+			most = most.orLarger(c.scoutExemption(s))
 		}
 		if s.is(Responsive) {
-			most = most.orLarger(c.exemptIf(func(e *Entry) bool {
+			most = most.orLarger(c.exemptionOf(func(e *Entry) bool {
 				replaced := slices.Contains(e.server.distinctFrom, s) && !slices.Contains(listed, e.server)
 				return (replaced || !e.server.is(Responsive)) && !e.countsAt(s, s.name)
 			}))

@@ -36,7 +36,7 @@ func (c *Cache) ForgetDatabase(database string) {
 		clear(c.responses)
 		return
 	}
-	if c.responseDatabases != nil && !c.responseDatabases.mayHave(database) {
+	if c.responseDatabases != nil && !c.responseDatabases.mayContain(database) {
 		return
 	}
 	c.responseDatabases = make(nameFilter, 0, 2*len(c.responses))

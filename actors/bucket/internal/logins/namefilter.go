@@ -11,7 +11,7 @@ type nameFilter []uint32
 
 func (f nameFilter) with(name string) nameFilter { return append(f, foldedHash(name)) }
 
-func (f nameFilter) mayHave(name string) bool { return slices.Contains(f, foldedHash(name)) }
+func (f nameFilter) mayContain(name string) bool { return slices.Contains(f, foldedHash(name)) }
 
 // foldedHash is equal for names that strings.EqualFold finds equal.
 func foldedHash(name string) (h uint32) {

@@ -17,9 +17,9 @@ const (
 	// stallAfter is how long a write must have blocked before its client counts as stalled. It is also
 	// the interval at which a waiting sender checks the demand and the budget.
 	stallAfter = 100 * time.Millisecond
-	// overhead is charged for the buffers and goroutines of a request that waits without a backend. So
+	// requestOverhead is charged for the buffers and goroutines of a request that waits without a backend. So
 	// the budget also bounds the number of such requests.
-	overhead = 256 << 10
+	requestOverhead = 256 << 10
 	// firstPartSize is the size of the largest read of the relay.
 	firstPartSize = 128 << 10
 )
@@ -61,13 +61,13 @@ type Queue struct {
 	budget Budget
 	poll   *time.Timer // used only by Send
 
-	mu       sync.Mutex
-	drained  chan struct{} // closed when the last part is written; nil while there is none
-	parts    [][]byte      // the parts after the one that is being written
-	size     int           // the memory of all parts
-	reserved int           // bytes taken from the budget
-	since    time.Time     // when the current write began
-	err      error         // why a write has failed
+	mu         sync.Mutex
+	drained    chan struct{} // closed when the last part is written; nil while there is none
+	parts      [][]byte      // the parts after the one that is being written
+	size       int           // the memory of all parts
+	reserved   int           // bytes taken from the budget
+	writeStart time.Time     // when the current write began
+	err        error         // why a write has failed
 }
 
 // New returns an empty Queue.
@@ -116,7 +116,7 @@ func (q *Queue) add(b []byte) <-chan struct{} {
 		first := firstParts.Get().(*[]byte)
 		*first = append((*first)[:0], b...)
 		q.size = cap(*first)
-		q.since = time.Now()
+		q.writeStart = time.Now()
 		q.drained = make(chan struct{})
 		q.client.Go(func() { q.writeAll(first) })
 	}
@@ -128,10 +128,10 @@ func (q *Queue) add(b []byte) <-chan struct{} {
 func (q *Queue) reserve(d Demand) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.drained == nil || d != Needed && q.reserved == 0 || time.Since(q.since) < stallAfter {
+	if q.drained == nil || d != Needed && q.reserved == 0 || time.Since(q.writeStart) < stallAfter {
 		return false
 	}
-	n := q.size + overhead - q.reserved
+	n := q.size + requestOverhead - q.reserved
 	if !q.budget.Reserve(q.reserved, n) {
 		return false
 	}
@@ -145,18 +145,18 @@ func (q *Queue) writeAll(first *[]byte) {
 	part, more := *first, true
 	defer func() {
 		if more {
-			q.written(part, errPanicked)
+			q.finishPart(part, errPanicked)
 		}
 	}()
-	part, more = q.written(part, q.client.Write(part))
+	part, more = q.finishPart(part, q.client.Write(part))
 	firstParts.Put(first)
 	for more {
-		part, more = q.written(part, q.client.Write(part))
+		part, more = q.finishPart(part, q.client.Write(part))
 	}
 }
 
-// written frees a part, or all parts after an error. It returns the next one, if there is one.
-func (q *Queue) written(part []byte, err error) (next []byte, more bool) {
+// finishPart frees a part, or all parts after an error. It returns the next one, if there is one.
+func (q *Queue) finishPart(part []byte, err error) (next []byte, more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err != nil || len(q.parts) == 0 {
@@ -172,8 +172,8 @@ func (q *Queue) written(part []byte, err error) (next []byte, more bool) {
 	q.parts[0] = nil
 	q.parts = q.parts[1:]
 	q.size -= cap(part)
-	q.releaseAbove(q.size + overhead)
-	q.since = time.Now()
+	q.releaseAbove(q.size + requestOverhead)
+	q.writeStart = time.Now()
 	return next, true
 }
 

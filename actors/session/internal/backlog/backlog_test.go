@@ -49,7 +49,7 @@ func TestSendWaitsForDemandAndMemory(t *testing.T) {
 	for name, lacks := range map[string]struct {
 		demand Demand
 		limit  int64
-	}{"demand": {Quiet, 1 << 20}, "memory": {Needed, overhead}} {
+	}{"demand": {Quiet, 1 << 20}, "memory": {Needed, requestOverhead}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r, q := newRig(lacks.demand, lacks.limit)

@@ -22,7 +22,7 @@ var ErrLeftQueue = fmt.Errorf("%w while the login waited for CPU time", io.EOF)
 type LoginGate struct {
 	Conn        *Conn
 	Unencrypted bool // the login has had no TLS handshake
-	waits       []*admission.Waiter
+	waiters     []*admission.Waiter
 }
 
 // Admit waits for the client's turn. It returns ErrLeftQueue if the client disconnects while it waits, and
@@ -38,7 +38,7 @@ func (g *LoginGate) Admit(k admission.Kind, socket net.Conn, deadline time.Time)
 	ticket, _ := h.Poller.Add(socket, idle.HungUp, idle.Func(func() { close(left) }))
 	defer h.Poller.Remove(ticket)
 	w := &admission.Waiter{Kind: k, Since: g.Conn.Born(), Deadline: deadline, Unencrypted: g.Unencrypted}
-	g.waits = append(g.waits, w)
+	g.waiters = append(g.waiters, w)
 	switch err := h.Admission.Wait(w, left); {
 	case errors.Is(err, admission.ErrTimeout):
 		return os.ErrDeadlineExceeded
@@ -52,14 +52,14 @@ func (g *LoginGate) Admit(k admission.Kind, socket net.Conn, deadline time.Time)
 // was admitted.
 func (g *LoginGate) EndHandshake(completed bool) {
 	queue := g.Conn.Host().Admission
-	for _, w := range g.waits {
+	for _, w := range g.waiters {
 		if completed {
 			queue.Answered(w)
 		} else {
 			queue.GaveUp(w)
 		}
 	}
-	g.waits = nil
+	g.waiters = nil
 }
 
 // AdmitRequest waits for the turn of a request that the caller has read completely. It returns

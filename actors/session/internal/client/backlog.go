@@ -9,14 +9,14 @@ import (
 // A response may outlast its request on the server (package backlog). The connection stays busy until
 // the response is written, so drains, upgrades and timeouts see only a client that reads slowly.
 
-// minBlockingResponse is the size up to which a response is assumed to fit the socket's buffers. It
+// maxNonblockingResponse is the size up to which a response is assumed to fit the socket's buffers. It
 // applies to connections that have no nonblocking write, as with TLS.
-const minBlockingResponse = 64 << 10
+const maxNonblockingResponse = 64 << 10
 
 // responseBacklog is the backlog of the current response.
 type responseBacklog struct {
 	*backlog.Queue
-	since time.Duration // the connection's age when the backlog was created
+	createdAt time.Duration // the connection's age when the backlog was created
 }
 
 // Relay is Wire.Forward, but may return before a stalled client has the packets. The service must then
@@ -26,7 +26,7 @@ type responseBacklog struct {
 // A MARS client has no backlog, because its streams have their own flow control.
 func (c *Conn) Relay(packets []byte, eom bool, size int, from backlog.Sender) error {
 	w := &c.Wire
-	if c.host.Unread == nil || c.Lane() != nil || size <= minBlockingResponse && !w.stream.CanTrySend() && !w.Backlogged() {
+	if c.host.Unread == nil || c.Lane() != nil || size <= maxNonblockingResponse && !w.stream.CanTrySend() && !w.Backlogged() {
 		return w.Forward(packets, eom)
 	}
 	packets, ok := w.outgoing(packets, eom)
@@ -66,17 +66,17 @@ func (c *Conn) endBacklog(now time.Duration) {
 	if c.Wire.backlog.Load() == nil {
 		return
 	}
-	if c.transactionIsUnreported(now) {
+	if c.transactionBeganInBacklog(now) {
 		c.tran.restart(now)
 	}
 	c.Wire.backlog.Store(nil)
 }
 
-// transactionIsUnreported reports whether the open transaction was begun by a request whose response is
+// transactionBeganInBacklog reports whether the open transaction was begun by a request whose response is
 // still being written. Its timeout starts after that response, whether or not the response is buffered.
-func (c *Conn) transactionIsUnreported(now time.Duration) bool {
+func (c *Conn) transactionBeganInBacklog(now time.Duration) bool {
 	b := c.Wire.backlog.Load()
-	return b != nil && c.tran.open() && now-c.tran.duration(now) >= b.since
+	return b != nil && c.tran.open() && now-c.tran.duration(now) >= b.createdAt
 }
 
 // backlogClient adapts a Conn to backlog.Client.

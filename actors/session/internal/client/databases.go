@@ -28,7 +28,7 @@ func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byt
 		if ended := c.host.changes.begin(c, logins); ended != nil {
 			lateDatabases, lateLogins := statement.LateChanges(typ, payload, whole, c.Version())
 			retireLogins(&c.Profile, logins, lateLogins, ended)
-			closeIdle(&c.Profile, exclusive, lateDatabases, in, ended)
+			vacateDatabases(&c.Profile, exclusive, lateDatabases, in, ended)
 		}
 	}
 	if c.host.Misplaced != nil {
@@ -109,21 +109,21 @@ func EndDatabaseChange(c *Conn) {
 	}
 }
 
-func isListed(sorted []string, name string) bool {
+func containsSorted(sorted []string, name string) bool {
 	_, found := slices.BinarySearch(sorted, name)
 	return found
 }
 
 func retireLogins(c *Profile, logins, late []string, ended <-chan struct{}) {
 	for _, login := range logins {
-		c.host.Vacate(c.Bucket().ID, "", login, ended, !isListed(late, login))
+		c.host.Vacate(c.Bucket().ID, "", login, ended, !containsSorted(late, login))
 	}
 }
 
-// closeIdle closes the idle connections that would block exclusive access to databases.
-func closeIdle(c *Profile, databases, late []string, in string, ended <-chan struct{}) {
+// vacateDatabases closes the idle connections that would block exclusive access to databases.
+func vacateDatabases(c *Profile, databases, late []string, in string, ended <-chan struct{}) {
 	for _, database := range databases {
-		reuse := !isListed(late, database)
+		reuse := !containsSorted(late, database)
 		if database == statement.CurrentDatabase {
 			database = cmp.Or(in, c.hello.database)
 		}

@@ -18,10 +18,10 @@ import (
 type departure uint8
 
 const (
-	staying  departure = iota
-	wanted             // the client stops when it is next parked, if Collector.Reserve allows it
-	stopped            // the Collector has the client
-	departed           // the socket no longer belongs to the Conn
+	staying       departure = iota
+	stopRequested           // the client stops when it is next parked, if Collector.Reserve allows it
+	stopped                 // the Collector has the client
+	departed                // the socket no longer belongs to the Conn
 )
 
 // ErrDeparted ends the session of a client that another process serves from now on.
@@ -43,7 +43,7 @@ func (h *Host) SetCollector(c Collector) { h.collector.Store(&c) }
 // caller must hold mu.
 func (c *Conn) mayStop() bool {
 	switch {
-	case c.phase != phase.Idle, c.parking.departure > wanted, c.isEnding():
+	case c.phase != phase.Idle, c.parking.departure > stopRequested, c.isEnding():
 		return false
 	case c.tran.state() == OpenTransaction:
 		return c.obstacle.Temporary()
@@ -58,7 +58,7 @@ func (c *Conn) isEnding() bool { return c.cause != nil || c.gone || c.drain.Acti
 func (c *Conn) StopSoon() bool {
 	otherStreams := c.Lane().Busy()
 	c.mu.Lock()
-	c.parking.departure = max(c.parking.departure, wanted)
+	c.parking.departure = max(c.parking.departure, stopRequested)
 	due := c.mayStop() && !otherStreams
 	now, ticket := due && c.parking.parked, c.parking.ticket
 	if now {
@@ -89,7 +89,7 @@ func (c *Conn) stopIfWanted() bool {
 	if *collector == nil {
 		c.parking.departure = staying
 	}
-	stops := c.parking.departure == wanted && c.mayStop() && (*collector).Reserve()
+	stops := c.parking.departure == stopRequested && c.mayStop() && (*collector).Reserve()
 	if stops {
 		c.stop()
 	}
@@ -124,7 +124,7 @@ func (c *Conn) Resume(again bool) {
 	c.mu.Lock()
 	c.parking.departure = staying
 	if again {
-		c.parking.departure = wanted
+		c.parking.departure = stopRequested
 	}
 	c.mu.Unlock()
 	c.StartReading()

@@ -57,9 +57,9 @@ type Host struct {
 	// Gate checks requests outside a transaction; nil allows all requests.
 	Gate Gate
 
-	watches  watch.Timer
-	unparsed loglimit.Limiter[struct{}]
-	changes  runningChanges
+	watches          watch.Timer
+	unparsedLogLimit loglimit.Limiter[struct{}]
+	changes          runningChanges
 
 	collector atomic.Pointer[Collector]
 }
@@ -162,7 +162,7 @@ type BucketMetrics struct {
 	// Pool is the state of the bucket's governor.
 	Pool *bucket.Gauges
 
-	extended atomic.Int64 // see CountExtendedWait
+	extendedWaits atomic.Int64 // see CountExtendedWait
 }
 
 // NodeClients returns the node's count of connected clients.

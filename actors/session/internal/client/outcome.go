@@ -51,8 +51,8 @@ func isTimeout(err error) bool {
 	return ok && (e.Cause == refusal.QueryTimeout || e.Cause == refusal.TransactionTimeout || e.Cause == refusal.QueueTimeout)
 }
 
-// countEnd counts the outcome of a request that has ended. The caller must hold mu.
-func (c *Conn) countEnd(r *Result) {
+// countRequestEnd counts the outcome of a request that has ended. The caller must hold mu.
+func (c *Conn) countRequestEnd(r *Result) {
 	switch sent := c.Usage.SentAt() >= c.phaseStart; {
 	case !c.hasPendingOutcome():
 	case c.Wire.TimedOut():
@@ -81,7 +81,7 @@ func (c *Conn) countInterrupted() {
 	case isTimeout(c.cause):
 		c.countTimeout()
 	case c.cause != nil: // such as KILL
-	case c.responding(): // drivers cancel in order to discard the rest of a result
+	case c.responseBegan(): // drivers cancel in order to discard the rest of a result
 		c.Bucket().Metrics.Outcomes.Completed(c.Now())
 	default:
 		c.countTimeout()
@@ -89,8 +89,8 @@ func (c *Conn) countInterrupted() {
 	c.pendingOutcome = awaitsAcknowledgement
 }
 
-// responding reports whether the client has received a part of its response. The caller must hold mu.
-func (c *Conn) responding() bool {
+// responseBegan reports whether the client has received a part of its response. The caller must hold mu.
+func (c *Conn) responseBegan() bool {
 	return c.phase == phase.Busy && c.drain.ExchangeBytes(c.Wire.bytesOut.Load()) > 0
 }
 
@@ -110,7 +110,7 @@ func (c *Conn) Overdue(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	age := now.Sub(c.acceptedAt)
-	if c.phase != phase.Busy || age-c.phaseStart < outcomes.Overdue || c.pendingOutcome == awaitsNothing || c.responding() {
+	if c.phase != phase.Busy || age-c.phaseStart < outcomes.Overdue || c.pendingOutcome == awaitsNothing || c.responseBegan() {
 		return false
 	}
 	u := c.Usage.Read(age)

@@ -46,8 +46,8 @@ func TestOutcomeOfARequest(t *testing.T) {
 
 		wait   = func(*Conn) { testwait.Pause(context.Background(), time.Minute) }
 		rows   = func(c *Conn) { c.Wire.bytesOut.Add(4096) }
-		end    = func(c *Conn) { c.countEnd(&Result{At: c.Now()}); c.phase = phase.Idle }
-		refuse = func(c *Conn) { c.countEnd(&Result{At: c.Now(), Failed: true}) }
+		end    = func(c *Conn) { c.countRequestEnd(&Result{At: c.Now()}); c.phase = phase.Idle }
+		refuse = func(c *Conn) { c.countRequestEnd(&Result{At: c.Now(), Failed: true}) }
 		login  = func(c *Conn) { c.phase = phase.Login }
 		queue  = func(c *Conn) { c.Usage.BeginWait(nil) }
 		leave  = (*Conn).countInterrupted

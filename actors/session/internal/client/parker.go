@@ -48,8 +48,8 @@ func (p *Parker) Add(c *Conn) {
 		return
 	}
 	c.mu.Lock()
-	listed := c.parking.listed
-	c.parking.listed = true
+	listed := c.parking.listedInParker
+	c.parking.listedInParker = true
 	c.mu.Unlock()
 	if !listed {
 		p.mu.Lock()

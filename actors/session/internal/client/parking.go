@@ -14,13 +14,13 @@ import (
 // parking is the state of a connection that gives up its goroutine while its client is idle. A
 // poller then waits for the client. It is guarded by the connection's mu.
 type parking struct {
-	requested bool  // a past read deadline makes the reading goroutine exit
-	listed    bool  // the Parker visits the connection
-	early     uint8 // number of further requests after which the client is parked at once
-	woken     bool  // unpark was called while the reading goroutine was still exiting
-	parked    bool  // no goroutine reads the client
-	departure departure
-	ticket    idle.Ticket // the registration with the poller; valid while parked is set
+	requested         bool  // a past read deadline makes the reading goroutine exit
+	listedInParker    bool  // the Parker visits the connection
+	earlyParkingsLeft uint8 // number of further requests after which the client is parked at once
+	woken             bool  // unpark was called while the reading goroutine was still exiting
+	parked            bool  // no goroutine reads the client
+	departure         departure
+	ticket            idle.Ticket // the registration with the poller; valid while parked is set
 }
 
 // earlyParkings is the number of requests after a long pause that end with parking. It covers the
@@ -30,9 +30,9 @@ const earlyParkings = 6
 // noteRequest records the idle time before a request. after is the Parker's delay.
 func (k *parking) noteRequest(pause, after time.Duration) {
 	if after > 0 && pause >= after {
-		k.early = earlyParkings
-	} else if k.early > 0 {
-		k.early--
+		k.earlyParkingsLeft = earlyParkings
+	} else if k.earlyParkingsLeft > 0 {
+		k.earlyParkingsLeft--
 	}
 }
 
@@ -67,7 +67,7 @@ func (c *Conn) settle(now time.Time, after time.Duration) bool {
 	c.mu.Lock()
 	rests, service := c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after, c.service
 	settled := rests || c.closed.Load()
-	c.parking.listed = !settled
+	c.parking.listedInParker = !settled
 	c.mu.Unlock()
 	if rests {
 		service.Park()

@@ -238,7 +238,7 @@ func (c *Conn) EndRequest(r Result) Next {
 		return NextResponse
 	}
 	c.host.changes.end(c)
-	c.countEnd(&r)
+	c.countRequestEnd(&r)
 	c.endBacklog(now)
 	watched := c.watch.End()
 	update := c.Usage.EndStatement(now, r.Rows, r.Failed, c.Pins.Any())
@@ -254,10 +254,10 @@ func (c *Conn) EndRequest(r Result) Next {
 	}
 	c.setPhase(next, now)
 	// A mostly idle client would only keep its stack until the Parker wakes it again.
-	if c.parking.early > 0 && next == phase.Idle && c.traits.LeasesPerRequest && lane == nil && !c.tran.open() && !r.AwaitsRows {
+	if c.parking.earlyParkingsLeft > 0 && next == phase.Idle && c.traits.LeasesPerRequest && lane == nil && !c.tran.open() && !r.AwaitsRows {
 		c.parking.request(c.socket)
 	}
-	if c.parking.departure == wanted && !otherStreams && c.mayStop() {
+	if c.parking.departure == stopRequested && !otherStreams && c.mayStop() {
 		c.parking.request(c.socket)
 	}
 	c.mu.Unlock()

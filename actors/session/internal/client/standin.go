@@ -25,9 +25,9 @@ func (s *StandIns) For(c *Conn) *Conn {
 			Metrics: new(Metrics),
 			Terms:   func() (func(Client) Terms, uint64) { return nil, 0 },
 		}
-		s.bucket = &Bucket{Metrics: &BucketMetrics{Errors: func(string) Counter { return discard{} }}}
+		s.bucket = &Bucket{Metrics: &BucketMetrics{Errors: func(string) Counter { return noopCounter{} }}}
 	})
-	standIn := New(s.host, idOnly{id: c.owner.ID()}, nil)
+	standIn := New(s.host, idOnlyOwner{id: c.owner.ID()}, nil)
 	standIn.acceptedAt = c.acceptedAt
 	standIn.hello = c.hello
 	standIn.hello.lane = nil
@@ -37,14 +37,14 @@ func (s *StandIns) For(c *Conn) *Conn {
 	return standIn
 }
 
-// idOnly is an Owner whose other methods panic, so that a dummy connection can never end the real session.
-type idOnly struct {
+// idOnlyOwner is an Owner whose other methods panic, so that a dummy connection can never end the real session.
+type idOnlyOwner struct {
 	Owner
 	id actor.ID
 }
 
-func (o idOnly) ID() actor.ID { return o.id }
+func (o idOnlyOwner) ID() actor.ID { return o.id }
 
-type discard struct{}
+type noopCounter struct{}
 
-func (discard) Inc() {}
+func (noopCounter) Inc() {}

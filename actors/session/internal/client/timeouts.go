@@ -109,7 +109,7 @@ func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, re
 // MARS requests of the client are running. The caller must hold mu.
 func (c *Conn) elapsed(now time.Duration, concurrent bool) timeout.Elapsed {
 	e := timeout.Elapsed{Age: now, Transaction: c.tran.duration(now), Stalled: c.Wire.stalledFor(now)}
-	if c.transactionIsUnreported(now) {
+	if c.transactionBeganInBacklog(now) {
 		e.Transaction = 0
 	}
 	if sent := c.Usage.SentAt(); c.phase == phase.Busy && sent >= c.phaseStart {

@@ -23,14 +23,14 @@ func (c *Conn) UnanalyzedRequest() unserved.Request {
 // CountExtendedWait counts a request that waits beyond queue_timeout outside its bucket's queue.
 func (p *Profile) CountExtendedWait() (end func()) {
 	m := p.Bucket().Metrics
-	m.extended.Add(1)
-	return func() { m.extended.Add(-1) }
+	m.extendedWaits.Add(1)
+	return func() { m.extendedWaits.Add(-1) }
 }
 
 // ExtendedWaits returns the number of the bucket's requests that wait beyond queue_timeout.
 func (m *BucketMetrics) ExtendedWaits() int64 {
 	if m.Pool == nil {
-		return m.extended.Load()
+		return m.extendedWaits.Load()
 	}
-	return m.extended.Load() + m.Pool.Extended.Load()
+	return m.extendedWaits.Load() + m.Pool.Extended.Load()
 }

@@ -148,7 +148,7 @@ func (c *Conclusion) recordState(o statement.Outcome) {
 		o.MayBeOpen = c.leavesDoubt()
 		s.session.Apply(c.Verdict, o)
 		s.UsedLoginValues(c.Verdict.LoginValues())
-		s.readSessionColumns(c.Verdict.SessionColumns())
+		s.warnOfSessionColumns(c.Verdict.SessionColumns())
 		if !s.calls.recordRequest(c.Verdict, o.Errors) {
 			c.pin(statement.UnseenCode, "too many unread modules")
 		}

@@ -23,7 +23,7 @@ const (
 	probablyOpen             // the query would probably not free the backend
 	constraintViolated       // the error was a constraint violation, which ends only its statement, except in a trigger
 	mayHaveRolledBack        // a request has failed or rolled back since the state was last certain
-	unanswered               // the query has failed, as under FMTONLY; it is repeated after the next request
+	queryFailed              // the query has failed, as under FMTONLY; it is repeated after the next request
 )
 
 // leavesDoubt reports whether a transaction may have begun or ended without an announcement.
@@ -32,7 +32,7 @@ func (c *Conclusion) leavesDoubt() bool {
 	switch {
 	case c.Type == tds.PacketTransMgr && !s.login.Format.Version.AtLeast(tds.V72):
 		return true
-	case !s.asksForTransactions():
+	case !s.queriesTranCount():
 		return false
 	case s.doubt != 0:
 		return true
@@ -46,8 +46,8 @@ func (c *Conclusion) leavesDoubt() bool {
 	return !c.cannotBegin()
 }
 
-// asksForTransactions reports whether the node relies on @@TRANCOUNT, rather than on announcements.
-func (s *State) asksForTransactions() bool {
+// queriesTranCount reports whether the node relies on @@TRANCOUNT, rather than on announcements.
+func (s *State) queriesTranCount() bool {
 	l := s.login
 	if l.Policy.NeverAsks || l.Traits.Uncounted {
 		return false
@@ -142,7 +142,7 @@ func (c *Conclusion) probablyEnded() bool {
 func (c *Conclusion) postponesTranCount() bool {
 	s := c.state
 	healthy := !c.Event.Suspect && !c.Event.Failing && c.Response.RoleError == 0
-	return !c.AsksAtOnce && healthy && s.probesKeepRowCount() && s.askDelay() != idle.Delay{}
+	return !c.AsksAtOnce && healthy && s.probesKeepRowCount() && s.tranCountDelay() != idle.Delay{}
 }
 
 // probesKeepRowCount reports whether the query for @@TRANCOUNT can restore @@ROWCOUNT. That is done in
@@ -159,9 +159,9 @@ func (c *Conclusion) assumeOpen() {
 	c.Event.Unannounced = true
 }
 
-// askDelay returns how long to postpone the query for @@TRANCOUNT. That query would delay the transaction's
+// tranCountDelay returns how long to postpone the query for @@TRANCOUNT. That query would delay the transaction's
 // next statement, and it destroys a nonzero @@ERROR.
-func (s *State) askDelay() idle.Delay {
+func (s *State) tranCountDelay() idle.Delay {
 	open, destroysValue := s.doubt&probablyOpen != 0, !s.values.SurvivesQuery()
 	switch {
 	case s.doubt&constraintViolated != 0, open && s.values.ReadsUnsavable():
@@ -179,13 +179,13 @@ func (s *State) askDelay() idle.Delay {
 
 // InDoubt reports whether the transaction is only assumed to be open, and AskTransaction can check that.
 func (s *State) InDoubt() bool {
-	return s.doubt&(inDoubt|unanswered) == inDoubt && !s.parseFailed && !s.PinnedBy(statement.BulkLoad)
+	return s.doubt&(inDoubt|queryFailed) == inDoubt && !s.parseFailed && !s.PinnedBy(statement.BulkLoad)
 }
 
 // DoubtTransaction records that an error or a cancel outside a request may have ended an unannounced
 // transaction.
 func (s *State) DoubtTransaction() {
-	if s.machine.Unannounced() && s.asksForTransactions() {
+	if s.machine.Unannounced() && s.queriesTranCount() {
 		s.doubt = inDoubt | mayHaveRolledBack
 	}
 }
@@ -194,7 +194,7 @@ func (s *State) DoubtTransaction() {
 func (s *State) AskTransaction(server *query.Prober) (open bool, err error) {
 	open, err = s.values.InTransaction(&s.server.Values, server, s.probesKeepRowCount())
 	if err != nil {
-		s.doubt |= unanswered
+		s.doubt |= queryFailed
 		return true, err
 	}
 	rolledBack := s.doubt&mayHaveRolledBack != 0

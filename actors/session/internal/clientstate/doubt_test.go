@@ -28,7 +28,7 @@ func TestDelayOfTheQuestionAfterAnError(t *testing.T) {
 		c.Response = &response.Summary{Failed: true, Error: &tds.ServerError{Number: tt.number}}
 		c.Event.Unannounced = tt.wasOpen
 		s.doubt = c.nextDoubt()
-		if got := s.askDelay().Quiet; got != tt.want {
+		if got := s.tranCountDelay().Quiet; got != tt.want {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 
 const sharedColumnsWarning = "a system view returned the login values of a shared connection; call HOST_NAME(), APP_NAME() or HOST_ID() instead, or set pool.match_host_name and pool.match_app_name"
 
-// readSessionColumns warns, once per pool key and value, if the client has read another client's
+// warnOfSessionColumns warns, once per pool key and value, if the client has read another client's
 // login value from a view such as sysprocesses. Unlike UsedLoginValues, it has no effect on later requests.
-func (s *State) readSessionColumns(read statement.LoginValues) {
+func (s *State) warnOfSessionColumns(read statement.LoginValues) {
 	l, wrong := s.login, s.Lacks(read)
 	if wrong != 0 && wrong&^l.Policy.columnWarnings.Add(l.Key, wrong) != 0 {
 		l.Policy.Warn(sharedColumnsWarning, &l.Key)
@@ -20,7 +20,7 @@ func (s *State) readSessionColumns(read statement.LoginValues) {
 // recordLoginValueReads records the login values and @@SPID that stored code has read before it was analyzed.
 func (s *State) recordLoginValueReads(m *statement.Module, now time.Time) {
 	s.UsedLoginValues(m.LoginValues())
-	s.readSessionColumns(m.SessionColumns())
+	s.warnOfSessionColumns(m.SessionColumns())
 	if m.FetchesSPID() && s.raised.Has(statement.SPID) {
 		s.session.Pin(statement.SPID, raisedPin, "", now)
 	}

@@ -95,7 +95,7 @@ func (s *State) Idle(age time.Duration) idle.Client {
 		c.Inspection = s.inspection(c.Obstacle)
 		c.LastValue = s.lastValue()
 		c.InDoubt = s.InDoubt()
-		c.AskAfter = s.askDelay()
+		c.AskAfter = s.tranCountDelay()
 	default:
 		c.Due = s.untilRetry(age)
 		mayQuery := !s.PinnedBy(statement.BulkLoad) && (!s.values.IsReader() || s.values.SurvivesQuery())

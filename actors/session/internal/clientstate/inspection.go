@@ -11,8 +11,8 @@ import (
 // It can rule out only the obstacles that are Inspectable. So its result is used only if every request of the
 // transaction, and the stored code that they ran, has been searched completely for other obstacles.
 
-// checkLiterals searches the request's literals and parameters, which dynamic SQL may have run as code.
-func (c *Conclusion) checkLiterals() {
+// scanLiteralsForState searches the request's literals and parameters, which dynamic SQL may have run as code.
+func (c *Conclusion) scanLiteralsForState() {
 	open := &c.state.server.Open
 	if open.Reads.Full() && c.Verdict.Obstacle() != readonly.None && readonly.MentionsSessionState(c.Payload) {
 		open.MayHaveState = true

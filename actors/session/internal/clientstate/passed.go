@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/passed"
 )
 
-// raisable has the raised reasons that a client from another process may have.
-const raisable statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID | 1<<statement.Transaction
+// raisableReasons has the raised reasons that a client from another process may have.
+const raisableReasons statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID | 1<<statement.Transaction
 
 // Export returns the state for another process of the node. ok is false if a part of it is on a backend.
 func (s *State) Export() (p passed.Session, ok bool) {
@@ -35,12 +35,12 @@ func (s *State) Import(p *passed.Session) error {
 	s.login.Policy.valueUsers.Add(&s.login.Key, statement.LoginValues(p.PoolValues))
 	s.announces = announcements{seen: p.Announced, missed: p.NotAnnounced}
 	if p.AnnounceUnknown {
-		s.doubt = inDoubt | unanswered
+		s.doubt = inDoubt | queryFailed
 	}
 	s.reclaimed = p.Reclaimed
 	if u := p.Unconverted; u != nil {
 		s.raised = statement.ReasonSet(u.Raised)
-		if s.raised&^raisable != 0 {
+		if s.raised&^raisableReasons != 0 {
 			return passed.NotUnderstood("raised pins")
 		}
 	}

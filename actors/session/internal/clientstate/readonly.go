@@ -34,7 +34,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 	s.KeepTransaction(c.obstacle(wasOpen, before))
 	if s.obstacle == readonly.None || s.obstacle.Inspectable() && recordedAll && c.Verdict.FullFootprint() {
 		s.calls.code.RecordReads(reads, c.Verdict, c.Response.Error)
-		c.checkLiterals()
+		c.scanLiteralsForState()
 	} else {
 		*reads = storedcode.Reads{}
 	}
@@ -58,10 +58,10 @@ func (c *Conclusion) obstacle(wasOpen bool, before *statement.Settings) readonly
 	if o == readonly.CodeNotYetRead {
 		o = readonly.None
 	}
-	if s.doubt&unanswered != 0 {
+	if s.doubt&queryFailed != 0 {
 		o = o.Or(readonly.Failed)
 	}
-	if !releasesLocks(before) || !releasesLocks(&s.session.Settings) {
+	if !readsKeepNoLocks(before) || !readsKeepNoLocks(&s.session.Settings) {
 		o = o.Or(readonly.Isolation)
 	}
 	return o
@@ -77,8 +77,8 @@ func (c *Conclusion) mayBeAnotherTransaction(wasOpen bool) bool {
 	return t.Ended || wasOpen && t.Depth > 0
 }
 
-// releasesLocks reports whether a read keeps no lock or snapshot at the isolation level of s.
-func releasesLocks(s *statement.Settings) bool {
+// readsKeepNoLocks reports whether a read keeps no lock or snapshot at the isolation level of s.
+func readsKeepNoLocks(s *statement.Settings) bool {
 	return !s.Unknown().Has(statement.Isolation) && s.Level() <= statement.ReadCommitted
 }
 

@@ -50,7 +50,7 @@ func TestDecide(t *testing.T) {
 		{"a commit", open, commit, Forward},
 		{"a commit and a begin", open, next, EndAndNext},
 	} {
-		if got := (&Transaction{requested: options{name: "T"}.share()}).Decide(tc.s, &tc.m.TransMgr, tc.m.Guarded); got != tc.want {
+		if got := (&Transaction{requested: options{name: "T"}.intern()}).Decide(tc.s, &tc.m.TransMgr, tc.m.Guarded); got != tc.want {
 			t.Errorf("%s: %v instead of %v", tc.what, got, tc.want)
 		}
 	}

@@ -12,5 +12,5 @@ func (t *Transaction) Export() passed.Transaction {
 // process, so the transaction counts as begun now.
 func Import(p *passed.Transaction) Transaction {
 	o := options{isolation: p.Isolation, name: p.Name, released: p.Released, inspected: p.Inspected}
-	return Transaction{client: p.Descriptor, began: nextMark(), requested: o.share()}
+	return Transaction{client: p.Descriptor, began: nextMark(), requested: o.intern()}
 }

@@ -17,8 +17,9 @@ func (t *Transaction) Release(server uint64) {
 		t.began = nextMark()
 	}
 	t.server = 0
-	// The session's settings have the isolation level, which the client may have changed since.
-	t.requested = options{name: t.options().name, released: true, inspected: t.Inspected()}.share()
+	// Leave isolation at 0, so that the next BEGIN uses the session's level. The client may have changed
+	// that level since the transaction began.
+	t.requested = options{name: t.options().name, released: true, inspected: t.Inspected()}.intern()
 }
 
 // Released reports whether statements have run in the transaction before it was deferred again. An
@@ -33,7 +34,7 @@ func (t *Transaction) Inspected() bool { return t.options().inspected }
 func (t *Transaction) SetInspected(inspected bool) {
 	if o := t.options(); o.inspected != inspected {
 		o.inspected = inspected
-		t.requested = o.share()
+		t.requested = o.intern()
 	}
 }
 

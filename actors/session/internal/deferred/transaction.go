@@ -41,7 +41,7 @@ func optionsOf(m *tds.TransMgr) options {
 	return options{isolation: m.Isolation, name: m.Name}
 }
 
-func (o options) share() (h unique.Handle[options]) {
+func (o options) intern() (h unique.Handle[options]) {
 	if o == (options{}) {
 		return h
 	}
@@ -56,7 +56,7 @@ func (t *Transaction) options() options {
 }
 
 // Requested returns the transaction that a request begins.
-func Requested(m *tds.TransMgr) Transaction { return Transaction{requested: optionsOf(m).share()} }
+func Requested(m *tds.TransMgr) Transaction { return Transaction{requested: optionsOf(m).intern()} }
 
 // Announce assigns the transaction's descriptor, and appends the token that reports it to the client.
 func (t *Transaction) Announce(dst []byte, v tds.Version) []byte {

@@ -64,13 +64,13 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	switch {
 	case c.Reason == NotKept:
 	case cause == Lost:
-		d.Step = afterLoss(c)
+		d.Step = stepAfterLoss(c)
 	case c.Reason == InTransaction && c.InDoubt:
-		return inDoubt(c, cause, demand, idle)
+		return decideInDoubt(c, cause, demand, idle)
 	case c.Reason == InTransaction:
-		return inTransaction(c, cause, demand, idle)
+		return decideInTransaction(c, cause, demand, idle)
 	case c.Reason == AwaitsNextRead:
-		return inHold(c, cause)
+		return decideInIdentityHold(c, cause)
 	case c.NeedsReadBack:
 		d.Step = ReadBack
 	case c.PinsOutdated:
@@ -87,7 +87,7 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	return d
 }
 
-func afterLoss(c *Client) Step {
+func stepAfterLoss(c *Client) Step {
 	switch {
 	case c.Reason != InTransaction || c.InDoubt || c.Obstacle != readonly.None:
 	case !c.Done.Has(CheckCode):
@@ -98,7 +98,7 @@ func afterLoss(c *Client) Step {
 	return Abandon
 }
 
-func inDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
+func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	d := Decision{Reason: InTransaction, Obstacle: c.Obstacle}
 	limit := c.AskAfter.Quiet
 	if demand != Quiet || idle < c.AskAfter.InDemand {
@@ -114,7 +114,7 @@ func inDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) Decision
 	return d
 }
 
-func inTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
+func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	d := Decision{Reason: InTransaction, Obstacle: c.Obstacle}
 	wanted := wantsRelease(c, cause, demand, idle)
 	idleLongEnough := cause == Timer && idle >= MinIdle
@@ -127,7 +127,7 @@ func inTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	case inspects && c.Inspection == InspectNow && !c.Done.Has(Inspect):
 		d.Step = Inspect
 	case c.LastValue != NoLastValue && c.Obstacle.Temporary():
-		return withLastValue(c, cause, demand, idle)
+		return decideWithLastValue(c, cause, demand, idle)
 	case (needsLookup || cause == Timer && c.LookupDue) && !c.Done.Has(RunLookup):
 		d.Step = RunLookup
 	case c.Obstacle == readonly.None && wanted && !c.Done.Has(EndTransaction):
@@ -140,13 +140,13 @@ func inTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) De
 		} else if c.AwaitsLookup {
 			d.Obstacle = cmp.Or(c.Obstacle, readonly.CodeNotYetRead)
 		}
-		d.After = nextReview(c, idle)
+		d.After = untilNextReview(c, idle)
 	}
 	return d
 }
 
-// nextReview returns the time until a transaction that may yet be released is reviewed. The intervals double.
-func nextReview(c *Client, idle time.Duration) time.Duration {
+// untilNextReview returns the time until a transaction that may yet be released is reviewed. The intervals double.
+func untilNextReview(c *Client, idle time.Duration) time.Duration {
 	if first := c.ReadPauses.MinIdle(); idle < first && c.Obstacle == readonly.None {
 		return first - idle
 	}
@@ -156,8 +156,8 @@ func nextReview(c *Client, idle time.Duration) time.Duration {
 	return min(idle, MaxInterval, cmp.Or(c.Due, MaxInterval))
 }
 
-// withLastValue decides for a transaction that, as far as is known, keeps its backend only for a LastValue.
-func withLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
+// decideWithLastValue decides for a transaction that, as far as is known, keeps its backend only for a LastValue.
+func decideWithLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	d := Decision{Reason: InTransaction, Obstacle: readonly.UnrestorableValue}
 	othersWait := cause == Timer && demand == Urgent || cause == Observed
 	switch {
@@ -166,7 +166,7 @@ func withLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	case othersWait && idle >= LastValueHold && !c.Done.Has(GiveUpValue):
 		d.Step = GiveUpValue
 	default:
-		d.After = nextReview(c, idle)
+		d.After = untilNextReview(c, idle)
 	}
 	return d
 }
@@ -188,7 +188,7 @@ func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) boo
 	}
 }
 
-func inHold(c *Client, cause Cause) Decision {
+func decideInIdentityHold(c *Client, cause Cause) Decision {
 	release := Decision{Step: Release, Reason: HoldEnded}
 	switch {
 	case cause == Request, cause == Dependent: // the request's analysis shows whether it needs the values

@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// briefIdle replaces MinIdle for a reader that pauses after its reads. MinIdle is several times as
+	// minIdleAfterPauses replaces MinIdle for a reader that pauses after its reads. MinIdle is several times as
 	// long as a read, so a node with few connections would otherwise spend most of their time on idle readers.
-	briefIdle = time.Millisecond
-	// enoughPauses is more than one, because every burst of reads ends with a pause.
-	enoughPauses = 2
+	minIdleAfterPauses = time.Millisecond
+	// pauseThreshold is more than one, because every burst of reads ends with a pause.
+	pauseThreshold = 2
 )
 
 // ReadPauses records whether a client sends its next statement at once after a read in a transaction.
 type ReadPauses struct {
 	afterRead bool
-	pauses    uint8 // consecutive reads that were followed by a pause, up to enoughPauses
+	pauses    uint8 // consecutive reads that were followed by a pause, up to pauseThreshold
 }
 
 // BeginIdle records the first decision after a request that leaves the client with a backend.
@@ -31,7 +31,7 @@ func (r *ReadPauses) EndIdle(idle time.Duration) {
 	case !r.afterRead:
 	case idle < MinIdle:
 		r.pauses = 0
-	case r.pauses < enoughPauses:
+	case r.pauses < pauseThreshold:
 		r.pauses++
 	}
 	r.afterRead = false
@@ -39,8 +39,8 @@ func (r *ReadPauses) EndIdle(idle time.Duration) {
 
 // MinIdle returns how long the client's reads keep their backend in a scarce pool.
 func (r ReadPauses) MinIdle() time.Duration {
-	if r.pauses == enoughPauses {
-		return briefIdle
+	if r.pauses == pauseThreshold {
+		return minIdleAfterPauses
 	}
 	return MinIdle
 }

@@ -23,10 +23,10 @@ func TestOnlyAReaderThatPausesIsReleasedEarly(t *testing.T) {
 		want    time.Duration
 	}{
 		"a new client":         {nil, MinIdle},
-		"single reads":         {[]request{lastRead, lastRead, lastRead}, briefIdle},
+		"single reads":         {[]request{lastRead, lastRead, lastRead}, minIdleAfterPauses},
 		"bursts":               {[]request{quickRead, lastRead, quickRead, lastRead}, MinIdle},
 		"a burst begins":       {[]request{lastRead, lastRead, quickRead}, MinIdle},
-		"writes between reads": {[]request{lastRead, write, lastRead, write}, briefIdle},
+		"writes between reads": {[]request{lastRead, write, lastRead, write}, minIdleAfterPauses},
 		"pauses after writes":  {[]request{openEdit, openEdit}, MinIdle},
 	} {
 		c := Client{Reason: InTransaction, SurvivesLoss: true}
@@ -41,7 +41,7 @@ func TestOnlyAReaderThatPausesIsReleasedEarly(t *testing.T) {
 		if first.Step != Keep || first.After != tt.want || Next(&c, Timer, Scarce, tt.want).Step != EndTransaction {
 			t.Errorf("%s: %+v, want a release after %v", name, first, tt.want)
 		}
-		if d := Next(&c, Timer, Quiet, briefIdle); d.Step != Keep || d.After != MinIdle-briefIdle {
+		if d := Next(&c, Timer, Quiet, minIdleAfterPauses); d.Step != Keep || d.After != MinIdle-minIdleAfterPauses {
 			t.Errorf("%s, in a quiet pool: %+v", name, d)
 		}
 	}

@@ -53,7 +53,7 @@ func (t *TLS) Set(cfg *tls.Config, maxHandshakes int) {
 			if !ok {
 				return nil, nil
 			}
-			h.hello = summarize(hello, c)
+			h.hello = summarizeHello(hello, c)
 			if h.offer.PreferTLS12 && c.MinVersion <= tls.VersionTLS12 && slices.Contains(hello.SupportedVersions, tls.VersionTLS12) {
 				return tls12, h.begin()
 			}

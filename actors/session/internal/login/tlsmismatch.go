@@ -23,7 +23,7 @@ var usableSuites = slices.DeleteFunc(slices.Concat(tls.CipherSuites(), tls.Insec
 	return s.SupportedVersions[0] == tls.VersionTLS13 || strings.Contains(s.Name, "_RC4_") || strings.Contains(s.Name, "_3DES_")
 })
 
-func summarize(hello *tls.ClientHelloInfo, cfg *tls.Config) helloSummary {
+func summarizeHello(hello *tls.ClientHelloInfo, cfg *tls.Config) helloSummary {
 	var s helloSummary
 	for _, v := range hello.SupportedVersions {
 		if v >= tls.VersionTLS10 && v <= cmp.Or(cfg.MaxVersion, tls.VersionTLS13) {

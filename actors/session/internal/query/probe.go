@@ -113,12 +113,12 @@ func (p Prober) InTransaction(keepRowCount bool) (TransactionState, error) {
 }
 
 func parseTransactionState(values []string) TransactionState {
-	const regenerated = 100_000 // the size of rowSource(MaxRows)
+	const rowSourceSize = 100_000 // the size of rowSource(MaxRows)
 	s := TransactionState{Open: values[0] != "0"}
 	s.KeptRowCount = s.Open
 	if rows, err := strconv.ParseUint(values[len(values)-1], 10, 64); len(values) == 2 && err == nil {
 		s.Rows = CountOf(rows)
-		s.KeptRowCount = s.Open && rows <= regenerated
+		s.KeptRowCount = s.Open && rows <= rowSourceSize
 	}
 	return s
 }

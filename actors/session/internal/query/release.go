@@ -49,20 +49,20 @@ func (p Prober) EndReadOnly(transaction uint64, confirmation string) (ended bool
 	return false, r.Err()
 }
 
-// maxRegeneratedRows bounds the server's work for PeekRowCount.
-const maxRegeneratedRows = 100_000_000
+// maxRestoredRowCount bounds the server's work for PeekRowCount.
+const maxRestoredRowCount = 100_000_000
 
 // peekRowCount has an inner scope, so that the row source is compiled only if it is needed.
 var peekRowCount = fmt.Sprintf("DECLARE @rows int SELECT @rows = @@ROWCOUNT SELECT @rows "+
 	"IF @rows > %d AND @rows <= %d EXEC sp_executesql N'DECLARE @n int SELECT TOP (@rows) @n = 1 FROM %s', N'@rows int', @rows",
-	MaxRows, maxRegeneratedRows, rowSource(maxRegeneratedRows))
+	MaxRows, maxRestoredRowCount, rowSource(maxRestoredRowCount))
 
 // PeekRowCount reads @@ROWCOUNT inside a transaction. If the value is too large for a RowCount, the
 // query tries to leave it unchanged, and kept reports success.
 func (p Prober) PeekRowCount(transaction uint64) (rows RowCount, kept bool, err error) {
 	text, err := p.queryValueIn(roundtrip.PeekRowCount, transaction, peekRowCount)
 	if n, notNumber := strconv.ParseUint(text, 10, 64); err == nil && notNumber == nil {
-		return CountOf(n), n > MaxRows && n <= maxRegeneratedRows, nil
+		return CountOf(n), n > MaxRows && n <= maxRestoredRowCount, nil
 	}
 	return 0, false, err
 }

@@ -50,16 +50,16 @@ type Message struct {
 // message's other tokens could not be parsed.
 func (m *Message) FinalDone(v tds.Version) (tds.Done, bool) { return tds.FinalDone(m.tail[:m.n], v) }
 
-// longResponse is the number of bytes after which the rest of a response is read in bulk. The size
+// bulkReadThreshold is the number of bytes after which the rest of a response is read in bulk. The size
 // of one chunk would be no guide, because an ordinary read over TLS returns a single packet.
-const longResponse = packets.BufferSize / 2
+const bulkReadThreshold = packets.BufferSize / 2
 
 // Run relays the server's packets until the Follower is done. It returns the "again" result of
 // Follower.Sent or Follower.Broken, true after Chunk.Stop, and false if Follower.Send fails. m is
 // scratch space. The counter is incremented for each packet.
 func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (again bool) {
 	*m = Message{}
-	relayed := 0 // bytes of the response, up to longResponse
+	relayed := 0 // bytes of the response, up to bulkReadThreshold
 	for {
 		c, err := readChunk(server, f, m, count)
 		if err == nil {
@@ -76,14 +76,14 @@ func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() })
 			return false
 		}
 		server.Take(c.To)
-		relayed = min(relayed+c.To, longResponse)
+		relayed = min(relayed+c.To, bulkReadThreshold)
 		m.started = !c.EOM
 		if c.EOM {
 			if done, again := f.Sent(); done {
 				return again
 			}
 			*m = Message{}
-		} else if relayed == longResponse {
+		} else if relayed == bulkReadThreshold {
 			server.ExpectBulk()
 		}
 	}

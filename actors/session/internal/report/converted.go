@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// converted reports whether a reload has given the client session pooling. Its pin is then intended, so
+// convertedToSessionPooling reports whether a reload has given the client session pooling. Its pin is then intended, so
 // diagnoses and alerts treat it like any session-pooled client.
-func (s Status) converted() bool {
+func (s Status) convertedToSessionPooling() bool {
 	return slices.ContainsFunc(s.Pins.Pins(), func(p pins.Info) bool { return p.Reason == statement.SessionPooling.String() })
 }

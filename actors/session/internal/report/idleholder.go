@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// minIdleHold is how long a client must have had its backend before idleHold reports it. The time since its
+// minIdleHold is how long a client must have had its backend before idleHoldReason reports it. The time since its
 // last request does not matter: a program that calls twice a second can keep a backend all day.
 const minIdleHold = time.Second
 
@@ -19,11 +19,11 @@ func (s Status) obstacle() readonly.Obstacle {
 	return s.Obstacle
 }
 
-// idleHold returns why a client in transaction pooling keeps a backend on which the server does no work,
+// idleHoldReason returns why a client in transaction pooling keeps a backend on which the server does no work,
 // and which the node cannot give to others. It returns "" for all other clients.
-func (s Status) idleHold() string {
+func (s Status) idleHoldReason() string {
 	switch {
-	case !s.LeasesPerRequest || s.Usage.Backend.Held < minIdleHold || s.converted():
+	case !s.LeasesPerRequest || s.Usage.Backend.Held < minIdleHold || s.convertedToSessionPooling():
 	case s.Wait().For == WaitReader:
 		return "unread_result"
 	case s.Phase != phase.Idle:

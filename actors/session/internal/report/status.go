@@ -127,9 +127,9 @@ func (s Status) PinnedFor() (d time.Duration, pinned bool) {
 func (s Status) Standing() (st Standing, ok bool) {
 	st = Standing{
 		State: "busy", Tenant: s.Tenant, Asks: s.Usage.Waiting, InTransaction: s.Transaction,
-		Pinned: s.Pins.Oldest(s.At), Waited: s.Usage.Waited, Held: s.Usage.Held, IdleHold: s.idleHold(),
+		Pinned: s.Pins.Oldest(s.At), Waited: s.Usage.Waited, Held: s.Usage.Held, IdleHold: s.idleHoldReason(),
 	}
-	if s.converted() {
+	if s.convertedToSessionPooling() {
 		st.Pinned = 0
 	}
 	switch {
@@ -156,14 +156,14 @@ func (s Status) Doing() (d Doing, ok bool) {
 	d = Doing{
 		Live: u.Statement, Database: s.Tenant.Database, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.Phase == phase.Idle,
 		Has: u.Attached, Held: u.Backend.Held, Pool: s.LeasesPerRequest,
-		IdleHold: s.idleHold(), Obstacle: s.obstacle(), Blamed: u.Blamed,
+		IdleHold: s.idleHoldReason(), Obstacle: s.obstacle(), Blamed: u.Blamed,
 	}
 	d.Bucket, d.Who = s.Tenant.Bucket, workload.Who{User: s.Tenant.Login, App: s.Tenant.App}
 	if w := s.Wait(); w.For == WaitClient || w.For == WaitReader {
 		d.ClientWait = w.Time
 	}
 	d.NotPooled, _ = s.Pins.Dedicated(s.At)
-	if s.converted() {
+	if s.convertedToSessionPooling() {
 		d.Pool = false
 		d.Pins = nil
 		d.Obstacle = readonly.None

@@ -23,16 +23,16 @@ import (
 // setupAhead describes a setup batch whose response is unread.
 type setupAhead struct {
 	resets, begins bool
-	reports        bool // the batch reports its BEGIN itself; see reported.go
+	reportsBegin   bool // the batch reports its BEGIN itself; see reported.go
 	sent           deferred.Mark
 	trips          *roundtrip.Counters
 }
 
 func (a setupAhead) kind() roundtrip.Kind {
 	switch {
-	case a.reports && a.resets:
+	case a.reportsBegin && a.resets:
 		return roundtrip.SetupBeginReported
-	case a.reports:
+	case a.reportsBegin:
 		return roundtrip.BeginAheadReported
 	case !a.resets:
 		return roundtrip.BeginAhead
@@ -129,7 +129,7 @@ func (l *Link) SendAhead(d Departure) error {
 	s.Values.Queried(false)
 	shared.Unread = true
 	q := setupBatch(sql, &s.settings, s.spare, begins, l.version())
-	s.ahead = setupAhead{resets: resets, begins: begins, reports: reportsSpare(q.Kind), sent: deferred.Now(), trips: l.Meters.RoundTrips}
+	s.ahead = setupAhead{resets: resets, begins: begins, reportsBegin: reportsSpare(q.Kind), sent: deferred.Now(), trips: l.Meters.RoundTrips}
 	s.markSpareUnconfirmed(q.Kind)
 	return l.Wire.Send(l.packets(&q, status))
 }
@@ -155,7 +155,7 @@ func (l *Link) ReadAhead(want *statement.Settings) error {
 	l.in = queryResponse{request: query.Request{Kind: ahead.kind()}, session: s}
 	err := l.read(false)
 	if err == nil {
-		s.noteReport(&l.in, ahead.sent)
+		s.noteBegunReport(&l.in, ahead.sent)
 	}
 	result := &l.in.Result
 	s.noteSpare(result, ahead.sent)

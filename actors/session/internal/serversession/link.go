@@ -113,7 +113,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 		err = l.read(false)
 	}
 	if err == nil {
-		s.noteReport(&l.in, sent)
+		s.noteBegunReport(&l.in, sent)
 	}
 	switch {
 	case !resets:
@@ -225,7 +225,7 @@ type queryResponse struct {
 	request         query.Request
 	session         *Session
 	cancelRequested bool // the Supervisor has asked to cancel the query
-	reportedBegun   bool // the response has the message of reportBegun
+	reportedBegun   bool // the response has the message of reportBegunSQL
 }
 
 func (in *queryResponse) addPacket(w *tds.Walker, h tds.Header, packet []byte) error {

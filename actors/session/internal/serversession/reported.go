@@ -13,11 +13,11 @@ import (
 // begin or end it is sent. Only a complete response without an error changes that. So whatever fails or
 // is canceled, the transaction is rolled back before the next request, and no client adopts it.
 
-// reportBegun is the last statement of a batch that begins a spare transaction.
+// reportBegunSQL is the last statement of a batch that begins a spare transaction.
 // PRINT returns no rows, and leaves @@ROWCOUNT at 0 as BEGIN does.
 const (
-	begunMessage = "sluice: one transaction is open"
-	reportBegun  = "IF @@TRANCOUNT = 1 PRINT '" + begunMessage + "'"
+	begunMessage   = "sluice: one transaction is open"
+	reportBegunSQL = "IF @@TRANCOUNT = 1 PRINT '" + begunMessage + "'"
 )
 
 var begunMessageUTF16 = tds.AppendUTF16(nil, begunMessage)
@@ -29,7 +29,7 @@ func (l *Login) ReportsSpares() bool {
 
 // AcceptsSpares is false once a batch has succeeded without its report. That happens if the server's
 // "user options" turn IMPLICIT_TRANSACTIONS on, so that BEGIN counts twice.
-func (s *Session) AcceptsSpares() bool { return !s.missedReport }
+func (s *Session) AcceptsSpares() bool { return !s.missedBegunReport }
 
 func reportsSpare(kind roundtrip.Kind) bool {
 	return kind == roundtrip.SetupBeginReported || kind == roundtrip.BeginAheadReported
@@ -46,14 +46,14 @@ func (s *Session) markSpareUnconfirmed(kind roundtrip.Kind) {
 	}
 }
 
-// noteReport records what a complete response proves about an unannounced spare transaction.
-func (s *Session) noteReport(in *queryResponse, sent deferred.Mark) {
+// noteBegunReport records what a complete response proves about an unannounced spare transaction.
+func (s *Session) noteBegunReport(in *queryResponse, sent deferred.Mark) {
 	switch begins := reportsSpare(in.request.Kind); {
 	case s.spare.Report == deferred.NoSpare, in.Failed, in.Cancelled:
 	case begins && in.reportedBegun:
 		s.spare = deferred.Spare{Sent: sent, Report: deferred.Confirmed}
 	case begins:
-		s.missedReport = true
+		s.missedBegunReport = true
 	case in.request.EndsSpare:
 		s.spare = deferred.Spare{}
 	}

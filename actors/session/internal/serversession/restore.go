@@ -72,7 +72,7 @@ func setupBatch(sql string, settings *statement.Settings, old deferred.Spare, be
 	// so Link.Run sends the rollback separately.
 	endsSpare := old.Descriptor != 0 || old.Exists() && (sql == "" || settings.Executes())
 	if endsSpare {
-		parts = append(parts, rollBackSpare)
+		parts = append(parts, rollbackSQL)
 	}
 	if sql != "" {
 		parts = append(parts, sql)
@@ -83,7 +83,7 @@ func setupBatch(sql string, settings *statement.Settings, old deferred.Spare, be
 	}
 	if begins && !v.AtLeast(tds.V72) {
 		kind = roundtrip.SetupBeginReported
-		parts = append(parts, reportBegun)
+		parts = append(parts, reportBegunSQL)
 	}
 	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: old.Descriptor}, Text: strings.Join(parts, "\n")}
 	return query.Request{Kind: kind, Type: tds.PacketSQLBatch, Body: batch.Append(nil, v), EndsSpare: endsSpare}

@@ -235,7 +235,7 @@ func TestNothingRunsInASpareTransaction(t *testing.T) {
 	}
 	_, err := r.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, tds.V74))
 	r.must(err)
-	r.expect("BEGIN TRANSACTION", rollBackSpare, EmptyBatch)
+	r.expect("BEGIN TRANSACTION", rollbackSQL, EmptyBatch)
 	if err := r.restore(plain, true); !errors.Is(err, ErrSpareUnknown) {
 		t.Errorf("a BEGIN that is not announced: %v", err)
 	}

@@ -15,7 +15,7 @@ import (
 // last step before running. Any other message is preceded by its rollback, so nothing else ever
 // runs in a spare transaction. For TDS 7.1, see also reported.go.
 
-const rollBackSpare = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION" // a reset may have ended the transaction
+const rollbackSQL = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION" // a reset may have ended the transaction
 
 // ErrSpareUnknown means that a setup batch cannot begin transactions on this server.
 var ErrSpareUnknown = errors.New("session: the server did not announce the start or end of a transaction")
@@ -46,7 +46,7 @@ func (s *Session) TakeSpare() (spare deferred.Spare) {
 // marks when the request was sent.
 func (s *Session) noteSpare(result *query.Result, sent deferred.Mark) {
 	switch t := &result.Transaction; {
-	case s.spare.Report != deferred.NoSpare: // see noteReport
+	case s.spare.Report != deferred.NoSpare: // see noteBegunReport
 	case t.Opened():
 		s.spare = deferred.Spare{Descriptor: t.Descriptor, Sent: sent}
 	case t.Changed, result.Reset:
@@ -60,7 +60,7 @@ func (l *Link) DropSpare() error {
 	if !s.spare.Exists() {
 		return nil
 	}
-	q := l.rollback(s.spare.Descriptor)
+	q := l.rollbackRequest(s.spare.Descriptor)
 	q.EndsSpare = true
 	result, err := l.Run(q)
 	s.noteSpare(&result, 0)
@@ -72,12 +72,12 @@ func (l *Link) DropSpare() error {
 
 // RollBack rolls back the owner's transaction. descriptor is 0 if the server has not announced it.
 func (l *Link) RollBack(descriptor uint64) error {
-	result, err := l.Run(l.rollback(descriptor))
+	result, err := l.Run(l.rollbackRequest(descriptor))
 	return cmp.Or(err, result.Err())
 }
 
-func (l *Link) rollback(descriptor uint64) query.Request {
-	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: descriptor}, Text: rollBackSpare}
+func (l *Link) rollbackRequest(descriptor uint64) query.Request {
+	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: descriptor}, Text: rollbackSQL}
 	return query.Request{Kind: roundtrip.RollBackSpare, Type: tds.PacketSQLBatch, Body: batch.Append(nil, l.version())}
 }
 

@@ -19,10 +19,10 @@ type findings struct {
 	record *readiness.Client
 	timer  *time.Timer // calls observer.review
 
-	need    readiness.Need // as of the last request that the shadow has concluded
-	causes  []readiness.Cause
-	counted statement.ReasonSet // the reasons of the current pins, which Observing.Pins has counted
-	called  bool                // Observing.Calls has counted this client
+	need           readiness.Need // as of the last request that the shadow has concluded
+	causes         []readiness.Cause
+	countedReasons statement.ReasonSet // the reasons of the current pins, which Observing.Pins has counted
+	callsCounted   bool                // Observing.Calls has counted this client
 }
 
 // MayRead implements txpool.Observer.
@@ -33,8 +33,8 @@ func (f *findings) Wake() { f.timer.Reset(0) }
 
 // Called implements txpool.Observer.
 func (f *findings) Called() {
-	if !f.called && !f.config.Silenced.Has(statement.UnseenCode) {
-		f.called = true
+	if !f.callsCounted && !f.config.Silenced.Has(statement.UnseenCode) {
+		f.callsCounted = true
 		f.config.Calls(f.app).Inc()
 	}
 }
@@ -92,15 +92,15 @@ func (f *findings) countPins(pins []statement.Pin) (causes []readiness.Cause) {
 		if p.Reason == statement.Transaction || p.AwaitsCode() || p.OfContext() { // these await a probe or a lookup
 			continue
 		}
-		if !(f.counted | reasons).Has(p.Reason) {
+		if !(f.countedReasons | reasons).Has(p.Reason) {
 			f.config.Pins(f.app, p.Reason).Inc()
 		}
 		reasons |= statement.SetOf(p.Reason)
 		if p.Reason != statement.BulkLoad {
-			causes = append(causes, readiness.Cause{Reason: p.Reason.String(), Object: objectOf(p), Statement: p.Digest, Pins: true})
+			causes = append(causes, readiness.Cause{Reason: p.Reason.String(), Object: pinObjectName(p), Statement: p.Digest, Pins: true})
 		}
 	}
-	f.counted = reasons
+	f.countedReasons = reasons
 	return causes
 }
 
@@ -118,9 +118,9 @@ func (f *findings) pinUntilDisconnect(reason string) {
 	f.record.Set(readiness.Pinned, []readiness.Cause{{Reason: reason, Pins: true}})
 }
 
-// objectOf returns the name of a pin if that is an identifier. Other names, such as those of
+// pinObjectName returns the name of a pin if that is an identifier. Other names, such as those of
 // application locks and context keys, are values that the client has sent.
-func objectOf(p statement.Pin) string {
+func pinObjectName(p statement.Pin) string {
 	switch p.Reason {
 	case statement.TempTable, statement.GlobalTemp, statement.SetOption, statement.IdentityInsert, statement.UnseenCode, statement.SPID:
 		name, _, _ := strings.Cut(p.Name, "; ") // drop any advice that follows the name

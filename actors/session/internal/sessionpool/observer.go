@@ -44,7 +44,7 @@ type exchange struct {
 	request, response []packetCopy // the packets that the shadow has not got yet
 	began             time.Time    // zero for an attention
 	took              time.Duration
-	ending            txpool.ResponseEnd
+	responseEnd       txpool.ResponseEnd
 	ended             bool
 }
 
@@ -59,8 +59,8 @@ func newObserver(conn *client.Conn, l *Login) *observer {
 	return w
 }
 
-// loggedIn records an accepted login.
-func (w *observer) loggedIn(l *Login, answer *backend.Answer) {
+// recordLogin records an accepted login.
+func (w *observer) recordLogin(l *Login, answer *backend.Answer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
@@ -87,13 +87,13 @@ func (w *observer) update(change func()) {
 	if w.shadow == nil {
 		return
 	}
-	defer w.containPanic()
+	defer w.recoverPanic()
 	change()
 	w.advance()
 }
 
-// containPanic keeps a bug in the shadow from ending a session that does not depend on it.
-func (w *observer) containPanic() {
+// recoverPanic keeps a bug in the shadow from ending a session that does not depend on it.
+func (w *observer) recoverPanic() {
 	if v := recover(); v != nil {
 		w.conn.Host().Log.Error("failed to observe a client; please report this as a bug", "panic", v, "stack", string(debug.Stack()))
 		w.abandon()
@@ -115,19 +115,19 @@ func (w *observer) closeShadow() {
 	w.endWait()
 }
 
-func (w *observer) copyOf(h tds.Header, packets []byte) packetCopy {
+func (w *observer) copyPacket(h tds.Header, packets []byte) packetCopy {
 	w.backlog += h.Length + packetOverhead
 	return packetCopy{h, bytes.Clone(packets[:h.Length])}
 }
 
-// take removes the first packet of a list.
-func (w *observer) take(list *[]packetCopy) {
+// dropFirst removes the first packet of a list.
+func (w *observer) dropFirst(list *[]packetCopy) {
 	w.backlog -= len((*list)[0].bytes) + packetOverhead
 	*list = slices.Delete(*list, 0, 1)
 }
 
-// request records whole packets of a request before they are sent. first means that they begin it.
-func (w *observer) request(packets []byte, first bool) {
+// recordRequest records whole packets of a request before they are sent. first means that they begin it.
+func (w *observer) recordRequest(packets []byte, first bool) {
 	if w == nil {
 		return
 	}
@@ -138,7 +138,7 @@ func (w *observer) request(packets []byte, first bool) {
 		x := w.lastRunning()
 		for rest := packets; x != nil && len(rest) > 0; {
 			h, _ := tds.ParseHeader(rest) // Pool has parsed it before
-			x.request = append(x.request, w.copyOf(h, rest))
+			x.request = append(x.request, w.copyPacket(h, rest))
 			rest = rest[h.Length:]
 		}
 	})
@@ -157,35 +157,35 @@ func (w *observer) countRequest(typ tds.PacketType) {
 	}
 }
 
-// attention records an attention before it is sent.
-func (w *observer) attention() {
+// recordAttention records an attention before it is sent.
+func (w *observer) recordAttention() {
 	w.update(func() {
 		if w.lastRunning() == nil {
 			w.exchanges = append(w.exchanges, exchange{})
 		}
-		w.lastRunning().ending.Cancelled = true
+		w.lastRunning().responseEnd.Cancelled = true
 	})
 }
 
-// response records the packet of a response with which packets begins.
-func (w *observer) response(h tds.Header, packets []byte) {
+// recordResponse records the packet of a response with which packets begins.
+func (w *observer) recordResponse(h tds.Header, packets []byte) {
 	w.update(func() {
 		if x := w.firstRunning(); x != nil {
-			x.response = append(x.response, w.copyOf(h, packets))
+			x.response = append(x.response, w.copyPacket(h, packets))
 		}
 	})
 }
 
-// messageEnded records the end of a response message, which may acknowledge an attention.
-func (w *observer) messageEnded(acknowledges bool, tranCount int) {
+// recordMessageEnd records the end of a response message, which may acknowledge an attention.
+func (w *observer) recordMessageEnd(acknowledges bool, tranCount int) {
 	w.update(func() {
 		x := w.firstRunning()
-		if x == nil || x.ending.Cancelled && !acknowledges {
+		if x == nil || x.responseEnd.Cancelled && !acknowledges {
 			return
 		}
 		x.ended = true
 		x.took = time.Since(x.began)
-		x.ending.TranCount = tranCount
+		x.responseEnd.TranCount = tranCount
 		if w.stopWait != nil {
 			w.findings.publish(w.lastRunning() != nil)
 		}
@@ -216,7 +216,7 @@ func (w *observer) advance() {
 	for w.stopWait == nil && len(w.exchanges) > 0 && w.feed(&w.exchanges[0]) {
 		x := w.exchanges[0]
 		w.exchanges = slices.Delete(w.exchanges, 0, 1)
-		cost := w.shadow.End(x.ending)
+		cost := w.shadow.End(x.responseEnd)
 		w.findings.recordIdle(w.shadow.Review())
 		w.findings.publish(w.lastRunning() != nil)
 		if !x.began.IsZero() {
@@ -234,23 +234,23 @@ func (w *observer) feed(x *exchange) bool {
 	for len(x.request) > 0 {
 		switch lookup := w.shadow.Request(x.request[0].header, x.request[0].bytes); {
 		case lookup == nil:
-			w.take(&x.request)
+			w.dropFirst(&x.request)
 		case w.mayWait():
-			w.await(lookup)
+			w.beginWait(lookup)
 			return false
 		}
 	}
 	for len(x.response) > 0 {
 		w.shadow.Response(x.response[0].header, x.response[0].bytes)
-		w.take(&x.response)
+		w.dropFirst(&x.response)
 	}
 	return x.ended
 }
 
 func (w *observer) mayWait() bool { return w.backlog <= maxBacklog && !w.closed }
 
-// await stops the shadow until a lookup has ended, for as long as transaction pooling would wait.
-func (w *observer) await(lookup *storedcode.Lookup) {
+// beginWait stops the shadow until a lookup has ended, for as long as transaction pooling would wait.
+func (w *observer) beginWait(lookup *storedcode.Lookup) {
 	stop := make(chan struct{})
 	w.stopWait = stop
 	w.conn.Go(func() {

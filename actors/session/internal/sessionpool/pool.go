@@ -142,7 +142,7 @@ func (p *Pool) accept(login *Login, features []tds.Feature, a client.Acceptance)
 		if pooled := p.lease.Conn; pooled != nil {
 			answer = pooled.Answer
 		}
-		p.observer.loggedIn(login, answer)
+		p.observer.recordLogin(login, answer)
 	}
 	p.mu.Lock()
 	p.busy, p.login = false, nil
@@ -209,7 +209,7 @@ func (p *Pool) Cancel() func() {
 }
 
 func (p *Pool) sendAttention() {
-	p.observer.attention()
+	p.observer.recordAttention()
 	if p.server.Send(tds.AppendAttention(nil)) != nil {
 		p.conn.Go(p.backend.Abort) // the response's reader notices the close
 	}

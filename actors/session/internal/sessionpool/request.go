@@ -206,9 +206,9 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 		}
 		b, eom := p.bufferedPackets(h)
 		if typ == tds.PacketAttention {
-			p.observer.attention()
+			p.observer.recordAttention()
 		} else if typ.IsRequest() {
-			p.observer.request(b, first)
+			p.observer.recordRequest(b, first)
 		}
 		if typ == tds.PacketSQLBatch || typ == tds.PacketRPC {
 			p.words.scanPackets(b)

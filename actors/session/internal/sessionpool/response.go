@@ -69,7 +69,7 @@ func (f *follower) Token(t tds.Token, body []byte, _ int) error {
 
 // Follow implements relay.Follower.
 func (f *follower) Follow(b []byte, _, at int, h tds.Header) (moved int, hold bool) {
-	f.pool.observer.response(h, b[at:])
+	f.pool.observer.recordResponse(h, b[at:])
 	if f.walker.Err() == nil {
 		err := f.walker.Walk(b[at+tds.HeaderSize : at+h.Length])
 		if err == nil && h.EOM() && !f.walker.AtToken() {
@@ -137,7 +137,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	if p.conn.Transaction() != client.NoTransaction {
 		tranCount = max(tranCount, 1)
 	}
-	p.observer.messageEnded(ok && done.Status&tds.DoneAttention != 0, tranCount)
+	p.observer.recordMessageEnd(ok && done.Status&tds.DoneAttention != 0, tranCount)
 	f.handle = 0
 	f.began = false
 	f.changed = false

@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-func (t *trial) needReleases() {
+func (t *trial) skipUnlessReleases() {
 	t.skipUnless(t.login.ReleasesTransactions(), "its transactions differ from those of SQL Server")
 }
 
 func (t *trial) endReadOnly() {
-	t.needReleases()
+	t.skipUnlessReleases()
 	_, t.transaction = t.beginDeferred(tds.TransMgr{}).Descriptors()
 	end := func(condition string, want bool) {
 		ended, err := t.link.Prober().EndReadOnly(t.transaction, storedcode.Confirmation(storedcode.Query{Text: condition}))
@@ -27,13 +27,13 @@ func (t *trial) endReadOnly() {
 }
 
 func (t *trial) beginImplicit() {
-	t.needReleases()
+	t.skipUnlessReleases()
 	t.run("SET IMPLICIT_TRANSACTIONS ON")
 	t.commitAndRollBack(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{}) })
 }
 
 func (t *trial) peekRowCount() {
-	t.needReleases()
+	t.skipUnlessReleases()
 	t.run("BEGIN TRANSACTION")
 	t.run(selectTwoRows)
 	rows, _, err := t.link.Prober().PeekRowCount(t.transaction)

@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// reportedSpares tests the transactions that begin starts in TDS 7.1: one that a client adopts and
+// checkReportedSpares tests the transactions that begin starts in TDS 7.1: one that a client adopts and
 // commits, and one that the node rolls back.
-func (t *trial) reportedSpares(begin func()) {
+func (t *trial) checkReportedSpares(begin func()) {
 	t.skipUnless(t.login.ReportsSpares(), "its transactions differ from those of SQL Server")
 	t.eachImplicitMode(func(*statement.Settings) {
 		tran := t.deferBegin(tds.TransMgr{})
@@ -27,12 +27,12 @@ func (t *trial) reportedSpares(begin func()) {
 
 func (t *trial) reportedBeginInSetup() {
 	t.run(setOptions)
-	t.reportedSpares(t.beginInSetup)
+	t.checkReportedSpares(t.beginInSetup)
 }
 
 func (t *trial) reportedBeginAhead() {
 	t.claim(t.conn.Key.Database) // a client that resumes its session is expected to do so again
-	t.reportedSpares(t.sendBeginAhead)
+	t.checkReportedSpares(t.sendBeginAhead)
 }
 
 // sendBeginAhead sends a BEGIN in advance, and reads its response.

@@ -42,7 +42,7 @@ func (t *trial) expectOpen(when string, transactions int) {
 	}
 }
 
-func (t *trial) needSpares() {
+func (t *trial) skipUnlessSpares() {
 	t.skipUnless(t.login.BeginsSpares(), "it is not known to announce transactions")
 }
 
@@ -59,7 +59,7 @@ func (t *trial) beginInSetup() {
 }
 
 func (t *trial) checkBeginInSetup() {
-	t.needSpares()
+	t.skipUnlessSpares()
 	t.run(setOptions)
 	t.commitAndRollBack(func() *deferred.Transaction {
 		tran := t.deferBegin(tds.TransMgr{})
@@ -69,7 +69,7 @@ func (t *trial) checkBeginInSetup() {
 }
 
 func (t *trial) beginAhead() {
-	t.needSpares()
+	t.skipUnlessSpares()
 	t.claim(t.conn.Key.Database) // a client that resumes its session is expected to do so again
 	t.commitAndRollBack(func() *deferred.Transaction {
 		tran := t.deferBegin(tds.TransMgr{})
@@ -79,7 +79,7 @@ func (t *trial) beginAhead() {
 }
 
 func (t *trial) rollBackSpare() {
-	t.needSpares()
+	t.skipUnlessSpares()
 	t.beginInSetup()
 	t.runStep("in a setup batch with a reset", t.beginInSetup)
 	t.must(t.link.DropSpare())

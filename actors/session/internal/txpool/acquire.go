@@ -24,18 +24,18 @@ func (r *request) acquire() txstate.Decision {
 	r.run.expiredInOutage = false
 	r.err = r.finishAdmission()
 	if r.err != nil {
-		return r.failWait()
+		return r.handleFailedWait()
 	}
 	r.err = r.passGate()
 	if r.err != nil {
-		return r.failWait()
+		return r.handleFailedWait()
 	}
 	assumed := r.run.assumed
 	var risk coderisk.Use
 	if risk, r.err = r.awaitCode(); r.err != nil {
-		return r.failWait()
+		return r.handleFailedWait()
 	}
-	r.run.risk.allowed = risk.Level
+	r.run.risk.grantedLevel = risk.Level
 	now := r.msg.start
 	if r.msg.packets != 1 || r.run.lookedUp || r.run.queuedForCPU { // the start time may be stale, for example after a slow send
 		now = c.conn.Now()
@@ -57,18 +57,18 @@ func (r *request) acquire() txstate.Decision {
 			req.AtOnce = c.conn.Host().Admission.Full(c.memoryOwner())
 			req.Since = r.msg.start
 			req.Begins = c.machine.Deferred() || r.effects()&(statement.Begins|statement.Implicit) != 0
-			if declared := &r.run.risk; declared.lastBucket == c.conn.Bucket() && (declared.moved || declared.revised || r.run.extension.Active()) {
-				req.Replaces = declared.last
+			if declared := &r.run.risk; declared.lastBucket == c.conn.Bucket() && (declared.changedBackend || declared.requeued || r.run.extension.Active()) {
+				req.Replaces = declared.lastRequest
 			}
 			g = c.requestBackend(r, req, r.run.assumed|c.state.SessionValues())
-			again = g.Err != nil && c.sharingRefused(req, g.Err)
+			again = g.Err != nil && c.stopSharingIfRefused(req, g.Err)
 		}
 		now = c.conn.Now()
 		c.conn.Usage.EndWait(g, now)
 		r.decideNeeds() // during the wait, other clients may have shown that login values must match
 	}
 	if errors.Is(g.Err, coderisk.ErrChanged) {
-		r.run.assumed, r.run.risk.revised = assumed, true
+		r.run.assumed, r.run.risk.requeued = assumed, true
 		return txstate.Decision{Act: txstate.ActAcquire}
 	}
 	r.watchClient(now)
@@ -77,7 +77,7 @@ func (r *request) acquire() txstate.Decision {
 		if errors.Is(r.err, bucket.ErrNotNow) {
 			r.err = errMemoryFull
 		}
-		return r.failWait()
+		return r.handleFailedWait()
 	}
 	return r.attach(g.Lease)
 }
@@ -131,7 +131,7 @@ func (c *Client) askBucket(r *request, req *bucket.Request) bucket.Grant {
 	refused, g := c.control.endWait(), a.grant
 	a.free()
 	if r != nil && err == nil {
-		r.run.risk.last, r.run.risk.lastBucket = req, c.conn.Bucket()
+		r.run.risk.lastRequest, r.run.risk.lastBucket = req, c.conn.Bucket()
 		r.run.extension = req.Extension
 		r.run.expiredInOutage = req.ExpiredInOutage()
 		if why := req.WaitReason(); why != "" && (g.Lease == nil || g.Lease.Waited > 0) {

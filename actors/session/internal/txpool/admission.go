@@ -43,14 +43,14 @@ func (r *request) awaitAdmission() error {
 		return nil
 	}
 	if queue.Full(c.memoryOwner()) {
-		r.run.notAdmitted = errMemoryFull
+		r.run.admissionErr = errMemoryFull
 		return nil
 	}
 	begun := c.conn.Now()
 	err := r.waitForCPU(begun.Add(max(c.settings.QueueTimeout, minAdmissionWait)))
 	c.admissionUnused, r.run.queuedForCPU = err == nil, true
 	if errors.Is(err, admission.ErrTimeout) {
-		r.run.notAdmitted = client.ShortOfCPU(c.conn.Now().Sub(begun))
+		r.run.admissionErr = client.ShortOfCPU(c.conn.Now().Sub(begun))
 		return nil
 	}
 	return err
@@ -79,8 +79,8 @@ func (r *request) waitForCPU(deadline time.Time) error {
 // beyond the timeout of awaitAdmission returns to its place in the admission queue.
 func (r *request) finishAdmission() error {
 	c := r.client
-	if r.run.notAdmitted == nil || !r.keepsWaitingAfter(r.run.notAdmitted) {
-		return r.run.notAdmitted
+	if r.run.admissionErr == nil || !r.keepsWaitingAfter(r.run.admissionErr) {
+		return r.run.admissionErr
 	}
 	waiter := c.control.admissionWait.Load()
 	if waiter == nil { // an attention has ended the wait
@@ -92,14 +92,14 @@ func (r *request) finishAdmission() error {
 		c.conn.Usage.BeginWaitFor(wait.CPU)
 		defer c.conn.Usage.EndWaitFor()
 		if c.conn.Host().Admission.Wait(waiter, stop) == nil {
-			r.run.notAdmitted = nil
+			r.run.admissionErr = nil
 		}
 	})
-	return cmp.Or(interrupted, r.run.notAdmitted)
+	return cmp.Or(interrupted, r.run.admissionErr)
 }
 
-// reportResponse tells the queues in which the request has waited that the server is responding.
-func (c *Client) reportResponse() {
+// notifyQueuesOfResponse tells the queues in which the request has waited that the server is responding.
+func (c *Client) notifyQueuesOfResponse() {
 	c.conn.Host().Admission.Answered(c.control.admissionWait.Load())
 	if c.lease != nil && c.lease.Waited > 0 {
 		c.lease.Answered(c.conn.Now())
@@ -129,9 +129,9 @@ func (r *request) endsEmptyTransaction() bool {
 	return ok && (m.Type == tds.TMCommit || m.Type == tds.TMRollback)
 }
 
-// withdrawFromAdmission answers a request whose wait has ended with an attention or a read error. It returns false if
+// answerWithdrawn answers a request whose wait has ended with an attention or a read error. It returns false if
 // the session has ended.
-func (r *request) withdrawFromAdmission(err error) bool {
+func (r *request) answerWithdrawn(err error) bool {
 	c := r.client
 	if !errors.Is(err, admission.ErrWithdrawn) {
 		if errors.Is(err, io.EOF) {
@@ -141,7 +141,7 @@ func (r *request) withdrawFromAdmission(err error) bool {
 		return false
 	}
 	c.takeAttention(tds.HeaderSize)
-	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, r.droppedResponse()), attentionAcknowledgement(c.conn.Version())))
+	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, r.cancelUnsent()), attentionAcknowledgement(c.conn.Version())))
 	return true
 }
 

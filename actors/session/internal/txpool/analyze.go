@@ -47,7 +47,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 			if d.Answer != nil && r.msg.answerable(c.machine.Transaction()) {
 				return d.Answer
 			}
-			r.analysis.pin, r.analysis.handles = d.Pin, true
+			r.analysis.pin, r.analysis.needsHandlePlan = d.Pin, true
 		}
 		if r.msg.complete {
 			r.finishCallScan()
@@ -80,7 +80,7 @@ func (r *request) analyzeBuffered(j statement.Judge) {
 			r.finishCallScan()
 		}
 	case r.msg.complete:
-		r.analysis.verdict, r.analysis.known = j.Batch(r.msg.body(), true, r.analysis.want), true
+		r.analysis.verdict, r.analysis.hasVerdict = j.Batch(r.msg.body(), true, r.analysis.want), true
 	default:
 		r.beginScan(j, statement.BatchText)
 		r.scan.Add(r.msg.body())
@@ -133,7 +133,7 @@ func (r *request) Runs(i int) *statement.PreparedText {
 
 // finishCallScan ends the scan of a request that has been read completely, and stores the verdict.
 func (r *request) finishCallScan() {
-	r.analysis.verdict, r.analysis.known = r.scan.End(), true
+	r.analysis.verdict, r.analysis.hasVerdict = r.scan.End(), true
 	if !r.analysis.streamed {
 		r.freeScan()
 	}
@@ -147,7 +147,7 @@ func (r *request) finishCallScan() {
 // passes, because its text is in the request and has been analyzed. New handles are safe too: the
 // client can refer to them only by numbers that the node assigns.
 func (r *request) handlesKnown() bool {
-	if !r.analysis.handles || r.analysis.pin != "" || !r.rpc.Whole && !r.plan.OneCall() {
+	if !r.analysis.needsHandlePlan || r.analysis.pin != "" || !r.rpc.Whole && !r.plan.OneCall() {
 		return false
 	}
 	for i := range r.rpc.Len() {
@@ -180,8 +180,8 @@ func (r *request) effects() statement.Effects { return r.verdictSoFar().Effects 
 // handles or restoring @@IDENTITY. Later steps skip the rest.
 func (r *request) decideNeeds() {
 	a := &r.analysis
-	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.known && !a.streamed, Complete: r.msg.complete, Reset: r.msg.reset})
-	if a.handles || a.handlesInText {
+	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.hasVerdict && !a.streamed, Complete: r.msg.complete, Reset: r.msg.reset})
+	if a.needsHandlePlan || a.handlesInText {
 		r.needs |= clientstate.NeedsHandles
 	}
 }

@@ -63,7 +63,7 @@ func (r *request) needsOtherBackend() bool {
 		}
 		// The host that an audit trigger stores must not depend on whether the transaction was released.
 		v := r.verdictSoFar()
-		needs := c.state.Lacks(v.LoginValues()|v.SessionColumns()) != 0 || r.starvesLookup()
+		needs := c.state.Lacks(v.LoginValues()|v.SessionColumns()) != 0 || r.wouldStarveLookup()
 		// With another pin, a release could read settings back, and so invalidate the analysis.
 		return needs && !c.state.PinnedBeyondTransaction() && !r.msg.reset && r.msg.headers.Transaction == c.machine.Transaction()
 	default:

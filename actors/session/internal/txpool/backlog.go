@@ -12,8 +12,8 @@ import (
 // forward sends the client packets of the response. They may still be in the backlog afterwards.
 func (f *relayedResponse) forward(packets []byte, eom bool) error {
 	c := f.r.client
-	f.forwarded += len(packets)
-	return c.conn.Relay(packets, eom, f.forwarded, (*backlogSender)(c))
+	f.forwardedBytes += len(packets)
+	return c.conn.Relay(packets, eom, f.forwardedBytes, (*backlogSender)(c))
 }
 
 // backlogSender adapts a Client to backlog.Sender. Only the Client's owner writes to the client.
@@ -30,10 +30,10 @@ func (s *backlogSender) Demand() backlog.Demand {
 	return backlog.Quiet
 }
 
-// idleUntilRead waits until the client has accepted the response of a request that ended at the given
+// idleUntilClientReads waits until the client has accepted the response of a request that ended at the given
 // time, and returns when that was. It releases Client.owner meanwhile, so that reviews can release the
 // backend, and an attention is acknowledged after the response.
-func (c *Client) idleUntilRead(ended time.Time) time.Time {
+func (c *Client) idleUntilClientReads(ended time.Time) time.Time {
 	c.beginIdle(ended)
 	var err error
 	for err == nil && c.conn.Wire.Backlogged() {

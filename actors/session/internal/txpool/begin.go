@@ -21,7 +21,7 @@ func (r *request) transactionRequest() (m statement.TransactionText, ok bool) {
 	case r.msg.typ == tds.PacketTransMgr:
 		return statement.TransactionText{TransMgr: r.manager}, true
 	case r.msg.typ != tds.PacketSQLBatch || r.msg.headers.Notifications || !r.client.state.Settings().Executes():
-	case r.client.defersAnyBegin():
+	case r.client.defersApplicationBegin():
 		return statement.ReadTransactionBatch(r.msg.body())
 	case r.client.conn.Quirks().BeginsByText:
 		return statement.ReadTransactionText(r.msg.body())
@@ -29,9 +29,9 @@ func (r *request) transactionRequest() (m statement.TransactionText, ok bool) {
 	return m, false
 }
 
-// defersAnyBegin reports whether the server behaves like SQL Server, so that an application's own BEGIN can
+// defersApplicationBegin reports whether the server behaves like SQL Server, so that an application's own BEGIN can
 // be deferred like a driver's.
-func (c *Client) defersAnyBegin() bool {
+func (c *Client) defersApplicationBegin() bool {
 	return c.login.ReleasesTransactions() && (c.state.Announces() || !c.conn.Version().AtLeast(tds.V72))
 }
 
@@ -73,7 +73,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 	if !ok {
 		return nil
 	}
-	r.analysis.commits = m.Type == tds.TMCommit && c.machine.AwaitsNext()
+	r.analysis.commitsInHold = m.Type == tds.TMCommit && c.machine.AwaitsNext()
 	action := c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded)
 	switch action {
 	case deferred.Forward:
@@ -218,7 +218,7 @@ func (w preparation) beginDeferred() (err error) {
 		return serversession.ErrNotReset
 	case refused != nil:
 		s.ForgetLevel()
-		return gateError{refused}
+		return refusedError{refused}
 	}
 	s.SetSettings(c.tran.ApplyIsolation(s.Settings(), v))
 	_, descriptor := c.tran.Descriptors()

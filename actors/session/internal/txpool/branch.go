@@ -21,14 +21,14 @@ const changesData = statement.Writes | statement.Identity | statement.Inserts | 
 func (r *request) allowsBranches() bool {
 	const unclear = statement.Transactions | statement.Unseen | statement.Bulk | statement.Resets
 	j, c := &r.analysis, r.client
-	if !j.known || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.run.outsideDatabase {
+	if !j.hasVerdict || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.run.outsideDatabase {
 		return false
 	}
 	return !c.state.KeepsSession() && (c.state.Stateless() || r.msg.resetsTransaction() && !c.state.OutlivesReset())
 }
 
-// sharedState is the state that a branch copies from the main Client.
-type sharedState struct {
+// branchState is the state that a branch copies from the main Client.
+type branchState struct {
 	session  statement.Settings
 	settings *Settings
 	login    *backendLogin // nil if no branch may run
@@ -41,16 +41,16 @@ func (c *Client) offerBranches(r *request) {
 	switch lane := c.conn.Lane(); {
 	case lane == nil:
 	case r.allowsBranches():
-		c.control.shared.Store(&sharedState{r.analysis.want, c.settings, c.login})
+		c.control.branchState.Store(&branchState{r.analysis.want, c.settings, c.login})
 		lane.Admit(true)
 	case r.analysis.want.MayBe(statement.XactAbort, false):
-		c.control.shared.Store(&sharedState{session: r.analysis.want})
+		c.control.branchState.Store(&branchState{session: r.analysis.want})
 	}
 }
 
 // XactAbort reports whether a MARS client's running request has XACT_ABORT on. Any goroutine may call it.
 func (c *Client) XactAbort() bool {
-	shared := c.control.shared.Load()
+	shared := c.control.branchState.Load()
 	return shared != nil && shared.session.MayBe(statement.XactAbort, false)
 }
 
@@ -60,14 +60,14 @@ func (c *Client) stopBranches() {
 	if lane == nil {
 		return
 	}
-	c.control.shared.Store(nil)
+	c.control.branchState.Store(nil)
 	lane.Admit(false)
 }
 
 // Branch returns the branch that serves a message on conn, which comes from client.Conn.Branch. It
 // returns nil if the message must wait for the running request.
 func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
-	shared := c.control.shared.Load()
+	shared := c.control.branchState.Load()
 	if shared == nil || shared.login == nil {
 		return nil
 	}
@@ -158,7 +158,7 @@ func (r *request) fitsBranch(writes bool) bool {
 		may |= changesData | statement.Remembered
 	}
 	j := &r.analysis
-	if !j.known || j.verdict.Effects&^may != 0 || !j.verdict.Harmless() || j.pin != "" || j.handlesInText || r.msg.headers.Transaction != 0 || r.msg.headers.Notifications {
+	if !j.hasVerdict || j.verdict.Effects&^may != 0 || !j.verdict.Harmless() || j.pin != "" || j.handlesInText || r.msg.headers.Transaction != 0 || r.msg.headers.Notifications {
 		return false
 	}
 	for i := range r.rpc.Len() {

@@ -85,7 +85,7 @@ func (c *Client) cancelLong(r *request) error {
 	c.takeAttention(tds.HeaderSize)
 	c.control.requestSent(true)
 	r.markDiscarded()
-	return c.server().Send(tds.AppendAttention(nil))
+	return c.serverWire().Send(tds.AppendAttention(nil))
 }
 
 // withIgnore sets the IGNORE bit on a message's last packet.

@@ -121,7 +121,7 @@ func TestLateAttentionThatCannotBeSent(t *testing.T) {
 	_ = c.lease.Conn.Net.SetWriteDeadline(longAgo) // the request fits in the send buffer, but the deadline has passed
 	_, err := r.transmit()
 	if err == nil {
-		_, _, err = c.server().Next()
+		_, _, err = c.serverWire().Next()
 	}
 	if err == nil {
 		t.Error("the connection lives on")

@@ -48,11 +48,11 @@ type Client struct {
 	resets         resets
 	// sharesFrom is the connection age, in seconds, from which the client may again use backends that
 	// are shared across databases. See stopSharing.
-	sharesFrom          uint32
-	listedAsReclaimable bool // the client is listed in Settings.Idle
-	admissionUnused     bool // the last request passed admission, but needed no backend
-	extendsNext         bool // see request.sharesExtension
-	holdsNext           bool // the next response starts an identity hold, so that Export can save all values
+	sharesFrom             uint32
+	listedAsReclaimable    bool // the client is listed in Settings.Idle
+	admissionUnused        bool // the last request passed admission, but needed no backend
+	inheritsExtension      bool // see request.nextInheritsExtension
+	nextStartsIdentityHold bool // the next response starts an identity hold, so that Export can save all values
 }
 
 // New returns the service of a client whose login the bucket has verified.
@@ -112,8 +112,8 @@ func (c *Client) session() *serversession.Session {
 	return serversession.Of(c.lease.Conn, c.settings.Statements)
 }
 
-// server returns the leased connection.
-func (c *Client) server() *packets.Conn { return &c.session().Wire }
+// serverWire returns the leased connection.
+func (c *Client) serverWire() *packets.Conn { return &c.session().Wire }
 
 // publishPins publishes the pins to operators and metrics.
 func (c *Client) publishPins() { c.conn.Pins.Set(c.state.Pins(), c.settings.Pins) }

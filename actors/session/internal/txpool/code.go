@@ -42,13 +42,13 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 		j.Unseen = statement.PinUnseen // the current database is unknown
 		return j
 	}
-	j.Code = c.beginCode(library, at)
+	j.Code = c.openCodeView(library, at)
 	j.Impersonating = c.state.Impersonating()
 	return j
 }
 
-// beginCode returns the client's view of the stored code for the given user and database.
-func (c *Client) beginCode(library *storedcode.Library, at storedcode.Place) statement.Code {
+// openCodeView returns the client's view of the stored code for the given user and database.
+func (c *Client) openCodeView(library *storedcode.Library, at storedcode.Place) statement.Code {
 	if c.shadow() != nil {
 		return c.shadow().code.begin(library, at.Database)
 	}
@@ -66,7 +66,7 @@ func (r *request) analyzeAgain(afterLookup bool) {
 	if afterLookup {
 		c.code.Rewind(event)
 	}
-	if r.analysis.streamed || r.analysis.known {
+	if r.analysis.streamed || r.analysis.hasVerdict {
 		r.analyzeBuffered(j)
 	}
 	r.decideNeeds()
@@ -242,7 +242,7 @@ func (w preparation) readBeforeRunning() error {
 		switch e := r.codeTimeout(begun); {
 		case e == nil:
 		case !r.mayKeepWaiting():
-			return gateError{e}
+			return refusedError{e}
 		case uncount == nil:
 			uncount = c.conn.CountExtendedWait()
 			defer uncount()

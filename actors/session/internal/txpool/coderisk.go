@@ -17,12 +17,12 @@ import (
 
 // declaredRisk is what a request has told the bucket about its stored code.
 type declaredRisk struct {
-	allowed     coderisk.Level  // the risk level with which the request got its backend
-	moved       bool            // the request has given up a backend because its level rose
-	revised     bool            // the request has left the queue because its level changed
-	preloadFrom time.Time       // when the request began to wait for a preload; zero if it has not
-	last        *bucket.Request // the latest that the bucket has answered; a retry may take its place in the queue
-	lastBucket  *client.Bucket
+	grantedLevel     coderisk.Level  // the risk level with which the request got its backend
+	changedBackend   bool            // the request has given up a backend because its level rose
+	requeued         bool            // the request has left the queue because its level changed
+	preloadWaitStart time.Time       // when the request began to wait for a preload; zero if it has not
+	lastRequest      *bucket.Request // the latest answered request; a retry may take its place in the queue
+	lastBucket       *client.Bucket
 }
 
 // codeRisk returns the request's risk of running unread code.
@@ -35,7 +35,7 @@ func (r *request) codeRisk() coderisk.Use {
 	if u.Level == coderisk.Curable {
 		u.Clients = c.conn.NodeClients()
 	}
-	return c.code.RiskAfterWait(u, r.run.risk.preloadFrom)
+	return c.code.RiskAfterWait(u, r.run.risk.preloadWaitStart)
 }
 
 // enforceCodeRisk marks the lease with the request's risk. If the risk has risen since the request
@@ -50,8 +50,8 @@ func (w preparation) enforceCodeRisk() error {
 		return nil
 	}
 	u := r.codeRisk()
-	if u.Level > declared.allowed && !declared.moved && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayMove() {
-		declared.moved = true
+	if u.Level > declared.grantedLevel && !declared.changedBackend && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayChangeBackend() {
+		declared.changedBackend = true
 		return w.moveToOtherBackend()
 	}
 	c.lease.Code.Set(u)
@@ -62,9 +62,9 @@ func (w preparation) enforceCodeRisk() error {
 	return nil
 }
 
-// starvesLookup reports whether the analyzed request would make its transaction, which has only read,
+// wouldStarveLookup reports whether the analyzed request would make its transaction, which has only read,
 // wait for a lookup that no connection is left for.
-func (r *request) starvesLookup() bool {
+func (r *request) wouldStarveLookup() bool {
 	c := r.client
 	if !r.mayAwaitCode() || c.settings.Silenced.Has(statement.UnseenCode) || !c.code.NeedsOtherConnection(r.verdictSoFar()) {
 		return false
@@ -135,8 +135,8 @@ func (w *codeReader) awaitProgress(why wait.Reason, signal <-chan struct{}) bool
 	case coderisk.Unread:
 		read = r.lookUp().Done()
 	case coderisk.Unprepared:
-		if r.run.risk.preloadFrom.IsZero() {
-			r.run.risk.preloadFrom = now
+		if r.run.risk.preloadWaitStart.IsZero() {
+			r.run.risk.preloadWaitStart = now
 		}
 		if checked == nil && w.preloaded == nil && !now.Before(w.preloadAt) {
 			w.preloaded, w.preloadAt = c.code.Preload(), now.Add(lookupRetryInterval)

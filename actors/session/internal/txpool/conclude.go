@@ -26,8 +26,8 @@ func (r *request) newConclusion() conclusion {
 	return conclusion{c: c, r: r, Conclusion: clientstate.Conclusion{
 		Outcome: r.valuesOutcome(), Verdict: &a.verdict, Payload: r.msg.payload(), Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
 		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.run.resetsFirst, Dropped: r.resetWasDiscarded(),
-		OutsideDatabase: r.run.outsideDatabase, Commits: a.commits, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
-		Holds: c.holdsNext, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil,
+		OutsideDatabase: r.run.outsideDatabase, Commits: a.commitsInHold, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
+		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil,
 	}}
 }
 
@@ -38,7 +38,7 @@ func (r *request) newConclusion() conclusion {
 func (r *request) levelBeforeReset() uint8 {
 	a := &r.analysis
 	if !r.msg.reset || a.want.Level() == 0 || !r.client.login.Policy.TestsLevel() ||
-		!a.known || r.run.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {
+		!a.hasVerdict || r.run.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {
 		return 0
 	}
 	if r.msg.typ == tds.PacketSQLBatch {
@@ -60,7 +60,7 @@ func (w *conclusion) conclude() txstate.Decision {
 	}
 	w.checkSavepoint()
 	w.record()
-	c.holdsNext = false
+	c.nextStartsIdentityHold = false
 	questions := w.Questions()
 	if nests := w.Open() && r.mustBeginNext() && !w.Response.Cancelled; nests || questions != 0 {
 		if err := w.runProbes(questions, nests); !query.Answered(err) {

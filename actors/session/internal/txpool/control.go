@@ -20,7 +20,7 @@ type control struct {
 	lease   *bucket.Lease // nil without a backend
 	waiting *acquisition  // the wait in progress, if any
 
-	shared atomic.Pointer[sharedState] // state for concurrent MARS requests; nil if none may run
+	branchState atomic.Pointer[branchState] // state for concurrent MARS requests; nil if none may run
 	// admissionWait is the wait for admission that began the current request or transaction; nil if there was none.
 	admissionWait atomic.Pointer[admission.Waiter]
 

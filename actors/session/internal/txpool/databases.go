@@ -88,9 +88,9 @@ func neutralFallbackRequest(req *bucket.Request, err error) *bucket.Request {
 	}
 }
 
-// sharingRefused reports whether the server has refused the login of a neutral backend, as a
+// stopSharingIfRefused reports whether the server has refused the login of a neutral backend, as a
 // logon trigger may. The client then stops sharing.
-func (c *Client) sharingRefused(req *bucket.Request, err error) bool {
+func (c *Client) stopSharingIfRefused(req *bucket.Request, err error) bool {
 	if _, refused := errors.AsType[*backend.LoginError](err); !refused || req.LoginDatabase == "" {
 		return false
 	}

@@ -25,8 +25,8 @@ var errLoginNotStored = errors.New("the client's login is no longer stored, or i
 func (c *Client) Export() (*passed.Client, error) {
 	c.owner.acquire()
 	defer c.owner.release()
-	c.holdsNext = c.lease == nil && c.awaitsValueRead()
-	if c.machine.Stage() != txstate.Idle || c.holdsNext || !c.reviewAndSchedule(idle.Upgrade) {
+	c.nextStartsIdentityHold = c.lease == nil && c.mayStillReadValue()
+	if c.machine.Stage() != txstate.Idle || c.nextStartsIdentityHold || !c.reviewAndSchedule(idle.Upgrade) {
 		return nil, ErrNeedsBackend
 	}
 	session, ok := c.state.Export()
@@ -52,14 +52,14 @@ func (c *Client) Export() (*passed.Client, error) {
 	return p, nil
 }
 
-// awaitsValueRead reports whether a client without a backend may still read a value that only its last
+// mayStillReadValue reports whether a client without a backend may still read a value that only its last
 // backend has.
-func (c *Client) awaitsValueRead() bool {
+func (c *Client) mayStillReadValue() bool {
 	return !c.state.Values().Restorable() && c.login.Policy.IdentityHold > 0 && c.conn.IdleFor() < unsavedValueWait
 }
 
-// stored gets the client's login from its bucket, or nil. If current is set, its password must still be valid.
-func (l *backendLogin) stored(current bool) (*tds.Login7, error) {
+// fetchStored gets the client's login from its bucket, or nil. If current is set, its password must still be valid.
+func (l *backendLogin) fetchStored(current bool) (*tds.Login7, error) {
 	reply := make(chan *tds.Login7, 1)
 	if err := l.governor.Tell(bucket.Export{Key: l.Key, Digest: l.digest, Current: current, Reply: func(l *tds.Login7) { reply <- l }}); err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (l *backendLogin) stored(current bool) (*tds.Login7, error) {
 }
 
 func (l *backendLogin) export() (passed.Login, error) {
-	stored, err := l.stored(true)
+	stored, err := l.fetchStored(true)
 	if err != nil {
 		return passed.Login{}, ErrNeedsBackend
 	}

@@ -23,12 +23,12 @@ func (r *request) extension() *wait.Extension {
 	return e
 }
 
-// sharesExtension reports whether the client's next request continues this one's extended wait. Some
+// nextInheritsExtension reports whether the client's next request continues this one's extended wait. Some
 // drivers send one statement as two requests: if the prepare has waited through an outage, the execution
 // must not time out in the queue that the outage has left.
-func (r *request) sharesExtension() bool {
+func (r *request) nextInheritsExtension() bool {
 	call := r.rpc.First.Proc
-	return r.run.extension.Active() && r.analysis.handles && (call == tds.ProcPrepare || call == tds.ProcCursorPrepare)
+	return r.run.extension.Active() && r.analysis.needsHandlePlan && (call == tds.ProcPrepare || call == tds.ProcCursorPrepare)
 }
 
 // mayKeepWaiting reports whether the request has time left in an extended wait.
@@ -43,7 +43,7 @@ func (r *request) keepsWaitingAfter(err error) bool {
 	if o != unserved.Busy && o != unserved.Outage {
 		return false
 	}
-	if g := c.conn.Bucket().Metrics.Pool; g != nil && g.Failure.Load() != nil && r.run.risk.last == nil { // the bucket has not seen the request
+	if g := c.conn.Bucket().Metrics.Pool; g != nil && g.Failure.Load() != nil && r.run.risk.lastRequest == nil { // the bucket has not seen the request
 		r.extension().NoteOutage()
 	}
 	return r.mayKeepWaiting() && !errors.Is(err, errMemoryFull)

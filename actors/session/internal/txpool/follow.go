@@ -72,7 +72,7 @@ func (o moveError) Error() string { return string(o) }
 // still at its old bucket.
 func (r *request) followMapping(v *client.Verdict) error {
 	c := r.client
-	err := r.moveTo(v.To)
+	err := r.moveToBucket(v.To)
 	why, cannotMove := errors.AsType[moveError](err)
 	if !cannotMove {
 		return err
@@ -83,7 +83,7 @@ func (r *request) followMapping(v *client.Verdict) error {
 	return nil
 }
 
-func (r *request) moveTo(id string) error {
+func (r *request) moveToBucket(id string) error {
 	c := r.client
 	router, ok := c.conn.Host().Gate.(Router)
 	switch {
@@ -92,7 +92,7 @@ func (r *request) moveTo(id string) error {
 	case c.conn.Pass.Database() != "":
 		return moveError("the client has changed to another database")
 	}
-	stored, err := c.login.stored(false)
+	stored, err := c.login.fetchStored(false)
 	if err != nil && c.conn.Unreachable(err).Cause != refusal.BucketRemoved {
 		return c.conn.Unreachable(err)
 	}

@@ -28,10 +28,10 @@ func (c *Client) Requeue() {
 	}
 }
 
-// failWait returns the next action after a wait for a backend has failed with r.err. After
+// handleFailedWait returns the next action after a wait for a backend has failed with r.err. After
 // errRequeue, or a refusal during an extended wait, the request starts the acquire step again. Any other
 // error is reported to the state machine as a refusal.
-func (r *request) failWait() txstate.Decision {
+func (r *request) handleFailedWait() txstate.Decision {
 	c := r.client
 	if r.keepsWaitingAfter(r.err) {
 		r.err = r.awaitRetry()
@@ -40,12 +40,12 @@ func (r *request) failWait() txstate.Decision {
 		r.err = nil
 		return txstate.Decision{Act: txstate.ActAcquire}
 	}
-	r.err = c.conn.WaitFailed(r.withWholeWait(r.err))
+	r.err = c.conn.WaitFailed(r.withTotalWait(r.err))
 	return c.stepKind(txstate.EvRefused)
 }
 
-// withWholeWait returns err with the time since the request's arrival, if the request has waited.
-func (r *request) withWholeWait(err error) error {
+// withTotalWait returns err with the time since the request's arrival, if the request has waited.
+func (r *request) withTotalWait(err error) error {
 	return wait.Total(err, time.Since(r.msg.start), r.trace.wait != "")
 }
 
@@ -97,12 +97,12 @@ func (r *request) awaitResume(v *client.Verdict) (next *client.Verdict, err erro
 	return next, err
 }
 
-// gateError wraps a refusal during the prepare step, for example by the pause gate or after a
+// refusedError wraps a refusal during the prepare step, for example by the pause gate or after a
 // timeout for unread code. Unlike other errors in that step, it does not mean that the backend is
 // broken.
-type gateError struct{ why error }
+type refusedError struct{ why error }
 
-func (e gateError) Error() string { return e.why.Error() }
+func (e refusedError) Error() string { return e.why.Error() }
 
 // recheckGate checks again for a pause or a tenant's move, now that the request has a backend. If
 // one applies and the client can give up the backend, the result is errPostponed. A pinned client
@@ -114,10 +114,10 @@ func (w preparation) recheckGate() error {
 	}
 	if c.machine.Open() {
 		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.usedDatabases()); e != nil {
-			return gateError{e}
+			return refusedError{e}
 		}
 		if e := c.conn.Pass.CheckTransaction(c.machine.Transaction(), r.msg.resetsTransaction()); e != nil {
-			return gateError{e}
+			return refusedError{e}
 		}
 		return nil
 	}
@@ -132,14 +132,14 @@ func (w preparation) recheckGate() error {
 		var err error
 		var e *refusal.Error
 		if v, err = r.awaitResume(v); errors.As(err, &e) {
-			return gateError{e}
+			return refusedError{e}
 		} else if err != nil {
 			return query.ErrCancelled
 		}
 	}
 	if v != nil {
 		if e := c.conn.Pass.CannotFollow(v, "the client is pinned to its server connection"); e != nil {
-			return gateError{e}
+			return refusedError{e}
 		}
 	}
 	return nil

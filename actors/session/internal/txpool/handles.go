@@ -29,7 +29,7 @@ func (w preparation) freeHandles() error {
 // answer is not nil, it is the complete response to the request.
 func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err error) {
 	r := w.r
-	if !r.analysis.handles {
+	if !r.analysis.needsHandlePlan {
 		return nil, false, w.rewriteText()
 	}
 	w.planHandles()
@@ -158,7 +158,7 @@ func (r *request) rewriteRest(payload []byte, last bool, send func(part []byte, 
 
 // prepares reports whether the request is an RPC that prepares statements.
 func (r *request) prepares() bool {
-	if !r.analysis.handles {
+	if !r.analysis.needsHandlePlan {
 		return false
 	}
 	for i := range r.rpc.Len() {

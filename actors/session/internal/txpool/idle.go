@@ -21,7 +21,7 @@ func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
 	}
 	d := (&review{c: c, cause: idle.Timer}).next()
 	c.state.ReadPauses().BeginIdle(d)
-	c.schedule(d)
+	c.scheduleReview(d)
 	if d.Step != idle.Keep || c.code.LoanDue() { // the review runs after this request, and before the next
 		c.submitReview()
 	}
@@ -35,13 +35,13 @@ func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
 func (c *Client) reviewAndSchedule(cause idle.Cause) bool {
 	d, alive := c.review(cause)
 	if alive && c.lease != nil {
-		c.schedule(d)
+		c.scheduleReview(d)
 	}
 	return alive
 }
 
-// schedule publishes why the client keeps its backend, and arranges the next review.
-func (c *Client) schedule(d idle.Decision) {
+// scheduleReview publishes why the client keeps its backend, and arranges the next review.
+func (c *Client) scheduleReview(d idle.Decision) {
 	if d.Reason == idle.InTransaction {
 		c.conn.SetObstacle(d.Obstacle)
 	}

@@ -24,7 +24,7 @@ import (
 func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serversession.Supervisor) {
 	m := c.conn.Bucket().Metrics
 	l.Session = c.session()
-	l.Wire = c.server()
+	l.Wire = c.serverWire()
 	l.PacketSize = c.lease.Conn.Answer.PacketSize
 	l.Walker = walker
 	l.Supervisor = by

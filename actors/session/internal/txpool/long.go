@@ -10,7 +10,7 @@ import (
 func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 	c := r.client
 	out := longRequest{r: r, status: st}
-	changes := r.analysis.handles && r.plan.Long()
+	changes := r.analysis.needsHandlePlan && r.plan.Long()
 	beginning := r.msg.payload()
 	if changes {
 		r.plan.Add(beginning)
@@ -40,7 +40,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		case len(out.rest) > 0, len(packet) > c.lease.Conn.Answer.PacketSize, r.run.refusal != nil, r.run.fatal:
 			serverErr = out.send(payload, last)
 		default:
-			serverErr = c.server().Send(packet)
+			serverErr = c.serverWire().Send(packet)
 		}
 		c.conn.Wire.Input().Take(h.Length)
 	}
@@ -53,7 +53,7 @@ func (r *request) readRest(payload []byte, last bool) {
 	switch {
 	case r.msg.typ == tds.PacketRPC:
 		for r.calls.Feed(payload, last); r.calls.Next(); {
-			if r.analysis.handles {
+			if r.analysis.needsHandlePlan {
 				r.plan.Take(&r.calls)
 			}
 			r.scan.Take(&r.calls) // after the plan, which has read the handle that Runs needs
@@ -85,9 +85,9 @@ func (r *request) markDiscarded() {
 	r.msg.complete = true
 	r.msg.ignored = true
 	r.analysis.streamed = false
-	r.analysis.handles = false
+	r.analysis.needsHandlePlan = false
 	r.analysis.pin = ""
-	r.analysis.verdict, r.analysis.known = r.client.settings.Judge.Text(nil, true, r.analysis.want), r.msg.typ != tds.PacketBulkLoad
+	r.analysis.verdict, r.analysis.hasVerdict = r.client.settings.Judge.Text(nil, true, r.analysis.want), r.msg.typ != tds.PacketBulkLoad
 }
 
 // sendableBytes returns the rewritten bytes of a long request that can be sent to the server now.
@@ -127,7 +127,7 @@ func (l *longRequest) send(payload []byte, last bool) error {
 		case r.msg.ignored:
 			withIgnore(l.packet)
 		}
-		err = r.client.server().Send(l.packet)
+		err = r.client.serverWire().Send(l.packet)
 	}
 	if n > 0 || len(l.rest) == 0 { // otherwise l.rest already holds the payload
 		l.rest = append(l.rest[:0], payload[n:]...)

@@ -24,7 +24,7 @@ func (r *request) willPin() bool {
 // one of them and can change backends, the result is errPostponed. The request then asks the bucket
 // for a connection that it may pin.
 func (w preparation) enforcePinMargin() error {
-	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove() {
+	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayChangeBackend() {
 		return nil
 	}
 	return w.moveToOtherBackend()

@@ -21,7 +21,7 @@ func (r *request) analyzeWithLastKnownCode() {
 	switch a := &r.analysis; {
 	case a.streamed && !r.msg.complete:
 		r.analyzeAndDiscard(j)
-	case a.known && !a.streamed && a.verdict.RunsUnknownCode():
+	case a.hasVerdict && !a.streamed && a.verdict.RunsUnknownCode():
 		r.analyzeBuffered(j)
 	}
 }
@@ -46,9 +46,9 @@ func (r *request) analyzeAndDiscard(j statement.Judge) {
 	r.analysis.streamed = false
 	// Only the handles in the buffered calls can be resolved to their statements.
 	if calls {
-		r.analysis.known = r.calls.Err() == nil && !r.analysis.unresolvedHandle
+		r.analysis.hasVerdict = r.calls.Err() == nil && !r.analysis.unresolvedHandle
 	} else {
-		r.analysis.known = r.effects()&statement.Handles == 0
+		r.analysis.hasVerdict = r.effects()&statement.Handles == 0
 	}
 }
 
@@ -56,7 +56,7 @@ func (r *request) analyzeAndDiscard(j statement.Judge) {
 func lowerSeverity(tokens []byte, v tds.Version) {
 	const (
 		classOffset    = 5 // after Number and State (MS-TDS 2.2.7.10)
-		statementClass = 16
+		userErrorClass = 16
 	)
 	for len(tokens) > 0 {
 		token, body, rest, err := tds.NextToken(tokens, v)
@@ -64,7 +64,7 @@ func lowerSeverity(tokens []byte, v tds.Version) {
 			return
 		}
 		if token == tds.TokenError && len(body) > classOffset {
-			body[classOffset] = min(body[classOffset], statementClass)
+			body[classOffset] = min(body[classOffset], userErrorClass)
 		}
 		tokens = rest
 	}

@@ -28,7 +28,7 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	if err == nil && answer == nil && w.s.Foreign() && !w.inDatabase() {
 		err = serversession.ErrNotEntered
 	}
-	if stopped, ok := errors.AsType[gateError](err); ok {
+	if stopped, ok := errors.AsType[refusedError](err); ok {
 		return w.refuse(stopped.why)
 	}
 	if lost, ok := errors.AsType[lastvalues.Lost](err); ok {
@@ -121,7 +121,7 @@ func (w preparation) restoreSession() error {
 	if r.run.fresh && !serversession.ProtocolOf(w.c.lease.Conn.Answer).Serves(w.c.login.answer.Value().protocol) {
 		why := w.c.conn.Error(refusal.BackendLost, nil, "the server's TDS version, packet size or features have changed since this client logged in; reconnect")
 		why.Fatal = true
-		return gateError{why}
+		return refusedError{why}
 	}
 	if err := w.link.ReadAhead(&r.analysis.want); err != nil {
 		return err
@@ -202,7 +202,7 @@ func (w preparation) refuseIfDatabaseUnavailable(err error) error {
 	if r.run.outsideDatabase {
 		return nil
 	}
-	return gateError{why}
+	return refusedError{why}
 }
 
 // needsSeparateReset reports whether a due reset must be sent in its own batch, rather than with
@@ -230,7 +230,7 @@ func (w preparation) requireLoginValues() error {
 		return lostLoginDatabase
 	case needsDatabase:
 		c.sharesFrom = neverShares
-	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayMove():
+	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayChangeBackend():
 		run.assumed |= assumed
 	case c.state.Lacks(c.state.OwnValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
 	case c.state.Lacks(v.LoginValues()|run.analysisGaps.Used) != 0 && w.r.analysis.want.Executes():
@@ -241,8 +241,8 @@ func (w preparation) requireLoginValues() error {
 	return w.moveToOtherBackend()
 }
 
-// mayMove reports whether the request would lose nothing on another backend.
-func (w preparation) mayMove() bool {
+// mayChangeBackend reports whether the request would lose nothing on another backend.
+func (w preparation) mayChangeBackend() bool {
 	return w.c.machine.Free() && !w.c.conn.Lane().IsBranch() && !w.r.queryWouldInterfere()
 }
 

@@ -21,12 +21,12 @@ import (
 func (r *request) unservedRequest(v *statement.Verdict) unserved.Request {
 	c, a := r.client, &r.analysis
 	// A transaction-manager request has no analysis either.
-	unknown := !r.msg.complete || !a.known && !a.streamed || a.pin != "" || v.Effects&statement.Cut != 0
+	unknown := !r.msg.complete || !a.hasVerdict && !a.streamed || a.pin != "" || v.Effects&statement.Cut != 0
 	return unserved.Request{
 		Transaction:    r.transactionKind(v),
 		IgnoresErrors:  c.conn.IgnoresErrors(),
 		XactAbort:      a.want.MayBe(statement.XactAbort, false) || v.Settings.MayBe(statement.XactAbort, false),
-		Extended:       r.run.extension.Active() || c.extendsNext,
+		Extended:       r.run.extension.Active() || c.inheritsExtension,
 		Writes:         unknown || v.Obstacle() != readonly.None,
 		ChangesSession: unknown || v.Effects&statement.Saves != 0 || v.TransactionControl()&statement.Begins != 0 || v.ChangesSession(),
 		ReadsError:     v.Effects&statement.NeedsError != 0,
@@ -55,9 +55,9 @@ func (r *request) followsFailure() bool {
 	return !r.msg.reset && r.client.state.Values().ReadsFailure(statement.NeedsError)
 }
 
-// maySurvive reports whether the session continues if the request, which can wait no longer, gets err.
+// sessionSurvives reports whether the session continues if the request, which can wait no longer, gets err.
 // It may read the rest of a long request.
-func (r *request) maySurvive(err error) bool {
+func (r *request) sessionSurvives(err error) bool {
 	// A draining client is disconnected even in an outage; see client.Conn.WaitFailed.
 	o := unserved.ObstacleOf(err, r.run.expiredInOutage && !r.client.conn.Draining())
 	switch {
@@ -72,21 +72,21 @@ func (r *request) maySurvive(err error) bool {
 // refuse answers a request with an error instead of running it. It returns false if that has ended
 // the session.
 func (c *Client) refuse(r *request, err error) bool {
-	if !r.maySurvive(err) {
+	if !r.sessionSurvives(err) {
 		c.closeWithError(r, bucket.Broken, unserved.Closing(err))
 		return false
 	}
 	c.state.Values().Refused()
-	c.respond(r, r.failure(err))
+	c.respond(r, r.errorResponse(err))
 	return true
 }
 
 // refuse is Client.refuse for the prepare step.
 func (w preparation) refuse(err error) txstate.Decision {
 	r := w.r
-	r.err = r.withWholeWait(err)
-	if r.maySurvive(r.err) {
-		return w.answerEarly(r.failure(r.err), false)
+	r.err = r.withTotalWait(err)
+	if r.sessionSurvives(r.err) {
+		return w.answerEarly(r.errorResponse(r.err), false)
 	}
 	w.c.closeWithError(r, bucket.Broken, unserved.Closing(r.err))
 	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
@@ -104,8 +104,8 @@ func (r *request) refuseRest(err error, v *statement.Verdict) {
 	}
 }
 
-// failure returns the response for an error that leaves the client connected.
-func (r *request) failure(err error) (tokens []byte) {
+// errorResponse returns the response for an error that leaves the client connected.
+func (r *request) errorResponse(err error) (tokens []byte) {
 	conn := r.client.conn
 	if rejected, ok := errors.AsType[*tds.ServerError](err); ok && unserved.ObstacleOf(err, false) == unserved.Rejected {
 		tokens = rejected.Append(nil, conn.Version())

@@ -21,7 +21,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
 	r.run.sent = c.conn.Now()
 	f.start = r.run.sent
-	f.forwarded = 0
+	f.forwardedBytes = 0
 	f.refill = relay.NewRefill(c.lease.Conn.Answer.PacketSize, c.conn.PacketSize())
 	f.unparsable = c.state.OutOfStep()
 	r.run.long = !r.msg.complete
@@ -42,7 +42,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 		c.conn.BackendFailed(c.conn.Loss(c.lease, serverErr), true)
 		return next, true
 	}
-	again := relay.Run(c.server(), f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
+	again := relay.Run(c.serverWire(), f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
 	return f.nextDecision, !again
 }
 
@@ -82,7 +82,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 
 // sendBuffered sends a request that is fully buffered.
 func (r *request) sendBuffered(b []byte) error {
-	server := r.client.server()
+	server := r.client.serverWire()
 	if !server.Asks() { // otherwise Ask checks that the backend is alive, which saves a system call
 		if err := r.checkAlive(); err != nil {
 			return err
@@ -133,7 +133,7 @@ type relayedResponse struct {
 	start           time.Time        // when the request was sent
 	last            packets.Held     // the last packets of the response, withheld until sendLast
 	writtenAt       time.Time        // when the end of the response was written to the client
-	forwarded       int              // bytes passed to the client
+	forwardedBytes  int              // bytes passed to the client
 	needsPrefix     bool             // the response must start by reporting that a reset ended a transaction
 	unparsable      bool             // the tokens cannot be parsed any more
 	hasTrailingData bool             // the server has sent data after the end of the response
@@ -169,7 +169,7 @@ func (f *relayedResponse) walk(payload []byte) (hold bool) {
 	}
 	var err error
 	f.translator.Packet(&f.walker, payload)
-	if f.r.analysis.handles && !f.unparsable {
+	if f.r.analysis.needsHandlePlan && !f.unparsable {
 		hold, err = f.r.plan.Walk(&f.walker, payload)
 	} else {
 		err = f.walker.Walk(payload)
@@ -203,7 +203,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 	if r.next.wanted && !hidden {
 		return r.next.collect(t, body)
 	}
-	if r.analysis.handles && !f.unparsable {
+	if r.analysis.needsHandlePlan && !f.unparsable {
 		return f.planToken(t, body, at)
 	}
 	return nil
@@ -228,13 +228,13 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 // sendLast, and stops the relay.
 func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.Chunk, error) {
 	c := f.r.client
-	c.reportResponse()
-	if err := f.checkReset(c.server().Buffered()[chunk.From:chunk.To]); err != nil {
+	c.notifyQueuesOfResponse()
+	if err := f.checkReset(c.serverWire().Buffered()[chunk.From:chunk.To]); err != nil {
 		return chunk, err
 	}
 	chunk.Hold = chunk.Hold && !chunk.EOM
 	if chunk.Hold {
-		f.held = append(f.held, c.server().Hold(chunk.From, chunk.To))
+		f.held = append(f.held, c.serverWire().Hold(chunk.From, chunk.To))
 	}
 	if !chunk.EOM {
 		return chunk, nil
@@ -244,8 +244,8 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	cancelled, chunk.Stop, c.machine = c.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
 	f.summary.Cancelled = f.summary.Cancelled || cancelled
 	if chunk.Stop {
-		f.hasTrailingData = len(c.server().Buffered()) > chunk.To
-		f.last, f.nextDecision = c.server().Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}
+		f.hasTrailingData = len(c.serverWire().Buffered()) > chunk.To
+		f.last, f.nextDecision = c.serverWire().Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}
 	}
 	return chunk, nil
 }
@@ -280,7 +280,7 @@ func (f *relayedResponse) checkReset(packets []byte) error {
 
 // Send implements relay.Follower.
 func (f *relayedResponse) Send(chunk relay.Chunk) bool {
-	if c := f.r.client; f.write(c.server().Buffered()[chunk.From:chunk.To], chunk.EOM, false) != nil {
+	if c := f.r.client; f.write(c.serverWire().Buffered()[chunk.From:chunk.To], chunk.EOM, false) != nil {
 		c.ClientLost(nil, true)
 	}
 	return true

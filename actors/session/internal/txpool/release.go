@@ -44,7 +44,7 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 		return nil, how
 	}
 	how = c.leaveSession(how)
-	c.server().Detach()
+	c.serverWire().Detach()
 	c.lease = nil
 	c.conn.Usage.Detach(now)
 	if broken := c.control.setBackend(nil); broken {

@@ -42,14 +42,14 @@ type request struct {
 // analysis is the predicted effect of a request on its session.
 type analysis struct {
 	verdict          statement.Verdict
-	known            bool               // the request was analyzed, so verdict is valid
+	hasVerdict       bool               // the request was analyzed, so verdict is valid
 	want             statement.Settings // the settings that the backend must have
 	pin              prepared.Pin       // the pin that prepared statements require, if any
-	handles          bool               // the request is an RPC that was parsed into rpc, and needs a prepared.Plan
+	needsHandlePlan  bool               // the request is an RPC that was parsed into rpc, and needs a prepared.Plan
 	handlesInText    bool               // the batch text refers to prepared statement handles
 	streamed         bool               // the request is too long to buffer, so scan analyzes it while it is sent
 	unresolvedHandle bool               // request.Runs has found no statement for a call
-	commits          bool               // the request is a COMMIT during an identity hold, as after an INSERT
+	commitsInHold    bool               // the request is a COMMIT during an identity hold, as after an INSERT
 }
 
 // backendRun is the state of a request's execution on a backend.
@@ -72,8 +72,8 @@ type backendRun struct {
 	sent               time.Time    // when the request was completely sent
 	prober             query.Prober // storage for the result of request.prober
 
-	notAdmitted error          // why the request may not get a backend; see awaitAdmission
-	extension   wait.Extension // see request.extension
+	admissionErr error          // why the request may not get a backend; see awaitAdmission
+	extension    wait.Extension // see request.extension
 
 	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed

@@ -39,7 +39,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 		return false
 	}
 	if err := r.awaitAdmission(); err != nil {
-		return r.withdrawFromAdmission(err) && c.endRequest(r)
+		return r.answerWithdrawn(err) && c.endRequest(r)
 	}
 	return c.serve(r) && c.endRequest(r)
 }
@@ -118,7 +118,7 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 			c.respond(r, tds.Done{Status: tds.DoneError}.Append(nil, c.conn.Version()))
 			return true
 		case txstate.ActDropped:
-			c.respond(r, r.droppedResponse())
+			c.respond(r, r.cancelUnsent())
 			fallthrough
 		case txstate.ActAck:
 			c.answerAttention()
@@ -169,7 +169,7 @@ func (c *Client) endRequest(r *request) bool {
 	if r.msg.ackPending {
 		c.acknowledgeAttention()
 	}
-	c.extendsNext = r.sharesExtension()
+	c.inheritsExtension = r.nextInheritsExtension()
 	c.stopBranches()
 	r.plan.End()
 	c.settleReset(r)
@@ -181,7 +181,7 @@ func (c *Client) endRequest(r *request) bool {
 		c.conn.Pass.Locate(found.Database, nil, true)
 	}
 	if c.conn.Wire.Backlogged() {
-		at = c.idleUntilRead(at)
+		at = c.idleUntilClientReads(at)
 	}
 	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: c.beginIdle(at), Stateful: c.withholdsContext()}
 	result.AwaitsRows = c.state.PinnedBy(statement.BulkLoad)
@@ -247,7 +247,7 @@ func (r *request) describe() client.Statement {
 	switch {
 	case r.msg.ignored:
 		return client.Statement{}
-	case r.msg.typ != tds.PacketRPC || !r.analysis.handles:
+	case r.msg.typ != tds.PacketRPC || !r.analysis.needsHandlePlan:
 	case call.HasText():
 		return conn.Describe(tds.PacketSQLBatch, call.Stmt.UTF16)
 	case call.Runs() != nil:

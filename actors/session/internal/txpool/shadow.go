@@ -29,7 +29,7 @@ type Shadow struct {
 	server   assumedServer
 	code     shadowCode
 	current  shadowRequest
-	cause    transactionCause
+	cause    obstacleCause
 }
 
 // Observer runs a Shadow, and receives its results.
@@ -119,13 +119,13 @@ func (s *Shadow) Review() IdleState {
 	c := s.client
 	s.code.follow()
 	idleFor := c.conn.Age() - c.state.IdleSince()
-	s.code.givenUp = idleFor >= storedcode.MaxWait
+	s.code.assumesUnreadHarmless = idleFor >= storedcode.MaxWait
 	d, _ := c.review(idle.Observed)
-	s.code.givenUp = false
+	s.code.assumesUnreadHarmless = false
 	if !c.machine.Open() && (!c.machine.Deferred() || !c.tran.Released()) {
 		s.code.assumedReadOnly = false
 	}
-	h := IdleState{Reason: c.state.Reason(), Pins: c.state.Pins(), Unsure: s.code.assumed || s.code.assumedReadOnly, Queries: s.server.queries}
+	h := IdleState{Reason: c.state.Reason(), Pins: c.state.Pins(), Unsure: s.code.calledUnread || s.code.assumedReadOnly, Queries: s.server.queries}
 	s.server.queries = 0
 	switch {
 	case d.Reason == idle.Pinned, d.Reason == idle.UnreadCode: // observe mode makes one attempt to read code

@@ -12,11 +12,11 @@ import (
 // stays unread here is assumed to have no effect, and the Observer is told.
 type shadowCode struct {
 	*storedcode.Client
-	shadow          *Shadow
-	hasLogin        bool
-	givenUp         bool // Summary and CheckReads assume that unread code has no effect
-	assumed         bool // the client has called an unread procedure since its last reset
-	assumedReadOnly bool // its transaction has read objects that could not be looked up
+	shadow                *Shadow
+	hasLogin              bool
+	assumesUnreadHarmless bool // Summary and CheckReads assume that unread code has no effect
+	calledUnread          bool // the client has called an unread procedure since its last reset
+	assumedReadOnly       bool // its transaction has read objects that could not be looked up
 }
 
 // begin returns the code with which to analyze a request in the given database.
@@ -54,9 +54,9 @@ func (k *shadowCode) follow() {
 		return
 	}
 	k.Unfollow()
-	k.givenUp = true
+	k.assumesUnreadHarmless = true
 	c.state.CodeRead(c.conn.Now())
-	k.givenUp = false
+	k.assumesUnreadHarmless = false
 }
 
 // Procedure implements statement.Code.
@@ -75,8 +75,8 @@ func (k *shadowCode) Summary(call storedcode.Call) (m *statement.Module, hidden 
 		open := s.server.inTransaction()
 		s.server.session.Assume(&v, statement.Outcome{WasOpen: open, IsOpen: open})
 		s.observer.Ran(&v)
-	case k.givenUp:
-		return k.assume(call.Ref), false
+	case k.assumesUnreadHarmless:
+		return k.assumeNoEffect(call.Ref), false
 	}
 	return m, hidden
 }
@@ -85,7 +85,7 @@ func (k *shadowCode) Summary(call storedcode.Call) (m *statement.Module, hidden 
 func (k *shadowCode) CheckReads(r *storedcode.Reads) (o readonly.Obstacle, confirm string) {
 	if !k.hasLogin || k.mayRead() { // with a login, the check may start a lookup
 		o, confirm = k.Client.CheckReads(r)
-		unread := o == readonly.CodeNotYetRead && k.givenUp || o == readonly.UnreadableCode && !k.hasLogin && k.assumed
+		unread := o == readonly.CodeNotYetRead && k.assumesUnreadHarmless || o == readonly.UnreadableCode && !k.hasLogin && k.calledUnread
 		if !unread {
 			return o, confirm
 		}
@@ -94,10 +94,10 @@ func (k *shadowCode) CheckReads(r *storedcode.Reads) (o readonly.Obstacle, confi
 	return readonly.None, ""
 }
 
-// assume returns the summary of code that cannot be read. Unreadable triggers never pin.
-func (k *shadowCode) assume(ref statement.Reference) *statement.Module {
+// assumeNoEffect returns the summary of code that cannot be read. Unreadable triggers never pin.
+func (k *shadowCode) assumeNoEffect(ref statement.Reference) *statement.Module {
 	if !ref.Triggers && !k.shadow.client.settings.Silenced.Has(statement.UnseenCode) {
-		k.assumed = true
+		k.calledUnread = true
 		k.shadow.observer.Unread(ref)
 	}
 	return statement.Nothing()
@@ -111,7 +111,7 @@ var noNames = statement.NewNames(nil, nil)
 // Procedure implements statement.Code.
 func (a assumedCode) Procedure(n statement.ObjectName) *statement.Module {
 	a.of.shadow.observer.Called()
-	return a.of.assume(statement.Reference{Database: tds.DecodeUTF16(n.Database), Schema: tds.DecodeUTF16(n.Schema), Name: tds.DecodeUTF16(n.Name)})
+	return a.of.assumeNoEffect(statement.Reference{Database: tds.DecodeUTF16(n.Database), Schema: tds.DecodeUTF16(n.Schema), Name: tds.DecodeUTF16(n.Name)})
 }
 
 // Triggers implements statement.Code.

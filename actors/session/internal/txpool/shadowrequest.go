@@ -26,7 +26,7 @@ const (
 	shadowBuffering shadowStage = iota
 	shadowAnalyzed              // the request may wait for stored code
 	shadowRunning
-	shadowAnswered // the node would not send the request to a server
+	shadowAnsweredLocally // the node would not send the request to a server
 )
 
 // Request passes the next packet of a request, which it may modify. If the result is not nil,
@@ -61,31 +61,31 @@ func (s *Shadow) Request(h tds.Header, packet []byte) *storedcode.Lookup {
 }
 
 // Answered reports whether the node itself would answer the current request.
-func (s *Shadow) Answered() bool { return s.current.stage == shadowAnswered }
+func (s *Shadow) Answered() bool { return s.current.stage == shadowAnsweredLocally }
 
 // analyze takes the place of Client.serve.
 func (s *Shadow) analyze() shadowStage {
 	c, r := s.client, s.current.request
 	if r.msg.reset {
-		s.code.assumed = false
+		s.code.calledUnread = false
 		s.server.reset(r.msg.keepsTransaction())
 	}
-	s.nameDeferred(r)
+	s.useNodeDescriptor(r)
 	if c.readHeaders(r) != nil {
-		return shadowAnswered // the server closes the connection
+		return shadowAnsweredLocally // the server closes the connection
 	}
 	c.state.CodeRead(c.conn.Now())
 	if c.answerLocally(r) != nil {
-		return shadowAnswered
+		return shadowAnsweredLocally
 	}
 	r.decideNeeds()
 	s.current.digest = r.digest()
 	return shadowAnalyzed
 }
 
-// nameDeferred writes the descriptor that the node has issued into a request. The observed client
+// useNodeDescriptor writes the descriptor that the node has issued into a request. The observed client
 // knows only the server's.
-func (s *Shadow) nameDeferred(r *request) {
+func (s *Shadow) useNodeDescriptor(r *request) {
 	c := s.client
 	if !c.machine.Deferred() || r.msg.typ == tds.PacketBulkLoad {
 		return
@@ -102,7 +102,7 @@ func (r *request) digest() string {
 	switch call := &r.rpc.First; {
 	case r.msg.typ == tds.PacketSQLBatch:
 		return statement.Digest(r.msg.body())
-	case !r.analysis.handles:
+	case !r.analysis.needsHandlePlan:
 	case call.HasText():
 		return statement.Digest(call.Stmt.UTF16)
 	case call.Runs() != nil:
@@ -118,7 +118,7 @@ func (r *request) digest() string {
 func (s *Shadow) start() shadowStage {
 	c, r := s.client, s.current.request
 	if r.msg.ignored && r.msg.typ != tds.PacketBulkLoad {
-		return shadowAnswered
+		return shadowAnsweredLocally
 	}
 	// In a busy pool, the backend of an identity hold goes to a waiting client.
 	s.current.cost.Checkout = c.machine.Free()
@@ -137,10 +137,10 @@ func (s *Shadow) start() shadowStage {
 	for w.s.Prepared.Due() {
 		w.s.Prepared.Cleanup(nil, c.conn.Version())
 	}
-	if r.analysis.handles { // not PrepareCombined, because the server gets the request unchanged
+	if r.analysis.needsHandlePlan { // not PrepareCombined, because the server gets the request unchanged
 		r.plan.Prepare(r.msg.payload(), &r.rpc, &c.handles, w.s.Prepared, r.scope(), c.machine.Transaction())
 	}
-	if r.analysis.handles && r.plan.Long() {
+	if r.analysis.needsHandlePlan && r.plan.Long() {
 		r.plan.Add(r.msg.payload())
 		r.sendableBytes(false)
 	}
@@ -156,7 +156,7 @@ func (s *Shadow) start() shadowStage {
 func (s *Shadow) stream(h tds.Header, payload []byte) {
 	r := s.current.request
 	r.msg.recordEnd(h)
-	if r.analysis.handles && r.plan.Long() {
+	if r.analysis.needsHandlePlan && r.plan.Long() {
 		_ = r.rewriteRest(payload, h.EOM(), func([]byte, bool) error { return nil })
 	} else {
 		r.readRest(payload, h.EOM())
@@ -218,8 +218,8 @@ func (s *Shadow) conclude(e ResponseEnd) {
 	if s.current.digest != "" {
 		r.analysis.verdict.Digest = s.current.digest
 	}
-	s.server.answered(r, e.TranCount)
-	if r.analysis.known && !found.NotCompiled(r.msg.typ) {
+	s.server.applyResponse(r, e.TranCount)
+	if r.analysis.hasVerdict && !found.NotCompiled(r.msg.typ) {
 		s.observer.Ran(&r.analysis.verdict)
 	}
 	c.stepKind(txstate.EvResponseRead)
@@ -231,8 +231,8 @@ func (s *Shadow) conclude(e ResponseEnd) {
 	s.updateCause()
 }
 
-// transactionCause is the statement that keeps the current transaction on its connection.
-type transactionCause struct {
+// obstacleCause is the statement that keeps the current transaction on its connection.
+type obstacleCause struct {
 	statement  string
 	descriptor uint64 // shows a new transaction that began in the request that ended the last
 	changes    uint32

@@ -11,28 +11,28 @@ import (
 // assumedServer is the query.Assumer of a Shadow. It answers as a server would on which every
 // statement of the client has run and succeeded.
 type assumedServer struct {
-	client     *Client
-	session    statement.State
-	descriptor uint64 // the observed server's descriptor of the deferred transaction
-	tranCount  int    // ResponseEnd.TranCount, without a deferred transaction
-	unreported bool   // the SQL text has probably begun a transaction that tranCount omits
-	queries    int
+	client         *Client
+	session        statement.State
+	descriptor     uint64 // the observed server's descriptor of the deferred transaction
+	tranCount      int    // estimated @@TRANCOUNT after the last response, minus 1 for a deferred transaction
+	unreportedTran bool   // the SQL text has probably begun a transaction that tranCount omits
+	queries        int
 }
 
-func (a *assumedServer) inTransaction() bool { return a.tranCount > 0 || a.unreported }
+func (a *assumedServer) inTransaction() bool { return a.tranCount > 0 || a.unreportedTran }
 
 func (a *assumedServer) reset(keepsTransaction bool) {
 	a.session.Reset()
-	a.unreported = a.unreported && keepsTransaction
+	a.unreportedTran = a.unreportedTran && keepsTransaction
 }
 
 func (a *assumedServer) transactionEnded() {
 	a.tranCount = 0
-	a.unreported = false
+	a.unreportedTran = false
 }
 
-// answered applies a request whose response has ended.
-func (a *assumedServer) answered(r *request, tranCount int) {
+// applyResponse applies a request whose response has ended.
+func (a *assumedServer) applyResponse(r *request, tranCount int) {
 	c, found := a.client, &r.response.summary
 	if tranCount > 0 {
 		c.session().Recovery.Reset() // the server reports any transaction as unrecoverable, even an empty one
@@ -46,7 +46,7 @@ func (a *assumedServer) answered(r *request, tranCount int) {
 	if r.mustBeginNext() || c.machine.Deferred() {
 		tranCount = max(tranCount-1, 0)
 	}
-	a.countTransactions(r, tranCount)
+	a.updateTranCount(r, tranCount)
 	if !c.state.Pinned() {
 		a.session = statement.State{Settings: r.analysis.want}
 	}
@@ -56,20 +56,20 @@ func (a *assumedServer) answered(r *request, tranCount int) {
 		Wire: true, Database: found.Database, Language: found.Language,
 	}
 	switch {
-	case r.analysis.known:
+	case r.analysis.hasVerdict:
 		a.session.Assume(&r.analysis.verdict, o)
 	case r.msg.typ == tds.PacketTransMgr:
 		a.session.ApplyManager(&r.manager, o)
 	}
 }
 
-func (a *assumedServer) countTransactions(r *request, tranCount int) {
+func (a *assumedServer) updateTranCount(r *request, tranCount int) {
 	v, t := &r.analysis.verdict, &r.response.summary.Transaction
 	switch {
 	case tranCount > 0, t.Changed, t.Ended, v.Effects&(statement.Commits|statement.RollsBack) != 0:
-		a.unreported = false
+		a.unreportedTran = false
 	case a.tranCount == 0 && a.client.login.Traits.Silent:
-		a.unreported = a.unreported || v.Effects&statement.Implicit != 0 || v.LeavesTransactionOpen()
+		a.unreportedTran = a.unreportedTran || v.Effects&statement.Implicit != 0 || v.LeavesTransactionOpen()
 	}
 	a.tranCount = tranCount
 }

@@ -36,7 +36,7 @@ func (r *request) valuesRequest(v *statement.Verdict) lastvalues.Request {
 func (r *request) valuesOutcome() lastvalues.Outcome {
 	return lastvalues.Outcome{
 		Response: &r.response.summary, Effects: r.effects(), Type: r.msg.typ,
-		Analyzed: r.analysis.known, Ignored: r.msg.ignored, Unparsed: r.response.unparsable, OneCall: r.rpc.Len() == 1,
+		Analyzed: r.analysis.hasVerdict, Ignored: r.msg.ignored, Unparsed: r.response.unparsable, OneCall: r.rpc.Len() == 1,
 		NoCount: r.analysis.want.MayBe(statement.NoCount, false) || r.analysis.verdict.Changes().Has(statement.NoCount),
 	}
 }

@@ -14,8 +14,8 @@ func (m *Meter) Blame(replace bool) {
 	}
 }
 
-// blamed returns the text of the statement that Blame has recorded, or "".
-func (s *lastStatement) blamed() string {
+// blamedText returns the text of the statement that Blame has recorded, or "".
+func (s *lastStatement) blamedText() string {
 	if s.pending == nil || s.pending.blamed == nil {
 		return ""
 	}

@@ -101,7 +101,7 @@ func (m *Meter) Read(now time.Duration) (r Reading) {
 	}
 	r.Waited, r.Held = b.pending.waited, b.pending.held
 	r.Attached = b.attached
-	r.Blamed = s.blamed()
+	r.Blamed = s.blamedText()
 	if r.Attached {
 		r.Backend = Backend{SPID: b.spid, Warm: b.warm, Waited: b.waited, Held: now - b.since}
 		r.Waited, r.Held = r.Waited+b.waited, r.Held+r.Backend.Held

@@ -17,10 +17,10 @@ import (
 // a load balancer that uses TCP checks or least connections would send the node more and more
 // clients.
 type clientPort struct {
-	node     *Node
-	config   net.ListenConfig
-	grace    time.Duration
-	keepOpen bool // proxy.keep_port_open: send clients an error instead of closing the port
+	node         *Node
+	listenConfig net.ListenConfig
+	grace        time.Duration
+	keepOpen     bool // proxy.keep_port_open: send clients an error instead of closing the port
 
 	mu          sync.Mutex
 	address     string
@@ -65,9 +65,9 @@ func openClientPort(n *Node, cfg *configs.Config) (*clientPort, error) {
 		address: net.JoinHostPort(cfg.Proxy.ListenAddr, strconv.Itoa(cfg.Proxy.ListenPort)),
 	}
 	if n.sessions.KeepAlive.Enable {
-		p.config.KeepAlive = -1 // each session sets it
+		p.listenConfig.KeepAlive = -1 // each session sets it
 	}
-	l, err := n.sockets.Listen(&p.config, p.address)
+	l, err := n.sockets.Listen(&p.listenConfig, p.address)
 	if err != nil {
 		return nil, listenError("clients", "proxy.listen_port", err)
 	}
@@ -154,7 +154,7 @@ func (p *clientPort) setAvailability(why string) {
 		p.node.log.Warn("client port closed until the node is ready", "why", why)
 	case why != "" || p.accepting:
 	case p.listener == nil:
-		l, err := p.node.sockets.Listen(&p.config, p.address)
+		l, err := p.node.sockets.Listen(&p.listenConfig, p.address)
 		if err != nil {
 			p.node.log.Error("failed to reopen client port", "err", err)
 			return
@@ -198,7 +198,7 @@ func (p *clientPort) accept(l net.Listener) {
 			continue
 		}
 		admission := clientAdmission{maxClients: int(n.maxClients.Load()), maxFiles: n.files.limit}
-		if why, tell := admission.checkCapacity(n.sessions.Connections(), n.countFiles().forServers()); why != nil {
+		if why, tell := admission.checkCapacity(n.sessions.Connections(), n.countFiles().reservedForBackends()); why != nil {
 			n.metrics.Sessions.Dropped(rejectionLabels[why.Cause]).Inc()
 			if tell {
 				n.sessions.TurnAway(c, why)

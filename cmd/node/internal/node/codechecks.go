@@ -45,8 +45,8 @@ func (k *codeChecks) paused(database string) bool {
 	return b == nil || b.Disabled.Load() || k.node.sessions.Held(database) || k.byDatabase.Load() && r.Left(database, b)
 }
 
-// codeChanged handles a change of stored code that another process has reported.
-func (n *Node) codeChanged(bucketID string, change storedcode.Change) {
+// applyCodeChange handles a change of stored code that another process has reported.
+func (n *Node) applyCodeChange(bucketID string, change storedcode.Change) {
 	if bucketID == codeevents.Any {
 		for _, rb := range n.bucketList() {
 			rb.pool.code.Apply(change)

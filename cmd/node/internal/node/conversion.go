@@ -42,16 +42,16 @@ const (
 	maxMismatchWarnings = 3
 )
 
-// conversions is the state that a node keeps between reviews.
-type conversions struct {
-	latest atomic.Pointer[survey]
+// conversionState is the state that a node keeps between reviews.
+type conversionState struct {
+	latestSurvey atomic.Pointer[survey]
 
-	mu         sync.Mutex      // held during a review
-	reviewed   *configs.Config // the configuration of the last review
-	at         time.Time       // when the last review ended
-	lowered    map[string]bool // the buckets whose lowered limit clients may exceed
-	converting bool            // some client will be converted at its next request
-	mismatches map[string]status.Mismatch
+	mu             sync.Mutex      // held during a review
+	reviewedConfig *configs.Config // the configuration of the last review
+	reviewedAt     time.Time       // when the last review ended
+	loweredLimits  map[string]bool // the buckets whose lowered limit clients may exceed
+	converting     bool            // some client will be converted at its next request
+	mismatches     map[string]status.Mismatch
 }
 
 // survey has this process's client counts for each bucket, under one configuration.
@@ -72,22 +72,22 @@ func (n *Node) surveyClients(cfg *configs.Config) (s *survey, convert func(fits 
 		_, _ = fmt.Fprint(h, routes, b.Pooling, b.Pins.Raise)
 		s.shares[strings.ToLower(b.ID)] = conversion.Share{Count: counts[b.ID], Limit: b.MaxConnections, Rules: h.Sum64()}
 	}
-	n.conversions.latest.Store(s)
+	n.conversions.latestSurvey.Store(s)
 	return s, convert
 }
 
-// serveConversions handles conversionTopic.
-func (n *Node) serveConversions(context.Context, string, []byte) ([]byte, error) {
-	s, cfg := n.conversions.latest.Load(), n.config()
+// serveSurvey handles conversionTopic.
+func (n *Node) serveSurvey(context.Context, string, []byte) ([]byte, error) {
+	s, cfg := n.conversions.latestSurvey.Load(), n.config()
 	if s == nil || s.cfg != cfg || time.Since(s.at) > surveyLifetime {
 		s, _ = n.surveyClients(cfg)
 	}
 	return json.Marshal(s.shares)
 }
 
-// othersShares returns the client counts of all other processes by bucket, and describes the processes that have
+// fetchOtherShares returns the client counts of all other processes by bucket, and describes the processes that have
 // not sent theirs.
-func (n *Node) othersShares(ctx context.Context) (shares map[string][]conversion.Share, missing string) {
+func (n *Node) fetchOtherShares(ctx context.Context) (shares map[string][]conversion.Share, missing string) {
 	ctx, cancel := context.WithTimeout(ctx, conversionTimeout)
 	defer cancel()
 	results := slices.DeleteFunc(n.fleet.CallAll(ctx, conversionTopic, nil), func(r fleet.Result) bool { return r.Self })
@@ -108,18 +108,18 @@ func (n *Node) othersShares(ctx context.Context) (shares map[string][]conversion
 // process that has yet to reload. conversions.mu must be held.
 func (n *Node) reviewConversions(ctx context.Context) (unsettled bool) {
 	c, cfg := &n.conversions, n.config()
-	c.noteLowered(cfg)
+	c.noteLoweredLimits(cfg)
 	own, convert := n.surveyClients(cfg)
-	others := sync.OnceValues(func() (map[string][]conversion.Share, string) { return n.othersShares(ctx) })
+	others := sync.OnceValues(func() (map[string][]conversion.Share, string) { return n.fetchOtherShares(ctx) })
 	fitting, mismatches := map[string]bool{}, map[string]status.Mismatch{}
 	for _, b := range cfg.EffectiveBuckets() {
 		share := own.shares[strings.ToLower(b.ID)]
-		if share.Affected == 0 && !c.lowered[b.ID] {
+		if share.Affected == 0 && !c.loweredLimits[b.ID] {
 			continue
 		}
 		theirs, missing := others()
 		m := status.Mismatch{Verdict: conversion.Decide(share, theirs[strings.ToLower(b.ID)], b.ReserveConnections), Missing: missing}
-		m.Exceeded = c.lowered[b.ID] && m.Held > m.Limit
+		m.Exceeded = c.loweredLimits[b.ID] && m.Held > m.Limit
 		m.Unconverted = share.Affected > 0 && (!m.Fits() || missing != "")
 		if share.Affected > 0 && !m.Unconverted {
 			fitting[b.ID] = true
@@ -133,26 +133,26 @@ func (n *Node) reviewConversions(ctx context.Context) (unsettled bool) {
 		return true
 	}
 	convert(func(bucket string) bool { return fitting[bucket] })
-	maps.DeleteFunc(c.lowered, func(id string, _ bool) bool { return !mismatches[id].Exceeded })
+	maps.DeleteFunc(c.loweredLimits, func(id string, _ bool) bool { return !mismatches[id].Exceeded })
 	n.logMismatches(c.mismatches, mismatches)
-	c.at = time.Now()
+	c.reviewedAt = time.Now()
 	c.converting = len(fitting) > 0
 	c.mismatches = mismatches
 	n.status.Mismatches.Store(&mismatches)
 	return unsettled
 }
 
-// noteLowered records the configuration of a review, and the limits that it has lowered.
-func (c *conversions) noteLowered(cfg *configs.Config) {
-	if cfg == c.reviewed {
+// noteLoweredLimits records the configuration of a review, and the limits that it has lowered.
+func (c *conversionState) noteLoweredLimits(cfg *configs.Config) {
+	if cfg == c.reviewedConfig {
 		return
 	}
 	for _, b := range cfg.EffectiveBuckets() {
-		if was, existed := c.reviewed.Bucket(b.ID); existed && b.MaxConnections < was.MaxConnections {
-			c.lowered[b.ID] = true
+		if was, existed := c.reviewedConfig.Bucket(b.ID); existed && b.MaxConnections < was.MaxConnections {
+			c.loweredLimits[b.ID] = true
 		}
 	}
-	c.reviewed = cfg
+	c.reviewedConfig = cfg
 }
 
 func (n *Node) logMismatches(before, now map[string]status.Mismatch) {
@@ -171,7 +171,7 @@ func (n *Node) convertAfterReload(r *console.Reloaded) {
 	c := &n.conversions
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for start := time.Now(); n.reviewConversions(n.consoleCtx) && time.Since(start) < peerReloadWait; {
+	for start := time.Now(); n.reviewConversions(n.runCtx) && time.Since(start) < peerReloadWait; {
 		time.Sleep(peerReloadPoll)
 	}
 	if c.converting {
@@ -186,9 +186,9 @@ func (n *Node) convertAfterReload(r *console.Reloaded) {
 	}
 }
 
-// followConversions repeats the review until ctx ends. It thus converts clients once max_connections allows it, and
+// runConversionReviews repeats the review until ctx ends. It thus converts clients once max_connections allows it, and
 // cancels a pending conversion if new clients need those connections first.
-func (n *Node) followConversions(ctx context.Context) {
+func (n *Node) runConversionReviews(ctx context.Context) {
 	c := &n.conversions
 	for {
 		select {
@@ -198,7 +198,7 @@ func (n *Node) followConversions(ctx context.Context) {
 		}
 		c.mu.Lock()
 		remains := c.converting || len(c.mismatches) > 0
-		if n.sessions.TakeUnconverted() || n.config() != c.reviewed || remains && time.Since(c.at) >= conversionInterval {
+		if n.sessions.TakeUnconverted() || n.config() != c.reviewedConfig || remains && time.Since(c.reviewedAt) >= conversionInterval {
 			n.reviewConversions(ctx)
 		}
 		c.mu.Unlock()

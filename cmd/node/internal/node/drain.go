@@ -39,7 +39,7 @@ func (n *Node) Drain() (interrupted int) {
 // announceDrain makes the health check fail, and waits for shutdown_delay.
 func (n *Node) announceDrain(sleep func(time.Duration)) {
 	n.life.Enter(lifecycle.Stopping) // the health check fails from now on
-	forEach(n.previousProcesses(), func(_ int, p *previousProcess) {
+	forEachConcurrently(n.previousProcesses(), func(_ int, p *previousProcess) {
 		_ = requestStep(p.Link, stepStopping, nil) // if this fails, that process ends with this one
 	})
 	if delay := n.config().ShutdownDelay; delay > 0 {
@@ -54,7 +54,7 @@ func (n *Node) hasClients() bool { return n.sessions.Connections() > 0 || n.flee
 
 func (n *Node) finishDrain() (interrupted int) {
 	n.logBucketPauses()
-	return n.drain(fullDrain(n.config().ShutdownTimeout), n.hasClients, func() bool { return false })
+	return n.drain(fullDrainTimes(n.config().ShutdownTimeout), n.hasClients, func() bool { return false })
 }
 
 // drainTimes says how long a drain waits for clients.
@@ -63,7 +63,7 @@ type drainTimes struct {
 	busy time.Duration // for all others
 }
 
-func fullDrain(timeout time.Duration) drainTimes { return drainTimes{timeout, timeout} }
+func fullDrainTimes(timeout time.Duration) drainTimes { return drainTimes{timeout, timeout} }
 
 // drain closes the client port, waits while busy returns true or slots are lent, and closes the node.
 // It stops waiting when abort returns true.

@@ -22,34 +22,36 @@ const (
 
 // fileUse describes the process's use of file descriptors.
 type fileUse struct {
-	limit   int // 0 for unlimited
-	clients int
-	open    int // server connections
-	allowed int // the sum of the buckets' limits
-	buckets int
+	limit       int // 0 for unlimited
+	clients     int
+	backends    int // server connections
+	maxBackends int // the sum of the buckets' limits
+	buckets     int
 }
 
-// forServers returns how many descriptors new clients must leave to server connections.
-func (u fileUse) forServers() int { return max(u.open, min(u.allowed, u.limit/reserveDivisor)) }
+// reservedForBackends returns how many descriptors new clients must leave to server connections.
+func (u fileUse) reservedForBackends() int {
+	return max(u.backends, min(u.maxBackends, u.limit/reserveDivisor))
+}
 
 // coversAllLimits reports whether all buckets can reach their limits.
 func (u fileUse) coversAllLimits() bool {
-	return u.limit == 0 || u.clients+u.allowed+reservedFiles <= u.limit
+	return u.limit == 0 || u.clients+u.maxBackends+reservedFiles <= u.limit
 }
 
-// ceiling returns how many connections a bucket may have, given how many it has. When a small bucket
+// bucketCeiling returns how many connections a bucket may have, given how many it has. When a small bucket
 // takes spare descriptors, the ceiling of large ones falls, and they close connections as they release them.
-func (u fileUse) ceiling(own int) int {
+func (u fileUse) bucketCeiling(own int) int {
 	all := u.limit - internalFiles - u.clients
-	reachable := own + all - u.open
+	reachable := own + all - u.backends
 	share := (all - spareFiles) / max(u.buckets, 1)
 	return max(reachable-spareFiles, min(reachable, share), 1)
 }
 
 // fileBudget has the descriptor limit, and caches a result of countFiles.
 type fileBudget struct {
-	limit   int
-	allowed atomic.Int64 // fileUse.allowed at the last count
+	limit       int
+	maxBackends atomic.Int64 // fileUse.maxBackends at the last count
 }
 
 // countFiles takes no lock, so that a reload delays neither new clients nor governors.
@@ -60,19 +62,19 @@ func (n *Node) countFiles() fileUse {
 		gauges = *published
 	}
 	for _, g := range gauges {
-		u.open += int(g.Open.Load())
-		u.allowed += int(g.Limit.Load())
+		u.backends += int(g.Open.Load())
+		u.maxBackends += int(g.Limit.Load())
 		u.buckets++
 	}
-	n.files.allowed.Store(int64(u.allowed))
+	n.files.maxBackends.Store(int64(u.maxBackends))
 	return u
 }
 
 // fileCeiling implements bucket.Config.FileCeiling.
 func (n *Node) fileCeiling(open int) int {
-	last := fileUse{limit: n.files.limit, clients: n.sessions.Connections(), allowed: int(n.files.allowed.Load())}
+	last := fileUse{limit: n.files.limit, clients: n.sessions.Connections(), maxBackends: int(n.files.maxBackends.Load())}
 	if last.coversAllLimits() {
 		return 0
 	}
-	return n.countFiles().ceiling(open)
+	return n.countFiles().bucketCeiling(open)
 }

@@ -33,20 +33,20 @@ const (
 // the same files, but its version may reject them, and some keys are not reloadable. So it also asks the
 // serving process about each client.
 type follower struct {
-	sessions    *session.Server
-	log         *slog.Logger
-	config      func() *configs.Config
-	reloadFiles func(fallbacks int) (warnings []string, err error)
-	former      func() formerServers
-	published   *atomic.Pointer[status.Lag]
+	sessions          *session.Server
+	log               *slog.Logger
+	config            func() *configs.Config
+	reloadFiles       func(fallbacks int) (warnings []string, err error)
+	findFormerServers func() formerServers
+	publishedLag      *atomic.Pointer[status.Lag]
 
-	mu          sync.Mutex     // held during a reload or a review
-	link        *handover.Link // to the serving process
-	lag         status.Lag
-	routesMatch bool // both processes routed all clients alike at the last check, and nothing has changed since
-	misrouted   map[resident.Names]bool
-	applied     bool     // a reload has succeeded since the upgrade
-	eviction    eviction // unchanged once applied is set
+	mu              sync.Mutex     // held during a reload or a review
+	link            *handover.Link // to the serving process
+	lag             status.Lag
+	routesMatch     bool // both processes routed all clients alike at the last check, and nothing has changed since
+	misrouted       map[resident.Names]bool
+	reloadSucceeded bool     // a reload has succeeded since the upgrade
+	eviction        eviction // unchanged once reloadSucceeded is set
 	// drainDeadlines has an entry for each reviewed client: the deadline of its drain, or zero if it may stay. A
 	// client's login is checked for refusal only once for each upgrade, because a later reload disconnects nobody.
 	drainDeadlines map[uint64]time.Time
@@ -54,8 +54,8 @@ type follower struct {
 
 func newFollower(n *Node, l *handover.Link) *follower {
 	return &follower{
-		sessions: n.sessions, link: l, log: n.log.Logger, config: n.config, reloadFiles: n.reloadReplaced, published: &n.status.Lag,
-		former: n.formerServers, drainDeadlines: map[uint64]time.Time{},
+		sessions: n.sessions, link: l, log: n.log.Logger, config: n.config, reloadFiles: n.reloadReplaced, publishedLag: &n.status.Lag,
+		findFormerServers: n.formerServers, drainDeadlines: map[uint64]time.Time{},
 	}
 }
 
@@ -65,16 +65,16 @@ func (f *follower) follow(l *handover.Link) {
 	defer f.mu.Unlock()
 	f.link = l
 	f.routesMatch = false
-	f.applied = false
+	f.reloadSucceeded = false
 	maps.DeleteFunc(f.drainDeadlines, func(_ uint64, deadline time.Time) bool { return deadline.IsZero() })
 }
 
 // reloadReplaced reloads a process that an upgrade has replaced. It leaves min_idle to the serving process, and
 // returns only the warnings about this process's own connections.
 func (n *Node) reloadReplaced(fallbacks int) (warnings []string, err error) {
-	n.upgrade.closing.Lock()
-	defer n.upgrade.closing.Unlock()
-	if n.consoleCtx.Err() != nil {
+	n.upgrade.closeMu.Lock()
+	defer n.upgrade.closeMu.Unlock()
+	if n.runCtx.Err() != nil {
 		return nil, nil
 	}
 	r, err := n.reloadProcess(fallbacks)
@@ -106,9 +106,9 @@ func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, er
 	if err != nil {
 		outcome.Failure = strings.Join(strings.Fields(err.Error()), " ")
 	}
-	if !f.applied {
-		f.applied = err == nil
-		f.eviction = eviction{f.former(), time.Now().Add(f.config().ShutdownTimeout)}
+	if !f.reloadSucceeded {
+		f.reloadSucceeded = err == nil
+		f.eviction = eviction{f.findFormerServers(), time.Now().Add(f.config().ShutdownTimeout)}
 		for id := range f.eviction.from {
 			f.log.Warn("draining clients that hold connections to a former server", "bucket", id)
 		}
@@ -148,7 +148,7 @@ func (f *follower) review(ctx context.Context) error {
 	for _, c := range clients {
 		if deadline := f.drainDeadlines[c.ID]; !deadline.IsZero() {
 			f.sessions.DrainResident(c, deadline)
-		} else if f.eviction.drains(c, time.Now()) {
+		} else if f.eviction.mustDrain(c, time.Now()) {
 			f.sessions.DrainResident(c, f.eviction.deadline)
 		}
 	}
@@ -199,7 +199,7 @@ func (f *follower) holdMisrouted(clients []resident.Client, theirs verdicts) {
 		f.log.Warn("previous process holds the clients that the serving process routes to another server", "clients", f.lag.Held)
 	}
 	f.routesMatch = f.lag == status.Lag{}
-	f.published.Store(new(f.lag))
+	f.publishedLag.Store(new(f.lag))
 }
 
 // scheduleDrains sets a drain deadline for each new client that the serving process would refuse. Console sessions
@@ -226,7 +226,7 @@ func (f *follower) scheduleDrains(clients []resident.Client, theirs verdicts) {
 
 // clientsToDrain describes each group of clients that the configuration of a new process would drain.
 func (f *follower) clientsToDrain(ctx context.Context, next *handover.Link) (groups []string, err error) {
-	clients, former := f.sessions.Residents(), f.former()
+	clients, former := f.sessions.Residents(), f.findFormerServers()
 	theirs, err := askVerdicts(ctx, next, clients)
 	if err != nil {
 		return nil, err
@@ -243,10 +243,10 @@ func (f *follower) clientsToDrain(ctx context.Context, next *handover.Link) (gro
 		}
 	}
 	if refused > 0 {
-		groups = append(groups, fmt.Sprintf("%s that the new configuration refuses (%s)", countClients(refused), why))
+		groups = append(groups, fmt.Sprintf("%s that the new configuration refuses (%s)", formatClientCount(refused), why))
 	}
 	if moved > 0 {
-		groups = append(groups, "up to "+countClients(moved)+" with a connection to a former server")
+		groups = append(groups, "up to "+formatClientCount(moved)+" with a connection to a former server")
 	}
 	return groups, nil
 }

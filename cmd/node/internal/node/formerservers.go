@@ -33,8 +33,8 @@ type eviction struct {
 	deadline time.Time
 }
 
-// drains reports whether a client must be drained now. One in transaction pooling is left alone until the
+// mustDrain reports whether a client must be drained now. One in transaction pooling is left alone until the
 // last review, because it stays connected if it releases the server connection in time.
-func (e eviction) drains(c resident.Client, now time.Time) bool {
+func (e eviction) mustDrain(c resident.Client, now time.Time) bool {
 	return e.from.mayBeUsedBy(c) && (!c.Pooled || e.deadline.Sub(now) < reviewInterval)
 }

@@ -19,10 +19,10 @@ func (n *Node) openHTTP() error {
 		Reload: n.Reload, Upgrade: n.Upgrade, Users: n.operatorLogins, Report: n.report, AskNodes: n.askNodes,
 		TryReload: func() error { return tryReload(n) },
 		Command: func(request context.Context, who, role, from, text string) session.ConsoleAnswer {
-			return console.Run(n.consoleCtx, request, n, n.status, n.log.Audit(), who, role, from, text)
+			return console.Run(n.runCtx, request, n, n.status, n.log.Audit(), who, role, from, text)
 		},
 	}
-	n.background.Go(func() { pages.RecordWaits(n.consoleCtx) })
+	n.background.Go(func() { pages.RecordWaits(n.runCtx) })
 	health, metrics, debug := pages.Handlers()
 	address := func(port int) string { return net.JoinHostPort(n.cfg.Proxy.AdminAddr, strconv.Itoa(port)) }
 	if err := n.listenHTTP("health", "proxy.health_check_port", address(n.cfg.Proxy.HealthCheckPort), health); err != nil {

@@ -62,7 +62,7 @@ type Node struct {
 	vacating  *vacate.Relay
 	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
 
-	conversions conversions
+	conversions conversionState
 
 	routing             *routing.Live // the routing state, whose lock also serializes reloads
 	read                func() (*configs.Config, error)
@@ -87,8 +87,8 @@ type Node struct {
 	addrs         map[string]net.Addr // listening addresses by port name; see Addr
 	life          lifecycle.Process
 	crashes       *crashes.Record
-	consoleCtx    context.Context // ends when the console closes
-	cancelConsole context.CancelFunc
+	runCtx        context.Context // ends when Close begins
+	cancelRun     context.CancelFunc
 	stop          chan struct{} // signaled when an operator requests a drain
 	blindAnalyzer bool
 	upgrade       upgradeState
@@ -132,22 +132,22 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	n := &Node{
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets, tls: new(clientTLS),
-		upgrade: upgradeState{next: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer,
+		upgrade: upgradeState{startNext: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer,
 		ledgerRecoveryTime: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
 	n.metrics.RegisterPanics(o.Log.Logger)
 	n.files.limit = fileLimit()
 	n.memory = o.Memory
 	n.crashes = cmp.Or(o.Crashes, crashes.New("", o.Log.Logger))
-	n.conversions = conversions{reviewed: cfg, lowered: map[string]bool{}}
+	n.conversions = conversionState{reviewedConfig: cfg, loweredLimits: map[string]bool{}}
 	if n.sockets == nil {
 		n.sockets = &sockets.Sockets{}
 	}
 	if cfg.Admin.Statements > 0 {
 		n.metrics.Sessions.Statements = workload.NewTable(cfg.Admin.Statements)
 	}
-	n.consoleCtx, n.cancelConsole = context.WithCancel(context.Background())
-	n.upgrade.ctx, n.upgrade.cancel = context.WithCancel(n.consoleCtx)
+	n.runCtx, n.cancelRun = context.WithCancel(context.Background())
+	n.upgrade.ctx, n.upgrade.cancel = context.WithCancel(n.runCtx)
 	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.lastID))
 	n.applyLimits(cfg)
 	n.metrics.RegisterCodeCache(&n.code)
@@ -160,7 +160,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	}
 	n.sessions.Sends = o.Memory.Sends()
 	if o.Memory != nil {
-		n.background.Go(func() { o.Memory.Run(n.consoleCtx, n.shortOfCPU) })
+		n.background.Go(func() { o.Memory.Run(n.runCtx, n.shortOfCPU) })
 	}
 	n.metrics.RegisterAdmission(n.sessions.Admission)
 	if err := n.assemble(o.Version, o.predecessor); err != nil {
@@ -204,12 +204,12 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	}
 	watchAvailability(n)
 	attachVacating(n)
-	n.changes = codeevents.New(n.fleet, n.codeChanged, n.log.Logger)
+	n.changes = codeevents.New(n.fleet, n.applyCodeChange, n.log.Logger)
 	var names routing.Store
 	if !n.fleet.Alone() {
 		names = n.fleet.Register("directory")
 	}
-	n.routing, err = routing.Open(n.consoleCtx, n.cfg, routing.Options{
+	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Log: n.log.Logger, Names: names,
 		WithCredential: func(ctx context.Context) context.Context {
 			// Reuse the node's Kerberos account instead of loading the keytab again. Its cache keeps
@@ -244,11 +244,11 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	console.ServeFleet(n, n.status, n.log.Audit())
 	n.fleet.Handle(reportTopic, n.serveReport)
 	n.fleet.Handle(pageTopic, n.servePage)
-	n.fleet.HandlePublic(conversionTopic, n.serveConversions)
+	n.fleet.HandlePublic(conversionTopic, n.serveSurvey)
 	n.fleet.Handle(topicRevoked, n.handleRevoked)
 	n.fleet.Handle(topicRevokedV2, n.handleRevoked)
 	n.status.Relays = n.relayProcesses
-	n.metrics.RegisterPassing(&n.passing.received, &n.passing.relays)
+	n.metrics.RegisterPassing(&n.passing.received, &n.passing.relayedConns)
 	n.metrics.Watch(n.status)
 	for _, b := range n.cfg.EffectiveBuckets() {
 		if err := n.addBucket(n.cfg, b); err != nil {
@@ -282,13 +282,13 @@ func (n *Node) open() error {
 	if err := n.fleet.Start(n.cfg); err != nil {
 		return err
 	}
-	err = n.routing.Join(n.consoleCtx, func(ctx context.Context, own directory.Offer) (*directory.Copy, error) {
+	err = n.routing.Join(n.runCtx, func(ctx context.Context, own directory.Offer) (*directory.Copy, error) {
 		return directorycopy.Fetch(ctx, n.fleet, own)
 	})
 	if err != nil {
 		return err
 	}
-	n.background.Go(func() { n.pauses.Run(n.consoleCtx) })
+	n.background.Go(func() { n.pauses.Run(n.runCtx) })
 	return nil
 }
 
@@ -302,18 +302,18 @@ func (n *Node) activate() {
 	if idle := n.sockets.CloseUnused(slices.Collect(maps.Values(n.addrs))...); len(idle) > 0 {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
-	n.background.Go(func() { n.routing.Run(n.consoleCtx) })
+	n.background.Go(func() { n.routing.Run(n.runCtx) })
 	if !n.fleet.Alone() {
-		n.background.Go(func() { n.agreement.Run(n.consoleCtx) })
-		n.background.Go(func() { n.isolation.Run(n.consoleCtx) })
-		n.background.Go(func() { n.release.Run(n.consoleCtx) })
+		n.background.Go(func() { n.agreement.Run(n.runCtx) })
+		n.background.Go(func() { n.isolation.Run(n.runCtx) })
+		n.background.Go(func() { n.release.Run(n.runCtx) })
 	}
-	n.background.Go(func() { n.crashes.Watch(n.consoleCtx) })
-	n.background.Go(func() { n.changes.Run(n.consoleCtx) })
-	n.background.Go(func() { n.status.Record(n.consoleCtx) })
-	n.background.Go(func() { n.measureUse(n.consoleCtx) })
-	n.background.Go(func() { n.followConversions(n.consoleCtx) })
-	n.background.Go(func() { n.status.Audit(n.consoleCtx, n.log.Logger) })
+	n.background.Go(func() { n.crashes.Watch(n.runCtx) })
+	n.background.Go(func() { n.changes.Run(n.runCtx) })
+	n.background.Go(func() { n.status.Record(n.runCtx) })
+	n.background.Go(func() { n.measureUse(n.runCtx) })
+	n.background.Go(func() { n.runConversionReviews(n.runCtx) })
+	n.background.Go(func() { n.status.Audit(n.runCtx, n.log.Logger) })
 	n.logStart()
 }
 
@@ -329,7 +329,7 @@ func (n *Node) logStart() {
 	n.background.Go(func() {
 		for n.notReadyReason() != "" {
 			select {
-			case <-n.consoleCtx.Done():
+			case <-n.runCtx.Done():
 				return
 			case <-time.After(portCheckInterval):
 			}
@@ -356,10 +356,10 @@ func (n *Node) Close() {
 	n.port.close()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	n.cancelConsole()
+	n.cancelRun()
 	n.upgrade.takeoverWG.Wait()
-	n.upgrade.closing.Lock()
-	defer n.upgrade.closing.Unlock()
+	n.upgrade.closeMu.Lock()
+	defer n.upgrade.closeMu.Unlock()
 	n.sessions.KillAll(refusal.Draining)
 	n.agreement.Withdraw() // the directory is no longer reread
 	n.sessions.Admission.Close()

@@ -21,9 +21,9 @@ const passingTimeout = 400 * time.Millisecond
 
 // passingState holds a node's state for clients that change processes in an upgrade.
 type passingState struct {
-	relay    *tlsrelay.Relay     // set by passClients; it outlives the node
-	relays   tlsrelay.ConnCounts // the relays of this process's clients
-	received passing.Totals
+	relay        *tlsrelay.Relay     // set by passClients; it outlives the node
+	relayedConns tlsrelay.ConnCounts // the relays of this process's clients
+	received     passing.Totals
 }
 
 // Relay returns the TLS connections that this process keeps for its successors. The caller must wait for
@@ -32,7 +32,7 @@ func (n *Node) Relay() *tlsrelay.Relay { return n.passing.relay }
 
 // relayProcesses returns the processes that relay clients of this one, in the order of their ids.
 func (n *Node) relayProcesses() (all []status.Process) {
-	for p, clients := range n.passing.relays.Clients() {
+	for p, clients := range n.passing.relayedConns.Clients() {
 		all = append(all, status.Process{PID: p.PID, Version: p.Version, Role: "relay", Clients: clients})
 	}
 	slices.SortFunc(all, func(a, b status.Process) int { return a.PID - b.PID })
@@ -66,7 +66,7 @@ func (n *Node) runSender(ctx context.Context, conn *net.UnixConn) (passed int, e
 		Conn: conn, Ready: departures.Ready(), Client: departingClient, ResponseTimeout: passingTimeout,
 		Relay: relay, Self: tlsrelay.Process{PID: os.Getpid(), Version: n.status.Version},
 		CanRelay: func() error {
-			return checkFilesForPassing(limit, n.sessions.Connections()+n.countFiles().open+2*relay.Clients())
+			return checkFilesForPassing(limit, n.sessions.Connections()+n.countFiles().backends+2*relay.Clients())
 		},
 	}
 	return sender.Run(ctx)
@@ -86,8 +86,8 @@ func (n *Node) receiveClients(conn *net.UnixConn) {
 	if conn == nil {
 		return
 	}
-	receiver := passing.Receiver{Conn: conn, Arrive: n.arrive, Relays: &n.passing.relays, Totals: &n.passing.received, Panics: n.metrics.Sessions.Panics}
-	if err := receiver.Run(n.consoleCtx); err != nil {
+	receiver := passing.Receiver{Conn: conn, Arrive: n.arrive, Relays: &n.passing.relayedConns, Totals: &n.passing.received, Panics: n.metrics.Sessions.Panics}
+	if err := receiver.Run(n.runCtx); err != nil {
 		n.log.Warn("failed to receive clients from the previous version, which keeps serving them", "err", err)
 	}
 }
@@ -102,7 +102,7 @@ func (n *Node) arrive(state []byte, socket net.Conn) (passing.Arrival, error) {
 	if n.life.Phase().Leaving() {
 		return nil, errors.New("the new process is shutting down, or has been replaced")
 	}
-	if err := checkFilesForPassing(fileLimit(), n.sessions.Connections()+n.countFiles().open); err != nil {
+	if err := checkFilesForPassing(fileLimit(), n.sessions.Connections()+n.countFiles().backends); err != nil {
 		return nil, err
 	}
 	return n.sessions.Arrive(state, socket)

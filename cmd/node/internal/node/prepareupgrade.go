@@ -39,7 +39,7 @@ func (n *Node) PrepareUpgrade(ctx context.Context, u *Upgrade, next Layout) erro
 	var drained int64
 	u.kept = previous
 	if room := n.roomForPrevious(u, previous, next); len(previous) > room {
-		if err := n.awaitStayingClients(ctx, u, previous, room); err != nil {
+		if err := n.awaitStableClientCount(ctx, u, previous, room); err != nil {
 			return err
 		}
 		u.kept, drained = chooseKept(previous, room)
@@ -48,11 +48,11 @@ func (n *Node) PrepareUpgrade(ctx context.Context, u *Upgrade, next Layout) erro
 		return err
 	}
 	if drained > 0 {
-		if err := u.allowDrain(countClients(drained) + " that an earlier upgrade left in the previous process"); err != nil {
+		if err := u.allowDrain(formatClientCount(drained) + " that an earlier upgrade left in the previous process"); err != nil {
 			return err
 		}
 	}
-	u.drained = drained
+	u.drainedClients = drained
 	return n.drainPrevious(ctx, u, previous)
 }
 
@@ -97,19 +97,19 @@ func (n *Node) planDrain(u *Upgrade, next Layout) error {
 	if why == nil && !next.KeepsClients {
 		why = errors.New("the installed version is older than 0.11.0")
 	}
-	u.follows = why == nil
+	u.canKeepClients = why == nil
 	if why == nil && u.mode == status.UpgradeWithDrain {
 		why = errors.New("--drain is set")
 	}
 	if clients := n.sessions.Metrics.Clients.Load(); why != nil && clients > 0 {
-		return u.allowDrain(fmt.Sprintf("%s, because %v", countClients(clients), why))
+		return u.allowDrain(fmt.Sprintf("%s, because %v", formatClientCount(clients), why))
 	}
 	return nil
 }
 
-// awaitStayingClients counts the clients of each previous process, until none would be drained or their
+// awaitStableClientCount counts the clients of each previous process, until none would be drained or their
 // number has stopped falling.
-func (n *Node) awaitStayingClients(ctx context.Context, u *Upgrade, previous []*previousProcess, room int) error {
+func (n *Node) awaitStableClientCount(ctx context.Context, u *Upgrade, previous []*previousProcess, room int) error {
 	limit := maxPreviousWait
 	if u.timeout > 0 { // a quarter for this wait, half for the drain, and the rest for the start
 		limit = min(limit, max(u.timeout/4, stableCountTime))
@@ -140,7 +140,7 @@ func countPreviousClients(ctx context.Context, previous []*previousProcess) (tot
 	defer cancel()
 	for _, p := range previous {
 		p.clients = 0
-		if !p.follows { // it is draining anyway
+		if !p.keepsClients { // it is draining anyway
 			continue
 		}
 		if err := p.Call(ctx, callClients, nil, &p.clients); err != nil && !errors.Is(err, handover.ErrClosed) {
@@ -151,4 +151,4 @@ func countPreviousClients(ctx context.Context, previous []*previousProcess) (tot
 	return total, nil
 }
 
-func countClients(n int64) string { return fleetsummary.Count(n, "client") }
+func formatClientCount(n int64) string { return fleetsummary.Count(n, "client") }

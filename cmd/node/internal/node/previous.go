@@ -29,10 +29,10 @@ const (
 // previousProcess is an older process of the node, which may have ended.
 type previousProcess struct {
 	*handover.Connection
-	sibling     fleet.Sibling
-	processInfo processInfo
-	follows     bool  // its layout has KeepsClients
-	clients     int64 // as counted by the latest upgrade, which owns this field
+	sibling      fleet.Sibling
+	processInfo  processInfo
+	keepsClients bool  // its layout has KeepsClients
+	clients      int64 // as counted by the latest upgrade, which owns this field
 }
 
 // processInfo identifies a process to operators. It is empty for versions before 0.12.0.
@@ -46,8 +46,8 @@ func (n *Node) previousProcesses() []*previousProcess {
 	return slices.DeleteFunc(slices.Clone(n.upgrade.previous), (*previousProcess).Ended)
 }
 
-// forEach calls f for all processes concurrently, and waits for the calls.
-func forEach(previous []*previousProcess, f func(i int, p *previousProcess)) {
+// forEachConcurrently calls f for all processes concurrently, and waits for the calls.
+func forEachConcurrently(previous []*previousProcess, f func(i int, p *previousProcess)) {
 	var calls sync.WaitGroup
 	for i, p := range previous {
 		calls.Go(func() { f(i, p) })
@@ -58,7 +58,7 @@ func forEach(previous []*previousProcess, f func(i int, p *previousProcess)) {
 // attachPrevious connects this process to an older one. Call it for the oldest first.
 func (n *Node) attachPrevious(p *previousProcess) {
 	n.upgrade.previous = append(n.upgrade.previous, p)
-	if !p.follows {
+	if !p.keepsClients {
 		return
 	}
 	handover.Handle(p.Link, callCheckLogins, func(_ context.Context, logins []resident.Login) (any, error) {
@@ -69,18 +69,18 @@ func (n *Node) attachPrevious(p *previousProcess) {
 		return all, nil
 	})
 	n.metrics.Include(func() (samples string, err error) {
-		ctx, cancel := context.WithTimeout(n.consoleCtx, previousMetricsTimeout)
+		ctx, cancel := context.WithTimeout(n.runCtx, previousMetricsTimeout)
 		defer cancel()
 		err = p.Call(ctx, callMetrics, nil, &samples)
 		return samples, err
 	})
 }
 
-// awaitEnd waits until a previous process has ended, and then releases its slots.
-func (n *Node) awaitEnd(p *previousProcess) {
+// awaitPreviousEnd waits until a previous process has ended, and then releases its slots.
+func (n *Node) awaitPreviousEnd(p *previousProcess) {
 	var closedAtServers bool
-	done, err := p.Await(n.consoleCtx, stepLeft, &closedAtServers)
-	if n.consoleCtx.Err() != nil {
+	done, err := p.Await(n.runCtx, stepLeft, &closedAtServers)
+	if n.runCtx.Err() != nil {
 		return
 	}
 	if err == nil {
@@ -113,7 +113,7 @@ func (n *Node) reloadPrevious(before *configs.Config, fallbacks int) ([]string, 
 	}
 	previous := n.previousProcesses()
 	warnings, errs := make([][]string, len(previous)), make([]error, len(previous))
-	forEach(previous, func(i int, p *previousProcess) { warnings[i], errs[i] = n.reloadOne(p, before, fallbacks) })
+	forEachConcurrently(previous, func(i int, p *previousProcess) { warnings[i], errs[i] = n.reloadOnePrevious(p, before, fallbacks) })
 	if err := errors.Join(errs...); err != nil {
 		n.log.Error("previous process has not confirmed the reload", "err", err)
 		return nil, fmt.Errorf("%w: %w", console.ErrPreviousNotReloaded, err)
@@ -121,11 +121,11 @@ func (n *Node) reloadPrevious(before *configs.Config, fallbacks int) ([]string, 
 	return slices.Concat(warnings...), nil
 }
 
-func (n *Node) reloadOne(p *previousProcess, before *configs.Config, fallbacks int) (warnings []string, err error) {
-	ctx, cancel := context.WithTimeout(n.consoleCtx, previousReloadTimeout)
+func (n *Node) reloadOnePrevious(p *previousProcess, before *configs.Config, fallbacks int) (warnings []string, err error) {
+	ctx, cancel := context.WithTimeout(n.runCtx, previousReloadTimeout)
 	defer cancel()
 	var outcome reloadOutcome
-	if p.follows {
+	if p.keepsClients {
 		err = p.Call(ctx, callReload, fallbacks, &outcome)
 	} else {
 		err = console.ReloadPrevious(ctx, n.fleet, p.sibling.Process, before.Admin, fallbacks)

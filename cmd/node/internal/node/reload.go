@@ -118,7 +118,7 @@ func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
 		return p, err
 	}
 	p.cfg.Follow(n.cfg)
-	if p.table, err = n.routing.Prepare(n.consoleCtx, p.cfg.Running(n.cfg)); err != nil {
+	if p.table, err = n.routing.Prepare(n.runCtx, p.cfg.Running(n.cfg)); err != nil {
 		return p, err
 	}
 	p.table, p.rerouted, err = routing.Succeed(old, p.table, fallbacks)
@@ -188,7 +188,7 @@ func (n *Node) publishRouting() {
 	router := n.routing.Table().Router
 	r := session.Routing{
 		Mapping:      loginMapping(n.cfg, n.sessions.Credentials, n.keytabs),
-		Console:      console.New(n.consoleCtx, n.cfg, n, n.status, n.log.Audit()),
+		Console:      console.New(n.runCtx, n.cfg, n, n.status, n.log.Audit()),
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
 		Buckets: map[string]*session.Bucket{},
 	}

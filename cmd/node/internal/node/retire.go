@@ -26,15 +26,15 @@ const (
 
 // retirement is the state of a process that has been replaced.
 type retirement struct {
-	node           *Node
-	successors     successors
-	follower       *follower                    // nil unless the successor forwards its reloads to this process
-	requestedDrain atomic.Pointer[drainRequest] // nil unless a further upgrade waits for the drain
-	stopping       atomic.Bool                  // the serving process has announced its shutdown
-	orphaned       atomic.Bool                  // the serving process has ended
+	node              *Node
+	successors        successors
+	follower          *follower                    // nil unless the successor forwards its reloads to this process
+	requestedDrain    atomic.Pointer[drainRequest] // nil unless a further upgrade waits for the drain
+	successorStopping atomic.Bool                  // the serving process has announced its shutdown
+	orphaned          atomic.Bool                  // the serving process has ended
 
-	open  context.Context // ends when the node has closed; set by Retire
-	tasks sync.WaitGroup
+	untilClosed context.Context // ends when the node has closed; set by Retire
+	tasks       sync.WaitGroup
 }
 
 func newRetirement(n *Node, next *successor) *retirement {
@@ -53,7 +53,7 @@ const idleDrainTime = 3 * time.Second
 // drain had begun at the replacement. o may be nil.
 func (o *drainRequest) times(timeout, sinceReplaced time.Duration) drainTimes {
 	if o == nil {
-		return fullDrain(timeout)
+		return fullDrainTimes(timeout)
 	}
 	remaining := timeout - sinceReplaced
 	busy := min(timeout, cmp.Or(o.Limit, timeout))
@@ -70,7 +70,7 @@ func (n *Node) Retire(reload func()) error {
 	r, replaced := n.upgrade.retirement.Load(), time.Now()
 	first := r.successors.current()
 	var closed context.CancelFunc
-	r.open, closed = context.WithCancel(context.Background())
+	r.untilClosed, closed = context.WithCancel(context.Background())
 	r.tasks.Go(func() { r.watchSuccessor(first) })
 	r.tasks.Go(func() { r.acceptSuccessors(first.Successor) })
 	n.http.awaitRequests()
@@ -80,7 +80,7 @@ func (n *Node) Retire(reload func()) error {
 	busy := func() bool { return n.sessions.Connections() > 0 }
 	if n.life.Phase() == lifecycle.Previous {
 		r.keepServing()
-		if r.stopping.Load() {
+		if r.successorStopping.Load() {
 			n.serveDuringShutdown(func() bool { return busy() && !r.orphaned.Load() })
 		}
 	}
@@ -89,7 +89,7 @@ func (n *Node) Retire(reload func()) error {
 	first.StopAccepting()
 	closed()
 	r.tasks.Wait()
-	if r.orphaned.Load() && !r.stopping.Load() {
+	if r.orphaned.Load() && !r.successorStopping.Load() {
 		return handover.ErrCrashed
 	}
 	return nil
@@ -105,14 +105,14 @@ func (n *Node) SignalServing(sig os.Signal) error {
 func (r *retirement) keepServing() {
 	n := r.node
 	n.log.Info("serving the remaining clients", "clients", n.sessions.Connections(), "successor", r.successors.current().Process.Pid)
-	defer runUntilStopped(r.follower.run)()
+	defer runInBackground(r.follower.run)()
 	serves := func() bool {
 		needed := n.sessions.Connections() > 0 || n.fleet.HasLentSlots()
-		return needed && r.requestedDrain.Load() == nil && !r.stopping.Load() && !r.orphaned.Load()
+		return needed && r.requestedDrain.Load() == nil && !r.successorStopping.Load() && !r.orphaned.Load()
 	}
 	for serves() {
 		to := r.successors.current()
-		stopPassing := runUntilStopped(func(ctx context.Context) { n.passClients(ctx, to.Clients) })
+		stopPassing := runInBackground(func(ctx context.Context) { n.passClients(ctx, to.Clients) })
 		for serves() && r.successors.current() == to {
 			time.Sleep(drainPoll)
 		}
@@ -120,8 +120,8 @@ func (r *retirement) keepServing() {
 	}
 }
 
-// runUntilStopped runs f in the background. The result cancels it, and waits for it.
-func runUntilStopped(f func(context.Context)) (stop func()) {
+// runInBackground runs f in the background. The result cancels it, and waits for it.
+func runInBackground(f func(context.Context)) (stop func()) {
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())
 	running.Go(func() { f(ctx) })

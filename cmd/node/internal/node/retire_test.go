@@ -39,7 +39,7 @@ func TestEvictionFromAFormerServer(t *testing.T) {
 		"on the new server":   {resident.Client{Login: b, Leased: after}, false, false},
 		"another bucket":      {resident.Client{Leased: before}, false, false},
 	} {
-		if first, last := e.drains(tc.client, after), e.drains(tc.client, e.deadline); first != tc.first || last != tc.last {
+		if first, last := e.mustDrain(tc.client, after), e.mustDrain(tc.client, e.deadline); first != tc.first || last != tc.last {
 			t.Errorf("%s: drained at once: %v, at the deadline: %v", name, first, last)
 		}
 	}

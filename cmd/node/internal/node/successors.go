@@ -148,7 +148,7 @@ func (r *retirement) acceptSuccessors(first *handover.Successor) {
 		}
 		r.successors.add(s)
 		r.tasks.Go(func() {
-			_ = s.Step(r.open, stepAttached, nil) // watchSuccessor notices if either process has ended
+			_ = s.Step(r.untilClosed, stepAttached, nil) // watchSuccessor notices if either process has ended
 			r.watchSuccessor(s)
 		})
 	}
@@ -156,13 +156,13 @@ func (r *retirement) acceptSuccessors(first *handover.Successor) {
 
 // watchSuccessor returns when s has ended, or when the node has closed and has sent stepLeft to s.
 func (r *retirement) watchSuccessor(s *successor) {
-	if done, err := s.Await(r.open, stepStopping, nil); err == nil {
-		r.stopping.Store(true)
+	if done, err := s.Await(r.untilClosed, stepStopping, nil); err == nil {
+		r.successorStopping.Store(true)
 		done(nil)
 	}
 	select {
 	case <-s.Done():
-	case <-r.open.Done():
+	case <-r.untilClosed.Done():
 	}
 	if !s.Ended() {
 		_ = requestStep(s.Link, stepLeft, r.node.closedAtServers) // without this step, the other process assumes a crash
@@ -171,7 +171,7 @@ func (r *retirement) watchSuccessor(s *successor) {
 	}
 	switch wasServing, replacement := r.successors.remove(s); {
 	case replacement != nil: // if that process's upgrade is incomplete, it ends too
-		r.follow(r.open, replacement)
+		r.follow(r.untilClosed, replacement)
 	case wasServing:
 		r.orphaned.Store(true)
 	}
@@ -181,9 +181,9 @@ func (r *retirement) watchSuccessor(s *successor) {
 
 // unlessClosed calls f, and keeps the node from closing meanwhile. It returns false if the node has begun to close.
 func (n *Node) unlessClosed(f func()) bool {
-	n.upgrade.closing.Lock()
-	defer n.upgrade.closing.Unlock()
-	if n.consoleCtx.Err() != nil {
+	n.upgrade.closeMu.Lock()
+	defer n.upgrade.closeMu.Unlock()
+	if n.runCtx.Err() != nil {
 		return false
 	}
 	f()

@@ -47,11 +47,11 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 	// Attach only now, because Close ends the links, and one of them must carry the errors above.
 	for _, p := range earlier {
 		n.attachPrevious(p)
-		n.upgrade.takeoverWG.Go(func() { n.awaitEnd(p) })
+		n.upgrade.takeoverWG.Go(func() { n.awaitPreviousEnd(p) })
 	}
 	direct := &previousProcess{
 		Connection: &old.Connection, sibling: fleet.Sibling{Process: o.Fleet.Process, StateFile: o.Fleet.StateFile},
-		processInfo: o.processInfo(len(old.Earlier)), follows: o.Layout.KeepsClients,
+		processInfo: o.processInfo(len(old.Earlier)), keepsClients: o.Layout.KeepsClients,
 	}
 	n.attachPrevious(direct)
 	if err = n.open(); err == nil {
@@ -76,8 +76,8 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 		return nil, err
 	}
 	n.upgrade.takeoverWG.Go(func() {
-		n.takePeers(old)
-		n.awaitEnd(direct)
+		n.takePeerPorts(old)
+		n.awaitPreviousEnd(direct)
 	})
 	for _, p := range n.upgrade.previous {
 		n.upgrade.takeoverWG.Go(func() { n.receiveClients(p.Clients) })
@@ -106,7 +106,7 @@ func attachEarlier(ctx context.Context, old *handover.Predecessor, o *upgradeOff
 		if err != nil {
 			return earlier, fmt.Errorf("connect to the previous process: %w", err)
 		}
-		p := &previousProcess{Connection: c, sibling: o.Fleet.Earlier[i], processInfo: o.processInfo(i), follows: true}
+		p := &previousProcess{Connection: c, sibling: o.Fleet.Earlier[i], processInfo: o.processInfo(i), keepsClients: true}
 		if done, err := c.Await(ctx, stepAttached, nil); err == nil {
 			done(nil)
 			o.Fleet.Earlier[i].Link = c.Link
@@ -168,15 +168,15 @@ func (n *Node) awaitFleetAndPauses(ctx context.Context) error {
 	return nil
 }
 
-// takePeers opens the ports for other nodes, once the old process has released them or has died.
-func (n *Node) takePeers(old *handover.Predecessor) {
+// takePeerPorts opens the ports for other nodes, once the old process has released them or has died.
+func (n *Node) takePeerPorts(old *handover.Predecessor) {
 	var seeds []string
-	done, err := old.Await(n.consoleCtx, stepPeers, &seeds)
-	if n.consoleCtx.Err() != nil {
+	done, err := old.Await(n.runCtx, stepPeers, &seeds)
+	if n.runCtx.Err() != nil {
 		return
 	}
 	_ = old.Main.Serving(os.Getpid()) // fails only if the main process has exited, and then this process exits too
-	n.fleet.TakePeers(n.consoleCtx, n.config().Gossip, seeds)
+	n.fleet.TakePeers(n.runCtx, n.config().Gossip, seeds)
 	if err == nil {
 		done(nil)
 	}

@@ -72,7 +72,7 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 			tried.MajorVersion = conn.Answer.Ack.ProgVersion[0]
 		}
 		if i == 0 || tried.RDS {
-			tried.inspectRDS(ctx, b, conn)
+			tried.detectRDS(ctx, b, conn)
 		}
 		if i == 0 && c.Inspects(b) {
 			tried.InspectionFailure = tryInspection(ctx, b, conn)

@@ -13,9 +13,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// inspectRDS finds out whether conn leads to Amazon RDS, and if so whether its login can read definitions. The
+// detectRDS finds out whether conn leads to Amazon RDS, and if so whether its login can read definitions. The
 // results only select advice, so a query that fails does not fail the connection test.
-func (t *Trial) inspectRDS(ctx context.Context, b configs.EffectiveBucket, conn *backend.Conn) {
+func (t *Trial) detectRDS(ctx context.Context, b configs.EffectiveBucket, conn *backend.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, b.ConnectionTimeout)
 	defer cancel()
 	ask := func(q storedcode.Query) ([]string, error) { return catalogconn.Query(ctx, conn, q) }

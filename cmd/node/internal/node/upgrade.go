@@ -54,27 +54,27 @@ type upgradeOffer struct {
 
 // upgradeState holds a node's state for upgrades.
 type upgradeState struct {
-	next    func(context.Context, *Node, *Upgrade) error // see Options.Next
-	running sync.Mutex                                   // held during Upgrade
-	done    chan struct{}                                // closed when Upgrade has succeeded
-	ctx     context.Context                              // cancelled by CancelUpgrades
-	cancel  context.CancelFunc
-	reloads atomic.Uint64 // reloads begun since the new process was started
+	startNext func(context.Context, *Node, *Upgrade) error // see Options.Next
+	upgradeMu sync.Mutex                                   // held during Upgrade
+	done      chan struct{}                                // closed when Upgrade has succeeded
+	ctx       context.Context                              // cancelled by CancelUpgrades
+	cancel    context.CancelFunc
+	reloads   atomic.Uint64 // reloads begun since the new process was started
 
 	previous   []*previousProcess // the oldest first; fixed once this process has started
 	takeoverWG sync.WaitGroup     // counts the goroutines that take over from those processes
 
 	retirement atomic.Pointer[retirement] // nil unless this process has been replaced
-	closing    sync.Mutex                 // held during Close; see unlessClosed
+	closeMu    sync.Mutex                 // held during Close; see unlessClosed
 }
 
 // Upgrade is an upgrade in progress.
 type Upgrade struct {
-	mode    status.UpgradeMode
-	timeout time.Duration // how long the caller waits; 0 if unknown
-	follows bool          // the new process supports a previous process that goes on serving
-	drained int64         // clients of an earlier upgrade's process whose drain has begun
-	notes   []string      // for the operator
+	mode           status.UpgradeMode
+	timeout        time.Duration // how long the caller waits; 0 if unknown
+	canKeepClients bool          // the new process supports a previous process that goes on serving
+	drainedClients int64         // clients of an earlier upgrade's process whose drain has begun
+	notes          []string      // for the operator
 
 	kept []*previousProcess // the previous processes that keep running, the oldest first
 }
@@ -115,11 +115,11 @@ func (n *Node) Upgrade(ctx context.Context, mode status.UpgradeMode, timeout tim
 	err = n.runUpgrade(ctx, attempt)
 	outcome := "the new version cannot run beside the running one (see the log); logins wait until the node has drained"
 	switch {
-	case err != nil && attempt.drained > 0:
-		return nil, fmt.Errorf("%w; the process of an earlier upgrade, with %s, has been told to drain", err, countClients(attempt.drained))
+	case err != nil && attempt.drainedClients > 0:
+		return nil, fmt.Errorf("%w; the process of an earlier upgrade, with %s, has been told to drain", err, formatClientCount(attempt.drainedClients))
 	case err != nil:
 		return nil, err
-	case attempt.follows && mode != status.UpgradeWithDrain:
+	case attempt.canKeepClients && mode != status.UpgradeWithDrain:
 		outcome = AcceptsClients + "; existing clients stay connected"
 	case n.life.Phase().Replaced():
 		outcome = AcceptsClients + "; the previous version drains in the background"
@@ -129,13 +129,13 @@ func (n *Node) Upgrade(ctx context.Context, mode status.UpgradeMode, timeout tim
 
 func (n *Node) runUpgrade(ctx context.Context, attempt *Upgrade) error {
 	u := &n.upgrade
-	if u.next == nil {
+	if u.startNext == nil {
 		return ErrNoNext
 	}
-	if !u.running.TryLock() {
+	if !u.upgradeMu.TryLock() {
 		return ErrUpgrading
 	}
-	defer u.running.Unlock()
+	defer u.upgradeMu.Unlock()
 	if n.life.Phase().Leaving() || u.ctx.Err() != nil {
 		return ErrUpgrading
 	}
@@ -143,7 +143,7 @@ func (n *Node) runUpgrade(ctx context.Context, attempt *Upgrade) error {
 	defer cancel()
 	defer context.AfterFunc(u.ctx, cancel)()
 	u.reloads.Store(0)
-	err := u.next(ctx, n, attempt)
+	err := u.startNext(ctx, n, attempt)
 	switch {
 	case err == nil:
 		n.status.FailedUpgrade.Store(nil)
@@ -169,8 +169,8 @@ func (n *Node) Upgrading() <-chan struct{} { return n.upgrade.done }
 func (n *Node) CancelUpgrades() (upgraded bool) {
 	u := &n.upgrade
 	u.cancel()
-	u.running.Lock()
-	defer u.running.Unlock()
+	u.upgradeMu.Lock()
+	defer u.upgradeMu.Unlock()
 	select {
 	case <-u.done:
 		return true
@@ -200,12 +200,12 @@ func (n *Node) CopySockets() (*sockets.Sockets, error) {
 // new one has started to accept. On an error, the new process is killed and this one keeps
 // serving.
 func (n *Node) HandOver(ctx context.Context, u *Upgrade, next *handover.Successor) error {
-	offer := n.offer(u, next.Link)
+	offer := n.prepareOffer(u, next.Link)
 	s := newSuccessor(next, offer.Fleet.Successor)
 	r := newRetirement(n, s)
 	handover.Handle(next.Link, callAwaitSlots, func(ctx context.Context, _ any) (any, error) { return nil, n.fleet.AwaitSlotsReleased(ctx, s.name) })
 	err := next.Step(ctx, stepPrepare, offer)
-	if err == nil && u.follows {
+	if err == nil && u.canKeepClients {
 		r.follower = newFollower(n, next.Link)
 		r.serveSuccessor(s)
 		err = u.checkClientsToDrain(ctx, r.follower, s)
@@ -221,7 +221,7 @@ func (n *Node) HandOver(ctx context.Context, u *Upgrade, next *handover.Successo
 		return err
 	}
 	n.upgrade.retirement.Store(r)
-	if u.follows && u.mode != status.UpgradeWithDrain {
+	if u.canKeepClients && u.mode != status.UpgradeWithDrain {
 		n.life.Enter(lifecycle.Previous)
 	} else {
 		n.life.Enter(lifecycle.Retiring)
@@ -232,15 +232,15 @@ func (n *Node) HandOver(ctx context.Context, u *Upgrade, next *handover.Successo
 	if err := requestStep(next.Link, stepPeers, n.fleet.ReleasePeers()); err != nil {
 		n.log.Warn("the new version has not opened the ports for other nodes", "err", err)
 	}
-	if u.follows {
-		u.follow(ctx, r, s)
+	if u.canKeepClients {
+		u.followSuccessor(ctx, r, s)
 	}
 	n.log.Info("upgraded; the new version accepts clients", "pid", next.Process.Pid)
 	return nil
 }
 
-// offer registers the new process with the fleet, and returns the message of stepPrepare.
-func (n *Node) offer(u *Upgrade, l *handover.Link) upgradeOffer {
+// prepareOffer registers the new process with the fleet, and returns the message of stepPrepare.
+func (n *Node) prepareOffer(u *Upgrade, l *handover.Link) upgradeOffer {
 	o := upgradeOffer{Layout: n.Layout(), LastID: n.sessions.System.LastID(), State: n.runtimeState()}
 	var earlier []fleet.Sibling
 	for _, p := range u.kept {
@@ -275,15 +275,15 @@ func (u *Upgrade) checkClientsToDrain(ctx context.Context, f *follower, next *su
 	return u.allowDrain(strings.Join(groups, ", and "))
 }
 
-// follow makes this process and the previous ones apply the new process's configuration, and use it as their
+// followSuccessor makes this process and the previous ones apply the new process's configuration, and use it as their
 // gateway. A previous process that misses the call does so when this one has ended.
-func (u *Upgrade) follow(ctx context.Context, r *retirement, next *successor) {
+func (u *Upgrade) followSuccessor(ctx context.Context, r *retirement, next *successor) {
 	outcomes := make([]reloadOutcome, len(u.kept))
 	var earlier sync.WaitGroup
 	earlier.Go(func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), previousReloadTimeout)
 		defer cancel()
-		forEach(u.kept, func(i int, p *previousProcess) {
+		forEachConcurrently(u.kept, func(i int, p *previousProcess) {
 			if err := p.Call(ctx, callFollow, next.name, &outcomes[i]); err != nil && !p.Ended() {
 				r.node.log.Error("previous process has not confirmed the reload", "err", err)
 			}

@@ -17,8 +17,8 @@ func withNote(err *refusal.Error, note string) *refusal.Error {
 	return &longer
 }
 
-// listCommands lists the commands among some statements. It returns "" if there are none.
-func listCommands(statements []parsedStatement) string {
+// formatCommands lists the commands among some statements. It returns "" if there are none.
+func formatCommands(statements []parsedStatement) string {
 	var commands []string
 	for _, st := range statements {
 		if st.isCommand() {
@@ -33,27 +33,27 @@ func (o *operator) withSkippedCommands(err *refusal.Error, rest []parsedStatemen
 	if err == nil {
 		return nil
 	}
-	skipped := listCommands(rest)
+	skipped := formatCommands(rest)
 	if skipped == "" {
 		return err
 	}
-	return withNote(err, "Not run: "+skipped+". "+describePauses(o.listPauses()))
+	return withNote(err, "Not run: "+skipped+". "+pausesNote(o.formatPauses()))
 }
 
-// withUnconfirmed returns the error of a batch that continued after a RECONNECT that some node did not confirm. err
+// withReconnectError returns the error of a batch that continued after a RECONNECT that some node did not confirm. err
 // is the error of a later command, or nil. rest has the statements after the RECONNECT.
-func withUnconfirmed(err, unconfirmed *refusal.Error, rest []parsedStatement) *refusal.Error {
+func withReconnectError(err, unconfirmed *refusal.Error, rest []parsedStatement) *refusal.Error {
 	switch {
 	case err != nil:
 		return withNote(err, "Earlier in the batch, "+unconfirmed.Detail)
-	case listCommands(rest) != "":
+	case formatCommands(rest) != "":
 		return withNote(unconfirmed, "The rest of the batch was run")
 	}
 	return unconfirmed
 }
 
-// listPauses lists the buckets and clients that are paused on this node.
-func (o *operator) listPauses() string {
+// formatPauses lists the buckets and clients that are paused on this node.
+func (o *operator) formatPauses() string {
 	var paused []string
 	for _, b := range o.status.Buckets() {
 		if b.Gauges.Paused.Load() == 1 {
@@ -66,7 +66,7 @@ func (o *operator) listPauses() string {
 	return joinNames(paused)
 }
 
-func describePauses(list string) string {
+func pausesNote(list string) string {
 	if list == "" {
 		return "Nothing is paused on this node"
 	}

@@ -10,31 +10,31 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// combination says how to merge a command's results from two processes of a node. The zero value lists the rows of
+// combiningRule says how to merge a command's results from two processes of a node. The zero value lists the rows of
 // both.
-type combination struct {
+type combiningRule struct {
 	// If grouped is set, rows with equal key columns are merged, as by GROUP BY. The merged row has the serving
 	// process's values, except in the columns that sum and highest name.
 	grouped           bool
 	key, sum, highest []string
 }
 
-func groupBy(key, sum, highest string) combination {
-	return combination{true, strings.Fields(key), strings.Fields(sum), strings.Fields(highest)}
+func groupBy(key, sum, highest string) combiningRule {
+	return combiningRule{true, strings.Fields(key), strings.Fields(sum), strings.Fields(highest)}
 }
 
 // forStandalone returns c for a standalone node, which must also add up the fleet_ columns. In a fleet, gossip
 // already gives each process the totals of both.
-func (c combination) forStandalone() combination {
+func (c combiningRule) forStandalone() combiningRule {
 	c.sum = slices.Concat(c.sum, []string{"fleet_held", "fleet_in_use", "fleet_open", "fleet_waiting"})
 	return c
 }
 
 var bucketStates = groupBy("bucket", "in_use open waiting", "")
 
-// combinations has the commands that also run in previous processes, by combinationKey. RELOAD, RECONNECT, DRAIN
+// combiningRules has the commands that also run in previous processes, by combiningRuleKey. RELOAD, RECONNECT, DRAIN
 // and the pauses of clients reach those processes by other means.
-var combinations = map[string]combination{
+var combiningRules = map[string]combiningRule{
 	"clients": {}, "client": {}, "previous": {}, "backends": {}, "servers": {}, "sockets": {}, "queue": {}, "pins": {},
 	"pools": {}, "pooling": {}, "errors": {}, "timeouts": {}, "statements": {}, "tenants": {}, "TRACE": {}, "KILL": {},
 
@@ -60,7 +60,7 @@ const stillInUse = "still in use"
 
 // combine adds theirs, the result of a previous process, to own. It matches columns by name, because the versions
 // may differ. limit is the command's LIMIT, or 0.
-func (c combination) combine(own, theirs status.Table, limit int) status.Table {
+func (c combiningRule) combine(own, theirs status.Table, limit int) status.Table {
 	index := map[string]int{}
 	for i, r := range status.Rows(own) {
 		index[c.keyOf(r)] = i
@@ -93,7 +93,7 @@ func (c combination) combine(own, theirs status.Table, limit int) status.Table {
 	return own
 }
 
-func (c combination) keyOf(r status.Row) string {
+func (c combiningRule) keyOf(r status.Row) string {
 	var key strings.Builder
 	for _, name := range c.key {
 		key.WriteString(r[name] + "\x00")
@@ -101,7 +101,7 @@ func (c combination) keyOf(r status.Row) string {
 	return key.String()
 }
 
-func (c combination) combineRow(columns []tds.ResultColumn, own, theirs []any) {
+func (c combiningRule) combineRow(columns []tds.ResultColumn, own, theirs []any) {
 	for i, column := range columns {
 		switch v := theirs[i].(type) {
 		case int64:
@@ -137,7 +137,7 @@ func combineText(column string, own any, theirs string) any {
 	return theirs
 }
 
-func combineNumber[T int64 | float64](c combination, column string, own any, theirs T) any {
+func combineNumber[T int64 | float64](c combiningRule, column string, own any, theirs T) any {
 	switch x, _ := own.(T); {
 	case slices.Contains(c.sum, column):
 		return x + theirs

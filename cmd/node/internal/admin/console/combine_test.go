@@ -11,7 +11,7 @@ import (
 func TestEveryListIsCombinedOrDescribesTheServingProcess(t *testing.T) {
 	servingOnly := []string{"nodes", "config", "version", "route", "removals", "moves"}
 	for name := range status.Views() {
-		if _, combined := combinations[name]; combined == slices.Contains(servingOnly, name) {
+		if _, combined := combiningRules[name]; combined == slices.Contains(servingOnly, name) {
 			t.Errorf("SHOW %s must be in exactly one of the two lists", name)
 		}
 	}
@@ -27,7 +27,7 @@ func TestTablesOfTwoProcessesAreCombined(t *testing.T) {
 		own.Add("b", 0, "done")
 		theirs.Add("1 "+stillInUse, "", 1, "a")
 		theirs.Add("done", "", 0, "c")
-		got := combinations[command].combine(own, newReply(theirs, nil).table(), 3)
+		got := combiningRules[command].combine(own, newReply(theirs, nil).table(), 3)
 		if text := fmt.Sprint(got.Rows, got.LeftOut); text != want {
 			t.Errorf("%s: %s, want %s", command, text, want)
 		}
@@ -48,9 +48,9 @@ func TestTotalsCoverBothProcesses(t *testing.T) {
 		one.Add("b1", n, fmt.Sprint("but ", n, " ", stillInUse, ": b1"), "pid 7")
 		return one
 	}
-	for want, c := range map[string]combination{
-		"[[b1 1 but 13 still in use: b1 pid 7]]":  combinations["buckets"],
-		"[[b1 13 but 13 still in use: b1 pid 7]]": combinations["buckets"].forStandalone(),
+	for want, c := range map[string]combiningRule{
+		"[[b1 1 but 13 still in use: b1 pid 7]]":  combiningRules["buckets"],
+		"[[b1 13 but 13 still in use: b1 pid 7]]": combiningRules["buckets"].forStandalone(),
 	} {
 		if got := fmt.Sprint(c.combine(table(1), table(12), 0).Rows); got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -135,9 +135,9 @@ type operator struct {
 
 	waiting context.Context // for waits of the running batch; see interrupt.go
 
-	// unconfirmed is the error of the last RECONNECT that some node did not confirm. It does not end its
+	// reconnectErr is the error of the last RECONNECT that some node did not confirm. It does not end its
 	// batch, because a dead node must not keep a later RESUME from running.
-	unconfirmed *refusal.Error
+	reconnectErr *refusal.Error
 
 	dryRun dryRun
 	remote bool // true when running this node's part of a FLEET command
@@ -195,7 +195,7 @@ func (o *operator) run(request context.Context, text string) (a session.ConsoleA
 		switch {
 		case err == nil:
 			a.Results = append(a.Results, r)
-		case err != o.unconfirmed:
+		case err != o.reconnectErr:
 			a.Err = err
 		case unconfirmed == nil:
 			unconfirmed = err
@@ -208,7 +208,7 @@ func (o *operator) run(request context.Context, text string) (a session.ConsoleA
 		}
 	}
 	if unconfirmed != nil {
-		a.Err = withUnconfirmed(a.Err, unconfirmed, afterUnconfirmed)
+		a.Err = withReconnectError(a.Err, unconfirmed, afterUnconfirmed)
 	}
 	return a
 }

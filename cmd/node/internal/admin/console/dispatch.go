@@ -256,7 +256,7 @@ func (o *operator) reconnect(args []token) (status.Table, *refusal.Error) {
 		}
 	}
 	if failure != nil {
-		o.unconfirmed = failure
+		o.reconnectErr = failure
 		return status.Table{}, failure
 	}
 	return bucketStateTable(about, func(status.Bucket) string { return text }), nil

@@ -58,7 +58,7 @@ func checkIntent(batch []parsedStatement) *refusal.Error {
 		if slices.ContainsFunc(batch[len(batch)-1].all, func(t token) bool { return t.unclosed }) {
 			return badCommand("nothing was run: a quotation mark or a comment is not closed")
 		}
-		if bad := checkPasted(st); bad != nil {
+		if bad := checkPastedChars(st); bad != nil {
 			return bad
 		}
 		if i == 0 || batch[i-1].isCommand() || batch[i-1].terminated {

@@ -36,11 +36,11 @@ func (o *operator) interruption(st parsedStatement, err *refusal.Error, rest []p
 	if command, _ := parseClauses(st); !command.waitsForClients() && (skipped == 0 || err != nil) {
 		return o.withSkippedCommands(err, rest)
 	}
-	paused := o.listPauses()
+	paused := o.formatPauses()
 	o.log.Warn("console command interrupted", "command", st.String(), "not_run", skipped, "paused", paused, "user", o.user, "from", o.from, "client", o.id)
-	err = badCommand("interrupted at %.100s; later commands that were not run: %d. %s", st.String(), skipped, describePauses(paused))
+	err = badCommand("interrupted at %.100s; later commands that were not run: %d. %s", st.String(), skipped, pausesNote(paused))
 	if skipped > 0 {
-		return withNote(err, "Not run: "+listCommands(rest))
+		return withNote(err, "Not run: "+formatCommands(rest))
 	}
 	return err
 }

@@ -8,23 +8,23 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// checkPasted refuses a command with punctuation from a word processor or a web page. The tokenizer
+// checkPastedChars refuses a command with punctuation from a word processor or a web page. The tokenizer
 // takes such characters for part of a name, so the command would succeed and apply to no client.
-func checkPasted(st parsedStatement) *refusal.Error {
+func checkPastedChars(st parsedStatement) *refusal.Error {
 	for _, t := range st.all {
 		if t.quoted {
 			continue
 		}
-		if kind, r := pastedCharacter(t.text); kind != "" {
+		if kind, r := findPastedChar(t.text); kind != "" {
 			return badCommand("nothing was run: %.130q contains %s (%U); retype it, or enclose the name in [ ] if the character belongs to it", t.text, kind, r)
 		}
 	}
 	return nil
 }
 
-// pastedCharacter describes the first character of a word that checkPasted refuses. Apostrophes and zero-width
+// findPastedChar describes the first character of a word that checkPastedChars refuses. Apostrophes and zero-width
 // joiners occur within real names, so they count only at either end.
-func pastedCharacter(word string) (kind string, _ rune) {
+func findPastedChar(word string) (kind string, _ rune) {
 	for i, r := range word {
 		atEdge := i == 0 || i+utf8.RuneLen(r) == len(word)
 		switch {

@@ -50,9 +50,9 @@ func isUnknownClientOrBucket(detail string) bool {
 	return strings.HasPrefix(detail, "unknown client") || strings.HasPrefix(detail, "unknown bucket")
 }
 
-// runOnNode runs a command in this process, and also in the previous ones if combinations lists it.
+// runOnNode runs a command in this process, and also in the previous ones if combiningRules lists it.
 func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
-	how, shared := combinations[st.combinationKey()]
+	how, shared := combiningRules[st.combiningRuleKey()]
 	if o.remote || !shared {
 		return o.runInProcess(st, a)
 	}
@@ -97,7 +97,7 @@ func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (stat
 func isUnknownClient(err *refusal.Error) bool { return strings.HasPrefix(err.Detail, "unknown client") }
 
 // addReply adds the reply of a previous process to the result so far. err is nil, or names an unknown client.
-func (c combination) addReply(st parsedStatement, own status.Table, err *refusal.Error, theirs reply) (status.Table, *refusal.Error) {
+func (c combiningRule) addReply(st parsedStatement, own status.Table, err *refusal.Error, theirs reply) (status.Table, *refusal.Error) {
 	switch {
 	case theirs.Cause != 0 && (err != nil || !st.isReadOnly()):
 		return status.Table{}, badCommand("%s is incomplete, and nothing was undone. Not confirmed by the node's previous process: %s", st.verb, theirs.Detail)
@@ -124,8 +124,8 @@ func (o *operator) runInProcess(st parsedStatement, a *session.ConsoleAnswer) (s
 	return o.dispatchCommand(st, a)
 }
 
-// combinationKey returns the command's key in combinations: the argument of SHOW in lower case, or else the verb.
-func (st parsedStatement) combinationKey() string {
+// combiningRuleKey returns the argument of SHOW in lower case, or else the verb.
+func (st parsedStatement) combiningRuleKey() string {
 	if st.verb == "SHOW" && len(st.args) > 0 {
 		return strings.ToLower(st.args[0].text)
 	}

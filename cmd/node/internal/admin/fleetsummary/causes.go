@@ -15,7 +15,7 @@ func (s *summary) addAdvice(rows []status.Row, matches func(status.Diagnosis) bo
 	seen := map[[2]string]bool{}
 	for _, r := range rows {
 		if key := [2]string{r["bucket"], r["what_helps"]}; matches(status.PoolingDiagnosis(r)) && !seen[key] {
-			a := Advice{Node: r["node"], Bucket: r["bucket"], Text: r["why"], Remedy: s.forAllNodes(r["what_helps"])}
+			a := Advice{Node: r["node"], Bucket: r["bucket"], Text: r["why"], Remedy: s.withFleetPrefix(r["what_helps"])}
 			seen[key], s.Advice = true, append(s.Advice, a)
 		}
 	}
@@ -42,7 +42,7 @@ func (s Snapshot) BlockedBuckets() (ids []string) {
 	buckets := slices.Clone(s.Buckets)
 	slices.SortStableFunc(buckets, func(x, y Bucket) int { return trueFirst(x.isAvailable(), y.isAvailable()) })
 	for _, b := range buckets {
-		if (b.Waiting > 0 || advised[b.ID] || b.Status == failing) && b.InUse > 0 && len(ids) < most {
+		if (b.Waiting > 0 || advised[b.ID] || b.Status == statusFailing) && b.InUse > 0 && len(ids) < most {
 			ids = append(ids, b.ID)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// addIdleHolders adds advice for each bucket whose idle holders (see status.IdleHolders) have half of its limit
+// addIdleHolderAdvice adds advice for each bucket whose idle holders (see status.IdleHolders) have half of its limit
 // across the fleet, or explain one node's queue. That advice replaces the diagnosis "overloaded", which older nodes
 // and nodes without idle holders report for the same state. rows are those of SHOW POOLING.
-func (s *summary) addIdleHolders(rows []status.Row) {
+func (s *summary) addIdleHolderAdvice(rows []status.Row) {
 	byBucket := map[string][]status.Row{}
 	for _, r := range rows {
 		byBucket[r["bucket"]] = append(byBucket[r["bucket"]], r)
@@ -24,14 +24,14 @@ func (s *summary) addIdleHolders(rows []status.Row) {
 				s.Advice = slices.DeleteFunc(s.Advice, func(old Advice) bool { return old.Bucket == b.ID && old.Text == r["why"] })
 			}
 		}
-		a.Remedy = s.forAllNodes(a.Remedy)
+		a.Remedy = s.withFleetPrefix(a.Remedy)
 		s.Advice = append(s.Advice, a)
-		s.addLockout(b, byBucket[b.ID])
+		s.addLockoutProblem(b, byBucket[b.ID])
 	}
 }
 
-// addLockout adds a problem if idle holders leave no connection for other clients, even if none is waiting now.
-func (s *summary) addLockout(b Bucket, rows []status.Row) {
+// addLockoutProblem adds a problem if idle holders leave no connection for other clients, even if none is waiting now.
+func (s *summary) addLockoutProblem(b Bucket, rows []status.Row) {
 	var withheld int64
 	for _, r := range rows {
 		withheld += r.Int("withheld")

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/internal/outcomes"
 )
 
-// failing is the status of a bucket whose requests fail, although SHOW BUCKETS reports ok.
-const failing = "failing"
+// statusFailing is the status of a bucket whose requests fail, although SHOW BUCKETS reports ok.
+const statusFailing = "failing"
 
 // addFailingBuckets adds a problem for each bucket in which most requests fail. Its argument is the rows
 // of SHOW TIMEOUTS.
@@ -27,9 +27,9 @@ func (s *summary) addFailingBuckets(rows []status.Row) {
 			if status.OutcomesOf(r).Failed() == 0 {
 				continue
 			}
-			s.addProblem(r["node"], s.describeFailures(b, sumOutcomes(evidence)))
+			s.addProblem(r["node"], s.failureProblem(b, sumOutcomes(evidence)))
 			if b.isAvailable() {
-				b.addStatus(r["node"], failing)
+				b.addStatus(r["node"], statusFailing)
 			}
 		}
 	}
@@ -40,7 +40,7 @@ func (s *summary) addFailingBuckets(rows []status.Row) {
 func IsUnknownCommand(text string) bool { return strings.Contains(text, "unknown command") }
 
 // isAvailable reports whether SHOW BUCKETS reports ok on all nodes.
-func (b *Bucket) isAvailable() bool { return b.Status == ok || b.Status == failing }
+func (b *Bucket) isAvailable() bool { return b.Status == ok || b.Status == statusFailing }
 
 // failingRows returns all SHOW TIMEOUTS rows of a bucket if their sum counts as failing, or else the rows that do
 // so individually. A few clients may be spread over many nodes, and one node may have a network fault.
@@ -58,7 +58,7 @@ func sumOutcomes(rows []status.Row) (sum outcomes.Counts) {
 	return sum
 }
 
-func (s *summary) describeFailures(b *Bucket, c outcomes.Counts) Problem {
+func (s *summary) failureProblem(b *Bucket, c outcomes.Counts) Problem {
 	what := "timed out or were abandoned on the server"
 	remedy := "Check SQL Server for blocking and load, and the network to it. SHOW BACKENDS lists the running statements."
 	switch {
@@ -72,11 +72,11 @@ func (s *summary) describeFailures(b *Bucket, c outcomes.Counts) Problem {
 		remedy = ""
 	}
 	text := fmt.Sprintf("%d of %d recent requests %s", c.Failed(), c.Failed()+c.Completed, what)
-	return Problem{Kind: status.KindRequests, Bucket: b.ID, Text: text, Remedy: s.forAllNodes(remedy)}
+	return Problem{Kind: status.KindRequests, Bucket: b.ID, Text: text, Remedy: s.withFleetPrefix(remedy)}
 }
 
-// forAllNodes adapts a remedy to a fleet, in which the operator's console may be on another node.
-func (s *summary) forAllNodes(remedy string) string {
+// withFleetPrefix adapts a remedy to a fleet, in which the operator's console may be on another node.
+func (s *summary) withFleetPrefix(remedy string) string {
 	if len(s.nodes) > 1 {
 		return strings.ReplaceAll(remedy, "SHOW ", "FLEET SHOW ")
 	}

@@ -8,14 +8,14 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// isPrevious reports whether a row of SHOW HEALTH is that of a process that an upgrade has replaced.
-func isPrevious(health status.Row) bool { return health["previous_process"] != "" }
+// isPreviousProcess reports whether a row of SHOW HEALTH is that of a process that an upgrade has replaced.
+func isPreviousProcess(health status.Row) bool { return health["previous_process"] != "" }
 
 // addPreviousProcesses adds advice on the clients that upgrades have left in previous processes. Those clients are
 // not a problem, but it also adds any problems that such a process reports.
 func (s *summary) addPreviousProcesses(health []status.Row) {
 	for _, r := range health {
-		if !isPrevious(r) || r["status"] == string(status.Draining) {
+		if !isPreviousProcess(r) || r["status"] == string(status.Draining) {
 			continue
 		}
 		s.Advice = append(s.Advice, Advice{
@@ -26,9 +26,9 @@ func (s *summary) addPreviousProcesses(health []status.Row) {
 	}
 }
 
-// addRelays lists the older processes that relay TLS for each node. Several processes of a node may report the same
+// addRelayAdvice lists the older processes that relay TLS for each node. Several processes of a node may report the same
 // relay.
-func (s *summary) addRelays(health []status.Row) {
+func (s *summary) addRelayAdvice(health []status.Row) {
 	relays := map[string][]string{}
 	for _, r := range health {
 		if r["relays"] != "" {

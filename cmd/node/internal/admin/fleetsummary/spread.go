@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// Clients are spread unevenly if the busiest node has at least unevenClients, and more than unevenFactor
+// Clients are spread unevenly if the busiest node has at least minUnevenClients, and more than unevenFactor
 // times as many as another node.
 const (
-	unevenClients = 50
-	unevenFactor  = 4
+	minUnevenClients = 50
+	unevenFactor     = 4
 )
 
 // addUnevenSpread advises on very different numbers of clients, as after a rolling restart.
@@ -22,7 +22,7 @@ func (s *summary) addUnevenSpread() {
 	byClients := func(x, y Node) int { return cmp.Compare(x.Clients, y.Clients) }
 	most := slices.MaxFunc(serving, byClients)
 	least := slices.MinFunc(serving, byClients)
-	if most.Clients < unevenClients || most.Clients <= unevenFactor*least.Clients {
+	if most.Clients < minUnevenClients || most.Clients <= unevenFactor*least.Clients {
 		return
 	}
 	s.Advice = append(s.Advice, Advice{

@@ -33,7 +33,7 @@ func Summarize(a Responses, now time.Time) Snapshot {
 	}
 	s.addNodes(a)
 	s.addPreviousProcesses(a.Health)
-	s.addRelays(a.Health)
+	s.addRelayAdvice(a.Health)
 	s.addFailedNodes(a.Health)
 	s.addBuckets(s.extractNodeErrors(a.Buckets), a.Asked)
 	s.addPauses(s.extractNodeErrors(a.Pauses))
@@ -42,7 +42,7 @@ func Summarize(a Responses, now time.Time) Snapshot {
 	s.addAdvice(a.Pooling, status.Diagnosis.IsSymptom)
 	s.addHolders(a.Backends)
 	s.addAdvice(a.Pooling, status.Diagnosis.IsIndependent) // after addHolders, because a blocker does not explain this advice
-	s.addIdleHolders(a.Pooling)
+	s.addIdleHolderAdvice(a.Pooling)
 	s.addUnshared(a.Pooling)
 	s.addErrors(a.Errors)
 	s.addKeyShortages(a.Buckets)
@@ -138,12 +138,12 @@ func (s *summary) addNodes(a Responses) {
 	}
 	newest := map[string]status.Row{}
 	for _, r := range a.Health { // older versions return only a node_error
-		if was := newest[r["node"]]; r[status.NodeError] == "" && !isPrevious(r) && (was == nil || r.Int("uptime_s") < was.Int("uptime_s")) {
+		if was := newest[r["node"]]; r[status.NodeError] == "" && !isPreviousProcess(r) && (was == nil || r.Int("uptime_s") < was.Int("uptime_s")) {
 			newest[r["node"]] = r
 		}
 	}
 	for _, r := range a.Health { // a previous process does not report the start of its node's drain
-		if isPrevious(r) && newest[r["node"]]["status"] == string(status.Draining) {
+		if isPreviousProcess(r) && newest[r["node"]]["status"] == string(status.Draining) {
 			draining[r["node"]] = true
 		}
 	}
@@ -202,7 +202,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 		b.Waiting += r.Int("waiting")
 		b.ExtendedWaits += r.Int("extended_waits")
 		b.Clients += r.Int("clients")
-		b.addPooling(r["pooling"])
+		b.mergePoolingMode(r["pooling"])
 		n.InUse, n.Waiting = n.InUse+r.Int("in_use"), n.Waiting+r.Int("waiting")
 		n.Open, n.Slots = n.Open+r.Int("open"), n.Slots+r.Int("held")
 		b.OldestWaitMS = max(b.OldestWaitMS, r.Int("oldest_wait_ms"))
@@ -278,8 +278,8 @@ func (b *Bucket) addStatus(node, state string) {
 	}
 }
 
-// addPooling records a node's mode for b. It is "" if the node is too old to report one.
-func (b *Bucket) addPooling(mode string) {
+// mergePoolingMode records a node's mode for b. It is "" if the node is too old to report one.
+func (b *Bucket) mergePoolingMode(mode string) {
 	b.Pooling = cmp.Or(b.Pooling, mode)
 	if mode != "" && mode != b.Pooling {
 		b.Pooling = "mixed"

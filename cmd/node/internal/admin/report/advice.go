@@ -42,8 +42,8 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 // addition to b.Needed. It counts the extra round trips for client requests, and the routine checks of
 // stored code.
 func (b *Bucket) overhead(s settings) int {
-	checks := float64(min(s.codeChecks, b.Pools.Databases)) * b.Overhead.RoundTrip.Seconds() // each database is checked at most once a second
-	requests := min(math.Ceil(b.Overhead.Connections(s.sharesDatabases)), float64(max(b.PeakConnections-b.Needed, 0)))
+	checks := float64(min(s.codeChecksPerSecond, b.Pools.Databases)) * b.Overhead.RoundTrip.Seconds() // each database is checked at most once a second
+	requests := min(math.Ceil(b.Overhead.Connections(s.willShareDatabases)), float64(max(b.PeakConnections-b.Needed, 0)))
 	return int(requests + math.Round(checks))
 }
 
@@ -77,7 +77,7 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 	b.addNoteIf(b.Unobserved > 1 && b.isObserved(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
 	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
 	b.addNoteIf(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The need is %d if they leave no session state and Sluice can read them, and %d otherwise.", b.Needed, b.NeededAtMost)
-	b.addNoteIf(b.HasLogin && b.has(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
+	b.addNoteIf(b.HasLogin && b.hasFinding(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
 	b.addNoteIf(b.Status == Ready && b.Pools.Connections > b.RecommendedConnections,
 		"A connection serves only one login and database. With fewer than %d connections, Sluice may have to reconnect when clients of different logins or databases take turns.", b.Pools.Connections)
 }
@@ -101,7 +101,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 		return
 	}
 	keys := m.Keys
-	if s.nowSharesDatabases {
+	if s.sharesDatabasesNow {
 		keys = m.SharedKeys
 	}
 	limit := b.clampWithReserve(withHeadroom(m.Peak)+max(keys-1, 0), s)

@@ -32,7 +32,7 @@ func (b *Bucket) mergeCallers(callers []Caller) {
 // addIdentityNotes names the applications and modules that depend on a server session's @@SPID, login time or login
 // properties.
 func (b *Bucket) addIdentityNotes() {
-	locking, fetching := b.appsWith(statement.SPID.String()), b.appsWith(readiness.ReasonSPIDReturned)
+	locking, fetching := b.formatAppsWith(statement.SPID.String()), b.formatAppsWith(readiness.ReasonSPIDReturned)
 	b.addNoteIf(locking != "", "These applications are pinned because they use their @@SPID or login time: %s. "+
 		"Programs with lock tables keyed by @@SPID or the login time cannot share connections. Allow one server connection for each of their connections.", locking)
 	b.addNoteIf(fetching != "", "These applications fetch @@SPID: %s. The number changes between requests, which is harmless if they only display or log it. "+
@@ -43,8 +43,8 @@ func (b *Bucket) addIdentityNotes() {
 	}
 }
 
-// appsWith lists the applications that have a finding with the given reason.
-func (b *Bucket) appsWith(reason string) string {
+// formatAppsWith lists the applications that have a finding with the given reason.
+func (b *Bucket) formatAppsWith(reason string) string {
 	var names []string
 	for _, a := range b.Apps {
 		if slices.ContainsFunc(a.Findings, func(f readiness.Finding) bool { return f.Reason == reason }) {

@@ -17,8 +17,8 @@ type LoginCost struct {
 	Connections float64 `json:"connections"`
 }
 
-// matters reports whether the logins deserve a note.
-func (c LoginCost) matters() bool { return c.Share >= 0.05 || c.Connections >= 1 }
+// isSignificant reports whether the logins deserve a note.
+func (c LoginCost) isSignificant() bool { return c.Share >= 0.05 || c.Connections >= 1 }
 
 func (c LoginCost) describe() string {
 	if c.Millis == 0 {
@@ -27,38 +27,38 @@ func (c LoginCost) describe() string {
 	return fmt.Sprintf("Each takes %.0f ms, so logins occupy %.1f connections, and up to as many of the server's CPU cores.", c.Millis, c.Connections)
 }
 
-const loginAlternatives = "map tenants to a common login (auth.mode: mapped), which changes their permissions. See docs/sizing.md."
+const mappedLoginAdvice = "map tenants to a common login (auth.mode: mapped), which changes their permissions. See docs/sizing.md."
 
 func (b *Bucket) loginCost(perSecond, share float64) LoginCost {
 	seconds := b.LoginTime.Mean()
 	return LoginCost{PerSecond: perSecond, Share: share, Millis: 1000 * seconds, Connections: perSecond * seconds}
 }
 
-// addLogins sets ServerLogins, and adds a note if the logins are costly.
-func (b *Bucket) addLogins(s settings) {
+// addLoginCost sets ServerLogins, and adds a note if the logins are costly.
+func (b *Bucket) addLoginCost(s settings) {
 	switch m := b.Measured; {
 	case b.Status == Measured:
 		b.ServerLogins = b.loginCost(m.LoginRate, min(float64(m.Logins)/float64(m.Requests), 1))
-		b.addNoteIf(b.ServerLogins.matters() && m.Logins > int64(b.MaxConnections), // more than it takes to fill the pool
+		b.addNoteIf(b.ServerLogins.isSignificant() && m.Logins > int64(b.MaxConnections), // more than it takes to fill the pool
 			"Sluice made %.1f server logins per second on average. %s To avoid them, allow each node a connection for each active login and database, or %s",
-			m.LoginRate, b.ServerLogins.describe(), loginAlternatives)
+			m.LoginRate, b.ServerLogins.describe(), mappedLoginAdvice)
 	case b.Status != Ready:
 	case len(b.Reuse.ByLogin) == 0: // older nodes do not record the reuse of pool keys
 		b.addNoteIf(b.Pools.Logins > b.RecommendedConnections,
 			"Clients use %d logins, so most requests would need a new server login. Consider auth.mode: mapped.", b.Pools.Logins)
 	default:
-		b.forecastLogins(s)
+		b.raiseLimitForLogins(s)
 	}
 }
 
-// forecastLogins raises the recommended limit until it also covers the connections that are busy logging in.
-func (b *Bucket) forecastLogins(s settings) {
+// raiseLimitForLogins raises the recommended limit until it also covers the connections that are busy logging in.
+func (b *Bucket) raiseLimitForLogins(s settings) {
 	distances, keys := b.Reuse.ByDatabase, b.Pools.Databases
-	if s.sharesDatabases {
+	if s.willShareDatabases {
 		distances = b.Reuse.ByLogin
 		keys = b.Pools.Logins
 	}
-	nodes := max(b.observers, 1)
+	nodes := max(b.observingNodes, 1)
 	unshared := b.PeakPinned + b.Reserve
 	if b.isObserved() {
 		unshared += b.Unobserved
@@ -74,11 +74,11 @@ func (b *Bucket) forecastLogins(s settings) {
 	b.setReady(limit)
 	c := costAt(limit)
 	b.ServerLogins = c
-	if !c.matters() {
+	if !c.isSignificant() {
 		return
 	}
 	b.Summary += fmt.Sprintf(", at %.1f server logins per second", c.PerSecond)
 	b.addNoteIf(true, "With max_connections %d, %.0f%% of transactions would wait for a server login: %.1f per second in the busiest minute. %s "+
 		"To avoid them, keep a connection for each login and database (at least %d), or %s",
-		limit, 100*c.Share, c.PerSecond, c.describe(), min(nodes*keys+unshared, max(b.PeakConnections, keys)), loginAlternatives)
+		limit, 100*c.Share, c.PerSecond, c.describe(), min(nodes*keys+unshared, max(b.PeakConnections, keys)), mappedLoginAdvice)
 }

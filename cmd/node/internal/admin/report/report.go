@@ -39,11 +39,11 @@ type Part struct {
 
 // settings holds the report inputs that apply to all buckets.
 type settings struct {
-	nowSharesDatabases bool // true only if set on every node
-	sharesDatabases    bool // pool.share_databases after the report's steps have been followed
-	nodes              int  // nodes that have responded
-	codeChecks         int  // stored code checks per second and bucket
-	partial            bool // some nodes are not included
+	sharesDatabasesNow  bool // true only if set on every node
+	willShareDatabases  bool // pool.share_databases after the report's steps have been followed
+	nodes               int  // nodes that have responded
+	codeChecksPerSecond int  // stored code checks per second and bucket
+	partial             bool // some nodes are not included
 }
 
 // Observation holds a bucket's settings and its observed usage.
@@ -110,8 +110,8 @@ type Bucket struct {
 	RecommendedConnections int       `json:"recommended_max_connections,omitempty"`
 	ServerLogins           LoginCost `json:"server_logins,omitzero"`
 
-	observers  int  // the nodes that have observed clients
-	unmeasured bool // at least one node has no measurement for the bucket
+	observingNodes int  // the nodes that have observed clients
+	unmeasured     bool // at least one node has no measurement for the bucket
 }
 
 // Status is the conclusion for a bucket.
@@ -130,7 +130,7 @@ const (
 // Build merges the nodes' parts into a report.
 func Build(parts []Part, now time.Time) Report {
 	r := Report{Time: now, Nodes: []string{}, Buckets: []Bucket{}}
-	index, s := map[string]int{}, settings{nowSharesDatabases: true}
+	index, s := map[string]int{}, settings{sharesDatabasesNow: true}
 	for _, p := range parts {
 		s.partial = s.partial || p.OmitsFleet || p.Error != ""
 		if p.Error != "" {
@@ -144,8 +144,8 @@ func Build(parts []Part, now time.Time) Report {
 		} else if p.Version < 3 && slices.ContainsFunc(p.Buckets, func(o Observation) bool { return o.Clients > 0 }) {
 			r.Notes = append(r.Notes, fmt.Sprintf("%s has an older version, which misses some pins and server logins, and counts a connection for every read-only transaction.", p.Node))
 		}
-		s.nowSharesDatabases = s.nowSharesDatabases && p.SharesDatabases
-		s.codeChecks = max(s.codeChecks, p.CodeChecks)
+		s.sharesDatabasesNow = s.sharesDatabasesNow && p.SharesDatabases
+		s.codeChecksPerSecond = max(s.codeChecksPerSecond, p.CodeChecks)
 		for _, o := range p.Buckets {
 			if i, ok := index[o.ID]; ok {
 				r.Buckets[i].merge(o)
@@ -155,19 +155,19 @@ func Build(parts []Part, now time.Time) Report {
 			b := &r.Buckets[index[o.ID]]
 			b.unmeasured = b.unmeasured || o.Measured.Since.IsZero()
 			if o.Clients > 0 {
-				b.observers++
+				b.observingNodes++
 			}
 		}
 	}
 	s.nodes = len(r.Nodes)
-	s.sharesDatabases = s.nowSharesDatabases
+	s.willShareDatabases = s.sharesDatabasesNow
 	r.conclude(s)
-	if !s.sharesDatabases && slices.ContainsFunc(r.Buckets, func(b Bucket) bool { return b.needsSharing() }) {
-		s.sharesDatabases = true // sharing adds round trips in every bucket, so recompute the recommendations
+	if !s.willShareDatabases && slices.ContainsFunc(r.Buckets, func(b Bucket) bool { return b.needsSharing() }) {
+		s.willShareDatabases = true // sharing adds round trips in every bucket, so recompute the recommendations
 		r.conclude(s)
 	}
 	for i := range r.Buckets {
-		r.Buckets[i].addLogins(s)
+		r.Buckets[i].addLoginCost(s)
 	}
 	slices.SortFunc(r.Buckets, func(a, b Bucket) int { return cmp.Compare(a.ID, b.ID) })
 	r.addNotes()

@@ -26,7 +26,7 @@ func (r *Report) recommend(s settings) {
 		switch id := strconv.QuoteToASCII(b.ID); {
 		case b.Status == Ready:
 			fmt.Fprintf(&modes, "  - id: %s\n    pooling: transaction\n", id)
-			if b.has(readiness.ReasonUnread) && !b.HasLogin {
+			if b.hasFinding(readiness.ReasonUnread) && !b.HasLogin {
 				modes.WriteString("    # Also set username and password_file to a login with VIEW DEFINITION.\n")
 			}
 			if b.ObservedRoutes {
@@ -38,7 +38,7 @@ func (r *Report) recommend(s settings) {
 			fmt.Fprintf(&limits, "  - id: %s\n    max_connections: %d\n", id, b.RecommendedConnections)
 		}
 	}
-	if s.sharesDatabases && !s.nowSharesDatabases {
+	if s.willShareDatabases && !s.sharesDatabasesNow {
 		pool.WriteString("  share_databases: true # more databases than connections\n")
 	}
 
@@ -72,4 +72,4 @@ func section(key, lines string) string {
 	return key + ":\n" + lines
 }
 
-func (b *Bucket) has(reason string) bool { return b.appsWith(reason) != "" }
+func (b *Bucket) hasFinding(reason string) bool { return b.formatAppsWith(reason) != "" }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// clientCounts caches the number of clients of each bucket. The longer the count took, the longer it is cached.
-type clientCounts struct {
+// cachedClientCounts caches the number of clients of each bucket. The longer the count took, the longer it is cached.
+type cachedClientCounts struct {
 	mu       sync.Mutex
 	byBucket map[string]int
 	expires  time.Time

@@ -26,7 +26,7 @@ const (
 // load describes the clients that hold or await a bucket's connections.
 type load struct {
 	stall        stall
-	idle         IdleHolders
+	idleHolders  IdleHolders
 	byTenant     map[tenantstats.Tenant]demand
 	inUse        int // connections that clients hold
 	idleSessions int // those of inUse that transaction pooling might free
@@ -147,14 +147,14 @@ func (l *load) diagnose(c circumstances) (all []cause) {
 	hasBlocker := len(all) > 0 && l.stall.holders+l.stall.readers > 0
 	add(l.explainIdleHolders(c))
 	if c.oldestWait >= noisyWait && 2*l.idleSessions > l.inUse {
-		add(idleSessions.with("%d of %d connections belong to idle clients in session pooling", l.idleSessions, l.inUse),
+		add(idleSessions.newFinding("%d of %d connections belong to idle clients in session pooling", l.idleSessions, l.inUse),
 			"Shrink the applications' pools, raise max_connections, or use transaction pooling. SHOW POOLING has the next step for that.")
 	}
 	switch {
 	case hasBlocker:
 	case l.stall.readers > 0 && l.total().slow < minSlowRequests: // a client that does not read prolongs its own request
 	case len(all) > 0 || l.stall.readers > 0: // idle or non-reading clients explain a queue, but not a slow server
-		add(l.slowResponses(c.completed))
+		add(l.explainSlowResponses(c.completed))
 	default:
 		add(l.explainDemand(c))
 	}
@@ -163,12 +163,12 @@ func (l *load) diagnose(c circumstances) (all []cause) {
 
 // explainDemand returns why running requests delay a bucket, and the remedy, or zero values.
 func (l *load) explainDemand(c circumstances) (why finding, help string) {
-	slow, slowHelp := l.slowResponses(c.completed)
+	slow, slowHelp := l.explainSlowResponses(c.completed)
 	if slow.name != "" && c.completed[0].all == 0 { // no request completes, so a tenant counts as noisy only if another tenant has requests too
 		c.tenants = nil
 	}
 	if c.oldestWait >= noisyWait {
-		why, help = l.noisyTenant(c)
+		why, help = l.explainNoisyTenant(c)
 	}
 	switch {
 	case why.name == "":
@@ -190,7 +190,7 @@ func withOverload(why finding, help string) (finding, string) {
 		why.text += "; " + symptom
 		return why, help
 	}
-	return overloaded.with(symptom), "SHOW STATEMENTS lists what uses the connections. Reduce that load, or raise max_connections if SQL Server has spare capacity."
+	return overloaded.newFinding(symptom), "SHOW STATEMENTS lists what uses the connections. Reduce that load, or raise max_connections if SQL Server has spare capacity."
 }
 
 // tenantAttribute is a value of fairness.tenant that can tell clients apart here.
@@ -227,7 +227,7 @@ func (l *load) dominant(a tenantAttribute, known []tenantstats.Tenant) (name str
 	return name, its, shared && its.running+its.queued > 2 && 2*its.running >= max(all.running+l.stall.holders, 1) && its.slow == all.slow
 }
 
-func (l *load) noisyTenant(c circumstances) (why finding, help string) {
+func (l *load) explainNoisyTenant(c circumstances) (why finding, help string) {
 	attributes := tenantAttributes
 	if c.fairness != configs.TenantOff { // the operator has already defined what a tenant is
 		attributes = slices.DeleteFunc(slices.Clone(attributes), func(a tenantAttribute) bool { return a.name != c.fairness })
@@ -238,7 +238,7 @@ func (l *load) noisyTenant(c circumstances) (why finding, help string) {
 			continue
 		}
 		all := l.total()
-		why = noisyTenant.with("%s %q has %d of the %d running and queued requests", a.name, name, its.running+its.queued, all.running+all.queued)
+		why = noisyTenant.newFinding("%s %q has %d of the %d running and queued requests", a.name, name, its.running+its.queued, all.running+all.queued)
 		if c.fairness == configs.TenantOff {
 			return why, fmt.Sprintf("Enable fair queuing with fairness.tenant: %s. To keep connections free for others, also set fairness.max_connections.", a.name)
 		}
@@ -247,13 +247,13 @@ func (l *load) noisyTenant(c circumstances) (why finding, help string) {
 	return finding{}, ""
 }
 
-// slowResponses reports a bucket in which most requests of a recent period were slow. It counts
+// explainSlowResponses reports a bucket in which most requests of a recent period were slow. It counts
 // requests instead of averaging their times, so that a few long reports do not qualify.
-func (l *load) slowResponses(completed []requestCounts) (why finding, help string) {
+func (l *load) explainSlowResponses(completed []requestCounts) (why finding, help string) {
 	running := uint64(l.total().slow)
 	for _, c := range completed {
 		if slow, all := c.slow+running, c.all+running; slow >= minSlowRequests && 2*slow > all {
-			return slowResponses.with("%d of %d recent requests took %v or more on the server", slow, all, workload.SlowRequest),
+			return slowResponses.newFinding("%d of %d recent requests took %v or more on the server", slow, all, workload.SlowRequest),
 				"Check SQL Server for load and blocking before you raise max_connections. SHOW STATEMENTS lists the slow statements."
 		}
 	}

@@ -16,17 +16,17 @@ type Diagnosis string
 
 // The diagnoses of SHOW POOLING.
 const (
-	unreadResult      Diagnosis = "unread_result"
-	pinnedClient      Diagnosis = "pinned"
-	idleInTransaction Diagnosis = "idle_in_transaction"
-	stalledPool       Diagnosis = "stalled"
-	poolDeadlock      Diagnosis = "pool_deadlock"
-	noisyTenant       Diagnosis = "noisy_tenant"
-	slowResponses     Diagnosis = "slow_responses"
-	overloaded        Diagnosis = "overloaded"
-	idleSessions      Diagnosis = "idle_sessions"
-	loginRejected     Diagnosis = "bucket_login_rejected"
-	loginDenied       Diagnosis = "bucket_login_denied"
+	unreadResult        Diagnosis = "unread_result"
+	pinnedClient        Diagnosis = "pinned"
+	idleInTransaction   Diagnosis = "idle_in_transaction"
+	stalledPool         Diagnosis = "stalled"
+	poolDeadlock        Diagnosis = "pool_deadlock"
+	noisyTenant         Diagnosis = "noisy_tenant"
+	slowResponses       Diagnosis = "slow_responses"
+	overloaded          Diagnosis = "overloaded"
+	idleSessions        Diagnosis = "idle_sessions"
+	bucketLoginRejected Diagnosis = "bucket_login_rejected"
+	bucketLoginDenied   Diagnosis = "bucket_login_denied"
 
 	idleHolders        Diagnosis = "idle_holders"
 	inspectionInactive Diagnosis = "inspection_inactive"
@@ -52,17 +52,17 @@ const (
 
 // headings has the start of the column "why" in SHOW POOLING. Nodes before 0.10.0 match on these texts.
 var headings = map[Diagnosis]string{
-	unreadResult:      "waiting for the client to read its result",
-	pinnedClient:      "pinned: ",
-	idleInTransaction: "idle in a transaction",
-	stalledPool:       "stalled: ",
-	poolDeadlock:      "possible pool deadlock: ",
-	noisyTenant:       "noisy tenant: ",
-	slowResponses:     "slow responses: ",
-	overloaded:        "overloaded: ",
-	idleSessions:      "idle sessions: ",
-	loginRejected:     "bucket login rejected: ",
-	loginDenied:       "bucket login denied: ",
+	unreadResult:        "waiting for the client to read its result",
+	pinnedClient:        "pinned: ",
+	idleInTransaction:   "idle in a transaction",
+	stalledPool:         "stalled: ",
+	poolDeadlock:        "possible pool deadlock: ",
+	noisyTenant:         "noisy tenant: ",
+	slowResponses:       "slow responses: ",
+	overloaded:          "overloaded: ",
+	idleSessions:        "idle sessions: ",
+	bucketLoginRejected: "bucket login rejected: ",
+	bucketLoginDenied:   "bucket login denied: ",
 
 	idleHolders:        "idle holders: ",
 	inspectionInactive: "inspection is inactive: ",
@@ -87,7 +87,7 @@ func (d Diagnosis) Remedy() string { return remedies[d] }
 
 // IsIndependent reports whether d is advice that applies with or without a blocker.
 func (d Diagnosis) IsIndependent() bool {
-	return d == idleSessions || d == loginRejected || d == loginDenied || d == inspectionInactive || d == unconverted || d == limitLowered
+	return d == idleSessions || d == bucketLoginRejected || d == bucketLoginDenied || d == inspectionInactive || d == unconverted || d == limitLowered
 }
 
 // IsIdleHolders reports whether d is one node's summary of its IdleHolders.
@@ -99,8 +99,8 @@ func (d Diagnosis) IsOverload() bool { return d == overloaded }
 // IsSymptom reports whether d is advice on a slow bucket that a blocker would also explain.
 func (d Diagnosis) IsSymptom() bool { return d == noisyTenant || d == slowResponses || d == overloaded }
 
-// concernsBucket reports whether d explains a delay of the whole bucket.
-func (d Diagnosis) concernsBucket() bool {
+// isBucketWide reports whether d explains a delay of the whole bucket.
+func (d Diagnosis) isBucketWide() bool {
 	return d.IsSymptom() || d.IsIndependent() || d == stalledPool || d == poolDeadlock || d == idleHolders
 }
 
@@ -121,8 +121,8 @@ type finding struct {
 	text string
 }
 
-// with returns a finding whose text is d's heading, followed by details.
-func (d Diagnosis) with(format string, values ...any) finding {
+// newFinding returns a finding whose text is d's heading, followed by details.
+func (d Diagnosis) newFinding(format string, values ...any) finding {
 	return finding{d, headings[d] + fmt.Sprintf(format, values...)}
 }
 

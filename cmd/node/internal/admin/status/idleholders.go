@@ -19,7 +19,7 @@ import (
 // holderGroup counts the idle holders of one row of SHOW POOLING.
 type holderGroup struct {
 	count      int64
-	statements map[string]int64 // idle holders, by the result of holdCause
+	statements map[string]int64 // idle holders, by the result of holdingStatement
 	help       string
 }
 
@@ -34,8 +34,8 @@ func (g *holderGroup) add(n int64, statement string) {
 	g.statements[statement] += n
 }
 
-// statement returns the statement because of which most of the group keep their connections, or "".
-func (g *holderGroup) statement() string {
+// commonestStatement returns the statement because of which most of the group keep their connections, or "".
+func (g *holderGroup) commonestStatement() string {
 	return commonest(g.statements, func(n int64) int64 { return n })
 }
 
@@ -50,8 +50,8 @@ func commonest[V any](all map[string]V, count func(V) int64) (key string) {
 	return key
 }
 
-// holdCause returns the statement, without literals, because of which a client keeps its connection.
-func holdCause(d *session.Doing) string {
+// holdingStatement returns the statement, without literals, because of which a client keeps its connection.
+func holdingStatement(d *session.Doing) string {
 	switch {
 	case d.Idle && len(d.Pins) > 0:
 		return cmp.Or(d.Pins[0].Statement, d.Pins[0].Name)
@@ -63,9 +63,9 @@ func holdCause(d *session.Doing) string {
 	return ""
 }
 
-// withholds reports whether a client keeps its connection however long others wait. The other idle holders usually
+// holdsDespiteWaiters reports whether a client keeps its connection however long others wait. The other idle holders usually
 // release theirs when requests wait.
-func withholds(d *session.Doing) bool {
+func holdsDespiteWaiters(d *session.Doing) bool {
 	switch {
 	case d.IdleHold == "", !d.Idle: // Sluice frees the connection of an unread result by buffering it
 		return false
@@ -116,8 +116,8 @@ func (h *IdleHolders) HaveHalfOf(limit int64) bool {
 func (h *IdleHolders) Describe(pool int64) (text, help string) {
 	why := commonest(h.byReason, func(g *holderGroup) int64 { return g.count })
 	g := h.byReason[why]
-	text = idleHolders.with("idle clients keep %d of %d connections. The most common reason, for %d of them: %s", h.total, pool, g.count, why).text
-	if s := g.statement(); s != "" {
+	text = idleHolders.newFinding("idle clients keep %d of %d connections. The most common reason, for %d of them: %s", h.total, pool, g.count, why).text
+	if s := g.commonestStatement(); s != "" {
 		text += fmt.Sprintf(". Example: %.200s", s)
 	}
 	usual := remedy.For(remedy.IdleInTransaction)
@@ -131,13 +131,13 @@ func (h *IdleHolders) Describe(pool int64) (text, help string) {
 func (l *load) explainIdleHolders(c circumstances) (why finding, help string) {
 	pool := c.limit
 	switch {
-	case l.idle.HaveHalfOf(c.limit):
-	case c.oldestWait >= noisyWait && 2*l.idle.total > int64(l.inUse):
+	case l.idleHolders.HaveHalfOf(c.limit):
+	case c.oldestWait >= noisyWait && 2*l.idleHolders.total > int64(l.inUse):
 		pool = int64(l.inUse)
 	default:
 		return finding{}, ""
 	}
-	text, help := l.idle.Describe(pool)
+	text, help := l.idleHolders.Describe(pool)
 	return finding{idleHolders, text}, help
 }
 
@@ -165,7 +165,7 @@ func explainInspection(s inspect.Status, h BucketHealth) (why finding, help stri
 	if s.Mode != inspect.Inactive {
 		return finding{}, ""
 	}
-	why = inspectionInactive.with("%.500s", s.Detail)
+	why = inspectionInactive.newFinding("%.500s", s.Detail)
 	if s.Reason == inspect.OneSlot && h.Waiting == 0 && h.Limit > 1 {
 		return finding{text: why.text}, "The node asks the fleet for another slot when requests wait."
 	}

@@ -26,7 +26,7 @@ func TestIdleHoldersAreNoOverload(t *testing.T) {
 		"a few":                 {4, 50, queue, "overloaded"},
 	} {
 		l := load{inUse: tc.inUse}
-		l.idle.add("pinned: cursor", "Close it.", int64(tc.holders), "")
+		l.idleHolders.add("pinned: cursor", "Close it.", int64(tc.holders), "")
 		got := l.diagnose(tc.in)
 		if len(got) != min(len(tc.want), 1) || len(got) > 0 && !strings.HasPrefix(got[0].why.text, tc.want) {
 			t.Errorf("%s: %q", name, got)
@@ -67,11 +67,11 @@ func TestOneSlotIsAdviceOnlyIfItMatters(t *testing.T) {
 
 func TestHoldersThatGiveWayWithholdNothing(t *testing.T) {
 	for o, want := range map[readonly.Obstacle]bool{readonly.Writes: true, readonly.Nested: true, readonly.UnrestorableValue: false, readonly.CodeNotYetRead: false} {
-		if got := withholds(&session.Doing{Idle: true, IdleHold: "transaction", Obstacle: o}); got != want {
+		if got := holdsDespiteWaiters(&session.Doing{Idle: true, IdleHold: "transaction", Obstacle: o}); got != want {
 			t.Errorf("%s: %v", o, got)
 		}
 	}
-	if withholds(&session.Doing{IdleHold: "unread_result"}) {
+	if holdsDespiteWaiters(&session.Doing{IdleHold: "unread_result"}) {
 		t.Error("an unread result withholds its connection")
 	}
 }

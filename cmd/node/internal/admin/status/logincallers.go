@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// callerRows returns SHOW POOLING rows for the modules that keep clients of different hosts, applications or
+// loginCallerRows returns SHOW POOLING rows for the modules that keep clients of different hosts, applications or
 // processes from sharing connections.
-func callerRows(callers []storedcode.LoginCaller, c *configs.Config) (rows []codeRow) {
+func loginCallerRows(callers []storedcode.LoginCaller, c *configs.Config) (rows []codeRow) {
 	omitted := 0
 	for _, caller := range callers {
 		setting, detects := matchSetting(caller.Value, c)
@@ -19,7 +19,7 @@ func callerRows(callers []storedcode.LoginCaller, c *configs.Config) (rows []cod
 		case len(rows) == maxProblemRows:
 			omitted++
 		default:
-			rows = append(rows, codeRow{why: describeCaller(caller), help: "remove the call if it is unused, or set " + setting + " to false if the value may be wrong"})
+			rows = append(rows, codeRow{why: describeLoginCaller(caller), help: "remove the call if it is unused, or set " + setting + " to false if the value may be wrong"})
 		}
 	}
 	if omitted > 0 {
@@ -44,7 +44,7 @@ func matchSetting(value statement.LoginValues, c *configs.Config) (key string, d
 	return "pool.match_host_name", c.DetectsHostName() || value == statement.LoginProcessID && c.Pool.MatchHostName
 }
 
-func describeCaller(c storedcode.LoginCaller) string {
+func describeLoginCaller(c storedcode.LoginCaller) string {
 	module := "a module"
 	if c.Module != "" {
 		module = fmt.Sprintf("%q", c.Module)

@@ -19,7 +19,7 @@ type Mismatch struct {
 func (m Mismatch) causes() (all []cause) {
 	if m.Exceeded {
 		all = append(all, cause{
-			limitLowered.with("connected clients hold %d connections, but max_connections is now %d, so other clients get none", m.Held, m.Limit),
+			limitLowered.newFinding("connected clients hold %d connections, but max_connections is now %d, so other clients get none", m.Held, m.Limit),
 			"Restore max_connections and reload. Lower it only after these applications have been restarted, or their pins have ended.",
 		})
 	}
@@ -34,17 +34,17 @@ func (m Mismatch) explainUnconverted() cause {
 	switch {
 	case m.Missing != "":
 		return cause{
-			unconverted.with("%s, because not all nodes have reported their clients (%s)", keep, m.Missing),
+			unconverted.newFinding("%s, because not all nodes have reported their clients (%s)", keep, m.Missing),
 			"They are converted once all nodes respond and run 0.12.0 or later, if they fit. Or restart the applications.",
 		}
 	case !m.Settled:
 		return cause{
-			unconverted.with("%s, because the nodes differ in routes, pooling, pins or max_connections", keep),
+			unconverted.newFinding("%s, because the nodes differ in routes, pooling, pins or max_connections", keep),
 			"Reload the same settings on all nodes. The clients are then converted, if they fit.",
 		}
 	}
 	return cause{
-		unconverted.with("%d %s, because converting them needs a max_connections of %d instead of %d", m.Affected, keep, m.Needed, m.Limit),
+		unconverted.newFinding("%d %s, because converting them needs a max_connections of %d instead of %d", m.Affected, keep, m.Needed, m.Limit),
 		"Raise max_connections, or restore the earlier settings, and reload. New clients can otherwise take every connection.",
 	}
 }

@@ -73,7 +73,7 @@ type Node struct {
 	overdue  cachedOverdue
 	history  history
 
-	clientCounts clientCounts
+	clientCounts cachedClientCounts
 }
 
 // Condition says if a node can serve clients.

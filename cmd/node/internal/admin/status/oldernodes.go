@@ -11,18 +11,18 @@ import (
 // Nodes before 0.10.0 send descriptions without a wait_type or diagnosis. This file derives those names from the
 // descriptions. Its patterns describe only those versions, so a new reason or diagnosis needs no pattern.
 
-// oldText maps the descriptions that begin with a pattern to their wait reason or diagnosis.
-type oldText[Name ~string] struct {
+// textPattern maps the descriptions that begin with a pattern to their wait reason or diagnosis.
+type textPattern[Name ~string] struct {
 	name  Name
 	start *regexp.Regexp
 }
 
-func oldPattern[Name ~string](name Name, start string) oldText[Name] {
-	return oldText[Name]{name, regexp.MustCompile("^" + start)}
+func oldPattern[Name ~string](name Name, start string) textPattern[Name] {
+	return textPattern[Name]{name, regexp.MustCompile("^" + start)}
 }
 
-// nameOf returns the name that a node has sent, or else that of the first pattern that matches its text.
-func nameOf[Name ~string](sent, text string, patterns []oldText[Name]) Name {
+// sentOrInferred returns the name that a node has sent, or else that of the first pattern that matches its text.
+func sentOrInferred[Name ~string](sent, text string, patterns []textPattern[Name]) Name {
 	if sent != "" {
 		return Name(sent)
 	}
@@ -35,15 +35,17 @@ func nameOf[Name ~string](sent, text string, patterns []oldText[Name]) Name {
 }
 
 // WaitReason returns the reason in a row of SHOW QUEUE.
-func WaitReason(r Row) wait.Reason { return nameOf(r["wait_type"], r["why"], oldWaits) }
+func WaitReason(r Row) wait.Reason { return sentOrInferred(r["wait_type"], r["why"], oldWaits) }
 
 // PoolingDiagnosis returns the diagnosis in a row of SHOW POOLING.
-func PoolingDiagnosis(r Row) Diagnosis { return nameOf(r["diagnosis"], r["why"], oldPooling) }
+func PoolingDiagnosis(r Row) Diagnosis { return sentOrInferred(r["diagnosis"], r["why"], oldPooling) }
 
 // ServerDiagnosis returns the diagnosis in a row of SHOW BUCKETS.
-func ServerDiagnosis(r Row) Diagnosis { return nameOf(r["diagnosis"], r["error"], oldServerErrors) }
+func ServerDiagnosis(r Row) Diagnosis {
+	return sentOrInferred(r["diagnosis"], r["error"], oldServerErrors)
+}
 
-var oldWaits = []oldText[wait.Reason]{
+var oldWaits = []textPattern[wait.Reason]{
 	oldPattern(wait.CPU, `this node is short of CPU`),
 	oldPattern(wait.Lookup, `a lookup of stored code`),
 	oldPattern(wait.BucketPaused, `the bucket is paused`),
@@ -69,7 +71,7 @@ var oldWaits = []oldText[wait.Reason]{
 	oldPattern(wait.ServerLogin, `a login to the server is in progress`),
 }
 
-var oldPooling = []oldText[Diagnosis]{
+var oldPooling = []textPattern[Diagnosis]{
 	oldPattern(unreadResult, `waiting for the client to read its result`),
 	oldPattern(pinnedClient, `pinned: `),
 	oldPattern(idleInTransaction, `idle in a transaction`),
@@ -79,18 +81,18 @@ var oldPooling = []oldText[Diagnosis]{
 	oldPattern(slowResponses, `slow responses: `),
 	oldPattern(overloaded, `overloaded: `),
 	oldPattern(idleSessions, `idle sessions: `),
-	oldPattern(loginRejected, `bucket login rejected: `),
+	oldPattern(bucketLoginRejected, `bucket login rejected: `),
 }
 
-var oldServerErrors = []oldText[Diagnosis]{
+var oldServerErrors = []textPattern[Diagnosis]{
 	oldPattern(noEncryption, `.*encryption that backend_tls requires`),
 	oldPattern(slowLogins, `login to .*connection_timeout reached`),
 	oldPattern(cannotConnect, `connect to `),
 }
 
-// nameProblems gives a node's first problem the diagnosis that the node has sent, and derives missing diagnoses and
+// classifyProblems gives a node's first problem the diagnosis that the node has sent, and derives missing diagnoses and
 // kinds from the descriptions.
-func nameProblems(all []Problem, sent Diagnosis) []Problem {
+func classifyProblems(all []Problem, sent Diagnosis) []Problem {
 	var ledger fleet.Health
 	for _, p := range all {
 		if cause, found := strings.CutPrefix(p.Text, "ledger calls are failing"); found {

@@ -25,7 +25,7 @@ func TestRowsOfOlderNodesGetTheSameNames(t *testing.T) {
 		}
 	}
 	for _, old := range oldPooling {
-		if got := PoolingDiagnosis(Row{"why": old.name.with("details").text}); got != old.name {
+		if got := PoolingDiagnosis(Row{"why": old.name.newFinding("details").text}); got != old.name {
 			t.Errorf("%q, want %q", got, old.name)
 		}
 	}

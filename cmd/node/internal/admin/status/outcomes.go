@@ -20,7 +20,7 @@ type cachedOverdue struct {
 	byBucket map[string]int64
 }
 
-func (n *Node) overdueIn(bucket string) int64 {
+func (n *Node) overdueRequests(bucket string) int64 {
 	c := &n.overdue
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -31,13 +31,13 @@ func (n *Node) overdueIn(bucket string) int64 {
 	return c.byBucket[bucket]
 }
 
-// showOutcomes lists how each bucket's recent requests have ended.
-func showOutcomes(_ context.Context, n *Node, q Query) Table {
+// showTimeouts serves SHOW TIMEOUTS: how each bucket's recent requests have ended.
+func showTimeouts(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "period_s:i", "completed:i", "timed_out:i", "timed_out_in_queue:i", "unanswered:i", "failed_clients:i")
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		oldest := b.Gauges.Oldest.Load()
 		live := outcomes.Live{
-			Overdue:    n.overdueIn(b.ID),
+			Overdue:    n.overdueRequests(b.ID),
 			OthersWait: b.Gauges.Waiting.Load() > 0 && oldest != 0 && time.Since(time.Unix(0, oldest)) >= minHarmfulWait,
 		}
 		c, period := b.Sessions.Outcomes.Worst(time.Now(), live)

@@ -101,7 +101,7 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 func shortenPooling(t Table) Table {
 	var others, diagnoses [][]any
 	for _, r := range t.Rows {
-		if Diagnosis(Text(r[t.column("diagnosis")])).concernsBucket() {
+		if Diagnosis(Text(r[t.column("diagnosis")])).isBucketWide() {
 			diagnoses = append(diagnoses, r)
 		} else {
 			others = append(others, r)

@@ -44,21 +44,21 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 	return modes
 }
 
-// reason returns why a client has a connection, and the remedy.
-func reason(d session.Doing, mode configs.PoolingMode, inspection inspect.Status) (why finding, help string) {
+// explainBackendUse returns why a client has a connection, and the remedy.
+func explainBackendUse(d session.Doing, mode configs.PoolingMode, inspection inspect.Status) (why finding, help string) {
 	switch {
 	case !d.Idle && d.ClientWait > 0:
-		return unreadResult.with(""), "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
+		return unreadResult.newFinding(""), "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
 	case d.NotPooled != "":
 		return finding{text: "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " ")}, remedy.For(d.NotPooled)
 	case !d.Pool:
 		return finding{text: "session pooling: a client holds its connection until it disconnects"}, remedy.For(sessionReasons[mode])
 	case len(d.Pins) > 0:
-		return pinnedClient.with("%s", d.Pins[0].Reason), remedy.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
+		return pinnedClient.newFinding("%s", d.Pins[0].Reason), remedy.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
 	case d.Obstacle != readonly.None:
-		return idleInTransaction.with(": %s", d.Obstacle), transactionRemedy(d.Obstacle, inspection)
+		return idleInTransaction.newFinding(": %s", d.Obstacle), transactionRemedy(d.Obstacle, inspection)
 	case d.InTx && d.Idle:
-		return idleInTransaction.with(""), remedy.For(remedy.IdleInTransaction)
+		return idleInTransaction.newFinding(""), remedy.For(remedy.IdleInTransaction)
 	case d.InTx:
 		return finding{text: "running a request in a transaction"}, "SHOW STATEMENTS"
 	case d.Idle:
@@ -79,12 +79,12 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		why    finding
 	}
 	type group struct {
-		backends int
-		longest  time.Duration
-		apps     []string
-		help     string
-		idle     holderGroup
-		withheld int // connections that waiting clients can never get; see withholds
+		backends    int
+		longest     time.Duration
+		apps        []string
+		help        string
+		idleHolders holderGroup
+		withheld    int // connections that waiting clients can never get; see holdsDespiteWaiters
 	}
 	const apps = 4 // maximum number of application names
 	all, loads := map[key]*group{}, map[string]*load{}
@@ -103,7 +103,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		if !d.Has {
 			return
 		}
-		why, help := reason(d, modes[d.Bucket], inspections[d.Bucket])
+		why, help := explainBackendUse(d, modes[d.Bucket], inspections[d.Bucket])
 		g := all[key{d.Bucket, why}]
 		if g == nil {
 			g = &group{help: help}
@@ -111,10 +111,10 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		}
 		g.backends++
 		if d.IdleHold != "" {
-			g.idle.add(1, holdCause(&d))
-			loads[d.Bucket].idle.add(why.text, help, 1, holdCause(&d))
+			g.idleHolders.add(1, holdingStatement(&d))
+			loads[d.Bucket].idleHolders.add(why.text, help, 1, holdingStatement(&d))
 		}
-		if withholds(&d) {
+		if holdsDespiteWaiters(&d) {
 			g.withheld++
 		}
 		g.longest = max(g.longest, d.Held)
@@ -141,13 +141,13 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		if why, help := explainInspection(inspections[b.ID], b.Health()); why.text != "" {
 			all[key{b.ID, why}] = &group{help: help}
 		}
-		if l := loads[b.ID]; l != nil && l.idle.total > 0 && b.Inspector.Enabled() && b.Health().Slots > 1 {
+		if l := loads[b.ID]; l != nil && l.idleHolders.total > 0 && b.Inspector.Enabled() && b.Health().Slots > 1 {
 			all[key{b.ID, finding{text: "one connection is reserved for inspection"}}] = &group{withheld: 1, help: "Allow for one per node in max_connections."}
 		}
 		c := n.circumstancesOf(ctx, b, tenants)
-		if g := all[key{b.ID, pinnedClient.with("%s", unseenCode)}]; g != nil {
+		if g := all[key{b.ID, pinnedClient.newFinding("%s", unseenCode)}]; g != nil {
 			g.help = c.unreadCode.pinRemedy(g.help)
-			if idle := loads[b.ID].idle.byReason[pinnedClient.with("%s", unseenCode).text]; idle != nil {
+			if idle := loads[b.ID].idleHolders.byReason[pinnedClient.newFinding("%s", unseenCode).text]; idle != nil {
 				idle.help = g.help
 			}
 		}
@@ -167,7 +167,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(all), order) {
 		g := all[k]
-		t.Add(k.bucket, g.backends, k.why.text, ms(g.longest), strings.Join(g.apps, ", "), g.help, string(k.why.name), g.idle.count, g.idle.statement(), g.withheld)
+		t.Add(k.bucket, g.backends, k.why.text, ms(g.longest), strings.Join(g.apps, ", "), g.help, string(k.why.name), g.idleHolders.count, g.idleHolders.commonestStatement(), g.withheld)
 	}
 	return t
 }

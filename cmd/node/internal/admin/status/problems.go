@@ -44,8 +44,8 @@ var ProblemKinds = []string{
 	KindFailedNode, KindPause, KindQueue, KindPoolKeys, KindRequests, "bucket_login", kindCrash,
 }
 
-// failingBuckets is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
-const failingBuckets = "buckets with an error: "
+// bucketErrorsPrefix is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
+const bucketErrorsPrefix = "buckets with an error: "
 
 // Symptoms holds everything from which package fleetsummary derives one node's problems.
 type Symptoms struct {
@@ -61,7 +61,7 @@ func (n *Node) Symptoms() Symptoms {
 	h := n.Health()
 	s := Symptoms{
 		Node: h.Node, Status: h.Status, Problems: n.problems(h), FailedNodes: n.Fleet.FailedNodes(), Buckets: Rows(showBuckets(context.Background(), n, Query{})),
-		Outcomes: Rows(showOutcomes(context.Background(), n, Query{})),
+		Outcomes: Rows(showTimeouts(context.Background(), n, Query{})),
 	}
 	for _, p := range n.Pauses.List() {
 		s.Pauses = append(s.Pauses, Row{"kind": string(p.Kind), "name": p.Name, "problem": p.Problem})
@@ -153,9 +153,9 @@ func (h Health) ProblemList() (all []Problem) {
 		}
 	}
 	if failing > 0 {
-		add(KindServer, failingBuckets, strconv.Itoa(failing))
+		add(KindServer, bucketErrorsPrefix, strconv.Itoa(failing))
 	}
-	return nameProblems(all, h.Diagnosis)
+	return classifyProblems(all, h.Diagnosis)
 }
 
 // CertificateExpiry returns when the certificate presented to clients expires, or zero without TLS.
@@ -180,7 +180,7 @@ func (n *Node) healthTable(h Health) Table {
 		kinds = append(kinds, p.Kind)
 	}
 	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(texts(problems)), JoinList(n.Fleet.FailedNodes()),
-		JoinList(kinds), n.FailedUpgrade.Load().describe(time.Now()), string(h.Diagnosis), n.describeStaying(), n.describeRelays())
+		JoinList(kinds), n.FailedUpgrade.Load().describe(time.Now()), string(h.Diagnosis), n.describeStayingClients(), n.describeRelays())
 	return t
 }
 
@@ -192,5 +192,5 @@ func ProblemsOf(health Row) (all []Problem) {
 			all[i].Kind = kinds[i]
 		}
 	}
-	return nameProblems(all, Diagnosis(health["diagnosis"]))
+	return classifyProblems(all, Diagnosis(health["diagnosis"]))
 }

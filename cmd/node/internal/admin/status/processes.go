@@ -89,11 +89,11 @@ func showPrevious(ctx context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// maxStayingGroups limits the groups of clients that describeStaying names.
+// maxStayingGroups limits the groups of clients that describeStayingClients names.
 const maxStayingGroups = 3
 
-// describeStaying describes the clients of a previous process. It returns "" in the serving process.
-func (n *Node) describeStaying() string {
+// describeStayingClients describes the clients of a previous process. It returns "" in the serving process.
+func (n *Node) describeStayingClients() string {
 	if !n.Life.Phase().Replaced() {
 		return ""
 	}

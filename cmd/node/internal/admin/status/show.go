@@ -25,7 +25,7 @@ func Views() map[string]View {
 		"nodes": showNodes, "pins": showPins, "config": showConfig, "lists": showLists, "version": showVersion,
 		"databases": showDatabases, "users": showUsers, "servers": showBackends, "sockets": showSockets,
 		"stats": showStats, "statements": showStatements, "tenants": showTenants, "pooling": showPooling, "client": showClient,
-		"route": showRoute, "removals": showRemovals, "processes": showProcesses, "previous": showPrevious, "timeouts": showOutcomes,
+		"route": showRoute, "removals": showRemovals, "processes": showProcesses, "previous": showPrevious, "timeouts": showTimeouts,
 		"health": showHealth, "errors": showErrors, "pauses": showPauses, "moves": showMoves,
 	}
 }

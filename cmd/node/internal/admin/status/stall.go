@@ -109,27 +109,27 @@ func (s *stall) explain(c circumstances) (why finding, help string) {
 	switch {
 	case s.working > 0:
 	case s.readers > 0:
-		return stalledPool.with("%d clients have stopped reading their results while requests are queued", s.readers),
+		return stalledPool.newFinding("%d clients have stopped reading their results while requests are queued", s.readers),
 			"KILL them (SHOW CLIENTS). " + idleTimeoutAdvice
 	case s.holders > 0 && s.blocked > 0 && !holderWaits:
-		return stalledPool.with("%d idle clients hold a transaction or lock, and %d requests are blocked or slow", s.holders, s.blocked),
+		return stalledPool.newFinding("%d idle clients hold a transaction or lock, and %d requests are blocked or slow", s.holders, s.blocked),
 			killBlocker + prevent
 	case s.holders > 0 && s.blocked > 0:
-		return poolDeadlock.with("%d idle clients hold a transaction or lock, %d requests are blocked or slow, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
+		return poolDeadlock.newFinding("%d idle clients hold a transaction or lock, %d requests are blocked or slow, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
 			killBlocker + "; if its application needs a second connection, " + moreRoom
 	case s.listeners > 0:
-		return stalledPool.with("%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
+		return stalledPool.newFinding("%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
 			"limit the listeners with users[].max_connections, or " + moreRoom
 	case s.dormant == s.holders && 2*leaked >= max(s.holders, 1):
 		if help = remedy.For(leak); leak == unseenCode {
 			help = c.unreadCode.stallRemedy(help)
 		}
-		return stalledPool.with("%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), help + " SHOW PINS shows the statement."
+		return stalledPool.newFinding("%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), help + " SHOW PINS shows the statement."
 	case s.dormant > 0 && s.dormant == s.holders && !holderWaits:
-		return stalledPool.with("%d idle clients hold a transaction or pin while requests are queued", s.holders),
+		return stalledPool.newFinding("%d idle clients hold a transaction or pin while requests are queued", s.holders),
 			"SHOW CLIENTS lists the holders. To restore service, raise max_connections"
 	case s.dormant > 0 && s.dormant == s.holders:
-		return stalledPool.with("%d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
+		return stalledPool.newFinding("%d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
 			"SHOW CLIENTS lists the holders. To restore service, raise max_connections. If they need a second connection, run fewer of them at once, or " + moreRoom
 	}
 	return finding{}, ""

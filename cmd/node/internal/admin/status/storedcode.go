@@ -31,11 +31,11 @@ var codeRemedies = map[string]string{
 const (
 	unseenCode = "unseen_code"
 
-	withoutBucketLogin = ", so clients without VIEW DEFINITION stay pinned after procedure calls, and can lose the session state that triggers leave"
-	grantBucketLogin   = "GRANT VIEW DEFINITION to the bucket's login in the database, or (not on Amazon RDS) CONNECT ANY DATABASE and VIEW ANY DEFINITION on the server, and reload."
-	correctBucketLogin = "Correct the bucket's username and password, and reload. sluice check --connect shows the server's error."
-	allowLookups       = "allow the login to query the catalog views, such as sys.sql_modules, or use session pooling; sluice verify shows the rejected queries"
-	freeOneConnection  = "KILL one of these clients, because Sluice needs a connection to read their code."
+	noBucketLoginEffect = ", so clients without VIEW DEFINITION stay pinned after procedure calls, and can lose the session state that triggers leave"
+	grantBucketLogin    = "GRANT VIEW DEFINITION to the bucket's login in the database, or (not on Amazon RDS) CONNECT ANY DATABASE and VIEW ANY DEFINITION on the server, and reload."
+	correctBucketLogin  = "Correct the bucket's username and password, and reload. sluice check --connect shows the server's error."
+	allowLookups        = "allow the login to query the catalog views, such as sys.sql_modules, or use session pooling; sluice verify shows the rejected queries"
+	freeOneConnection   = "KILL one of these clients, because Sluice needs a connection to read their code."
 )
 
 func awaitsConnection(p storedcode.Problem) bool { return errors.As(p.Err, new(storedcode.WaitError)) }
@@ -83,7 +83,7 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 		rows = append(rows, codeRow{why: why, help: help, delay: s.Delay})
 	}
 	if s.RejectedUser != "" {
-		why := loginRejected.with("the server does not accept %q"+withoutBucketLogin, s.RejectedUser)
+		why := bucketLoginRejected.newFinding("the server does not accept %q"+noBucketLoginEffect, s.RejectedUser)
 		rows = append(rows, codeRow{diagnosis: why.name, why: why.text, help: correctBucketLogin})
 		// The clients' permissions matter only because their logins stand in for the bucket's.
 		problems = slices.DeleteFunc(slices.Clone(problems), func(p storedcode.Problem) bool {
@@ -91,7 +91,7 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 		})
 	}
 	if i := slices.IndexFunc(problems, func(p storedcode.Problem) bool { return p.DeniedUser != "" }); i >= 0 {
-		why := loginDenied.with("%q cannot read the definitions in database %q"+withoutBucketLogin, problems[i].DeniedUser, problems[i].Database)
+		why := bucketLoginDenied.newFinding("%q cannot read the definitions in database %q"+noBucketLoginEffect, problems[i].DeniedUser, problems[i].Database)
 		rows = append(rows, codeRow{diagnosis: why.name, why: why.text, help: grantBucketLogin})
 	}
 	count, waiting := map[string]int{}, 0
@@ -139,5 +139,5 @@ func (n *Node) codeRows(b Bucket) []codeRow {
 		s.Checked = 0 // a paused bucket runs no code checks, so do not report them as delayed
 	}
 	c := n.Config()
-	return append(codeRows(s, b.Code.Problems(), c.Pool.CodeChecksPerSecond == 0), callerRows(b.Code.LoginCallers(), c)...)
+	return append(codeRows(s, b.Code.Problems(), c.Pool.CodeChecksPerSecond == 0), loginCallerRows(b.Code.LoginCallers(), c)...)
 }

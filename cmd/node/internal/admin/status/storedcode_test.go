@@ -42,7 +42,7 @@ func TestUnusableBucketLoginWarnsOfLostState(t *testing.T) {
 	for _, c := range []struct{ rejected, denied string }{{rejected: "reader"}, {denied: "reader"}} {
 		p := storedcode.Problem{Database: "db", User: "tenant", Err: storedcode.ErrPermission, DeniedUser: c.denied}
 		r := codeRows(storedcode.Status{RejectedUser: c.rejected}, []storedcode.Problem{p}, false)[0]
-		if r.diagnosis != loginRejected && r.diagnosis != loginDenied || !strings.Contains(r.why, `"reader"`) || !strings.Contains(r.why, "can lose the session state") {
+		if r.diagnosis != bucketLoginRejected && r.diagnosis != bucketLoginDenied || !strings.Contains(r.why, `"reader"`) || !strings.Contains(r.why, "can lose the session state") {
 			t.Errorf("%+v: %+v", c, r)
 		}
 	}

@@ -40,6 +40,6 @@ func (n *Node) Summary(ctx context.Context) Summary {
 	return Summary{
 		Status: h.Status, Clients: h.Clients, Pooling: o.Pooling, Directory: h.Directory, Buckets: showBuckets(ctx, n, Query{}), Pauses: o.pauses,
 		Waiters: o.Waiters, Backends: o.Backends, Pins: o.Pins, Held: o.Held, Statements: o.Work, Health: n.healthTable(h), Errors: o.errors, Holders: o.holders,
-		Outcomes: showOutcomes(ctx, n, Query{}),
+		Outcomes: showTimeouts(ctx, n, Query{}),
 	}
 }

@@ -34,7 +34,7 @@ type BucketMetrics struct {
 	prepared sync.Once
 	code     sync.Once
 
-	inspector sync.Once
+	inspectorOnce sync.Once
 }
 
 // bucketSet creates the metrics of one bucket. It records their names, so that they can be

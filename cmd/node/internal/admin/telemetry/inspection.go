@@ -4,7 +4,7 @@ import "sluice.internal/sluice.git/internal/pooling/inspect"
 
 // RegisterInspector registers the metrics of a bucket's inspector. Calls after the first have no effect.
 func (b *BucketMetrics) RegisterInspector(in *inspect.Inspector) {
-	b.inspector.Do(func() {
+	b.inspectorOnce.Do(func() {
 		b.set.gaugeOf("proxy_inspected_transactions_total", `,result="empty"`, func() float64 { return float64(in.Status().Empty) })
 		b.set.gaugeOf("proxy_inspected_transactions_total", `,result="not_empty"`, func() float64 { return float64(in.Status().NotEmpty) })
 		b.set.gaugeOf("proxy_inspection_inactive", "", func() float64 { return bit(in.Status().Mode == inspect.Inactive) })

@@ -11,10 +11,10 @@ import (
 // RegisterPassing registers the metrics of the clients that an upgrade has passed to this process.
 func (m *Metrics) RegisterPassing(received *passing.Totals, relays *tlsrelay.ConnCounts) {
 	m.set.RegisterMetricsWriter(func(w io.Writer) {
-		const offers = "proxy_upgrade_clients_total{result=%q} %d\n"
-		fmt.Fprintf(w, offers, "passed", received.Passed.Load())
-		fmt.Fprintf(w, offers, "declined", received.Declined.Load())
-		fmt.Fprintf(w, offers, "withdrawn", received.Withdrawn.Load())
+		const lineFormat = "proxy_upgrade_clients_total{result=%q} %d\n"
+		fmt.Fprintf(w, lineFormat, "passed", received.Passed.Load())
+		fmt.Fprintf(w, lineFormat, "declined", received.Declined.Load())
+		fmt.Fprintf(w, lineFormat, "withdrawn", received.Withdrawn.Load())
 		relayed := 0
 		for _, n := range relays.Clients() {
 			relayed += n

@@ -26,33 +26,33 @@ var (
 	}
 )
 
-// combination is how the values of a series from two processes are merged.
-type combination int
+// combiningRule is how the values of a series from two processes are merged.
+type combiningRule int
 
 const (
-	ownValue combination = iota
-	addedCounts
-	addedValues
-	highestValue
+	keepOwn combiningRule = iota
+	sumCounters
+	sumGauges
+	maxGauges
 )
 
-func combinationOf(f family) combination {
+func combiningRuleOf(f family) combiningRule {
 	switch {
 	case !strings.HasPrefix(f.Name, "proxy_"), f.Name == "proxy_config_reloads_total": // both processes count each reload
 	case f.Kind == "counter", f.Kind == "histogram":
-		return addedCounts
+		return sumCounters
 	case slices.Contains(addedGauges, f.Name):
-		return addedValues
+		return sumGauges
 	case slices.Contains(highestGauges, f.Name):
-		return highestValue
+		return maxGauges
 	}
-	return ownValue
+	return keepOwn
 }
 
 type sample struct {
 	series string // the name with the labels
 	value  float64
-	how    combination
+	rule   combiningRule
 }
 
 func parseSamples(text string) (all []sample) {
@@ -60,7 +60,7 @@ func parseSamples(text string) (all []sample) {
 	for line := range strings.Lines(text) {
 		at := strings.LastIndexByte(line, ' ')
 		if value, err := strconv.ParseFloat(strings.TrimSpace(line[at+1:]), 64); at > 0 && err == nil {
-			all = append(all, sample{line[:at], value, combinationOf(known[familyOf(known, sampleName([]byte(line)))])})
+			all = append(all, sample{line[:at], value, combiningRuleOf(known[familyOf(known, sampleName([]byte(line)))])})
 		}
 	}
 	return all
@@ -84,7 +84,7 @@ func (m *Metrics) SinceNow() func() string {
 	}
 	before := map[string]float64{}
 	for _, s := range read() {
-		if s.how == addedCounts {
+		if s.rule == sumCounters {
 			before[s.series] = s.value
 		}
 	}
@@ -129,7 +129,7 @@ func (p *previousSamples) addTo(own []byte) []byte {
 	if text, err := p.fetch(); err == nil {
 		p.latest = parseSamples(text)
 	} else {
-		p.latest = slices.DeleteFunc(p.latest, func(s sample) bool { return s.how != addedCounts })
+		p.latest = slices.DeleteFunc(p.latest, func(s sample) bool { return s.rule != sumCounters })
 	}
 	if len(p.latest) == 0 {
 		return own
@@ -145,10 +145,10 @@ func combineSamples(all, theirs []sample) []sample {
 	}
 	for _, s := range theirs {
 		switch i, both := index[s.series]; {
-		case s.how == ownValue, !buckets[s.bucket()]: // a removed bucket has no series
+		case s.rule == keepOwn, !buckets[s.bucket()]: // a removed bucket has no series
 		case !both:
 			all = append(all, s)
-		case s.how == highestValue:
+		case s.rule == maxGauges:
 			all[i].value = max(all[i].value, s.value)
 		default:
 			all[i].value += s.value

@@ -26,7 +26,7 @@ func platformWarnings(cfg *configs.Config, b configs.EffectiveBucket, tried node
 	warn := func(format string, args ...any) {
 		warnings = append(warnings, "bucket "+b.ID+": "+fmt.Sprintf(format, args...))
 	}
-	if v := tried.MajorVersion; v != 0 && v < sqlServer2012 && readsStoredCode(cfg, b) {
+	if v := tried.MajorVersion; v != 0 && v < sqlServer2012 && usesTxPoolingOrObserve(cfg, b) {
 		warn("the server has version %d, but transaction pooling needs SQL Server 2012 or later: Sluice's own queries fail, and clients stay pinned; set pooling to session", v)
 	}
 	switch err := tried.InspectionFailure; {
@@ -38,27 +38,27 @@ func platformWarnings(cfg *configs.Config, b configs.EffectiveBucket, tried node
 	if !tried.RDS && !rds.IsEndpoint(b.Host) {
 		return warnings
 	}
-	if lacksDatabase(failure) || tried.LacksDefinitions && readsStoredCode(cfg, b) {
+	if isCannotOpenDatabase(failure) || tried.LacksDefinitions && usesTxPoolingOrObserve(cfg, b) {
 		warn("the bucket's login cannot read the definitions in all of its databases; on Amazon RDS, %s", rds.Grants(b.Username))
 	}
 	// After a successful connection, the system's trust store evidently has the CA.
 	if t := b.BackendTLS; t.Mode.Verifies() && t.CAFile == "" && tried.Address == "" && !tried.RDS {
 		warn("Amazon RDS has its own certificate authorities; set backend_tls.ca_file to their bundle, as in docs/aws.md")
 	}
-	if b.QueueTimeout <= rds.FailoverTime && readsStoredCode(cfg, b) {
+	if b.QueueTimeout <= rds.FailoverTime && usesTxPoolingOrObserve(cfg, b) {
 		warn("queue_timeout is %s, but a Multi-AZ failover of Amazon RDS typically takes up to %s; raise it so that requests wait instead of failing", b.QueueTimeout, rds.FailoverTime)
 	}
 	return warnings
 }
 
-// readsStoredCode reports whether any client of b can be in transaction pooling or observe mode.
-func readsStoredCode(cfg *configs.Config, b configs.EffectiveBucket) bool {
+// usesTxPoolingOrObserve reports whether any client of b can be in transaction pooling or observe mode.
+func usesTxPoolingOrObserve(cfg *configs.Config, b configs.EffectiveBucket) bool {
 	return b.Pooling != configs.PoolingSession || slices.ContainsFunc(cfg.Routes, func(r configs.Route) bool {
 		return r.Pooling != "" && r.Pooling != configs.PoolingSession && (r.Bucket == "" || configs.FoldName(r.Bucket) == configs.FoldName(b.ID))
 	})
 }
 
-func lacksDatabase(err error) bool {
+func isCannotOpenDatabase(err error) bool {
 	refusal, ok := errors.AsType[*backend.LoginError](err)
 	return ok && slices.ContainsFunc(refusal.Errors, func(e *tds.ServerError) bool { return e.Number == cannotOpenDatabase })
 }

@@ -18,8 +18,8 @@ type aliasRow struct {
 	server          connstring.Server
 }
 
-// listAliases lists each alias once. It fails if an alias could mean two servers.
-func (p *plan) listAliases() error {
+// addAliasEntries lists each alias once. It fails if an alias could mean two servers.
+func (p *plan) addAliasEntries() error {
 	hosts := map[string][]*plannedBucket{}
 	for _, b := range p.buckets {
 		for _, s := range b.servers {

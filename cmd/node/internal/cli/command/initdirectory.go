@@ -64,7 +64,7 @@ func (p *plan) chooseRouting(routeBy, dir string) error {
 	if routeBy == routeByDatabase || routeBy == routeAuto && !p.needsRoutingByLogin(users) {
 		return nil
 	}
-	if existing := existingDirectory(dir); existing != "" {
+	if existing := findTenantDirectoryFile(dir); existing != "" {
 		if routeBy != routeAuto {
 			return fmt.Errorf("--route-by %s: nothing was written, because %s already has a tenant directory", routeBy, existing)
 		}
@@ -72,11 +72,11 @@ func (p *plan) chooseRouting(routeBy, dir string) error {
 		return nil
 	}
 	if routeBy == routeByServerName {
-		p.key = configs.DirectoryByServerName
-		return p.listAliases()
+		p.directoryKey = configs.DirectoryByServerName
+		return p.addAliasEntries()
 	}
-	p.key = configs.DirectoryByUser
-	p.listTenants(users, databases)
+	p.directoryKey = configs.DirectoryByUser
+	p.addLoginEntries(users, databases)
 	if len(p.entries) == 0 {
 		return fmt.Errorf("--route-by %s: nothing was written, because no connection string has a SQL login (User Id) that is used on only one server", routeBy)
 	}
@@ -102,9 +102,9 @@ func (p *plan) needsRoutingByLogin(users bucketsByName) bool {
 	return false
 }
 
-// listTenants adds an entry for each login that is used on only one server, and a note for each connection string
+// addLoginEntries adds an entry for each login that is used on only one server, and a note for each connection string
 // that no rule routes.
-func (p *plan) listTenants(users, databases bucketsByName) {
+func (p *plan) addLoginEntries(users, databases bucketsByName) {
 	listed := bucketsByName{}
 	for _, b := range p.buckets {
 		for _, c := range b.connections {
@@ -123,8 +123,8 @@ func (p *plan) listTenants(users, databases bucketsByName) {
 	}
 }
 
-// existingDirectory returns the path of a file in dir that is or configures a tenant directory, or "".
-func existingDirectory(dir string) string {
+// findTenantDirectoryFile returns the path of a file in dir that is or configures a tenant directory, or "".
+func findTenantDirectoryFile(dir string) string {
 	tenants, proxy := filepath.Join(dir, directoryFile), filepath.Join(dir, "proxy.yaml")
 	if _, err := os.Lstat(tenants); err == nil {
 		return tenants
@@ -157,8 +157,8 @@ func directorySetting(key configs.DirectoryKey, path string) (string, error) {
 	return directoryWording[key].comment + "directory:\n  key: " + string(key) + "\n  file: " + value + "\n\n", err
 }
 
-func (p *plan) directoryText() string {
-	rows := [][]string{{string(p.key), "bucket"}}
+func (p *plan) directoryCSV() string {
+	rows := [][]string{{string(p.directoryKey), "bucket"}}
 	for _, e := range p.entries {
 		rows = append(rows, []string{e.name, e.bucket.id})
 	}
@@ -176,10 +176,10 @@ func (p *plan) checkDirectory(cfg *configs.Config) error {
 	}
 	for _, e := range p.entries {
 		if id, _ := m.Lookup(e.name); id != e.bucket.id {
-			return fmt.Errorf("%s cannot route the %s %q; add a route for it", directoryFile, directoryWording[p.key].entry, e.name)
+			return fmt.Errorf("%s cannot route the %s %q; add a route for it", directoryFile, directoryWording[p.directoryKey].entry, e.name)
 		}
 	}
-	if w := routing.AliasFallbacks(configs.NewRouter(cfg)); len(w) > 0 && p.key == configs.DirectoryByServerName {
+	if w := routing.AliasFallbacks(configs.NewRouter(cfg)); len(w) > 0 && p.directoryKey == configs.DirectoryByServerName {
 		return errors.New(w[0])
 	}
 	return nil

@@ -27,12 +27,12 @@ func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) err
 	if err != nil {
 		return err
 	}
-	if p.key != configs.DirectoryByServerName {
+	if p.directoryKey != configs.DirectoryByServerName {
 		text = combineRoutesSetting + text
 	}
 	tenants := filepath.Join(dir, directoryFile)
-	if p.key != "" {
-		setting, err := directorySetting(p.key, tenants)
+	if p.directoryKey != "" {
+		setting, err := directorySetting(p.directoryKey, tenants)
 		if err != nil {
 			return err
 		}
@@ -74,18 +74,18 @@ func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) err
 			return err
 		}
 	}
-	if p.key != "" {
-		if err := writeNew(tenants, p.directoryText(), settings); err != nil {
+	if p.directoryKey != "" {
+		if err := writeNew(tenants, p.directoryCSV(), settings); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "Created %s, which routes %s\n", tenants, plural(len(p.entries), directoryWording[p.key].entry))
-		p.note("", directoryWording[p.key].note)
+		fmt.Fprintf(out, "Created %s, which routes %s\n", tenants, plural(len(p.entries), directoryWording[p.directoryKey].entry))
+		p.note("", directoryWording[p.directoryKey].note)
 	}
 	if err := writeNew(buckets, text, settings); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "Created %s with %s:\n", buckets, plural(len(p.buckets), "bucket"))
-	p.listBuckets(out)
+	p.printBuckets(out)
 	example := strings.ReplaceAll(string(configs.ProxyExample), "/etc/sluice/", packageDir+string(filepath.Separator))
 	if err := writeNew(proxy, example, settings); errors.Is(err, fs.ErrExist) {
 		fmt.Fprintln(out, "Kept the existing", proxy)
@@ -95,7 +95,7 @@ func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) err
 		fmt.Fprintln(out, "Created", proxy)
 	}
 	cfg, err := configs.Load(configs.Sources{Files: []string{proxy, buckets}})
-	if err == nil && p.key != "" {
+	if err == nil && p.directoryKey != "" {
 		err = p.checkDirectory(cfg)
 	}
 	if err != nil {
@@ -113,7 +113,7 @@ func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) err
 
 func passwordFile(dir string, b *plannedBucket) string { return filepath.Join(dir, b.id+".password") }
 
-func (p *plan) listBuckets(out io.Writer) {
+func (p *plan) printBuckets(out io.Writer) {
 	for _, b := range p.buckets[:min(len(p.buckets), maxListedBuckets)] {
 		names := plural(len(b.databases), "database")
 		if len(b.aliases) > 0 {

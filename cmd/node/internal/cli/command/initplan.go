@@ -14,12 +14,12 @@ import (
 // plan turns connection strings into buckets. Each server becomes one bucket, however many
 // databases it has, because max_connections is the limit of the server.
 type plan struct {
-	buckets   []*plannedBucket
-	byServer  map[string]*plannedBucket // keyed by both server and failover partner
-	aliasRows []aliasRow
-	key       configs.DirectoryKey // empty if databases select the bucket, without a directory
-	entries   []directoryEntry
-	notes     []*note
+	buckets      []*plannedBucket
+	byServer     map[string]*plannedBucket // keyed by both server and failover partner
+	aliasRows    []aliasRow
+	directoryKey configs.DirectoryKey // empty if databases select the bucket, without a directory
+	entries      []directoryEntry
+	notes        []*note
 }
 
 // plannedBucket is an entry of buckets.yaml.
@@ -113,7 +113,7 @@ func (p *plan) planLogin(b *plannedBucket) {
 		advice += " For transaction pooling with procedures, add a login that has CONNECT ANY DATABASE and VIEW ANY DEFINITION; see docs/pooling.md." +
 			" If the name is an alias of Amazon RDS, follow docs/aws.md instead."
 	}
-	if p.key == configs.DirectoryByUser {
+	if p.directoryKey == configs.DirectoryByUser {
 		p.note(b.id, "The logins belong to tenants, so the bucket has no username. "+advice)
 	} else if !b.chooseLogin() {
 		p.note(b.id, "No login is given for all of its databases, so the bucket has no username. "+advice)
@@ -137,13 +137,13 @@ func (p *plan) finish(limit int) {
 			if c.Database == "" || owners[key] == b {
 				continue
 			}
-			if owners[key] != nil && p.key == "" {
+			if owners[key] != nil && p.directoryKey == "" {
 				p.note(fmt.Sprintf("database %q", c.Database), "The database is on several servers, so its name cannot select a bucket. Add a route for it, or use --route-by server_name; see docs/tenants.md.")
 			}
 			b.databases, owners[key] = append(b.databases, c.Database), b
 		}
 		p.planLogin(b)
-		if p.key == configs.DirectoryByServerName {
+		if p.directoryKey == configs.DirectoryByServerName {
 			b.databases = nil // a list of databases would also accept logins with an unknown alias
 		}
 	}

@@ -91,9 +91,9 @@ func serve(ctx context.Context, args []string, h host) error {
 	return err
 }
 
-// mutexSampling is the number of waits for a mutex per sample in /debug/pprof/mutex. An uncontended mutex
+// mutexProfileFraction is the number of waits for a mutex per sample in /debug/pprof/mutex. An uncontended mutex
 // costs nothing more.
-const mutexSampling = 10
+const mutexProfileFraction = 10
 
 // configure loads the configuration, and sets up the process for it.
 func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, node.Options, error) {
@@ -102,7 +102,7 @@ func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, no
 		return nil, node.Options{}, err
 	}
 	raiseFileLimit()
-	runtime.SetMutexProfileFraction(mutexSampling)
+	runtime.SetMutexProfileFraction(mutexProfileFraction)
 	log := p.logQueue.logger(cfg.Log)
 	redisledger.LogClient(log.Logger)
 	p.log = log.Logger

@@ -50,7 +50,7 @@ type upgradeFlags struct {
 	watch              time.Duration
 }
 
-func (f upgradeFlags) request(timeout time.Duration) (path string, query url.Values) {
+func (f upgradeFlags) endpoint(timeout time.Duration) (path string, query url.Values) {
 	query = url.Values{"timeout": {timeout.String()}}
 	switch {
 	case f.keepClients:
@@ -65,7 +65,7 @@ func (f upgradeFlags) request(timeout time.Duration) (path string, query url.Val
 // endpoint. ctx ends after timeout.
 func requestUpgrade(ctx context.Context, client *adminclient.Client, f upgradeFlags, timeout time.Duration, out io.Writer) error {
 	before := sampleNode(ctx, client)
-	path, query := f.request(timeout)
+	path, query := f.endpoint(timeout)
 	r, err := client.Debug(ctx, http.MethodPost, path, query, "")
 	if why, ok := adminclient.HasStatus(err, http.StatusConflict); ok {
 		return fmt.Errorf("upgrade failed; the running version keeps serving: %s", why)
@@ -82,7 +82,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, f upgradeFl
 	}
 	outcome := responseText(r)
 	fmt.Fprintln(out, outcome)
-	w := upgradeWatch{before: before, quiet: f.watch, overlaps: strings.HasPrefix(outcome, node.AcceptsClients)}
+	w := upgradeWatch{before: before, quietPeriod: f.watch, portsStayOpen: strings.HasPrefix(outcome, node.AcceptsClients)}
 	if err := w.run(ctx, client, timeout); err != nil {
 		return err
 	}

@@ -45,22 +45,22 @@ func sampleNode(ctx context.Context, client *adminclient.Client) (s nodeSample) 
 // upgradeWatch decides from samples of /health whether an upgrade has succeeded.
 type upgradeWatch struct {
 	before nodeSample
-	// quiet is how long the watch continues after the last client has passed to the new process. If it is 0, only
+	// quietPeriod is how long the watch continues after the last client has passed to the new process. If it is 0, only
 	// readiness counts.
-	quiet time.Duration
-	// overlaps means that the new process had the ports when the watch began. Otherwise they may close for a while.
-	overlaps bool
+	quietPeriod time.Duration
+	// portsStayOpen means that the new process had the ports when the watch began. Otherwise they may close for a while.
+	portsStayOpen bool
 
-	last    nodeSample // the new process's latest sample
-	changed time.Time  // when the new process was first ready, or last received a client; zero until it is ready
+	last         nodeSample // the new process's latest sample
+	lastProgress time.Time  // when the new process was first ready, or last received a client; zero until it is ready
 }
 
-func (w *upgradeWatch) isReady() bool { return !w.changed.IsZero() }
+func (w *upgradeWatch) isReady() bool { return !w.lastProgress.IsZero() }
 
 // observe adds a sample, and the result of the readiness check before it.
 func (w *upgradeWatch) observe(s nodeSample, ready bool, now time.Time) (done bool, _ error) {
-	if w.quiet > 0 {
-		if err := w.failure(s); err != nil {
+	if w.quietPeriod > 0 {
+		if err := w.checkForCrash(s); err != nil {
 			return false, err
 		}
 	}
@@ -69,14 +69,14 @@ func (w *upgradeWatch) observe(s nodeSample, ready bool, now time.Time) (done bo
 		return false, nil
 	}
 	if !w.isReady() && ready || w.isReady() && s.Passed != w.last.Passed {
-		w.changed = now
+		w.lastProgress = now
 	}
 	w.last = s
-	return w.isReady() && (now.Sub(w.changed) >= w.quiet || s.Started == ""), nil
+	return w.isReady() && (now.Sub(w.lastProgress) >= w.quietPeriod || s.Started == ""), nil
 }
 
-// failure returns an error if s shows that a process has ended without shutting down.
-func (w *upgradeWatch) failure(s nodeSample) error {
+// checkForCrash returns an error if s shows that a process has ended without shutting down.
+func (w *upgradeWatch) checkForCrash(s nodeSample) error {
 	for _, c := range s.Crashes {
 		if w.before.err == nil && !slices.ContainsFunc(w.before.Crashes, c.Same) {
 			return fmt.Errorf("%v crashed or was killed during the upgrade, and its clients are disconnected; see the node's log", c)
@@ -85,7 +85,7 @@ func (w *upgradeWatch) failure(s nodeSample) error {
 	switch refused := errors.Is(s.err, syscall.ECONNREFUSED); {
 	case w.isReady() && (refused || s.err == nil && s.Started != w.last.Started):
 		return errNodeEnded
-	case w.overlaps && refused:
+	case w.portsStayOpen && refused:
 		return fmt.Errorf("%w. If the upgrade has only changed the health port, use --health", errNodeEnded)
 	}
 	return nil

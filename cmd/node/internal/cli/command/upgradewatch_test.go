@@ -39,7 +39,7 @@ func TestUpgradeWatch(t *testing.T) {
 		"a previous process dies":     {samples: []nodeSample{next, crashed}, failure: "process 7 (version new) crashed"},
 		"restarted before any sample": {samples: []nodeSample{crashed}, failure: "crashed"},
 	} {
-		w := upgradeWatch{before: old, quiet: 3 * time.Second, overlaps: c.overlaps}
+		w := upgradeWatch{before: old, quietPeriod: 3 * time.Second, portsStayOpen: c.overlaps}
 		for i, s := range c.samples {
 			done, err := w.observe(s, s.err == nil, time.Unix(int64(i), 0))
 			last := i == len(c.samples)-1

@@ -14,8 +14,8 @@ var errSplitString = errors.New("the connection string is spread over several ce
 // serverInLaterCell matches a row of quoted cells that has a server or database after another keyword.
 var serverInLaterCell = regexp.MustCompile(`(?i)^".*=.*"[,;\t]"(server|data source|database|initial catalog)\s*=`)
 
-// pairKeywords returns the recognized keywords to which a cell assigns a value.
-func (c cell) pairKeywords() (found []string) {
+// assignedKeywords returns the recognized keywords to which a cell assigns a value.
+func (c cell) assignedKeywords() (found []string) {
 	for pair := range strings.SplitSeq(c.text, ";") {
 		if name, _, ok := strings.Cut(pair, "="); ok && keywords[normalize(name)] != "" {
 			found = append(found, keywords[normalize(name)])
@@ -27,10 +27,10 @@ func (c cell) pairKeywords() (found []string) {
 // isSplit reports whether the connection string in the first cell continues in the other cells. It does not if they
 // hold another connection string, or if column titles give them another meaning.
 func (t table) isSplit(cells []cell) bool {
-	first := cells[0].pairKeywords()
+	first := cells[0].assignedKeywords()
 	var later []string
 	for _, c := range cells[1:] {
-		later = append(later, c.pairKeywords()...)
+		later = append(later, c.assignedKeywords()...)
 	}
 	hasServer := slices.Contains(first, "server") || scheme.MatchString(cells[0].text)
 	isWhole := hasServer && (slices.Contains(later, "server") || t.titles != nil && len(first) > 1)
@@ -46,7 +46,7 @@ func (t table) rejoin(cells []cell) (string, error) {
 	text.WriteString(cells[0].text)
 	for i, c := range cells[1:] {
 		start, _, _ := strings.Cut(c.text, ";")
-		before := cells[i].pairKeywords()
+		before := cells[i].assignedKeywords()
 		switch {
 		case c.text == "":
 		case firstKeyword.MatchString(c.text):

@@ -111,7 +111,7 @@ func (t *table) findStrings() bool {
 			t.titles = titles
 		}
 	}
-	if first := cells[t.column]; t.separator == "\t" && !strings.Contains(first.text, ";") && len(first.pairKeywords()) > 0 && t.isSplit(cells[t.column:]) {
+	if first := cells[t.column]; t.separator == "\t" && !strings.Contains(first.text, ";") && len(first.assignedKeywords()) > 0 && t.isSplit(cells[t.column:]) {
 		return true // cells that were pasted from a spreadsheet
 	}
 	return t.titles != nil || cells[t.column].quoted || slices.ContainsFunc(before, func(c cell) bool { return c.text != "" }) ||
@@ -168,7 +168,7 @@ func (t table) entries() (entries []Entry, _ error) {
 	}
 	read := t.stringOf
 	if t.byKeyword {
-		read = t.keywordsOf
+		read = t.stringFromColumns
 	}
 	notes := t.notes()
 	for i := 0; i < len(t.rows); i++ {
@@ -279,8 +279,8 @@ func (t table) cellsOf(line inputLine) []cell {
 	return cells
 }
 
-// keywordsOf makes a connection string from the cells whose titles are keywords.
-func (t table) keywordsOf(cells []cell) (string, error) {
+// stringFromColumns makes a connection string from the cells whose titles are keywords.
+func (t table) stringFromColumns(cells []cell) (string, error) {
 	switch {
 	case len(cells) > len(t.titles) && slices.ContainsFunc(cells[len(t.titles):], func(c cell) bool { return c.text != "" }):
 		return "", errColumns

@@ -10,63 +10,63 @@ import (
 )
 
 const (
-	losesWork       = "With pool.inspect_transactions, Sluice can roll back a transaction that has written or holds locks."
-	keepsConnection = "With pool.inspect_transactions, such transactions still keep their connections."
-	// tempReport is the work of a typical reporting procedure.
-	tempReport = "CREATE TABLE #sluice_report (n int PRIMARY KEY) INSERT #sluice_report VALUES (1) SELECT n FROM #sluice_report"
+	riskOfLostWork       = "With pool.inspect_transactions, Sluice can roll back a transaction that has written or holds locks."
+	riskOfHeldConnection = "With pool.inspect_transactions, such transactions still keep their connections."
+	// tempTableReportSQL is the work of a typical reporting procedure.
+	tempTableReportSQL = "CREATE TABLE #sluice_report (n int PRIMARY KEY) INSERT #sluice_report VALUES (1) SELECT n FROM #sluice_report"
 )
 
 // inspectionChecks test whether the query of pool.inspect_transactions correctly detects another session's writes
 // and locks.
 func inspectionChecks() []check {
 	return []check{
-		inspectionCheck("inspect-read", "finds nothing after reads of a ##table", keepsConnection, onGlobalTable(checkInspectedReads)),
-		inspectionCheck("inspect-update-lock", "detects UPDLOCK on a ##table", losesWork, onGlobalTable(checkInspectedLock)),
-		inspectionCheck("inspect-global-table", "detects a write to a ##table", losesWork, onGlobalTable(func(o observer, table object) {
-			o.expectAfter("INSERT "+table.name+" (n) VALUES (2)", inspect.NotEmpty)
+		inspectionCheck("inspect-read", "finds nothing after reads of a ##table", riskOfHeldConnection, onGlobalTable(checkInspectedReads)),
+		inspectionCheck("inspect-update-lock", "detects UPDLOCK on a ##table", riskOfLostWork, onGlobalTable(checkInspectedLock)),
+		inspectionCheck("inspect-global-table", "detects a write to a ##table", riskOfLostWork, onGlobalTable(func(o inspectionProbe, table object) {
+			o.expectStateAfter("INSERT "+table.name+" (n) VALUES (2)", inspect.NotEmpty)
 		})),
-		inspectionCheck("inspect-temp-table", "recognizes a #table in sp_executesql", keepsConnection, func(o observer) {
-			checkInspectedReport(o, "EXEC sp_executesql N'"+tempReport+"'")
+		inspectionCheck("inspect-temp-table", "recognizes a #table in sp_executesql", riskOfHeldConnection, func(o inspectionProbe) {
+			checkInspectedReport(o, "EXEC sp_executesql N'"+tempTableReportSQL+"'")
 		}),
-		inspectionCheck("inspect-app-lock", "detects application locks", losesWork, func(o observer) {
+		inspectionCheck("inspect-app-lock", "detects application locks", riskOfLostWork, func(o inspectionProbe) {
 			lock := "EXEC sp_getapplock '" + newTable().name + "', 'Shared', "
-			o.expectAfter(lock+"'Transaction'", inspect.NotEmpty)
-			o.expectAfter(lock+"'Session'", inspect.NotEmpty)
+			o.expectStateAfter(lock+"'Transaction'", inspect.NotEmpty)
+			o.expectStateAfter(lock+"'Session'", inspect.NotEmpty)
 		}),
-		inspectionCheck("inspect-confirmation", "is confirmed only in the inspected transaction", losesWork, onGlobalTable(checkInspectionConfirmed)),
+		inspectionCheck("inspect-confirmation", "is confirmed only in the inspected transaction", riskOfLostWork, onGlobalTable(checkInspectionConfirmed)),
 	}
 }
 
 // scratchInspectionChecks are the inspection checks that need permanent objects.
 func scratchInspectionChecks() []check {
-	table, report := newTable(), newProcedure(tempReport)
-	onTable := func(id, title, consequence string, run func(observer, object)) check {
-		return inspectionCheck(id, title, consequence, func(o observer) {
+	table, report := newTable(), newProcedure(tempTableReportSQL)
+	onTable := func(id, title, consequence string, run func(inspectionProbe, object)) check {
+		return inspectionCheck(id, title, consequence, func(o inspectionProbe) {
 			o.setup(o.batch("INSERT " + table.name + " (n) VALUES (1)"))
 			run(o, table)
 		}).needs(table)
 	}
 	return []check{
-		onTable("inspect-read-table", "finds nothing after reads of a table", keepsConnection, checkInspectedReads),
-		onTable("inspect-update-lock-table", "detects UPDLOCK on a table", losesWork, checkInspectedLock),
-		onTable("inspect-write-table", "detects writes to a table by their log records and by their locks", losesWork, checkInspectedWrites),
-		onTable("inspect-snapshot", "detects a snapshot transaction", losesWork, func(o observer, table object) {
+		onTable("inspect-read-table", "finds nothing after reads of a table", riskOfHeldConnection, checkInspectedReads),
+		onTable("inspect-update-lock-table", "detects UPDLOCK on a table", riskOfLostWork, checkInspectedLock),
+		onTable("inspect-write-table", "detects writes to a table by their log records and by their locks", riskOfLostWork, checkInspectedWrites),
+		onTable("inspect-snapshot", "detects a snapshot transaction", riskOfLostWork, func(o inspectionProbe, table object) {
 			o.setup(o.batch("SET TRANSACTION ISOLATION LEVEL SNAPSHOT")) // the read is rejected unless the database allows this
-			o.expectAfter("SELECT n FROM "+table.name, inspect.NotEmpty)
+			o.expectStateAfter("SELECT n FROM "+table.name, inspect.NotEmpty)
 		}),
-		inspectionCheck("inspect-procedure-temp-table", "recognizes a #table in a procedure", keepsConnection, func(o observer) {
+		inspectionCheck("inspect-procedure-temp-table", "recognizes a #table in a procedure", riskOfHeldConnection, func(o inspectionProbe) {
 			checkInspectedReport(o, "EXEC "+report.name)
 		}).needs(report),
 	}
 }
 
-// observer is a probe with a second connection, which inspects the probe's transactions.
-type observer struct {
+// inspectionProbe is a probe with a second connection, which inspects the probe's transactions.
+type inspectionProbe struct {
 	*probe
-	other *client
+	inspector *client
 }
 
-func inspectionCheck(id, title, consequence string, run func(observer)) check {
+func inspectionCheck(id, title, consequence string, run func(inspectionProbe)) check {
 	return check{id: id, title: "Transaction inspection " + title, consequence: consequence, remedy: noInspection, run: func(p *probe) {
 		other, err := p.dial(p.conn.Answer.Database)
 		if err != nil {
@@ -76,17 +76,17 @@ func inspectionCheck(id, title, consequence string, run func(observer)) check {
 		defer other.close()
 		other.batch("USE master") // a node also asks from another database; Azure SQL Database refuses this
 		p.err = other.err
-		o := observer{p, other}
-		o.look(true)
-		if !o.ended() {
+		o := inspectionProbe{p, other}
+		o.runInspection(true)
+		if !o.hasOutcome() {
 			run(o)
 		}
 	}}
 }
 
 // onGlobalTable runs a check on a ##table that has one committed row.
-func onGlobalTable(run func(observer, object)) func(observer) {
-	return func(o observer) {
+func onGlobalTable(run func(inspectionProbe, object)) func(inspectionProbe) {
+	return func(o inspectionProbe) {
 		table := newTable()
 		table.name = "##" + table.name
 		o.setup(o.batch(table.create() + " INSERT " + table.name + " (n) VALUES (1)"))
@@ -95,14 +95,14 @@ func onGlobalTable(run func(observer, object)) func(observer) {
 	}
 }
 
-func (o observer) ended() bool { return o.status != "" || o.err != nil }
+func (o inspectionProbe) hasOutcome() bool { return o.status != "" || o.err != nil }
 
-// look runs the inspection query for the probe's transaction on the second connection.
-func (o observer) look(ignoreTempdb bool) (a inspect.Answer, counts inspect.Counts) {
-	if o.ended() {
+// runInspection runs the inspection query for the probe's transaction on the second connection.
+func (o inspectionProbe) runInspection(ignoreTempdb bool) (a inspect.Answer, counts inspect.Counts) {
+	if o.hasOutcome() {
 		return a, counts
 	}
-	a, counts, err := inspect.Look(o.other.catalogQuery, o.conn.SPID, ignoreTempdb)
+	a, counts, err := inspect.Look(o.inspector.catalogQuery, o.conn.SPID, ignoreTempdb)
 	if cannotInspect(err) {
 		o.skipInspection(err)
 	} else {
@@ -112,14 +112,14 @@ func (o observer) look(ignoreTempdb bool) (a inspect.Answer, counts inspect.Coun
 }
 
 // expectState fails the check unless inspection finds the probe's transaction in the wanted state.
-func (o observer) expectState(after string, ignoreTempdb bool, want inspect.State) (inspect.Answer, inspect.Counts) {
-	a, counts := o.look(ignoreTempdb)
+func (o inspectionProbe) expectState(after string, ignoreTempdb bool, want inspect.State) (inspect.Answer, inspect.Counts) {
+	a, counts := o.runInspection(ignoreTempdb)
 	o.require(a.State == want, "after %q, the answer is %q, expected %q: %+v", after, a.State, want, counts)
 	return a, counts
 }
 
-// expectAfter runs SQL in a new transaction, and checks the result of an inspection that ignores #tables.
-func (o observer) expectAfter(sql string, want inspect.State) inspect.Counts {
+// expectStateAfter runs SQL in a new transaction, and checks the result of an inspection that ignores #tables.
+func (o inspectionProbe) expectStateAfter(sql string, want inspect.State) inspect.Counts {
 	o.setup(o.batch("BEGIN TRAN"))
 	o.setup(o.batch(sql))
 	_, counts := o.expectState(sql, true, want)
@@ -128,7 +128,7 @@ func (o observer) expectAfter(sql string, want inspect.State) inspect.Counts {
 }
 
 // checkInspectedReads does not ignore tempdb, so that it shows any lock that a read leaves, even on metadata.
-func checkInspectedReads(o observer, table object) {
+func checkInspectedReads(o inspectionProbe, table object) {
 	read := "SELECT n FROM " + table.name
 	for _, begin := range []string{"BEGIN TRAN", "SET IMPLICIT_TRANSACTIONS ON"} {
 		o.setup(o.batch(begin))
@@ -142,19 +142,19 @@ func checkInspectedReads(o observer, table object) {
 	}
 }
 
-func checkInspectedLock(o observer, table object) {
-	o.expectAfter("SELECT n FROM "+table.name+" WITH (UPDLOCK)", inspect.NotEmpty)
+func checkInspectedLock(o inspectionProbe, table object) {
+	o.expectStateAfter("SELECT n FROM "+table.name+" WITH (UPDLOCK)", inspect.NotEmpty)
 }
 
-func checkInspectedWrites(o observer, table object) {
+func checkInspectedWrites(o inspectionProbe, table object) {
 	for _, sql := range []string{"INSERT " + table.name + " (n) VALUES (2)", "UPDATE " + table.name + " SET n = 2", "DELETE " + table.name} {
-		counts := o.expectAfter(sql, inspect.NotEmpty)
+		counts := o.expectStateAfter(sql, inspect.NotEmpty)
 		o.require(counts.LogRecords > 0 && counts.Locks > 0, "after %q, the log records or the locks are missing: %+v", sql, counts)
 	}
 }
 
 // checkInspectedReport tests a call that creates a #table, which is dropped when the call returns.
-func checkInspectedReport(o observer, call string) {
+func checkInspectedReport(o inspectionProbe, call string) {
 	o.setup(o.batch("BEGIN TRAN"))
 	o.setup(o.batch(call))
 	o.expectState(call, true, inspect.Empty)
@@ -164,11 +164,11 @@ func checkInspectedReport(o observer, call string) {
 
 // checkInspectionConfirmed tests the SQL condition by which a session confirms that it is still in the inspected
 // transaction. The condition must be false in the session's next transaction.
-func checkInspectionConfirmed(o observer, table object) {
+func checkInspectionConfirmed(o inspectionProbe, table object) {
 	read := "SELECT n FROM " + table.name
 	o.setup(o.batch("SET IMPLICIT_TRANSACTIONS ON"))
 	o.setup(o.batch(read))
-	a, counts := o.look(true)
+	a, counts := o.runInspection(true)
 	if a.State == inspect.NotEmpty {
 		o.decide(Skipped, "a plain read is not found empty (see inspect-read): %+v", counts)
 	}

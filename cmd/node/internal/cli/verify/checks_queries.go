@@ -47,7 +47,7 @@ func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 	case roundtrip.SetupBegin, roundtrip.BeginAhead, roundtrip.SetupBeginReported, roundtrip.BeginAheadReported, roundtrip.RollBackSpare:
 		return "In transaction pooling, transactions that drivers begin can fail.", askTransactions
 	case roundtrip.BeginImplicit, roundtrip.EndReadOnly, roundtrip.PeekRowCount:
-		return "In transaction pooling, a transaction that has only read can fail after Sluice has released it.", keepTransactions
+		return "In transaction pooling, a transaction that has only read can fail after Sluice has released it.", pinTransactions
 	case roundtrip.BeginNested:
 		return "In transaction pooling, a driver's commit can fail while a nested transaction is open.", featureInSessionPooling
 	case roundtrip.BeginBatch, roundtrip.TranCountKept:

@@ -6,11 +6,11 @@ const errLockTimeout = 1222
 // readTransactionChecks test the assumptions under which transaction pooling ends an idle transaction
 // that has only read, and begins it again later.
 func readTransactionChecks() []check {
-	return []check{plainReadCheck("read-transaction", "a temporary table", checkTemporaryRead), {
+	return []check{plainReadCheck("read-transaction", "a temporary table", checkTempTableRead), {
 		id: "read-transaction-count", title: "BEGIN TRAN counts twice under IMPLICIT_TRANSACTIONS, and once before it",
 		consequence: "After Sluice has released a read-only transaction, @@TRANCOUNT can be wrong, and one COMMIT may not commit.",
-		remedy:      keepTransactions,
-		run:         checkImplicitCount,
+		remedy:      pinTransactions,
+		run:         checkImplicitTranCount,
 	}}
 }
 
@@ -18,12 +18,12 @@ func plainReadCheck(id, kind string, run func(*probe)) check {
 	return check{
 		id: id, title: "A transaction that has read " + kind + " keeps no lock or snapshot",
 		consequence: "A transaction can lose a lock or its snapshot when Sluice releases it as read-only.",
-		remedy:      keepTransactions,
+		remedy:      pinTransactions,
 		run:         run,
 	}
 }
 
-func checkTemporaryRead(p *probe) {
+func checkTempTableRead(p *probe) {
 	table := newTable()            // an earlier run's table lasts until the server has ended that session
 	table.name = "##" + table.name // a second session must see it
 	p.setup(p.batch(table.create()))
@@ -68,7 +68,7 @@ func (p *probe) requireUnblocked(other *client, level, sql string) {
 	p.setup(r)
 }
 
-func checkImplicitCount(p *probe) {
+func checkImplicitTranCount(p *probe) {
 	p.setup(p.batch(createTemp))
 	for _, step := range []struct{ sql, count string }{
 		{"BEGIN TRAN SET IMPLICIT_TRANSACTIONS ON", "1"},

@@ -3,9 +3,9 @@ package verify
 import "slices"
 
 const (
-	implicitOn      = "SET IMPLICIT_TRANSACTIONS ON"
-	guardedCommit   = "IF @@TRANCOUNT > 0 COMMIT TRAN"
-	guardedRollback = "IF @@TRANCOUNT > 0 ROLLBACK TRAN"
+	setImplicitTranOn = "SET IMPLICIT_TRANSACTIONS ON"
+	guardedCommit     = "IF @@TRANCOUNT > 0 COMMIT TRAN"
+	guardedRollback   = "IF @@TRANCOUNT > 0 ROLLBACK TRAN"
 )
 
 // tds71Checks test transactions in TDS 7.1, where the server sends no ENVCHANGE token when one begins or ends.
@@ -19,13 +19,13 @@ func tds71Checks() []check {
 	return append(checks, check{
 		id: "transaction-count-tds71", title: "@@TRANCOUNT shows the transactions that TDS 7.1 does not announce",
 		consequence: "Sluice can miss a transaction of a TDS 7.1 driver, and roll back its writes.",
-		remedy:      directTDS71, tds71: true, run: checkUnannounced,
+		remedy:      directTDS71, tds71: true, run: checkTDS71TranCount,
 	})
 }
 
-// checkUnannounced tests the changes of @@TRANCOUNT that a node infers from requests and errors, or reads with a
+// checkTDS71TranCount tests the changes of @@TRANCOUNT that a node infers from requests and errors, or reads with a
 // query.
-func checkUnannounced(p *probe) {
+func checkTDS71TranCount(p *probe) {
 	const insert = "INSERT #sluice_verify VALUES (@p)"
 	after := func(what, count string) { p.expect("@@TRANCOUNT after "+what, p.batch(readTranCount), count) }
 	duplicate := func() {
@@ -34,8 +34,8 @@ func checkUnannounced(p *probe) {
 	p.setup(p.batch("CREATE TABLE #sluice_verify (n int PRIMARY KEY)"))
 	p.setup(p.executeWith(insert, 1))
 	after("an RPC with autocommit", "0")
-	p.setup(p.batch(implicitOn))
-	after(implicitOn, "0")
+	p.setup(p.batch(setImplicitTranOn))
+	after(setImplicitTranOn, "0")
 	after("a query for @@TRANCOUNT", "0")
 	p.setup(p.executeWith(insert, 2))
 	after("an RPC with autocommit off", "1")
@@ -51,12 +51,12 @@ func checkUnannounced(p *probe) {
 	p.expect("the sum of the committed rows", p.batch("SELECT SUM(n) FROM #sluice_verify"), "3")
 }
 
-// releaseScenario has one connection for two clients, so the second is served only after a release.
-func releaseScenario() scenario {
-	const chained = "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"
+// tds71ReleaseScenario has one connection for two clients, so the second is served only after a release.
+func tds71ReleaseScenario() scenario {
+	const commitAndBegin = "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"
 	return scenario{id: "release-tds71", title: "Idle transactions in TDS 7.1", tds71: true, clients: 2, poolSize: 1, steps: []step{
 		batch(1, readTranCount), batch(0, "BEGIN TRANSACTION"), batch(0, "SELECT 71"), batch(1, readTranCount), batch(0, readTranCount),
-		batch(0, chained), batch(0, "SELECT 71"), batch(1, readTranCount), batch(0, "ROLLBACK"), batch(0, readTranCount),
+		batch(0, commitAndBegin), batch(0, "SELECT 71"), batch(1, readTranCount), batch(0, "ROLLBACK"), batch(0, readTranCount),
 	}}
 }
 
@@ -73,7 +73,7 @@ func tds71TableScenarios() []scenario {
 	others := []step{batch(1, readTranCount), batch(2, readTranCount), batch(0, readTranCount)}
 	commit := []step{batch(0, guardedCommit), batch(0, guardedRollback), batch(1, sum)}
 	rollback := []step{batch(0, guardedRollback), batch(1, sum)}
-	start := []step{batch(1, sum), batch(0, implicitOn)}
+	start := []step{batch(1, sum), batch(0, setImplicitTranOn)}
 	return []scenario{
 		scenario{
 			id: "release-table-tds71", title: "Writes after a released transaction in TDS 7.1", tds71: true, clients: 2, poolSize: 1,

@@ -26,13 +26,13 @@ type transcript struct {
 // continue.
 func (sc scenario) playDirectly(ctx context.Context, s Server, o Options) (t transcript, err error) {
 	if sc.tds71 && s.TLS.Mode == configs.BackendTLSStrict {
-		return transcript{err: skipError(strictTDS71)}, nil
+		return transcript{err: skipError(skipTDS71Strict)}, nil
 	}
 	o.retry(ctx, func() bool {
 		err = withObjects(ctx, s, o, sc.objects, func(s Server) error {
 			t, err = sc.play(ctx, s, o)
 			if sc.tds71 && err != nil && !transient(err) {
-				return skipError(fmt.Sprintf(failedTDS71, err))
+				return skipError(fmt.Sprintf(skipTDS71LoginFailed, err))
 			}
 			return err
 		})

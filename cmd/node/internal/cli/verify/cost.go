@@ -93,7 +93,7 @@ func (s samples) cost() *Cost {
 	c := &Cost{
 		Select1: timing(base), Reset: timing(median(s.reset)), ResetUse: timing(median(s.resetUse)), Login: timing(s.login),
 		// The reset is a bit in the client's own request, whereas USE needs a round trip before it.
-		Added:          AddedLatency{millis(max(median(s.reset)-base, 0)), millis(median(s.resetUse)), millis(s.replacement(base))},
+		Added:          AddedLatency{millis(max(median(s.reset)-base, 0)), millis(median(s.resetUse)), millis(s.reconnectTime(base))},
 		LoginPerTenant: s.loginLoad(base),
 		Catalog:        []CatalogCost{}, ColdStart: s.coldStart(base), Notes: s.notes,
 	}
@@ -106,8 +106,8 @@ func (s samples) cost() *Cost {
 	return c
 }
 
-// replacement is the time to close a connection, which takes a round trip, and to open another.
-func (s samples) replacement(roundTrip time.Duration) time.Duration { return roundTrip + s.login }
+// reconnectTime is the time to close a connection, which takes a round trip, and to open another.
+func (s samples) reconnectTime(roundTrip time.Duration) time.Duration { return roundTrip + s.login }
 
 func (s samples) loginLoad(roundTrip time.Duration) LoginLoad {
 	l := LoginLoad{Tenants: s.sqlLogins, Connections: exampleConnections, Assumed: s.sqlLogins <= exampleConnections}
@@ -115,7 +115,7 @@ func (s samples) loginLoad(roundTrip time.Duration) LoginLoad {
 		l.Tenants = exampleTenants
 	}
 	l.Share = 1 - float64(l.Connections)/float64(l.Tenants)
-	l.MaxCalls = float64(l.Connections) / (l.Share*s.replacement(roundTrip).Seconds() + roundTrip.Seconds())
+	l.MaxCalls = float64(l.Connections) / (l.Share*s.reconnectTime(roundTrip).Seconds() + roundTrip.Seconds())
 	l.Busy = 100 * l.Share * s.login.Seconds()
 	return l
 }

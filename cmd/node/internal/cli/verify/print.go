@@ -87,7 +87,7 @@ func (p Printer) Summary(report Report) {
 	fmt.Fprintf(p.Out, "\n%s\n", p.Screen.Paint(terminal.Bold, "Server version "+report.Server+": "+counts))
 	p.mode("Session pooling:     ", v.Session)
 	p.mode("Transaction pooling: ", v.Transaction)
-	p.inspection(v.Inspection)
+	p.printInspection(v.Inspection)
 	if len(v.Kerberos) > 0 {
 		p.line("Kerberos:            ", terminal.Red, "not ready; see "+formatIDs(v.Kerberos))
 	}
@@ -191,13 +191,13 @@ func (p Printer) mode(name string, v ModeVerdict) {
 	p.line(name, color, text)
 }
 
-func (p Printer) inspection(v ModeVerdict) {
-	const name = "Inspection:          "
+func (p Printer) printInspection(v ModeVerdict) {
+	const heading = "Inspection:          "
 	if v.Safety == Unknown { // repeating the command does not help a skipped check
-		p.line(name, terminal.Yellow, "not established, so leave pool.inspect_transactions off; see "+formatIDs(v.Because))
+		p.line(heading, terminal.Yellow, "not established, so leave pool.inspect_transactions off; see "+formatIDs(v.Because))
 		return
 	}
-	p.mode(name, v)
+	p.mode(heading, v)
 }
 
 // line prints a label in a color, and text that is wrapped to the right of it. The text can come from

@@ -12,8 +12,8 @@ import (
 
 // Reasons to skip a check or scenario of TDS 7.1.
 const (
-	strictTDS71 = "TDS 7.1 cannot be used with Encrypt=strict"
-	failedTDS71 = "the TDS 7.1 login failed: %q"
+	skipTDS71Strict      = "TDS 7.1 cannot be used with Encrypt=strict"
+	skipTDS71LoginFailed = "the TDS 7.1 login failed: %q"
 )
 
 // check tests one assumption on a new direct connection.
@@ -102,14 +102,14 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 	version := tds.V74
 	if c.tds71 {
 		if version = tds.V71; s.TLS.Mode == configs.BackendTLSStrict {
-			return r.with(Skipped, strictTDS71), nil
+			return r.with(Skipped, skipTDS71Strict), nil
 		}
 	}
 	conn, err := dialAs(ctx, s, version, o.Timeout, c.asNode)
 	switch {
 	case err != nil && c.tds71:
 		r.needsRetry = transient(err)
-		return r.with(Skipped, fmt.Sprintf(failedTDS71, err)), nil
+		return r.with(Skipped, fmt.Sprintf(skipTDS71LoginFailed, err)), nil
 	case err != nil:
 		return r, err
 	}

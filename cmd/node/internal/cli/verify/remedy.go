@@ -21,7 +21,7 @@ const (
 	askTransactions
 	separateDatabases
 	silenceServerState
-	keepTransactions
+	pinTransactions
 	noFailoverHosts
 	pauseForFailovers
 	listProcedures
@@ -63,7 +63,7 @@ func (r remedy) advice() advice {
 		askTransactions:    {"Set pool.ask_transactions to always.", Safe, Safe, "pool.ask_transactions", "always"},
 		separateDatabases:  {"Leave pool.share_databases off.", Safe, Safe, "pool.share_databases", "false"},
 		silenceServerState: {"Add server_state to buckets[].pins.silence.", Safe, Safe, "buckets[].pins.silence", "[server_state]"},
-		keepTransactions:   {"Add transaction to buckets[].pins.raise.", Safe, Safe, "buckets[].pins.raise", "[transaction]"},
+		pinTransactions:    {"Add transaction to buckets[].pins.raise.", Safe, Safe, "buckets[].pins.raise", "[transaction]"},
 		noFailoverHosts:    {"Connect to a listener instead of setting buckets[].failover_hosts.", Safe, Safe, "buckets[].failover_hosts", "[]"},
 		pauseForFailovers:  {"Pause the bucket during a planned failover or restart.", Safe, Safe, "", ""},
 		setUpKerberos:      {"Correct the setup as the finding says. SQL logins are not affected.", Safe, Safe, "", ""},

@@ -144,7 +144,7 @@ func sessionScenarios() []scenario {
 			manage(0, "commit and begin", tds.TransMgr{Type: tds.TMCommit, BeginNext: true}), batch(2, readTranCount), batch(0, readTranCount),
 			manage(0, "rollback", tds.TransMgr{Type: tds.TMRollback}), batch(1, readTranCount), batch(0, readTranCount),
 		}},
-		releaseScenario(),
+		tds71ReleaseScenario(),
 		{id: "prepared", title: "Prepared statements", clients: 2, poolSize: 1, steps: []step{
 			prepare(0, "SELECT @p + 100"), prepare(1, "SELECT @p + 200"), execute(0, 2), execute(1, 3), execute(0, 4), batch(1, readTranCount),
 		}},

@@ -127,8 +127,8 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		"read-transaction-tds71": lastingReads,
 		"read-transaction-count": wrongCounts, "read-transaction-count-tds71": wrongCounts,
 		"transaction-count-tds71": {
-			{violation{request: replaceBatch(implicitOn, "SET NOCOUNT ON")}, "after an RPC with autocommit off"},
-			{violation{request: replaceBatch(implicitOn, "BEGIN TRAN")}, "after SET IMPLICIT_TRANSACTIONS ON"},
+			{violation{request: replaceBatch(setImplicitTranOn, "SET NOCOUNT ON")}, "after an RPC with autocommit off"},
+			{violation{request: replaceBatch(setImplicitTranOn, "BEGIN TRAN")}, "after SET IMPLICIT_TRANSACTIONS ON"},
 			{violation{request: rewrite("XACT_ABORT ON", "XACT_ABORT OFF")}, "under XACT_ABORT"},
 			{violation{request: replaceBatch(guardedCommit, guardedRollback)}, "committed rows"},
 		},
@@ -304,11 +304,11 @@ func TestTDS71ScenarioIsSkippedWithoutALogin(t *testing.T) {
 	strict.TLS.Mode = configs.BackendTLSStrict
 	refused.Password = "wrong"
 	for detail, s := range map[string]Server{"Encrypt=strict": strict, "login failed": refused} {
-		direct, err := releaseScenario().playDirectly(t.Context(), s, options())
+		direct, err := tds71ReleaseScenario().playDirectly(t.Context(), s, options())
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := releaseScenario().compare(t.Context(), s, options(), configs.PoolingTransaction, direct)
+		r, err := tds71ReleaseScenario().compare(t.Context(), s, options(), configs.PoolingTransaction, direct)
 		if err != nil || r.Status != Skipped || !strings.Contains(r.Detail, detail) {
 			t.Errorf("want skipped with %q, got error %v and\n%v", detail, err, r)
 		}

@@ -78,8 +78,8 @@ type snapshot struct {
 	ledgerNames map[string]string // the name of each bucket in the ledger, by id; both are case-folded
 	directory   [cells]uint64     // the sum of the hashes of each cell's entries
 
-	hostsHash  uint64                 // the result of Digest.hosts
-	shortReply func() ([]byte, error) // the digest for a node with the same addresses
+	hostsHash      uint64                 // the result of Digest.hosts
+	sameHostsReply func() ([]byte, error) // the digest for a node with the same addresses
 }
 
 // newSnapshot hashes t. If it has the same configuration as earlier, which may be nil, only the
@@ -102,7 +102,7 @@ func newSnapshot(t *routing.Table, earlier *snapshot) *snapshot {
 	}
 	s.Digest = s.digest(buckets)
 	s.hostsHash = s.hosts()
-	s.shortReply = sync.OnceValues(func() ([]byte, error) { return json.Marshal(Digest{Settings: s.Settings, SameHosts: true}) })
+	s.sameHostsReply = sync.OnceValues(func() ([]byte, error) { return json.Marshal(Digest{Settings: s.Settings, SameHosts: true}) })
 	return s
 }
 

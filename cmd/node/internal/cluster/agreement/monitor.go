@@ -81,7 +81,7 @@ func (m *Monitor) ServeDigest(_ context.Context, _ string, request []byte) ([]by
 	}
 	own := m.current()
 	if len(request) == 8 && binary.BigEndian.Uint64(request) == own.hostsHash {
-		return own.shortReply()
+		return own.sameHostsReply()
 	}
 	return json.Marshal(Digest{Settings: own.Settings, Servers: m.Servers.withLoginData(own.Servers)})
 }

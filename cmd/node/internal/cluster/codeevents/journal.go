@@ -15,13 +15,13 @@ const (
 	maxBatchBytes = 64 << 10
 )
 
-type place struct {
+type bucketChange struct {
 	bucket string
 	storedcode.Change
 }
 
 type entry struct {
-	place
+	bucketChange
 	number uint64
 	at     time.Time
 }
@@ -31,23 +31,23 @@ type entry struct {
 // last change that it received. So neither repeated changes nor slow readers use more memory.
 type journal struct {
 	entries   list.List // the values have type entry, oldest first
-	index     map[place]*list.Element
+	index     map[bucketChange]*list.Element
 	last      uint64 // number of the latest change
 	dropped   uint64 // number of the latest change that was evicted
 	droppedAt time.Time
 }
 
-func (j *journal) add(p place, now time.Time) {
+func (j *journal) add(p bucketChange, now time.Time) {
 	if old := j.index[p]; old != nil {
 		j.entries.Remove(old)
 	} else if j.index == nil {
-		j.index = map[place]*list.Element{}
+		j.index = map[bucketChange]*list.Element{}
 	}
 	j.last++
 	j.index[p] = j.entries.PushBack(entry{p, j.last, now})
 	if j.entries.Len() > maxEntries {
 		oldest := j.entries.Remove(j.entries.Front()).(entry)
-		delete(j.index, oldest.place)
+		delete(j.index, oldest.bucketChange)
 		j.dropped, j.droppedAt = oldest.number, oldest.at
 	}
 }
@@ -75,11 +75,11 @@ func (j *journal) nextMessage(position uint64) (m message, next uint64) {
 	for e := j.entries.Back(); e != nil && e.Value.(entry).number > position; e = e.Prev() {
 		first = e
 	}
-	var all []place
+	var all []bucketChange
 	next = position
 	for e, size := first, 0; e != nil && size < maxBatchBytes; e = e.Next() {
 		change := e.Value.(entry)
-		all = append(all, change.place)
+		all = append(all, change.bucketChange)
 		next = change.number
 		size += change.size()
 	}

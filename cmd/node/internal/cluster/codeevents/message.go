@@ -11,35 +11,35 @@ const objectsVersion = 2
 type message struct {
 	Databases map[string][]string `json:"databases,omitempty"` // by bucket
 	All       bool                `json:"all,omitempty"`
-	// Sibling is true if the sender is this node's other process, during an upgrade. Only one of the
-	// two processes is connected to other nodes. That process forwards changes between its sibling and
+	// Sibling is true if the sender is another process of this node, after an upgrade. Only one of a
+	// node's processes is connected to other nodes. That process forwards changes between its siblings and
 	// those nodes.
 	Sibling bool `json:"sibling,omitempty"`
 
 	Version int `json:"version,omitempty"`
 	// Objects lists the changed objects of some of the Databases, by bucket and database. It is safe to ignore.
-	Objects map[string]map[string][]object `json:"objects,omitempty"`
+	Objects map[string]map[string][]objectChange `json:"objects,omitempty"`
 }
 
-// object is the JSON form of statement.ObjectChange.
-type object struct {
+// objectChange is the JSON form of statement.ObjectChange.
+type objectChange struct {
 	Schema  string `json:"schema,omitempty"`
 	Name    string `json:"name,omitempty"`
 	Removes bool   `json:"removes,omitempty"`
 }
 
 // size returns the bytes that a change counts towards maxBatchBytes.
-func (p place) size() int {
-	const fieldBytes = 16 // the JSON around an object, which needs no escapes
+func (p bucketChange) size() int {
+	const jsonOverhead = 16 // the JSON around an object, which needs no escapes
 	n := len(p.bucket) + len(p.Database) + 1
 	if p.Named {
-		return 2*n + len(p.Object.Schema) + len(p.Object.Name) + fieldBytes
+		return 2*n + len(p.Object.Schema) + len(p.Object.Name) + jsonOverhead
 	}
 	return n
 }
 
-func newMessage(changes []place) message {
-	m := message{Databases: map[string][]string{}, Objects: map[string]map[string][]object{}}
+func newMessage(changes []bucketChange) message {
+	m := message{Databases: map[string][]string{}, Objects: map[string]map[string][]objectChange{}}
 	whole := map[[2]string]bool{}
 	for _, p := range changes {
 		key := [2]string{p.bucket, p.Database}
@@ -53,27 +53,27 @@ func newMessage(changes []place) message {
 			continue
 		}
 		if m.Objects[p.bucket] == nil {
-			m.Objects[p.bucket] = map[string][]object{}
+			m.Objects[p.bucket] = map[string][]objectChange{}
 		}
-		m.Objects[p.bucket][p.Database] = append(m.Objects[p.bucket][p.Database], object(p.Object))
+		m.Objects[p.bucket][p.Database] = append(m.Objects[p.bucket][p.Database], objectChange(p.Object))
 		m.Version = objectsVersion
 	}
 	return m
 }
 
-func (m message) changes() (all []place) {
+func (m message) changes() (all []bucketChange) {
 	if m.All {
-		return []place{{Any, storedcode.Change{Database: Any}}}
+		return []bucketChange{{Any, storedcode.Change{Database: Any}}}
 	}
 	for bucket, databases := range m.Databases {
 		for _, database := range databases {
 			objects := m.Objects[bucket][database]
 			if m.Version != objectsVersion || len(objects) == 0 {
-				all = append(all, place{bucket, storedcode.Change{Database: database}})
+				all = append(all, bucketChange{bucket, storedcode.Change{Database: database}})
 				continue
 			}
 			for _, o := range objects {
-				all = append(all, place{bucket, storedcode.Change{Database: database, Named: true, Object: statement.ObjectChange(o)}})
+				all = append(all, bucketChange{bucket, storedcode.Change{Database: database, Named: true, Object: statement.ObjectChange(o)}})
 			}
 		}
 	}

@@ -10,13 +10,13 @@ import (
 )
 
 func TestMessagesInAMixedFleet(t *testing.T) {
-	whole := func(database string) place { return place{"b", storedcode.Change{Database: database}} }
-	named := func(database string, o statement.ObjectChange) place {
-		return place{"b", storedcode.Change{Database: database, Named: true, Object: o}}
+	whole := func(database string) bucketChange { return bucketChange{"b", storedcode.Change{Database: database}} }
+	named := func(database string, o statement.ObjectChange) bucketChange {
+		return bucketChange{"b", storedcode.Change{Database: database, Named: true, Object: o}}
 	}
 	table := statement.ObjectChange{Schema: "s", Name: "t", Removes: true}
 	plain := named("x", statement.ObjectChange{})
-	sent, err := json.Marshal(newMessage([]place{plain, named("y", table), whole("y"), named("x", table)}))
+	sent, err := json.Marshal(newMessage([]bucketChange{plain, named("y", table), whole("y"), named("x", table)}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,11 +26,11 @@ func TestMessagesInAMixedFleet(t *testing.T) {
 	}
 	for _, c := range []struct {
 		payload string
-		want    []place
+		want    []bucketChange
 	}{
-		{string(sent), []place{plain, named("x", table), whole("y")}},
-		{`{"databases":{"b":["x"]}}`, []place{whole("x")}},
-		{`{"databases":{"b":["x"]},"version":3,"objects":{"b":{"x":[{}]}}}`, []place{whole("x")}},
+		{string(sent), []bucketChange{plain, named("x", table), whole("y")}},
+		{`{"databases":{"b":["x"]}}`, []bucketChange{whole("x")}},
+		{`{"databases":{"b":["x"]},"version":3,"objects":{"b":{"x":[{}]}}}`, []bucketChange{whole("x")}},
 	} {
 		var m message
 		if err := json.Unmarshal([]byte(c.payload), &m); err != nil || !slices.Equal(m.changes(), c.want) {

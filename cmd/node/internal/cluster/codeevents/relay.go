@@ -84,7 +84,7 @@ func New(network Network, changed func(bucket string, change storedcode.Change),
 
 // Announce records a change for all other processes. It does not block.
 func (r *Relay) Announce(bucket string, change storedcode.Change) {
-	r.record(place{bucket, change}, &r.forPeers, &r.forSibling)
+	r.record(bucketChange{bucket, change}, &r.forPeers, &r.forSibling)
 }
 
 // AwaitDelivery waits up to deliveryWait for the other nodes to receive all changes announced so far.
@@ -116,7 +116,7 @@ func (r *Relay) AwaitDelivery() {
 	r.mu.Unlock()
 }
 
-func (r *Relay) record(p place, journals ...*journal) {
+func (r *Relay) record(p bucketChange, journals ...*journal) {
 	p.Database = strings.ToLower(p.Database)
 	if len(p.bucket) > maxName {
 		p.bucket = Any

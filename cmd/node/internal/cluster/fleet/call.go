@@ -196,7 +196,7 @@ func (c *Calls) call(ctx context.Context, to limits.Process, topic string, paylo
 		err = s.Link.Call(ctx, kindCall, request, &reply)
 	case !c.trusted && !c.hasPublicTopic(request):
 		return nil, ErrUntrusted
-	case l == nil && gateway.state() != nil:
+	case l == nil && gateway.lastGossipState() != nil:
 		reply, err = gateway.callPeer(ctx, to, request)
 	case l == nil:
 		return nil, ErrUnreachable
@@ -217,7 +217,7 @@ func (c *Calls) call(ctx context.Context, to limits.Process, topic string, paylo
 // sibling's name, a zero byte and the original request. The sibling's reply is returned unchanged.
 const topicSibling = "sibling.v1"
 
-// callThrough calls one process of an upgrading node through that node's other process.
+// callThrough calls one process of a node through the process that has the node's peer ports.
 func (c *Calls) callThrough(ctx context.Context, via, to limits.Process, topic string, payload []byte) ([]byte, error) {
 	reply, err := c.call(ctx, via, topicSibling, append([]byte(string(to)+"\x00"+topic+"\x00"), payload...))
 	switch {

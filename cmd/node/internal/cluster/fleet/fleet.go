@@ -160,7 +160,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 		// keeper gets this message in time: it does not join the ledger until f.declareLimits below.
 		_ = f.keeper.Tell(keeper.Connected{To: false})
 		f.overlap.predecessor = p
-		f.attachOlder(p.older())
+		f.attachOlderSiblings(p.olderSiblings())
 	}
 	f.declareLimits(cfg, nil)
 	return f, nil

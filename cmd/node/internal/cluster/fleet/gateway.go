@@ -53,8 +53,8 @@ type peerCall struct {
 	Timeout time.Duration  `json:"timeout"`
 }
 
-// serveGateway makes this process the gateway of an older one.
-func (f *Fleet) serveGateway(s *sibling) {
+// serveAsGateway makes this process the gateway of an older one.
+func (f *Fleet) serveAsGateway(s *sibling) {
 	handover.Handle(s.Link, kindGossip, func(_ context.Context, theirs gossipState) (any, error) {
 		g := f.gossip.Load()
 		if g == nil {
@@ -127,14 +127,14 @@ func (f *Fleet) ownGossipState() gossipState {
 
 func (f *Fleet) receiveGossipState(s *sibling, state *gossipState) {
 	s.lastState.Store(state)
-	f.deliverPeers()
+	f.sendPeersToKeeper()
 	for p, statuses := range state.Statuses {
 		_ = f.slots.Deliver(keeper.Hint{From: p, Status: statuses})
 	}
 }
 
-// deliverPeers tells the keeper which processes it can reach.
-func (f *Fleet) deliverPeers() {
+// sendPeersToKeeper tells the keeper which processes it can reach.
+func (f *Fleet) sendPeersToKeeper() {
 	f.mu.Lock() // so that an older list cannot overtake a newer one
 	defer f.mu.Unlock()
 	var peers keeper.Peers
@@ -144,7 +144,7 @@ func (f *Fleet) deliverPeers() {
 		}
 	}
 	for _, s := range f.overlap.all() {
-		if f.overlap.isPeer(s) {
+		if f.overlap.exchangesSlotMessages(s) {
 			peers.Siblings = append(peers.Siblings, s.Process)
 		}
 	}
@@ -156,15 +156,15 @@ func (f *Fleet) members() []gossip.Member {
 	if g := f.gossip.Load(); g != nil {
 		return g.Members()
 	}
-	if state := f.overlap.gateway.Load().state(); state != nil {
+	if state := f.overlap.gateway.Load().lastGossipState(); state != nil {
 		return state.Members
 	}
 	return nil
 }
 
-// state returns the sibling's latest gossipState. It is nil if s is nil, or if neither process is the
+// lastGossipState returns the sibling's latest gossipState. It is nil if s is nil, or if neither process is the
 // other's gateway.
-func (s *sibling) state() *gossipState {
+func (s *sibling) lastGossipState() *gossipState {
 	if s == nil {
 		return nil
 	}
@@ -180,11 +180,11 @@ func (o *overlap) gossipSources() []*sibling {
 	return o.all()
 }
 
-// isPeer reports whether this process's keeper and that of s can exchange all slot messages, and not only hints to
+// exchangesSlotMessages reports whether this process's keeper and that of s can exchange all slot messages, and not only hints to
 // synchronize with the ledger.
-func (o *overlap) isPeer(s *sibling) bool {
+func (o *overlap) exchangesSlotMessages(s *sibling) bool {
 	return slices.ContainsFunc(o.gossipSources(), func(from *sibling) bool {
-		state := from.state()
+		state := from.lastGossipState()
 		return state != nil && (from == s || state.Statuses[s.Process] != nil)
 	})
 }
@@ -199,8 +199,8 @@ func (o *overlap) portOwner() *sibling {
 	return s
 }
 
-// route sends a message of this process's keeper.
-func (f *Fleet) route(m slotMessage) {
+// routeSlotMessage sends a message of this process's keeper.
+func (f *Fleet) routeSlotMessage(m slotMessage) {
 	s := f.overlap.find(m.To)
 	if s == nil && f.links.Load() == nil {
 		s = f.overlap.portOwner()
@@ -208,7 +208,7 @@ func (f *Fleet) route(m slotMessage) {
 	switch {
 	case s == nil:
 		f.sendToPeer(m)
-	case f.overlap.isPeer(s):
+	case f.overlap.exchangesSlotMessages(s):
 		s.Link.Notify(kindSlots, m)
 	default:
 		s.sendSyncHint(m.To, m.Message)
@@ -232,7 +232,7 @@ func (f *Fleet) receiveFromSibling(s *sibling, m slotMessage) error {
 func (f *Fleet) receiveFromPeer(from string, msg []byte) {
 	siblings := f.overlap.all()
 	for _, s := range siblings {
-		if s.forwarder == nil || s.state() == nil {
+		if s.forwarder == nil || s.lastGossipState() == nil {
 			continue
 		}
 		if reply, ok := s.forwarder.Reply(msg); ok {

@@ -62,7 +62,7 @@ func (f *Fleet) listen(ctx context.Context) {
 // readGossip handles the values that have arrived since its last call. If the live peers have
 // changed, it reads all values again, because those of other processes are not kept.
 func (f *Fleet) readGossip(ctx context.Context, alive []limits.Process, peersChanged bool) {
-	f.deliverPeers()
+	f.sendPeersToKeeper()
 	f.vacating.forget(alive)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,7 +116,7 @@ func (f *Fleet) gossipedStatuses() map[limits.Process]map[string]gossipedStatus 
 		out[p] = maps.Clone(m)
 	}
 	for _, from := range f.overlap.gossipSources() {
-		state, now := from.state(), time.Now()
+		state, now := from.lastGossipState(), time.Now()
 		if state == nil {
 			continue
 		}

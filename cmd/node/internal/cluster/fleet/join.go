@@ -26,7 +26,7 @@ func (f *Fleet) Start(cfg *configs.Config) error {
 	if p := f.overlap.predecessor; p != nil {
 		err = f.tryPeerPorts(cfg.Gossip, p.Offer)
 	} else {
-		f.settleOtherStates(cfg)
+		f.releaseOtherStateFiles(cfg)
 		err = f.joinPeers(cfg.Gossip)
 	}
 	if err != nil {
@@ -138,12 +138,12 @@ func peerAddr(c configs.Gossip, l *gossip.Links) string {
 }
 
 func (f *Fleet) send(to limits.Process, msg []byte) {
-	f.route(slotMessage{From: f.self, To: to, Message: msg})
+	f.routeSlotMessage(slotMessage{From: f.self, To: to, Message: msg})
 }
 
 // sendRenewal is like send, but the message overtakes others.
 func (f *Fleet) sendRenewal(to limits.Process, msg []byte) {
-	f.route(slotMessage{From: f.self, To: to, Message: msg, Renewal: true})
+	f.routeSlotMessage(slotMessage{From: f.self, To: to, Message: msg, Renewal: true})
 }
 
 func (f *Fleet) sendToPeer(m slotMessage) {
@@ -183,8 +183,8 @@ func (f *Fleet) RecallLoans() {
 	f.awaitKeeper(func(done actor.Reply[struct{}]) keeper.Msg { return keeper.Drain{Done: done} })
 }
 
-// Lends reports whether another process may be using slots of this one. If this process stopped, the
-// clients on those slots would be disconnected.
+// HasLentSlots reports whether another process may be using slots of this one. If this process stopped,
+// the clients on those slots would be disconnected.
 func (f *Fleet) HasLentSlots() bool { return f.slots.View().Lending }
 
 // awaitKeeper sends a command to the keeper, and waits until the keeper has executed it or stopped.

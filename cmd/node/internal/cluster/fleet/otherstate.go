@@ -70,10 +70,10 @@ func lockState(path string) (*os.File, stateRecord, error) {
 // lockRetry is the interval between attempts to lock a file whose owner is exiting.
 const lockRetry = 20 * time.Millisecond
 
-// reportOtherState releases the slots of the process that used another state file of the node. It waits
+// releaseStateFileSlots releases the slots of the process that used another state file of the node. It waits
 // for that process to unlock the file, reports the file's sessions to the ledger as ended, and empties
 // the file. It gives up if the Fleet is closed.
-func (f *Fleet) reportOtherState(path string) {
+func (f *Fleet) releaseStateFileSlots(path string) {
 	file, r, err := lockState(path)
 	for errors.Is(err, ErrNameTaken) && f.sleep(lockRetry) {
 		file, r, err = lockState(path)

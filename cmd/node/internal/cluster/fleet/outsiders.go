@@ -7,13 +7,13 @@ import (
 	"sluice.internal/sluice.git/gossip"
 )
 
-// withoutOutsiders removes the problems that anyone who can reach the fleet's ports can cause, for example with a
+// dropOutsiderProblems removes the problems that anyone who can reach the fleet's ports can cause, for example with a
 // health check or a port scan. That hides no fault of a member or seed, because this node also connects to those,
 // and reports its own failures.
 //
 // Gossip with another key or cluster name comes from a Sluice node. That problem is kept if the sender is on a
 // member's host, or if the ledger lists nodes that are not gossip members.
-func withoutOutsiders(ofGossip, ofLinks []gossip.Problem, members []gossip.Member, ledgerHasNonMembers bool) []gossip.Problem {
+func dropOutsiderProblems(ofGossip, ofLinks []gossip.Problem, members []gossip.Member, ledgerHasNonMembers bool) []gossip.Problem {
 	hosts := map[string]bool{}
 	for _, m := range members {
 		if host, _, err := net.SplitHostPort(m.Addr); err == nil {
@@ -26,7 +26,7 @@ func withoutOutsiders(ofGossip, ofLinks []gossip.Problem, members []gossip.Membe
 	return append(ofGossip, slices.DeleteFunc(ofLinks, gossip.Problem.Unidentified)...)
 }
 
-// networkProblems returns the problems of gossip and of the peer connections, filtered by withoutOutsiders.
+// networkProblems returns the problems of gossip and of the peer connections, filtered by dropOutsiderProblems.
 func (f *Fleet) networkProblems(ledgerHasNonMembers bool) []gossip.Problem {
 	var (
 		ofGossip, ofLinks []gossip.Problem
@@ -39,5 +39,5 @@ func (f *Fleet) networkProblems(ledgerHasNonMembers bool) []gossip.Problem {
 	if l := f.links.Load(); l != nil {
 		ofLinks = l.Problems()
 	}
-	return withoutOutsiders(ofGossip, ofLinks, members, ledgerHasNonMembers)
+	return dropOutsiderProblems(ofGossip, ofLinks, members, ledgerHasNonMembers)
 }

@@ -24,7 +24,7 @@ func TestOutsidersAreNoProblem(t *testing.T) {
 		"a node named after an address": {kind: gossip.NameTaken, subject: "192.0.2.9", shown: true},
 	} {
 		onLink := map[bool][]gossip.Problem{tc.link: {{Kind: tc.kind, Subject: tc.subject}}}
-		if got := withoutOutsiders(onLink[false], onLink[true], members, tc.inLedger); (len(got) == 1) != tc.shown {
+		if got := dropOutsiderProblems(onLink[false], onLink[true], members, tc.inLedger); (len(got) == 1) != tc.shown {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

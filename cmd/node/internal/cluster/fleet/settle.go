@@ -15,40 +15,40 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A sibling (another process of this node) is settled once it has ended and its slots are released. A process that
-// an upgrade has replaced releases no sibling's slots, because only newer processes are sure to know every process
-// of the node.
+// This file releases the slots of a sibling (another process of this node) once it has ended. A process that
+// an upgrade has replaced releases no sibling's slots, because only newer processes are sure to know every
+// process of the node.
 
-// unsettle records that a process, or the sessions in a state file, may still hold slots. name is the process or
+// markUnreleased records that a process, or the sessions in a state file, may still hold slots. name is the process or
 // the file's path.
-func (o *overlap) unsettle(name string) {
+func (o *overlap) markUnreleased(name string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.unsettled == nil {
-		o.unsettled = map[string]chan struct{}{}
+	if o.unreleased == nil {
+		o.unreleased = map[string]chan struct{}{}
 	}
-	o.unsettled[name] = make(chan struct{})
+	o.unreleased[name] = make(chan struct{})
 }
 
-func (o *overlap) markSettled(name string) {
+func (o *overlap) markReleased(name string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if settled := o.unsettled[name]; settled != nil {
+	if settled := o.unreleased[name]; settled != nil {
 		close(settled)
-		delete(o.unsettled, name)
+		delete(o.unreleased, name)
 	}
 }
 
-// pending returns a channel for each unsettled name, which is closed when it is settled.
-func (o *overlap) pending() map[string]chan struct{} {
+// pendingReleases returns a channel for each name that may hold slots. It is closed on their release.
+func (o *overlap) pendingReleases() map[string]chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return maps.Clone(o.unsettled)
+	return maps.Clone(o.unreleased)
 }
 
 // AwaitSlotsReleased waits until no other process of this node runs or holds slots, apart from the given ones.
 func (f *Fleet) AwaitSlotsReleased(ctx context.Context, except ...limits.Process) error {
-	for name, settled := range f.overlap.pending() {
+	for name, settled := range f.overlap.pendingReleases() {
 		if slices.Contains(except, limits.Process(name)) {
 			continue
 		}
@@ -61,13 +61,13 @@ func (f *Fleet) AwaitSlotsReleased(ctx context.Context, except ...limits.Process
 	return nil
 }
 
-// settleOtherStates releases, in the background, any slots that are still recorded in the node's other
+// releaseOtherStateFiles releases, in the background, any slots that are still recorded in the node's other
 // state files. An upgrade switches files, so slots remain there if the node crashed after an upgrade.
 // AwaitSlotsReleased blocks until the work is done.
-func (f *Fleet) settleOtherStates(cfg *configs.Config) {
+func (f *Fleet) releaseOtherStateFiles(cfg *configs.Config) {
 	for _, path := range statePaths(cfg)[1:] {
-		f.overlap.unsettle(path)
-		f.settle(path, func() { f.reportOtherState(path) })
+		f.overlap.markUnreleased(path)
+		f.releaseInBackground(path, func() { f.releaseStateFileSlots(path) })
 	}
 }
 
@@ -77,24 +77,24 @@ func (f *Fleet) settleOtherStates(cfg *configs.Config) {
 func (f *Fleet) SiblingEnded(cfg *configs.Config, p limits.Process, closedAtServers bool) {
 	s := f.overlap.find(p)
 	f.overlap.remove(s)
-	f.deliverPeers()
+	f.sendPeersToKeeper()
 	if f.life.Phase().Retired() {
 		return
 	}
 	f.publishPrevious()
-	f.settle(string(p), func() {
+	f.releaseInBackground(string(p), func() {
 		if f.standalone {
-			f.reclaim(p, stateRecord{Boot: bootID(), Ports: serverPorts(cfg), KeepAlive: cfg.Pool.ServerKeepAlive}, closedAtServers)
+			f.reclaimSlots(p, stateRecord{Boot: bootID(), Ports: serverPorts(cfg), KeepAlive: cfg.Pool.ServerKeepAlive}, closedAtServers)
 		} else {
-			f.reportOtherState(s.StateFile)
+			f.releaseStateFileSlots(s.StateFile)
 		}
 		f.redeclareLimits()
 	})
 }
 
-func (f *Fleet) settle(name string, release func()) {
+func (f *Fleet) releaseInBackground(name string, release func()) {
 	f.background.Go(func() {
-		defer f.overlap.markSettled(name)
+		defer f.overlap.markReleased(name)
 		release()
 	})
 }
@@ -110,12 +110,12 @@ func (f *Fleet) redeclareLimits() {
 // reclaimPoll is how often an in-memory ledger is checked while it recovers.
 const reclaimPoll = 10 * time.Millisecond
 
-// reclaim takes back the slots of an ended sibling on a standalone node. It removes the sibling's sessions
+// reclaimSlots takes back the slots of an ended sibling on a standalone node. It removes the sibling's sessions
 // from the in-memory ledger, and returns when the ledger grants slots again.
 //
 // If the sibling hosted the ledger, the next oldest process now hosts an empty one. That ledger recovers like a
 // Redis that has lost its data, and grants nothing until each session has reported its slots or is removed.
-func (f *Fleet) reclaim(ended limits.Process, r stateRecord, closedAtServers bool) {
+func (f *Fleet) reclaimSlots(ended limits.Process, r stateRecord, closedAtServers bool) {
 	f.redeclareLimits() // makes the keeper call the ledger, and so notice if it is empty
 	for ok := true; ok; ok = f.sleep(reclaimPoll) {
 		list, err := f.ledger.Do(f.ctx, limits.List{})
@@ -125,7 +125,7 @@ func (f *Fleet) reclaim(ended limits.Process, r stateRecord, closedAtServers boo
 		if err != nil || list.Status != limits.OK {
 			continue
 		}
-		r.Sessions = reclaimable(list, ended, f.self, f.overlap.pending())
+		r.Sessions = reclaimableSessions(list, ended, f.self, f.overlap.pendingReleases())
 		switch {
 		case len(r.Sessions) == 0 && list.Open:
 			return
@@ -138,9 +138,10 @@ func (f *Fleet) reclaim(ended limits.Process, r stateRecord, closedAtServers boo
 	}
 }
 
-// reclaimable returns the ledger sessions of an ended process. It includes those of settled processes, because a
-// recovering ledger waits for them if a keeper has reported an outdated list of sessions.
-func reclaimable(list limits.Reply, ended, self limits.Process, unsettled map[string]chan struct{}) []limits.Session {
+// reclaimableSessions returns the ledger sessions of an ended process. It includes those of processes
+// whose slots are already released, because a recovering ledger waits for them if a keeper has reported an
+// outdated list of sessions.
+func reclaimableSessions(list limits.Reply, ended, self limits.Process, unsettled map[string]chan struct{}) []limits.Session {
 	return slices.DeleteFunc(append(slices.Collect(maps.Keys(list.Sessions)), list.Missing...), func(s limits.Session) bool {
 		p := s.Process()
 		return p == self || p != ended && unsettled[string(p)] != nil
@@ -152,7 +153,7 @@ func memoryLedger(p *Predecessor) keeper.Ledger {
 	if p == nil {
 		return keeper.NewMemory()
 	}
-	return &inheritedLedger{p.older(), keeper.NewMemory()}
+	return &inheritedLedger{p.olderSiblings(), keeper.NewMemory()}
 }
 
 // inheritedLedger forwards calls to the in-memory ledger of the node's oldest running process, so that all

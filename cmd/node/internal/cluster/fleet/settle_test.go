@@ -13,7 +13,7 @@ import (
 func TestReclaimSparesUnsettledSiblings(t *testing.T) {
 	list := limits.Reply{Missing: []limits.Session{"a#ended/1", "a#other/1", "a#self/1", "a#settled/1"}}
 	unsettled := map[string]chan struct{}{"a#ended": make(chan struct{}), "a#other": make(chan struct{})}
-	if got := reclaimable(list, "a#ended", "a#self", unsettled); !slices.Equal(got, []limits.Session{"a#ended/1", "a#settled/1"}) {
+	if got := reclaimableSessions(list, "a#ended", "a#self", unsettled); !slices.Equal(got, []limits.Session{"a#ended/1", "a#settled/1"}) {
 		t.Errorf("got %v", got)
 	}
 }

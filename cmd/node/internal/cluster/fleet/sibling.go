@@ -29,8 +29,8 @@ type overlap struct {
 	siblings    atomic.Pointer[[]*sibling] // the oldest first; replaced, never modified
 	gateway     atomic.Pointer[sibling]    // the sibling that forwards to other nodes; nil unless this process has been replaced
 
-	mu        sync.Mutex               // guards unsettled, and changes of siblings
-	unsettled map[string]chan struct{} // the other processes that may have a ledger session; see unsettle
+	mu         sync.Mutex               // guards unreleased, and changes of siblings
+	unreleased map[string]chan struct{} // the other processes and state files that may hold slots
 }
 
 // Sibling is another process of the node.
@@ -43,7 +43,7 @@ type Sibling struct {
 type sibling struct {
 	Sibling
 	forwarder *keeper.Forwarder           // nil unless it is older than this process
-	lastState atomic.Pointer[gossipState] // the latest that it has sent; see state
+	lastState atomic.Pointer[gossipState] // the latest that it has sent; see lastGossipState
 }
 
 // all returns the running siblings, the oldest first. The caller must not change the list.
@@ -128,7 +128,7 @@ func (f *Fleet) attachSibling(s *sibling) {
 		return nil, nil
 	})
 	if !f.life.Phase().Retired() {
-		f.overlap.unsettle(string(p))
+		f.overlap.markUnreleased(string(p))
 	}
 	f.overlap.add(s)
 }

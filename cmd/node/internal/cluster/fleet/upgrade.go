@@ -77,18 +77,18 @@ type Predecessor struct {
 	Link *handover.Link
 }
 
-// older returns the node's other processes, the oldest first.
-func (p *Predecessor) older() []Sibling {
+// olderSiblings returns the node's other processes, the oldest first.
+func (p *Predecessor) olderSiblings() []Sibling {
 	earlier := slices.DeleteFunc(slices.Clone(p.Earlier), func(s Sibling) bool { return s.Link == nil })
 	return append(earlier, Sibling{p.Process, p.StateFile, p.Link})
 }
 
-// attachOlder makes this process the sibling of the older ones, and later their gateway.
-func (f *Fleet) attachOlder(older []Sibling) {
+// attachOlderSiblings makes this process the sibling of the older ones, and later their gateway.
+func (f *Fleet) attachOlderSiblings(older []Sibling) {
 	for i, p := range older {
 		s := &sibling{Sibling: p, forwarder: &keeper.Forwarder{Previous: p.Process, Second: i > 0}}
 		f.attachSibling(s)
-		f.serveGateway(s)
+		f.serveAsGateway(s)
 	}
 }
 

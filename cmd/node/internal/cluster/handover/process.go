@@ -76,7 +76,7 @@ func Start(ctx context.Context, path string, args []string, s *sockets.Sockets, 
 		close(next.exited)
 	}()
 	keep := context.AfterFunc(ctx, func() { conn.Close() })
-	err = next.greet(conn, s, main, earlier...)
+	err = next.handshake(conn, s, main, earlier...)
 	if !keep() {
 		err = context.Cause(ctx)
 	}
@@ -88,10 +88,10 @@ func Start(ctx context.Context, path string, args []string, s *sockets.Sockets, 
 	return next, nil
 }
 
-// greet waits for the new process's hello, and then sends it the lifeline and the listening sockets.
+// handshake waits for the new process's hello, and then sends it the lifeline and the listening sockets.
 // The hello must come first. If an unknown program got the sockets, it or its children could keep the
 // ports open.
-func (s *Successor) greet(conn *net.UnixConn, listening *sockets.Sockets, main *Lifeline, earlier ...*AttachSocket) error {
+func (s *Successor) handshake(conn *net.UnixConn, listening *sockets.Sockets, main *Lifeline, earlier ...*AttachSocket) error {
 	hello, err := readRecord(conn)
 	if err != nil {
 		return ErrClosed

@@ -30,7 +30,7 @@ func TestGreetingConnectsTheSocketForClients(t *testing.T) {
 	lifeline, _ := connectedPair(t)
 	var next Successor
 	greeted := make(chan error, 1)
-	go func() { greeted <- next.greet(near, &sockets.Sockets{}, &Lifeline{lifeline}) }()
+	go func() { greeted <- next.handshake(near, &sockets.Sockets{}, &Lifeline{lifeline}) }()
 	old, err := connectToPredecessor(far)
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestOtherVersionsGetNoSocketForClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		var next Successor
-		if err := next.greet(near, &sockets.Sockets{}, &Lifeline{lifeline}); err != nil {
+		if err := next.handshake(near, &sockets.Sockets{}, &Lifeline{lifeline}); err != nil {
 			t.Fatal(err)
 		}
 		reply, err := readRecord(far)
@@ -73,7 +73,7 @@ func greeted(t *testing.T, earlier ...*AttachSocket) (*Successor, *Predecessor) 
 	near, far := connectedPair(t)
 	lifeline, _ := connectedPair(t)
 	next, done := new(Successor), make(chan error, 1)
-	go func() { done <- next.greet(near, &sockets.Sockets{}, &Lifeline{lifeline}, earlier...) }()
+	go func() { done <- next.handshake(near, &sockets.Sockets{}, &Lifeline{lifeline}, earlier...) }()
 	old, err := connectToPredecessor(far)
 	if err = errors.Join(err, <-done); err != nil {
 		t.Fatal(err)
@@ -121,7 +121,7 @@ func TestVersionThatCannotAttachIsRefusedBesideAnEarlierProcess(t *testing.T) {
 	if err := (record{Event: eventHello, Version: Version, PID: os.Getpid()}).write(far); err != nil {
 		t.Fatal(err)
 	}
-	if new(Successor).greet(near, &sockets.Sockets{}, &Lifeline{far}, second.AttachSocket) == nil {
+	if new(Successor).handshake(near, &sockets.Sockets{}, &Lifeline{far}, second.AttachSocket) == nil {
 		t.Error("the greeting has succeeded")
 	}
 }

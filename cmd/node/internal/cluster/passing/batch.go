@@ -10,25 +10,25 @@ import (
 
 // batch is the old process's record of the clients that it offers in one message.
 type batch struct {
-	offer   message
-	fds     []int           // one for each entry of offer; closed once they are sent
-	bytes   int             // total size of the states
-	clients []offeredClient // one for each entry of offer; nil once each has had its Decision
-	passed  int
+	offer      message
+	fds        []int           // one for each entry of offer; closed once they are sent
+	stateBytes int             // total size of the states
+	clients    []offeredClient // one for each entry of offer; nil once each has had its Decision
+	passed     int
 }
 
 type offeredClient struct {
 	Client
-	inner *net.UnixConn // the relay's end of the socket pair, if the client has TLS
+	relayEnd *net.UnixConn // the relay's end of the socket pair, if the client has TLS
 }
 
-func (o offeredClient) closeInner() {
-	if o.inner != nil {
-		o.inner.Close()
+func (o offeredClient) closeRelayEnd() {
+	if o.relayEnd != nil {
+		o.relayEnd.Close()
 	}
 }
 
-func (b *batch) full() bool { return len(b.clients) == MaxBatch || b.bytes >= fullBatchBytes }
+func (b *batch) full() bool { return len(b.clients) == MaxBatch || b.stateBytes >= fullBatchBytes }
 
 // add adds a client. The batch duplicates the socket's descriptor, because a KILL could close the session's
 // descriptor, and another connection could reuse its number, before the offer is sent.
@@ -46,14 +46,14 @@ func (b *batch) add(c Client, self tlsrelay.Process, canRelay func() error) (err
 		fd, err = descriptors.Duplicate(c.Socket)
 	} else if err = canRelay(); err == nil {
 		e.Relay = &self
-		o.inner, fd, err = descriptors.Pair()
+		o.relayEnd, fd, err = descriptors.Pair()
 	}
 	if err != nil {
 		return err
 	}
 	b.offer.Clients = append(b.offer.Clients, e)
 	b.fds = append(b.fds, fd)
-	b.bytes += e.Size
+	b.stateBytes += e.Size
 	b.clients = append(b.clients, o)
 	return nil
 }
@@ -61,7 +61,7 @@ func (b *batch) add(c Client, self tlsrelay.Process, canRelay func() error) (err
 // resume keeps all clients that still await a Decision in this process.
 func (b *batch) resume() {
 	for _, c := range b.clients {
-		c.closeInner()
+		c.closeRelayEnd()
 		c.Resume()
 	}
 	b.clients = nil
@@ -69,18 +69,18 @@ func (b *batch) resume() {
 
 // commit hands over the waiting clients that the new process has accepted, and returns the message that lists them.
 func (b *batch) commit(accept message, relay *tlsrelay.Relay) message {
-	commit := accept.next(stepCommit)
+	commit := accept.nextStep(stepCommit)
 	for i, c := range b.clients {
 		switch verdict := accept.Clients[i]; {
 		case !verdict.OK:
-			c.closeInner()
+			c.closeRelayEnd()
 			c.Decline(verdict.Reason)
 			continue
 		case !c.Commit():
-			c.closeInner()
+			c.closeRelayEnd()
 			continue
 		case c.TLS != nil:
-			relay.Add(c.Socket, c.TLS, c.inner)
+			relay.Add(c.Socket, c.TLS, c.relayEnd)
 		default:
 			c.Socket.Close()
 		}

@@ -58,8 +58,8 @@ type entry struct {
 	state []byte // offer: follows the JSON
 }
 
-// next returns the following step of m's batch, which includes no client yet.
-func (m message) next(step string) message {
+// nextStep returns the following step of m's batch, which includes no client yet.
+func (m message) nextStep(step string) message {
 	return message{Step: step, Batch: m.Batch, Clients: make([]entry, len(m.Clients))}
 }
 
@@ -121,8 +121,8 @@ func read(c *net.UnixConn, step string, batch uint64) (m message, fds []int, err
 	return m, fds, nil
 }
 
-// readNext reads the following step of m's batch.
-func (m message) readNext(c *net.UnixConn, step string) (message, error) {
+// readNextStep reads the following step of m's batch.
+func (m message) readNextStep(c *net.UnixConn, step string) (message, error) {
 	next, fds, err := read(c, step, m.Batch)
 	descriptors.Close(fds...)
 	if err == nil && len(next.Clients) != len(m.Clients) {

@@ -46,7 +46,7 @@ func (r *Receiver) Run(ctx context.Context) error {
 	defer r.Conn.Close()
 	defer context.AfterFunc(ctx, func() { r.Conn.Close() })()
 	for number := uint64(1); ; number++ {
-		err := r.receive(number)
+		err := r.receiveBatch(number)
 		if ctx.Err() != nil || Ended(err) {
 			return nil
 		}
@@ -61,16 +61,16 @@ func Ended(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// receive runs the offer, accept and commit steps of one batch.
-func (r *Receiver) receive(number uint64) error {
+// receiveBatch runs the offer, accept and commit steps of one batch.
+func (r *Receiver) receiveBatch(number uint64) error {
 	offer, fds, err := read(r.Conn, stepOffer, number)
 	if err != nil {
 		return err
 	}
-	arrivals, accept := r.prepare(offer, fds)
+	arrivals, accept := r.restoreSessions(offer, fds)
 	var commit message
 	if _, err = r.Conn.Write(accept.encode()); err == nil {
-		commit, err = accept.readNext(r.Conn, stepCommit)
+		commit, err = accept.readNextStep(r.Conn, stepCommit)
 	}
 	for i, a := range arrivals {
 		switch {
@@ -87,11 +87,11 @@ func (r *Receiver) receive(number uint64) error {
 	return err
 }
 
-// prepare restores the sessions of an offer, and returns the accept message. The Arrival of a declined client is
+// restoreSessions restores the sessions of an offer, and returns the accept message. The Arrival of a declined client is
 // nil.
-func (r *Receiver) prepare(offer message, fds []int) ([]Arrival, message) {
+func (r *Receiver) restoreSessions(offer message, fds []int) ([]Arrival, message) {
 	arrivals := make([]Arrival, len(offer.Clients))
-	accept := offer.next(stepAccept)
+	accept := offer.nextStep(stepAccept)
 	if len(fds) != len(offer.Clients) { // only its position ties a socket to its state
 		descriptors.Close(fds...)
 		for i := range accept.Clients {
@@ -102,7 +102,7 @@ func (r *Receiver) prepare(offer message, fds []int) ([]Arrival, message) {
 	var building sync.WaitGroup
 	for i, e := range offer.Clients {
 		building.Go(func() {
-			a, err := r.build(e, fds[i])
+			a, err := r.restoreSession(e, fds[i])
 			if err != nil {
 				why := err.Error()
 				accept.Clients[i].Reason = why[:min(len(why), maxReasonBytes)]
@@ -116,7 +116,7 @@ func (r *Receiver) prepare(offer message, fds []int) ([]Arrival, message) {
 	return arrivals, accept
 }
 
-func (r *Receiver) build(e entry, fd int) (Arrival, error) {
+func (r *Receiver) restoreSession(e entry, fd int) (Arrival, error) {
 	socket, err := descriptors.Conn(fd)
 	if err != nil {
 		return nil, err

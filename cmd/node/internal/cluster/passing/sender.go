@@ -54,12 +54,12 @@ type Sender[T any] struct {
 func (s *Sender[T]) Run(ctx context.Context) (passed int, err error) {
 	defer s.Conn.Close()
 	for number := uint64(1); err == nil; number++ {
-		b := s.collect(ctx, number)
+		b := s.collectBatch(ctx, number)
 		if b == nil {
 			break
 		}
 		began := time.Now()
-		err = s.exchange(ctx, b)
+		err = s.passBatch(ctx, b)
 		passed += b.passed
 		time.Sleep(min(pauseFactor*time.Since(began), maxPause))
 	}
@@ -69,8 +69,8 @@ func (s *Sender[T]) Run(ctx context.Context) (passed int, err error) {
 	return passed, err
 }
 
-// collect waits for one client, and adds those that are ready too. It returns nil if ctx ends first.
-func (s *Sender[T]) collect(ctx context.Context, number uint64) *batch {
+// collectBatch waits for one client, and adds those that are ready too. It returns nil if ctx ends first.
+func (s *Sender[T]) collectBatch(ctx context.Context, number uint64) *batch {
 	b := &batch{offer: message{Step: stepOffer, Batch: number}}
 	for len(b.clients) == 0 || len(s.Ready) > 0 && !b.full() {
 		select {
@@ -94,8 +94,8 @@ type response struct {
 	err    error
 }
 
-// exchange runs the offer, accept and commit steps of one batch.
-func (s *Sender[T]) exchange(ctx context.Context, b *batch) error {
+// passBatch runs the offer, accept and commit steps of one batch.
+func (s *Sender[T]) passBatch(ctx context.Context, b *batch) error {
 	offer := b.offer.encode() // a copy, because the clients may resume while it is being sent
 	responded := make(chan response, 1)
 	go func() {
@@ -103,11 +103,11 @@ func (s *Sender[T]) exchange(ctx context.Context, b *batch) error {
 		clear(offer)
 		descriptors.Close(b.fds...)
 		if r.err == nil {
-			r.accept, r.err = b.offer.readNext(s.Conn, stepAccept)
+			r.accept, r.err = b.offer.readNextStep(s.Conn, stepAccept)
 		}
 		responded <- r
 	}()
-	r := s.await(ctx, b, responded)
+	r := s.awaitResponse(ctx, b, responded)
 	if r.err != nil {
 		b.resume()
 		return r.err
@@ -118,10 +118,10 @@ func (s *Sender[T]) exchange(ctx context.Context, b *batch) error {
 	return err
 }
 
-// await waits for the response to an offer. After ResponseTimeout it keeps waiting, but resumes the batch's clients
+// awaitResponse waits for the response to an offer. After ResponseTimeout it keeps waiting, but resumes the batch's clients
 // and any that become ready.
-func (s *Sender[T]) await(ctx context.Context, b *batch, responded <-chan response) response {
-	overdue := time.NewTimer(s.ResponseTimeout * time.Duration(1+b.bytes/fullBatchBytes))
+func (s *Sender[T]) awaitResponse(ctx context.Context, b *batch, responded <-chan response) response {
+	overdue := time.NewTimer(s.ResponseTimeout * time.Duration(1+b.stateBytes/fullBatchBytes))
 	defer overdue.Stop()
 	var others <-chan T
 	for {

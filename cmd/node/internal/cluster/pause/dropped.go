@@ -7,20 +7,20 @@ import (
 	"sync"
 )
 
-// droppedLog logs the pauses that a restart has lost. To detect them, it lists the pauses that localCopy omits in a
+// droppedPauseLog logs the pauses that a restart has lost. To detect them, it lists the pauses that localCopy omits in a
 // separate file, which is never merged into the record; see record.savedPart.
-type droppedLog struct {
+type droppedPauseLog struct {
 	store Store // nil on a standalone node, which keeps all pauses
 
 	mu      sync.Mutex
 	checked bool  // the list from before the restart has been compared with the record
-	listed  state // the content of the store
+	saved   state // the content of the store
 	failing bool  // the last write failed
 }
 
 // update saves the list of active pauses. Its first call logs the pauses from before the restart that the fleet no
 // longer has. The record that latest returns must be up to date.
-func (d *droppedLog) update(ctx context.Context, log *slog.Logger, latest func() record) {
+func (d *droppedPauseLog) update(ctx context.Context, log *slog.Logger, latest func() record) {
 	if d.store == nil {
 		return
 	}
@@ -29,30 +29,30 @@ func (d *droppedLog) update(ctx context.Context, log *slog.Logger, latest func()
 	all := latest().pauses
 	if !d.checked {
 		d.checked = true
-		if err := d.logMissing(ctx, log, all); err != nil {
+		if err := d.logDropped(ctx, log, all); err != nil {
 			log.Warn("failed to read the list of pauses from before the restart", "err", err)
 		}
 	}
 	active := slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.Resumed || isTenant(e.Pause) })
-	if active.equal(d.listed) {
+	if active.equal(d.saved) {
 		return
 	}
 	_, err := d.store.Swap(ctx, nil, record{pauses: active}.encode())
 	if err == nil {
-		d.listed = active
+		d.saved = active
 	} else if !d.failing {
 		log.Warn("failed to save the list of pauses in limits.state_dir", "err", err)
 	}
 	d.failing = err != nil
 }
 
-func (d *droppedLog) logMissing(ctx context.Context, log *slog.Logger, all state) error {
+func (d *droppedPauseLog) logDropped(ctx context.Context, log *slog.Logger, all state) error {
 	b, err := d.store.Load(ctx)
 	if err != nil {
 		return err
 	}
 	before, err := decodeRecord(b)
-	d.listed = before.pauses
+	d.saved = before.pauses
 	for _, e := range before.pauses {
 		if now, known := all.find(e.Pause); !known || now.Resumed && now.Serial < e.Serial {
 			log.Warn("pause dropped in a restart; run PAUSE again if it is still needed", "kind", e.Kind, "name", e.Name, "by", e.By, "since", e.At)

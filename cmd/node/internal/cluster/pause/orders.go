@@ -183,7 +183,7 @@ func (p *Pauses) checkName(o *Outcome, force bool, find func(string) (bool, stri
 	}
 	if nearest == "" && o.Kind == session.PauseDatabase && p.o.Sessions.BucketOf(session.LoginOf(o.Pause)) != "" {
 		o.Warning = "no mapping names this database and no client uses it, so check its spelling"
-		if p.routesUser(o.Name) {
+		if p.routesByUser(o.Name) {
 			o.Warning += ". It is the name of a user, whom only PAUSE USER pauses"
 		}
 		return
@@ -194,8 +194,8 @@ func (p *Pauses) checkName(o *Outcome, force bool, find func(string) (bool, stri
 	o.Source, o.Err = "", fmt.Errorf("nothing was changed, because no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
 }
 
-// routesUser reports whether a user's name affects its routing.
-func (p *Pauses) routesUser(name string) bool {
+// routesByUser reports whether a user's name affects its routing.
+func (p *Pauses) routesByUser(name string) bool {
 	user, anyone := session.Client{User: name}, session.Client{}
 	by, _ := p.o.Explain(user)
 	byDefault, _ := p.o.Explain(anyone)

@@ -17,14 +17,14 @@ import (
 // Each node remembers the bucket of each of a tenant's logins at PAUSE, and reports their current buckets at
 // RESUME.
 
-// maxOrigins is how many different logins a node remembers for each pause.
-const maxOrigins = 256
+// maxOriginLogins is how many different logins a node remembers for each pause.
+const maxOriginLogins = 256
 
 // origin is a tenant's routing on this node at PAUSE.
 type origin struct {
-	since   time.Time                 // identifies the pause; see entry.At
-	buckets map[session.Client]string // by login
-	removed map[string]bool           // case-folded names whose removal was already unconfirmed
+	pausedAt        time.Time                 // identifies the pause; see entry.At
+	buckets         map[session.Client]string // by login
+	pendingRemovals map[string]bool           // case-folded names whose removal was already unconfirmed
 }
 
 // origins has the origin of each paused tenant, by Pause.Key. A stored origin is immutable.
@@ -37,7 +37,7 @@ type origins struct {
 func (s *origins) of(pause entry) origin {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if o := s.byPause[pause.Key()]; o.since.Equal(pause.At) {
+	if o := s.byPause[pause.Key()]; o.pausedAt.Equal(pause.At) {
 		return o
 	}
 	return origin{}
@@ -49,7 +49,7 @@ func (p *Pauses) rememberOrigins(pauses []session.Pause) {
 	if !slices.ContainsFunc(pauses, isTenant) {
 		return
 	}
-	logins := p.o.Sessions.LoginsOfPauses(pauses, maxOrigins)
+	logins := p.o.Sessions.LoginsOfPauses(pauses, maxOriginLogins)
 	s := &p.origins
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +58,7 @@ func (p *Pauses) rememberOrigins(pauses []session.Pause) {
 	}
 	entries := p.snapshot().pauses.byKey()
 	maps.DeleteFunc(s.byPause, func(key session.Pause, o origin) bool {
-		return entries[key].Resumed || !entries[key].At.Equal(o.since)
+		return entries[key].Resumed || !entries[key].At.Equal(o.pausedAt)
 	})
 	for i, pause := range pauses {
 		e, known := entries[pause.Key()]
@@ -69,24 +69,24 @@ func (p *Pauses) rememberOrigins(pauses []session.Pause) {
 }
 
 func (p *Pauses) newOrigin(pause entry, logins []session.Client) origin {
-	o := origin{since: pause.At, buckets: map[session.Client]string{}, removed: map[string]bool{}}
+	o := origin{pausedAt: pause.At, buckets: map[session.Client]string{}, pendingRemovals: map[string]bool{}}
 	for _, who := range logins {
 		o.buckets[who] = p.o.Sessions.BucketOf(who)
 	}
 	for _, who := range append(logins, session.LoginOf(pause.Pause)) {
 		if _, name := p.o.Explain(who); name != "" {
-			o.removed[configs.FoldName(name)] = true
+			o.pendingRemovals[configs.FoldName(name)] = true
 		}
 	}
 	return o
 }
 
-// localProgress compares a tenant's routing at PAUSE with this node's current routing.
-func (p *Pauses) localProgress(pause entry, connected []session.Client) (g progress) {
+// localMoveProgress compares a tenant's routing at PAUSE with this node's current routing.
+func (p *Pauses) localMoveProgress(pause entry, connected []session.Client) (g moveProgress) {
 	o := p.origins.of(pause)
 	explain := func(who session.Client) configs.RoutedBy {
 		by, name := p.o.Explain(who)
-		if o.removed[configs.FoldName(name)] {
+		if o.pendingRemovals[configs.FoldName(name)] {
 			g.RemovedBefore = name
 		} else if name != "" {
 			g.Removed = name
@@ -100,16 +100,16 @@ func (p *Pauses) localProgress(pause entry, connected []session.Client) (g progr
 		if to == "" && i < len(connected) { // a client without a route stays on its bucket
 			to = o.buckets[who]
 		}
-		if to != "" && p.movesWith(pause.Pause, who, by) {
+		if to != "" && p.mustMoveWith(pause.Pause, who, by) {
 			g.add(loginPath{Login: who, From: cmp.Or(o.buckets[who], to), To: to, By: by})
 		}
 	}
 	return g
 }
 
-// movesWith reports whether a login must go to a tenant's new bucket. The exceptions are those of Routing.Strands:
+// mustMoveWith reports whether a login must go to a tenant's new bucket. The exceptions are those of Routing.Strands:
 // a login that is routed by its read-only intent, and one that belongs to another database.
-func (p *Pauses) movesWith(tenant session.Pause, who session.Client, by configs.RoutedBy) bool {
+func (p *Pauses) mustMoveWith(tenant session.Pause, who session.Client, by configs.RoutedBy) bool {
 	plain := who
 	plain.ReadOnly = false
 	switch {
@@ -128,9 +128,9 @@ func (p *Pauses) handleProgress(_ context.Context, _ string, payload []byte) ([]
 		return nil, err
 	}
 	entries := p.snapshot().pauses.byKey()
-	replies := make([]progress, len(pauses))
-	for i, connected := range p.o.Sessions.LoginsOfPauses(pauses, maxOrigins) {
-		replies[i] = p.localProgress(entry{Pause: pauses[i], At: entries[pauses[i].Key()].At}, connected)
+	replies := make([]moveProgress, len(pauses))
+	for i, connected := range p.o.Sessions.LoginsOfPauses(pauses, maxOriginLogins) {
+		replies[i] = p.localMoveProgress(entry{Pause: pauses[i], At: entries[pauses[i].Key()].At}, connected)
 	}
 	return json.Marshal(replies)
 }
@@ -143,16 +143,16 @@ func (p *Pauses) surveyMoves(ctx context.Context, pauses []session.Pause) (s sur
 	}
 	request, _ := json.Marshal(pauses)
 	results := p.call(ctx, replyTimeout, topicProgress, request)
-	s.progress = map[session.Pause]progress{}
+	s.progress = map[session.Pause]moveProgress{}
 	if lacksTopic(results) { // older nodes cannot report progress, so compute it here for their clients
 		entries := p.snapshot().pauses.byKey()
 		for _, pause := range pauses {
-			s.progress[pause] = p.localProgress(entries[pause.Key()], s.clients[pause])
+			s.progress[pause] = p.localMoveProgress(entries[pause.Key()], s.clients[pause])
 		}
 		results = slices.DeleteFunc(results, isFromOlderNode)
 	}
 	for i, r := range results {
-		replies, err := decodeList[progress](r, len(pauses))
+		replies, err := decodeList[moveProgress](r, len(pauses))
 		results[i].Err = err
 		for j, pause := range pauses {
 			s.progress[pause] = s.progress[pause].merge(replies[j])

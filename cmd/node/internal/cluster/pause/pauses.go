@@ -57,7 +57,7 @@ type Pauses struct {
 	o           Options
 	store       sharedStore
 	copy        localCopy
-	dropped     droppedLog
+	dropped     droppedPauseLog
 	quarantines quarantineCache
 	origins     origins
 	record      atomic.Pointer[record]

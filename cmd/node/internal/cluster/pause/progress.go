@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// progress is how far the routing of a paused tenant has changed. It is a node's reply to topicProgress,
+// moveProgress is how far the routing of a paused tenant has changed. It is a node's reply to topicProgress,
 // or the merged replies of all nodes.
-type progress struct {
+type moveProgress struct {
 	Paths []loginPath `json:"paths,omitempty"`
 	// Named means that a routing rule matches the tenant's database or user name, whatever the rest of the login.
 	Named bool `json:"named,omitempty"`
@@ -34,13 +34,13 @@ func (l loginPath) String() string {
 	return fmt.Sprintf("user %q (application %q, server name %q) goes to bucket %s", l.Login.User, l.Login.App, l.Login.Server, l.To)
 }
 
-func (g *progress) add(l loginPath) {
+func (g *moveProgress) add(l loginPath) {
 	if !slices.ContainsFunc(g.Paths, func(k loginPath) bool { return k.From == l.From && k.To == l.To && k.By == l.By }) {
 		g.Paths = append(g.Paths, l)
 	}
 }
 
-func (g progress) merge(other progress) progress {
+func (g moveProgress) merge(other moveProgress) moveProgress {
 	for _, l := range other.Paths {
 		g.add(l)
 	}
@@ -68,37 +68,37 @@ func (l loginPath) reaches(r *session.Routing, bucket string) bool {
 }
 
 // changesServer reports whether any login is now routed to another server than at PAUSE.
-func (g progress) changesServer(r *session.Routing) bool {
+func (g moveProgress) changesServer(r *session.Routing) bool {
 	return slices.ContainsFunc(g.Paths, func(l loginPath) bool { return !l.reaches(r, l.From) })
 }
 
 // routedByLogin reports whether the tenant's bucket can be derived only from its clients' logins, as for a database
 // when the directory is keyed by user. home is where the tenant's name alone is routed.
-func (g progress) routedByLogin(home session.Home) bool {
+func (g moveProgress) routedByLogin(home session.Home) bool {
 	return !g.Named && len(g.Paths) > 0 && (home.Bucket == "" || g.usesDirectory())
 }
 
-func (g progress) usesDirectory() bool {
+func (g moveProgress) usesDirectory() bool {
 	return slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.By == configs.ByDirectory })
 }
 
 // checkRemovals returns an error if a move may be waiting for CONFIRM REMOVALS.
-func (g progress) checkRemovals() error {
+func (g moveProgress) checkRemovals() error {
 	if g.Removed == "" {
 		return nil
 	}
 	return fmt.Errorf("%q was removed from the mapping, but keeps its old bucket until you confirm. See FLEET SHOW REMOVALS and run FLEET CONFIRM REMOVALS, or restore the name and reload", g.Removed)
 }
 
-func (g progress) warning() string {
+func (g moveProgress) removalWarning() string {
 	if name := cmp.Or(g.Removed, g.RemovedBefore); name != "" {
 		return fmt.Sprintf("%q keeps its old bucket, because its removal from the mapping is not confirmed; see SHOW REMOVALS", name)
 	}
 	return ""
 }
 
-// checkSplit returns an error if logins that shared a server no longer do.
-func (g progress) checkSplit(r *session.Routing) error {
+// checkNotSplit returns an error if logins that shared a server no longer do.
+func (g moveProgress) checkNotSplit(r *session.Routing) error {
 	first := map[string]loginPath{}
 	for _, l := range g.Paths {
 		from := serverOf(r, l.From)
@@ -115,7 +115,7 @@ func (g progress) checkSplit(r *session.Routing) error {
 // checkTarget returns an error unless the logins are routed to the server of the bucket to. Once the tenant is
 // routed there, logins that have always used another server, such as a replica, may keep it. So may logins whose
 // route overrides the directory. nameArrived means that the tenant's name alone is already routed there.
-func (g progress) checkTarget(r *session.Routing, to string, nameArrived bool) error {
+func (g moveProgress) checkTarget(r *session.Routing, to string, nameArrived bool) error {
 	arrived := nameArrived || slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.reaches(r, to) && !l.reaches(r, l.From) })
 	for _, l := range g.Paths {
 		exception := l.By == configs.ByRoute && g.usesDirectory()
@@ -126,9 +126,9 @@ func (g progress) checkTarget(r *session.Routing, to string, nameArrived bool) e
 	return nil
 }
 
-// endChecked is like resumePlan.end, but also refuses a move whose logins are only partly rerouted. With FORCE, the
+// endIfMoveComplete is like resumePlan.end, but also refuses a move whose logins are only partly rerouted. With FORCE, the
 // survey has no progress, so these checks pass.
-func (c *resumePlan) endChecked(name session.Pause, pause entry) (entry, session.Home, error) {
+func (c *resumePlan) endIfMoveComplete(name session.Pause, pause entry) (entry, session.Home, error) {
 	g := c.survey.progress[name]
 	if c.survey.unresponsive != "" {
 		return c.end(name, pause)
@@ -141,7 +141,7 @@ func (c *resumePlan) endChecked(name session.Pause, pause entry) (entry, session
 	end, home, err := plan.end(name, pause)
 	var incomplete error
 	if err == nil {
-		incomplete = g.checkSplit(c.routing)
+		incomplete = g.checkNotSplit(c.routing)
 	}
 	if err == nil && incomplete == nil && c.To != "" {
 		nameArrived := plan.To != "" && (!g.routedByLogin(byName) || mappingChanged(byName, pause))
@@ -162,7 +162,7 @@ func (c *resumePlan) endChecked(name session.Pause, pause entry) (entry, session
 }
 
 // commonBucket returns the bucket to which all logins go, or "" if there is none.
-func (g progress) commonBucket() (bucket string) {
+func (g moveProgress) commonBucket() (bucket string) {
 	for _, l := range g.Paths {
 		if bucket != "" && bucket != l.To {
 			return ""

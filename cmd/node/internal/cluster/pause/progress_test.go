@@ -62,7 +62,7 @@ func TestLoginsOfDifferentNodesAreCompared(t *testing.T) {
 			a, b := pausedPair(t)
 			for n, l := range map[*testNode]loginPath{a: tc.onA, b: tc.onB} {
 				n.handlers[topicProgress] = func(context.Context, string, []byte) ([]byte, error) {
-					return json.Marshal([]progress{{Paths: []loginPath{l}}})
+					return json.Marshal([]moveProgress{{Paths: []loginPath{l}}})
 				}
 			}
 			wantError(t, a.resumeAs(resumeOne{Pause: app1, To: tc.to}), tc.want)

@@ -135,7 +135,7 @@ type survey struct {
 	// more than the paused name.
 	clients      map[session.Pause][]session.Client
 	routes       map[session.Client][]route
-	progress     map[session.Pause]progress // set only by surveyMoves
+	progress     map[session.Pause]moveProgress // set only by surveyMoves
 	unresponsive string
 }
 

@@ -63,8 +63,8 @@ func (c *Conn) Close() error {
 	return c.UnixConn.Close()
 }
 
-// resetWait limits the wait for room in the socket's buffer, which is empty for an idle client.
-const resetWait = time.Second
+// resetWriteTimeout limits the wait for room in the socket's buffer, which is empty for an idle client.
+const resetWriteTimeout = time.Second
 
 // SetLinger with 0 seconds ends the client's connection with a TCP reset, as it would for a net.TCPConn.
 // It must be called between two responses, and be followed by Close.
@@ -72,7 +72,7 @@ func (c *Conn) SetLinger(seconds int) error {
 	if seconds != 0 {
 		return nil
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(resetWait)) // the write reports a closed socket
+	_ = c.SetWriteDeadline(time.Now().Add(resetWriteTimeout)) // the write reports a closed socket
 	_, err := c.Write([]byte{resetMark})
 	return err
 }

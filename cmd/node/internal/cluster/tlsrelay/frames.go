@@ -29,8 +29,8 @@ func frameLength(b []byte) (int, error) {
 	return h.Length, err
 }
 
-// wholeFrames returns how many bytes of b are complete frames. An error means that no frame follows them.
-func wholeFrames(b []byte) (whole int, err error) {
+// completeFramesLength returns how many bytes of b are complete frames. An error means that no frame follows them.
+func completeFramesLength(b []byte) (whole int, err error) {
 	for whole < len(b) {
 		n, err := frameLength(b[whole:])
 		if err != nil && !errors.Is(err, tds.ErrShort) {

@@ -29,10 +29,10 @@ var (
 // pipe is one relayed client. Its directions are independent, so an attention passes while a response
 // is blocked.
 type pipe struct {
-	relay  *Relay
-	socket net.Conn
-	secure *tls.Conn
-	inner  *net.UnixConn
+	relay   *Relay
+	socket  net.Conn
+	tlsConn *tls.Conn
+	inner   *net.UnixConn // carries the plaintext to and from the serving process
 
 	requests, responses direction
 	closed              atomic.Bool
@@ -52,7 +52,7 @@ func (p *pipe) forwardRequests(readable bool) {
 	}
 	for {
 		_ = p.socket.SetReadDeadline(deadline) // the read reports a closed socket
-		n, err := p.secure.Read(b[:])
+		n, err := p.tlsConn.Read(b[:])
 		if n > 0 {
 			if _, err := p.inner.Write(b[:n]); err != nil {
 				// The session has ended. The other direction delivers its last response, and closes the pipe.
@@ -65,7 +65,7 @@ func (p *pipe) forwardRequests(readable bool) {
 		case err == nil:
 			deadline = expired
 		case !errors.Is(err, os.ErrDeadlineExceeded):
-			p.end()
+			p.endDirection()
 			return
 		case p.requests.park(p.relay.poller, p.socket):
 			return
@@ -86,7 +86,7 @@ func (p *pipe) forwardResponses() {
 			break
 		}
 		buffered += n
-		whole, err := wholeFrames(b[:buffered])
+		whole, err := completeFramesLength(b[:buffered])
 		if p.send(b[:whole]) != nil {
 			break
 		}
@@ -101,7 +101,7 @@ func (p *pipe) forwardResponses() {
 			return
 		}
 	}
-	p.end()
+	p.endDirection()
 }
 
 // send writes frames to the client. The session's timeouts decide how long a client may refuse to read,
@@ -114,7 +114,7 @@ func (p *pipe) send(frames []byte) error {
 	defer close(sent)
 	slow := time.AfterFunc(p.relay.grace, func() { p.closeIfAbandoned(sent) })
 	defer slow.Stop()
-	return writeFrames(p.secure, frames)
+	return writeFrames(p.tlsConn, frames)
 }
 
 func (p *pipe) closeIfAbandoned(sent <-chan struct{}) {
@@ -132,8 +132,8 @@ func (p *pipe) closeIfAbandoned(sent <-chan struct{}) {
 	}
 }
 
-// end closes the pipe, and ends the calling direction.
-func (p *pipe) end() {
+// endDirection closes the pipe, and ends the calling direction.
+func (p *pipe) endDirection() {
 	p.close()
 	p.relay.running.Done()
 }
@@ -153,7 +153,7 @@ func (p *pipe) close() {
 
 // resetOnClose makes the close of socket a TCP reset, unless that would discard a response.
 func resetOnClose(socket net.Conn) {
-	if tcp, ok := socket.(*net.TCPConn); ok && !hasUndelivered(tcp) {
+	if tcp, ok := socket.(*net.TCPConn); ok && !hasUnackedData(tcp) {
 		_ = tcp.SetLinger(0) // otherwise the client sees an ordinary close
 	}
 }

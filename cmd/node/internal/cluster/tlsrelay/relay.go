@@ -33,10 +33,10 @@ func New() (*Relay, error) {
 	return &Relay{poller: poller, grace: closeGrace}, nil
 }
 
-// Add forwards between secure, which runs over socket, and inner, until either side closes. The Relay
+// Add forwards between tlsConn, which runs over socket, and inner, until either side closes. The Relay
 // owns all three from then on.
-func (r *Relay) Add(socket net.Conn, secure *tls.Conn, inner *net.UnixConn) {
-	p := &pipe{relay: r, socket: socket, secure: secure, inner: inner}
+func (r *Relay) Add(socket net.Conn, tlsConn *tls.Conn, inner *net.UnixConn) {
+	p := &pipe{relay: r, socket: socket, tlsConn: tlsConn, inner: inner}
 	p.requests.run = func() { p.forwardRequests(true) }
 	p.responses.run = p.forwardResponses
 	r.clients.Add(1)

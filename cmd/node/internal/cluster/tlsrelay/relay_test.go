@@ -183,7 +183,7 @@ func TestLastResponseIsDeliveredWithoutCloseNotify(t *testing.T) {
 func TestSessionCanResetTheConnection(t *testing.T) {
 	withAndWithoutPoller(t, func(t *testing.T, r *rig) {
 		r.start()
-		testwait.Until(t, "the handshake is acknowledged", func() bool { return !hasUndelivered(r.socket) })
+		testwait.Until(t, "the handshake is acknowledged", func() bool { return !hasUnackedData(r.socket) })
 		must(t, r.session.SetLinger(0))
 		if _, err := r.wire.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("the client got %v", err)
@@ -228,11 +228,11 @@ func FuzzWholeFrames(f *testing.F) {
 	f.Add(append(marsFrame(3), smp.ID))
 	f.Add(make([]byte, 8))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		whole, err := wholeFrames(b)
+		whole, err := completeFramesLength(b)
 		if err == nil && len(b)-whole >= responseBufferSize {
 			t.Error("an incomplete frame fills the buffer")
 		}
-		if again, err := wholeFrames(b[:whole]); again != whole || err != nil {
+		if again, err := completeFramesLength(b[:whole]); again != whole || err != nil {
 			t.Errorf("%d bytes are whole, then %d; %v", whole, again, err)
 		}
 	})

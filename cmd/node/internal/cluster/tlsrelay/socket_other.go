@@ -4,5 +4,5 @@ package tlsrelay
 
 import "net"
 
-// hasUndelivered returns false, because unacknowledged data cannot be detected on this system.
-func hasUndelivered(*net.TCPConn) bool { return false }
+// hasUnackedData returns false, because unacknowledged data cannot be detected on this system.
+func hasUnackedData(*net.TCPConn) bool { return false }

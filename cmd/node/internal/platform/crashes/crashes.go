@@ -53,9 +53,9 @@ func (c Crash) String() string {
 
 // Record is one process's view of the node's crashes. Without a directory, it has only those passed to Add.
 type Record struct {
-	dir string
-	log *slog.Logger
-	own *os.File // nil unless this process has a file
+	dir     string
+	log     *slog.Logger
+	ownFile *os.File // nil unless this process has a file
 
 	mu           sync.Mutex
 	found, added []Crash
@@ -69,37 +69,37 @@ func (r *Record) Enter(version string) {
 	if r.dir == "" {
 		return
 	}
-	if err := r.createOwn(Crash{PID: os.Getpid(), Version: version}); err != nil {
+	if err := r.createOwnFile(Crash{PID: os.Getpid(), Version: version}); err != nil {
 		r.log.Warn("failed to write to limits.state_dir; a crash of this process may not be reported", "err", err)
 	}
 	r.scan(time.Now())
 }
 
-// createOwn writes the file only once it is locked. Readers ignore an empty one.
-func (r *Record) createOwn(self Crash) (err error) {
+// createOwnFile writes the file only once it is locked. Readers ignore an empty one.
+func (r *Record) createOwnFile(self Crash) (err error) {
 	if err := os.Mkdir(r.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if r.own, err = os.CreateTemp(r.dir, filePattern(self.PID)); err != nil {
+	if r.ownFile, err = os.CreateTemp(r.dir, filePattern(self.PID)); err != nil {
 		return err
 	}
-	if err := filelock.Try(r.own); err != nil {
+	if err := filelock.Try(r.ownFile); err != nil {
 		return err
 	}
-	return write(r.own, self)
+	return write(r.ownFile, self)
 }
 
 func filePattern(pid int) string { return fmt.Sprint(pid, "-*") }
 
 // Leave removes this process's file, so that its exit does not count as a crash. r may be nil.
 func (r *Record) Leave() {
-	if r == nil || r.own == nil {
+	if r == nil || r.ownFile == nil {
 		return
 	}
-	_ = r.own.Truncate(0) // for a reader that has opened the file already
-	r.own.Close()
-	_ = os.Remove(r.own.Name())
-	r.own = nil
+	_ = r.ownFile.Truncate(0) // for a reader that has opened the file already
+	r.ownFile.Close()
+	_ = os.Remove(r.ownFile.Name())
+	r.ownFile = nil
 }
 
 // Forget removes the files of earlier crashes. Call it before Enter if a version that does not detect crashes has
@@ -109,7 +109,7 @@ func (r *Record) Forget() {
 		return
 	}
 	for _, path := range r.paths() {
-		if c, _ := examine(path, time.Now()); !c.Noticed.IsZero() {
+		if c, _ := detectCrash(path, time.Now()); !c.Noticed.IsZero() {
 			_ = os.Remove(path)
 		}
 	}
@@ -157,21 +157,21 @@ func latestFirst(a, b Crash) int { return b.Noticed.Compare(a.Noticed) }
 
 // scan reads the crashes in the directory, and removes those that are no longer reported.
 func (r *Record) scan(now time.Time) {
-	type trace struct {
+	type crashFile struct {
 		Crash
 		path string
 	}
-	var traces []trace
+	var traces []crashFile
 	for _, path := range r.paths() {
-		c, isNew := examine(path, now)
+		c, isNew := detectCrash(path, now)
 		if isNew {
 			r.log.Error("a process of this node has crashed or was killed", "pid", c.PID, "version", c.Version)
 		}
 		if !c.Noticed.IsZero() {
-			traces = append(traces, trace{c, path})
+			traces = append(traces, crashFile{c, path})
 		}
 	}
-	slices.SortStableFunc(traces, func(a, b trace) int { return latestFirst(a.Crash, b.Crash) })
+	slices.SortStableFunc(traces, func(a, b crashFile) int { return latestFirst(a.Crash, b.Crash) })
 	var found []Crash
 	for _, t := range traces {
 		if len(found) < maxCrashes && now.Sub(t.Noticed) <= Period {
@@ -193,9 +193,9 @@ func (r *Record) paths() (all []string) {
 	return all
 }
 
-// examine reads a process's file. Noticed is zero unless the process has crashed. isNew is true for the
+// detectCrash reads a process's file. Noticed is zero unless the process has crashed. isNew is true for the
 // one caller that has noticed it.
-func examine(path string, now time.Time) (c Crash, isNew bool) {
+func detectCrash(path string, now time.Time) (c Crash, isNew bool) {
 	f, err := os.OpenFile(path, os.O_RDWR|filelock.NoFollow, 0)
 	if err != nil {
 		return Crash{}, false

@@ -19,8 +19,8 @@ func enter(t *testing.T, dir, version string) *Record {
 
 // crash does what the operating system does when a process dies.
 func (r *Record) crash() {
-	r.own.Close()
-	r.own = nil
+	r.ownFile.Close()
+	r.ownFile = nil
 }
 
 func TestOnlyACrashIsReported(t *testing.T) {

@@ -11,4 +11,4 @@ import (
 var ErrLocked = errors.New("the file is locked")
 
 // Try locks f until it is closed. It does not wait.
-func Try(f *os.File) error { return lock(f) }
+func Try(f *os.File) error { return tryLock(f) }

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// unlimited is below the number by which cgroup v1 represents "no limit".
-const unlimited = 1 << 50
+// maxFiniteLimit is below the number by which cgroup v1 represents "no limit".
+const maxFiniteLimit = 1 << 50
 
 // cgroup is a group with a memory limit.
 type cgroup struct {
@@ -29,8 +29,8 @@ func readFile(file string) string {
 	return string(text)
 }
 
-// number returns 0 unless text is a number.
-func number(text string) int64 {
+// parseIntOrZero returns 0 unless text is a number.
+func parseIntOrZero(text string) int64 {
 	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	if err != nil {
 		return 0
@@ -55,7 +55,7 @@ func findCgroup(groups string, read func(file string) string) (least cgroup) {
 		}
 		for group = path.Clean("/" + group); ; group = path.Dir(group) {
 			dir := path.Join(root, group)
-			if n := number(read(path.Join(dir, file))); n > 0 && n <= unlimited && (least.limit == 0 || n <= least.limit) {
+			if n := parseIntOrZero(read(path.Join(dir, file))); n > 0 && n <= maxFiniteLimit && (least.limit == 0 || n <= least.limit) {
 				least = cgroup{limit: n, dir: dir, v1: v1, read: read}
 			}
 			if group == "/" {
@@ -78,7 +78,7 @@ func (g cgroup) usage() (u usage, ok bool) {
 	stat := func(name string) int64 {
 		_, rest, _ := strings.Cut(text, "\n"+name+" ")
 		value, _, _ := strings.Cut(rest, "\n")
-		return number(value)
+		return parseIntOrZero(value)
 	}
 	if g.v1 { // socket buffers have a separate limit, and other kernel memory includes caches
 		u.processes = stat("total_rss") + stat("total_shmem")

@@ -17,8 +17,8 @@ const (
 	// scans the stacks of all waiting requests, however small the heap is.
 	overloadHeapGrowth = 96 << 20
 
-	heapInterval = time.Second
-	// A node is busy once it allocates busyBytes in a heapInterval, until it allocates less than half of that.
+	tuneInterval = time.Second
+	// A node is busy once it allocates busyBytes in a tuneInterval, until it allocates less than half of that.
 	busyBytes = 8 << 20
 	// releaseInterval is the minimum time between calls of Release, because each scans the heap twice.
 	releaseInterval = time.Minute
@@ -35,23 +35,23 @@ func gcPercent(live uint64, shortOfCPU bool) int {
 
 // releaseTimer decides when a busy period has ended, so that the memory that it needed can be released.
 type releaseTimer struct {
-	idle    bool          // the node has not been busy since the last release; its start counts as busy
-	blocked time.Duration // until the next release is allowed
+	idle     bool          // the node has not been busy since the last release; its start counts as busy
+	cooldown time.Duration // until the next release is allowed
 }
 
-// due is called once per heapInterval, with the bytes allocated in it. A node that is short of CPU
+// due is called once per tuneInterval, with the bytes allocated in it. A node that is short of CPU
 // allocates little, but is busy.
 func (t *releaseTimer) due(allocated uint64, shortOfCPU bool) bool {
-	t.blocked = max(t.blocked-heapInterval, 0)
+	t.cooldown = max(t.cooldown-tuneInterval, 0)
 	if allocated >= busyBytes || shortOfCPU {
 		t.idle = false
 		return false
 	}
-	if t.idle || t.blocked > 0 || allocated >= busyBytes/2 {
+	if t.idle || t.cooldown > 0 || allocated >= busyBytes/2 {
 		return false
 	}
 	t.idle = true
-	t.blocked = releaseInterval
+	t.cooldown = releaseInterval
 	return true
 }
 
@@ -65,7 +65,7 @@ type heapTuner struct {
 // tuneHeap runs a heapTuner until ctx ends, and then restores Go's default.
 func tuneHeap(ctx context.Context, shortOfCPU func() bool) {
 	defer debug.SetGCPercent(defaultGCPercent)
-	tick := time.NewTicker(heapInterval)
+	tick := time.NewTicker(tuneInterval)
 	defer tick.Stop()
 	var h heapTuner
 	for {
@@ -78,7 +78,7 @@ func tuneHeap(ctx context.Context, shortOfCPU func() bool) {
 	}
 }
 
-// step is called once per heapInterval.
+// step is called once per tuneInterval.
 func (h *heapTuner) step(shortOfCPU bool) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(samples)

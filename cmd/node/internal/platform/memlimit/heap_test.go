@@ -78,7 +78,7 @@ func TestGOGCOverridesTheTuning(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			var running sync.WaitGroup
 			running.Go(func() { New(slog.New(slog.DiscardHandler)).Run(ctx, func() bool { return true }) })
-			testwait.Pause(ctx, heapInterval+time.Millisecond)
+			testwait.Pause(ctx, tuneInterval+time.Millisecond)
 			if got := current(); got != want {
 				t.Errorf("GOGC=%s: the percentage is %d, want %d", gogc, got, want)
 			}

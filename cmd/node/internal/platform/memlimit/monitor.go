@@ -21,11 +21,11 @@ const (
 
 // Monitor follows the memory use of the process and its cgroup. A process has at most one.
 type Monitor struct {
-	group   cgroup
-	log     *slog.Logger
-	goLimit int64 // the garbage collector's initial limit
-	adjusts bool  // the cgroup has a limit, and GOMEMLIMIT is not set
-	sends   sendbudget.Budget
+	group          cgroup
+	log            *slog.Logger
+	goLimit        int64 // the garbage collector's initial limit
+	adjustsGoLimit bool  // the cgroup has a limit, and GOMEMLIMIT is not set
+	sends          sendbudget.Budget
 
 	inUse     atomic.Int64 // see plan
 	reduction atomic.Int64 // by how much the collector's limit is below goLimit
@@ -34,9 +34,9 @@ type Monitor struct {
 // New sets the garbage collector's limit from that of the cgroup, unless GOMEMLIMIT is set.
 func New(log *slog.Logger) *Monitor {
 	group := findCgroup(readFile("/proc/self/cgroup"), readFile)
-	m := &Monitor{group: group, log: log, goLimit: debug.SetMemoryLimit(-1), adjusts: group.limit > 0 && os.Getenv("GOMEMLIMIT") == ""}
-	if m.adjusts {
-		m.goLimit = group.limit - percent(group.limit, 100-goPercent)
+	m := &Monitor{group: group, log: log, goLimit: debug.SetMemoryLimit(-1), adjustsGoLimit: group.limit > 0 && os.Getenv("GOMEMLIMIT") == ""}
+	if m.adjustsGoLimit {
+		m.goLimit = group.limit - percentOf(group.limit, 100-goLimitPercent)
 		debug.SetMemoryLimit(m.goLimit)
 		log.Info("memory limit set for the garbage collector", "bytes", m.goLimit)
 	}
@@ -80,12 +80,12 @@ func (m *Monitor) Run(ctx context.Context, shortOfCPU func() bool) {
 		tuning.Go(func() { tuneHeap(ctx, shortOfCPU) }) // a Release takes too long for the cgroup's loop
 	}
 	if m.limited() {
-		m.followCgroup(ctx)
+		m.watchCgroup(ctx)
 	}
 }
 
-// followCgroup reads the cgroup's use, and applies the plan for it, until ctx ends.
-func (m *Monitor) followCgroup(ctx context.Context) {
+// watchCgroup reads the cgroup's use, and applies the plan for it, until ctx ends.
+func (m *Monitor) watchCgroup(ctx context.Context) {
 	defer m.setGoLimit(m.goLimit)
 	tick := time.NewTicker(readInterval)
 	defer tick.Stop()
@@ -95,7 +95,7 @@ func (m *Monitor) followCgroup(ctx context.Context) {
 	for {
 		if u, ok := m.group.usage(); ok {
 			r.usage = u
-			r.resident = resident()
+			r.resident = readResident()
 		}
 		r.live = live()
 		p := r.plan(m.group.limit, m.goLimit)
@@ -118,13 +118,13 @@ func (m *Monitor) followCgroup(ctx context.Context) {
 func (m *Monitor) setGoLimit(limit int64) {
 	unit := max(m.goLimit/100, 1)
 	reduction := (m.goLimit - limit) / unit * unit
-	if m.adjusts && m.reduction.Swap(reduction) != reduction {
+	if m.adjustsGoLimit && m.reduction.Swap(reduction) != reduction {
 		debug.SetMemoryLimit(m.goLimit - reduction)
 	}
 }
 
-// resident returns the memory that counts against the collector's limit.
-func resident() int64 {
+// readResident returns the memory that counts against the collector's limit.
+func readResident() int64 {
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(samples)
 	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())

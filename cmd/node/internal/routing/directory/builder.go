@@ -120,7 +120,7 @@ func (b *builder) add(at position, name, bucket string) error {
 		return b.errorf(at.line, "the name is empty")
 	case utf8.RuneCountInString(name) > maxNameLength:
 		return b.errorf(at.line, "the name %.30q... is longer than %d characters", name, maxNameLength)
-	case !isIdentifier(name) && strings.ContainsFunc(name, isInvalidInName):
+	case !isASCIIWord(name) && strings.ContainsFunc(name, isInvalidInName):
 		return b.errorf(at.line, "the name %+q contains a control character or a damaged character", name)
 	case in != nil && in.list[first].bucket != id:
 		return b.errorf(at.line, "%q is mapped to bucket %q, but %s %d maps it to %q", name, bucket, b.unit, b.lineOf(in, first), m.buckets[in.list[first].bucket])

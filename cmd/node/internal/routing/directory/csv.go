@@ -91,7 +91,7 @@ func (p *csvParser) readLines() error {
 		switch at := (position{p.text.count, hashLine(line)}); {
 		case len(line) == 0, at.line <= p.skip:
 		case !p.text.partial && p.addUnchanged(at): // checkLastLine needs the cells of a partial line
-			p.text.skip(p.addUnchangedLines(p.text.verbatim(), at.line+1))
+			p.text.skipLines(p.addUnchangedLines(p.text.peekPlainLines(), at.line+1))
 			p.lastLine = p.text.count
 		case p.spaced != nil:
 			err = p.readSpaced(at, string(line))

@@ -25,16 +25,16 @@ type Rereader struct {
 	requested chan struct{} // signals Run that a read has been requested
 	expedited chan struct{} // signals Run that an operator waits for that read
 
-	mu                 sync.Mutex
-	mapping            *Mapping      // the mapping by which logins are routed
-	maxWait            time.Duration // how long a login may wait
-	progress           chan struct{} // closed and replaced when mapping or ended changes
-	begun, ended       int64         // numbers of the latest reads that have begun and ended
-	waiting            int
-	readStart          time.Time // start of the read in progress; zero if there is none
-	notBefore          time.Time // end of the pause after the last read
-	expeditedNotBefore time.Time // replaces notBefore if the next read is expedited
-	failed             bool      // the last read failed
+	mu                   sync.Mutex
+	mapping              *Mapping      // the mapping by which logins are routed
+	maxWait              time.Duration // how long a login may wait
+	progress             chan struct{} // closed and replaced when mapping or lastEnded changes
+	lastBegun, lastEnded int64         // numbers of the latest reads that have begun and ended
+	waiting              int
+	readStart            time.Time // start of the read in progress; zero if there is none
+	notBefore            time.Time // end of the pause after the last read
+	expeditedNotBefore   time.Time // replaces notBefore if the next read is expedited
+	failed               bool      // the last read failed
 }
 
 // NewRereader returns a Rereader. The caller must call Update and Run.
@@ -87,7 +87,7 @@ func (r *Rereader) Request(hurry bool, routes func(*Mapping) bool) (wait func())
 		return nil
 	}
 	r.waiting++
-	read, deadline := r.begun+1, time.Now().Add(r.maxWait)
+	read, deadline := r.lastBegun+1, time.Now().Add(r.maxWait)
 	return func() {
 		r.await(read, deadline, routes)
 		r.mu.Lock()
@@ -122,7 +122,7 @@ func (r *Rereader) awaitEndOfPause(ctx context.Context) bool {
 func (r *Rereader) await(read int64, deadline time.Time, routes func(*Mapping) bool) {
 	for {
 		r.mu.Lock()
-		ended, m, progress := r.ended, r.mapping, r.progress
+		ended, m, progress := r.lastEnded, r.mapping, r.progress
 		r.mu.Unlock()
 		if ended >= read || m != nil && routes(m) {
 			return
@@ -142,7 +142,7 @@ func (r *Rereader) Run(ctx context.Context, outdated func() bool, read func() er
 	defer func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.ended = math.MaxInt64
+		r.lastEnded = math.MaxInt64
 		r.wakeLogins()
 	}()
 	for {
@@ -164,7 +164,7 @@ func (r *Rereader) serve(outdated func() bool, read func() error) {
 	case <-r.requested: // this read also serves the requests made during the pause
 	default:
 	}
-	r.begun, r.readStart = r.begun+1, time.Now()
+	r.lastBegun, r.readStart = r.lastBegun+1, time.Now()
 	maxWait := r.maxWait
 	r.mu.Unlock()
 	var pause time.Duration
@@ -179,7 +179,7 @@ func (r *Rereader) serve(outdated func() bool, read func() error) {
 	if errors.Is(err, context.Canceled) {
 		r.schedule()
 	} else {
-		r.ended, r.failed = r.begun, err != nil
+		r.lastEnded, r.failed = r.lastBegun, err != nil
 		if r.failed {
 			pause = max(pause, minPauseAfterFailure)
 		}

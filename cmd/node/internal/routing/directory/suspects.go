@@ -27,7 +27,7 @@ var suspectNameKinds = []struct {
 }
 
 func isSuspect(name string) bool {
-	if isIdentifier(name) {
+	if isASCIIWord(name) {
 		return false
 	}
 	for _, s := range suspectNameKinds {
@@ -38,9 +38,9 @@ func isSuspect(name string) bool {
 	return false
 }
 
-// isIdentifier reports whether a name has only ASCII letters, digits and underscores. Most names do, and
+// isASCIIWord reports whether a name has only ASCII letters, digits and underscores. Most names do, and
 // need no other check.
-func isIdentifier(name string) bool {
+func isASCIIWord(name string) bool {
 	for _, c := range []byte(name) {
 		switch {
 		case 'a' <= c && c <= 'z', '0' <= c && c <= '9', c == '_', 'A' <= c && c <= 'Z':

@@ -126,16 +126,16 @@ func (t *textReader) next() (line []byte, _ error) {
 	return line, t.err
 }
 
-// verbatim returns some of the following lines, with their line breaks, if they need no decoding.
-func (t *textReader) verbatim() []byte {
+// peekPlainLines returns some of the following lines, with their line breaks, if they need no decoding.
+func (t *textReader) peekPlainLines() []byte {
 	if !t.plain || t.count < len(t.head) || t.lf == len(t.block) {
 		return nil
 	}
 	return t.block[t.at:]
 }
 
-// skip consumes whole lines that verbatim has returned.
-func (t *textReader) skip(count, size int) {
+// skipLines consumes whole lines that peekPlainLines has returned.
+func (t *textReader) skipLines(count, size int) {
 	t.count += count
 	t.at += size
 }
