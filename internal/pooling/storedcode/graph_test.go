@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"sluice.internal/sluice.git/actors/statement"
 )
 
 // In a random graph of procedures and triggers, with cycles, a call pins its client
@@ -126,6 +128,7 @@ func TestBudget(t *testing.T) {
 		if r.count("definitions") != asked {
 			r.t.Error("code past the budget was read again")
 		}
+		r.equal("the pin", k.Procedure(statement.ObjectName{Name: utf16Of("chain0")}).Unseen(), "chain0 references more code than Sluice analyzes")
 	})
 }
 

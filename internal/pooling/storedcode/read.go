@@ -115,7 +115,7 @@ func (g *graphRead) run(needed, optional []lookup) error {
 		case n.module != nil, g.overBudget() && together:
 			continue
 		case g.overBudget():
-			n.module = statement.Unreadable(n.name + " references more code than Sluice guardAnalyzer")
+			n.module = statement.Unreadable(n.name + " references more code than Sluice analyzes")
 			n.dependencies = dependencies{{}}
 			n.knowledge = codeHidden
 			n.assumed = false
