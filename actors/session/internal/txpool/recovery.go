@@ -5,9 +5,9 @@ import "sluice.internal/sluice.git/tds"
 // This file inserts session recovery updates (package clientrecovery) into responses.
 
 // isUnrecoverable reports whether the client's session could not be recovered on a new connection.
+// The state machine alone cannot tell: it records no pin if the response has ended the session.
 func (c *Client) isUnrecoverable(r *request) bool {
-	m := &c.machine
-	return m.Open() || m.Deferred() || m.Pinned() || c.state.OutOfStep() || c.state.Settings().Unfollowed() != 0 || c.withholdsContext() ||
+	return !c.state.Stateless() || c.state.Settings().Unfollowed() != 0 || c.withholdsContext() ||
 		r.msg.reset && !r.response.summary.Reset // settleReset applies this reset after the response
 }
 
