@@ -86,8 +86,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 		if !c.resetWithoutServer(r) {
 			return nil
 		}
-		answer = tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
-		c.recovery.Reset()
+		answer = c.acknowledgeReset()
 	}
 	answer = c.resets.appendRollback(answer)
 	done := tds.Done{CurCmd: tds.CurCmdBegin}

@@ -170,7 +170,6 @@ func (w preparation) finishReset() {
 		r.msg.setTransaction(0)
 	}
 	c.state.Reset(r.msg.keepsTransaction(), c.conn.Now())
-	c.recovery.Reset()
 	w.s.SetUser(c.resets.count)
 	r.msg.reset = false
 	r.run.resetAhead = true

@@ -18,15 +18,9 @@ func (c *Client) withholdsContext() bool {
 }
 
 // recoveryOutdated reports whether the response to r must bring the driver's session recovery data
-// up to date. If the server has acknowledged the client's reset, it first resets c.recovery.
+// up to date.
 func (c *Client) recoveryOutdated(r *request) bool {
-	if c.recovery == nil {
-		return false
-	}
-	if r.msg.reset && r.response.summary.Reset {
-		c.recovery.Reset()
-	}
-	return c.recovery.Outdated(c.isUnrecoverable(r), c.state.Settings())
+	return c.recovery != nil && c.recovery.Outdated(c.isUnrecoverable(r), c.state.Settings())
 }
 
 // withRecoveryState inserts the recovery update, if one is due, before the DONE that ends a response.

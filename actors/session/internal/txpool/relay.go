@@ -218,10 +218,14 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	if !r.msg.keepsTransaction() && !r.carriesNodeReset() {
 		f.summary.Transaction.End()
 	}
-	if hidden = r.carriesNodeReset() || f.needsPrefix; hidden && at >= head {
+	if !r.carriesNodeReset() && !f.needsPrefix {
+		r.client.recovery.Reset() // the driver discards its recovery data at this token
+		return false
+	}
+	if at >= head {
 		f.omitted.cuts = append(f.omitted.cuts, cut{at - head, at + size})
 	}
-	return hidden
+	return true
 }
 
 // Received implements relay.Follower. At the end of the response it keeps the last packets for

@@ -70,9 +70,16 @@ func (s *resets) appendRollback(dst []byte) []byte {
 func (s *resets) responsePrefix(r *request) (b []byte) {
 	r.response.needsPrefix = false
 	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
-		b = tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
+		b = r.client.acknowledgeReset()
 	}
 	return s.appendRollback(b)
+}
+
+// acknowledgeReset returns the token that acknowledges a reset. The caller must send it, because
+// c.recovery assumes that the driver then discards its recovery data.
+func (c *Client) acknowledgeReset() []byte {
+	c.recovery.Reset()
+	return tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 }
 
 // resetWasDiscarded reports whether the server has discarded an abandoned request together with its reset.
