@@ -48,8 +48,8 @@ func (h bucketsByName) add(name string, b *plannedBucket) {
 	h[key] = b
 }
 
-// chooseRouting fills in p.key and p.entries if a tenant directory is to select the bucket. dir is where init
-// writes its files.
+// chooseRouting fills in p.directoryKey and p.entries if a tenant directory is to select the bucket. dir
+// is where init writes its files.
 func (p *plan) chooseRouting(routeBy, dir string) error {
 	users, databases := bucketsByName{}, bucketsByName{}
 	for _, b := range p.buckets {
