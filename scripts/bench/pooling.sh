@@ -7,8 +7,9 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 doc=docs/results/pooling.md
-for part in peer roundtrip trips walk tls storm many; do
+for part in peer roundtrip walk tls storm many; do
   scripts/bench/run.sh "$part" --document "$doc" "$@"
 done
+scripts/bench/run.sh trips --document "$doc" --cpu-budget 0.2 "$@"
 scripts/bench/run.sh storm --document "$doc" --part storm-echo --backend echo "$@"
 scripts/bench/run.sh trips --document "$doc" --part trips-half --rtt 5ms --scenarios half "$@"

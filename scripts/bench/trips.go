@@ -38,6 +38,7 @@ type tripsRun struct {
 	tripsSizes
 	lab       *lab // owns the drivers' processes
 	scenarios []scenario
+	cpuBudget float64
 	trace     io.Writer // receives the output of --trace; nil without that flag
 	results   []tripsResult
 }
@@ -51,6 +52,7 @@ func runTrips(ctx context.Context, args []string) error {
 	o.flags(fs, "trips")
 	o.baselineFlag(fs)
 	fs.DurationVar(&run.rtt, "rtt", time.Millisecond, "round-trip time of the link to the server")
+	fs.Float64Var(&run.cpuBudget, "cpu-budget", defaultCPUBudget, "share of the CPUs that driver, link and server may use in paced scenarios")
 	driverNames := fs.String("drivers", "", "drivers to run, separated by commas: efcore, jdbc, pyodbc, tedious (default all)")
 	scenarioNames := fs.String("scenarios", "", "scenarios to run, separated by commas: half, saturated, databases (default all)")
 	tracePath := fs.String("trace", "", "file for the requests that cross the link in the first round")
@@ -69,6 +71,8 @@ func runTrips(ctx context.Context, args []string) error {
 			return nil, fmt.Errorf("real drivers need --backend %s", backendSandbox)
 		case run.rtt <= 0 || run.rtt > 20*time.Millisecond:
 			return nil, errors.New("--rtt must be above 0 and at most 20ms")
+		case !(run.cpuBudget > 0 && run.cpuBudget <= 1):
+			return nil, errors.New("--cpu-budget must be above 0 and at most 1")
 		}
 		if o.short {
 			run.rounds, run.length = 2, 300*time.Millisecond

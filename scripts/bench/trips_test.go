@@ -108,7 +108,7 @@ func TestPaceIsLimitedByCPUTime(t *testing.T) {
 		cores      int
 		rate, load float64
 	}{{2, 1000, 0.25}, {16, 2000, 0.5}} {
-		if p := paceOf(blocks, c.cores); math.Abs(p.rate()-c.rate) > 1e-6 || math.Abs(p.load()-c.load) > 1e-6 {
+		if p := paceOf(blocks, c.cores, defaultCPUBudget); math.Abs(p.rate()-c.rate) > 1e-6 || math.Abs(p.load()-c.load) > 1e-6 {
 			t.Errorf("%d cores: rate %v and load %v, want %v and %v", c.cores, p.rate(), p.load(), c.rate, c.load)
 		}
 	}

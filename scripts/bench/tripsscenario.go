@@ -60,12 +60,12 @@ func (run *tripsRun) warmUp(d *driverProcess, t target, databases []string) erro
 // pace is the load of the paced scenarios, in operations per second.
 type pace struct {
 	halfLoadRate  float64 // the rate that keeps half of the backends busy
-	cpuBudgetRate float64 // the rate that uses cpuBudget on a direct connection
+	cpuBudgetRate float64 // the rate that uses the CPU budget on a direct connection
 }
 
-// cpuBudget is the share of the machine that driver, link and server may use. The rest is for the
-// proxy, and keeps requests from waiting for a CPU.
-const cpuBudget = 0.35
+// defaultCPUBudget is the share of the machine that driver, link and server may use. The rest is for
+// the proxy, and keeps requests from waiting for a CPU.
+const defaultCPUBudget = 0.35
 
 func (p pace) rate() float64 { return min(p.halfLoadRate, p.cpuBudgetRate) }
 
@@ -77,7 +77,7 @@ func (p pace) load() float64 { return ratio(p.rate(), 2*p.halfLoadRate) }
 //
 // Each rate is the highest of any block, because compilers and other processes can only slow a
 // block down.
-func paceOf(blocks []tripsBlock, cores int) (p pace) {
+func paceOf(blocks []tripsBlock, cores int, cpuBudget float64) (p pace) {
 	for _, b := range blocks {
 		affordable := math.Inf(1)
 		if used := b.cpu.driver + b.cpu.link + b.cpu.server; used > 0 {
@@ -100,7 +100,7 @@ func (run *tripsRun) calibrate(ctx context.Context, l *tripsLab, d *driverProces
 			return pace{}, errors.New("operations failed on a direct connection")
 		}
 	}
-	return paceOf(blocks, runtime.NumCPU()), nil
+	return paceOf(blocks, runtime.NumCPU(), run.cpuBudget), nil
 }
 
 func (run *tripsRun) measureScenario(ctx context.Context, l *tripsLab, d *driverProcess, s scenario, speed pace) error {
