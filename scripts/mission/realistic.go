@@ -51,10 +51,10 @@ func variants() []variant {
 			name: "deployment", flags: "--deployers 16 --migrations 0 --duration 30s --grace 60s", repeatWithTrust: true,
 			summary: "A deployment alters five procedures in every database",
 		},
-		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10", summary: "As `bucket-login`, on ten nodes"},
+		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10 --rate 200", summary: "As `bucket-login`, on ten nodes, at a rate that two cores can serve"},
 		{
 			// With more connected tenants, the search for a free source port overloads two cores.
-			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 5000 --connections 20 --rate 350 --warm-up 90s --lock-times",
+			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 2500 --connections 20 --rate 150 --warm-up 90s --lock-times",
 			summary: "Each bucket has 250 tenants and its own limit. Most tenants log in for each call",
 		},
 	}
