@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures transaction pooling, all of it, and writes docs/results/pooling.md;
-# see README.md. Takes fifteen minutes, and wants a machine that does nothing else.
+# see README.md. Takes twenty minutes, and wants a machine that does nothing else.
 #
 #   pooling.sh [--short]
 set -euo pipefail

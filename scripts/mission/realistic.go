@@ -51,7 +51,7 @@ func variants() []variant {
 			name: "deployment", flags: "--deployers 16 --migrations 0 --duration 30s --grace 60s", repeatWithTrust: true,
 			summary: "A deployment alters five procedures in every database",
 		},
-		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10 --rate 200", summary: "As `bucket-login`, on ten nodes, at a rate that two cores can serve"},
+		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10 --rate 200", summary: "As `bucket-login`, on ten nodes, at about half the rate"},
 		{
 			// With more connected tenants, the search for a free source port overloads two cores.
 			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 2500 --connections 20 --rate 150 --warm-up 90s --lock-times",
