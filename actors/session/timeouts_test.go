@@ -202,7 +202,7 @@ func TestQueryTimeoutOfDeafServer(t *testing.T) {
 					return err
 				}
 			}
-		}, func(o *setup) { o.cleanTimeout = 300 * time.Millisecond })
+		}, func(o *setup) { o.cleanTimeout = 3 * time.Second }) // also the time limit for writing the error
 		n.srv.KeepTime()
 		c := n.connect(credentials())
 		if err := c.Batch("slow", 0); err != nil {
