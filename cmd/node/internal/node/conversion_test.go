@@ -116,6 +116,7 @@ func TestLimitLoweredBelowWhatClientsHold(t *testing.T) {
 	if w := reloadWarnings(t, n, config(2)); !strings.Contains(w, "hold 3 connections, but max_connections is now 2") || !strings.Contains(w, "Restore max_connections") {
 		t.Errorf("the warnings are %q", w)
 	}
+	nodetest.Eventually(t, "no slot is free", func() bool { return n.Gauges().Slots.Load() <= 3 })
 	nodetest.Eventually(t, "no connection is idle", func() bool { return s.Sessions() == 3 })
 	served := make(chan error, 1)
 	go func() {
