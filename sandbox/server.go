@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"sluice.internal/sluice.git/internal/accept"
 	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/testcert"
@@ -217,12 +218,10 @@ func (s *Server) KillAll() int {
 }
 
 func (s *Server) accept(ln net.Listener) {
+	report := func(err error) { s.log.Error("accept", "err", err) }
 	for {
-		nc, err := ln.Accept()
-		if err != nil {
-			if !errors.Is(err, net.ErrClosed) {
-				s.log.Error("accept", "err", err)
-			}
+		nc, ok := accept.Next(s.ctx, ln, report)
+		if !ok {
 			return
 		}
 		c := &conn{srv: s, raw: s.wrapInLink(nc), faults: s.faults.take(), record: s.counter.recordConnect(nc)}

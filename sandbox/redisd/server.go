@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/alicebob/miniredis/v2"
+
+	"sluice.internal/sluice.git/internal/accept"
 )
 
 // ErrClosed is returned by a server that was closed for good.
@@ -159,8 +161,8 @@ type connServer interface{ ServeConn(net.Conn) }
 func (s *Server) accept(l net.Listener, srv connServer, done chan<- struct{}) {
 	defer close(done)
 	for {
-		raw, err := l.Accept()
-		if err != nil {
+		raw, ok := accept.Next(context.Background(), l, nil)
+		if !ok {
 			return
 		}
 		c := &conn{Conn: raw, gate: &s.gate, done: make(chan struct{}), onClose: s.removeConn}

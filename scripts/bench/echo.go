@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/internal/accept"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/testcert"
 )
@@ -51,8 +52,8 @@ func startEcho(address string, delay time.Duration) (*echoServer, error) {
 
 func (s *echoServer) accept() {
 	for {
-		c, err := s.listener.Accept()
-		if err != nil {
+		c, ok := accept.Next(context.Background(), s.listener, nil)
+		if !ok {
 			return
 		}
 		s.mu.Lock()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"sluice.internal/sluice.git/internal/accept"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -76,8 +78,8 @@ func (k *link) close() {
 
 func (k *link) accept() {
 	for id := 1; ; id++ {
-		client, err := k.listener.Accept()
-		if err != nil {
+		client, ok := accept.Next(context.Background(), k.listener, nil)
+		if !ok {
 			return
 		}
 		server, err := net.Dial("tcp", k.server)

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/internal/accept"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -31,8 +32,8 @@ func runRelay(ctx context.Context, args []string) error {
 	defer stop()
 	fmt.Fprintf(os.Stdout, "READY %s\n", l.Addr())
 	for {
-		c, err := l.Accept()
-		if err != nil {
+		c, ok := accept.Next(ctx, l, nil)
+		if !ok {
 			return nil // the process ends, and its connections with it
 		}
 		go func() {

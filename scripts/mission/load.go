@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"sluice.internal/sluice.git/scripts/internal/loop"
@@ -120,6 +121,8 @@ func (out *outcomes) recordFailure(stage string, err error) {
 		kind = fmt.Sprint("error ", e.Number)
 	} else if errors.Is(err, errWrongAnswer) {
 		kind = errWrongAnswer.Error()
+	} else if errors.Is(err, syscall.EMFILE) {
+		kind = "the benchmark is out of file descriptors"
 	}
 	out.mu.Lock()
 	defer out.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/internal/accept"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -56,8 +57,8 @@ func (r *Relay) Close() error {
 
 func (r *Relay) accept() {
 	for {
-		c, err := r.ln.Accept()
-		if err != nil {
+		c, ok := accept.Next(r.ctx, r.ln, nil)
+		if !ok {
 			return // the listener is closed
 		}
 		r.wg.Go(func() { r.relayConn(c.(*net.TCPConn)) })

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"errors"
+	"context"
 	"net"
 	"strconv"
 	"sync"
@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/accept"
 )
 
 // clientPort is the port that clients connect to. It is closed while the node cannot serve, because
@@ -39,8 +40,6 @@ const (
 	portGrace = 5 * time.Second
 	// portCheckInterval is how often the node checks whether it can serve.
 	portCheckInterval = 100 * time.Millisecond
-	// acceptRetry is the pause after a failed accept.
-	acceptRetry = 50 * time.Millisecond
 )
 
 // portGracePeriod returns how long the client port stays open while the node cannot serve. In a fleet,
@@ -186,16 +185,11 @@ var rejectionLabels = map[refusal.Cause]string{refusal.TooManyClients: "max_clie
 
 func (p *clientPort) accept(l net.Listener) {
 	n := p.node
+	report := func(err error) { n.log.Error("accept failed", "err", err, "others_before", 0) } // the logger counts the repeats
 	for {
-		c, err := l.Accept()
-		if err != nil {
-			if errors.Is(err, net.ErrClosed) {
-				return
-			}
-			// Usually the node is out of file descriptors, until some clients disconnect.
-			n.log.Error("accept failed", "err", err, "others_before", 0) // the logger counts the repeats
-			time.Sleep(acceptRetry)
-			continue
+		c, ok := accept.Next(context.Background(), l, report)
+		if !ok {
+			return
 		}
 		admission := clientAdmission{maxClients: int(n.maxClients.Load()), maxFiles: n.files.limit}
 		if why, tell := admission.checkCapacity(n.sessions.Connections(), n.countFiles().reservedForBackends()); why != nil {
