@@ -254,6 +254,35 @@ func TestWhyNoSlotCameFree(t *testing.T) {
 	})
 }
 
+func TestRemedyForMissingSlots(t *testing.T) {
+	for name, c := range map[string]struct {
+		problem string
+		paused  bool
+		cause   refusal.Cause
+		remedy  string
+	}{
+		"fenced":                 {"this node is not part of the fleet", false, refusal.QueueTimeout, "). Retry later. Check that Redis is running"},
+		"other nodes have slots": {"", false, refusal.QueueTimeout, "). Retry later, or raise max_connections"},
+		"fenced and paused":      {"this node is not part of the fleet", true, refusal.Paused, "). Retry after the operator has run RESUME"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, _ := newGovernedRig(t, Settings{Limit: 2}, func(cfg *Config) {
+				cfg.Queue.Timeout = time.Second
+				cfg.Why = func() string { return c.problem }
+			})
+			defer r.end()
+			if c.paused {
+				r.tell(Pause{})
+			}
+			s := r.session(16)
+			s.ask("ann", "p")
+			if err := s.wait().Err; causeOf(err) != c.cause || !strings.Contains(err.Error(), c.remedy) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
 // Individual grants cause no usage reports.
 func TestGrantsAreNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -39,6 +39,7 @@ func (g *Governor) attributeToPause(e *refusal.Error) {
 	case refusal.QueueTimeout, refusal.PoolExhausted:
 		e.Cause = wait.BucketPaused.Describe().Error
 		e.Detail = ""
+		e.Remedy = ""
 	case refusal.QueueFull:
 		e.Detail = wait.BucketPaused.Text()
 		e.Remedy = wait.BucketPaused.Describe().ClientRemedy

@@ -148,13 +148,22 @@ func (g *Governor) explainSlotShortage() wait.Explanation {
 	if s.limit() == 0 {
 		why = wait.NoSlots.Explain(s.settings.Limit)
 	}
-	if g.cfg.Why != nil {
-		if fleet := g.cfg.Why(); fleet != "" {
-			why.Text += ": " + fleet
-		}
+	if problem := g.fleetProblem(); problem != "" {
+		why.Text += ": " + problem
 	}
 	return why
 }
+
+// fleetProblem returns why the ledger cannot grant this node more slots, or "".
+func (g *Governor) fleetProblem() string {
+	if g.cfg.Why == nil {
+		return ""
+	}
+	return g.cfg.Why()
+}
+
+// fleetProblemRemedy replaces the advice to raise max_connections, because a new limit takes effect only through the ledger.
+const fleetProblemRemedy = "Retry later. Check that Redis is running, and that this node can reach it."
 
 // timeoutError returns the error for a request that has reached its deadline in the queue.
 func (g *Governor) timeoutError(r *Request) *refusal.Error {
@@ -167,6 +176,9 @@ func (g *Governor) timeoutError(r *Request) *refusal.Error {
 		why = g.explainSlotShortage()
 	}
 	err := why.Refusal(s.now.Sub(r.arrived)).At(g.cfg.Node, g.cfg.ID)
+	if (why.Reason == wait.NoSlots || why.Reason == wait.NodeFull) && g.fleetProblem() != "" {
+		err.Remedy = fleetProblemRemedy
+	}
 	if r.expired(r.arrived) { // queuing is disabled
 		err.Waited = 0
 		if err.Cause == refusal.QueueTimeout {
