@@ -67,6 +67,11 @@ func TestText(t *testing.T) {
 			Error{Cause: BackendUnavailable, Bucket: "b1", Detail: "failed at tls", Err: errors.New("secret host name")},
 			"Sluice: the server cannot be reached: failed at tls (bucket b1). Retry later. The node's log has the reason.",
 		},
+		{
+			Error{Cause: NoRoute, Detail: `database "shop", server "sql9", user "app"`},
+			"Sluice: " + NoRoute.Describe().Text + `: database "shop", server "sql9", user "app". Correct the connection string, the directory or routes. ` +
+				"Add the database to buckets[].databases only if no other server has one of that name.",
+		},
 		{Error{Cause: BadCommand, Detail: `unknown bucket "x"`}, `Sluice: console command failed: unknown bucket "x".`},
 	}
 	for _, tt := range tests {

@@ -9,8 +9,8 @@ func (c Cause) remedy() string {
 		return "Please report this as a bug, with the node's log."
 	case PoolExhausted:
 		return "Retry later, raise max_connections, or set queue_timeout above 0." + checkServer
-	case NoRoute:
-		return "Correct the connection string, or the routing: databases, the directory, routes or default_bucket."
+	case NoRoute: // default_bucket, or a database name that servers share, would send an unknown alias to the wrong server
+		return "Correct the connection string, the directory or routes. Add the database to buckets[].databases only if no other server has one of that name."
 	case BackendUnavailable:
 		return "Retry later. The node's log has the reason."
 	case QueueTimeout:
