@@ -17,10 +17,12 @@ type combiningRule struct {
 	// process's values, except in the columns that sum and highest name.
 	grouped           bool
 	key, sum, highest []string
+	// mergeCells, if set, returns the merged values of text columns that depend on each other.
+	mergeCells func(own, theirs status.Row) status.Row
 }
 
 func groupBy(key, sum, highest string) combiningRule {
-	return combiningRule{true, strings.Fields(key), strings.Fields(sum), strings.Fields(highest)}
+	return combiningRule{grouped: true, key: strings.Fields(key), sum: strings.Fields(sum), highest: strings.Fields(highest)}
 }
 
 // forStandalone returns c for a standalone node, which must also add up the fleet_ columns. In a fleet, gossip
@@ -38,7 +40,7 @@ var combiningRules = map[string]combiningRule{
 	"clients": {}, "client": {}, "previous": {}, "backends": {}, "servers": {}, "sockets": {}, "queue": {}, "pins": {},
 	"pools": {}, "pooling": {}, "errors": {}, "timeouts": {}, "statements": {}, "tenants": {}, "TRACE": {}, "KILL": {},
 
-	"health":    groupBy("", "clients", ""),
+	"health":    {grouped: true, sum: []string{"clients"}, mergeCells: status.MergeProblems},
 	"processes": groupBy("pid role", "clients", ""),
 	"lists":     groupBy("list", "items", ""),
 	"buckets":   groupBy("bucket", "held in_use idle opening cleaning open waiting extended_waits clients", "oldest_wait_ms active_keys"),
@@ -102,7 +104,16 @@ func (c combiningRule) keyOf(r status.Row) string {
 }
 
 func (c combiningRule) combineRow(columns []tds.ResultColumn, own, theirs []any) {
+	var merged status.Row
+	if c.mergeCells != nil {
+		both := status.Rows(status.Table{Columns: columns, Rows: [][]any{own, theirs}})
+		merged = c.mergeCells(both[0], both[1])
+	}
 	for i, column := range columns {
+		if text, ok := merged[column.Name]; ok {
+			own[i] = text
+			continue
+		}
 		switch v := theirs[i].(type) {
 		case int64:
 			own[i] = combineNumber(c, column.Name, own[i], v)

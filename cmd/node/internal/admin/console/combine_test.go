@@ -57,3 +57,38 @@ func TestTotalsCoverBothProcesses(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthHasTheProblemsOfBothProcesses(t *testing.T) {
+	health := func(state, problems, kinds, diagnosis string) status.Table {
+		one := status.NewTable("status", "clients:i", "problems", "problem_kinds", "diagnosis")
+		one.Add(state, 1, problems, kinds, diagnosis)
+		return one
+	}
+	var many []string
+	for i := range 35 {
+		many = append(many, fmt.Sprint("conflict ", i))
+	}
+	manyKinds := status.JoinList(slices.Repeat([]string{"fleet"}, 30))
+	fine := func() status.Table { return health("ok", "", "", "") }
+	for name, c := range map[string]struct{ own, theirs, want status.Table }{
+		"none": {fine(), fine(), fine()},
+		"only in the previous process": {
+			fine(), health("degraded", "no Redis | held", "ledger | reload", "ledger_unreachable"),
+			health("ok", "no Redis | held", "ledger | reload", "ledger_unreachable"),
+		},
+		"in both": {
+			health("degraded", "expired", "certificate", ""), health("degraded", "no Redis | expired", "ledger | certificate", "ledger_unreachable"),
+			health("degraded", "expired | no Redis", "certificate | ledger", ""),
+		},
+		"the previous process drains": {fine(), health("draining", "the node is draining", "node", ""), fine()},
+		"more than a cell lists": {
+			health("degraded", status.JoinList(many), manyKinds, ""), health("ok", "held", "reload", ""),
+			health("degraded", status.JoinList(append(many, "held")), manyKinds, ""),
+		},
+	} {
+		c.want.Rows[0][1] = int64(2)
+		if got := combiningRules["health"].combine(c.own, newReply(c.theirs, nil).table(), 0); !slices.Equal(got.Rows[0], c.want.Rows[0]) {
+			t.Errorf("%s: got %q, want %q", name, got.Rows[0], c.want.Rows[0])
+		}
+	}
+}

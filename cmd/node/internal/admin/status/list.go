@@ -12,6 +12,9 @@ const listSeparator = " | "
 // maxListEntries is the number of entries that JoinList keeps.
 const maxListEntries = 30
 
+// omittedEntries is the format of the last entry of a longer list.
+const omittedEntries = "and %d more"
+
 // JoinList joins the first entries of a list into one cell, followed by a count of the rest.
 func JoinList(entries []string) string {
 	var kept []string
@@ -19,7 +22,7 @@ func JoinList(entries []string) string {
 		kept = append(kept, strings.ReplaceAll(e, listSeparator, " / "))
 	}
 	if more := len(entries) - maxListEntries; more > 0 {
-		kept = append(kept, fmt.Sprintf("and %d more", more))
+		kept = append(kept, fmt.Sprintf(omittedEntries, more))
 	}
 	return strings.Join(kept, listSeparator)
 }
@@ -30,4 +33,12 @@ func SplitList(cell string) []string {
 		return nil
 	}
 	return strings.Split(cell, listSeparator)
+}
+
+// countOmitted returns the number of entries that JoinList has left out of a cell.
+func countOmitted(cell string) (n int) {
+	if entries := SplitList(cell); len(entries) > maxListEntries {
+		_, _ = fmt.Sscanf(entries[maxListEntries], omittedEntries, &n) // n stays 0 for another format
+	}
+	return n
 }

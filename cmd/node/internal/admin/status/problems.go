@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -193,4 +194,30 @@ func ProblemsOf(health Row) (all []Problem) {
 		}
 	}
 	return classifyProblems(all, Diagnosis(health["diagnosis"]))
+}
+
+// MergeProblems returns the cells of the serving process's row of SHOW HEALTH that change when the problems of a
+// previous process are added. As in sluice status, a previous process that drains adds none.
+func MergeProblems(serving, previous Row) Row {
+	if previous["status"] == string(Draining) {
+		return nil
+	}
+	var all, kinds []string
+	var diagnosis string
+	var omitted int
+	for _, r := range []Row{serving, previous} {
+		if len(all) == 0 { // the diagnosis is that of the first problem
+			diagnosis = cmp.Or(r["diagnosis"], diagnosis)
+		}
+		problems := ProblemsOf(r)
+		for _, p := range problems[:min(len(problems), maxListEntries)] {
+			if !slices.Contains(all, p.Text) {
+				all = append(all, p.Text)
+				kinds = append(kinds, p.Kind)
+			}
+		}
+		omitted = max(omitted, countOmitted(r["problems"])) // not the sum, because the processes share most problems
+	}
+	all = append(all, make([]string, omitted)...) // JoinList only counts these
+	return Row{"problems": JoinList(all), "problem_kinds": JoinList(kinds[:min(len(kinds), maxListEntries)]), "diagnosis": diagnosis}
 }

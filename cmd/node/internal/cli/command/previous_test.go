@@ -160,6 +160,7 @@ func TestProgramHoldsClientsWhoseRoutesAreOutOfDate(t *testing.T) {
 	go func() { held <- useCart(t, old) }()
 	nodetest.Eventually(t, "the client is held", func() bool { return strings.Contains(p.mustCommand("SHOW PREVIOUS"), "operator: RESUME") })
 	wantMatch(t, p.output("status", "--json"), "degraded.*clients that are held")
+	wantMatch(t, p.mustCommand("SHOW HEALTH"), "clients that are held")
 	edit(t, newer, there, here)
 	p.mustCommand("RELOAD")
 	mustSucceed(t, "the client continues", held)
