@@ -1,0 +1,75 @@
+package session
+
+import (
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// offersRecovery enables session recovery, with the same key on every node.
+func offersRecovery(o *setup) { o.recovery, _ = recovery.NewKeys("fleet", []byte("secret")) }
+
+// connectRecovering logs in a client with session recovery. It resumes the session that state describes, if any.
+func (n *node) connectRecovering(state *tdstest.Recovery) *tdstest.Client {
+	n.t.Helper()
+	c := n.dial()
+	c.Recovery = state
+	if err := c.Connect(credentials()); err != nil {
+		n.t.Fatal(err)
+	}
+	return c
+}
+
+// With shared databases, the node sends a client's reset before its request. If that request then fails to run,
+// the driver gets no acknowledgement and keeps its recovery data, so the node must replace the data.
+func TestRecoveryAfterAnUnacknowledgedReset(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		fault        sandbox.FaultKind
+		queueTimeout time.Duration
+	}{
+		"refused":  {sandbox.RefuseConnect, 50 * time.Millisecond},
+		"canceled": {sandbox.StallLogin, generousTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sharing := func(o *setup) {
+				transactionPooled(1)(o)
+				offersRecovery(o)
+				o.target.ShareDatabases = true
+			}
+			n, srv, _ := startPrepared(t, 1, sharing)
+			c := n.connectRecovering(new(tdstest.Recovery))
+			query(t, c, "CREATE DATABASE other")
+			other := credentials()
+			other.Login.Database = "other" // only a login with several databases gets shared connections
+			n.connect(other)
+			query(t, c, "SET DATEFIRST 3 SELECT 1")
+
+			// After the reset, the request proves to need a login to its own database, which it does not get.
+			srv.SetFault(sandbox.Fault{Kind: tt.fault})
+			n.withQueueTimeout(tt.queueTimeout, func() {
+				if err := c.Batch("SELECT ORIGINAL_DB_NAME()", tds.StatusReset); err != nil {
+					t.Fatal(err)
+				}
+				if tt.fault == sandbox.StallLogin {
+					eventually(t, "the node logs in", func() bool { return n.governor.Gauges.Dialing.Load() == 1 })
+					if err := c.Attention(); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if r, err := c.Read(); err != nil || r.Rows != 0 || len(r.EnvChanges(tds.EnvResetConnection)) != 0 {
+					t.Fatalf("the request has run, or its reset was acknowledged: %+v, %v", r, err)
+				}
+			})
+			if !c.Recovery.Recoverable() {
+				t.Fatal("the session is not recoverable")
+			}
+			srv.ClearFaults()
+			holdsOnServer(t, startNode(t, srv.Addr().String(), sharing).connectRecovering(c.Recovery), "@@DATEFIRST = 7")
+		})
+	}
+}
