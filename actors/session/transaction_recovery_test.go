@@ -24,6 +24,54 @@ func (n *node) connectRecovering(state *tdstest.Recovery) *tdstest.Client {
 	return c
 }
 
+// replyPackets returns a response message with one packet for each payload.
+func replyPackets(payloads ...[]byte) (b []byte) {
+	for i, p := range payloads {
+		h := tds.Header{Type: tds.PacketReply, Length: tds.HeaderSize + len(p), PacketID: byte(i + 1)}
+		if i == len(payloads)-1 {
+			h.Status = tds.StatusEOM
+		}
+		b = append(h.Append(b), p...)
+	}
+	return b
+}
+
+// The node cannot ask a backend that is out of sync for @@TRANCOUNT, and disconnects the client. The driver
+// must not resume the session if it may have had a transaction: its next writes would be committed one by one.
+func TestRecoveryAfterTrailingData(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		text        string
+		done        tds.Done
+		recoverable bool
+	}{
+		{"BEGIN TRAN UPDATE t SET a = 1", tds.Done{CurCmd: tds.CurCmdBegin}, false},
+		{"EXEC begins", tds.Done{}, false},
+		{"UPDATE t SET a = 1", tds.Done{}, true},
+	} {
+		t.Run(tt.text, func(t *testing.T) {
+			srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
+				if text != tt.text {
+					return answerAll(c, m, text)
+				}
+				_, err := c.Conn().Write(append(replyPackets(tt.done.Append(nil, c.Version)), 0))
+				return err
+			}))
+			n := startNode(t, srv.Addr(), func(o *setup) {
+				transactionPooled(1)(o)
+				offersRecovery(o)
+				o.transaction.Transactions = AskAlways
+			})
+			c := n.connectRecovering(new(tdstest.Recovery))
+			query(t, c, tt.text)
+			expectClosed(t, c)
+			if got := c.Recovery.Recoverable(); got != tt.recoverable {
+				t.Errorf("recoverable is %t, want %t", got, tt.recoverable)
+			}
+		})
+	}
+}
+
 // With shared databases, the node sends a client's reset before its request. If that request then fails to run,
 // the driver gets no acknowledgement and keeps its recovery data, so the node must replace the data.
 func TestRecoveryAfterAnUnacknowledgedReset(t *testing.T) {

@@ -54,11 +54,11 @@ func (s *State) Announces() bool {
 func (s *State) NotAnnounced() { s.announces.missed = true }
 
 // Questions returns the follow-up queries that are needed to determine the session state. If an
-// unannounced transaction is certainly open, or the query for it can wait, Questions pins the client
-// instead, and returns none.
+// unannounced transaction is certainly open, or the query for it can wait or cannot be sent, Questions
+// pins the client instead, and returns none.
 func (c *Conclusion) Questions() (q Question) {
 	s, e := c.state, &c.Event
-	if e.OutOfSync || c.Unparsed || s.machine.Left() || s.machine.Transaction() != 0 {
+	if c.Unparsed || s.machine.Left() || s.machine.Transaction() != 0 {
 		return 0
 	}
 	if s.PinnedBy(statement.BulkLoad) {
@@ -66,6 +66,8 @@ func (c *Conclusion) Questions() (q Question) {
 	}
 	switch {
 	case !c.leavesDoubt():
+	case e.OutOfSync: // the session ends, and its driver must not resume it without the transaction
+		c.assumeOpen()
 	case c.certainlyOpen():
 		// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
 		// transaction. So the node asks only once the transaction may have ended.
@@ -79,7 +81,7 @@ func (c *Conclusion) Questions() (q Question) {
 			q |= AskTranCount
 		}
 	}
-	if !e.Unannounced && (s.calls.anyUnread() || c.needsReadBack() || c.MarkedByCancel()) {
+	if !e.OutOfSync && !e.Unannounced && (s.calls.anyUnread() || c.needsReadBack() || c.MarkedByCancel()) {
 		q |= AskState
 	}
 	return q

@@ -62,7 +62,7 @@ func (w *conclusion) conclude() txstate.Decision {
 	w.record()
 	c.nextStartsIdentityHold = false
 	questions := w.Questions()
-	if nests := w.Open() && r.mustBeginNext() && !w.Response.Cancelled; nests || questions != 0 {
+	if nests := w.Open() && r.mustBeginNext() && !w.Response.Cancelled && !w.Event.OutOfSync; nests || questions != 0 {
 		if err := w.runProbes(questions, nests); !query.Answered(err) {
 			c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
 			w.Event.OutOfSync = true
