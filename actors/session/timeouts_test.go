@@ -1,6 +1,7 @@
 package session
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -190,6 +191,32 @@ func TestQueryTimeout(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The client gets the error even if the final DONE of the canceled response spans two packets.
+func TestQueryTimeoutWithASplitDone(t *testing.T) {
+	t.Parallel()
+	bothPoolings(t, func(t *testing.T, pooled bool) {
+		response := make(chan tdstest.Step, 1)
+		n, _, _ := timeoutRig(t, pooled, Timeouts{Query: 50 * time.Millisecond}, func(c *tdstest.ServerConn, _ []byte) error {
+			if _, err := c.Expect(tds.PacketAttention); err != nil {
+				return err
+			}
+			return errors.Join((<-response)(c), tdstest.AcknowledgeAttention(c))
+		})
+		c := n.connect(credentials())
+		rows := tdstest.IntRows(3)(&tdstest.ServerConn{Version: tds.V74}, tds.Message{})
+		cut := len(rows) - tds.MaxDone/2
+		send, proceed := n.splitResponse(rows[:cut], rows[cut:])
+		response <- send
+		if err := c.Batch("slow", 0); err != nil {
+			t.Fatal(err)
+		}
+		n.expireOne(refusal.QueryTimeout)
+		proceed()
+		expectFatalError(t, c, refusal.QueryTimeout)
+		n.awaitGauges(1, 1, 0)
+	})
 }
 
 // If the server ignores the attention, its connection is closed, and the client still gets the error.

@@ -1,6 +1,9 @@
 package session
 
 import (
+	"bytes"
+	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -36,6 +39,21 @@ func replyPackets(payloads ...[]byte) (b []byte) {
 	return b
 }
 
+// splitResponse returns a step that sends a response in two packets. The test must call proceed, which lets
+// the server send the second packet once the node has read the first.
+func (n *node) splitResponse(first, second []byte) (send tdstest.Step, proceed func()) {
+	packets, at := replyPackets(first, second), tds.HeaderSize+len(first)
+	read := n.srv.Routing.Load().Buckets["b1"].Metrics.ServerPackets.(*count)
+	before, gate := read.get(), make(chan struct{})
+	send = func(c *tdstest.ServerConn) error {
+		return errors.Join(tdstest.SendRaw(packets[:at])(c), tdstest.WaitFor(gate)(c), tdstest.SendRaw(packets[at:])(c))
+	}
+	return send, func() {
+		eventually(n.t, "the node has read the first packet", func() bool { return read.get() > before })
+		close(gate)
+	}
+}
+
 // The node cannot ask a backend that is out of sync for @@TRANCOUNT, and disconnects the client. The driver
 // must not resume the session if it may have had a transaction: its next writes would be committed one by one.
 func TestRecoveryAfterTrailingData(t *testing.T) {
@@ -67,6 +85,53 @@ func TestRecoveryAfterTrailingData(t *testing.T) {
 			expectClosed(t, c)
 			if got := c.Recovery.Recoverable(); got != tt.recoverable {
 				t.Errorf("recoverable is %t, want %t", got, tt.recoverable)
+			}
+		})
+	}
+}
+
+// The driver learns that its session cannot be recovered, wherever the packets of the response end.
+func TestRecoveryUpdateBeforeASplitDone(t *testing.T) {
+	t.Parallel()
+	done := tds.Done{}.Append(nil, tds.V74)
+	for name, tt := range map[string]struct {
+		text string
+		head []byte // the response without its final DONE
+	}{
+		"parsable":   {"CREATE TABLE #t (a int)", tds.Done{Status: tds.DoneMore}.Append(nil, tds.V74)},
+		"unparsable": {"SELECT odd", append([]byte{0x42}, "this is no token"...)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			response := make(chan tdstest.Step, 1)
+			srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
+				if text != tt.text {
+					return answerAll(c, m, text)
+				}
+				return (<-response)(c)
+			}))
+			n := startNode(t, srv.Addr(), func(o *setup) {
+				transactionPooled(1)(o)
+				offersRecovery(o)
+			})
+			for cut := range len(done) + 1 {
+				c := n.connectRecovering(new(tdstest.Recovery))
+				send, proceed := n.splitResponse(slices.Concat(tt.head, done[:cut]), done[cut:])
+				response <- send
+				if err := c.Batch(tt.text, 0); err != nil {
+					t.Fatal(err)
+				}
+				proceed()
+				m, err := tds.ReadMessage(c.Conn(), nil, 1<<16)
+				rest, complete := bytes.CutPrefix(m.Payload, tt.head)
+				if err != nil || !complete {
+					t.Fatalf("cut at %d: % x, %v", cut, m.Payload, err)
+				}
+				update := tds.SessionState{SeqNo: 1, States: []tds.SessionStateValue{recovery.Tie(1)}}.Append(nil)
+				if !bytes.Equal(rest, append(update, done...)) {
+					t.Errorf("cut at %d: the response ends with % x, without the update", cut, rest)
+				}
+				_ = c.Close()
+				n.awaitNoClients()
 			}
 		})
 	}

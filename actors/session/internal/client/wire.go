@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
+	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/tds"
 )
@@ -175,28 +176,16 @@ func (w *Wire) AppendRefusal(dst []byte, e *refusal.Error) []byte {
 }
 
 // endWithError returns the last packets of a response, with e inserted before the final DONE token.
-// It returns nil unless that token lies entirely in the last packet. The client then gets no error,
+// It returns nil if a part of that token was sent before the timeout. The client then gets no error,
 // and only sees its connection close.
 func (w *Wire) endWithError(packets []byte, e *refusal.Error) []byte {
-	last := 0
-	for next := 0; next < len(packets); {
-		h, err := tds.ParseHeader(packets[next:])
-		if err != nil {
-			return nil
-		}
-		last, next = next, next+h.Length
-	}
-	if len(packets) < last+tds.HeaderSize {
-		return nil
-	}
-	payload := packets[last+tds.HeaderSize:]
+	payload := relay.Payload(packets)
 	done, ok := tds.FinalDone(payload, w.profile.hello.version)
 	if !ok {
 		return nil
 	}
 	size := len(tds.Done{Kind: done.Kind}.Append(nil, w.profile.hello.version))
-	tokens := w.AppendRefusal(append([]byte(nil), payload[:len(payload)-size]...), e)
-	return append(append([]byte(nil), packets[:last]...), w.fatalPackets(tokens, done.Kind)...)
+	return w.fatalPackets(w.AppendRefusal(payload[:len(payload)-size], e), done.Kind)
 }
 
 // sendInfo sends a message ahead of the response, as SQL Server does for RAISERROR WITH NOWAIT: in
@@ -209,8 +198,8 @@ func (w *Wire) sendInfo(text string) {
 	_ = w.Forward(packets, false) // after an error, writing the rest of the response fails too
 }
 
-// TimedOut reports whether a timeout has cancelled the running request. Forward then needs the
-// whole last packets of the response in one call.
+// TimedOut reports whether a timeout has cancelled the running request. Forward then needs all
+// packets of the final DONE token in one call; see relay.Tail.
 func (w *Wire) TimedOut() bool { return w.timeoutError.Load() != nil }
 
 // CountRequest counts a request of the client, and returns how many it has sent.

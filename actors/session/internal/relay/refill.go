@@ -59,7 +59,7 @@ func (r *Refill) appendPackets(out, packets []byte, eom bool) []byte {
 	last := len(out) // where the packet that is being filled begins
 	out = append(h.Append(out), r.rest...)
 	for len(packets) > 0 {
-		length := int(binary.BigEndian.Uint16(packets[2:]))
+		length := packetLength(packets)
 		for payload := packets[tds.HeaderSize:length]; len(payload) > 0; {
 			if len(out)-last == r.clientPacketSize {
 				last = len(out)

@@ -46,7 +46,7 @@ type Message struct {
 	tail    [tds.MaxDone]byte
 }
 
-// FinalDone returns the DONE token at the end of a complete message. It works even if the
+// FinalDone returns the DONE token at the end of the packets that have been read. It works even if the
 // message's other tokens could not be parsed.
 func (m *Message) FinalDone(v tds.Version) (tds.Done, bool) { return tds.FinalDone(m.tail[:m.n], v) }
 

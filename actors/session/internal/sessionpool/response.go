@@ -19,6 +19,7 @@ type follower struct {
 	pool    *Pool
 	start   time.Time
 	message relay.Message
+	tail    relay.Tail
 	walker  tds.Walker
 	summary response.Summary
 	handle  int32 // the handle that the server returned for a prepared statement; 0: none
@@ -36,6 +37,7 @@ func (p *Pool) relay() (again bool) {
 	p.format.Begin(&f.walker, f)
 	again = relay.Run(&p.server, f, &f.message, p.conn.Bucket().Metrics.ServerPackets)
 	f.pool = nil
+	f.tail = relay.Tail{}
 	f.summary = response.Summary{}
 	f.handle = 0
 	f.began = false
@@ -148,7 +150,8 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 // Send implements relay.Follower.
 func (f *follower) Send(c relay.Chunk) bool {
 	p := f.pool
-	if p.conn.Wire.Forward(p.server.Buffered()[c.From:c.To], c.EOM) != nil {
+	packets := f.tail.Pass(p.server.Buffered()[c.From:c.To], !c.EOM && p.conn.Wire.TimedOut())
+	if len(packets) > 0 && p.conn.Wire.Forward(packets, c.EOM) != nil {
 		p.abandonResponse()
 		return !p.conn.Closed()
 	}

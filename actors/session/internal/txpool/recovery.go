@@ -1,6 +1,9 @@
 package txpool
 
-import "sluice.internal/sluice.git/tds"
+import (
+	"sluice.internal/sluice.git/actors/session/internal/relay"
+	"sluice.internal/sluice.git/tds"
+)
 
 // This file inserts session recovery updates (package clientrecovery) into responses.
 
@@ -36,32 +39,18 @@ func (c *Client) withRecoveryState(r *request, tokens []byte) []byte {
 	return append(c.recovery.AppendUpdate(tokens[:at], c.isUnrecoverable(r), c.state.Settings(), &c.login.Base), done[:]...)
 }
 
-// mayContainFinalDone reports whether a non-final packet may contain part of the response's final DONE
-// token. Such a packet is withheld until the next one arrives.
-func (f *relayedResponse) mayContainFinalDone(payload []byte) bool {
-	c := f.r.client
-	if c.recovery == nil {
-		return false
+// mayEndInFinalDone reports whether the packets that have been read may end with all or part of the response's
+// final DONE token.
+func (f *relayedResponse) mayEndInFinalDone() bool {
+	if t, _, ok := f.walker.Gathering(); ok {
+		return t == tds.TokenDone || t == tds.TokenDoneProc
 	}
-	if t, _, ok := f.walker.Gathering(); ok && (t == tds.TokenDone || t == tds.TokenDoneProc) {
-		return true
-	}
-	last, ok := tds.FinalDone(payload, c.conn.Version())
-	return ok && last.Status&tds.DoneMore == 0
+	last, ok := f.message.FinalDone(f.r.client.conn.Version())
+	return f.walker.Err() != nil || ok && last.Status&tds.DoneMore == 0
 }
 
 // repackWithRecoveryState returns the last packets of a response with the recovery update inserted.
 func (c *Client) repackWithRecoveryState(r *request, packets []byte) []byte {
-	var tokens []byte
-	var spid uint16
-	for len(packets) >= tds.HeaderSize {
-		h, err := tds.ParseHeader(packets)
-		if err != nil || len(packets) < h.Length { // not expected: the packets have already been parsed once
-			break
-		}
-		spid = h.SPID
-		tokens = append(tokens, packets[tds.HeaderSize:h.Length]...)
-		packets = packets[h.Length:]
-	}
-	return tds.AppendMessage(nil, tds.PacketReply, 0, spid, c.conn.PacketSize(), c.withRecoveryState(r, tokens))
+	h, _ := tds.ParseHeader(lastPacket(packets)) // the relay has already parsed it
+	return tds.AppendMessage(nil, tds.PacketReply, 0, h.SPID, c.conn.PacketSize(), c.withRecoveryState(r, relay.Payload(packets)))
 }

@@ -128,6 +128,7 @@ type relayedResponse struct {
 	message         relay.Message
 	omitted         omissions
 	refill          relay.Refill
+	tail            relay.Tail
 	translator      deferred.Translator
 	held            heldPackets
 	start           time.Time        // when the request was sent
@@ -142,8 +143,7 @@ type relayedResponse struct {
 
 // Follow implements relay.Follower. It parses the packet, and removes tokens hidden from the client.
 func (f *relayedResponse) Follow(b []byte, from, at int, h tds.Header) (moved int, hold bool) {
-	payload := b[at+tds.HeaderSize : at+h.Length]
-	hold = f.walk(payload) || !h.EOM() && f.mayContainFinalDone(payload)
+	hold = f.walk(b[at+tds.HeaderSize : at+h.Length])
 	moved = f.omitted.strip(b, from, at, h)
 	f.refill.Note(h, moved)
 	if h.EOM() {
@@ -327,15 +327,23 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	if len(f.held) > 0 {
 		packets = append(f.held.take(), packets...)
 	}
-	if last && !conn.Wire.TimedOut() && c.recoveryOutdated(r) {
-		packets = c.repackWithRecoveryState(r, packets)
-	}
 	if prefix != nil {
 		prefix = conn.Wire.Packets(prefix)
 		clearEOM(prefix)
 		packets = append(prefix, packets...)
 	}
-	return f.refill.Send(packets, eom, f.forward)
+	return f.refill.Send(packets, eom, func(packets []byte, eom bool) error {
+		// A timeout's error and a recovery update both precede the final DONE.
+		timedOut := conn.Wire.TimedOut()
+		packets = f.tail.Pass(packets, !eom && (timedOut || c.recovery != nil && f.mayEndInFinalDone()))
+		switch {
+		case len(packets) == 0:
+			return nil
+		case last && !timedOut && c.recoveryOutdated(r):
+			packets = c.repackWithRecoveryState(r, packets)
+		}
+		return f.forward(packets, eom)
+	})
 }
 
 // Sent implements relay.Follower. Received stops the relay at the final message, so Sent is called

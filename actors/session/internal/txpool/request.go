@@ -130,6 +130,7 @@ func (r *request) free() {
 	f.summary = response.Summary{}
 	f.held = nil
 	f.refill = relay.Refill{}
+	f.tail = relay.Tail{}
 	f.translator = deferred.Translator{}
 	f.omitted = omissions{cuts: f.omitted.cuts[:0]}
 	f.writtenAt = time.Time{}
