@@ -126,6 +126,37 @@ func TestClientLine(t *testing.T) {
 	}
 }
 
+// A client that the node disconnects after a response is logged with the cause.
+func TestClientLineAfterAnUnusableBackend(t *testing.T) {
+	t.Parallel()
+	for text, cause := range map[string]string{"EXEC p": "session state probe failed", "SELECT twice": "cannot be used"} {
+		t.Run(text, func(t *testing.T) {
+			srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, got string) error {
+				switch got {
+				case "SELECT @@TRANCOUNT":
+					return io.EOF // the server closes the connection
+				case "SELECT twice":
+					done := replyPackets(tds.Done{}.Append(nil, c.Version))
+					return tdstest.SendRaw(append(done, done...))(c)
+				}
+				return answerAll(c, m, got)
+			}))
+			n := startNode(t, srv.Addr(), func(o *setup) {
+				transactionPooled(1)(o)
+				o.transaction.Transactions = AskAlways
+			})
+			log, c := n.captureLog(1, 0), n.connect(credentials())
+			query(t, c, text)
+			expectClosed(t, c)
+			n.awaitNoClients()
+			lines := log.lines()
+			if line := lines[len(lines)-1]; logField(t, line, "reason") != "backend_lost" || !strings.Contains(line, cause) {
+				t.Errorf("the log says %s", line)
+			}
+		})
+	}
+}
+
 // Clients are logged at the sample rate, and always if they failed or waited long.
 func TestClientSample(t *testing.T) {
 	t.Parallel()

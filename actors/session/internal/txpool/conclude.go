@@ -1,6 +1,9 @@
 package txpool
 
 import (
+	"errors"
+	"fmt"
+
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
@@ -17,9 +20,13 @@ import (
 // determine that state.
 type conclusion struct {
 	clientstate.Conclusion
-	c *Client
-	r *request
+	c        *Client
+	r        *request
+	probeErr error // why a probe got no answer
 }
+
+// errOutOfSync is logged for a client that is disconnected because of its last response.
+var errOutOfSync = errors.New("session: the connection cannot be used after its last response")
 
 func (r *request) newConclusion() conclusion {
 	c, a := r.client, &r.analysis
@@ -65,7 +72,7 @@ func (w *conclusion) conclude() txstate.Decision {
 	if nests := w.Open() && r.mustBeginNext() && !w.Response.Cancelled && !w.Event.OutOfSync; nests || questions != 0 {
 		if err := w.runProbes(questions, nests); !query.Answered(err) {
 			c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
-			w.Event.OutOfSync = true
+			w.Event.OutOfSync, w.probeErr = true, fmt.Errorf("session state probe failed: %w", err)
 		}
 		w.Now = c.conn.Now()
 	}

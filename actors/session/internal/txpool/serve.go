@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"cmp"
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/bucket"
@@ -148,6 +149,9 @@ func (c *Client) finish(r *request) txstate.Decision {
 	step := r.newConclusion()
 	step.assessBackend()
 	d := step.conclude()
+	if step.Event.OutOfSync && !c.machine.Left() {
+		c.conn.SetCause(&client.LostError{Side: "backend", Err: cmp.Or(step.probeErr, errOutOfSync)})
+	}
 	if d.Release && d.Act == txstate.ActNone {
 		r.run.handedOver = c.lease != nil && c.lease.InDemand()
 		c.release(d.How, step.Now)
