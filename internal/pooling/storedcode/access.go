@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// access records whether a view's login sees every definition in its database. Its clients can then
-// run any lookup in their own sessions, so no connection need be kept for them.
+// access records whether a view's login sees every definition in its database. Its clients can then run
+// any lookup in their own sessions, so the pool need not reserve a connection for their lookups.
 type access struct {
 	answer atomic.Pointer[accessAnswer] // nil until the server has been asked
 	task   *task                        // nil until first needed; guarded by the library's lock
@@ -38,8 +38,9 @@ func (k *Client) readsAlone() bool {
 	return a != nil && a.seesAll
 }
 
-// CheckAccess starts finding out whether the client can do without the bucket's login, which lowers its
-// Risk. It returns a channel that is closed when the attempt ends, or nil if there is nothing to wait for.
+// CheckAccess starts a query for whether the client's login sees every definition. If so, the client's
+// lookups do not need the bucket's login, which lowers its Risk. It returns a channel that is closed
+// when the attempt ends, or nil if there is nothing to wait for.
 func (k *Client) CheckAccess() <-chan struct{} {
 	v := k.view
 	if !v.lib.HasLogin() || k.currentAccess() != nil {
@@ -75,8 +76,8 @@ func (v *View) lacksBucketLogin() bool {
 }
 
 // lastAnalysis returns the summary that the bucket's login read before it was rejected, or nil. Without
-// it, every caller would be pinned, until no connection is left for the lookup that could release them.
-// The summary applies until DDL in the database passes through a node.
+// that summary, every caller would be pinned, until no connection is left for the lookup that could
+// release them. The summary applies until DDL in the database passes through a node.
 func (v *View) lastAnalysis(triggers bool, name statement.ObjectName) *statement.Module {
 	if !v.lacksBucketLogin() {
 		return nil

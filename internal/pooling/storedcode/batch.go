@@ -18,8 +18,8 @@ type Query struct {
 	Params []string // the values of @p0, @p1 and so on
 }
 
-// param adds a parameter, and returns its name. It compares like a literal: both have the collation
-// label coercible-default.
+// param adds a parameter, and returns its name. The server compares a parameter like a literal, because
+// both have the collation label coercible-default.
 func (q *Query) param(value string) string {
 	q.Params = append(q.Params, value)
 	return "@p" + strconv.Itoa(len(q.Params)-1)
@@ -53,8 +53,8 @@ func scoped(sql string, params ...string) string {
 	return executeSQLCall(sql, declarations, values)
 }
 
-// declareParams gives all parameters one length, because the declarations are part of the plan's key. It
-// exceeds that of sysname, so that no name is truncated to another.
+// declareParams gives all parameters one length, because the declarations are part of the plan's key.
+// That length exceeds sysname's, so that truncation cannot turn an overlong name into a valid one.
 func declareParams(params []string) (declarations, values []string) {
 	for i, p := range params {
 		declarations = append(declarations, "@p"+strconv.Itoa(i)+" nvarchar(256)")

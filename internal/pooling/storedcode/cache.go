@@ -22,8 +22,8 @@ type Cache struct {
 	mu         sync.Mutex   // may be taken under a library's lock; it also guards the code sets
 	partitions []*partition // the non-empty partitions
 	sets       map[codeKey]*codeSet
-	searched   map[string]*codeSet // by digest: a set with the findings that the digest implies
-	claims     map[string]progress // by digest: the latest search in progress
+	searched   map[string]*codeSet // by manifest digest: a set that holds the search findings for that code
+	claims     map[string]progress // by manifest digest: the latest search in progress
 	setBytes   int                 // memory used by the code sets; included in the bytes field
 
 	limitOverride atomic.Int64 // replaces MaxBytes unless it is 0
@@ -76,7 +76,7 @@ func (c *Cache) Limit() int {
 // SetLimit changes the limit to a positive value. It evicts the excess first, one value at a time,
 // so that no request has to.
 func (c *Cache) SetLimit(bytes int) {
-	// The count ends the loop even if values are added as fast as they are evicted.
+	// The limit on iterations ends the loop even if values are added as fast as they are evicted.
 	for left := c.Bytes() / slotBytes; left > 0 && c.Bytes() > bytes; left-- {
 		victim := c.leastRecent(nil)
 		if victim == nil {

@@ -31,8 +31,8 @@ func (c Call) request(how priority) progress {
 	return c.view.request([]statement.Reference{c.Ref}, c.event, how)
 }
 
-// MaxCalls bounds the calls that are tracked for one client. A request records one more call of hidden
-// (unreadable) code than that, so that the excess is noticed.
+// MaxCalls bounds the calls that are tracked for one client. A request records up to MaxCalls+1 calls
+// of hidden (unreadable) code, so that the caller can tell that the limit was exceeded.
 const MaxCalls = 1024
 
 // noteHidden records that the request which is being analyzed calls code whose

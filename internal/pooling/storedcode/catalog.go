@@ -35,7 +35,7 @@ type catalog struct {
 	searchDue       atomic.Bool // the code changed after the last successful search (search.go) began
 	expectsDatabase atomic.Bool // a database that the code uses is unavailable, but may return soon
 	searchAwaited   atomic.Bool // a search is pending, and requests wait for it
-	// othersUnsearched means that the search of another database, whose code the entries include, is due.
+	// othersUnsearched means that the entries include code from another database whose search is still due.
 	othersUnsearched atomic.Bool
 	used             atomic.Bool // used since the last routine check; never set on an evicted catalog
 	objects          objectTracking
@@ -56,7 +56,7 @@ type catalog struct {
 	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run
 	checkDue     bool                   // the read task's next run also checks for code changes
 	preload      preload
-	sources      *sourceLister // nil until an idle transaction needs them
+	sources      *sourceLister // nil until a transaction needs the source list
 	side         *sideCheck    // nil until a check has been slow
 	read, search task
 	readers      readerChoice
@@ -206,7 +206,8 @@ func (c *catalog) evict() {
 	}
 }
 
-// The usual filters for catalog.clear.
+// The usual filters for catalog.clear. provisionalOnly selects nothing, because clear always drops the
+// provisional entries.
 func everything(*entry) bool      { return true }
 func provisionalOnly(*entry) bool { return false }
 
@@ -255,8 +256,8 @@ func (c *catalog) publish() {
 	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone(), own.hasTriggers && !own.canViewDefinitions})
 }
 
-// entry is the cached result of a lookup, or the record of its failure. It keeps its analysis only until
-// the search has ended.
+// entry is the cached result of a lookup, or the record of its failure. Its analysis field is kept only
+// until the next search has ended, when the analysis may move to a code set.
 type entry struct {
 	result
 
@@ -276,7 +277,7 @@ func (c *catalog) newEntry(key string) *entry {
 	return c.entries[key]
 }
 
-// updateSize records the entry's size, given that of its module.
+// updateSize records the entry's size. module is the size of its summary in bytes.
 func (e *entry) updateSize(module int) {
 	e.catalog.lib.part.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(e.key)+module+e.analysis.size()+e.footprints.size()+e.dependencies.size())
 }
@@ -354,7 +355,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		key := n.key()
 		e := c.entries[key]
 		if e != nil && e.module != nil && e.knowledge == codeUnknown && n.knowledge != codeUnknown {
-			c.clear(provisionalOnly) // other summaries and verdicts may depend on the same rejected query
+			c.clear(provisionalOnly) // other cached results may also stem from the query that was rejected
 			e = nil
 		}
 		switch {

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// maxChangeSetLen is how many changes a ChangeSet lists. A larger set stands for whole databases, or all of them.
+	// maxChangeSetLen is how many changes a ChangeSet lists. Beyond that, it lists whole databases
+	// instead of objects, and if those are too many as well, AnyDatabase.
 	maxChangeSetLen = 128
 	// rollbackTime is how long the server is given to roll back the work of a client that has left.
 	rollbackTime = time.Second
@@ -63,8 +64,8 @@ func (s *ChangeSet) Add(c Change) {
 	}
 }
 
-// Undone returns the changes that a rollback of s makes. Checks see uncommitted DDL, so a rollback
-// may restore code that the catalog has already dropped.
+// Undone returns the changes that a rollback of s makes. They name whole databases, because checks see
+// uncommitted DDL, so a rollback may restore code that the catalog has already dropped.
 func (s ChangeSet) Undone() (undone ChangeSet) {
 	for _, c := range s {
 		if c.Object.Name != "" {

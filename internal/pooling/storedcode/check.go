@@ -31,9 +31,9 @@ type database struct {
 	hasTriggers        bool
 	singleUser         bool // the database is offline to all but one session
 	severalSchemas     bool // more than one schema contains code
-	staleDates         bool // ALTER does not update an object's date; see rowStaleDates
+	staleDates         bool // ALTER does not update an object's date, as on Babelfish
 	hasDDLTriggers     bool
-	unlistedCascades   bool // names omits the tables whose changes cascade, because no write runs code
+	unlistedCascades   bool // names omits tables with cascading foreign keys, because no write runs code
 	moduleCount        int  // the number of objects in the stamp
 	defaults           *defaultsStamp
 	listing            *objectListing // set only until source.diff has used it
@@ -44,7 +44,7 @@ type database struct {
 
 	// These fields are set only for a database other than the catalog's own (othersearch.go).
 	uses            map[string]statement.BackendUse
-	unsearchedSince uint64 // from Cache.lastVersion, taken after the check; 0 if uses is up to date
+	unsearchedSince uint64 // Cache.lastVersion after the check that made a search due; 0 if uses is up to date
 }
 
 // gone reports whether none of the database's code can run. d may be nil.
@@ -102,7 +102,7 @@ var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", 
 type checkOptions struct {
 	likelyChanged bool // read the stamp and the names in one query
 	indexed       bool // read an objectListing with the names
-	routine       bool // the check may end with errDefaultsLocked
+	routine       bool // a locked column default gives errDefaultsLocked, instead of a fallback query
 }
 
 // checkDatabase queries the state of a database, and compares it with old, the result of the previous check
@@ -127,7 +127,7 @@ func checkDatabase(ask queryFunc, name string, old *database, o checkOptions) (*
 	return d, err
 }
 
-// readState reads the names only if the code may differ from old.
+// readState reads a database's stamp. It also reads the object names if the code may differ from old.
 func readState(ask queryFunc, name string, old *database, o checkOptions) (*database, error) {
 	if old != nil && !o.likelyChanged && old.status == readable && old.hasReliableStamp() {
 		d, err := readStamp(ask, name, noTables)

@@ -12,8 +12,8 @@ import (
 // from the start of the lookup.
 const MaxWait = 2 * time.Second
 
-// maxStages bounds the stages of one attempt: a check, a change of catalog, the default schema, the
-// definitions, a search, and some repetitions after changes.
+// maxStages bounds the tasks that one Lookup waits for in turn: a check, a switch to a private catalog,
+// the default schema, the definitions, a search, and some repetitions after changes.
 const maxStages = 16
 
 // Client gives one client's requests access to stored code, and implements statement.Code. It
@@ -24,7 +24,7 @@ type Client struct {
 	version    uint64        // the catalog's version when the current request was analyzed
 	analyzedAt time.Duration // when the current request was last analyzed, since clockStart
 	counted    bool          // the client is included in view.clients
-	// callsUnsearched means that the current request names code in another database, whose searches are due.
+	// callsUnsearched means that the current request names code in another database whose search has not finished.
 	callsUnsearched bool
 	pending         *pendingDDL // nil unless the client has pending DDL
 	holder          *holder     // nil unless the client keeps its connection until code is read
@@ -86,7 +86,7 @@ func (k *Client) Triggers(n statement.ObjectName) *statement.Module { return k.g
 
 func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 	if len(n.Database) == 0 && k.view.gone() {
-		return nil // unread: the last check found the database unavailable, which is outdated if this request runs
+		return nil // treat it as unread: if this request runs, the database is available again
 	}
 	// Load this first: a search drops the outdated summaries before it counts as done.
 	unsearched := len(n.Database) > 0 && !k.view.forDatabase(tds.DecodeUTF16(n.Database)).current.Load().searchedAt(k.event)
@@ -166,9 +166,9 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	return new(l)
 }
 
-// footprintsToAwait returns which footprints a request in a transaction waits for. A procedure's
-// footprint that is read before the call can be confirmed without comparing clocks. Other footprints
-// can be read later, unless the request takes the only connection that could read them.
+// footprintsToAwait returns which footprints a request in a transaction waits for. If a procedure's footprint
+// is read before the call, the server can later confirm which version ran, without relying on its clock.
+// Other footprints can be read later, unless the request takes the only connection that could read them.
 func (k *Client) footprintsToAwait(f *readonly.Footprint) requestMode {
 	if k.needsBucketLogin() {
 		if size, _ := k.view.lib.pool(); size == 1 {
@@ -206,7 +206,7 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 	if !k.dependsOnCode(v, transacts) {
 		return d
 	}
-	if c := k.view.current.Load(); !k.mayHaveChanged("") { // no lookup can see the client's own DDL
+	if c := k.view.current.Load(); !k.mayHaveChanged("") { // no lookup can see the client's uncommitted DDL
 		n := c.names.Load()
 		d.Unsearched = !c.searchedAt(k.event) || k.callsUnsearched
 		d.Hidden = n != nil && n.hiddenTriggers && (transacts || v.Effects&statement.Unseen != 0)

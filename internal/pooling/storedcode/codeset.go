@@ -144,10 +144,10 @@ func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, simila
 	return s
 }
 
-// manifestFor returns the manifest of a database. It queries the server unless a cached code set has the
-// same key and can never share its findings: those need a manifest that was read after the search. It
-// returns nil if the database's code will not be shared: there is no room for another set, the database
-// has no code or too much, or the query failed.
+// manifestFor returns the manifest of a database. It normally queries the server, because findings are shared only
+// with a manifest that was read after the search. It reuses the manifest of a cached set with the same key only if
+// that manifest is unhashed, since such findings are never shared. It returns nil if the database's code will not
+// be shared: there is no room for another set, the database has no code or too much, or the query failed.
 func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manifest {
 	c.mu.Lock()
 	known, full := c.sets[key], c.setBytes >= c.Limit()/newSetsDivisor
@@ -162,11 +162,12 @@ func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manife
 	return m
 }
 
-// maxClaimTime is how long others wait for a search of equal code, whose server may hang.
+// maxClaimTime is how long a search waits for a concurrent search of identical code, whose server may hang.
 const maxClaimTime = time.Second
 
-// claim returns one of three results for a digest: the set that has its findings, a search for them that
-// began less than maxClaimTime ago, or the function to call at the end of the caller's own search.
+// claim prevents duplicate searches of the code with a digest. It returns one of three results: the set
+// that already has the findings, another search that began less than maxClaimTime ago, or, if the
+// caller must search, the function to call when it has finished.
 func (c *Cache) claim(digest string) (s *codeSet, other progress, end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

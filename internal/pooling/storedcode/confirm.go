@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// Confirmation returns the statements by which the server tests SQL conditions; see readonly.Unconfirmed.
-// Each condition has its own scope, so that the server compiles one text for all names. A condition that
-// raises an error stays unconfirmed.
+// Confirmation returns T-SQL that tests the conditions on the server. It leaves the variable
+// readonly.Unconfirmed at 0 only if all of them are true. Each condition has its own scope, so that the
+// server compiles one text for all names. A condition that raises an error stays unconfirmed.
 func Confirmation(conditions ...Query) string {
 	const counter = readonly.Unconfirmed
 	if len(conditions) == 0 {
@@ -27,9 +27,9 @@ func Confirmation(conditions ...Query) string {
 	return "DECLARE " + counter + " int SET " + counter + " = " + strconv.Itoa(len(calls)) + " " + strings.Join(calls, " ")
 }
 
-// callCondition is true if a name means the procedure o, unchanged. The procedure must be in the first
-// schema that the server tries, because a procedure that ran there and was dropped could not be detected.
-// The condition reads sys.objects, because OBJECT_ID would wait for locks.
+// callCondition returns a SQL condition that is true if a name still resolves to the procedure o, and o is
+// unchanged. The procedure must be in the first schema that the server tries, because a procedure that ran there
+// and was dropped could not be detected. The condition reads sys.objects, because OBJECT_ID would wait for locks.
 func callCondition(name readonly.Object, o *footprint) (q Query) {
 	id, schemaID := "CAST("+q.param(o.id)+" AS int)", "CAST("+q.param(o.schemaID)+" AS int)"
 	q.Text = "EXISTS (SELECT 1 FROM " + bracket(name.Database) + ".sys.objects o WITH (NOLOCK) WHERE o.object_id = " + id + " AND o.schema_id = " + schemaID +
@@ -43,7 +43,8 @@ func callCondition(name readonly.Object, o *footprint) (q Query) {
 	return q
 }
 
-// tableConditions are true if reading a name runs no code. An empty database means the current one.
+// tableConditions returns SQL conditions that are all true if reading the named object runs no code. An
+// empty database means the current one.
 func tableConditions(database, name string) []Query {
 	sys, id := "sys.", "DB_ID()"
 	if database != "" {

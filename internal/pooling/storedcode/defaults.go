@@ -15,7 +15,7 @@ import (
 
 const (
 	rowDefaults       = 'D' // a fingerprint of all column defaults
-	rowActiveDefaults = 'A' // a fingerprint of those for which activeDefaultCondition is true
+	rowActiveDefaults = 'A' // a fingerprint of the active defaults, which may depend on the backend or call a function
 )
 
 // lockedDefaultsGrace is how long routine checks may leave out column defaults because one is locked.
@@ -46,7 +46,7 @@ func activeDefaultsQuery(database string) Query {
 // defaultsStamp fingerprints a database's column defaults. It is nil if the database has not been read.
 type defaultsStamp struct {
 	active string                 // from rowActiveDefaults; "" if the text has not been read
-	all    atomic.Pointer[string] // the latest rowDefaults value for which active is known to be correct
+	all    atomic.Pointer[string] // the latest fingerprint of all defaults for which active is known to be correct
 }
 
 func parseDefaultsStamp(rows []string) *defaultsStamp {

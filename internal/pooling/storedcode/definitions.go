@@ -40,7 +40,7 @@ func definitionsQuery(database string, batch []*node, policies bool, part lookup
 		query.Kind = roundtrip.CatalogMaster
 	}
 	var selects []string
-	switch first := batch[0]; { // the first two kinds of lookups are not mixed with others
+	switch first := batch[0]; { // queryFootprints and querySummary never share a batch with other kinds
 	case first.kind == queryFootprints:
 		selects = append(q.sourceSelects(), nothingHiddenSelect(database))
 	case first.kind == querySummary:
@@ -62,7 +62,7 @@ type definitionSelects struct {
 	sys, viewPrefix string // prefixes of the catalog views' names
 	batch           []*node
 	params          []lookupParams // for each node of the batch
-	indirect        bool           // the selects are for the lookups of the batch for which lookup.indirect is true
+	indirect        bool           // match only the batch's lookups whose lookup.indirect has this value
 	policies        bool
 	part            lookupPart
 }
@@ -115,7 +115,7 @@ func (q definitionSelects) objectsSelect(object, join, types string) string {
 		" WHERE o.type IN " + types + where
 }
 
-// versionColumns extends a row by definition.version.
+// versionColumns returns the columns that make up definition.version, or "" for the code that a write runs.
 func (q definitionSelects) versionColumns() string {
 	if q.indirect && q.batch[0].kind != querySummary {
 		return ""

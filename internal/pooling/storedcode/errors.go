@@ -21,8 +21,8 @@ var (
 // repeated on another connection.
 var ErrNotReset = errors.New("the server did not reset the connection")
 
-// ErrLoginGone means that a client's login can no longer connect, usually because its clients have
-// disconnected. That is not a problem to report: the next client supplies its own login.
+// ErrLoginGone means that a client's login, which the bucket had stored for lookups, cannot connect any more, usually
+// because its clients have disconnected. That is not a problem to report: the next client supplies its own login.
 var ErrLoginGone = errors.New("the client's login is no longer stored")
 
 // ErrPermission means that a login can open a database, but cannot read all of its definitions.

@@ -16,7 +16,7 @@ type failures struct {
 	retryAt time.Time
 
 	answeredKinds lookupKind // the kinds of lookups that the server has ever answered
-	conceded      bool       // Client.Concede has applied withheld summaries
+	conceded      bool       // Client.Concede has put an entry.assumedSummary into effect
 }
 
 // record notes the result of a lookup. cause may be nil.
@@ -74,8 +74,9 @@ func (c *catalog) nextFailed(now time.Time) []lookup {
 	return []lookup{f.lookups[0]}
 }
 
-// withholdAssumption keeps the summary of n from requests until Client.Concede, if the summary assumes that code
-// whose lookup failed leaves no state. It reports whether it did. The caller holds the library's lock.
+// withholdAssumption sets the summary of n aside if that summary assumes that code whose lookup failed
+// leaves no session state. Requests get such a summary only after Client.Concede. The result reports
+// whether the summary was set aside. The caller holds the library's lock.
 func (c *catalog) withholdAssumption(e *entry, n *node) bool {
 	e.assumedSummary = nil
 	if !n.assumed || n.module == nil || c.failures.conceded {
@@ -86,9 +87,9 @@ func (c *catalog) withholdAssumption(e *entry, n *node) bool {
 	return true
 }
 
-// Concede reports that unread-code pins make other clients wait. On a server that always rejects the
+// Concede is called when unread-code pins make other clients wait. On a server that always rejects the
 // lookups, those pins would never end. So triggers, functions and views that have never been readable
-// count as hidden from now on, until they are read.
+// are treated as hidden code, which pins no client, until they are read.
 func (k *Client) Concede() {
 	if k.view != nil && k.view.lib.concede() {
 		k.view.lib.holders.wakeAll()

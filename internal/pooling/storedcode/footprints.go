@@ -13,8 +13,9 @@ import (
 // dateResolution is an upper bound on the resolution of the server's dates.
 const dateResolution = 20 * time.Millisecond
 
-// footprints is the result of a lookup for an idle transaction: the footprint of each object that
-// one name may mean. Unlike a summary, it has IDs and dates, so databases never share it. It is immutable.
+// footprints is the result of a lookup that decides whether a transaction can be released. It has the
+// footprint of each object that one name may resolve to. Unlike a summary, it has IDs and dates, so
+// databases never share it. It is immutable.
 type footprints struct {
 	objects []footprint
 	readAt  time.Time // when the query was sent
@@ -24,8 +25,8 @@ type footprints struct {
 type footprint struct {
 	kind, schema       string
 	id, schemaID, date string
-	// Bounds of the last change, on the node's clock. modifiedBefore is at most the end of the lookup, so
-	// confirming a call that began after the lookup does not depend on the server's clock.
+	// The object was last modified between these times, on the node's clock. modifiedBefore is at most the end
+	// of the lookup, so confirming a call that began after the lookup does not depend on the server's clock.
 	modifiedAfter, modifiedBefore time.Time
 
 	obstacle readonly.Obstacle
@@ -45,7 +46,7 @@ func (f *footprints) size() (n int) {
 	return n
 }
 
-// addFootprints completes the nodes of a batch that ask for footprints. It also derives footprints for the
+// addFootprints stores the results of a batch's footprint lookups. It also derives footprints for the
 // procedures, views and functions that were fetched for their summaries.
 func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []string, sent time.Time) {
 	end, _ := findTaggedRow(rows, rowEnd)

@@ -182,8 +182,8 @@ func (k *Client) follow(next holder) (reading bool) {
 	return next.attemptDone != nil
 }
 
-// Precede is like Follow, but is called before the request runs, while the request already has a
-// connection. It reports whether the request should keep waiting for its code to be read.
+// Precede is like Follow, for a request that already has a connection but has not run yet. It reports
+// whether the request should keep waiting for its code to be read.
 //
 // The result is true while a read attempt is in progress. After a failed attempt, it is true only
 // if the query timed out and the catalog has no up-to-date search result to use instead.

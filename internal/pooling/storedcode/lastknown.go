@@ -5,8 +5,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// LastKnown is a Client that also returns procedures whose routine check is overdue. It describes a
-// request that will not run, because the server is unavailable for both the request and the check.
+// LastKnown is a Client that also returns a procedure's cached summary if the catalog has not been checked recently. It
+// is for analyzing a request that will not run, because the server is unavailable for both the request and the check.
 type LastKnown struct{ *Client }
 
 // Procedure implements statement.Code.

@@ -17,9 +17,9 @@ type moment struct {
 
 func (l *Library) now() moment { return moment{l.events.Load(), time.Now()} }
 
-// coversChanges reports whether a query that began after the event "read" has seen the catalog's changes up to
-// the event "use". Later changes are concurrent with the request and are ignored; otherwise frequent DDL
-// would keep a request waiting.
+// coversChanges reports whether a query's result reflects all the catalog's changes that a request must see.
+// read is the last change event before the query, and use the last one before the request. Later changes are
+// concurrent with the request and are ignored; otherwise frequent DDL would keep a request waiting.
 func (c *catalog) coversChanges(read, use uint64) bool { return read >= min(c.changedAt.Load(), use) }
 
 // isFresh reports whether a result that checks cannot confirm may be used at the given moment.

@@ -9,13 +9,13 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// refusedLoanTimeout is how long a query stays on offer after its login has failed.
+// refusedLoanTimeout is how long a worker whose login has failed waits for a pinned client to take its query.
 const refusedLoanTimeout = time.Second
 
 type starvedKey struct{}
 
-// Starved reports the pool's decision that the Login.Connect with this context should not count on a
-// connection. Clients with an unread-code pin may then run the query. Starved does not block.
+// Starved tells the worker that the pool may have no connection for the Login.Connect call with this
+// context. Clients with an unread-code pin may then run the query. Starved does not block.
 func Starved(ctx context.Context) {
 	if offer, ok := ctx.Value(starvedKey{}).(func()); ok {
 		offer()
@@ -34,7 +34,7 @@ type Loan struct {
 
 	view       *View // the view whose login must run the query; nil: the bucket's login
 	database   string
-	offered    bool // clients may take the query; see Starved
+	offered    bool // clients may take the query, because the pool is starved or the login has failed
 	noFallback bool // the worker cannot fall back to a pinned client's login
 	cancelWait context.CancelFunc
 	done       chan struct{}
@@ -75,8 +75,9 @@ func (h *holders) offer(l *Loan) (fits bool) {
 	return slices.ContainsFunc(h.all, l.runnableBy)
 }
 
-// available reports whether clients may take l. Queries of the bucket's login go together, because only
-// one of them reaches the pool until the server has accepted that login. The caller holds h.mu.
+// available reports whether clients may take l. Once one query of the bucket's login is offered, all of
+// them are available: until the server has accepted that login, only one of them at a time asks the
+// pool, so the others are never reported as starved. The caller holds h.mu.
 func (h *holders) available(l *Loan) bool {
 	return l.offered || l.view == nil && slices.ContainsFunc(h.loans, func(o *Loan) bool { return o.offered && o.view == nil })
 }

@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// One call of HOST_NAME() makes every transaction of its database need a backend with the client's host name.
-// The server can only find the word, so the matching definitions are read until one really has a call.
-// A definition beyond these limits is assumed to have one.
+// One call of HOST_NAME() makes every transaction of its database need a backend with the client's host
+// name. The server's text search also matches the word in a comment, so the matching definitions are
+// read until one really has a call. A definition beyond these limits is assumed to have one.
 const (
 	maxCandidates        = 10_000 // applies to modules and to column defaults separately
 	maxCallerPages       = 16
@@ -181,8 +181,8 @@ func firstPage(all []candidate, budget int) []candidate {
 	return all
 }
 
-// parseCandidates orders the rows of listQuery by ID. An empty list is incomplete, because the search has
-// just seen the word.
+// parseCandidates orders the rows of listQuery by ID. An empty list counts as incomplete, because the
+// search has just found the function's name in some definition.
 func parseCandidates(rows []string) (all []candidate, complete bool) {
 	for _, row := range taggedRows(rows, rowCandidate) {
 		idText, rest, _ := strings.Cut(row, " ")
@@ -210,8 +210,8 @@ func (s callerSearch) textQuery(firstID, lastID int) Query {
 	return q
 }
 
-// selects returns SELECTs for the ID and the given columns of each candidate m, whose name is that of o.
-// A DDL trigger has no row in sys.objects.
+// selects returns SELECTs for the ID and the given columns of each candidate. The alias m is the definition,
+// and o the module or the default's table. The join is outer, because a DDL trigger has no row in sys.objects.
 func (s callerSearch) selects(columns, condition string) string {
 	sys := bracket(s.database) + ".sys."
 	from := func(view, named string) string {

@@ -27,7 +27,7 @@ type lookupKind byte
 const (
 	callSummary  lookupKind = 1 << iota // a procedure
 	writeSummary                        // the code that a write to a table runs
-	querySummary                        // the code that naming an object runs; see unsearched.go
+	querySummary                        // the code that a query of an object runs; read while a search is due (unsearched.go)
 	callFootprints
 	queryFootprints
 )

@@ -22,8 +22,8 @@ import (
 type manifest struct {
 	digest  string          // hash of the manifest, equal to the one that digestQuery computes
 	objects []manifestEntry // ordered by name
-	// nameMatchingHash is a hash of the inputs to name matching other than ASCII case: the collation, and
-	// the other names that it may treat as equal.
+	// nameMatchingHash covers what else decides whether two names match, apart from ASCII case: the
+	// collation, and the non-ASCII names, which the collation may treat as equal to other names.
 	nameMatchingHash uint64
 	// unhashed means that some definition was too long for the server to hash, so that an equal digest
 	// does not imply equal findings.
@@ -44,7 +44,7 @@ const maxManifestEntries = 20_000
 
 var (
 	hashSeed   = maphash.MakeSeed()
-	digestSalt = rand.Text() // see digestQuery
+	digestSalt = rand.Text() // random, so that a tenant cannot forge another tenant's digest
 )
 
 func hashOf[T comparable](v T) uint64 { return maphash.Comparable(hashSeed, v) }
@@ -122,9 +122,9 @@ func manifestSelects(database string) string {
 		" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id WHERE " + cascadeCondition
 }
 
-// digestQuery asks for a rowDigest row: the number of a manifest's rows, and the sum of their hashes. Without
-// a random salt, a tenant could write code with the same digest as another tenant's code. The query also
-// asks what the login sees; see visibilitySelects.
+// digestQuery asks for a rowDigest row: the number of a manifest's rows, and the sum of their hashes.
+// Without a random salt, a tenant could write code with the same digest as another tenant's code. The
+// query also asks whether the login sees all definitions (visibilitySelects).
 func digestQuery(database, salt string, denials bool) Query {
 	q := Query{Kind: roundtrip.CatalogDigest}
 	hash := "CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + q.param(salt) + ", line)), 1, 8) AS bigint)"

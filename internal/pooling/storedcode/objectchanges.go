@@ -11,7 +11,7 @@ import (
 // An announcement only decides which requests wait for a check. The check decides which summaries are
 // dropped, from what the server reports (objectindex.go).
 
-// These limit the changes that await a check. One more counts as a change of everything.
+// These limit the object changes that await a check. Any further change counts as a change of the whole database.
 const (
 	maxPending = 256
 	// maxPendingIndexed applies to a catalog with an index. It allows 1,000 changes per second between two
@@ -66,7 +66,7 @@ func (l *Library) Apply(change Change) {
 	})
 }
 
-// reach says which of a catalog's requests a named change concerns.
+// reach says which of a catalog's requests must wait for a check after the change of one named object.
 type reach uint8
 
 const (
@@ -90,7 +90,7 @@ func (c *catalog) reachOf(change Change) (r reach) {
 	return r
 }
 
-// reachOf accepts a nil d.
+// reachOf returns which requests the change of an object in this database affects. d may be nil.
 func (d *database) reachOf(o statement.ObjectChange, uses map[string]statement.BackendUse) reach {
 	switch {
 	case d == nil, d.status != readable, d.hasDDLTriggers: // a DDL trigger may change any object
@@ -122,8 +122,8 @@ func (f findings) mayInclude(k objectKey) bool {
 	return false
 }
 
-// awaitsCheck reports whether a reference depends on an unchecked change up to the given event. complete
-// means that no lookup can add to its dependencies. The caller holds the library's lock.
+// awaitsCheck reports whether a reference depends on an unchecked change up to the given event. complete means
+// that all the reference's dependencies are known without another lookup. The caller holds the library's lock.
 func (v *View) awaitsCheck(c *catalog, ref statement.Reference, event uint64) (awaits, complete bool) {
 	n := c.names.Load()
 	if !c.objects.unchecked.Load() || n == nil {
@@ -156,7 +156,8 @@ func (c *catalog) objectCheckDue() bool {
 	return pending != nil && (pending[0].event <= c.objects.awaitedEvent || c.preload.due)
 }
 
-// markObjectsChecked ends the pending changes up to an event, after the check has published its results.
+// markObjectsChecked removes the pending changes up to an event. It is called after the check has
+// published its results.
 func (c *catalog) markObjectsChecked(event uint64) {
 	pending := &c.objects.pending
 	if pending.events == nil {

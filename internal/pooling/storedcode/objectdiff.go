@@ -39,13 +39,13 @@ func (c *catalog) setIndex(x *objectIndex) {
 // objectDiff is the difference between two states of a catalog's own database.
 type objectDiff struct {
 	from, to *objectIndex // either may be nil
-	complete bool         // the states differ only in the objects that changed lists
-	exact    bool         // complete, and the findings still apply, so only those objects' dependents are outdated
+	complete bool         // the changed field lists every difference between the states
+	exact    bool         // complete, and no new search is needed, so only dependents of changed are outdated
 	changed  []indexedObject
 }
 
-// diff compares own, which no other goroutine may see yet, with old, which may be nil. After any failure, the
-// result is not exact.
+// diff compares own, the new state of the catalog's database, with old, which may be nil. It modifies
+// own, so no other goroutine may see own yet. After any failure, objectDiff.exact is false.
 func (s source) diff(old, own *database) objectDiff {
 	c, cache, listing := s.catalog, s.catalog.lib.cache(), own.listing
 	own.listing = nil
@@ -93,9 +93,9 @@ func (c *catalog) recordDiff(d objectDiff) {
 	c.setIndex(d.to)
 }
 
-// latestCoveredState returns the catalog's current state if the findings for the state "searched" still
-// apply to it, and otherwise searched. Without this, a search that takes longer than the interval between
-// changes would never be accepted.
+// latestCoveredState returns the database's current state if the findings for the state "searched"
+// still apply to it. Otherwise it returns searched. Without this, a search that takes longer than the
+// interval between changes would never be accepted.
 func (s source) latestCoveredState(searched *database, found findings) *database {
 	c := s.catalog
 	unlock := c.lib.lock()
@@ -118,7 +118,8 @@ func (c *catalog) hasSharedCode() bool {
 	return c.shared.set.wasShared
 }
 
-// sameAnalysisInputs reports whether equal definitions have equal summaries and keys in both states. o may be nil.
+// sameAnalysisInputs reports whether an unchanged definition has the same summary and cache key in the
+// states d and o. o may be nil.
 func (d *database) sameAnalysisInputs(o *database) bool {
 	return o != nil && d.status == o.status && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables &&
 		d.severalSchemas == o.severalSchemas && d.unlistedCascades == o.unlistedCascades && d.hasDDLTriggers == o.hasDDLTriggers
@@ -176,8 +177,8 @@ func (s source) findingsStillApply(found findings, changed []indexedObject) bool
 	return true
 }
 
-// applyDiff makes own the catalog's state, and drops the summaries that depend on the changed objects. The
-// caller holds the library's lock.
+// applyDiff stores own as the state of the catalog's database, and drops the summaries that depend on
+// the changed objects. The caller holds the library's lock.
 func (c *catalog) applyDiff(own *database, d objectDiff) {
 	c.databases[""] = own
 	c.leaveCodeSet()

@@ -32,7 +32,7 @@ const (
 
 // Rows of an index.
 const (
-	rowIndexEnd = 'J' // the query has listed objects
+	rowIndexEnd = 'J' // marks a result that includes a list of objects
 	rowGroup    = 'B' // a group's number, count and sum
 	rowIndexed  = 'I' // an object's ID, hash, recent flag, schema and name
 )
@@ -49,7 +49,7 @@ func (x *objectIndex) size() int {
 
 // indexFromClause returns a FROM clause for the objects of an index.
 func indexFromClause(sys string) string {
-	// o is the object, p its parent, and the last argument the one whose name a lookup uses.
+	// o is the object, and p its parent. named is the alias of the object by whose name a lookup finds o.
 	objects := func(from, recent, named string) string {
 		hash := rowHash("o.object_id", "o.schema_id", modifyDateExpr, "o.name"+collateBinary, "p.name"+collateBinary, "c.schema_id", named+".name"+collateBinary)
 		return "SELECT o.object_id AS id, " + hash + " AS code, CONCAT(" + recent + ", NCHAR(1), c.name" + collateBinary + ", NCHAR(1), ISNULL(" + named + ".name, o.name)" + collateBinary + ") AS info" +

@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// An otherSearch searches a database for the catalogs whose code calls into it. It lasts as long as any of
-// them. The library's lock guards it.
+// An otherSearch is the search of one database on behalf of the catalogs whose code calls into that
+// database. Those catalogs are its users, and it exists as long as it has any. The library's lock guards it.
 type otherSearch struct {
 	key   searchKey
 	task  task
 	users map[*catalog]struct{}
-	next  *catalog // the user with whose logins the next attempt reads
+	next  *catalog // the catalog whose logins the next attempt uses
 
-	findings findings  // the last findings that any user may have
-	state    *database // the state for which they were requested; nil if they apply to no other
+	findings findings  // the latest findings that may be shared with all users
+	state    *database // the database's state when it was searched; nil if the findings must not be reused
 	proven   bool      // the state's stamp did not change during the search
 	begun    uint64    // a number from Cache.lastVersion, taken before the search
 }
@@ -77,7 +77,7 @@ func (c *catalog) leaveOtherSearches() {
 	c.otherSearches = nil
 }
 
-// awaitedBy returns the state of the database for which c lacks the findings, or nil.
+// awaitedBy returns c's state of the searched database if c still lacks the findings for it, and otherwise nil.
 func (s *otherSearch) awaitedBy(c *catalog) *database {
 	if d := c.databases[s.key.database]; d != nil && d.unsearchedSince != 0 {
 		return d
@@ -85,8 +85,9 @@ func (s *otherSearch) awaitedBy(c *catalog) *database {
 	return nil
 }
 
-// covers reports whether the findings apply to a state of the database. It must have the same stamp, or
-// have been read before the search. If the code has changed since, the user's next check notices that.
+// covers reports whether the findings apply to a state of the database. That state must have the stamp
+// of the searched state, or have been read before the search began. If the code has changed since, the
+// calling catalog's next check notices that.
 func (s *otherSearch) covers(d *database) bool {
 	if s.state == nil || d.canViewDefinitions != s.state.canViewDefinitions {
 		return false
@@ -94,7 +95,8 @@ func (s *otherSearch) covers(d *database) bool {
 	return s.proven && d.same(s.state) || d.unsearchedSince != 0 && d.unsearchedSince < s.begun
 }
 
-// serve gives c the findings if it lacks them, or else submits the search.
+// serve gives c the findings that it lacks, or submits the search if the known findings do not apply to
+// c's state of the database.
 func (s *otherSearch) serve(c *catalog) {
 	switch d := s.awaitedBy(c); {
 	case d == nil:
@@ -117,7 +119,7 @@ func (s *otherSearch) deliver(c *catalog, found findings) {
 	c.countUnsearched()
 }
 
-// forget makes the next user search again.
+// forget invalidates the findings, so that the next catalog that needs them starts a new search.
 func (s *otherSearch) forget() {
 	s.state = nil
 	s.task.overran = false

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/internal/panics"
 )
 
-// Every node reads the same definitions, so a worker must survive a panic. One in the analyzer makes
-// that definition unreadable. Any other fails the task, which backs off as after a failed query.
+// Every node reads the same definitions, so a worker must survive a panic. A panic in the analyzer makes
+// that definition unreadable. Any other panic fails the task, which backs off as after a failed query.
 
 // lockOnce is like lock, but further calls of its result do nothing. A job that unlocks early also
 // defers that call, so that a panic leaves no lock behind.
@@ -28,7 +28,7 @@ func (w *worker) guard(f func() error) error {
 	return err
 }
 
-// guardAnalyzer runs the analyzer on a definition, and reports whether it has returned.
+// guardAnalyzer runs the analyzer on a definition, and reports whether it finished without a panic.
 func (g *graphRead) guardAnalyzer(n *node, analyze func()) bool {
 	run := func() error {
 		analyze()

@@ -2,8 +2,8 @@ package storedcode
 
 import "slices"
 
-// pendingChanges lists the announced changes that no check has covered. Its cost per request does not
-// depend on their number. The zero value is empty.
+// pendingChanges lists the announced changes that no check has covered. The cost of testing a request
+// against them does not depend on their number. The zero value is empty.
 type pendingChanges struct {
 	events     []objectEvent         // in ascending order
 	firstEvent map[keyPattern]uint64 // the earliest event for each pattern that an event's key fits
@@ -28,7 +28,8 @@ func (p *pendingChanges) add(e objectEvent) {
 	}
 }
 
-// patternsFor returns the two values in a keyPattern that match the schema or name of a dependency.
+// patternsFor returns the two keyPattern values to look up for the schema or the name of a dependency.
+// The value 0 finds the changes whose own schema or name matches any.
 func patternsFor(part uint32) [2]int64 {
 	if part == 0 {
 		return [2]int64{wildcardPart, 0}

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
-// A transaction may call any code of its database. If it is to have a pool's last connection, no
-// lookup can run meanwhile, so the code is read in advance (preloaded).
+// A transaction may call any code of its database. While it has a pool's last connection, no lookup can
+// run, so the code is read in advance (preloaded).
 
 const (
 	// maxPreloaded is the maximum number of procedures and tables with triggers that are preloaded.
@@ -48,8 +48,8 @@ func (c *catalog) recordPreloadOutcome(preloads bool, err error) {
 }
 
 // RiskAfterWait lowers the risk of a request that has called Preload since the given time, if further
-// attempts would not help: the server refuses them, or the code keeps changing. Time alone never does
-// that, because a slow lookup still needs the connection that the request would take.
+// attempts would not help: the server refuses them, or the code keeps changing. Waiting alone never
+// lowers the risk, because a slow lookup still needs the connection that the request would take.
 func (k *Client) RiskAfterWait(u coderisk.Use, since time.Time) coderisk.Use {
 	if u.Level != coderisk.Unprepared || since.IsZero() || time.Since(since) < MaxWait {
 		return u

@@ -20,13 +20,13 @@ const (
 	rowSchemas        = 'm' // several schemas contain code
 	rowIgnoresAccents = 'e' // the catalog's collation ignores accents
 	rowTable          = 't' // a table with triggers or a session-dependent default, or a view or synonym
-	rowSearchable     = 'q' // an object that a search could find
+	rowSearchable     = 'q' // a function, view, synonym, or table whose default calls a function: a search could find it
 	rowTriggers       = 'g' // the database has triggers
 	rowDDLTriggers    = 'G' // the database has enabled DDL triggers
 	rowNoPermission   = 'n' // the login that runs the search lacks VIEW DEFINITION
 	rowProcedure      = 'p' // a procedure listed by inventoryQuery
 	rowLoginValues    = 'w' // the statement.LoginValueCalls that a module or a column default contains
-	rowBackendUse     = 'b' // a function, view, synonym or default that contains a word of the search
+	rowBackendUse     = 'b' // a function, view, synonym or default that contains a word being searched for
 	rowCandidate      = 'i' // the ID of a definition that may call a function such as HOST_NAME(); see callerSearch
 	rowCascade        = 'f' // a table whose changes cascade
 	rowAllTables      = 'a' // the login sees every table
@@ -35,9 +35,9 @@ const (
 	rowSchema         = 'h' // the login's default schema
 	rowAccess         = 'd' // the result of HAS_DBACCESS
 	rowContained      = 'u' // followed by 1 if the database is contained
-	rowListed         = 'o' // a definition in a manifest
-	rowCollation      = 'k' // the collation in a manifest
-	rowDigest         = 'z' // the digest of a manifest
+	rowListed         = 'o' // one definition and its hash, in the list that manifestSelects returns
+	rowCollation      = 'k' // the collation, sent with the list of a database's definitions and their hashes (manifestSelects)
+	rowDigest         = 'z' // one hash over a database's whole manifest (digestQuery)
 	rowEnd            = '.' // the end of a query for definitions; rowPermission may follow
 )
 
@@ -48,7 +48,8 @@ const codeTypes = "('P', 'PC', 'X', 'RF', 'TR', 'TA', 'V', 'SN', 'FN', 'IF', 'TF
 // moduleTypes are the codeTypes that are not constraints.
 const moduleTypes = "('P', 'PC', 'X', 'RF', 'TR', 'TA', 'V', 'SN', 'FN', 'IF', 'TF', 'FS', 'FT')"
 
-// recentDateCondition is the SQL condition on an object o for recentMark.
+// recentDateCondition is a SQL condition that is true if the object o was modified within 100 ms of
+// GETDATE(). The stamp then gets recentMark.
 const recentDateCondition = "o.modify_date BETWEEN DATEADD(millisecond, -100, GETDATE()) AND DATEADD(millisecond, 100, GETDATE())"
 
 // collateBinary is a COLLATE clause that lets columns of different collations be combined.

@@ -31,7 +31,7 @@ var noEffectSummary, missingSummary = statement.Nothing(), statement.Missing()
 type node struct {
 	lookup
 	result
-	assumed       bool // the summary treats code whose lookup has failed as hidden; see Client.Concede
+	assumed       bool // the summary treats code whose lookup failed as hidden; it applies only after Client.Concede
 	cached        bool // the summary (module) came from the catalog's cache
 	fetched       bool
 	failed        bool // a query for the node has failed, or a prefetch did not find it
@@ -58,7 +58,7 @@ type graphRead struct {
 	unreadableReason  string          // why the first unreadable procedure cannot be read
 
 	answeredKinds     lookupKind // the kinds of lookups that the server has answered
-	permissionProblem *Problem   // set by markTriggerUnknown
+	permissionProblem *Problem   // a trigger is hidden from a client's login, and the bucket's login is rejected
 
 	modules, bytes, queries int
 }
@@ -272,8 +272,8 @@ func (g *graphRead) fetch(batch []*node) error {
 	return nil
 }
 
-// ignores reports whether a definition is irrelevant to the lookup. As in a search, a column default
-// that itself depends on the backend concerns only writes.
+// ignores reports whether a definition is irrelevant to the lookup. As in a search, a column default that
+// itself depends on the backend matters only to writeSummary, and any other default only to querySummary.
 func (l *lookup) ignores(d definition) bool {
 	if d.kind == "D" {
 		return plainDefault(d) != (l.kind == querySummary)
@@ -311,7 +311,7 @@ func (g *graphRead) retry(batch []*node, err error) {
 
 // reject completes a node whose query the server has rejected. A procedure gets the summary of a hidden
 // procedure, which pins its callers until it is read. Hidden triggers, views and functions pin no client,
-// so that summary applies to them only after Client.Concede.
+// so treating rejected ones as hidden could lose session state. That is done only after Client.Concede.
 func (g *graphRead) reject(n *node, err error) {
 	c := g.source.catalog
 	unlock := c.lib.lock()
@@ -329,7 +329,7 @@ func (g *graphRead) reject(n *node, err error) {
 	}
 }
 
-// complete gives a node its result without a definition.
+// complete sets the result of a node for which no definition will be analyzed.
 func (n *node) complete(m *statement.Module, k knowledge) {
 	n.fetched = true
 	n.leafSummary = m

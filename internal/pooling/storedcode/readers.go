@@ -78,9 +78,9 @@ func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 // success or transient failure. If the only logins that work lack VIEW DEFINITION, it gives them
 // private catalogs.
 //
-// Before that, it tries the bucket's login once more. The first refusal was ambiguous: the server
-// gives the same error for an offline database as for one in which the login has no user. By the
-// second attempt, a client's login has shown that the database is online.
+// Before it assigns private catalogs, it tries the bucket's login once more. The first refusal was
+// ambiguous: the server gives the same error for an offline database as for one in which the login has
+// no user. By the second attempt, a client's login has shown that the database is online.
 func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, queryFunc) error) error {
 	bucket, clients := c.candidates(time.Now())
 	var limited []reader // clients' logins that got a response, but lack the permission
@@ -143,9 +143,9 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 	return err
 }
 
-// attempt calls f with one reader. If that fails because the bucket's login has no user in the database, the
-// first result is the server's error. A login to that database would only add a failure to the server's log.
-// The exception is a contained database, which may have a user with the login's name and password.
+// attempt calls f with one reader. If that fails because the bucket's login has no user in the database, the first
+// result is the server's error. The caller then skips the direct login to that database, which would only add a failure
+// to the server's log. The exception is a contained database, which may have a user with the login's name and password.
 func (c *catalog) attempt(ctx context.Context, w *worker, r reader, f func(reader, queryFunc) error) (noUser, err error) {
 	ask := w.queryFuncFor(ctx, r, c.key.Database)
 	err = f(r, func(q Query) ([]string, error) {

@@ -217,7 +217,7 @@ func (s source) refresh(needed bool) error {
 	spent := s.worker.queryTime
 	if result == nil {
 		result = s.checkOwnDatabase(start)
-	} else { // the sideCheck's queries count as this task's
+	} else { // a sideCheck has already run the queries; count them as this task's
 		s.worker.queryCount += result.queries
 		s.worker.queryTime += result.queryTime
 	}

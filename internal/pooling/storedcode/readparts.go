@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// lookupParts is into how many queries a lookup is split if its response is too long. It is a power of
-// two, and that many responses hold twice the text that maxBytes allows.
+// lookupParts is the number of queries into which a lookup is split if its response is too long. It is
+// a power of two, and that many responses hold twice the text that maxBytes allows.
 const lookupParts = 8
 
 // lookupPart selects some of a lookup's objects by their IDs: from 1 to lookupParts, or allParts.
@@ -23,7 +23,8 @@ func (p lookupPart) condition(object string) string {
 }
 
 // askDefinitions returns the rows of a definitionsQuery. A lookup of triggers may cover the tables of
-// thousands of schemas, so it is read in parts if necessary. If that is not enough, g is over its budget.
+// thousands of schemas, so it is read in parts if necessary. If the parts are still too long, it marks
+// g as over its budget and returns errOverBudget.
 func (g *graphRead) askDefinitions(batch []*node) ([]string, error) {
 	database, earlier := g.databaseName(batch[0]), g.source.worker.problem
 	policies := g.source.catalog.hasPolicies()

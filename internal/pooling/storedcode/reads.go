@@ -11,12 +11,14 @@ import (
 )
 
 const (
-	// maxReads bounds the names of one transaction that may still hide an obstacle, and its procedures.
+	// maxReads bounds the names that are tracked for one transaction: those whose code may still
+	// contain an obstacle, and the procedures that it has called.
 	maxReads = 1024
-	// resolveEvery is the number of new names after which a busy transaction drops those that hide no obstacle.
+	// resolveEvery is how many new names a busy transaction records before the names that are known to
+	// have no obstacle are dropped.
 	resolveEvery = 64
-	// confirmTablesAfter is how long a name waits for a lookup before the server is asked whether it is a plain
-	// table. That needs no other connection or login, but is slow in a large database.
+	// confirmTablesAfter is how long a name waits for a lookup before the server is asked whether it is
+	// a plain table. Asking needs no other connection or login, but is slow in a large database.
 	confirmTablesAfter = 250 * time.Millisecond
 )
 
@@ -34,7 +36,7 @@ type readSet struct {
 	pending      []nameRead
 
 	// The lookups that the last resolve has requested.
-	unreadDatabases []string // databases
+	unreadDatabases []string // the databases whose catalogs lack a footprint
 	attempt         progress
 }
 
@@ -71,7 +73,8 @@ func (k *Client) newNameRead(event uint64) nameRead {
 	return nameRead{view: k.view, firstUse: begun, lastUse: moment{event, begun}}
 }
 
-// walkRequest reports whether the names in a request that has yet to run lead to a missing footprint.
+// walkRequest follows the names of a request that has not run yet through the cached footprints. It
+// reports whether any footprint is missing, and returns the lookup that it has requested, if any.
 func (p nameRead) walkRequest(f *readonly.Footprint, mode requestMode) (incomplete bool, pending progress) {
 	if f.Obstacle != readonly.None {
 		return false, pending
@@ -137,7 +140,8 @@ func (s *readSet) add(next nameRead) {
 // CheckReads returns the obstacle in the stored code that a transaction has run. It does not block.
 // After CodeNotYetRead, a lookup has been requested, and the caller should ask again.
 //
-// If confirm is not empty, None holds only if that Confirmation succeeds in the client's session.
+// If confirm is not empty, it is a Confirmation, and the result None is valid only if that succeeds in
+// the client's session.
 func (k *Client) CheckReads(r *Reads) (o readonly.Obstacle, confirm string) {
 	s := r.set
 	if s == nil {
@@ -161,7 +165,8 @@ func (r *Reads) Full() bool { return r.set != nil && r.set.full }
 // Complete reports whether the last CheckReads needed no further lookup.
 func (r *Reads) Complete() bool { return r.set != nil && !r.set.awaitsLookup }
 
-// AwaitsAccess reports whether the last obstacle from CheckReads may pass, as after a GRANT.
+// AwaitsAccess reports whether the last obstacle from CheckReads is unreadable code that may become
+// readable, as after a GRANT.
 func (r *Reads) AwaitsAccess() bool {
 	return r.set != nil && r.set.refused && r.set.obstacle == readonly.None
 }
@@ -187,8 +192,8 @@ func (s *readSet) wasRefuted() bool {
 	return slices.ContainsFunc(s.pending, func(p nameRead) bool { return !p.refutedAt.IsZero() })
 }
 
-// resolve follows the pending names through the footprints, and requests the missing lookups. It drops the
-// names that hide no obstacle and need no confirmation, and returns the conditions for the server to confirm.
+// resolve follows the pending names through the footprints, and requests the missing lookups. It drops the names
+// whose code has no obstacle and that need no confirmation, and returns the conditions for the server to confirm.
 func (s *readSet) resolve() (conditions []Query) {
 	s.awaitsLookup = false
 	s.refused = false
@@ -232,7 +237,8 @@ func (p nameRead) wasMissing(name string) bool {
 	return strings.Contains(p.missingError, "'"+name+"'") || strings.Contains(p.missingError, "."+name+"'")
 }
 
-// mayConfirmAsTable is false in observe mode, where the client cannot query the server.
+// mayConfirmAsTable reports whether to stop waiting for a lookup, and ask the server whether the name
+// is a plain table. It is false in observe mode, where the client cannot query the server.
 func (p nameRead) mayConfirmAsTable() bool {
 	return p.Access != readonly.Calls && p.Database == "" && p.view.place.User != "" && time.Since(p.firstUse) >= confirmTablesAfter
 }

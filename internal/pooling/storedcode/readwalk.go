@@ -21,7 +21,7 @@ type requestMode uint8
 
 const (
 	requestNothing requestMode = iota
-	requestCalls               // the walk also ignores all other names
+	requestCalls               // only those of procedures; the walk ignores all other names
 	requestAll
 )
 
@@ -40,7 +40,7 @@ type readWalk struct {
 
 	firstObstacle
 	unknown         bool     // a lookup has no result yet
-	refused         bool     // the obstacle is code that a lookup could not read; a later lookup may succeed
+	refused         bool     // a lookup could not read some code, which prevents the release; a later lookup may succeed
 	inSourceList    bool     // a source list has one of the names
 	unreadDatabases []string // the databases whose catalogs lack a footprint
 	pending         progress
@@ -101,7 +101,8 @@ func (w *readWalk) visit(name nameUse, database string) {
 	}
 }
 
-// visitCall follows the procedure that a name probably means. The server's confirmation proves that it does.
+// visitCall follows the procedure that a name probably resolves to. The server verifies that choice
+// later (callCondition).
 func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 	schema := name.moduleSchema
 	if known := view.schema.Load(); known != nil && schema == "" {
@@ -199,7 +200,8 @@ func (w *readWalk) find(v *View, name nameUse) ([]footprint, knowledge) {
 	return nil, codeUnknown
 }
 
-// load returns the cached result of a lookup, unless that began before the given time.
+// load returns the cached result of a lookup, unless its query was sent before notBefore. Without a
+// result, it requests the lookup if the walk's mode allows.
 func (w *readWalk) load(v *View, l lookup, notBefore time.Time) ([]footprint, knowledge) {
 	c := v.current.Load()
 	switch e := c.entries[l.key()]; {
@@ -220,7 +222,7 @@ func (w *readWalk) load(v *View, l lookup, notBefore time.Time) ([]footprint, kn
 	return nil, codeUnknown
 }
 
-// renew requests a new check and a new source list, each only if the last will soon be too old at m.
+// renew requests a new check and a new source list, each only if the previous one is outdated or about to expire at m.
 func (w *readWalk) renew(v *View, m moment) {
 	c := v.current.Load()
 	if w.mode != requestAll {

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
-// Risk describes a request that may keep its connection, for the bucket's governor. The flag "queries"
-// means that the client's session is fit for catalog queries.
+// Risk tells the bucket's governor how likely a request is to keep its connection until code is read.
+// The flag "queries" means that catalog queries can run in the client's session.
 func (k *Client) Risk(v *statement.Verdict, transaction, queries bool) (u coderisk.Use) {
 	if k.view == nil {
 		return u
@@ -18,7 +18,7 @@ func (k *Client) Risk(v *statement.Verdict, transaction, queries bool) (u coderi
 	switch {
 	case len(v.Unread()) > 0:
 		u.Level, u.Asks = coderisk.Unread, true
-	case !u.Lends && k.view.lacksBucketLogin() && lib.loginWorked.Load(): // a reload is likely to follow
+	case !u.Lends && k.view.lacksBucketLogin() && lib.loginWorked.Load(): // a reload will probably fix the login
 		u.Level = coderisk.LockedOut
 	case !u.Lends && k.CallsCurable():
 		u.Level = coderisk.Curable
@@ -46,8 +46,8 @@ func (k *Client) NeedsOtherConnection(v *statement.Verdict) bool {
 	return k.view != nil && !k.readsAlone() && (len(v.Unread()) > 0 || k.CallsCurable() || k.lacksFootprints(v))
 }
 
-// lacksFootprints reports whether a request reads code that only the bucket's login could still look up. It
-// follows the same footprints as CheckReads will after the request.
+// lacksFootprints reports whether a request uses code whose footprint is missing, and can be looked up
+// only with the bucket's login. It follows the same footprints as CheckReads will after the request.
 func (k *Client) lacksFootprints(v *statement.Verdict) (lacks bool) {
 	if footprint, _ := v.Footprint(); k.needsBucketLogin() {
 		lacks, _ = k.newNameRead(k.event).walkRequest(footprint, requestNothing)
@@ -55,8 +55,8 @@ func (k *Client) lacksFootprints(v *statement.Verdict) (lacks bool) {
 	return lacks
 }
 
-// RequestFootprints starts reading the code that a request reads. It returns a channel that is closed when
-// the attempt ends, or nil if there is nothing to wait for.
+// RequestFootprints starts the lookups of the footprints of all objects that a request uses. It returns
+// a channel that is closed when the attempt ends, or nil if there is nothing to wait for.
 func (k *Client) RequestFootprints(v *statement.Verdict) <-chan struct{} {
 	footprint, _ := v.Footprint()
 	_, pending := k.newNameRead(k.event).walkRequest(footprint, requestAll)
@@ -65,8 +65,8 @@ func (k *Client) RequestFootprints(v *statement.Verdict) <-chan struct{} {
 
 func (k *Client) needsBucketLogin() bool { return !k.readsAlone() && !k.view.lacksBucketLogin() }
 
-// CallsCurable reports whether the request will pin its client for code that the bucket's login may
-// still come to read. That excludes encrypted code in a database which it reads already.
+// CallsCurable reports whether the request will pin its client for unreadable code that a corrected bucket
+// login might be able to read. That excludes encrypted code in a database whose other definitions are readable.
 func (k *Client) CallsCurable() bool {
 	return k.hiddenCalls != nil && slices.ContainsFunc(*k.hiddenCalls, func(call Call) bool {
 		c := call.view.forDatabase(call.Ref.Database).current.Load()
@@ -75,7 +75,8 @@ func (k *Client) CallsCurable() bool {
 	})
 }
 
-// Show makes the mark of the client's lease show the client's hold, if any, until that ends.
+// Show records in m, the mark of the client's lease, whether the client has an unread-code pin. If the
+// client is waiting for code, m is kept up to date until Unfollow.
 func (k *Client) Show(m *coderisk.Mark) {
 	if k.holder == nil {
 		m.Hold(false, "")

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Routine checks find code changes that did not go through Sluice. The databases in use take turns.
-// The library aims to check each of them once per targetDelay. It raises that rate to at least one
+// Routine checks find code changes that did not go through Sluice. The databases in use take turns. The
+// library aims to check each database once per targetDelay. It raises the total rate to at least one
 // check per second, and then caps it at Library.Budget.
 
 const (

@@ -37,7 +37,7 @@ type task struct {
 	slow bool // the job is a search that is expected to take long
 	hung bool // its last attempt has timed out
 	// overran means that the job is a search whose last attempt was slow. Requests do not wait for the
-	// next one, and no change shortens the pause before it.
+	// next attempt, and a code change does not shorten the pause before that attempt.
 	overran bool
 
 	lane        *list.List // the task's queue; nil if it is not queued

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Functions and views change no session state, so they are not read by name. But a few depend on
-// the backend, through @@SPID or a value that is fixed at login. Only a search of all definitions
-// finds those. It runs after each change, concurrently with the lookups, and once for equal code.
+// Functions and views change no session state, so they are not read by name. But a few depend on the
+// backend, through @@SPID or a value that is fixed at login. Only a search of all definitions finds those.
+// It runs after each change, concurrently with the lookups. Databases with identical code share one search.
 
 const (
 	// maxUseQueries limits the queries of one search. The first query finds the objects that depend
@@ -35,7 +35,7 @@ func backendWords() []string { return append([]string{"@@spid"}, statement.Login
 // dependencies on the backend. They are immutable once the search has ended.
 type findings struct {
 	uses        map[string]statement.BackendUse  // backend dependencies, by name of function, view, synonym or table
-	loginValues statement.LoginValues            // the login values that any definition calls a function for
+	loginValues statement.LoginValues            // the login values that any definition reads by a function such as HOST_NAME()
 	callers     map[statement.LoginValues]string // one such definition for each value
 }
 
@@ -60,7 +60,7 @@ const (
 // searchResult is what a searcher has learned of a database.
 type searchResult struct {
 	findings
-	mentioned statement.LoginValues // the login values whose functions any definition names, if only in a comment
+	mentioned statement.LoginValues // the login values whose functions appear in any definition, even in a comment
 	hiding    hiding
 	digest    string    // digest of the database's manifest; "" if there is none
 	manifest  *manifest // set if the findings are those of a code set
@@ -136,7 +136,7 @@ type searcher struct {
 	searchResult
 	succeeded bool
 	took      time.Duration // the query time of the last search
-	endClaim  func()        // see Cache.claim; may be nil
+	endClaim  func()        // wakes the searches of identical code that wait for this one; may be nil
 }
 
 // search asks for the digest, and reads all text only if no code set has the findings for that digest.
@@ -151,7 +151,7 @@ func (s *searcher) search(ctx context.Context, r reader, ask queryFunc) error {
 	denials := r.bucket == nil && !r.partial
 	if tolerates != hidesAny && !s.state.staleDates {
 		rows, err := ask(digestQuery(s.database, digestSalt, denials))
-		if err != nil && (transient(err) || isDatabaseUnavailable(err)) { // after another refusal, the code is only not shared
+		if err != nil && (transient(err) || isDatabaseUnavailable(err)) { // any other refusal only prevents sharing the code
 			return err
 		}
 		s.recordRows(rows, statement.NewNames(nil, nil))
@@ -171,8 +171,9 @@ func (s *searcher) search(ctx context.Context, r reader, ask queryFunc) error {
 	return nil
 }
 
-// reuse takes the findings from an earlier search of the same code, and reports whether there is no need to
-// search. It waits for a search that has just begun, but only once: that search may share nothing.
+// reuse takes the findings from an earlier search of the same code, and reports whether there is no
+// need to search. It waits for a concurrent search of that code, but only once, because that search may
+// end without findings that can be shared.
 func (s *searcher) reuse(ctx context.Context) bool {
 	switch {
 	case s.digest == "":
@@ -217,7 +218,7 @@ func (s *searcher) close() {
 	}
 }
 
-// run searches with the logins of c, and then calls the function "after" with the one that has succeeded.
+// run searches with the logins of c, and then calls the function "after" with the login that has succeeded.
 func (s *searcher) run(ctx context.Context, c *catalog, after func(source)) error {
 	return c.withReader(ctx, s.worker, func(r reader, ask queryFunc) error {
 		err := s.search(ctx, r, ask)
@@ -252,8 +253,8 @@ func (c *catalog) startSearch() {
 	}
 }
 
-// resumeSearch submits a search that became due during its pause after a slow or failed attempt. No check
-// need follow that would submit it.
+// resumeSearch submits a search that became due during its pause after a slow or failed attempt.
+// Normally a check submits the search, but there may be no further check.
 func (c *catalog) resumeSearch() {
 	if !c.searchDue.Load() && !c.othersUnsearched.Load() {
 		return

@@ -47,7 +47,7 @@ func backendUseSelects(database string, words []string) string {
 // no statement uses that name.
 const notTableType = "o.type <> 'TT'"
 
-// dependentsQuery asks for the objects that mention any of the names; see backendUseSelects.
+// dependentsQuery asks for the functions, views, synonyms and column defaults that mention any of the names.
 func dependentsQuery(database string, names []string) Query {
 	q := Query{Kind: roundtrip.CatalogUsers}
 	q.Text = backendUseSelects(database, expressions(names, q.param))

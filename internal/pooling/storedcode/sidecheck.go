@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// slowCheckThreshold is a threshold: after a check that took this long, the next routine check is a sideCheck.
+// slowCheckThreshold is the duration of a check from which the next routine check runs as a sideCheck.
 const slowCheckThreshold = 50 * time.Millisecond
 
 // sideCheck runs the queries of a routine check concurrently with the catalog's read task, so that lookups do not
@@ -15,7 +15,7 @@ const slowCheckThreshold = 50 * time.Millisecond
 type sideCheck struct {
 	catalog *catalog
 	task    task
-	result  *checkResult // nil unless the read task has yet to apply it
+	result  *checkResult // the result that the read task has not applied yet, or nil
 }
 
 // checkStart holds the inputs of a check of a catalog's own database.
@@ -108,8 +108,8 @@ func (k *sideCheck) run(ctx context.Context, w *worker) error {
 	return nil
 }
 
-// takeCheckDue reports whether the read task must now check the catalog. The caller that set checkDue needs
-// a check that begins later, so the result of a sideCheck is then dropped.
+// takeCheckDue reports whether the read task must now check the catalog. If a check was requested, it
+// drops the result of a sideCheck, whose queries may have begun before that request.
 func (c *catalog) takeCheckDue() bool {
 	due := c.checkDue || c.objectCheckDue()
 	c.checkDue = false
@@ -119,8 +119,8 @@ func (c *catalog) takeCheckDue() bool {
 	return due || c.side != nil && c.side.result != nil
 }
 
-// takeResult returns the result if it can replace the given check by r, and otherwise nil. It cannot if a
-// request needs a newer check, or if a later check has already ended. k may be nil.
+// takeResult returns the sideCheck's result if that can replace the check that r is about to make, and otherwise
+// nil. It cannot if a request needs a newer check, or if a later check has already ended. k may be nil.
 func (k *sideCheck) takeResult(start checkStart, r reader) *checkResult {
 	if k == nil || k.result == nil {
 		return nil

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// Most names in a query are plain tables, which need no lookup. The source list has the other names. It is not
-// part of a check, because only transactions need it, and its query scans all columns. For the same
-// reason it has its own task: in the read task, it would delay the lookups that requests wait for.
+// Most names in a query are plain tables, which need no lookup. The source list has the other names, such as views and
+// functions. Reading it is not part of a check, because only transactions need it, and its query scans all columns.
+// For the same reason it has its own task: in the read task, it would delay the lookups that requests wait for.
 
 const (
 	// sourcesRenewalAge is the age at which using a source list starts the query for a new one.
@@ -44,7 +44,7 @@ type sourceLister struct {
 	catalog *catalog
 	task    task
 	list    *sourceList    // may be nil
-	changed pendingChanges // objects that have changed since the list began, and so count as listed
+	changed pendingChanges // objects that have changed since the list's query began; they count as listed
 }
 
 // resetSources discards the source list, and the result of any query in progress.
@@ -72,14 +72,14 @@ func (s *sourceLister) current() *sourceList {
 	return s.list
 }
 
-// hasPolicies takes the library's lock.
+// hasPolicies reports whether the source list has found security policies. It takes the library's lock.
 func (c *catalog) hasPolicies() bool {
 	defer c.lib.lock()()
 	list := c.sources.current()
 	return list != nil && list.policies
 }
 
-// add lists a changed object.
+// add records a changed object, which then counts as part of the source list.
 func (s *sourceLister) add(e objectEvent) {
 	switch {
 	case s == nil:
@@ -100,7 +100,7 @@ func (s *sourceLister) size() int {
 	return s.list.modules.Size() + s.list.tables.Size() + s.changed.size()
 }
 
-// validAt reports whether the list has seen every change before m, and was younger than maxAge then.
+// validAt reports whether the list reflects every change before m, and was younger than maxAge at m.
 func (s *sourceLister) validAt(m moment, maxAge time.Duration) bool {
 	return s.list != nil && s.catalog.isFresh(s.list.begun, m, maxAge)
 }
@@ -115,7 +115,7 @@ func (s *sourceLister) run(ctx context.Context, w *worker) error {
 	if needless {
 		return nil
 	}
-	w.awaited = false // no request waits
+	w.awaited = false // counted as background work: requests wait for the list only in a small or full pool
 	var list *sourceList
 	err := c.withReader(ctx, w, func(r reader, ask queryFunc) (err error) {
 		list, err = readSources(ask, c.key.Database, r)
@@ -135,7 +135,8 @@ func (s *sourceLister) run(ctx context.Context, w *worker) error {
 	return err
 }
 
-// readSources reads no definition. Its queries may run at READ COMMITTED, hence their NOLOCK hints.
+// readSources queries the source list, without reading any definition. Its queries may run at READ
+// COMMITTED, hence their NOLOCK hints.
 func readSources(ask queryFunc, database string, r reader) (*sourceList, error) {
 	sys := bracket(database) + ".sys."
 	objects := " FROM " + sys + "objects o WITH (NOLOCK)"

@@ -17,7 +17,8 @@ type Problem struct {
 	// Expected marks a refusal that is normal for some servers and logins, and for which
 	// there is a fallback query.
 	Expected bool
-	// LosesState means that triggers which could not be read count as hidden; see Client.Concede.
+	// LosesState means that triggers whose lookup failed have stopped pinning clients (Client.Concede),
+	// so clients can lose the session state that those triggers leave.
 	LosesState bool
 	// DeniedUser is the bucket's own login, if that cannot read the database's definitions either.
 	DeniedUser string
@@ -67,7 +68,7 @@ func (l *Library) Status() Status {
 // currentProblem returns why some of the catalog's code is not read, or nil. The caller holds the library's lock.
 func (c *catalog) currentProblem() *Problem { return cmp.Or(c.problem, c.failures.problem) }
 
-// deniedUser returns p.DeniedUser. The caller holds the library's lock.
+// deniedUser computes the value for p.DeniedUser. The caller holds the library's lock.
 func (c *catalog) deniedUser(p *Problem) string {
 	b := c.lib.login.Load()
 	if b == nil || b.rejected() || c.readers.refusedUntil.IsZero() || !errors.Is(p.Err, ErrPermission) {

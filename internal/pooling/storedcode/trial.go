@@ -68,7 +68,7 @@ type trial struct {
 func (t trial) searchFollowUps() error {
 	callers := callerSearch{t.database, searchedValues[0]}
 	for _, q := range []Query{dependentsQuery(t.database, []string{absentName}), callers.listQuery(), callers.textQuery(0, 0), changedTextQuery(t.database, []int32{0}, true)} {
-		q.Kind = roundtrip.CatalogUsers // the times of CatalogSearch must be those of whole searches
+		q.Kind = roundtrip.CatalogUsers // so that the timings of CatalogSearch cover only full searches
 		if err := t.expect(q, rowEnd); err != nil {
 			return err
 		}
@@ -180,7 +180,7 @@ func (t trial) definitions() error {
 	return err
 }
 
-// reads tests the source list, the lookup of a source, and a confirmation.
+// reads tests the queries for releasing a transaction: the source list, a footprint lookup, and a Confirmation.
 func (t trial) reads() error {
 	list, err := readSources(t.ask, t.database, reader{partial: true})
 	if err != nil {
@@ -192,7 +192,7 @@ func (t trial) reads() error {
 	}
 	call := callCondition(readonly.Object{Database: t.database, Name: absentName}, &footprint{id: "0", schemaID: "0"})
 	text := Confirmation(append(tableConditions(t.database, absentName), call)...) + " SELECT CONCAT(N'.', " + readonly.Unconfirmed + ")"
-	return t.expect(Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd, "1", "2") // 2 with a policy or a DENY
+	return t.expect(Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd, "1", "2") // the call fails; a policy or a DENY adds one
 }
 
 func (t trial) master() error {

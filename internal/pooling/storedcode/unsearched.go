@@ -11,7 +11,8 @@ const searchedTypes = "('V', 'SN', 'FN', 'IF', 'TF')"
 // callsFunctionCondition is a SQL condition on a column default k. A call of a user's function needs a schema.
 const callsFunctionCondition = "k.definition" + collateBinary + " LIKE N'%.%(%'"
 
-// markUnsearched returns the names with which to analyze code, given whether the database's search is due.
+// markUnsearched returns the names with which to analyze code. If the database's search is due, it
+// marks the objects that the search could find, so that they are looked up by name.
 func (d *database) markUnsearched(names *statement.Names, due bool) *statement.Names {
 	if due && d.searchable != nil {
 		return names.WithUnsearched(d.searchable)
@@ -19,8 +20,8 @@ func (d *database) markUnsearched(names *statement.Names, due bool) *statement.N
 	return names
 }
 
-// endSearch stops reading searched objects by name. The caller holds the library's lock, and has
-// published the findings.
+// endSearch records that the search is done, so that the objects it covers are not looked up by name
+// any more. The caller holds the library's lock, and has published the findings.
 func (c *catalog) endSearch() {
 	c.searchDue.Store(false)
 	if !c.evicted && c.databases[""].searchable != nil {
@@ -28,8 +29,8 @@ func (c *catalog) endSearch() {
 	}
 }
 
-// summaryFromNames returns the effect of writing to an object, or with queried of naming it, if the
-// database's names alone determine it. Otherwise it returns nil.
+// summaryFromNames returns the summary of a write to an object or, if queried is set, of a query of it.
+// It returns nil unless the database's lists of names determine that summary without a lookup.
 func summaryFromNames(names *statement.Names, name []byte, queried bool) *statement.Module {
 	switch {
 	case queried && !names.Unsearched(name):
@@ -40,8 +41,8 @@ func summaryFromNames(names *statement.Names, name []byte, queried bool) *statem
 	return nil
 }
 
-// isBackendIndependent reports whether n only confirms that an unsearched object does not depend on the backend.
-// Its callers then have the summaries that they would have after the search.
+// isBackendIndependent reports whether n is an object that was read by name while a search was due, and does
+// not depend on the backend. Its callers then have the summaries that they would have after the search.
 func (n *node) isBackendIndependent() bool {
 	return n.kind == querySummary && n.knowledge == codeRead && n.module.Same(noEffectSummary)
 }

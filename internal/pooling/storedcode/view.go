@@ -158,10 +158,9 @@ func (v *View) gone() bool {
 	return n != nil && n.gone
 }
 
-// summary returns the cached summary of a procedure or, if triggers is set, of a table's triggers.
-// It returns nil if the summary is missing or too old for the request; see View.names for event.
-// The hidden result means that the summary pins clients for a reason that may pass, such as a
-// missing permission.
+// summary returns the cached summary of a procedure or, if triggers is set, of a table's triggers. It returns
+// nil if the summary is missing or too old for the request; see View.names for event. The hidden result means
+// that the summary pins clients for a reason that may be temporary, such as a missing permission.
 func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (m *statement.Module, hidden bool) {
 	if len(name.Database) > 0 {
 		v = v.forDatabase(tds.DecodeUTF16(name.Database))

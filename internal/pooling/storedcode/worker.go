@@ -11,10 +11,10 @@ import (
 type Login interface {
 	// User returns the login's name.
 	User() string
-	// Connect returns a connection. A client's login ignores the database argument. The bucket's
-	// login logs in to that database, or to its default database if the argument is "". If the server
-	// rejects the bucket's login, the error wraps ErrCredentials or ErrDatabase. Connect calls Starved
-	// if the pool decides so.
+	// Connect returns a connection. A client's login ignores the database argument. The bucket's login
+	// logs in to that database, or to its default database if the argument is "". If the server rejects
+	// the bucket's login, the error wraps ErrCredentials or ErrDatabase. Connect calls Starved if the
+	// pool reports that no connection may become free.
 	Connect(ctx context.Context, database string) (Conn, error)
 }
 
