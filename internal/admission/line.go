@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/internal/patience"
 )
 
-// Waiter is a connection, login or request that waits for admission, its turn. If it waits again after a
-// timeout, it regains its position in the line.
+// Waiter is a connection, login or request that waits to be admitted, which is called its turn. A
+// Waiter that waits again after a timeout regains its position in the line.
 type Waiter struct {
 	Kind        Kind
 	Source      patience.Source // empty before the login
@@ -51,8 +51,8 @@ func (l *line) join(w *Waiter, now time.Time) {
 	}
 	w.joinedAt = now
 	entry := queue.Waiter[*Waiter]{ID: w.id, Order: uint64(w.id), Deadline: now, Request: w, Yields: l.patience.Late(w.patienceWait(), now)}
-	// Waiters time out on their own, so Enqueue always gets the zero time. It then accepts every new ID, because
-	// the queue has no size limit.
+	// Enqueue cannot fail: the ID is not queued yet, the queue has no size limit, and no deadline has
+	// passed at the zero time. Each waiter enforces its own deadline.
 	_ = l.waiters.Enqueue(entry, false, time.Time{})
 }
 
@@ -71,9 +71,9 @@ func (l *line) popNext(now time.Time) *Waiter {
 
 // abandon removes a waiter that has given up or expired. It returns false if the waiter had left already.
 //
-// Short work often ends before the node notices that its client has given up. So a client that gives up
-// when it is next counts as a wasted turn, because the previous waiter's turn was probably wasted. A
-// request's deadline limits only its wait, so an expired request never counts as a wasted turn.
+// A turn is wasted if its client gives up before the response. Short work often ends before the node notices
+// that. So if the client of the next waiter gives up, the previous waiter's turn was probably wasted, and one
+// wasted turn is recorded. That does not apply to an expired request, whose deadline limits only its wait.
 func (l *line) abandon(w *Waiter, now time.Time) bool {
 	wasNext := l.waiters.Upcoming() == w
 	if !l.remove(w) {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// nearLimitPercent is the use of the memory limit above which the garbage collector has too little
-	// room, and takes much of the CPU time.
+	// nearLimitPercent is the percentage of the memory limit above which the garbage collector has too
+	// little free memory, and takes much of the CPU time.
 	nearLimitPercent = 80
 	// Near the limit, one request may still wait for each bytesPerWaiter of the limit, and at least
 	// minWaiters. A waiter takes about 30 KB, so they add 3% of the limit. If clients or caches fill the
@@ -37,8 +37,8 @@ func (m *memory) observe(inUse int64) bool {
 	return near
 }
 
-// unreservedPlaces is how many requests of any Owner may wait near the memory limit. The reserve admits as many
-// again; see places.
+// unreservedPlaces is how many requests of any Owner may wait near the memory limit. As many again may
+// wait in a reserve, of which each Owner gets only a share; see places.
 func (m *memory) unreservedPlaces() int64 { return max(m.limit/bytesPerWaiter, minWaiters) }
 
 // onlyReserveLeft reports whether further requests may wait only in the reserve.

@@ -17,9 +17,9 @@ type Place struct {
 // places counts waiters by owner, and divides a reserve of further places among the owners once
 // memory.unreservedPlaces requests are waiting.
 //
-// Waiters are never evicted, so a share must leave room for owners that have not arrived yet. A bucket
-// may therefore hold only as much of the reserve as remains free, and a tenant may have only as many
-// waiters as its bucket could still add. The maps have no entries for owners without waiters.
+// A waiter never loses its place, so each owner's share must leave room for owners that have no waiters
+// yet. A bucket may therefore hold only as much of the reserve as remains free, and a tenant may have only
+// as many waiters as its bucket could still add. The maps have no entries for owners without waiters.
 type places struct {
 	waitersByOwner   map[Owner]int  // all waiters
 	reservedByBucket map[string]int // waiters in the reserve

@@ -22,8 +22,8 @@ import (
 // Kind is a class of work. Each has its own line in the Queue.
 type Kind uint8
 
-// The kinds of work, in order of priority. A client that uses TLS passes twice, as a Connection and as
-// a Login. The first keeps it cheap if it is never served, and the second paces the expensive step.
+// The kinds of work, in order of priority. A client that uses TLS is admitted twice: first as a Connection, so that a
+// client that is never served costs little, and then as a Login, which limits the rate of the expensive handshakes.
 const (
 	Request    Kind = iota // a request whose client has no server connection
 	Login                  // a TLS handshake, or an unencrypted login
@@ -188,7 +188,7 @@ func (q *Queue) abandon(w *Waiter) bool {
 	return true
 }
 
-// Answered reports that w's client is getting a response. w is nil for work that did not wait.
+// Answered records that w's client is getting a response. w is nil for work that did not wait.
 func (q *Queue) Answered(w *Waiter) {
 	if w == nil {
 		return
@@ -198,7 +198,7 @@ func (q *Queue) Answered(w *Waiter) {
 	q.lines[w.Kind].recordAnswer(w, time.Now())
 }
 
-// GaveUp reports that w's client has given up after its turn. w is nil for work that did not wait.
+// GaveUp records that w's client has given up after w was admitted. w is nil for work that did not wait.
 func (q *Queue) GaveUp(w *Waiter) {
 	if w == nil {
 		return
@@ -215,7 +215,8 @@ func (q *Queue) requestPass() {
 	}
 }
 
-// admit ends a pass. It returns how long the oldest remaining waiter has waited, and whether there is one.
+// admit admits the work that the quota allows after the pass p. It returns how long the oldest
+// remaining waiter has waited, and whether there is one.
 func (q *Queue) admit(quota *quota, p pass, now time.Time) (oldest time.Duration, waiting bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -2,23 +2,23 @@ package admission
 
 import "time"
 
-// A pass that takes more than longPass shows that the node has begun too much. Admitted work can add to
-// many passes, as a transaction does with each of its statements. But if the pass has used less than
-// busyPass of CPU time, the process was only suspended, and admitting less would not help.
+// A pass that takes more than longPass shows that the node has admitted too much work. Work that was admitted
+// once can lengthen many passes, as a transaction does with each of its statements. But if a long pass has
+// used less than busyPass of CPU time, the process was only suspended, and admitting less would not help.
 const longPass, busyPass = 50 * time.Millisecond, 2 * time.Millisecond
 
 // rate is how much work of one kind a pass admits.
 type rate struct {
-	waiters  int // from the line, per core
-	arrivals int // without waiting, per core, if the line is then empty
-	// Whatever else the node has to do, one waiter is admitted for each share of CPU time that it uses.
-	// That gives logins about a quarter of a saturated node. A request's share is many times its CPU
+	waiters  int // waiters that are admitted from the line, per core
+	arrivals int // new arrivals that may skip the line, per core, if no waiters remain
+	// share guarantees a minimum rate: one waiter is admitted each time the node has used this much CPU
+	// time. That gives logins about a quarter of a saturated node. A request's share is many times its CPU
 	// cost, because the request may begin a long transaction. requestPriority protects requests from logins.
 	share time.Duration
 }
 
-// A request costs 0.05 to 0.3 ms of CPU time, and a TLS handshake 1 to 3 ms. So the waiters of a pass
-// take a few milliseconds.
+// A request costs 0.05 to 0.3 ms of CPU time, and a TLS handshake 1 to 3 ms. So the waiters that one
+// pass admits need a few milliseconds per core.
 var rates = [kinds]rate{
 	Request:    {waiters: 8, arrivals: 32, share: 20 * time.Millisecond},
 	Login:      {waiters: 1, arrivals: 4, share: 8 * time.Millisecond},
@@ -37,8 +37,8 @@ func (w *Waiter) cost() float64 {
 // maxSharedCPU is the CPU time per core after which waiting requests are admitted without any logins.
 const maxSharedCPU = 150 * time.Millisecond
 
-// requestPriority keeps new logins out of a quarter of the CPU time in which requests wait. The rates only
-// estimate what a login costs, and a large key or a slow processor must not starve requests.
+// requestPriority reserves a quarter of the CPU time for requests while any are waiting. No logins are admitted during
+// that time. The rates only estimate what a login costs, and a large key or a slow processor must not starve requests.
 type requestPriority struct {
 	waiting          bool          // the previous pass left requests in their line
 	sharedCPU        time.Duration // CPU time in which logins were admitted too
@@ -68,7 +68,7 @@ type quota struct {
 	// lastPassWasLong describes the previous pass. A busy runtime also polls sockets on a timer, which can end
 	// one pass early and leave its work to the next.
 	lastPassWasLong bool
-	cpuCredit       [kinds]time.Duration // CPU time that has not yet added up to a share
+	cpuCredit       [kinds]time.Duration // CPU time used that has not yet added up to a rate.share
 	pace            pace                 // of requests
 	priority        requestPriority
 }
@@ -79,8 +79,8 @@ type pass struct{ took, cpu time.Duration }
 // allowance is the work of one kind that a pass admits.
 type allowance struct{ waiters, arrivals int }
 
-// next returns the allowances after a pass, given the lengths of the lines. A line gets only its
-// shares if this pass or the previous one was long, or if an earlier line has waiters left.
+// next returns the allowances after a pass, given the lengths of the lines. A line gets only its minimum rate
+// (rate.share) if this pass or the previous one was long, or if a line of higher priority still has waiters.
 func (q *quota) next(p pass, waiting [kinds]int) (a [kinds]allowance) {
 	long := p.took > longPass && p.cpu >= busyPass
 	behind := long || q.lastPassWasLong
@@ -113,7 +113,7 @@ func (q *quota) next(p pass, waiting [kinds]int) (a [kinds]allowance) {
 	return a
 }
 
-// rested records a rest between two passes. The CPU time used meanwhile counts for the shares.
+// rested records a sleep between two passes. The CPU time used meanwhile counts toward each rate.share.
 func (q *quota) rested(p pass) {
 	q.pace.observe(p.took, false)
 	for k := range q.cpuCredit {

@@ -10,8 +10,8 @@ import (
 // MaxKeys bounds the keys of a Limiter. Further keys share the limit of the zero key.
 const MaxKeys = 256
 
-// Limiter lets a caller omit repeated log messages before it builds them, or more strictly than Handler
-// does. The zero value is ready for use.
+// Limiter rate-limits log messages by key. It is for callers that need a stricter limit than Handler's,
+// or that must avoid the cost of building a message. The zero value is ready for use.
 type Limiter[K comparable] struct {
 	mu   sync.Mutex
 	keys map[K]*period
@@ -29,8 +29,8 @@ func (l *Limiter[K]) Allow(key K, interval time.Duration, now time.Time) (omitte
 	return l.AllowEach(key, "", 1, interval, now)
 }
 
-// AllowEach is like Allow, but permits a line for each of the first maxSubjects subjects of a key, such
-// as databases.
+// AllowEach is like Allow, but permits one line per subject, such as a database, for up to maxSubjects
+// subjects per key and interval.
 func (l *Limiter[K]) AllowEach(key K, subject string, maxSubjects int, interval time.Duration, now time.Time) (omitted int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

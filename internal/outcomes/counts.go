@@ -23,9 +23,9 @@ const (
 type Counts struct {
 	Completed  int64 // requests that the server has answered, even with an error
 	TimedOut   int64 // requests and logins that have timed out or were abandoned
-	Queued     int64 // those of TimedOut that had no connection
-	Unanswered int64 // overdue requests, if they count as failed
-	Clients    int64 // the clients of TimedOut and Unanswered; a node counts up to minClients
+	Queued     int64 // the part of TimedOut that had not got a server connection
+	Unanswered int64 // requests without a response for Overdue, if Window.Worst counts them as failed
+	Clients    int64 // distinct clients in TimedOut and Unanswered; each node counts at most minClients
 }
 
 // Plus returns the sum of two counts.
@@ -36,7 +36,7 @@ func (c Counts) Plus(o Counts) Counts {
 // Failed returns the number of requests that have timed out or are overdue.
 func (c Counts) Failed() int64 { return c.TimedOut + c.Unanswered }
 
-// Failing reports whether most requests fail, and too many to be the fault of one client or job.
+// Failing reports whether most requests fail, and the failures are too many to be caused by one client or job.
 func (c Counts) Failing() bool {
 	return c.Failed() > c.Completed && c.Failed() >= minFailures && c.Clients >= minClients
 }

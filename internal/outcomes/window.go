@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A Window evaluates every period between these lengths that ends now. The short ones reveal a sudden
-// outage of a busy bucket, and the long ones an outage of a quiet bucket.
+// A Window evaluates the last n seconds, for every n between these limits. Short periods reveal a
+// sudden outage of a busy bucket, and long periods an outage of a quiet bucket.
 const (
 	minSeconds = 10
 	maxSeconds = 60
@@ -50,7 +50,8 @@ func (v timedOutClient) isSameClient(c Client) bool {
 
 func (w *Window) secondAt(unix int64) *secondCounts { return &w.seconds[uint64(unix)%maxSeconds] }
 
-// beginSecond returns the counts for a time, after clearing those of another minute. The caller holds mu.
+// beginSecond returns the counts for a second, and first clears them if they are from another minute.
+// The caller holds mu.
 func (w *Window) beginSecond(unix int64) *secondCounts {
 	s := w.secondAt(unix)
 	if s.unix.Load() != unix {
@@ -103,7 +104,7 @@ func (w *Window) indexOrOldest(c Client) (oldest int) {
 // Live describes a bucket's requests in progress.
 type Live struct {
 	Overdue    int64 // running requests that have had no response for the time Overdue
-	OthersWait bool  // the bucket has a lasting queue
+	OthersWait bool  // requests have been waiting in the bucket's queue for some time
 }
 
 // Worst returns the counts and length of the period with the most failures, among those in which most

@@ -1,8 +1,8 @@
 // Package panics confines a panic to the work that has triggered it. All nodes get the same input, so a
 // panic that crashes one node would crash the fleet.
 //
-// Guarded work must release its locks and sockets in deferred calls. The accounting of slots is never
-// guarded here: if it is wrong, the connection limit is at risk.
+// Guarded work must release its locks and sockets in deferred calls. Code that counts slots is never
+// guarded: if a panic left the count wrong, the connection limit could be exceeded.
 package panics
 
 import (
@@ -45,7 +45,8 @@ func In(err error) *Error {
 	return e
 }
 
-// Catch returns the result of f, or its panic as an *Error. The caller must pass that on to a Guard.
+// Catch returns the result of f, or its panic as an *Error. The caller must return that error to a
+// Guard, which reports it.
 func Catch(f func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {

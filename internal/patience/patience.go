@@ -14,11 +14,11 @@ const (
 	// maxSources limits the sources whose timeouts are estimated separately. Other sources use only
 	// Estimator.common.
 	maxSources = 1024
-	// After Review, the queue visits every waiter. These intervals keep the cost of that below 1% of a
-	// core.
+	// When Review returns true, the queue re-evaluates every waiter. These intervals between reviews
+	// keep that cost below 1% of a core.
 	reviewIntervalPerWaiter = 50 * time.Microsecond
 	maxReviewInterval       = 250 * time.Millisecond
-	// A longer gap between two turns is a stall, and says nothing about their rate.
+	// A longer gap between two turns is a stall, and says nothing about the rate of turns.
 	maxTurnInterval = 500 * time.Millisecond
 )
 
@@ -35,13 +35,13 @@ type Wait struct {
 // Estimator holds the client timeouts that one queue has observed. Its zero value knows none.
 type Estimator struct {
 	bySource map[Source]timeouts
-	common   timeouts // applies to all sources, and needs wasted turns of at least two sources
+	common   timeouts // timeouts for all sources; confirming one needs wasted turns of two sources
 
 	responseTimes samples // times from a turn to its first response
 	turnDurations samples // durations of whole turns
-	// needsWholeTurn means that timeouts cover more than the first response, such as a transaction.
+	// needsWholeTurn means that the clients' timeouts cover more than the first response, such as a whole transaction.
 	needsWholeTurn bool
-	serviceTime    time.Duration // the time that a waiter needs, as of the last review
+	serviceTime    time.Duration // the time that a waiter needs once served, as of the last review
 	// silentSince is the end of the first wasted turn after the latest response, or zero.
 	silentSince time.Time
 
@@ -71,8 +71,8 @@ func (e *Estimator) Served(w Wait) {
 	e.bySource[w.Source].countTurn()
 }
 
-// TimeTurn records the time of a turn. Only a queue whose capacity is steady calls it, because
-// timeout.margin then relies on the rate of turns. A slow server, for example, may recover at any moment.
+// TimeTurn records the time of a turn. Only a queue whose capacity is steady calls it, because timeout.margin
+// then relies on the rate of turns. A bucket's queue does not, because a slow server may recover at any moment.
 func (e *Estimator) TimeTurn(now time.Time) {
 	if gap := now.Sub(e.lastTurn); gap <= maxTurnInterval {
 		e.turnInterval += (gap - e.turnInterval) / 64
@@ -126,7 +126,7 @@ func (e *Estimator) Wasted(w Wait, served, ended time.Time) {
 		own = own.withWastedTurn(w, served, ended, false)
 		e.bySource[w.Source] = own
 	}
-	// A tenant that overloads its own fair share says nothing about other tenants.
+	// Timeouts of a tenant that overloads its own fair share are no evidence about other tenants.
 	if w.Source.Tenant == "" || !own.anyConfirmed() {
 		e.common = e.common.withWastedTurn(w, served, ended, true)
 	}

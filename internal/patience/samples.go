@@ -16,7 +16,7 @@ func (s *samples) add(d time.Duration) {
 	s.count++
 }
 
-// median is used so that neither a stall nor a few slow statements raise the estimate.
+// median returns the median, or 0 without samples. Unlike a mean, it is not raised by a stall or a few slow statements.
 func (s *samples) median() time.Duration {
 	n := min(s.count, len(s.latest))
 	if n == 0 {

@@ -9,17 +9,17 @@ const (
 	// maxTimeouts limits the distinct timeouts that are recorded for one source.
 	maxTimeouts = 6
 	// minEvidenceSpan is the least time between two wasted turns that confirm a timeout. A client
-	// process that crashes ends all its requests at once, which says nothing about the queue.
-	// A shorter series of losses is also over before another order could help.
+	// process that crashes ends all its requests at once, which says nothing about the queue. A shorter
+	// series of losses also ends before reordering the queue could help.
 	minEvidenceSpan = 750 * time.Millisecond
 	// maxTurnsPerLoss is the number of turns per lost waiter above which a timeout is forgotten.
 	maxTurnsPerLoss = 16
 	// marginGrowth is the fraction of the lost time that is added to timeout.margin. The lost time is the
-	// duration of the losses, times the fraction of waiters that were lost. A second of margin drops at
-	// most one second of arrivals, so the margin increases the failures by at most this fraction.
+	// duration of the losses, times the fraction of waiters that were lost. A second of margin sacrifices at
+	// most the waiters that arrive in one second, so the margin increases the failures by at most this fraction.
 	marginGrowth = 0.08
-	// fewLosses is the number of lost waiters below which dropping a few more would noticeably raise the
-	// failures.
+	// fewLosses is the number of lost waiters below which a margin that sacrifices a few more would
+	// noticeably raise the number of failures.
 	fewLosses = 100
 	// minLifetime is the least time for which a timeout is remembered after its last loss.
 	minLifetime = 5 * time.Second
@@ -29,7 +29,7 @@ const (
 type timeout struct {
 	age         time.Duration // moving average
 	confirmed   bool
-	outlasted   bool   // a waiter has expired at this age, so some clients have a longer timeout
+	outlasted   bool   // a waiter reached the queue's limit at this age, so some clients wait longer
 	noResponses bool   // no turn has got a response for a long time; see reviewSilence
 	source      Source // of the first wasted turn
 
@@ -39,9 +39,8 @@ type timeout struct {
 
 	confirmedAt         time.Time
 	wastedDespiteMargin int // turns that were wasted although the margin applied to them
-	// meanTimeLeft is the mean time that the first wasted turns had until their clients gave up. Their
-	// work evidently takes longer. Later turns are not sampled, because a growing queue leaves each turn
-	// less time.
+	// meanTimeLeft is the mean time from a turn until its client gave up, over the first wasted turns. It is a lower
+	// bound on the service time. Later turns are not sampled, because a growing queue leaves each turn less time.
 	meanTimeLeft    time.Duration
 	timeLeftSamples int // in meanTimeLeft
 }
@@ -52,14 +51,14 @@ func (t *timeout) tolerance() time.Duration {
 }
 
 // margin is the time that a waiter must have left before the timeout in order not to be late. After a
-// short disturbance it is the typical service time. In a lasting overload, other waiters can use every
-// turn, so it grows to cover slower work too.
+// short disturbance it is the typical service time. In a lasting overload, younger waiters can use
+// every turn, so the margin grows to cover slower work too.
 func (t *timeout) margin(service, turnInterval time.Duration) time.Duration {
 	if turnInterval > 0 {
 		service = max(service, t.meanTimeLeft)
 	}
 	switch {
-	case service > t.tolerance(): // slow work has so few turns that the margin would grow too late
+	case service > t.tolerance(): // add 25% at once: slow work has too few turns to grow the margin in time
 		service = min(service*5/4, max(service, t.age*3/4))
 	case t.outlasted && t.lost < fewLosses: // a waiter with a longer timeout can finish however late its turn comes
 		service = 0
@@ -68,13 +67,14 @@ func (t *timeout) margin(service, turnInterval time.Duration) time.Duration {
 	return service + min(max(time.Duration(marginGrowth*lostTime), t.steadyMargin(turnInterval)), (t.age-service)*3/4)
 }
 
-// steadyMargin is the margin that a queue with a steady rate can add. Each turnInterval of margin drops at most
-// one waiter that could have been served, which is also the cost of each turn that too narrow a margin wastes.
+// steadyMargin is the extra margin for a queue that serves one waiter per turnInterval. Each
+// turnInterval of margin sacrifices at most one waiter that could have been served. A wasted turn also
+// costs one waiter, so each turn that was wasted despite the margin adds a turnInterval.
 func (t *timeout) steadyMargin(turnInterval time.Duration) time.Duration {
 	return time.Duration((marginGrowth*float64(t.lost) + float64(t.wastedDespiteMargin)) * float64(turnInterval))
 }
 
-// addUnfinished records work that had begun when its client gave up.
+// addUnfinished records a wasted turn whose work was already running when its client gave up.
 func (t *timeout) addUnfinished(served, ended time.Time) {
 	const maxSamples = 8
 	if t.timeLeftSamples < maxSamples {
@@ -97,8 +97,8 @@ func (t *timeout) addLoss(w Wait, ended time.Time) {
 // timeouts are the confirmed and suspected timeouts of a source, or of all sources.
 type timeouts []timeout
 
-// isLate reports whether a waiter of this age is about to reach a timeout. One that has outlasted the
-// timeout evidently has a longer one.
+// isLate reports whether a waiter of this age is about to reach a timeout. A waiter that is already
+// older than a timeout must have a longer timeout, so it is not late.
 func (ts timeouts) isLate(age, service, turnInterval time.Duration) bool {
 	for i := range ts {
 		if t := &ts[i]; t.confirmed && age <= t.age+t.tolerance() && (t.noResponses || age > t.age-t.margin(service, turnInterval)) {
@@ -157,10 +157,10 @@ func (ts timeouts) markOutlasted(age time.Duration) {
 	}
 }
 
-// reviewSilence marks the timeouts at which waiters have been lost for half of their age without any
-// response. The service time is then unknown, so only the newest waiter is worth a turn. If the cause was
-// a stall, those turns have already caused the failures that marginGrowth allows, so the lost time
-// restarts from zero afterwards.
+// reviewSilence sets noResponses for each timeout at which waiters have been lost for half of
+// timeout.age, while no turn got a response. The service time is then unknown, so only the newest
+// waiter should be served. When responses resume, the lost time restarts from zero: after a stall, the
+// wasted turns have already caused as many failures as marginGrowth allows.
 func (ts timeouts) reviewSilence(since time.Time) {
 	for i := range ts {
 		t := &ts[i]

@@ -57,7 +57,7 @@ type Verdict struct {
 	Refusal string `json:"refusal,omitempty"` // why a new login like this one would be refused
 }
 
-// Security describes how a client has connected. It is one byte, because every client has one.
+// Security describes how a client has connected. It takes only one byte, because it is stored for every client.
 type Security uint8
 
 const (

@@ -1,9 +1,9 @@
 // Package sendbudget limits the results that kernel socket buffers hold for slow clients.
 //
-// A socket accepts megabytes that its peer has not read. That frees a server connection early, but counts
-// against a container's memory limit. So writers draw on a budget, which is renewed each time the node
-// measures its memory. Once it is spent, their sockets accept only what the peers read. The bound
-// therefore does not depend on how soon the next measurement comes.
+// A socket accepts megabytes that its peer has not read. That frees a server connection early, but
+// counts against a container's memory limit. So each write is deducted from a budget, which is renewed
+// each time the node measures its memory. Once the budget is spent, a socket accepts more data only as
+// its peer reads. Memory use therefore stays bounded, however late the next measurement comes.
 package sendbudget
 
 import (
@@ -22,7 +22,8 @@ const (
 	systemDefault = 0
 )
 
-// Budget is safe for concurrent use. The zero value is spent, and a nil Budget is unlimited.
+// Budget is how many more bytes the clients' sockets may buffer. It is safe for concurrent use. The
+// zero value is spent, and a nil Budget is unlimited.
 type Budget struct {
 	left atomic.Int64
 
@@ -31,7 +32,8 @@ type Budget struct {
 	sizeAfterPruning int // the size of bounded after closed sockets were last removed
 }
 
-// Spend must precede a write of n bytes to a socket, after which the writer has sent total bytes.
+// Spend must be called before writing n bytes to a socket. total is all that the writer has sent,
+// including these n bytes. If the budget is spent, Spend limits the socket's unsent data.
 func (b *Budget) Spend(socket net.Conn, n int, total uint64) {
 	if b == nil {
 		return
@@ -56,8 +58,8 @@ func (b *Budget) boundSocket(socket net.Conn) {
 	b.bounded[socket] = struct{}{}
 }
 
-// Renew sets how many more bytes the sockets may take. If that is positive, it lifts all bounds. It
-// reports whether any remain.
+// Renew sets how many more bytes the sockets may take. If that is positive, Renew removes the limit on
+// unsent data from all sockets. It reports whether any socket is still limited.
 func (b *Budget) Renew(bytes int64) (bounding bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnsent returns false if conn is not an open TCP socket. Unlike SO_SNDBUF, the option can be
-// undone, and does not limit the data in flight to a fast reader.
+// limitUnsent sets TCP_NOTSENT_LOWAT, and returns false if conn is not an open TCP socket. Unlike
+// SO_SNDBUF, the option can be undone, and does not limit the data in flight to a fast reader.
 func limitUnsent(conn net.Conn, bytes int) (ok bool) {
 	socket, isSocket := conn.(syscall.Conn)
 	if !isSocket {

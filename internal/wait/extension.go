@@ -14,8 +14,8 @@ type Scope uint8
 // The scopes.
 const (
 	Never Scope = iota
-	// InOutage becomes Always once the request has met an outage, because it must also outlast the
-	// backlog that follows.
+	// InOutage extends the wait only if the server or database is unavailable. The scope then becomes
+	// Always, because the request must also wait out the backlog that follows the outage.
 	InOutage
 	Always
 )

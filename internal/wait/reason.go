@@ -25,9 +25,9 @@ type Description struct {
 	// Format, if set, is the format string with numbers or names, for the console and errors.
 	Format string
 	Limit  string        // how long the wait may last, in Markdown
-	Error  refusal.Cause // the error at the limit; 0: the server's own
+	Error  refusal.Cause // the error when the limit is reached; 0: the server's own error
 	Remedy string        // what an operator can do
-	// ClientRemedy replaces the usual last sentence of Error, if that does not apply.
+	// ClientRemedy, if set, replaces the usual advice at the end of the client's error message.
 	ClientRemedy string
 }
 
@@ -77,9 +77,9 @@ func (e Explanation) Refusal(waited time.Duration) *refusal.Error {
 // PoolIsBusy reports whether the wait is only due to other clients' use of the connections.
 func (r Reason) PoolIsBusy() bool { return r == PoolFull || r == NodeFull || r == Reserve }
 
-// Total returns err with the whole wait of its request or login, since each stage, such as admission or
-// the bucket's queue, knows only its own wait. waitedEarlier reports a wait in another stage. An error
-// without any wait is unchanged, and so is an error from the server.
+// Total returns err with Waited set to the whole wait of its request or login, since each stage, such as
+// admission or the bucket's queue, knows only its own wait. waitedEarlier means that the request has also
+// waited in an earlier stage. An error without any wait is unchanged, and so is an error from the server.
 func Total(err error, sinceArrival time.Duration, waitedEarlier bool) error {
 	e, ok := errors.AsType[*refusal.Error](err)
 	if !ok || e.Waited == 0 && !waitedEarlier || e.Waited >= sinceArrival {

@@ -84,8 +84,8 @@ func (h *Holder) Newest(now time.Time) (Credential, Digest) {
 	return h.credential, h.digest
 }
 
-// Outlived reports whether the identity's credential was LoginOnly and has expired. The identity's
-// open connections then still work, but no new one can be opened. h may be nil.
+// Outlived reports whether the identity's credential has expired and was LoginOnly (checked only at
+// login). The identity's open connections then still work, but no new one can be opened. h may be nil.
 func (h *Holder) Outlived(now time.Time) bool {
 	if h == nil {
 		return false

@@ -67,9 +67,10 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 		Credential: initiator{a.Account, user},
 	}
 	if !a.Mapped {
-		// The Proof changes with each approval period. The first client of a new period therefore causes
-		// a real server login, for which the KDC must allow the delegation again. With a constant Proof,
-		// a user would go unchecked for the lifetime of the cached ticket plus that of the cached login.
+		// The Proof changes with each approvalPeriod, the time for which a user's server tickets are
+		// reused. The first client of a new period therefore causes a real server login, for which the
+		// KDC must allow the delegation again. With a constant Proof, a user would go unchecked for the
+		// lifetime of the cached ticket plus that of the cached login.
 		login.Proof = strconv.FormatUint(p.id, 10)
 	}
 	return login, nil

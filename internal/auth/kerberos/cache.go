@@ -16,8 +16,8 @@ const (
 	// retryKeyAfter replaces retryAfter if the KDC rejected the key, because each attempt counts
 	// toward a lockout.
 	retryKeyAfter = 5 * time.Minute
-	// confirmTimeout is how long a ticket stays in use although no server has confirmed it. A server
-	// cannot decrypt a ticket that predates a change of its account.
+	// confirmTimeout is how long a ticket is reused after a login with it that no server has accepted.
+	// A server cannot decrypt a ticket that was issued before its service account changed.
 	confirmTimeout = 15 * time.Second
 )
 
@@ -25,7 +25,7 @@ const (
 // runs on the goroutine of one of them.
 type cachedTicket struct {
 	isTGT            bool                      // true for a ticket-granting ticket
-	unconfirmedSince atomic.Pointer[time.Time] // first use of the ticket since a server last confirmed it
+	unconfirmedSince atomic.Pointer[time.Time] // first use of the ticket since a server last accepted it
 	sem              chan struct{}             // semaphore that guards the fields below
 
 	ticket    *ticket

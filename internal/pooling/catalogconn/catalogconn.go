@@ -1,6 +1,6 @@
-// Package catalogconn runs catalog queries on connections that it leases from a bucket's governor
-// (its pool manager). The queries count as one more client: a connection is reset whenever it passes
-// between them and a client, by the reset bit of the next message (handover.go).
+// Package catalogconn runs catalog queries on connections that it leases from a bucket's governor (its
+// pool manager). The pool treats these queries like another client: whenever a connection passes
+// between them and a client, it is reset by the reset bit of the next message (handover.go).
 package catalogconn
 
 import (
@@ -19,8 +19,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// AppName is the application name of the connections with the bucket's login. It keeps them apart
-// from those of clients with the same login.
+// AppName is the application name of the connections with the bucket's login. It gives them another
+// pool key than the connections of clients with the same login.
 const AppName = "Sluice catalog reader"
 
 // Login is a storedcode.Login that leases connections from a bucket's governor.
@@ -63,8 +63,8 @@ func (b *BucketLogin) Connect(ctx context.Context, database string) (storedcode.
 }
 
 // Lease gets a connection from the governor, ahead of waiting clients. If a client has used the
-// connection and the first query cannot carry the reset, Lease cleans it. If that fails, Lease discards
-// the connection and asks for another.
+// connection and the first query cannot carry the reset, Lease resets it with a separate request. If
+// that fails, Lease discards the connection and asks for another.
 func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedcode.Conn, error) {
 	for {
 		c, err := acquire(ctx, governor, r)
@@ -130,8 +130,9 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 	return nil, err
 }
 
-// withdraw returns once the request can no longer take a connection. Stopping its holder is not enough:
-// until the governor noticed, it could grant a client's connection, and would then have to discard it.
+// withdraw returns once the request can no longer be granted a connection. Stopping the holder actor is
+// not enough: until the governor noticed that, it could grant a connection that clients use, and would
+// then have to discard that connection.
 func withdraw(governor bucket.Ref, r *bucket.Request, granted <-chan bucket.Grant) {
 	if governor.Tell(bucket.Withdraw{Request: r}) != nil {
 		return
@@ -139,7 +140,7 @@ func withdraw(governor bucket.Ref, r *bucket.Request, granted <-chan bucket.Gran
 	select {
 	case g := <-granted:
 		if g.Lease != nil {
-			_ = governor.Tell(bucket.Release{Session: r.Session, Lease: g.Lease, How: bucket.Unused}) // on failure, the death watch frees the lease
+			_ = governor.Tell(bucket.Release{Session: r.Session, Lease: g.Lease, How: bucket.Unused}) // on failure, stopping the holder frees the lease
 		}
 	case <-governor.Done():
 	}

@@ -1,10 +1,10 @@
-// Package coderisk has the rules that keep stored code from taking the connections that are needed
-// to read it.
+// Package coderisk has the rules that stop callers of unread stored code from taking all the
+// connections that are needed to read that code.
 //
-// A client that has run unread code keeps its connection until the code is read. That is a hold. If
-// holds took every connection, and no holder could run the lookup in its own session, none would
-// ever end. So each request states its risk (Use), each lease shows what its client does (Mark),
-// and the bucket's governor serves a request only if the sum (Load) allows it.
+// A client that has run unread code keeps its connection until the code is read. This package calls that
+// unread-code pin a hold. If holds took every connection, and none of their clients could run the lookup in
+// its own session, no hold would ever end. So each request states its risk of a hold (Use), each lease records
+// its client's risk (Mark), and the bucket's governor serves a request only if their total (Load) allows it.
 package coderisk
 
 import (
@@ -21,20 +21,21 @@ type Level uint8
 // now, but whose client keeps the connection, as in a transaction, and may call other code later.
 const (
 	None       Level = iota
-	Known            // later calls will need no other connection, but other clients have holds
+	Known            // no later call will need a second connection for a lookup, but other clients have holds
 	Partial          // only some of the database's code could be read in advance
-	Curable          // the request pins its client for unreadable code that the bucket's login could read if it were corrected
+	Curable          // the request pins its client for unreadable code; fixing the bucket's login could make it readable
 	Unprepared       // the database's code has not been read in advance
 	LockedOut        // the bucket's login is needed to read the code, and has worked before, but is rejected
 	Unread           // the request calls code that has not been read
 )
 
-// Use is a request's risk. Its zero value never waits.
+// Use is a request's risk of causing a hold. A request with the zero Use is never blocked.
 type Use struct {
 	Level       Level
 	Lends       bool // the client's own session can run any lookup that it needs
 	Transaction bool
-	// Asks means that the request may exceed the share of holds, even if connections are free.
+	// Asks means that the request must ask the governor instead of resuming its previous lease, because
+	// the limit on holds may block it even if connections are free.
 	Asks     bool
 	Database string
 	Backlog  *atomic.Int32 // the bucket's queued lookups; may be nil
@@ -44,7 +45,8 @@ type Use struct {
 // ErrChanged ends the wait of a request that its session withdraws because its Use has changed.
 var ErrChanged = errors.New("the request's stored code has been read")
 
-// Mark is the part of a lease that shows its risk. It is safe for concurrent use.
+// Mark is the part of a lease that shows the governor whether its client has or risks a hold. It is
+// safe for concurrent use.
 type Mark struct {
 	atRisk       atomic.Bool
 	curable      atomic.Bool            // a lookup may end the client's pin; see Curable
@@ -85,14 +87,14 @@ func (m *Mark) Hold(holds bool, database string) {
 // Load is what a node's connections are used for.
 type Load struct {
 	Pool   int // the node's connections
-	Kept   int // connections that may never be released without a lookup: pinned, held or at risk
-	Pinned int // those of them that are pinned or held
+	Kept   int // connections that may never be released without a lookup: pinned, with a hold, or risking one
+	Pinned int // the part of Kept that is pinned or has a hold
 	Holds  int
 	// Stalled means that AtLast has been true for so long that no transaction is expected to end.
 	Stalled bool
 
 	curablePins int            // connections whose pins a lookup may end
-	byDatabase  map[string]int // parts of Holds
+	byDatabase  map[string]int // Holds by database
 }
 
 // Reset starts a new count.
@@ -134,17 +136,17 @@ func (l *Load) add(hold *string, pinned, atRisk, curable bool) {
 	}
 }
 
-// AtLast reports whether at most one connection is sure to become available for a lookup.
+// AtLast reports whether all connections, or all but the last one, are Kept. It is false for a pool of one.
 func (l *Load) AtLast() bool { return l.Pool > 1 && l.Kept >= l.Pool-1 }
 
-// wouldPinWholePool reports whether u would fill the pool with pins that only a lookup can end, and leave some
-// client without a connection. The bucket's login may never be corrected, so in any other case the call
-// must run.
+// wouldPinWholePool reports whether u would fill the pool with pins that only a lookup can end, and leave some client
+// without a connection. In any other case the request must run, because the bucket's login may never be corrected.
 func (l *Load) wouldPinWholePool(u *Use) bool {
 	return u.Level == Curable && l.curablePins >= l.Pool-1 && (u.Clients == nil || u.Clients.Load() > int64(l.Pool))
 }
 
-// Reason is the argument of bucket.Acquire.Held. It is a separate type to keep that API compatible.
+// Reason is why a request waits, as passed to bucket.Acquire.Held. It is a separate type from
+// wait.Reason to keep that API compatible.
 type Reason wait.Reason
 
 // Blocks returns why a request may not have a connection now.
@@ -154,11 +156,12 @@ type Reason wait.Reason
 // need connections and prolong each hold. A transaction waits if its database's holds already take
 // more than half of the pool.
 //
-// The last connection never goes to a hold, nor to a client that would keep it while a hold exists or the
-// bucket's login is locked out, unless that client can lend it. It goes to a transaction once its
-// database's code is read. If that was possible only in part, it does so during a stall, since the others
-// may be waiting for this one. A pool of one connection reserves none, but also makes requests wait until
-// the database's code is read.
+// The last connection that is not Kept is reserved for lookups. A client that can run lookups in its
+// own session (Use.Lends) is exempt from that. Other clients do not get it if they call unread code, or
+// would keep the connection while a hold exists or the bucket's login is locked out. A transaction gets
+// it once its database's code has been read. If only some of that code could be read, the transaction
+// gets it when the pool is Stalled, since the other transactions may be waiting for this one. A pool of
+// one reserves no connection, but also makes requests wait until the database's code is read.
 func (l *Load) Blocks(u *Use) wait.Reason {
 	if u.Level == None {
 		return ""

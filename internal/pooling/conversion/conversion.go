@@ -6,7 +6,7 @@
 // of them, in all processes of the fleet, can have a backend each.
 package conversion
 
-// Count classifies one process's clients of a bucket.
+// Count classifies one process's clients of a bucket, by how a conversion would affect them.
 type Count struct {
 	Affected int `json:"affected,omitempty"` // the configuration is stricter than the client's settings
 	Holding  int `json:"holding,omitempty"`  // not affected, and keeps a connection while idle
@@ -35,10 +35,10 @@ type Verdict struct {
 // Fits reports whether the clients may be converted.
 func (v Verdict) Fits() bool { return v.Needed <= v.Limit }
 
-// Decide adds up the shares of a bucket. reserve is its reserve_connections.
+// Decide adds up all processes' reports on a bucket. reserve is the bucket's reserve_connections.
 //
-// A process with other settings may not have reloaded yet, so any of its clients may turn out to be
-// affected. The margin is a tenth for new clients, and a connection per process for the node's own queries.
+// A process with other settings may not have reloaded yet, so any of its clients may turn out to be affected.
+// Verdict.Needed includes 10% for new clients, and one connection per process for Sluice's own queries.
 func Decide(own Share, others []Share, reserve int) Verdict {
 	v := Verdict{Limit: own.Limit, Settled: true}
 	holding := 0

@@ -11,7 +11,7 @@ type Counts struct {
 	SharedTempdbLocks uint64
 	AppLocks          uint64 // application locks of any owner, in any database
 	Snapshots         uint64 // nonzero under snapshot isolation
-	Foreign           uint64 // nonzero if the transaction is distributed, enlisted, bound or the system's
+	Foreign           uint64 // nonzero for a distributed, enlisted, bound or system transaction
 	MemoryOptimized   uint64 // nonzero if it may have used memory-optimized tables
 }
 
@@ -20,7 +20,7 @@ func (c *Counts) fields() []*uint64 {
 	return []*uint64{&c.LogRecords, &c.TempdbLogRecords, &c.Locks, &c.TempdbLocks, &c.SharedTempdbLocks, &c.AppLocks, &c.Snapshots, &c.Foreign, &c.MemoryOptimized}
 }
 
-// empty reports whether a rollback would undo nothing. With ignoreTempdb, it may undo the work on #tables.
+// empty reports whether a rollback would undo nothing. With ignoreTempdb, work on #tables does not count.
 func (c Counts) empty(ignoreTempdb bool) bool {
 	if ignoreTempdb {
 		c.TempdbLogRecords = 0

@@ -11,7 +11,7 @@ const (
 	pauseFactor = 4
 	// maxBackoff is the longest pause after failures.
 	maxBackoff = 30 * time.Second
-	// maxMisses is how many results may lack a session before its question stops causing queries.
+	// maxMisses is how many query results may fail to answer a question before that question stops triggering rounds.
 	maxMisses = 6
 )
 

@@ -46,9 +46,9 @@ const locksByDatabaseSelect = "SELECT request_session_id AS session_id, resource
 	"SUM(CASE WHEN resource_type = N'APPLICATION' THEN 1 ELSE 0 END) AS app " +
 	"FROM sys.dm_tran_locks GROUP BY request_session_id, resource_database_id"
 
-// locksBySessionSelect has a row per session. A write to a memory-optimized table has neither log records nor locks,
-// and sys.dm_db_xtp_transactions may list only the current database. So any use of another database
-// with such tables counts, which the session's lock on that database shows.
+// locksBySessionSelect has a row per session. A write to a memory-optimized table has neither log
+// records nor locks, and sys.dm_db_xtp_transactions may list only the current database. So a session
+// counts as a possible writer if it holds any lock in another database that has such tables.
 const locksBySessionSelect = "SELECT k.session_id, " +
 	"SUM(CASE WHEN k.database_id = 2 THEN 0 ELSE k.owned END) AS outside, " +
 	"SUM(CASE WHEN k.database_id = 2 THEN k.owned ELSE 0 END) AS inside, " +
@@ -75,7 +75,7 @@ const queryText = "/* sluice: inspect transactions */ SELECT CONCAT(N'" + transa
 
 // Errors of the query and the self-test.
 var (
-	// ErrPermission means that the server has refused the login.
+	// ErrPermission means that the login lacks a permission that the query needs.
 	ErrPermission = errors.New("the login lacks the VIEW SERVER STATE permission")
 	// ErrUnsupported means that the server lacks a view or a function.
 	ErrUnsupported = errors.New("inspection needs SQL Server 2016 or later")
@@ -84,9 +84,9 @@ var (
 )
 
 var (
-	// permissionErrors: a database permission, any action, a server permission, and the same on Azure.
+	// permissionErrors report a missing permission: in a database, for any action, on the server, and on Azure.
 	permissionErrors = []int32{262, 297, 300, 371}
-	// unsupportedErrors: an unknown function, column or view, and Babelfish's missing feature.
+	// unsupportedErrors report an unknown function, column or view, and a feature that Babelfish lacks.
 	unsupportedErrors = []int32{195, 207, 208, 33557097}
 )
 
@@ -135,7 +135,7 @@ func parseReport(rows []string) (report, error) {
 		sessionCount[t.id]++
 	}
 	for _, list := range r.sessions {
-		if sessionCount[list[0].id] > 1 { // the server does not mark the session to which others are bound
+		if sessionCount[list[0].id] > 1 { // bound sessions share an ID; is_bound is not set for the session that they bind to
 			list[0].counts.Foreign = 1
 		}
 	}

@@ -14,7 +14,7 @@ type State uint8
 const (
 	Pending  State = iota // the server has given no usable answer
 	Empty                 // the transaction has written nothing and holds no locks
-	NotEmpty              // it has or may have; the question is not asked again
+	NotEmpty              // it may have written or may hold locks; the question is not asked again
 )
 
 func (s State) String() string { return [...]string{"pending", "empty", "not empty"}[s] }

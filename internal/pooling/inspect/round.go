@@ -63,8 +63,8 @@ func (in *Inspector) inspect(o *outcome) error {
 			return err
 		}
 	}
-	// A question that arrives from here on must wait: the server may have listed its session before the
-	// last request ended.
+	// A question that arrives from here on must wait for the next round: this query may read its
+	// session's state before the session's last request has ended.
 	o.asked = in.pendingQuestions()
 	if len(o.asked) == 0 {
 		return nil

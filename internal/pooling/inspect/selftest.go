@@ -40,8 +40,8 @@ func selfChecks() []selfCheck {
 	}}
 }
 
-// text returns the check's batch. All that it creates is part of one transaction, which ends in the same
-// batch. The work has an inner scope, because CATCH misses the compilation errors of its own scope.
+// text returns the check's batch. The batch creates everything in one transaction, and rolls that back.
+// The work runs in sp_executesql, because CATCH does not catch compilation errors in its own scope.
 func (c selfCheck) text() string {
 	const self = "SELECT CONCAT(N'" + selfRowTag + "', @@SPID, N' ', CURRENT_TRANSACTION_ID())"
 	return "SET XACT_ABORT ON BEGIN TRY BEGIN TRANSACTION " + inInnerScope(c.sql+" "+self+" "+inInnerScope(queryText)) +

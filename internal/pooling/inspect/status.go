@@ -46,7 +46,8 @@ type Status struct {
 	NotEmpty uint64
 }
 
-// Status returns the current status. A problem that a query has found is reported until the next query.
+// Status returns the current status. A problem that a round has found is reported until the next round.
+// BackingOff also ends once the pause is over and no question is pending.
 func (in *Inspector) Status() Status {
 	if in == nil {
 		return Status{Mode: Off}

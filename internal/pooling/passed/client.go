@@ -3,8 +3,8 @@
 // part, and rejects values that it does not know.
 //
 // The names and numbers of all fields must stay compatible between releases. A new field needs the option
-// omitzero, so that an older release declines only the clients that use it. Its zero value must be right
-// for a client of an older release. Any other change needs a new Version.
+// omitzero, so that an older release declines only the clients for which the field is set. The field's
+// zero value must be right for a client of an older release. Any other change needs a new Version.
 package passed
 
 import "time"
@@ -32,7 +32,7 @@ type Connection struct {
 	CertificateRule                              string // the rule that the client's certificate has met
 	Process, TDSVersion                          uint32
 	PacketSize                                   int32
-	Security                                     uint8 // see resident.Security
+	Security                                     uint8 // a resident.Security: the TLS version and how the client authenticated
 	ReadOnly, BeginsByText                       bool
 	FatalStyle, DrainStyle                       uint8
 
@@ -40,7 +40,7 @@ type Connection struct {
 	Idle, Busy, InTransaction, Pinned time.Duration // totals
 	TransactionSince                  time.Duration // only for a released transaction
 	Requests, BytesIn, BytesOut       uint64
-	LastStep                          uint8 // see drain.Step
+	LastStep                          uint8 // a drain.Step: whether the last request only began or ended a transaction
 	Stateful                          bool
 
 	Places Places `json:",omitzero"`
@@ -54,7 +54,7 @@ type Places struct {
 	FinishingTransaction uint64
 }
 
-// Place is a gate.Place.
+// Place is the serialized form of a gate.Place: one such database.
 type Place struct {
 	Name  string
 	Local bool
@@ -63,7 +63,7 @@ type Place struct {
 // MARS is the state of a client's idle streams.
 type MARS struct {
 	Framed                  bool
-	Streams                 []byte // see smp.State.MarshalBinary
+	Streams                 []byte // the open SMP sessions, from smp.State.MarshalBinary
 	BranchRan, BranchWrote  bool
 	BranchRowCount          uint16
 	LostIdentity, LostCount bool
@@ -85,7 +85,7 @@ type Login struct {
 	SharesFrom                        uint32 // in seconds
 }
 
-// Traits is a backend.Traits.
+// Traits is the serialized form of backend.Traits: the ways in which a server differs from SQL Server.
 type Traits struct {
 	Silent, Uncounted, OneLevel, Contextless, Keyless, Seedless, Keeps, Lasting, LastingInside bool
 }
@@ -112,7 +112,7 @@ type Ticket struct {
 // Session is what the client's requests have left in its session.
 type Session struct {
 	Settings Settings `json:",omitzero"`
-	Inferred uint16   // see serverstate.Inferred
+	Inferred uint16   // a serverstate.Inferred: options inferred from the server's reports
 	Values   Values
 	// OwnValues and PoolValues are the statement.LoginValues that backends must match, for this client
 	// and for all clients with its pool key.
@@ -125,10 +125,11 @@ type Session struct {
 
 // Unconverted describes a client to which a reload's stricter pooling settings do not apply yet.
 type Unconverted struct {
-	Raised uint32 // its statement.ReasonSet of pins.raise; the numbers of reasons are exported API
+	Raised uint32 // the client's pins.raise, as a statement.ReasonSet, whose numbers are stable
 }
 
-// Settings is a statement.Settings. The numbers of options are fixed, because they are exported API.
+// Settings is the serialized form of statement.Settings. The numbers of options are fixed, because they
+// are exported API.
 type Settings struct {
 	Known, On, Unknown                         uint64 `json:",omitzero"`
 	LockTimeout, TextSize, RowCount, CostLimit int32  `json:",omitzero"`
@@ -144,7 +145,7 @@ type Values struct {
 	Requests                             uint64
 	Writes                               uint32
 	PastEffects                          uint32 // statement.Effects
-	RowCount                             uint16 // see query.RowCount
+	RowCount                             uint16 // a query.RowCount: @@ROWCOUNT plus one, or 0 if it is unknown
 	TooManyRows, Failed, Raised, Refused bool   `json:",omitzero"`
 }
 

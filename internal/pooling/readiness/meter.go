@@ -15,7 +15,7 @@ type Use struct {
 	// P99 is the demand that was not exceeded while 99% of the requests ran.
 	P99 int `json:"p99"`
 	// Keys is the peak number of pool keys among open connections. With fewer connections than keys,
-	// requests need server logins. SharedKeys is the equivalent figure if databases share connections.
+	// requests need server logins. SharedKeys is what Keys would be with pool.share_databases.
 	Keys       int `json:"pool_keys"`
 	SharedKeys int `json:"shared_pool_keys"`
 	// Logins is the number of server logins, and LoginRate their mean number per second.

@@ -16,7 +16,7 @@ type Cost struct {
 type Overhead struct {
 	Checkouts int64 `json:"checkouts"`
 	Setups    int64 `json:"setups"`  // the checkouts that need a setup batch even without shared databases
-	Queries   int64 `json:"queries"` // see Client.Queried
+	Queries   int64 `json:"queries"` // follow-up queries that save values or read session state back
 	// RoundTrip is the mean duration of a trivial request.
 	RoundTrip time.Duration `json:"round_trip_ns"`
 	// BusySeconds is the total time for which clients that were not pinned needed a connection, and

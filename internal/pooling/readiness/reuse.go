@@ -10,7 +10,8 @@ import (
 // connection that was unused longest. So a checkout needs a login if at least as many other pool keys
 // as there are connections were used since the last checkout with its key.
 type Reuse struct {
-	// ByDatabase counts a login and a database as the key. ByLogin applies with shared databases.
+	// ByDatabase uses the login and the database as the pool key. ByLogin uses only the login, as with
+	// pool.share_databases.
 	ByDatabase Distances `json:"by_database,omitempty"`
 	ByLogin    Distances `json:"by_login,omitempty"`
 	// PeakRate is the number of checkouts per second in the busiest minute.
@@ -24,7 +25,7 @@ func (r *Reuse) add(o Reuse) {
 }
 
 // Distances counts checkouts by their distance: the number of other pool keys that were used since the
-// last checkout with the same key. See binOf.
+// last checkout with the same key. It is a histogram, indexed by binOf.
 type Distances []int64
 
 // binOf gives each distance below 32 its own bin, and each doubling after that 16 bins.
@@ -65,8 +66,9 @@ type recentKeys struct {
 	distances Distances
 }
 
-// recordUse does not count a key's first use, whose login no pool can avoid. Once the list is full, an
-// unknown key counts as one that was dropped from it.
+// recordUse counts a checkout at its key's distance. A key's first use is not counted, because it needs
+// a login in a pool of any size. Once the list is full, an unknown key is assumed to have been dropped
+// from the list, and counts at the distance maxPools.
 func (r *recentKeys) recordUse(key uint64) {
 	at := slices.Index(r.keys, key)
 	switch {

@@ -11,7 +11,7 @@ import (
 // Access is the way in which SQL text uses an object.
 type Access byte
 
-// The kinds of access. The values are control characters, which Footprint accepts in no name.
+// The kinds of access. The values are control characters, which cannot occur in a Footprint's names.
 const (
 	Selects Access = iota + 1 // a table, a view or a synonym
 	Applies                   // a function, or a table with a hint in the old syntax
@@ -27,14 +27,15 @@ type Object struct {
 // maxNameBytes bounds the names of one Footprint.
 const maxNameBytes = 16 << 10
 
-// Footprint is what a batch or definition does to a transaction: its obstacle, and the objects whose
-// definitions could hide another. It can be copied, and a few names need no allocation.
+// Footprint records whether a batch or definition prevents releasing a transaction (its Obstacle), and
+// the objects that it uses, whose definitions may contain further obstacles. It can be copied, and
+// stores a few names without allocating.
 type Footprint struct {
 	Obstacle Obstacle // the first one found; with Full, a final one takes precedence
-	// Full makes the footprint keep and collect objects until it has a final obstacle.
+	// Full makes the footprint go on collecting objects after an obstacle, until one is Obstacle.Final.
 	Full bool
-	// Partial means that a part of the text was not analyzed, or that names were lost. The
-	// obstacle may then hide a final one.
+	// Partial means that a part of the text was not analyzed, or that names were lost. The text may
+	// then have a final obstacle that was not found.
 	Partial bool
 	// Impersonates means that a module, or a part of it, may run as another user than its caller.
 	Impersonates bool
@@ -76,7 +77,7 @@ func (f *Footprint) note(o Obstacle) {
 	}
 }
 
-// NoteGap records an obstacle that stands for something that was not analyzed.
+// NoteGap records an obstacle for something that could not be analyzed, and sets Partial.
 func (f *Footprint) NoteGap(o Obstacle) {
 	f.Note(o)
 	f.Partial = true

@@ -23,7 +23,7 @@ const (
 	ControlsTransaction // a text has BEGIN TRANSACTION, COMMIT or ROLLBACK, which may not have run
 	Isolation
 	UnreadableCode
-	CodeNotYetRead // the only obstacle of analysis that can end before the transaction does
+	CodeNotYetRead // the only obstacle from analysis that can disappear while the transaction is open
 	CodeUnconfirmed
 
 	NotIdleLongEnough

@@ -1,8 +1,8 @@
 package readonly
 
-// MentionsSessionState reports whether a request has SAVE TRANSACTION or @@SPID anywhere, even in a value.
-// Dynamic SQL may run that value, and an inspection would show neither. The request may mix UTF-16 and
-// single-byte text.
+// MentionsSessionState reports whether a request has SAVE TRANSACTION or @@SPID anywhere, even in a
+// value. Dynamic SQL may run that value, and the inspection query detects neither a savepoint nor a use
+// of @@SPID. The request may mix UTF-16 and single-byte text.
 func MentionsSessionState(request []byte) bool {
 	for i, c := range request {
 		if c|lowerCaseBit == 's' && hasPrefixFold(request[i:], "save tran") || c == '@' && hasPrefixFold(request[i:], "@@spid") {

@@ -70,7 +70,7 @@ type Sender uint8
 const (
 	ByBackend   Sender = iota + 1 // actors/backend, on a connection that no client holds
 	BySession                     // actors/session, on a client's connection in transaction pooling
-	ByCatalog                     // internal/pooling/storedcode, on a connection of its own
+	ByCatalog                     // internal/pooling/storedcode, on a connection that is leased for catalog queries
 	ByInspector                   // internal/pooling/inspect, on a connection with the bucket's login
 )
 
