@@ -23,11 +23,11 @@ type Arrival struct {
 	session  *Session
 	socket   net.Conn
 	service  *txpool.Client
-	identity *pendingLogin // for Server.identified; nil for a login with a password
+	identity *pendingLogin // Commit adds it to Server.identified; nil for a login with a password
 }
 
 // Arrive builds a session from a Departure's State. It neither uses the socket nor logs in to a
-// server. An error declines the client, and leaves the socket to the caller.
+// server. After an error, the client stays with the other process, and the caller still owns the socket.
 func (s *Server) Arrive(state []byte, socket net.Conn) (*Arrival, error) {
 	p, err := passed.Decode(state)
 	if err != nil {
@@ -77,8 +77,8 @@ func (a *Arrival) importConnection(p *passed.Client) error {
 	return s.conn.Import(p, lane)
 }
 
-// route assigns the client the bucket that has verified its login, which may have been renamed. If the
-// login is now routed elsewhere, the gate moves the client before its next request.
+// route assigns the client to the bucket that has verified its login. That bucket may have been renamed
+// since. If the login is now routed elsewhere, the gate moves the client before its next request.
 func (a *Arrival) route(r *Routing, p *passed.Connection) (*Bucket, *TransactionSettings, error) {
 	conn := a.session.conn
 	who, _ := conn.Login()

@@ -23,7 +23,8 @@ func (r *Routing) poolingSettings(who Client, b *Bucket) *TransactionSettings {
 	return settings
 }
 
-// missingPinReasons returns the pin reasons that a new login would get in addition to raised.
+// missingPinReasons returns the pin reasons that the client lacks: those that a new login would get, and that
+// are not in raised, the client's current set.
 func (r *Routing) missingPinReasons(c *client.Conn, raised statement.ReasonSet) statement.ReasonSet {
 	who := c.Client()
 	b := r.Buckets[who.Bucket]
@@ -37,8 +38,9 @@ func (r *Routing) missingPinReasons(c *client.Conn, raised statement.ReasonSet) 
 }
 
 // SurveyConversions counts the clients of each bucket. It changes nothing unless convert is called.
-// That function converts, at their next request, the unconverted clients of the buckets for which fits is
-// true. For all other clients, it withdraws any earlier conversion that has not taken effect.
+// convert offers the missing pin reasons to the unconverted clients of each bucket for which fits returns
+// true. They adopt the reasons with their next request. For all other clients, convert withdraws any earlier
+// conversion that has not taken effect.
 func (s *Server) SurveyConversions() (counts map[string]conversion.Count, convert func(fits func(bucket string) bool)) {
 	type candidate struct {
 		conn        *client.Conn
@@ -101,16 +103,17 @@ func keepsBackend(c *client.Conn) bool {
 // reload: it has arrived in an upgrade, or was logging in or moving during a reload.
 func (s *Server) TakeUnconverted() bool { return s.sawUnconverted.Swap(false) }
 
-// noteUnconverted checks a client that has just got its settings. SurveyConversions must be able to find
-// the client by then.
+// noteUnconverted sets the flag of TakeUnconverted if a client that has just got its settings is unconverted.
+// The client must already be registered, so that SurveyConversions can find it.
 func (s *Server) noteUnconverted(c *client.Conn) {
 	if service, pooled := c.Service().(*txpool.Client); pooled && s.Routing.Load().missingPinReasons(c, service.Raised()) != 0 {
 		s.sawUnconverted.Store(true)
 	}
 }
 
-// exportUnconverted returns nil if the next process can derive the client's reasons from the configuration.
-// A client that is not yet pinned for session pooling is converted again there.
+// exportUnconverted returns an unconverted client's raised pin reasons, or nil if the next process can derive
+// them from the configuration. It omits session pooling: a client that is not yet pinned for that reason is
+// converted again by the next process.
 func (s *Server) exportUnconverted(c *client.Conn, service *txpool.Client) *passed.Unconverted {
 	raised := service.Raised() &^ sessionPooling
 	if s.Routing.Load().missingPinReasons(c, raised) == 0 {

@@ -20,13 +20,13 @@ const (
 )
 
 const (
-	// A scan for clients that can depart follows the last one after minScanDelay, plus scanDelayPerClient
-	// for each client. That bounds the CPU time that is spent on clients that stay.
+	// The delay between two scans for clients that can depart is minScanDelay, plus scanDelayPerClient for
+	// each client. That bounds the CPU time that is spent on clients that stay.
 	minScanDelay       = 50 * time.Millisecond
 	scanDelayPerClient = 20 * time.Microsecond
 
-	resumeRetryDelay  = time.Second      // how long a client is left alone after Departure.Resume
-	declineRetryDelay = 30 * time.Second // the same after Departure.Decline
+	resumeRetryDelay  = time.Second      // delay before a client is offered again after Departure.Resume
+	declineRetryDelay = 30 * time.Second // the same delay after Departure.Decline
 )
 
 // Departures offers a Server's clients to another process of the node, in an upgrade. A client is first
@@ -100,7 +100,8 @@ func (d *Departures) scan() {
 	}
 }
 
-// requestStop waits until another client may be stopped, and asks this one to stop.
+// requestStop waits for room in stopSemaphore, and asks the client to stop. It skips a client that cannot
+// depart, or whose retry delay has not elapsed.
 func (d *Departures) requestStop(m member) {
 	if _, pooled := m.conn.Service().(*txpool.Client); !pooled || d.srv.credentialStayReason(m.conn) != "" || time.Now().Before(d.lastFailure(m.ref.ID()).retryAt) {
 		return
@@ -165,7 +166,7 @@ func (d *collector) Collect(c *client.Conn) {
 }
 
 // Departure is a stopped client. Nothing reads or writes its connection until exactly one of Commit,
-// Decline and Resume is called. The session has none of its input, but the TLS connection may.
+// Decline and Resume is called. The session has buffered none of the client's input, but the TLS connection may have.
 type Departure struct {
 	State  []byte   // the argument for Server.Arrive; it contains credentials
 	Socket net.Conn // the connection that was passed to Server.Accept or Server.Arrive

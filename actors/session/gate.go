@@ -27,7 +27,7 @@ type gateState struct {
 	routing   *Routing
 	pauses    gate.Set
 	homes     Homes                   // the recorded buckets of moved tenants; nil if no move is recorded
-	misrouted map[resident.Names]bool // see Server.HoldResidents
+	misrouted map[resident.Names]bool // login names whose clients wait as if paused; see Server.HoldResidents
 	// lapsed reports whether the node may have been excluded from its fleet. It is
 	// nil without a fleet; see Server.WatchMembership.
 	lapsed func() bool

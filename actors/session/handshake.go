@@ -83,8 +83,8 @@ func (s *Session) runHandshake(socket net.Conn) {
 	conn.StartReading()
 }
 
-// admitUnencrypted waits for the turn of a login that had no TLS handshake. It gives up with a refusal
-// before the login timeout, while the client still waits for a response.
+// admitUnencrypted waits in the admission queue for a login that had no TLS handshake. It returns a refusal
+// after 80% of the login timeout, so that the client is still there to read the error.
 func admitUnencrypted(conn *client.Conn, hello *login.Hello, socket net.Conn, timeout time.Duration) (refused, err error) {
 	if hello.Admitted {
 		return nil, nil

@@ -39,8 +39,8 @@ func (s *Session) logEnd(err error) {
 	}
 }
 
-// writeEnd writes the line. One that a setting has requested, or that records a failed
-// authentication, is never omitted as a repeat.
+// writeEnd writes the log line for the end of a session. The log's rate limit does not apply if the line
+// records a failed authentication, or if Routing.ClientSlow or ClientSample has selected it (requested).
 func (s *Session) writeEnd(level slog.Level, err error, suppressed int, requested bool) {
 	text := "client disconnected"
 	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) {

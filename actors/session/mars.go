@@ -43,7 +43,7 @@ func (m *marsClient) Refusal(typ tds.PacketType) []byte {
 	tokens, _ := m.conn.Wire.ReportError(why)
 	if unserved.Decide(unserved.ObstacleOf(why, false), request) != unserved.Fail {
 		m.conn.Go(func() { m.conn.Interrupt(unserved.Closing(why)) })
-		return nil // after a response, the client's next request could overtake the close
+		return nil // send no response, or the client's next request could arrive before the close
 	}
 	return client.FailedDone(typ).Append(tokens, m.conn.Version())
 }

@@ -28,7 +28,7 @@ type ticketImporter interface {
 // passedProof is the credential.Login.Proof of a Kerberos ticket from another process. No real login has it.
 const passedProof = "passed"
 
-// credentialStayReason returns the Stay.Reason of a client whose credential cannot pass, or "".
+// credentialStayReason returns the Stay.Reason of a client whose credential cannot be sent to another process, or "".
 func (s *Server) credentialStayReason(c *client.Conn) string {
 	own := s.identified.of(c)
 	if own == nil || own.mapped != nil {
@@ -43,7 +43,8 @@ func (s *Server) credentialStayReason(c *client.Conn) string {
 	return stayAccessToken
 }
 
-// exportIdentity returns nil for a client that logged in with a password.
+// exportIdentity returns a client's authenticated identity, for another process. It returns nil for a client
+// that logged in with a password.
 func (s *Server) exportIdentity(c *client.Conn) (*passed.Identity, error) {
 	own := s.identified.of(c)
 	if own == nil {
@@ -68,7 +69,7 @@ func (s *Server) exportIdentity(c *client.Conn) (*passed.Identity, error) {
 // passedLogin is the login of an arriving client.
 type passedLogin struct {
 	txpool.Login
-	stored   tds.Login7           // opens the client's backends
+	stored   tds.Login7           // the login with which the client's backends are opened
 	identity *credential.Identity // nil for a login with a password
 }
 

@@ -85,7 +85,8 @@ func (s *Server) tlsPolicy() resident.Policy {
 	return p
 }
 
-// DrainResident drains one client by the deadline. After the deadline, it disconnects the client.
+// DrainResident starts to drain one client, with the given deadline. If the deadline has passed, it
+// disconnects the client immediately.
 func (s *Server) DrainResident(c resident.Client, deadline time.Time) {
 	if time.Now().After(deadline) {
 		s.Kill(actor.ID(c.ID), refusal.Draining)
@@ -94,8 +95,8 @@ func (s *Server) DrainResident(c resident.Client, deadline time.Time) {
 	}
 }
 
-// HoldResidents makes the clients with these names wait as if paused, and resumes those of an earlier
-// call. The map must not change afterwards.
+// HoldResidents makes the clients with these names wait as if paused, and resumes the clients that only an
+// earlier call named. The map must not change afterwards.
 func (s *Server) HoldResidents(misrouted map[resident.Names]bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.misrouted = misrouted })
 }

@@ -40,8 +40,8 @@ type Routing struct {
 	ClientSlow   time.Duration // a client that waited this long for a backend is always logged; 0: off
 	// Pooling returns the pooling mode of a login in a bucket; nil: the bucket's own mode applies.
 	Pooling func(*tds.Login7, *Bucket) (*TransactionSettings, *Observing)
-	// Unconverted returns the settings of a client that arrives in transaction pooling although
-	// Pooling would give its login session pooling; nil: such a client is declined.
+	// Unconverted returns the settings of a transaction-pooled client that arrives from another process in an
+	// upgrade, if Pooling would give its login session pooling; nil: such a client is declined.
 	Unconverted func(*tds.Login7, *Bucket) *TransactionSettings
 	Buckets     map[string]*Bucket
 	// Directory is the tenant directory, which changes Route's results without a reload; nil: there is

@@ -75,8 +75,8 @@ type Server struct {
 	Admission *admission.Queue
 	// Sends bounds the results that wait in sockets for slow clients; nil means unlimited.
 	Sends *sendbudget.Budget
-	// KeepAlive, if enabled, is set on a client's socket after its handshake, which LoginTimeout limits.
-	// In a login storm, most connections never get that far.
+	// KeepAlive, if enabled, is set on a client's socket only after its handshake. Until then LoginTimeout
+	// limits the connection, and in a login storm most connections never complete the handshake.
 	KeepAlive net.KeepAliveConfig
 
 	Serving        sync.WaitGroup // goroutines that serve clients
@@ -96,7 +96,7 @@ type Server struct {
 	drainBy        atomic.Pointer[time.Time]
 	loggedUnpooled sync.Map // the buckets and reasons for which a dedicated connection was logged
 	conns          atomic.Int64
-	sawUnconverted atomic.Bool // see TakeUnconverted
+	sawUnconverted atomic.Bool // a client with outdated pooling settings has appeared; see TakeUnconverted
 
 	departures atomic.Pointer[Departures] // the latest, even if it is closed
 

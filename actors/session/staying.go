@@ -31,7 +31,8 @@ type Stay struct {
 	Detail string
 }
 
-// Staying returns up to limit clients, and counts all clients by Stay.Reason.
+// Staying returns up to limit of the clients that have not passed to another process, and counts all clients
+// by Stay.Reason.
 func (s *Server) Staying(limit int) (some []Stay, byReason map[string]int) {
 	byReason = map[string]int{}
 	s.sessions.each(func(m member) {
@@ -63,7 +64,7 @@ func (s *Server) reasonToStay(m member) (reason, detail string) {
 		return credential, ""
 	case status.Draining, !pooled:
 		return stayDraining, ""
-	case m.conn.Pins.Any(): // a pin outlasts the transaction
+	case m.conn.Pins.Any(): // checked first, because a pin outlasts the transaction
 		return stayPinned, ""
 	case status.Transaction > 0:
 		return stayTransaction, ""

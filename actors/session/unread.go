@@ -1,6 +1,7 @@
 package session
 
-// backlogBudget adapts a Server to backlog.Budget. Stalled clients share the memory of MARS.
+// backlogBudget adapts a Server to backlog.Budget. The buffered responses of stalled clients count against
+// the same memory limit as MARS results.
 type backlogBudget Server
 
 // Reserve implements backlog.Budget.

@@ -26,9 +26,9 @@ func (m *Memory) allows(held, n int) bool {
 
 func (m *Memory) limit() int { return cmp.Or(int(m.limitOverride.Load()), m.Limit) }
 
-// ReserveSpare takes n more bytes for a client that has "held" bytes and does not fail without more. It
-// lets a client take at most half of what is free in one half of the limit. The other half is enough for the
-// largest share of a MARS client, whose requests fail without memory.
+// ReserveSpare reserves n more bytes for a stalled client that already has "held" bytes, and that can wait if it gets
+// no more. Such clients use only half of the limit, and each takes at most half of what is free in that half. The
+// other half is enough for the largest share of a MARS client, whose requests fail without memory.
 func (m *Memory) ReserveSpare(held, n int) bool {
 	free := int64(m.limit()/2) - m.usedBytes.Add(int64(n))
 	if int64(held+n) > free {

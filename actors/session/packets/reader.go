@@ -46,7 +46,8 @@ func (c *Conn) Reattach(conn net.Conn, raw syscall.RawConn) syscall.RawConn {
 // Attached returns the connection that was passed to Attach.
 func (c *Conn) Attached() net.Conn { return c.conn }
 
-// unixSocket is the connection of a client whose TLS another process relays.
+// unixSocket matches a Unix domain socket. A client has one if another process terminates its TLS connection
+// and relays the plain data.
 type unixSocket interface {
 	syscall.Conn
 	ReadFromUnix([]byte) (int, *net.UnixAddr, error)

@@ -22,8 +22,8 @@ func (c *Conn) Send(b []byte) error {
 // CanTrySend reports whether TrySend may be called.
 func (c *Conn) CanTrySend() bool { return c.raw != nil }
 
-// TrySend writes what the socket accepts without blocking, and returns the rest. That may begin inside
-// a packet, so it must be the next to be sent.
+// TrySend writes what the socket accepts without blocking, and returns the rest. The rest may begin inside a
+// packet, so the caller must send it before anything else.
 func (c *Conn) TrySend(b []byte) (rest []byte, err error) { return c.sendRaw(b, false) }
 
 func (c *Conn) sendRaw(b []byte, waits bool) (rest []byte, err error) {
@@ -69,7 +69,7 @@ func (o *sendOp) writeRaw(fd uintptr) bool {
 	return true
 }
 
-// write writes whole packets. Over TLS, each has its own record, which old drivers may need.
+// write writes whole packets. Over TLS, each packet has its own record, which old drivers may need.
 func write(conn net.Conn, b []byte) error {
 	if secure, ok := conn.(*tls.Conn); ok {
 		return tds.WriteRecords(secure, b)

@@ -20,7 +20,8 @@ const (
 	// requestOverhead is charged for the buffers and goroutines of a request that waits without a backend. So
 	// the budget also bounds the number of such requests.
 	requestOverhead = 256 << 10
-	// firstPartSize is the size of the largest read of the relay.
+	// firstPartSize is the capacity of the pooled buffer for a queue's first part. It equals the relay's
+	// largest read.
 	firstPartSize = 128 << 10
 )
 
@@ -40,7 +41,7 @@ type Client interface {
 	Go(f func())
 }
 
-// Demand is how much the sender's backend is needed.
+// Demand says whether other clients wait for the sender's backend.
 type Demand uint8
 
 // The values of Demand.
@@ -64,7 +65,7 @@ type Queue struct {
 	mu         sync.Mutex
 	drained    chan struct{} // closed when the last part is written; nil while there is none
 	parts      [][]byte      // the parts after the one that is being written
-	size       int           // the memory of all parts
+	size       int           // total capacity of all unwritten parts, in bytes
 	reserved   int           // bytes taken from the budget
 	writeStart time.Time     // when the current write began
 	err        error         // why a write has failed
@@ -102,7 +103,7 @@ func (q *Queue) Send(b []byte) error {
 	return q.Wait()
 }
 
-// add queues a copy of b, and returns Queue.drained. That is nil after a failed write.
+// add queues a copy of b, and returns Queue.drained. It returns nil if an earlier write has failed.
 func (q *Queue) add(b []byte) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -123,8 +124,9 @@ func (q *Queue) add(b []byte) <-chan struct{} {
 	return q.drained
 }
 
-// reserve charges all parts to the budget, if the sender should go on without waiting for them. Once
-// buffering has begun, it continues even if no other client waits, because only a whole response frees a backend.
+// reserve reports whether the sender may continue without waiting for the queued parts. If so, it has charged
+// them to the budget. Once buffering has begun, it continues even if no other client waits, because the
+// backend is free only once the whole response is read.
 func (q *Queue) reserve(d Demand) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -198,7 +200,8 @@ func (q *Queue) Wait() error {
 	return q.err
 }
 
-// Pending reports whether a part is unwritten, or was lost. Nothing may then bypass the Queue.
+// Pending reports whether a part is unwritten, or a write has failed. While that is so, all writes to the
+// client must go through the Queue.
 func (q *Queue) Pending() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

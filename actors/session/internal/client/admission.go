@@ -25,8 +25,8 @@ type LoginGate struct {
 	waiters     []*admission.Waiter
 }
 
-// Admit waits for the client's turn. It returns ErrLeftQueue if the client disconnects while it waits, and
-// os.ErrDeadlineExceeded at the deadline.
+// Admit waits until the admission queue lets the client proceed. It returns ErrLeftQueue if the client
+// disconnects while it waits, and os.ErrDeadlineExceeded at the deadline.
 func (g *LoginGate) Admit(k admission.Kind, socket net.Conn, deadline time.Time) error {
 	h := g.Conn.Host()
 	if h.Admission.Enter(k) {
@@ -62,12 +62,13 @@ func (g *LoginGate) EndHandshake(completed bool) {
 	g.waiters = nil
 }
 
-// AdmitRequest waits for the turn of a request that the caller has read completely. It returns
+// AdmitRequest waits in the admission queue for a request that the caller has read completely. It returns
 // admission.ErrTimeout at the deadline, and admission.ErrWithdrawn if the client sends an attention, which
 // stays buffered. Any other error means that the client cannot be read any more.
 //
-// Most waiters of an overloaded node give up, so they must cost little. The caller's goroutine reads the
-// client during the wait, and admission interrupts that read, as parking does.
+// On an overloaded node most waiting requests are abandoned, so a wait must be cheap and starts no goroutine.
+// The caller's goroutine blocks in a read from the client, and the admission queue interrupts that read by
+// setting a deadline in the past.
 func (h *Host) AdmitRequest(c *Conn, w *admission.Waiter) error {
 	var (
 		next tds.Header
@@ -95,8 +96,8 @@ func (h *Host) AdmitRequest(c *Conn, w *admission.Waiter) error {
 	return h.Admission.Wait(w, nil) // the client has sent its next request already
 }
 
-// bufferRepeatedAttentions buffers a few more packets if TLS has already received them, since it returns
-// one record at a time. It leaves the read deadline in the past.
+// bufferRepeatedAttentions buffers a few more packets, such as repeated attentions, if the TLS layer has already
+// received them. A TLS read returns only one record at a time. It leaves the read deadline in the past.
 func (c *Conn) bufferRepeatedAttentions() {
 	const most = 8 * tds.HeaderSize
 	_ = c.socket.SetReadDeadline(time.Unix(1, 0))

@@ -6,8 +6,9 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/backlog"
 )
 
-// A response may outlast its request on the server (package backlog). The connection stays busy until
-// the response is written, so drains, upgrades and timeouts see only a client that reads slowly.
+// The server may finish a request while a part of the response is still buffered for the client (package
+// backlog). The connection stays busy until the response is written, so drains, upgrades and timeouts see
+// only a client that reads slowly.
 
 // maxNonblockingResponse is the size up to which a response is assumed to fit the socket's buffers. It
 // applies to connections that have no nonblocking write, as with TLS.
@@ -20,8 +21,8 @@ type responseBacklog struct {
 }
 
 // Relay is Wire.Forward, but may return before a stalled client has the packets. The service must then
-// call AwaitBacklog before EndRequest or an orderly Close. size is that of the response so far,
-// including the packets.
+// call AwaitBacklog before EndRequest or an orderly Close. size is the length of the response so far,
+// including these packets.
 //
 // A MARS client has no backlog, because its streams have their own flow control.
 func (c *Conn) Relay(packets []byte, eom bool, size int, from backlog.Sender) error {
@@ -73,7 +74,7 @@ func (c *Conn) endBacklog(now time.Duration) {
 }
 
 // transactionBeganInBacklog reports whether the open transaction was begun by a request whose response is
-// still being written. Its timeout starts after that response, whether or not the response is buffered.
+// still being written. The transaction's timeout starts after that response, whether or not the response is buffered.
 func (c *Conn) transactionBeganInBacklog(now time.Duration) bool {
 	b := c.Wire.backlog.Load()
 	return b != nil && c.tran.open() && now-c.tran.duration(now) >= b.createdAt

@@ -39,8 +39,8 @@ func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byt
 // maxUncommittedLogins limits the changed logins that are remembered until a transaction ends.
 const maxUncommittedLogins = 1024
 
-// runningChanges tracks the clients that are changing a database or a login. So few clients do that
-// Conn has no field for it. The client's mu guards its entry.
+// runningChanges tracks the clients that are changing a database or a login. Few clients do, so this state is
+// kept here instead of in every Conn. Each entry is guarded by its client's mu.
 type runningChanges struct {
 	byClient sync.Map // maps *Conn to *runningChange
 }
@@ -74,8 +74,8 @@ func (r *runningChanges) begin(c *Conn, logins []string) <-chan struct{} {
 
 // end is called, with c.mu held, when an exchange or the session ends.
 //
-// A login that was changed in a transaction is retired once more when the transaction ends, because
-// connections opened in between have its old properties. Pooling continues meanwhile.
+// If a login was changed in a transaction, its connections are retired again when the transaction ends,
+// because those opened in between have the login's old properties. Until then they are pooled as usual.
 func (r *runningChanges) end(c *Conn) {
 	entry, ok := r.byClient.Load(c)
 	if !ok {

@@ -10,11 +10,11 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// A client that is to pass to another process is first stopped. That is parking without the poller: the
-// client is idle, no goroutine reads it, and none of its input is buffered. Only Resume or Depart ends
-// that state.
+// A client that is to pass to another process is first stopped. Stopping is like parking, but the poller does
+// not watch the socket: the client is idle, no goroutine reads it, and none of its input is buffered. Only
+// Resume or Depart ends that state.
 
-// departure is the progress of a client towards another process.
+// departure is the stage that a client has reached in its transfer to another process.
 type departure uint8
 
 const (
@@ -29,8 +29,8 @@ var ErrDeparted = errors.New("the client has passed to another process")
 
 // Collector takes the clients that stop after StopSoon.
 type Collector interface {
-	// Reserve reports whether another client may be stopped. If so, Collect must follow. It is called
-	// with the connection's lock, and must not block.
+	// Reserve reports whether another client may be stopped. If so, Collect must follow. It is called with
+	// the connection's lock held, and must not block.
 	Reserve() bool
 	// Collect takes a stopped client. It may block.
 	Collect(c *Conn)
@@ -54,7 +54,7 @@ func (c *Conn) mayStop() bool {
 func (c *Conn) isEnding() bool { return c.cause != nil || c.gone || c.drain.Active() }
 
 // StopSoon stops a parked client now, and returns true: the caller must then call Collect.
-// Any other client goes to the Collector as soon as it can stop.
+// For any other client it returns false, and the client is passed to the Collector as soon as it can stop.
 func (c *Conn) StopSoon() bool {
 	otherStreams := c.Lane().Busy()
 	c.mu.Lock()
@@ -119,7 +119,7 @@ func (c *Conn) Sockets() (socket, secure net.Conn) {
 	return c.socket, stream
 }
 
-// Resume reads a stopped client again. If again is set, the client stops after its next response.
+// Resume restarts reading from a stopped client. If again is set, the client stops after its next response.
 func (c *Conn) Resume(again bool) {
 	c.mu.Lock()
 	c.parking.departure = staying

@@ -52,9 +52,9 @@ func (c *Conn) isRecoverable() bool {
 	return c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState())
 }
 
-// WaitFailed returns the error for a request whose wait for a backend has ended with err. If the node
-// is releasing its clients, that error closes the connection. A request that the driver has canceled,
-// usually at its own timeout, can get no error, so its client is drained.
+// WaitFailed returns the error for a request whose wait for a backend has ended with err. If the node cannot
+// serve and sends its clients elsewhere (Host.Releasing), that error closes the connection. If the driver has
+// canceled the request, usually at its own timeout, no error can be sent. So the client is also drained.
 func (c *Conn) WaitFailed(err error) error {
 	if c.host.Releasing == nil || c.Lane().IsBranch() {
 		return err

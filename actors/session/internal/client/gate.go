@@ -38,8 +38,8 @@ type Verdict struct {
 	Pause   string          // describes the pause that applies to the client; "" if none does
 	Wait    time.Duration   // how long a request may wait for the end of the pause
 	Changed <-chan struct{} // closed when pauses change
-	// Presumed means that the node cannot read the pauses. No operator will end such a pause, so it
-	// counts against the limit of an extended wait.
+	// Presumed means that the node cannot read the pauses. It then assumes a pause. No operator will end that
+	// pause, so its duration counts against the limit of an extended wait.
 	Presumed bool
 	// Lapsed means that the node may have been excluded from its fleet. A pause may then have
 	// completed without waiting for this node's transactions, so even open transactions must stop.

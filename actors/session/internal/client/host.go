@@ -45,14 +45,15 @@ type Host struct {
 	// Terms returns a function that looks up a client's limits, or nil if no limits
 	// are set. It also returns a generation number that changes with each reload.
 	Terms func() (of func(Client) Terms, generation uint64)
-	// Vacate closes the idle connections to a database, or of a login, on all nodes. Released ones are
-	// closed too, until ended is closed. It waits for a bounded time, and may be nil.
-	// For reuse, see bucket.Vacate.
+	// Vacate closes the idle connections to a database, or of a login, on all nodes. Connections that are
+	// released later are closed too, until ended is closed. If reuse is set, the bucket may briefly reuse
+	// busy connections instead; see bucket.Vacate. The function waits for a bounded time, and may be nil.
 	Vacate func(bucket, database, login string, ended <-chan struct{}, reuse bool)
 	// Misplaced returns the bucket of a database that a client creates, if that bucket's server
 	// differs from the client's. It may be nil, and may wait for a bounded time.
 	Misplaced func(c *Profile, database string) (bucket string)
-	// Releasing is session.Server.Releasing.
+	// Releasing returns an error while the node cannot serve and its clients should go elsewhere. It may be
+	// nil; see session.Server.Releasing.
 	Releasing func() *refusal.Error
 	// Gate checks requests outside a transaction; nil allows all requests.
 	Gate Gate
@@ -162,7 +163,7 @@ type BucketMetrics struct {
 	// Pool is the state of the bucket's governor.
 	Pool *bucket.Gauges
 
-	extendedWaits atomic.Int64 // see CountExtendedWait
+	extendedWaits atomic.Int64 // requests that wait beyond queue_timeout outside the bucket's queue
 }
 
 // NodeClients returns the node's count of connected clients.

@@ -18,8 +18,8 @@ const (
 	awaitsLogin pendingOutcome = iota // meaningful only in phase.Login
 	awaitsNothing
 	awaitsStatement
-	// awaitsTransaction is not counted on success. The BEGIN and ROLLBACK around each statement that
-	// times out would otherwise be the majority.
+	// awaitsTransaction is a transaction manager request, which is not counted on success. Otherwise the
+	// successful BEGIN and ROLLBACK around each statement that times out would outnumber the timeouts.
 	awaitsTransaction
 	awaitsAcknowledgement // the client has given up, which is already counted
 )
@@ -31,7 +31,7 @@ func pendingOutcomeOf(typ tds.PacketType) pendingOutcome {
 	case tds.PacketTransMgr:
 		return awaitsTransaction
 	}
-	return awaitsNothing // the length of a bulk load depends on its client
+	return awaitsNothing // not counted: the duration of a bulk load depends on its client
 }
 
 // hasPendingOutcome reports whether a request, or a login that waits for a backend, is not counted yet. The
@@ -80,7 +80,7 @@ func (c *Conn) countInterrupted() {
 		return
 	case isTimeout(c.cause):
 		c.countTimeout()
-	case c.cause != nil: // such as KILL
+	case c.cause != nil: // the node ends the session for another reason, such as KILL; not counted
 	case c.responseBegan(): // drivers cancel in order to discard the rest of a result
 		c.Bucket().Metrics.Outcomes.Completed(c.Now())
 	default:

@@ -25,7 +25,7 @@ func (p *Parker) SetDelay(after time.Duration) {
 	p.readers.Reset(after > 0)
 }
 
-// wake starts a task that reads a connection, and has Sweep visit that connection.
+// wake starts a task that reads a connection, and adds the connection to those that Sweep visits.
 func (p *Parker) wake(c *Conn, read stack.Task) {
 	if p == nil {
 		go read.Run()
@@ -64,7 +64,7 @@ func (p *Parker) Sweep(now time.Time) (visited int) {
 	p.awake, p.visiting = p.visiting[:0], p.awake
 	p.mu.Unlock()
 	again, after := p.visiting[:0], p.delay()
-	p.readers.Reset(after > 0) // an idle node keeps no stacks
+	p.readers.Reset(after > 0) // end the spare goroutines, so that an idle node keeps no stacks
 	for _, c := range p.visiting {
 		if !c.settle(now, after) {
 			c.Park(now, after)

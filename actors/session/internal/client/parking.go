@@ -23,8 +23,9 @@ type parking struct {
 	ticket            idle.Ticket // the registration with the poller; valid while parked is set
 }
 
-// earlyParkings is the number of requests after a long pause that end with parking. It covers the
-// requests that drivers send for one call, and costs a client that has become busy little.
+// earlyParkings is the number of requests, after a long idle time, that are each followed by immediate
+// parking. It is enough for the requests that a driver sends for one call, and small enough to cost little if
+// the client has become busy.
 const earlyParkings = 6
 
 // noteRequest records the idle time before a request. after is the Parker's delay.
@@ -62,7 +63,7 @@ func (c *Conn) parkDue(now time.Time, after time.Duration) bool {
 }
 
 // settle reports whether the Parker can stop visiting the connection: it is closed, or has been parked and
-// idle for the given time. Its service then frees what only an active client needs.
+// idle for the given time. In the latter case, its service frees what only an active client needs.
 func (c *Conn) settle(now time.Time, after time.Duration) bool {
 	c.mu.Lock()
 	rests, service := c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after, c.service
@@ -157,7 +158,8 @@ type (
 // Run implements stack.Task.
 func (r *reader) Run() { (*Conn)(r).runCounted() }
 
-// Run implements stack.Task. It grows the stack before the first read, which would grow it too.
+// Run implements stack.Task. It grows the stack in one step before the first read, which would otherwise
+// cause an extra growth.
 func (r *deepReader) Run() {
 	stack.ForRequest()
 	(*Conn)(r).runCounted()

@@ -83,7 +83,7 @@ func (c *Conn) Import(state *passed.Client, lane *mars.Lane) error {
 	return c.drain.Import(p)
 }
 
-// StartParked is StartReading for a client that is probably silent. It keeps no goroutine.
+// StartParked is like StartReading, but parks the client at once unless it has sent data.
 func (c *Conn) StartParked() {
 	c.mu.Lock()
 	c.parking.request(c.socket)

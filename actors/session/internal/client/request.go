@@ -63,7 +63,7 @@ const (
 // dispatch handles the first packet of a message. It returns false if this goroutine must stop
 // reading the client.
 func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
-	// A validation query of a client that is being drained gets no response: its pool then
+	// During a drain, a validation query gets a disconnect instead of a response. The driver's pool then
 	// takes another connection.
 	hello := c.loadHandshake()
 	validates := hello.quirks.Drain == driver.DrainLate && driver.IsValidationQuery(h, packet, hello.version) && !hello.lane.Busy()
@@ -121,7 +121,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 			c.watch.Stop()
 			return stopReading
 		}
-		if attention { // before the service can acknowledge it
+		if attention { // count the cancel before the service can acknowledge it
 			c.countInterrupted()
 		}
 		c.messagesDelivered++
@@ -253,7 +253,7 @@ func (c *Conn) EndRequest(r Result) Next {
 		next = phase.Done
 	}
 	c.setPhase(next, now)
-	// A mostly idle client would only keep its stack until the Parker wakes it again.
+	// Park a mostly idle client at once. Otherwise it would keep its goroutine until a later sweep of the Parker.
 	if c.parking.earlyParkingsLeft > 0 && next == phase.Idle && c.traits.LeasesPerRequest && lane == nil && !c.tran.open() && !r.AwaitsRows {
 		c.parking.request(c.socket)
 	}

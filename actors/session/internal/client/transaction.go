@@ -20,8 +20,8 @@ const (
 	OpenTransaction
 	// NewTransaction means that a transaction has just begun, perhaps right after another ended.
 	NewTransaction
-	// ReleasedTransaction means that the open transaction has only read, and no server has it. Timeouts
-	// and drains treat it as open, because the client does. Pauses and reports treat it as empty.
+	// ReleasedTransaction means that the open transaction has only read, and the node has ended it on the server.
+	// Timeouts and drains treat it as open, because the client does. Pauses and reports treat it as empty.
 	ReleasedTransaction
 )
 
@@ -65,7 +65,7 @@ func (c *Conn) NoteRequest(wrote, ended bool) {
 // Flags of an open transaction. Separate fields would enlarge every Conn.
 const (
 	wroteBit    = 1 << 62 // it may have written
-	releasedBit = 1 << 61 // see ReleasedTransaction
+	releasedBit = 1 << 61 // it has ended on the server, but stays open for the client
 	flagBits    = wroteBit | releasedBit
 )
 
@@ -87,7 +87,8 @@ func (t *transactionClock) set(state Transaction, now time.Duration) {
 	}
 }
 
-// setReleased keeps the transaction's start. It does nothing if a timeout has ended the transaction.
+// setReleased sets or clears releasedBit, clears wroteBit, and keeps the transaction's start time. It does
+// nothing if a timeout has ended the transaction.
 func (t *transactionClock) setReleased(released bool) {
 	was := t.began.Load()
 	if was <= 0 {
@@ -100,7 +101,7 @@ func (t *transactionClock) setReleased(released bool) {
 	t.began.CompareAndSwap(was, next)
 }
 
-// restart makes an open transaction count from now.
+// restart sets the start time of an open transaction to now.
 func (t *transactionClock) restart(now time.Duration) {
 	if was := t.began.Load(); was > 0 {
 		t.began.CompareAndSwap(was, was&flagBits|(int64(now)+1))

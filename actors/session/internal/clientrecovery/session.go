@@ -168,7 +168,7 @@ func (s *Session) isUpToDate(settings *statement.Settings) bool {
 	return !s.resend && *s.sentSettings == *settings
 }
 
-// Rekey seals the client's state with other keys from now on. s may be nil.
+// Rekey replaces the key that seals the client's state, and schedules a resend of that state. s may be nil.
 func (s *Session) Rekey(keys recovery.Bound) {
 	if s != nil && keys != nil {
 		s.key = keys[0]

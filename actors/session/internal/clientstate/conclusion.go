@@ -227,6 +227,6 @@ func (c *Conclusion) Decide() {
 		s.grantIdentityHold(s.values.HoldTime(policy.IdentityHold))
 	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && s.ShouldSave():
 		e.AwaitsNext = true
-		s.grantIdentityHold(0) // no waiting time: save the values right after the response is sent
+		s.grantIdentityHold(0) // a hold of length 0: save the values right after the response is sent
 	}
 }

@@ -13,14 +13,15 @@ import (
 
 // Some servers do not announce transactions with ENVCHANGE tokens, and none does in TDS 7.1. A request
 // can then leave its transaction "in doubt": it counts as open until the server has returned a @@TRANCOUNT
-// of 0. Predictions in this file only choose when to send that query; the one exception is cannotBegin.
+// of 0. The predictions in this file affect only when that query is sent. The exception is cannotBegin, which
+// lets the node assume without a query that no transaction is open.
 
 // doubt describes a transaction that may or may not be open. It is 0 if the state is certain.
 type doubt uint8
 
 const (
 	inDoubt            doubt = 1 << iota
-	probablyOpen             // the query would probably not free the backend
+	probablyOpen             // the transaction is probably open, so a query would not free the backend
 	constraintViolated       // the error was a constraint violation, which ends only its statement, except in a trigger
 	mayHaveRolledBack        // a request has failed or rolled back since the state was last certain
 	queryFailed              // the query has failed, as under FMTONLY; it is repeated after the next request
@@ -72,7 +73,7 @@ func (c *Conclusion) cannotBegin() bool {
 }
 
 // suggestsHiddenTransaction reports whether the request has probably begun a transaction that must keep its
-// backend, although no DONE token shows that. It applies where the node does not query @@TRANCOUNT.
+// backend, although no DONE token shows that. It applies when the node does not query @@TRANCOUNT.
 func (c *Conclusion) suggestsHiddenTransaction() bool {
 	const tranCountChanged = 266
 	if s := c.state; !s.login.Traits.Silent || s.announces.seen {
@@ -120,7 +121,8 @@ func (c *Conclusion) nextDoubt() doubt {
 	wasOpen := c.Event.Unannounced && (s.doubt == 0 || s.doubt&probablyOpen != 0)
 	began := t.Depth > 0 || c.Effects&statement.Implicit != 0 && !c.Response.NotCompiled(c.Type) && !response.IsUnknownName(c.Response.Number())
 	onlyWrote := c.Effects&(statement.Writes|statement.Commits|statement.RollsBack) == statement.Writes && d&mayHaveRolledBack == 0
-	// After a read, the query runs immediately: only its result lets the client be released, or survive a failover.
+	// After a successful read, probablyOpen is not set, so @@TRANCOUNT is queried immediately. Without that
+	// result, the transaction could not be released, or survive a failover.
 	if (wasOpen || began) && !c.probablyEnded() && (onlyWrote || !s.values.SurvivesQuery()) {
 		d |= probablyOpen
 		if response.ViolatesConstraint(c.Response.Number()) && c.Effects&statement.Unseen == 0 {
@@ -145,8 +147,8 @@ func (c *Conclusion) postponesTranCount() bool {
 	return !c.AsksAtOnce && healthy && s.probesKeepRowCount() && s.tranCountDelay() != idle.Delay{}
 }
 
-// probesKeepRowCount reports whether the query for @@TRANCOUNT can restore @@ROWCOUNT. That is done in
-// TDS 7.1, on servers that behave like SQL Server.
+// probesKeepRowCount reports whether the query for @@TRANCOUNT also restores @@ROWCOUNT. It does so for TDS
+// 7.1 clients, on servers that behave like SQL Server.
 func (s *State) probesKeepRowCount() bool {
 	return !s.login.Format.Version.AtLeast(tds.V72) && !s.login.Traits.Leaves()
 }
@@ -200,14 +202,14 @@ func (s *State) AskTransaction(server *query.Prober) (open bool, err error) {
 	rolledBack := s.doubt&mayHaveRolledBack != 0
 	s.doubt = 0
 	if open {
-		s.session.TransactionDone(rolledBack, true) // this may be another transaction
+		s.session.TransactionDone(rolledBack, true) // the old transaction may have ended, and another begun
 	} else {
 		s.TransactionEnded(rolledBack)
 	}
 	return open, nil
 }
 
-// AskTransaction is State.AskTransaction at the end of a request.
+// AskTransaction reads @@TRANCOUNT at the end of a request, and records the result in c.Event.
 func (c *Conclusion) AskTransaction(server *query.Prober) error {
 	open, err := c.state.AskTransaction(server)
 	if open {

@@ -37,7 +37,7 @@ func (c *Conclusion) pinPrepared(pin prepared.Pin) {
 		c.pin(statement.NotUnderstood, string(pin))
 	case pin == prepared.PinUntracked:
 		c.pin(statement.TooLong, string(pin))
-	case !c.Verdict.CreatesHandles(): // otherwise the analyzer has decided
+	case !c.Verdict.CreatesHandles(): // otherwise the analyzer has already decided whether to pin
 		c.pin(statement.Prepared, string(pin))
 	}
 }

@@ -26,8 +26,8 @@ func (s *State) recordLoginValueReads(m *statement.Module, now time.Time) {
 	}
 }
 
-// closeIfSPIDStored marks the backend for closing if a table may hold its @@SPID. Other clients treat such
-// rows as locks until the session leaves sysprocesses.
+// closeIfSPIDStored marks the backend for closing if a table may hold its @@SPID. Applications use such rows
+// as locks, which count as held for as long as sysprocesses lists the session.
 func (s *State) closeIfSPIDStored() {
 	if s.PinnedBy(statement.SPID) {
 		s.server.RequireClosing()

@@ -55,7 +55,7 @@ func (s *State) Finished(age time.Duration) { s.idleSince = age }
 // IdleSince returns the connection's age at the end of the last request.
 func (s *State) IdleSince() time.Duration { return s.idleSince }
 
-// ReadPauses returns the record of the client's pauses after reads.
+// ReadPauses returns the record of whether the client goes idle after reads in a transaction.
 func (s *State) ReadPauses() *idle.ReadPauses { return &s.readPauses }
 
 // Reason returns why the client keeps its backend.
@@ -73,7 +73,8 @@ func (s *State) Reason() idle.Reason {
 	return idle.AwaitsNextRead
 }
 
-// Refresh applies the lookups and the pause of read-backs that have ended while the client was idle.
+// Refresh applies the results of lookups that have ended while the client was idle. If the back-off after a
+// failed read-back has expired, it allows another read-back.
 func (s *State) Refresh(now time.Time, age time.Duration) {
 	s.CodeRead(now)
 	if s.server.ReadBackPause.Expire(age) {
@@ -129,7 +130,8 @@ func (s *State) Reclaimable() bool {
 }
 
 // MayRunLookup reports whether the idle client's backend can run a catalog query without changing its session.
-// An open transaction must have no obstacle so far. Its isolation level then keeps no locks.
+// An open transaction must have no obstacle so far, which implies an isolation level at which the query keeps
+// no locks.
 func (s *State) MayRunLookup(open bool, age time.Duration) bool {
 	if open {
 		return s.obstacle == readonly.None && s.RunsCatalogQueries() && s.lastValue() == idle.NoLastValue
@@ -149,13 +151,13 @@ func (s *State) RunsCatalogQueries() bool {
 		!s.PinnedBy(statement.BulkLoad, statement.ExecuteAs, statement.AppRole, statement.DTC, statement.OutOfStep)
 }
 
-// ReadBackIdle performs the step idle.ReadBack.
+// ReadBackIdle queries the uncertain session state of an idle client (the step idle.ReadBack).
 func (s *State) ReadBackIdle(server *query.Prober) error {
 	s.revision = pinsProbed
 	return s.ReadBack(server)
 }
 
-// SaveValues performs the step idle.SaveValues.
+// SaveValues reads values such as @@IDENTITY from the backend and saves them (the step idle.SaveValues).
 func (s *State) SaveValues(server *query.Prober) error {
 	_, err := s.values.SaveAll(&s.server.Values, server, 0)
 	return err

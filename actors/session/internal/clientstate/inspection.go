@@ -11,7 +11,8 @@ import (
 // It can rule out only the obstacles that are Inspectable. So its result is used only if every request of the
 // transaction, and the stored code that they ran, has been searched completely for other obstacles.
 
-// scanLiteralsForState searches the request's literals and parameters, which dynamic SQL may have run as code.
+// scanLiteralsForState searches the request's literals and parameters, which dynamic SQL may have run as
+// code. It sets MayHaveState if they mention session state, such as a savepoint.
 func (c *Conclusion) scanLiteralsForState() {
 	open := &c.state.server.Open
 	if open.Reads.Full() && c.Verdict.Obstacle() != readonly.None && readonly.MentionsSessionState(c.Payload) {
@@ -28,8 +29,9 @@ func (s *State) inspection(o readonly.Obstacle) idle.Inspection {
 	return idle.InspectLater
 }
 
-// applyInspection updates c, whose obstacle includes the stored code. If the server has found the transaction
-// empty, it returns SQL which confirms that the session still has the same transaction.
+// applyInspection applies the state of the inspection to c. c.Obstacle must already cover the transaction's
+// stored code. If the server has found the transaction empty, it returns SQL which confirms that the session
+// still has the same transaction.
 func (s *State) applyInspection(c *idle.Client) (confirmation string) {
 	c.Inspection = s.inspection(c.Obstacle)
 	if c.Inspection == idle.NoInspection || !s.server.Open.Reads.Complete() {
@@ -55,8 +57,9 @@ func (s *State) inspectionResult() (a inspect.Answer) {
 // FoundEmpty reports whether an inspection has found the open transaction empty.
 func (s *State) FoundEmpty() bool { return s.inspectionResult().State == inspect.Empty }
 
-// Inspect performs the step idle.Inspect. The client has no pin now. If it had none when the transaction began
-// either, its work on #tables has ended, and a rollback of that work changes nothing.
+// Inspect starts an inspection of the open transaction (the step idle.Inspect). The client has no pin at this
+// point. If it also had none when the transaction began, it has dropped every #table that the transaction
+// used. Rolling back that work changes nothing, so the inspection ignores tempdb.
 func (s *State) Inspect(by *inspect.Inspector, spid uint16, wake func()) {
 	s.server.Open.Question = by.Ask(spid, !s.server.Open.BeganPinned, wake)
 }

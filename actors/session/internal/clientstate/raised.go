@@ -13,7 +13,7 @@ import (
 // raisedPin is the name of pins that exist only because of the pins.raise setting.
 const raisedPin = "pins.raise"
 
-// Raised returns the reasons that pin this client where they do not by default.
+// Raised returns the reasons that pin this client only because the configuration says so.
 func (s *State) Raised() statement.ReasonSet { return s.raised }
 
 // SetRaised replaces the client's raised reasons. Call it between requests.
@@ -34,8 +34,8 @@ func (s *State) SessionValues() statement.LoginValues {
 	return clientValues | statement.LoginDatabase
 }
 
-// pinIfConverted pins a converted client to the first backend that has its SessionValues. Any request
-// gets such a backend, unless a transaction, a pin or an earlier value ties it to another.
+// pinIfConverted pins a converted client to the first backend that matches its SessionValues. Any request
+// gets such a backend, unless a transaction, a pin or a value such as @@IDENTITY ties the client to another backend.
 func (s *State) pinIfConverted(now time.Time) {
 	if !s.KeepsSession() || s.PinnedBy(statement.SessionPooling) {
 		return

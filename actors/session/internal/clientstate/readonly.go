@@ -15,10 +15,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A transaction that has only read is equivalent to an empty one, so it needs no backend. Every
-// request in the server's transaction must be known to be such a read. The first that is not leaves
-// an "obstacle": a reason to keep the backend. It lasts until no transaction is open, unless an inspection
-// rules it out (inspection.go).
+// A transaction that has only read is equivalent to an empty one, so it needs no backend. That requires every
+// request in the server's transaction to be a known read. The first request that is not leaves an "obstacle":
+// a reason to keep the backend. The obstacle lasts until no transaction is open, unless an inspection rules
+// it out (inspection.go).
 
 // RecordTransaction records what the request has done in the open transaction, if there is one. Call it
 // after Decide. wasOpen means that the server had a transaction before the request, and before holds
@@ -68,7 +68,8 @@ func (c *Conclusion) obstacle(wasOpen bool, before *statement.Settings) readonly
 }
 
 // mayBeAnotherTransaction reports whether the open transaction may not be the one that was deferred, or that
-// began implicitly with the first request. Without announcements, any BEGIN or COMMIT that ran may mean that.
+// began implicitly with the first request. Without announcements, any BEGIN or COMMIT that ran may have
+// replaced or nested it.
 func (c *Conclusion) mayBeAnotherTransaction(wasOpen bool) bool {
 	t := &c.Response.Transaction
 	if wasOpen && !c.Event.Unannounced {
@@ -138,21 +139,22 @@ func (s *State) lastValue() idle.LastValue {
 	return idle.UnreadLastValue
 }
 
-// GiveUpValue performs the step idle.GiveUpValue.
+// GiveUpValue discards an @@ERROR or @@ROWCOUNT that cannot be restored on another backend, so that the
+// transaction can be released (the step idle.GiveUpValue).
 func (s *State) GiveUpValue(server *query.Prober) error {
 	return s.values.GiveUp(&s.server.Values, server, s.machine.Transaction())
 }
 
 // hasLastingPin reports whether the client has a pin that the end of its transaction would not remove.
-// Options and context values that are merely unknown are read back then.
+// Pins for unknown options and context values do not count, because those are read back when the transaction ends.
 func (s *State) hasLastingPin() bool {
 	return slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool {
 		return p.Reason != statement.Transaction && p.Reason != statement.SetOption && !p.OfContext() && (p.Reason != statement.TempTable || !p.Dropped())
 	})
 }
 
-// CheckCode adds the transaction's stored code to the result of Idle. If nothing prevents a release, the
-// server must still run the storedcode.Confirmation, unless it is "".
+// CheckCode updates c, the result of Idle, with any obstacle in the stored code that the transaction may have
+// run. It returns SQL from storedcode.Confirmation, or "". The server must run that SQL to confirm a release.
 func (s *State) CheckCode(c *idle.Client) (condition string) {
 	if c.Obstacle != readonly.None && c.Inspection == idle.NoInspection {
 		return ""
@@ -169,7 +171,8 @@ func (s *State) CheckCode(c *idle.Client) (condition string) {
 	return condition
 }
 
-// EndTransaction saves the client's values, and ends a transaction without an obstacle on the server.
+// EndTransaction saves the client's values, such as @@IDENTITY, and rolls back the transaction on the server.
+// The transaction must have no obstacle. condition is the result of CheckCode.
 func (s *State) EndTransaction(server *query.Prober, condition string) (ended bool, err error) {
 	saved, err := s.values.SaveAll(&s.server.Values, server, s.machine.Transaction())
 	if !saved {
@@ -195,8 +198,8 @@ func (s *State) TransactionEnded(rolledBack bool) {
 	s.calls.transactionEnded(rolledBack, false)
 }
 
-// SettleEnded runs the checks and probes that had to wait for the end of the transaction. The
-// review then releases the backend, unless they find a reason to pin.
+// SettleEnded runs the checks and probes that had to wait for the end of the transaction. Unless they find a
+// reason to pin, the next review of the idle client releases the backend.
 func (s *State) SettleEnded(server *query.Prober, now time.Time) error {
 	had := s.server.Settings()
 	c := Conclusion{state: s, Now: now, diverged: had.Unknown() &^ s.session.Settings.Unknown()}

@@ -48,7 +48,7 @@ type State struct {
 	obstacle    readonly.Obstacle     // why the open transaction must keep its backend until it ends
 	parseFailed bool                  // a response could not be parsed
 	reclaimed   bool                  // the backend was released, possibly with session state
-	raised      statement.ReasonSet   // see raised.go
+	raised      statement.ReasonSet   // reasons that pin only because the configuration says so; see raised.go
 }
 
 // New returns the state of a client that has just logged in.

@@ -8,8 +8,8 @@ func (t *Transaction) Export() passed.Transaction {
 	return passed.Transaction{Deferred: true, Released: o.released, Inspected: o.inspected, Descriptor: t.client, Isolation: o.isolation, Name: o.name}
 }
 
-// Import is the reverse of Export. The descriptor says nothing about the order of events in this
-// process, so the transaction counts as begun now.
+// Import is the reverse of Export. A descriptor from another process is not a valid Mark in this one, so the
+// transaction counts as begun at the time of the import.
 func Import(p *passed.Transaction) Transaction {
 	o := options{isolation: p.Isolation, name: p.Name, released: p.Released, inspected: p.Inspected}
 	return Transaction{client: p.Descriptor, began: nextMark(), requested: o.intern()}

@@ -23,11 +23,11 @@ func (t *Transaction) Release(server uint64) {
 }
 
 // Released reports whether statements have run in the transaction before it was deferred again. An
-// application's own BEGIN statement counts as one.
+// application's own BEGIN TRAN counts as such a statement.
 func (t *Transaction) Released() bool { return t.options().released }
 
-// Inspected reports whether any release of the transaction has relied on an inspection. The server's
-// answer may not show a savepoint, so the transaction may have lost one.
+// Inspected reports whether any release of the transaction has relied on the server's report that it had no writes or
+// locks (package inspect). That report may not show a savepoint, so the transaction may have lost one.
 func (t *Transaction) Inspected() bool { return t.options().inspected }
 
 // SetInspected sets the result of Inspected.
@@ -41,8 +41,8 @@ func (t *Transaction) SetInspected(inspected bool) {
 // BeginText returns SQL that leaves @@TRANCOUNT at 1 in a session with these settings and no
 // transaction. name may be "".
 //
-// Under IMPLICIT_TRANSACTIONS, BEGIN counts twice, so the client's one COMMIT would not commit. An
-// inner COMMIT only lowers the count.
+// Under IMPLICIT_TRANSACTIONS, BEGIN raises @@TRANCOUNT to 2, so the client's one COMMIT would not commit.
+// The text then adds an inner COMMIT, which only lowers the count.
 func BeginText(s *statement.Settings, name string) string {
 	text := "BEGIN TRANSACTION"
 	if name != "" {

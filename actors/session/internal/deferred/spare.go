@@ -6,7 +6,7 @@ import (
 )
 
 // lastDescriptor is the last descriptor that the node has given a client. Descriptors increase, so they also
-// order events. Servers use low numbers, and other nodes start at another random value.
+// order events. They start at a high random value, to avoid the low numbers of servers and the ranges of other nodes.
 var lastDescriptor = func() *atomic.Uint64 {
 	n := new(atomic.Uint64)
 	n.Store(1<<63 | rand.Uint64()>>2)

@@ -30,8 +30,8 @@ type Transaction struct {
 type options struct {
 	isolation byte // isolation level; 0 means the session's level
 	name      string
-	released  bool // see Transaction.Released
-	inspected bool // see Transaction.Inspected
+	released  bool // statements ran in the transaction before it was deferred again
+	inspected bool // a release has relied on an inspection; see Transaction.Inspected
 }
 
 func optionsOf(m *tds.TransMgr) options {
@@ -96,14 +96,14 @@ var errNotBegun = errors.New("session: failed to begin a transaction")
 // refuses, the error is a *tds.ServerError.
 func (t *Transaction) Begin(server query.Runner, s *statement.Settings, v tds.Version) error {
 	q := t.request(0, v)
-	if s.MayBe(statement.ImplicitTransactions, false) { // only a released transaction is deferred then
+	if s.MayBe(statement.ImplicitTransactions, false) { // with this option, only a released transaction is deferred
 		q = query.Batch(roundtrip.BeginImplicit, BeginText(s, t.options().name), v)
 	}
 	r, err := server.Run(q)
 	switch {
 	case err != nil:
 		return err
-	case r.Error != nil && q.Kind != roundtrip.BeginImplicit: // that batch may have stopped with a count of 2
+	case r.Error != nil && q.Kind != roundtrip.BeginImplicit: // after an error in that batch, @@TRANCOUNT may be 2
 		return r.Error
 	case r.Failed, !r.Transaction.Opened() && v.AtLeast(tds.V72):
 		return errNotBegun

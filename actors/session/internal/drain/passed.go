@@ -2,7 +2,7 @@ package drain
 
 import "sluice.internal/sluice.git/internal/pooling/passed"
 
-// Export adds what a later drain needs to know to a client's passed state.
+// Export copies into p the state that another process of the node needs to drain the client.
 func (s *State) Export(p *passed.Connection) {
 	p.LastStep = uint8(s.lastStep)
 	p.Stateful = s.stateful

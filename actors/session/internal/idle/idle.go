@@ -11,13 +11,16 @@ import (
 )
 
 const (
-	// MinIdle keeps the backend for a reader that sends its next statement at once. A release would cost
-	// it two round trips and another wait in the queue.
+	// MinIdle is how long a reader must be idle before a timer releases its transaction, unless ReadPauses
+	// shortens that time. A reader that sends its next statement at once thus keeps its backend, and avoids
+	// two round trips and another wait in the queue.
 	MinIdle = 20 * time.Millisecond
-	// MaxInterval bounds how late an idle transaction notices a move, a failover or the end of a lookup.
-	// It is also how long a reader that never pauses may keep others waiting.
+	// MaxInterval is the longest interval between reviews of an idle transaction that may yet be released. It
+	// bounds the delay in noticing a move, a failover or the end of a lookup. It is also how long a reader
+	// that never pauses may keep others waiting.
 	MaxInterval = time.Second
-	// LastValueHold is how long a reader keeps its backend, while others wait, for an UnreadLastValue.
+	// LastValueHold is how long a reader keeps its backend, while others wait, for an @@ERROR or @@ROWCOUNT
+	// that cannot be restored and that its application has never read (UnreadLastValue).
 	LastValueHold = 5 * time.Second
 )
 
@@ -33,7 +36,7 @@ const (
 	Inspect                     // ask the server whether the transaction has written or holds locks
 	GiveUpValue                 // discard Client.LastValue
 	EndTransaction              // roll back a transaction that has only read, and defer it again
-	DropTransaction             // defer such a transaction again, and close its failed backend
+	DropTransaction             // the backend of such a transaction has failed: close it, and defer the transaction again
 	ReadBack                    // read uncertain session state
 	RevisePins                  // apply what a lookup or a read-back has shown
 	SaveValues                  // save values such as @@IDENTITY
@@ -156,7 +159,8 @@ func untilNextReview(c *Client, idle time.Duration) time.Duration {
 	return min(idle, MaxInterval, cmp.Or(c.Due, MaxInterval))
 }
 
-// decideWithLastValue decides for a transaction that, as far as is known, keeps its backend only for a LastValue.
+// decideWithLastValue decides for a transaction whose only known obstacle is an @@ERROR or @@ROWCOUNT that
+// cannot be restored on another backend.
 func decideWithLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	d := Decision{Reason: InTransaction, Obstacle: readonly.UnrestorableValue}
 	othersWait := cause == Timer && demand == Urgent || cause == Observed
@@ -196,7 +200,7 @@ func decideInIdentityHold(c *Client, cause Cause) Decision {
 		return Decision{Step: SaveValues, Reason: AwaitsNextRead}
 	case cause == Upgrade && c.CanSave, cause == NeedsOther, c.Due == 0:
 		return release
-	case c.Done.Has(AskTransaction): // the wait before that query has served as the identity hold
+	case c.Done.Has(AskTransaction): // the delay before the @@TRANCOUNT query has served as the identity hold
 		return release
 	}
 	return Decision{Reason: AwaitsNextRead, After: c.Due}

@@ -29,8 +29,8 @@ type Cause uint8
 const (
 	Timer      Cause = iota // a request has ended, Decision.After has elapsed, or a lookup has progressed
 	Request                 // the next request has arrived
-	Dependent               // that request depends on whether a transaction is open
-	NeedsOther              // that request needs another backend
+	Dependent               // the next request depends on whether a transaction is open
+	NeedsOther              // the next request needs another backend
 	Pressure                // other clients wait, and the driver is known to reset its connections
 	Upgrade                 // the client is to pass to another process
 	Lost                    // the backend has failed
@@ -45,7 +45,7 @@ const (
 	Quiet    Demand = iota
 	Draining        // a drain waits for the end of the transaction
 	Scarce          // few connections are free, so an idle client should release its backend
-	Urgent          // even a client that sends requests without a pause should release it
+	Urgent          // even a client that sends requests without a pause should release its backend
 )
 
 // Delay is how long a client must be idle before the node asks for @@TRANCOUNT.
@@ -54,7 +54,8 @@ type Delay struct {
 	Quiet    time.Duration
 }
 
-// Inspection says whether the server may be asked about a transaction that analysis cannot release.
+// Inspection says whether the node may ask the server if a transaction has written or holds locks. It applies
+// when the analysis of the SQL cannot prove that the transaction has only read.
 type Inspection uint8
 
 // The states of an inspection. If the server finds the transaction empty, Client.Obstacle is None instead.
@@ -88,7 +89,7 @@ type Client struct {
 	Obstacle     readonly.Obstacle // includes stored code once CheckCode is done
 	Inspection   Inspection
 	LastValue    LastValue
-	AwaitsAccess bool // a permission to read stored code would remove the obstacle
+	AwaitsAccess bool // the obstacle is unreadable code, which a later GRANT may make readable
 	AwaitsLookup bool // a lookup is pending, although the server could confirm a release without it
 	SurvivesLoss bool // the client could continue if its backend failed; set once CheckCode is done
 	InDoubt      bool // the transaction may not be open

@@ -7,10 +7,12 @@ import (
 )
 
 const (
-	// minIdleAfterPauses replaces MinIdle for a reader that pauses after its reads. MinIdle is several times as
-	// long as a read, so a node with few connections would otherwise spend most of their time on idle readers.
+	// minIdleAfterPauses replaces MinIdle for a client that usually goes idle after a read in a transaction.
+	// A read takes a fraction of MinIdle, so in a small pool the connections would otherwise spend most of
+	// their time held by idle clients.
 	minIdleAfterPauses = time.Millisecond
-	// pauseThreshold is more than one, because every burst of reads ends with a pause.
+	// pauseThreshold is how many consecutive reads must each be followed by a pause before minIdleAfterPauses
+	// applies. One would not be enough, because every burst of reads ends with a pause.
 	pauseThreshold = 2
 )
 
@@ -20,7 +22,8 @@ type ReadPauses struct {
 	pauses    uint8 // consecutive reads that were followed by a pause, up to pauseThreshold
 }
 
-// BeginIdle records the first decision after a request that leaves the client with a backend.
+// BeginIdle records whether the client's transaction has only read so far. d is the first decision after a
+// request that leaves the client with a backend.
 func (r *ReadPauses) BeginIdle(d Decision) {
 	r.afterRead = d.Reason == InTransaction && (d.Obstacle == readonly.None || d.Obstacle == readonly.NotIdleLongEnough)
 }
@@ -37,7 +40,8 @@ func (r *ReadPauses) EndIdle(idle time.Duration) {
 	r.afterRead = false
 }
 
-// MinIdle returns how long the client's reads keep their backend in a scarce pool.
+// MinIdle returns how long the client must be idle after a read before its transaction is released, when few
+// connections are free.
 func (r ReadPauses) MinIdle() time.Duration {
 	if r.pauses == pauseThreshold {
 		return minIdleAfterPauses

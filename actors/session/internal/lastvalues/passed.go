@@ -39,7 +39,7 @@ func (c *Client) Import(p *passed.Values) error {
 	}
 	c.identity = new(identities)
 	for i, v := range p.Identities {
-		if strings.Trim(strings.TrimPrefix(v.Value, "-"), "0123456789") != "" { // it is restored as SQL text
+		if strings.Trim(strings.TrimPrefix(v.Value, "-"), "0123456789") != "" { // the value goes into SQL text
 			return passed.NotUnderstood("identity values")
 		}
 		c.identity[i] = identity{version: v.Version, value: v.Value, unsaved: v.Unsaved, partial: v.Partial}

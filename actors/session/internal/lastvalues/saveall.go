@@ -5,8 +5,8 @@ import "sluice.internal/sluice.git/actors/session/internal/query"
 // HasUnsavable reports whether the backend still has an @@ERROR or @@ROWCOUNT that cannot be restored elsewhere.
 func (c *Client) HasUnsavable(b *Backend) bool { return !c.SurvivesQuery() && c.isCurrent(b) }
 
-// GiveUp discards the value that HasUnsavable reports, so that a request which reads it is refused. It saves the
-// @@ROWCOUNT of a failed request.
+// GiveUp discards the value that HasUnsavable reports, so that a request which reads that value is refused.
+// If @@ROWCOUNT is unknown, as after a failed request, GiveUp first tries to save it.
 func (c *Client) GiveUp(b *Backend, server *query.Prober, transaction uint64) (err error) {
 	if c.last.rows == 0 {
 		c.last.rows, _, err = server.PeekRowCount(transaction)
@@ -15,9 +15,8 @@ func (c *Client) GiveUp(b *Backend, server *query.Prober, transaction uint64) (e
 	return err
 }
 
-// SaveAll saves every value that only the backend has, inside a transaction. It reports whether the
-// client could now continue on another backend without losing one. If not, the backend still has
-// the values.
+// SaveAll saves every value that only the backend has. It may be called inside a transaction. It reports whether the
+// client could now continue on another backend without losing a value. If not, the backend still has the values.
 func (c *Client) SaveAll(b *Backend, server *query.Prober, transaction uint64) (saved bool, err error) {
 	if c.HasUnsavable(b) {
 		return false, nil

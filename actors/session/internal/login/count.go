@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 )
 
-// Count is Admit for a client that another process of the node has admitted. The client counts against
-// the limits t, which may be nil, but is never refused.
+// Count is like Admit, for a client that another process of the node has already admitted. The client counts
+// against the limits t, which may be nil, but is never refused.
 func (a *Admission) Count(address string, t *client.Terms) Ticket {
 	if t == nil {
 		return nil

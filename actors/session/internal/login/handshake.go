@@ -45,7 +45,7 @@ type Offer struct {
 
 // Gate keeps the node from spending CPU time on a login while it has none to spare, or after the client has left.
 type Gate interface {
-	// Admit waits for the client's turn.
+	// Admit waits until the admission queue lets the client proceed.
 	Admit(k admission.Kind, socket net.Conn, deadline time.Time) error
 	// HungUp reports, without reading, whether the client has closed its connection.
 	HungUp(socket net.Conn) bool

@@ -85,12 +85,14 @@ type tlsHandshake struct {
 	security    resident.Security
 }
 
-// offerTLS waits until the node may invite the client to start a handshake.
+// offerTLS waits for admission before the node's first step toward TLS: the PRELOGIN response or, in TDS 8.0,
+// the handshake itself.
 func (h *tlsHandshake) offerTLS() error {
 	return h.offer.Gate.Admit(admission.Connection, h.socket, h.deadline)
 }
 
-// begin waits until the node may compute the handshake. It fails if the client has left by then.
+// begin waits for admission and for a handshake slot, after the ClientHello has arrived. It fails if the
+// client has left by then.
 func (h *tlsHandshake) begin() error {
 	if err := h.offer.Gate.Admit(admission.Login, h.socket, h.deadline); err != nil {
 		return err

@@ -11,6 +11,6 @@ type Assumer interface {
 	Runner
 	// Value returns the result of a query that selects one value.
 	Value(roundtrip.Kind) (string, error)
-	// ReadBack takes the place of Prober.ReadBack.
+	// ReadBack resolves uncertain session state as Prober.ReadBack would, but without a query.
 	ReadBack(*statement.State)
 }

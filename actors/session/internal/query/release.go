@@ -12,9 +12,9 @@ import (
 // releaseComment identifies the batch in the server's traces.
 const releaseComment = "/* sluice: release read-only transaction */ "
 
-// EndReadOnly rolls back a transaction that has only read, and reports whether the server did. The
-// server first checks that the transaction is not nested, and that the confirmation succeeds unless
-// it is ""; see readonly.Unconfirmed.
+// EndReadOnly rolls back a transaction that has only read, and reports whether the server did. The batch
+// rolls back only if the transaction is not nested. If confirmation is not "", the batch first runs that SQL,
+// which must leave the variable readonly.Unconfirmed at 0.
 func (p Prober) EndReadOnly(transaction uint64, confirmation string) (ended bool, err error) {
 	if assumer, ok := p.Server.(Assumer); ok {
 		answer, err := assumer.Value(roundtrip.EndReadOnly)
@@ -37,7 +37,7 @@ func (p Prober) EndReadOnly(transaction uint64, confirmation string) (ended bool
 	if err == nil && !r.Failed && (answer == "0" || answer == "1") {
 		return answer == "1", nil
 	}
-	// An error can end the transaction although the condition does not hold.
+	// The batch has failed, and its error may have ended the transaction even if the IF test was false.
 	open := !r.Transaction.Changed
 	if transaction == 0 {
 		state, err := p.InTransaction(false)
@@ -52,7 +52,8 @@ func (p Prober) EndReadOnly(transaction uint64, confirmation string) (ended bool
 // maxRestoredRowCount bounds the server's work for PeekRowCount.
 const maxRestoredRowCount = 100_000_000
 
-// peekRowCount has an inner scope, so that the row source is compiled only if it is needed.
+// peekRowCount returns @@ROWCOUNT, and restores a value above MaxRows by selecting that many rows. That
+// SELECT is in sp_executesql, so that it is compiled only if it is needed.
 var peekRowCount = fmt.Sprintf("DECLARE @rows int SELECT @rows = @@ROWCOUNT SELECT @rows "+
 	"IF @rows > %d AND @rows <= %d EXEC sp_executesql N'DECLARE @n int SELECT TOP (@rows) @n = 1 FROM %s', N'@rows int', @rows",
 	MaxRows, maxRestoredRowCount, rowSource(maxRestoredRowCount))

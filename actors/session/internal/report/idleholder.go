@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// minIdleHold is how long a client must have had its backend before idleHoldReason reports it. The time since its
-// last request does not matter: a program that calls twice a second can keep a backend all day.
+// minIdleHold is how long a client must have had its backend before idleHoldReason reports the client. The time since
+// its last request does not matter: a program that calls twice a second can keep a backend all day.
 const minIdleHold = time.Second
 
 // obstacle returns why an idle client's transaction cannot be released, or None.

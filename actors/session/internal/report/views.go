@@ -30,7 +30,7 @@ type Info struct {
 	Requests   uint64        `json:"requests"`
 	InTx       bool          `json:"in_transaction"` // a transaction is open, and a statement has run in it
 	EmptyTx    bool          `json:"empty_transaction,omitempty"`
-	TxWrote    bool          `json:"-"` // see Status.TransactionWrote
+	TxWrote    bool          `json:"-"` // the transaction may have written (transaction pooling only)
 	Age        time.Duration `json:"age_ns"`
 	// Wait is what the session waits for now, and for how long.
 	Wait Wait `json:"wait"`
@@ -90,7 +90,7 @@ type Standing struct {
 	// Waited and Held are how long the client has waited for backends and held them, including the
 	// current lease. They omit any time that Metrics.Tenants has already counted.
 	Waited, Held time.Duration
-	IdleHold     string // see Doing.IdleHold
+	IdleHold     string // why the client keeps a backend that it is not using; see Doing.IdleHold
 }
 
 // Doing describes why a client holds or waits for a backend.
@@ -110,8 +110,8 @@ type Doing struct {
 	// IdleHold names the reason why a client in transaction pooling has kept its backend for a second or
 	// more, and does not use it now. It is "" for all other clients.
 	IdleHold string
-	// Obstacle is why an idle client's transaction cannot be released. Blamed is the statement after
-	// which that was found, without literals, or "".
+	// Obstacle is why an idle client's transaction cannot be released. Blamed is the statement after which
+	// the obstacle was found, without literals, or "".
 	Obstacle readonly.Obstacle
 	Blamed   string
 }

@@ -47,8 +47,8 @@ type Summary struct {
 	RoleError int32            // the last error for which NotPrimary is true; 0 if there was none
 	Cancelled bool             // an attention was acknowledged
 	Reset     bool             // a reset was acknowledged
-	// Raised means that a RAISERROR message arrived, and no row count followed it. WITH SETERROR such
-	// a message sets @@ERROR, although its severity is too low for an error.
+	// Raised means that a RAISERROR message arrived, and no row count followed it. If raised WITH SETERROR,
+	// such a message sets @@ERROR, although its severity is too low for an error.
 	Raised bool
 	// UnknownSavepoint means that a ROLLBACK has failed, because it named no savepoint or transaction.
 	UnknownSavepoint bool

@@ -23,7 +23,7 @@ import (
 // setupAhead describes a setup batch whose response is unread.
 type setupAhead struct {
 	resets, begins bool
-	reportsBegin   bool // the batch reports its BEGIN itself; see reported.go
+	reportsBegin   bool // the batch confirms its BEGIN with a PRINT, for TDS 7.1; see reported.go
 	sent           deferred.Mark
 	trips          *roundtrip.Counters
 }

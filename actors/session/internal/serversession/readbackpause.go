@@ -12,7 +12,7 @@ const (
 // after each request. The cause may be temporary, so the pause ends. The zero value means that no
 // read-back has failed during the current pin.
 type ReadBackPause struct {
-	checksum uint32 // of the queries that failed; 0 once the pause is over
+	checksum uint32 // checksum of the queries that failed; 0 once the pause is over
 	length   time.Duration
 	end      time.Duration // the client connection's age at the end of the pause; 0 until it has started
 }
@@ -22,7 +22,7 @@ func (p *ReadBackPause) Failed(checksum uint32) {
 	*p = ReadBackPause{checksum: checksum, length: min(max(2*p.length, firstReadBackPause), maxReadBackPause)}
 }
 
-// Active reports whether any queries must wait.
+// Active reports whether a pause is in effect.
 func (p *ReadBackPause) Active() bool { return p.checksum != 0 }
 
 // Covers reports whether the queries with the given checksum must wait.

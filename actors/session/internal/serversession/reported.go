@@ -9,9 +9,9 @@ import (
 )
 
 // Servers announce no transactions in TDS 7.1, so a batch that begins a spare transaction (spare.go)
-// reports the outcome itself. The transaction is deferred.Unconfirmed as soon as any message that could
-// begin or end it is sent. Only a complete response without an error changes that. So whatever fails or
-// is canceled, the transaction is rolled back before the next request, and no client adopts it.
+// reports the outcome with a PRINT. The transaction is deferred.Unconfirmed as soon as any message that could
+// begin or end it is sent. Only a complete response without an error changes that. So whatever fails or is
+// canceled, the transaction is rolled back before the next request, and no client adopts it.
 
 // reportBegunSQL is the last statement of a batch that begins a spare transaction.
 // PRINT returns no rows, and leaves @@ROWCOUNT at 0 as BEGIN does.
@@ -22,13 +22,15 @@ const (
 
 var begunMessageUTF16 = tds.AppendUTF16(nil, begunMessage)
 
-// ReportsSpares reports whether setup batches may begin transactions that they report themselves.
+// ReportsSpares reports whether setup batches may begin spare transactions that the server does not announce,
+// and confirm them with reportBegunSQL.
 func (l *Login) ReportsSpares() bool {
 	return !l.Format.Version.AtLeast(tds.V72) && l.ReleasesTransactions()
 }
 
-// AcceptsSpares is false once a batch has succeeded without its report. That happens if the server's
-// "user options" turn IMPLICIT_TRANSACTIONS on, so that BEGIN counts twice.
+// AcceptsSpares reports whether a setup batch may begin a spare transaction in this session. It is false once
+// such a batch has succeeded without printing begunMessage. That happens if the server's "user options" turn
+// IMPLICIT_TRANSACTIONS on, so that BEGIN raises @@TRANCOUNT to 2.
 func (s *Session) AcceptsSpares() bool { return !s.missedBegunReport }
 
 func reportsSpare(kind roundtrip.Kind) bool {

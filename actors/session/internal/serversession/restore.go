@@ -68,8 +68,8 @@ func (s *Session) primaryCheck(from *statement.Settings) string {
 // begins a new transaction in advance. settings are those that sql leaves.
 func setupBatch(sql string, settings *statement.Settings, old deferred.Spare, begins bool, v tds.Version) query.Request {
 	kind, parts := roundtrip.SetupBatch, make([]string, 0, 4)
-	// SET PARSEONLY also disables the statements before it. Without announcements that would go unnoticed,
-	// so Link.Run sends the rollback separately.
+	// SET PARSEONLY also disables the statements before it. If the server does not announce transactions, a
+	// skipped rollback would go unnoticed. In that case Link.Run sends the rollback separately.
 	endsSpare := old.Descriptor != 0 || old.Exists() && (sql == "" || settings.Executes())
 	if endsSpare {
 		parts = append(parts, rollbackSQL)

@@ -63,7 +63,7 @@ type Session struct {
 	needsReset        bool               // the next message must carry the reset bit
 	needsCleaning     bool               // the bucket must run backend.Conn.Clean when it gets the connection
 	neutral           bool               // the connection logged in to a database other than its owner's
-	missedBegunReport bool               // see AcceptsSpares
+	missedBegunReport bool               // a setup batch did not confirm its BEGIN; see AcceptsSpares
 	pendingLevel      uint8              // an isolation level that is still to be set on the server; 0: none
 	spare             deferred.Spare     // a transaction begun in advance; see spare.go
 	ahead             setupAhead         // the setup sent in advance; valid while conn.Session.Unread is set

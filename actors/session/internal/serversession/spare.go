@@ -46,7 +46,7 @@ func (s *Session) TakeSpare() (spare deferred.Spare) {
 // marks when the request was sent.
 func (s *Session) noteSpare(result *query.Result, sent deferred.Mark) {
 	switch t := &result.Transaction; {
-	case s.spare.Report != deferred.NoSpare: // see noteBegunReport
+	case s.spare.Report != deferred.NoSpare: // noteBegunReport tracks an unannounced spare transaction
 	case t.Opened():
 		s.spare = deferred.Spare{Descriptor: t.Descriptor, Sent: sent}
 	case t.Changed, result.Reset:

@@ -8,7 +8,8 @@ import (
 // Transaction is what is known of the open transaction of a session's owner.
 type Transaction struct {
 	Reads storedcode.Reads
-	// Question is the inspection of the transaction since its last request; nil if there is none.
+	// Question asks the server whether the transaction has written or holds locks (package inspect). It is
+	// nil if no such inspection has started since the last request.
 	Question *inspect.Question
 	// BeganPinned means that the session may have had a #table when the transaction began.
 	BeganPinned bool

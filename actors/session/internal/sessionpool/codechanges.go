@@ -60,7 +60,8 @@ func (w *changeWatch) scanRequest(c *client.Conn, packets []byte) {
 	}
 }
 
-// changesOf returns the changes of a request in which the scanner has found DDL. v may be empty.
+// changesOf returns the changes of a request in which the scanner has found DDL. v is the zero Verdict if the
+// request was not analyzed.
 func changesOf(v *statement.Verdict, current string, wholeDatabases bool) (all storedcode.ChangeSet) {
 	names := v.ChangedDatabases()
 	if len(names) > 0 && !wholeDatabases && v.Harmless() && v.Effects&statement.Unseen == 0 { // the analysis covers every statement that runs

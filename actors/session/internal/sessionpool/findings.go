@@ -19,7 +19,7 @@ type findings struct {
 	record *readiness.Client
 	timer  *time.Timer // calls observer.review
 
-	need           readiness.Need // as of the last request that the shadow has concluded
+	need           readiness.Need // the client's need for a connection after the shadow's last request
 	causes         []readiness.Cause
 	countedReasons statement.ReasonSet // the reasons of the current pins, which Observing.Pins has counted
 	callsCounted   bool                // Observing.Calls has counted this client

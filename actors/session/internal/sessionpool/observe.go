@@ -23,7 +23,8 @@ type Observing struct {
 	Unpooled func(app, reason string) client.Counter // counts clients that would not be pooled at all
 	Calls    func(app string) client.Counter         // counts clients that have called stored procedures
 	Silenced statement.ReasonSet                     // the reasons that are not counted
-	// Raised and Transactions are as in the settings of transaction pooling.
+	// Raised lists the additional reasons that would pin. Transactions selects how to treat a server that
+	// might not announce transactions. Both are as in txpool.Settings.
 	Raised       statement.ReasonSet
 	Transactions txpool.Announcing
 
@@ -49,7 +50,8 @@ type Observing struct {
 }
 
 // shadowSettings returns the settings with which transaction pooling would serve the observed clients.
-// They have their own statement store, so that they take no room from pooled clients.
+// The settings have a separate store of prepared statements, so that observed clients do not use up that of
+// pooled clients.
 func (o *Observing) shadowSettings() *txpool.Settings {
 	o.once.Do(func() {
 		o.settings = &txpool.Settings{

@@ -17,8 +17,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxBacklog limits the bytes that one client's shadow may lag behind. Each packet counts as
-// packetOverhead more bytes than it has.
+// maxBacklog limits the bytes that one client's shadow may lag behind. Each packet counts as its length plus
+// packetOverhead.
 const (
 	maxBacklog     = 256 << 10
 	packetOverhead = 128
@@ -167,7 +167,7 @@ func (w *observer) recordAttention() {
 	})
 }
 
-// recordResponse records the packet of a response with which packets begins.
+// recordResponse records one packet of a response: the first in packets, whose header is h.
 func (w *observer) recordResponse(h tds.Header, packets []byte) {
 	w.update(func() {
 		if x := w.firstRunning(); x != nil {
@@ -229,7 +229,7 @@ func (w *observer) advance() {
 	}
 }
 
-// feed passes the packets of x to the shadow, and reports whether they were the last.
+// feed passes the packets of x to the shadow, and reports whether the shadow has the whole exchange.
 func (w *observer) feed(x *exchange) bool {
 	for len(x.request) > 0 {
 		switch lookup := w.shadow.Request(x.request[0].header, x.request[0].bytes); {

@@ -15,10 +15,11 @@ const maxWatchedBytes = 128 << 10
 
 var watchBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// spidWatch notices that a request stores its @@SPID. Other clients may then wait for that session to end,
-// so the backend must be closed with the client. Only requests that contain @@SPID are analyzed.
+// spidWatch detects a request that stores its @@SPID, for example in a lock table. Other clients may then
+// wait for that server session to end, so the backend must be closed when the client disconnects. Only
+// requests that contain @@SPID are analyzed.
 type spidWatch struct {
-	payload *[]byte // the start of a request of several packets
+	payload *[]byte // the payload so far, if the request has several packets
 }
 
 // scanPackets takes whole packets of the request, which words has already scanned. It may set foundStoredSPID.

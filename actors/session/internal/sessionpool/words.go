@@ -27,7 +27,7 @@ const (
 	foundState
 	// foundSPID means that the current request contains @@SPID.
 	foundSPID
-	// foundStoredSPID means that the client has stored its @@SPID; see spidWatch.
+	// foundStoredSPID means that the client has stored its @@SPID, so its backend must not be reused; see spidWatch.
 	foundStoredSPID
 )
 

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// checkReportedSpares tests the transactions that begin starts in TDS 7.1: one that a client adopts and
-// commits, and one that the node rolls back.
+// checkReportedSpares tests the spare transactions that the begin function starts in TDS 7.1: one that a
+// client adopts and commits, and one that the node rolls back.
 func (t *trial) checkReportedSpares(begin func()) {
 	t.skipUnless(t.login.ReportsSpares(), "its transactions differ from those of SQL Server")
 	t.eachImplicitMode(func(*statement.Settings) {
@@ -31,7 +31,7 @@ func (t *trial) reportedBeginInSetup() {
 }
 
 func (t *trial) reportedBeginAhead() {
-	t.claim(t.conn.Key.Database) // a client that resumes its session is expected to do so again
+	t.claim(t.conn.Key.Database) // SendAhead sends a BEGIN only for a client that has resumed its session
 	t.checkReportedSpares(t.sendBeginAhead)
 }
 

@@ -70,7 +70,7 @@ func (t *trial) checkBeginInSetup() {
 
 func (t *trial) beginAhead() {
 	t.skipUnlessSpares()
-	t.claim(t.conn.Key.Database) // a client that resumes its session is expected to do so again
+	t.claim(t.conn.Key.Database) // SendAhead sends a BEGIN only for a client that has resumed its session
 	t.commitAndRollBack(func() *deferred.Transaction {
 		tran := t.deferBegin(tds.TransMgr{})
 		t.sendBeginAhead()

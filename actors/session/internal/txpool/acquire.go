@@ -183,7 +183,7 @@ func (c *Client) awaitGrant(r *request, a *acquisition) bool {
 }
 
 // awaitSignal waits for a.signal. No goroutine reads a client that has sent only a part of its request,
-// so it is polled for a disconnect: the request must not run minutes after the client has given up.
+// so awaitSignal polls that client for a disconnect: the request must not run minutes after the client has given up.
 func (c *Client) awaitSignal(r *request, a *acquisition) {
 	if r == nil || r.msg.complete {
 		<-a.signal
@@ -237,7 +237,7 @@ type acquisition struct {
 	grant        bucket.Grant
 	mustWithdraw atomic.Bool                     // the request must be withdrawn from the queue
 	needsWatch   atomic.Bool                     // the wait is so long that the client must be watched for an attention or disconnect
-	held         atomic.Pointer[coderisk.Reason] // not nil if reading stored code can end the wait
+	held         atomic.Pointer[coderisk.Reason] // set if the bucket delays the request until stored code is read
 	signal                                       // signals a change of replied, mustWithdraw, needsWatch or held
 
 	waits atomic.Uint64 // number of completed waits

@@ -15,8 +15,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// minAdmissionWait is how long a request may wait for CPU time even if queue_timeout is shorter. That
-// setting concerns a busy server, so a short one must not fail a burst that only the node delays.
+// minAdmissionWait is how long a request may wait for CPU time even if queue_timeout is shorter. That setting
+// limits waits for a busy server. A short value must not fail a burst of requests that only the node delays.
 const minAdmissionWait = 10 * time.Second
 
 // errMemoryFull refuses a request that would have to wait while the node is near its memory limit.
@@ -26,10 +26,10 @@ var errMemoryFull = wait.Memory.Explain().Refusal(0)
 // statement of a transaction then follows its BEGIN without a second wait.
 const admissionGracePeriod = 2 * time.Second
 
-// awaitAdmission waits unless the node keeps up with its load. A request that is not admitted gets its error only
-// when it needs a backend. The result is admission.ErrWithdrawn after an attention, or a read error.
+// awaitAdmission waits in the admission queue if the node is short of CPU time. A request that is not admitted gets
+// its error only when it needs a backend. The result is admission.ErrWithdrawn after an attention, or a read error.
 //
-// It precedes the analysis, so that a request which is never served costs little.
+// The wait precedes the analysis, so that a request which is never served costs little.
 func (r *request) awaitAdmission() error {
 	c := r.client
 	queue := c.conn.Host().Admission
@@ -69,7 +69,7 @@ func (r *request) waitForCPU(deadline time.Time) error {
 	key := &c.login.Key
 	waiter := &admission.Waiter{Kind: admission.Request, Source: patience.Source{User: key.User, Database: key.Database}, Since: r.msg.start, Deadline: deadline}
 	c.control.admissionWait.Store(waiter)
-	if !r.msg.complete { // an attention would be behind the rest of the request
+	if !r.msg.complete { // do not read: an attention could arrive only after the rest of the request
 		return host.Admission.Wait(waiter, nil)
 	}
 	return host.AdmitRequest(conn, waiter)
@@ -115,8 +115,8 @@ func (c *Client) memoryOwner() admission.Owner {
 	return admission.Owner{Bucket: c.conn.Bucket().ID, Tenant: tenant}
 }
 
-// endsEmptyTransaction reports whether the request ends a transaction in which nothing has run. It needs no
-// server, and drivers send it to clean up after a request that has timed out.
+// endsEmptyTransaction reports whether the request ends a transaction in which nothing has run. Such a
+// request needs no server, and drivers send it to clean up after a request that has timed out.
 func (r *request) endsEmptyTransaction() bool {
 	c := r.client
 	if !c.machine.Deferred() {

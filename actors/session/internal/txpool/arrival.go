@@ -7,11 +7,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// This file finds out what a new request needs from the backend that its client has kept. Each need is
-// a cause for a review.
+// This file finds out what a new request needs from the backend that its client has kept. Each need is an
+// idle.Cause that starts a review of whether the client keeps that backend (review.go).
 
 // dependsOnTransaction reports whether to query @@TRANCOUNT before the request is analyzed. If not, the
-// request runs on the client's backend, as a part of the transaction would.
+// request runs on the client's backend, as if the transaction were still open.
 func (r *request) dependsOnTransaction() bool {
 	c := r.client
 	switch {
@@ -61,10 +61,12 @@ func (r *request) needsOtherBackend() bool {
 		if c.state.SessionObstacle() != readonly.None {
 			return false
 		}
-		// The host that an audit trigger stores must not depend on whether the transaction was released.
+		// Change backends if this one has another client's login values. Otherwise the HOST_NAME() that an
+		// audit trigger stores would depend on whether the transaction was released.
 		v := r.verdictSoFar()
 		needs := c.state.Lacks(v.LoginValues()|v.SessionColumns()) != 0 || r.wouldStarveLookup()
-		// With another pin, a release could read settings back, and so invalidate the analysis.
+		// If the client has a pin besides its transaction, a release could read its settings back from the
+		// server, and so invalidate the request's analysis.
 		return needs && !c.state.PinnedBeyondTransaction() && !r.msg.reset && r.msg.headers.Transaction == c.machine.Transaction()
 	default:
 		return false

@@ -31,8 +31,8 @@ func (s *backlogSender) Demand() backlog.Demand {
 }
 
 // idleUntilClientReads waits until the client has accepted the response of a request that ended at the given
-// time, and returns when that was. It releases Client.owner meanwhile, so that reviews can release the
-// backend, and an attention is acknowledged after the response.
+// time, and returns the time at which the wait ended. It releases Client.owner meanwhile, so that reviews can
+// release the backend, and an attention is acknowledged after the response.
 func (c *Client) idleUntilClientReads(ended time.Time) time.Time {
 	c.beginIdle(ended)
 	var err error
@@ -47,7 +47,7 @@ func (c *Client) idleUntilClientReads(ended time.Time) time.Time {
 }
 
 func (c *Client) awaitBacklogUnowned() error {
-	defer c.owner.acquire() // also if a submitted task panics, because the caller releases again
+	defer c.owner.acquire() // reacquire even if a submitted task panics, because the caller will release
 	c.owner.release()
 	return c.conn.Wire.AwaitBacklog()
 }

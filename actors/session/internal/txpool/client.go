@@ -51,7 +51,7 @@ type Client struct {
 	sharesFrom             uint32
 	listedAsReclaimable    bool // the client is listed in Settings.Idle
 	admissionUnused        bool // the last request passed admission, but needed no backend
-	inheritsExtension      bool // see request.nextInheritsExtension
+	inheritsExtension      bool // the request continues the previous request's extended wait
 	nextStartsIdentityHold bool // the next response starts an identity hold, so that Export can save all values
 }
 

@@ -143,9 +143,9 @@ func (r *request) awaitLookup(deadline time.Time) error {
 // lookupRetryInterval is how often a waiting request asks for its code again, because lookups pause after a failure.
 const lookupRetryInterval = 250 * time.Millisecond
 
-// awaitCodeWith calls block, which waits for a lookup, as request.await does. For a request without a backend,
-// the queue metrics and the console show that wait. It is outside the bucket's queue, because a connection
-// would not help.
+// awaitCodeWith calls block, which waits for a lookup. As in request.await, an attention or a disconnect
+// interrupts the wait. If the request has no backend, the queue metrics and the console show the wait. The
+// request is not in the bucket's queue, because getting a connection would not end the wait.
 func (r *request) awaitCodeWith(block func(stop <-chan struct{})) error {
 	r.run.lookedUp = true
 	r.trace.wait = cmp.Or(r.trace.wait, wait.Lookup.Text())

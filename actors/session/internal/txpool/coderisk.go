@@ -62,8 +62,8 @@ func (w preparation) enforceCodeRisk() error {
 	return nil
 }
 
-// wouldStarveLookup reports whether the analyzed request would make its transaction, which has only read,
-// wait for a lookup that no connection is left for.
+// wouldStarveLookup reports whether running the request on this backend could leave no connection for a lookup. The
+// client's transaction, which has only read so far, would then keep the backend until that lookup has run.
 func (r *request) wouldStarveLookup() bool {
 	c := r.client
 	if !r.mayAwaitCode() || c.settings.Silenced.Has(statement.UnseenCode) || !c.code.NeedsOtherConnection(r.verdictSoFar()) {
@@ -93,8 +93,8 @@ func (c *Client) askAllHeld(question bucket.AllHeld, deadline time.Time) bool {
 	}
 }
 
-// stopAwaitingCodeIfNeeded ends the wait for code that has never been readable, if other clients, a pause or a
-// drain wait for the backend.
+// stopAwaitingCodeIfNeeded stops waiting for stored code that has never been readable, and treats that code
+// as unreadable. It does so only if other clients, a pause or a drain wait for the backend.
 func (c *Client) stopAwaitingCodeIfNeeded() {
 	if c.lease.Contended(c.conn.Now()) || c.conn.Pass.Check() != nil || c.conn.Draining() {
 		c.code.Concede()
@@ -104,7 +104,7 @@ func (c *Client) stopAwaitingCodeIfNeeded() {
 // codeReader reads the stored code that a queued request must know before the bucket grants it a backend.
 type codeReader struct {
 	r         *request
-	queued    coderisk.Use    // the risk that the queued request has stated
+	queued    coderisk.Use    // the risk that the request declared when it joined the queue
 	started   bool            // wait has been called; the first call only checks the risk
 	preloaded <-chan struct{} // closed when the preload in progress ends
 	preloadAt time.Time       // when the next preload may start

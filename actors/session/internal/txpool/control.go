@@ -32,7 +32,8 @@ type control struct {
 	graceGiven       bool // the node's query has had its grace period, and may now be cancelled
 
 	// queued means that the client waited in the queue for its lease, and the current request has no response
-	// yet. A later cancel says nothing about the wait: drivers also cancel to skip the rest of a result.
+	// yet. A cancel after the response has begun does not show that the wait was too long: drivers also
+	// cancel to skip the rest of a result.
 	queued bool
 
 	stopped bool // the session's actor has stopped

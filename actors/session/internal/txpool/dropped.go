@@ -14,7 +14,7 @@ import (
 // transaction of a canceled request, and the client may begin again without a ROLLBACK. That BEGIN
 // must not nest, so the node rolls back too.
 
-// cancelUnsent applies the cancel of a request that was not sent to a server, and returns the response.
+// cancelUnsent handles a request that was canceled before it was sent to a server, and returns the response.
 func (r *request) cancelUnsent() []byte {
 	c := r.client
 	tokens := c.resets.appendRollback(nil)

@@ -12,7 +12,7 @@ import (
 // A request that must not fail keeps waiting beyond queue_timeout. That is an "extended wait".
 
 // extension returns the state of the request's extended wait, updated with its latest analysis. Each
-// stage of the wait (admission, pause, lookup, queue) takes its deadline from it.
+// stage of the wait (admission, pause, lookup, queue) takes its deadline from this state.
 func (r *request) extension() *wait.Extension {
 	c, e := r.client, &r.run.extension
 	if e.Since.IsZero() {
@@ -25,7 +25,7 @@ func (r *request) extension() *wait.Extension {
 
 // nextInheritsExtension reports whether the client's next request continues this one's extended wait. Some
 // drivers send one statement as two requests: if the prepare has waited through an outage, the execution
-// must not time out in the queue that the outage has left.
+// must not time out in the queue that has built up during the outage.
 func (r *request) nextInheritsExtension() bool {
 	call := r.rpc.First.Proc
 	return r.run.extension.Active() && r.analysis.needsHandlePlan && (call == tds.ProcPrepare || call == tds.ProcCursorPrepare)
@@ -34,9 +34,9 @@ func (r *request) nextInheritsExtension() bool {
 // mayKeepWaiting reports whether the request has time left in an extended wait.
 func (r *request) mayKeepWaiting() bool { return time.Now().Before(r.extension().Deadline(0)) }
 
-// keepsWaitingAfter reports whether the request keeps waiting although a stage has refused it with err. That
-// stage did not know of the extension: admission precedes the analysis, a full mailbox never delivers
-// the request, and a reload may have set ignores_errors.
+// keepsWaitingAfter reports whether the request keeps waiting although a stage has refused it with err. A stage can
+// refuse a request without knowing that its wait is extended: admission runs before the analysis, a bucket with a
+// full mailbox never sees the request, and a reload may have set ignores_errors during the wait.
 func (r *request) keepsWaitingAfter(err error) bool {
 	c := r.client
 	o := unserved.ObstacleOf(err, r.run.expiredInOutage)

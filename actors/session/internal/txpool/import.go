@@ -17,9 +17,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Import returns the service of a client that another process has exported. It replaces New and Start.
-// The bucket stores the given backend login, without asking the server. Unless the service is passed
-// to a session, call Discard.
+// Import returns the service of a client that another process has exported. Call it instead of New and Start.
+// The bucket stores the given backend login, without asking the server. Unless the service is passed to a
+// session, call Discard.
 func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Login7, p *passed.Client) (*Client, error) {
 	t, pending := &p.Transaction, tds.Status(p.Resets.Pending)
 	if pending&^(tds.StatusReset|tds.StatusResetSkipTran) != 0 || t.Released && !t.Deferred || t.Inspected && !t.Released || t.Isolation > statement.Snapshot {

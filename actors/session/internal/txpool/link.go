@@ -118,8 +118,8 @@ type idleLink struct {
 	client         *Client
 	timeout        time.Duration
 	inCatalogQuery bool // the link runs a catalog query
-	// untimed means that the query waits through a stall of the server, as the client's own would.
-	// timeout is then only the interval at which the link checks whether to give up.
+	// untimed means that the query has no timeout: it waits for a stalled server, as the client's own query
+	// would. timeout is then only the interval at which the link checks whether to give up.
 	untimed bool
 	walker  tds.Walker
 	prober  query.Prober

@@ -17,7 +17,7 @@ const (
 	smallPayload = 2 << 10
 )
 
-// largeBuffer has room for a header, followed by a payload above smallPayload.
+// largeBuffer has room for a header, followed by a payload that is larger than smallPayload.
 type largeBuffer struct{ bytes []byte }
 
 // largeBuffers has a pool for each power of two from 4 KiB to maxBuffered. A buffer is at most twice as
@@ -135,7 +135,7 @@ func (m *message) add(h tds.Header, packet []byte) bool {
 	old := m.large
 	m.setPayload(m.n, packet[tds.HeaderSize:h.Length])
 	if m.large != old {
-		old.free() // nothing has been analyzed yet
+		old.free() // safe, because no analysis refers to the old buffer yet
 	}
 	m.packets++
 	m.recordEnd(h)

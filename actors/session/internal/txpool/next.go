@@ -27,7 +27,7 @@ func (r *request) splitOffBegin(m *statement.TransactionText) {
 	r.next.wanted, r.next.tran = true, deferred.Requested(&m.TransMgr)
 	if r.msg.typ == tds.PacketSQLBatch {
 		r.msg.replaceText(r.msg.payload()[r.msg.headers.Size : r.msg.headers.Size+m.First])
-		r.analyzeAgain(false) // otherwise the verdict would prove that a transaction stays open
+		r.analyzeAgain(false) // the old verdict includes the BEGIN, and so implies that a transaction stays open
 		return
 	}
 	flags := r.msg.headers.Size + 2 // the flags follow the request type and the transaction name

@@ -15,7 +15,8 @@ type ownerQueue struct {
 	freed chan struct{}
 }
 
-// noWaiters is never modified. It saves each client a flag, and the padding after it.
+// noWaiters is a sentinel for "owned, and nothing is waiting", and is never modified. A separate flag would
+// enlarge every Client.
 var noWaiters ownerQueue
 
 // acquire waits until the caller is the owner.

@@ -16,7 +16,7 @@ type raisedReasons struct {
 	offered atomic.Uint32
 }
 
-// Raised returns the reasons that pin the client where they do not by default. Any goroutine may call it.
+// Raised returns the reasons that pin the client only because the configuration says so. Any goroutine may call it.
 func (c *Client) Raised() statement.ReasonSet { return statement.ReasonSet(c.raised.adopted.Load()) }
 
 // Offer replaces the reasons that the client adopts with its next request. Any goroutine may call it.

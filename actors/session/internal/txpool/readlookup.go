@@ -12,8 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Clients keep their backends until their stored code is known. If they fill the pool, no lookup gets a
-// connection, so they run its queries in their own sessions. A storedcode.Loan is one such query.
+// Clients keep their backends until their stored code is known. If such clients fill the pool, no lookup gets
+// a connection. The node then runs the lookup's catalog queries in those clients' sessions. A storedcode.Loan
+// is one such query.
 
 var (
 	errLookupEndedTransaction = errors.New("session: a failed catalog query has ended the client's transaction")
@@ -65,8 +66,8 @@ func (c *Client) runLookup(next *request, open bool) error {
 	return err
 }
 
-// mayRunLookup is the safety condition of runLookup: the session is fit for the query, and the client loses no
-// value that it can still read.
+// mayRunLookup reports whether runLookup is safe: the session must be fit for a catalog query, and the client
+// must lose no value, such as @@ERROR, that it can still read.
 func (c *Client) mayRunLookup(next *request, open bool) bool {
 	if next == nil {
 		return c.state.MayRunLookup(open, c.conn.Age()) && (!open || c.resets.pending == 0)
@@ -88,7 +89,7 @@ func lookupError(err error, whole bool) error {
 }
 
 // followCode requests the lookups for which the client keeps its backend, and reports whether one is in
-// progress. wake is called when it ends or needs the backend.
+// progress. wake is called when that lookup ends, or needs to run a query on the client's backend.
 func (c *Client) followCode(wake func()) (reading bool) {
 	if calls := c.state.Calls(); len(calls) > 0 {
 		return c.code.Follow(calls, wake)
@@ -96,7 +97,8 @@ func (c *Client) followCode(wake func()) (reading bool) {
 	return c.code.FollowReads(c.state.Reads(), wake)
 }
 
-// runLookupsWhile waits for the client's lookups between two requests, until the deadline at most.
+// runLookupsWhile waits for the client's lookups between two requests, and runs any of their queries that
+// need its backend. It returns when waits returns false, or at the deadline.
 func (c *Client) runLookupsWhile(open bool, deadline time.Time, waits func(wake func()) bool) error {
 	woken := newSignal()
 	for waits(woken.notify) && time.Now().Before(deadline) {
@@ -108,8 +110,8 @@ func (c *Client) runLookupsWhile(open bool, deadline time.Time, waits func(wake 
 	return nil
 }
 
-// runIdleLookup performs the step idle.RunLookup. A request that needs another backend has no later review, so
-// it waits for the whole lookup.
+// runIdleLookup runs a catalog query in the client's session (the step idle.RunLookup). If the client's next
+// request needs another backend, no later review follows, so runIdleLookup waits for the whole lookup.
 func (c *Client) runIdleLookup(cause idle.Cause) error {
 	if cause != idle.NeedsOther {
 		c.followCode(c.waker())

@@ -14,13 +14,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Every request that gets an error instead of running passes through this file, which applies
-// unserved.Decide. extension.go applies it to waits.
+// Every request that gets an error instead of running passes through this file, which asks unserved.Decide whether
+// the client stays connected. extension.go uses the same rule to decide whether a request keeps waiting.
 
 // unservedRequest describes a request with verdict v for package unserved.
 func (r *request) unservedRequest(v *statement.Verdict) unserved.Request {
 	c, a := r.client, &r.analysis
-	// A transaction-manager request has no analysis either.
+	// A transaction-manager request has no verdict, so its effects also count as unknown.
 	unknown := !r.msg.complete || !a.hasVerdict && !a.streamed || a.pin != "" || v.Effects&statement.Cut != 0
 	return unserved.Request{
 		Transaction:    r.transactionKind(v),
@@ -81,7 +81,7 @@ func (c *Client) refuse(r *request, err error) bool {
 	return true
 }
 
-// refuse is Client.refuse for the prepare step.
+// refuse is like Client.refuse, for a request in the prepare step. It returns the state machine's next action.
 func (w preparation) refuse(err error) txstate.Decision {
 	r := w.r
 	r.err = r.withTotalWait(err)
@@ -92,8 +92,8 @@ func (w preparation) refuse(err error) txstate.Decision {
 	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 }
 
-// refuseRest is Client.refuse for a long request with verdict v that is partly sent. The relay
-// step sends the error.
+// refuseRest is like Client.refuse, for a long request with verdict v that is partly sent. The relay step
+// sends the error.
 func (r *request) refuseRest(err error, v *statement.Verdict) {
 	r.err = err
 	r.run.fatal = unserved.Decide(unserved.ObstacleOf(err, false), r.unservedRequest(v)) != unserved.Fail
@@ -116,13 +116,15 @@ func (r *request) errorResponse(err error) (tokens []byte) {
 	return client.FailedDone(r.msg.typ).Append(tokens, conn.Version())
 }
 
-// closeWithError answers a request with an error, and ends the session. how applies to any backend.
+// closeWithError answers a request with an error, and ends the session. how is the state in which to release
+// the client's backend, if it has one.
 func (c *Client) closeWithError(r *request, how bucket.GiveBack, err error) {
 	c.skipRest(r)
 	tokens, _ := c.conn.Wire.ReportError(err)
 	own, isOwn := errors.AsType[*refusal.Error](err)
 	if c.recovery != nil && (isOwn && own.Fatal || unserved.Scope(r.unservedRequest(r.verdictSoFar())) == wait.Always) {
-		// A driver that resumed the session on a new connection would skip the request after all.
+		// Mark the session as unrecoverable. Otherwise the driver would resume it on a new connection, and
+		// the client would continue without this request.
 		tokens = append(c.recovery.AppendUpdate(nil, true, c.state.Settings(), &c.login.Base), tokens...)
 	}
 	c.checkWriteError(c.conn.Wire.ReplyFatal(tokens, client.FailedDone(r.msg.typ).Kind))

@@ -40,13 +40,14 @@ func (c *Client) review(cause idle.Cause) (d idle.Decision, alive bool) {
 	return idle.Decision{}, true
 }
 
-// survivesReview is review for a caller that serves a request. It returns false if the session has ended.
+// survivesReview runs a review during a request, without scheduling another. It returns false if the session
+// has ended.
 func (c *Client) survivesReview(cause idle.Cause) bool {
 	_, alive := c.review(cause)
 	return alive
 }
 
-// next collects the input of the decision, and returns it.
+// next collects the client's state, and returns the decision of idle.Next.
 func (v *review) next() idle.Decision {
 	c := v.c
 	age, since := c.conn.Age(), c.state.IdleSince()
@@ -63,7 +64,8 @@ func (v *review) next() idle.Decision {
 	if c.resets.pending != 0 {
 		state.Obstacle = cmp.Or(state.Obstacle, readonly.Pinned)
 	}
-	// A timeout must not disconnect a client whose transaction has ended.
+	// Query @@TRANCOUNT well before a transaction timeout, so that the timeout does not disconnect a client
+	// whose transaction has already ended.
 	state.AskAfter.Quiet = min(state.AskAfter.Quiet, c.conn.IdleTimeAllowed(since)/2)
 	return idle.Next(&state, v.cause, c.demand(v.cause), age-since)
 }

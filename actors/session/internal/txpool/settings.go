@@ -32,7 +32,8 @@ type Settings struct {
 	// QueueTimeout is how long a request waits for the definitions of stored code that must be
 	// analyzed before it runs.
 	QueueTimeout time.Duration
-	// ExtensionLimit is how long a request waits that must not be skipped; 0 means five minutes.
+	// ExtensionLimit is the longest wait of a request that may wait beyond queue_timeout (see extension.go);
+	// 0 means five minutes.
 	ExtensionLimit time.Duration
 	// IdentityHold is how long a client keeps its backend after an INSERT, in case its next request
 	// reads the identity value (pool.identity_hold). With 0 the backend is not kept, and identity

@@ -78,7 +78,7 @@ func (s *Shadow) session() *serversession.Session {
 	return serversession.Of(s.lease.Conn, s.client.settings.Statements)
 }
 
-// attach takes the place of request.acquire.
+// attach gives the client the simulated backend, in place of request.acquire.
 func (s *Shadow) attach(want *statement.Settings) {
 	c := s.client
 	c.stepKind(txstate.EvGranted)
@@ -86,7 +86,7 @@ func (s *Shadow) attach(want *statement.Settings) {
 	c.state.Attach(c.session(), uint64(c.conn.Owner().ID()), 0, want)
 }
 
-// detach takes the place of Client.detach.
+// detach takes the simulated backend from the client, in place of Client.detach.
 func (s *Shadow) detach() {
 	c := s.client
 	c.code.Unfollow()
@@ -104,7 +104,8 @@ type IdleState struct {
 	// statement responsible, if it is known.
 	Obstacle readonly.Obstacle
 	Cause    string
-	// Episode is a number that changes with the transaction or the Cause; see readiness.Cause.
+	// Episode changes with the transaction or the Cause, so that repeated reports of one obstacle count once;
+	// see readiness.Cause.
 	Episode uint32
 	// Unsure means that the result depends on stored code that could not be read.
 	Unsure bool
@@ -141,7 +142,8 @@ func (s *Shadow) Review() IdleState {
 	return h
 }
 
-// longIdle is the time after which a client counts as idle in its transaction, not as between two statements.
+// longIdle is the idle time after which a client is reported as idle in its transaction. A shorter time
+// counts as a gap between two statements.
 const longIdle = 200 * time.Millisecond
 
 // Close frees the client's statements.

@@ -83,7 +83,7 @@ func (k *shadowCode) Summary(call storedcode.Call) (m *statement.Module, hidden 
 
 // CheckReads implements clientstate.Code.
 func (k *shadowCode) CheckReads(r *storedcode.Reads) (o readonly.Obstacle, confirm string) {
-	if !k.hasLogin || k.mayRead() { // with a login, the check may start a lookup
+	if !k.hasLogin || k.mayRead() { // with a login, the check may start a lookup, which needs a spare connection
 		o, confirm = k.Client.CheckReads(r)
 		unread := o == readonly.CodeNotYetRead && k.assumesUnreadHarmless || o == readonly.UnreadableCode && !k.hasLogin && k.calledUnread
 		if !unread {

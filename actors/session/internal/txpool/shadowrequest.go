@@ -63,7 +63,7 @@ func (s *Shadow) Request(h tds.Header, packet []byte) *storedcode.Lookup {
 // Answered reports whether the node itself would answer the current request.
 func (s *Shadow) Answered() bool { return s.current.stage == shadowAnsweredLocally }
 
-// analyze takes the place of Client.serve.
+// analyze analyzes the buffered request, in place of Client.serve, and returns its next stage.
 func (s *Shadow) analyze() shadowStage {
 	c, r := s.client, s.current.request
 	if r.msg.reset {
@@ -113,8 +113,8 @@ func (r *request) digest() string {
 	return ""
 }
 
-// start takes the place of the acquire and prepare steps. The observed session already has the
-// client's settings, statements and values.
+// start simulates the acquire and prepare steps, and returns the request's next stage. The observed session
+// already has the client's settings, statements and values.
 func (s *Shadow) start() shadowStage {
 	c, r := s.client, s.current.request
 	if r.msg.ignored && r.msg.typ != tds.PacketBulkLoad {
@@ -152,7 +152,7 @@ func (s *Shadow) start() shadowStage {
 	return shadowRunning
 }
 
-// stream takes the place of transmitLong, for one packet.
+// stream analyzes one further packet of a long request, in place of transmitLong.
 func (s *Shadow) stream(h tds.Header, payload []byte) {
 	r := s.current.request
 	r.msg.recordEnd(h)
@@ -206,7 +206,7 @@ func (s *Shadow) End(e ResponseEnd) readiness.Cost {
 	return x.cost
 }
 
-// conclude takes the place of Client.finish.
+// conclude applies the response to the client's state, and may release the backend. It replaces Client.finish.
 func (s *Shadow) conclude(e ResponseEnd) {
 	c, r := s.client, s.current.request
 	found := &r.response.summary
@@ -234,7 +234,7 @@ func (s *Shadow) conclude(e ResponseEnd) {
 // obstacleCause is the statement that keeps the current transaction on its connection.
 type obstacleCause struct {
 	statement  string
-	descriptor uint64 // shows a new transaction that began in the request that ended the last
+	descriptor uint64 // detects a request that ends one transaction and begins another
 	changes    uint32
 }
 

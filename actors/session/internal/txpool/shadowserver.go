@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// assumedServer is the query.Assumer of a Shadow. It answers as a server would on which every
-// statement of the client has run and succeeded.
+// assumedServer is the query.Assumer of a Shadow. It answers the node's queries as if every statement of the
+// client had run and succeeded.
 type assumedServer struct {
 	client         *Client
 	session        statement.State
@@ -83,7 +83,7 @@ func (a *assumedServer) Run(q query.Request) (result query.Result, _ error) {
 		}
 		result.Transaction = response.Transaction{Changed: true, Began: true, Descriptor: max(a.descriptor, 1)}
 	case roundtrip.EmptyBatch:
-		a.client.session().Recovery.Reset() // see Link.WithdrawCancelReport
+		a.client.session().Recovery.Reset() // this batch clears the "unrecoverable" mark that a cancel leaves
 	}
 	return result, nil
 }

@@ -17,7 +17,7 @@ func (c *Client) submit(task func()) {
 	})
 }
 
-// submitReview submits a review. Requests call it, so it avoids the extra allocation of submit.
+// submitReview submits a review. It is on the path of requests, so it avoids the extra allocation of submit.
 func (c *Client) submitReview() {
 	c.owner.submit(func() {
 		defer c.recoverTask()

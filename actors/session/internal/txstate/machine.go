@@ -105,7 +105,7 @@ const (
 	EvPostponed                 // the request gives up its backend and acquires another
 	EvUnpinned                  // the last pin of an idle client has ended
 	EvDeferredAgain             // an idle client's transaction, which has only read, has ended on the server
-	EvFoundEnded                // between requests, the transaction has proved to be over
+	EvFoundEnded                // between requests, the node has found that the transaction has ended
 	EvClosed                    // the session was ended for a reason outside this machine
 )
 

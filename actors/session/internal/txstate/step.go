@@ -312,7 +312,8 @@ func (m *Machine) onReset() Decision {
 	return m.release(bucket.Used, ActNone)
 }
 
-// onDeferredAgain makes an idle client's transaction an empty one.
+// onDeferredAgain records that an idle client's transaction was released: it has ended on the server, but
+// stays open for the client.
 func (m *Machine) onDeferredAgain() {
 	if m.stage != Idle || !m.Open() {
 		return

@@ -1,8 +1,8 @@
 // Package unserved decides what happens to a request that the node cannot run now.
 //
 // A request that fails while its client stays connected is skipped: the client's later requests run
-// without it, and may commit half a transaction. SQL Server waits or disconnects instead. No outcome
-// ends a transaction while its client stays connected. The package does no I/O.
+// without it, and may commit half a transaction. SQL Server waits or disconnects instead. No Outcome ends a
+// transaction while its client stays connected. The package does no I/O.
 package unserved
 
 import (
@@ -32,13 +32,13 @@ type Obstacle uint8
 // The obstacles.
 const (
 	Fatal    Obstacle = iota // the session cannot continue
-	Busy                     // a shortage or a pause, which will pass
+	Busy                     // a temporary shortage of resources, or a pause
 	Outage                   // the server or database was still unavailable at the end of the wait
 	Rejected                 // the server has rejected the node's USE or BEGIN for the request
 	Unfit                    // this request cannot run in this session, however long it waits
 )
 
-// ObstacleOf classifies an error. inOutage means that it has ended a wait for an unavailable server.
+// ObstacleOf classifies an error. inOutage means that the error has ended a wait for an unavailable server.
 func ObstacleOf(err error, inOutage bool) Obstacle {
 	own, isOwn := errors.AsType[*refusal.Error](err)
 	_, fromLogin := errors.AsType[*backend.LoginError](err)
@@ -70,7 +70,7 @@ const (
 	Started                // SQL text began it, or statements have run in it
 )
 
-// Request describes a request and its client. A field whose value is unknown is true.
+// Request describes a request and its client. The caller sets a flag to true if it does not know its value.
 type Request struct {
 	Transaction   Transaction
 	IgnoresErrors bool // the setting ignores_errors
@@ -97,9 +97,9 @@ func Decide(o Obstacle, r Request) Outcome {
 		return Close
 	case r.ReadsError && r.AfterFailure: // a script would skip its error check, and run its next step
 		return Close
-	case o == Outage && (r.ChangesSession || r.ReadsError): // a direct connection would have broken
+	case o == Outage && (r.ChangesSession || r.ReadsError): // the outage would have closed a direct connection
 		return Close
-	case o == Rejected && r.Writes && reliedOn: // likewise
+	case o == Rejected && r.Writes && reliedOn: // the client could commit its transaction without this write
 		return Close
 	case r.XactAbort && r.Transaction >= Empty: // the client would assume that its transaction has ended
 		return Close

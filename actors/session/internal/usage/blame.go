@@ -1,7 +1,7 @@
 package usage
 
-// Blame records the last statement as the reason why the client's transaction keeps its backend. An
-// earlier reason stays, unless replace is set. Detach forgets it.
+// Blame records the last statement as the reason why the client's transaction keeps its backend. A statement
+// that was recorded earlier stays, unless replace is set. Detach clears the record.
 func (m *Meter) Blame(replace bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 // lastStatement is the client's last request.
 type lastStatement struct {
 	shape        *workload.Shape // nil if the statement is not counted
-	digest       string          // see Statement.Digest; kept from an earlier request if this one has none
+	digest       string          // Statement.Digest of this request or, if it has none, of an earlier one
 	since        time.Duration   // when the statement entered its current state
 	queuedBefore time.Duration   // the client's total time in the queue when the request began
 	pending      *pendingSum     // the statement's cost not yet added to the Account; may be nil
@@ -35,7 +35,7 @@ const (
 type pendingSum struct {
 	workload.Sum
 	flushedAt time.Duration
-	blamed    *workload.Shape // see Blame; here, because a field of Meter would enlarge every client
+	blamed    *workload.Shape // the statement that Blame recorded; a field of Meter would enlarge every client
 }
 
 // pendingSums recycles pendingSum values. Park frees a client's sum, so a client that is parked

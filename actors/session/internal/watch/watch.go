@@ -21,8 +21,8 @@ type State struct {
 	scheduled bool   // the client is registered with the Timer
 }
 
-// micros returns a time in microseconds, which takes half the memory. The value wraps around, so a wait
-// of over an hour can seem short for the length of After.
+// micros returns a time as 32-bit microseconds, which take half the memory of a Duration. The value wraps around
+// every 71 minutes, so a wait that long can appear shorter than After, for at most the length of After.
 func micros(d time.Duration) uint32 { return uint32(d.Microseconds()) }
 
 // Running reports whether the watcher reads the client, and so owns the client's buffer.
