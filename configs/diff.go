@@ -30,7 +30,7 @@ type BucketChange struct {
 	Databases bool // the listed databases
 	Limit     bool // max_connections
 	Pooling   bool // pooling or pins
-	Timing    bool // timeouts, lifetimes, min_idle, queue size or ignores_errors: take effect when next used
+	Timing    bool // timeouts, lifetimes, min_idle, queue size and other settings that take effect when next used
 }
 
 // LimitOnly reports whether nothing but max_connections changed.

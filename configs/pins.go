@@ -8,7 +8,7 @@ import (
 
 // Pins changes what pins a client to its backend in transaction pooling. A nil list inherits its value.
 type Pins struct {
-	Silence []string `mapstructure:"silence"` // reasons that no longer pin
+	Silence []string `mapstructure:"silence"` // reasons that do not pin
 	Raise   []string `mapstructure:"raise"`   // reasons that pin although the state could be tracked
 }
 

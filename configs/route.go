@@ -33,7 +33,7 @@ func (c *Config) usesLists() bool {
 	return or(c.CombineRoutes, c.Directory.Enabled()) || !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Bucket != "" })
 }
 
-// onlyBucketTakesAll reports whether a single bucket stands in for default_bucket.
+// onlyBucketTakesAll reports whether the only bucket gets all logins, as if it were default_bucket.
 func (c *Config) onlyBucketTakesAll() bool {
 	return len(c.Buckets) == 1 && c.DefaultBucket == "" && c.usesLists() && !c.Directory.Enabled()
 }

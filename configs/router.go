@@ -13,7 +13,7 @@ type Router struct {
 	c                *Config
 	ids              map[string]string // configured bucket ids, keyed by their case-folded form
 	bucketByDatabase map[string]int32  // case-folded database name to its index in c.Buckets, or inSeveralBuckets
-	more             map[string]string // see WithDatabases
+	more             map[string]string // bucket ids of the databases added by WithDatabases, by folded name
 	bucketsWithLists []string          // ids of the buckets whose database lists are used for routing
 	routes           *ruleIndex
 	users            *ruleIndex

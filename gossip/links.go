@@ -83,8 +83,8 @@ type Links struct {
 	helloSlots chan struct{} // semaphore for hello exchanges in progress
 	callSlots  chan struct{} // semaphore for calls being answered
 
-	idleCalls   idleCalls    // outbound connections between calls
-	idleCallers atomic.Int32 // the number of inbound ones
+	idleCalls   idleCalls    // outbound connections that are kept open between calls
+	idleCallers atomic.Int32 // number of inbound connections between calls
 
 	mu     sync.Mutex
 	peers  map[string]*peer

@@ -53,7 +53,7 @@ type problemKey struct {
 
 // problemSet holds the current problems.
 type problemSet struct {
-	rejected atomic.Uint64 // see Gossip.Rejected and Links.Rejected
+	rejected atomic.Uint64 // number of incoming connections and packets that were rejected
 
 	mu       sync.Mutex
 	m        map[problemKey]*Problem

@@ -26,7 +26,7 @@ type queued struct {
 	register
 	entry
 	tier    int
-	element *list.Element // in that tier
+	element *list.Element // the value's element in queue.tiers[tier]
 }
 
 func newQueue() *queue { return &queue{items: map[register]*queued{}} }

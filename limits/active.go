@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// activeBuckets are the buckets that a timer or a ledger reply can change, or that need one. Most
-// buckets are at rest, and a step does not visit those. Whatever changes a bucket must add it.
+// activeBuckets are the buckets that a timer or a ledger reply can change, or that need a timer or a Sync. All other
+// buckets, usually most, are at rest (see atRest), and a step skips them. Code that changes a bucket must add it.
 type activeBuckets struct {
 	list     []*bucketState // sorted by name
-	sessions int            // the size of the member list when the other buckets came to rest
+	sessions int            // size of the member list when all buckets were last made active
 }
 
 // add makes b active, until an update finds it at rest.

@@ -17,7 +17,7 @@ type borrowedLoan struct {
 	sent        map[int]time.Duration // send time of each unanswered extension request, by attempt number
 	nextRefresh time.Duration         // when to ask the lender for an extension
 	recalled    bool                  // the lender wants the slots back
-	noLedger    bool                  // the last request had Borrow.NoLedger
+	noLedger    bool                  // set for a new loan, then copied from each refresh's Borrow.NoLedger; see refresh
 }
 
 // pendingBorrow is a pending request for a new loan.
@@ -35,7 +35,7 @@ const (
 	idleLoanHeartbeats = 1                      // heartbeats for which an unneeded loan is kept
 )
 
-// borrow asks a peer for slots, of which due are within this node's fair share (see updateClaim). No other
+// borrow asks a peer for slots. due is how many of them are within this node's fair share (see updateClaim). No other
 // request may be pending.
 func (l *loans) borrow(from Process, slots, due int, at sessionState) {
 	l.requestSeq++
@@ -52,7 +52,8 @@ func (l *loans) expects(loan string) bool {
 	return abandoned || l.borrowedLoans[loan] != nil || l.borrowing != nil && l.borrowing.loanID == loan
 }
 
-// refresh asks lenders to extend the loans whose refresh is due, or can now be transferred.
+// refresh asks lenders to extend the loans whose refresh is due. Once this node can use the ledger, it also refreshes
+// the loans with noLedger set, so that their lenders can transfer the slots.
 func (l *loans) refresh(at sessionState) {
 	for _, id := range sorted(l.borrowedLoans) {
 		x := l.borrowedLoans[id]

@@ -32,7 +32,7 @@ type bucketState struct {
 	overLimit       bool // sessions own more than a lowered limit
 	asked           askedHolders
 
-	resting bool // the last update found the bucket at rest, and nothing has changed it since
+	resting bool // the last update found atRest true, and nothing has changed the bucket since
 
 	urgent         bool // sync this bucket without waiting for the next heartbeat
 	reportedDemand int  // the demand in the last Sync that included this bucket
@@ -67,7 +67,7 @@ func (b *bucketState) oldestWait(now time.Duration) time.Duration {
 	return b.use.Age + max(now-b.useReportedAt, 0)
 }
 
-// stalledFor returns the node's Need.Stalled.
+// stalledFor returns how long requests have waited without any connection being released (Need.Stalled).
 func (b *bucketState) stalledFor(now time.Duration) time.Duration {
 	if b.use.Waiting == 0 {
 		return 0

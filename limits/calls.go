@@ -103,7 +103,7 @@ func (n *Node) syncDueAt() time.Duration {
 	return min(l.nextSync, l.syncEnded+pause)
 }
 
-// isUrgent reports whether slots of b can change their owner with the next Sync.
+// isUrgent reports whether b needs a Sync soon: it is marked urgent, lacks slots, or has slots to return or transfer.
 func (n *Node) isUrgent(b *bucketState) bool {
 	return b.urgent || n.lacksSlots(b) || n.returnable(b) > 0 || len(n.transferable(b)) > 0
 }

@@ -117,8 +117,8 @@ func (d division) divide(slots int) int {
 		if holds(p) {
 			lead = minStallLead
 		}
-		if level == 0 { // nodes take turns, so that one without a slot does not starve
-			lead += p.Stalled.Truncate(minStallLead) // coarse, so that the nodes agree
+		if level == 0 { // too few slots for all nodes: the longest stalled goes first, so none starves
+			lead += p.Stalled.Truncate(minStallLead) // rounded, so that all nodes compute the same order
 		}
 		return lead
 	}
@@ -128,8 +128,8 @@ func (d division) divide(slots int) int {
 			continue
 		}
 		rest--
-		// Two nodes claim a slot until its holder learns that its turn is over. The ledger then cuts the
-		// largest claim, so a node with more kept connections must be served first.
+		// Until a slot's holder learns that it must give the slot up, two nodes claim it, and the ledger reduces the
+		// larger claim. So yield to a node with more kept connections, whose larger claim would otherwise always lose.
 		if level == 0 && p.Kept > mine.Kept && !holds(p) && !holds(mine) {
 			return 0
 		}
@@ -156,7 +156,7 @@ func (d division) shareForKeys() int {
 		}
 		return total > slots
 	})
-	if keys <= 1 { // see addStandby
+	if keys <= 1 { // the standby slot covers a single key; see addStandby
 		return 0
 	}
 	return mine.Kept + keys

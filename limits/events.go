@@ -38,7 +38,7 @@ type Usage struct {
 	Tenants int           // total weight of active tenants; see Need.Tenants
 	Keys    int           // number of pool keys in regular use; see Need.Keys
 	Kept    int           // the part of InUse that will not serve another request soon; see Need.Kept
-	Stalled time.Duration // see Need.Stalled
+	Stalled time.Duration // how long requests have waited without any connection being released
 }
 
 // Peers lists the other processes that gossip considers alive. Safety does not depend

@@ -9,7 +9,7 @@ import (
 type lentLoan struct {
 	n        int
 	began    time.Duration
-	noLedger bool // see Borrow.NoLedger
+	noLedger bool // the borrower cannot use the ledger now, so the slots must not be transferred to it
 	until    time.Duration
 	to       Process
 	session  Session // the borrower's session; "" if it has none, or after a refused move

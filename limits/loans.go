@@ -12,7 +12,7 @@ type loans struct {
 	bucket string
 
 	lent         map[string]*lentLoan // loans to peers, by loan ID
-	loanRequests []*loanRequest       // see loanrequests.go
+	loanRequests []*loanRequest       // peers' requests that wait for the governor to release slots
 
 	borrowedLoans     map[string]*borrowedLoan // loans from peers, by loan ID
 	borrowing         *pendingBorrow

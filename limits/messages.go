@@ -86,7 +86,8 @@ type Borrow struct {
 	// Due is how many of the N slots are within the borrower's fair share. The lender gives those even
 	// if it could use them, as its connections are released. Older versions do not send it.
 	Due int `json:"due,omitempty"`
-	// NoLedger means that the borrower would not learn of a transfer now. Older versions do not send it.
+	// NoLedger means that the borrower cannot use the ledger now. It would not learn of a transfer, so the lender must
+	// not transfer the slots to it. Older versions do not send it.
 	NoLedger bool `json:"no_ledger,omitempty"`
 }
 

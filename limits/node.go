@@ -346,7 +346,8 @@ func (n *Node) setPeers(e Peers) {
 		for _, b := range n.buckets {
 			b.loans.lenders.report(p, 0)
 		}
-		if !slices.ContainsFunc(n.members.sessions, func(s Session) bool { return s.Process() == p }) { // see slotsOfDeadProcesses
+		// While p still has a session in the ledger, slotsOfDeadProcesses uses its last report.
+		if !slices.ContainsFunc(n.members.sessions, func(s Session) bool { return s.Process() == p }) {
 			delete(n.needs, p)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 // outdatedBuckets is the set of buckets that the events of a step concern.
 type outdatedBuckets struct {
 	all    bool
-	active bool // all of Node.active
+	active bool // every bucket in Node.active
 	some   []*bucketState
 }
 
@@ -18,7 +18,8 @@ func (o *outdatedBuckets) add(b *bucketState) {
 	}
 }
 
-// updateBuckets updates each outdated bucket once, and sends a probe if one is due.
+// updateBuckets updates each outdated bucket once. If a probe is due, it also asks a peer for a loan regardless of that
+// peer's reported spare slots (see probeInterval).
 func (n *Node) updateBuckets() {
 	if sessions := len(n.members.sessions); n.outdated.all || sessions != n.active.sessions {
 		n.active.sessions = sessions
@@ -74,8 +75,9 @@ func (n *Node) updateBucket(b *bucketState) {
 	b.resting = b.atRest(n.members.equalShare(b.limit.Max))
 }
 
-// limitRecall reduces the number of slots that the ledger has recalled for other sessions. The ledger
-// does not know which connections are in Need.Kept, and takes from the session that has the most slots.
+// limitRecall reduces the number of slots that the ledger has recalled for other sessions, so that the node keeps
+// b.protected. The ledger recalls from the session with the most slots, and does not know which connections are in long
+// use (Need.Kept).
 func (n *Node) limitRecall(b *bucketState) {
 	switch {
 	case b.overLimit:

@@ -41,11 +41,11 @@ type BucketView struct {
 	Waiting  int           `json:"waiting"`
 	Oldest   time.Duration `json:"oldest_wait_ns"`
 	Spare    int           `json:"spare"`             // slots available for lending
-	Tenants  int           `json:"tenants,omitempty"` // see Need.Tenants
-	Keys     int           `json:"keys,omitempty"`    // see Need.Keys
+	Tenants  int           `json:"tenants,omitempty"` // total weight of active tenants
+	Keys     int           `json:"keys,omitempty"`    // number of pool keys in regular use
 	Conflict bool          `json:"conflict,omitempty"`
-	Kept     int           `json:"kept,omitempty"`       // see Need.Kept
-	Stalled  time.Duration `json:"stalled_ns,omitempty"` // see Need.Stalled
+	Kept     int           `json:"kept,omitempty"`       // slots in long use, or reserved for lookups
+	Stalled  time.Duration `json:"stalled_ns,omitempty"` // wait since a connection was last released
 }
 
 // View returns the node's state at the given time.

@@ -45,7 +45,7 @@ func DecodeUTF16(b []byte) string {
 
 // decodeUTF16Chunk appends as much of b as fits in the capacity of dst, and returns the rest of b too.
 func decodeUTF16Chunk(dst, b []byte) (text, rest []byte) {
-	const nonASCIIMask = 0xFF80_FF80_FF80_FF80 // in four units
+	const nonASCIIMask = 0xFF80_FF80_FF80_FF80 // the bits that no ASCII character has, for four UTF-16 units
 	for len(b) >= 2 && len(dst)+utf8.UTFMax <= cap(dst) {
 		if len(b) >= 8 {
 			if units := binary.LittleEndian.Uint64(b); units&nonASCIIMask == 0 {

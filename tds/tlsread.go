@@ -48,7 +48,7 @@ func (c *PacketConn) decryptSupplied(b []byte) (n int, err error) {
 type recordSource struct {
 	net.Conn
 	supplied []byte
-	endErr   error // follows the supplied bytes; nil outside ReadRecords
+	endErr   error // the error to return after the supplied bytes; nil outside ReadRecords
 }
 
 // supply stores the result of a read from the socket.

@@ -37,7 +37,7 @@ type kind struct {
 	live     atomic.Int64
 	handled  atomic.Uint64
 	dropped  atomic.Uint64
-	rejected atomic.Uint64 // the part of dropped that a full mailbox caused
+	rejected atomic.Uint64 // how many of the dropped messages were rejected by a full mailbox
 	restarts atomic.Uint64
 }
 

@@ -176,7 +176,7 @@ func dialParallel(ctx context.Context, addresses []string, dial dialFunc, end fu
 	case won == nil:
 	case panics.In(err) == nil:
 		return won, nil
-	default: // only the dial's error can report the panic
+	default: // a dial panicked; only an error can report that, so give up the connection
 		end(won)
 	}
 	return nil, err

@@ -281,8 +281,8 @@ func Redirect(l *tds.Login7, to *tds.Routing) (address string) {
 	return net.JoinHostPort(host, strconv.Itoa(int(to.Port)))
 }
 
-// GiveWay closes a redirected connection, so that the next one can have its slot. It fails if the
-// server may still count this one.
+// GiveWay closes a redirected connection, so that the next connection can use its slot. It fails if the server may
+// still have the closed connection open.
 func (w *Wire) GiveWay() error {
 	w.Close()
 	if w.closer.mayBeOpen {
@@ -297,8 +297,7 @@ type notClosedError struct{}
 
 func (notClosedError) Error() string { return "the server has not closed the previous connection" }
 
-// Incomplete reports that the node itself has withheld the login, so that the request waits for another
-// login attempt.
+// Incomplete returns true: the node itself did not send the login, so the request should wait for another attempt.
 func (notClosedError) Incomplete() bool { return true }
 
 // closeForRetry closes a connection so that the same dial can reuse its slot.

@@ -21,7 +21,7 @@ const (
 	// out fast round-robin rotation.
 	minIdenticalLookups = 10
 	lookupTimeout       = 5 * time.Second
-	// demotionWindow is how long a "not primary" refusal confirms a change of the server's address.
+	// demotionWindow is how long after a "not primary" refusal one DNS response suffices to retire a missing address.
 	demotionWindow = time.Minute
 
 	// These constants detect round-robin DNS, in which addresses disappear and come back. A name

@@ -123,7 +123,7 @@ const (
 	UnpooledInstance    = "user_instance"
 	UnpooledFile        = "attached_database_file"
 	UnpooledReplication = "replication_login"
-	UnpooledEnclaves    = "secure_enclaves"  // see ErrEnclaves
+	UnpooledEnclaves    = "secure_enclaves"  // the client may use secure enclaves; see ErrEnclaves
 	UnpooledRecovery    = "session_recovery" // the client resumes a session from the server's own recovery data
 )
 

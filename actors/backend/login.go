@@ -66,7 +66,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 		if m.Type != tds.PacketReply {
 			return nil, m, fmt.Errorf("unexpected %v packet in response to the login", m.Type)
 		}
-		// After a refusal the server may disconnect without sending a final packet.
+		// Parse even an incomplete message: after a refusal, the server may disconnect without a final packet.
 		a, outcome := parseLoginResponse(m.Payload, l.Version, l.PacketSize)
 		if err != nil && refusalOf(outcome) == nil {
 			return nil, m, err

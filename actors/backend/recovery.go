@@ -13,8 +13,8 @@ import (
 // A login gets the same error for a database that is recovering as for one that was dropped, or that the
 // user may not open. A login to master, in the same slot, distinguishes these cases.
 
-// ErrRecovering marks a server's refusal to open a database that is recovering, or whose state
-// master has yet to report. The login is worth repeating.
+// ErrRecovering marks a server's refusal to open a database that is recovering, or whose state could not be queried in
+// master yet. The login is worth repeating.
 var ErrRecovering = errors.New("the database may be recovering")
 
 // databaseState is the result of databaseStateQuery.

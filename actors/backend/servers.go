@@ -127,8 +127,8 @@ type origin struct {
 	servers  *Servers
 	instance instance
 	key      placementKey
-	// The groups with which the connection is retired: those of its database, its
-	// server instance, and the IP address that its host name resolved to.
+	// The cohorts with which the connection is retired: those of its database, its server instance, and the IP address
+	// that its host name resolved to.
 	database, server, ip *cohort
 }
 

@@ -79,7 +79,8 @@ type Target struct {
 	LoopMark uint32
 	// Spare, if set, is the connection that Dial tries first. Such a Target serves only one Dial.
 	Spare *Spare
-	// DetectRecovery makes Dial ask master about a database that it cannot open; see ErrRecovering.
+	// DetectRecovery makes Dial log in to master if it cannot open a database, to find out whether that database is
+	// recovering; see ErrRecovering.
 	DetectRecovery bool
 	// AfterFailure means that the previous login found the server or the database unavailable. On Linux,
 	// Dial then repeats its TCP handshakes sooner if the host name has several addresses.

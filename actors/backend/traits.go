@@ -38,8 +38,8 @@ type Traits struct {
 	Lasting, LastingInside bool
 }
 
-// Leaves reports whether a reset alone may leave state from a client or an
-// error. The session must then be cleaned before another client gets it.
+// Leaves reports whether a client or an error may leave state that a reset alone does not clear. The session must then
+// be cleaned before another client gets it.
 func (t Traits) Leaves() bool { return t.Keeps || t.Lasting || t.LastingInside }
 
 // Learnt caches the traits, reset checks and redirects of a target's servers.

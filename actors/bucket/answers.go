@@ -24,7 +24,7 @@ func versionedDatabaseOf(k *backend.Key, a *backend.Answer) versionedDatabase {
 
 // pruneAnswers drops the cached login responses that no open connection shows to be valid.
 func (s *state) pruneAnswers() {
-	// Pruning visits every tenant's response, so it is repeated only if its result can differ.
+	// Pruning visits every cached response, so skip it unless the responses or the open connections' keys have changed.
 	open := s.conns.families()
 	if s.paused || !s.logins.HasNewAnswers() && s.prunedFor != nil && maps.Equal(open, s.prunedFor) {
 		return

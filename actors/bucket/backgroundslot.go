@@ -6,12 +6,12 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// With Settings.BackgroundSlot, clients may use all of the node's slots but one, the background slot.
-// Idle clients can then never block the background request that would let them release their connections.
+// With Settings.BackgroundSlot, clients may use all of the node's slots but one, the background slot. Idle clients can
+// then never block the background request that would let them release their connections.
 //
-// The slot is a count, not a particular connection. If clients already have every slot, the next one that
-// they release is withheld. The rules of lookups.go count the background slot as the last connection that
-// they reserve for lookups, so they reserve no other.
+// The slot is a count, not a particular connection. If clients already have every slot, the next one that they release
+// is withheld. The background slot also serves as the connection that lookups.go reserves for lookups of stored code,
+// so no second one is reserved.
 
 // backgroundSlots returns how many slots are reserved for background requests: 0 or 1. A node's only slot
 // is never reserved.

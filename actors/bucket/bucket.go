@@ -31,9 +31,9 @@ type Acquire struct {
 	// Died is called when the server closes the granted connection. It must not
 	// block.
 	Died func(*Lease)
-	// Held is called before Reply if the session can end the request's wait, for example by having its
-	// stored code read, and again if the reason changes. See Request.Code. A background request gets
-	// wait.LookupStarved. Held may be nil, and must not block.
+	// Held is called before Reply if the session can end the request's wait, for example by having its stored code read
+	// (see Request.Code), and again if the reason changes. For a background request, it is called with
+	// wait.LookupStarved if no connection can be expected soon. Held may be nil, and must not block.
 	Held func(coderisk.Reason)
 }
 
@@ -55,8 +55,8 @@ type Grant struct {
 // has no effect after the reply, and a granted lease must still be released.
 type Withdraw struct {
 	Request *Request
-	// Again means that the session will send another request in this one's place. The message then
-	// affects only a request that is in the queue, which fails with coderisk.ErrChanged.
+	// Again means that the session will send another request in this one's place. The request is then withdrawn only if
+	// it is in the queue, and fails with coderisk.ErrChanged.
 	Again bool
 }
 

@@ -42,7 +42,7 @@ func (s *state) next() *Request {
 // connection goes first.
 type chooser struct {
 	*state
-	mayLogIn bool // there is a slot for a login, and the limits on logins allow one
+	mayLogIn bool // there is a slot for a login, and the limits on parallel logins and the login rate allow one
 	reusable bool // some idle connection matches the pool key of a waiter
 
 	// These fields cache method values, which would otherwise be allocated for each request.

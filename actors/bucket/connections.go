@@ -385,7 +385,7 @@ func (cs *connections) busySince(r *Request) (since time.Time) {
 			}
 		}
 	}
-	if since.After(r.arrived) || cs.hasAtLeast(leased+1, r) { // another connection is being opened or cleaned
+	if since.After(r.arrived) || cs.hasAtLeast(leased+1, r) { // another suitable connection is idle, or being opened or cleaned
 		return r.arrived
 	}
 	return since

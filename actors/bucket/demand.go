@@ -15,10 +15,11 @@ func (s *state) demand() int {
 	if s.pins.full {
 		kept += marginOf(s.limit() + len(s.queue.pinning))
 	}
-	// Waiters that are over the share of unread code count as one, because they could not use more.
+	// Waiters that are blocked by the limit on callers of unread code (wait.CodeShare) count as one, because they could
+	// not use more slots.
 	waiting := s.queue.waiting - max(s.room.overShare-1, 0)
 	if s.room.blocked > 0 && s.backgroundSlots() == 0 || s.lacksBackgroundSlot() {
-		kept++ // the connection for lookups
+		kept++ // one more for the connection that is reserved for lookups
 	}
 	switch {
 	case s.paused || s.shortOfDescriptors() || s.queue.waiting == 0 || s.localWaitRemaining() > 0:

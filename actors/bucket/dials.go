@@ -110,14 +110,14 @@ func (g *Governor) dial(d *dial) {
 	}
 	g.goAndReport(func() Msg {
 		defer cancel(nil)
-		if target.Spare != nil { // the dial may end before it reaches the spare
+		if target.Spare != nil { // close the spare if the dial ends without taking it
 			defer func() { d.usedSpare = target.Spare.Close(true) }()
 		}
 		if login == nil {
 			return dialed{d, id, nil, errLoginUnknown}
 		}
 		if cfg.Admit != nil && !cfg.Admit() {
-			if r != nil { // MinIdle tries again only at a tick
+			if r != nil { // a MinIdle dial needs no delay: it is retried only at the next tick
 				select {
 				case <-ctx.Done():
 				case <-time.After(admitRetryDelay):

@@ -16,8 +16,8 @@ func (r *Request) expiry() time.Time { return later(r.deadline, r.extendedTo) }
 // expired reports whether r may wait no longer.
 func (r *Request) expired(now time.Time) bool { return !r.expiry().After(now) }
 
-// updateExpiry brings r's expiry up to date, and never moves it back. The queue may keep an earlier expiry
-// until that time; see refuseTimedOut.
+// updateExpiry brings r's expiry up to date, and never makes it earlier. The queue keeps the old expiry until that
+// passes; refuseTimedOut then queues r again with the new one.
 func (s *state) updateExpiry(r *Request) {
 	e := &r.Extension
 	if e.Scope == wait.Never || r.finished { // after the reply, the session owns the extension
@@ -31,7 +31,7 @@ func (s *state) updateExpiry(r *Request) {
 		e.NoteOutage()
 	}
 	r.extendedTo = later(r.extendedTo, e.Deadline(r.deadline.Sub(r.arrived)))
-	if s.paused && e.Active() { // a request with little time left would keep waking the governor
+	if s.paused && e.Active() { // extend by at least a tick, or a nearly expired request would keep waking the governor
 		r.extendedTo = later(r.extendedTo, s.now.Add(tickInterval))
 	}
 }

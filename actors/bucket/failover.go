@@ -116,9 +116,8 @@ func (r *Request) useOwnDatabase() {
 // recoveryTime is how long after an outage a server may still be recovering its databases.
 const recoveryTime = time.Minute
 
-// mayBeRecovering reports whether a login failed because its database cannot be opened, shortly
-// after the server was unreachable. It covers the logins to which master does not show the
-// database's state; see backend.ErrRecovering.
+// mayBeRecovering reports whether a login failed because its database cannot be opened, shortly after the server was
+// unreachable. It covers logins that cannot query the database's state in master, and so get no backend.ErrRecovering.
 func (s *reachability) mayBeRecovering(err error, now time.Time) bool {
 	const cannotOpenDatabase, cannotOpenDefault = 4060, 4064
 	var refused *backend.LoginError
@@ -129,8 +128,8 @@ func (s *reachability) mayBeRecovering(err error, now time.Time) bool {
 	return first == cannotOpenDatabase || first == cannotOpenDefault
 }
 
-// stillRecovering reports whether d's database was recovering, and d has failed without asking for its
-// state. Only logins for connected clients query the state.
+// stillRecovering reports whether d's database was recovering, and d has failed without querying the database's state.
+// Only logins for connected clients run that query.
 func (s *reachability) stillRecovering(d *dial, err error) bool {
 	b := s.unavailable[d.to]
 	return b != nil && errors.Is(b.lastErr, backend.ErrRecovering) && err != nil && (d.req == nil || !d.req.Trusted)

@@ -178,7 +178,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		}
 	case AllHeld:
 		m.Reply(m.evaluate(g.state))
-		g.run(c, g.state.serveNext()) // the sender's hold may have starved a lookup
+		g.run(c, g.state.serveNext()) // the sender keeps its connection, which may have starved a lookup (loans.go)
 	case dialed:
 		g.handleDialDone(c, m, now)
 	case closed:

@@ -18,7 +18,7 @@ type idleSet struct {
 	reservations map[*backend.Conn]reservation // connections kept for a tenant's next request; some may no longer be idle
 
 	catalogConn     *backend.Conn // the connection with the bucket's login that became idle last; nil if it has been taken
-	protectsCatalog bool          // see updateCatalogProtection
+	protectsCatalog bool          // catalogConn must not be replaced; see updateCatalogProtection
 }
 
 // idleStack holds the idle connections of one key. An empty stack is kept until

@@ -59,7 +59,7 @@ func (g *keyGroups) match(idle *idleSet) bool {
 		if len(stack.conns) == 0 {
 			continue
 		}
-		// The last key is for clients that are logging in, which have not negotiated any features yet.
+		// groupKey(c.Key, "") matches clients that are logging in, which have not negotiated any features yet.
 		if c := stack.conns[0]; mark(groupKey(c.Key, negotiatedBy(c))) || mark(familyOf(c)) || mark(groupKey(c.Key, "")) {
 			break
 		}

@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/internal/wait"
 )
 
-// A client that has run unread code keeps its connection until the code is read, so a lookup may wait
-// for the very clients that wait for it. Such a lookup is starved. It stays in the queue, but may also
-// run its query in one of those clients' sessions, which is a loan.
+// A client that has run unread code keeps its connection until the code is read, so a lookup may wait for the very
+// clients that wait for it. Such a lookup is called starved. It stays in the queue, but may also run its query in one
+// of those clients' sessions. That use of a client's session is called a loan.
 
-// starvedAfter is how long a lookup waits for a connection that may still be released. A loan is the
-// second choice, because a client's login may see less code than the bucket's.
+// starvedAfter is how long a lookup waits for a connection before it counts as starved. It waits first because, in a
+// client's session, it runs under the client's login, which may see less code than the bucket's.
 const starvedAfter = 500 * time.Millisecond
 
 // lender decides when a background request is starved.
@@ -43,8 +43,8 @@ func (l *lender) review(s *state) (out []effect) {
 	return out
 }
 
-// AllHeld asks whether clients that have run unread code have every connection. No other request can
-// start then, so such a client should lend its connection before it ends its response.
+// AllHeld asks whether clients that have run unread code have every connection. No other request can start then, so
+// such a client should run the waiting lookup on its own connection before it ends its response.
 type AllHeld struct {
 	Reply func(bool) // must not block
 	// OrKept also counts the connections that are pinned, or whose clients may come to need a lookup.

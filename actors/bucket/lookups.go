@@ -11,24 +11,24 @@ import (
 // stored code, to the requests in the queue.
 
 const (
-	// codeReviewInterval is how often blocked waiters are reviewed. Leases change their marks, and the
-	// backlog of lookups shrinks, without a message.
+	// codeReviewInterval is how often blocked waiters are reviewed. Polling is needed because the governor gets no
+	// message when a Lease.Code changes or the backlog of lookups shrinks.
 	codeReviewInterval = 100 * time.Millisecond
-	// codeStallAfter is how long the last connection is kept before the pool counts as stalled.
+	// codeStallAfter is how long clients may keep all connections but one before the pool counts as stalled.
 	codeStallAfter = time.Second
 	// preloadInterval limits how often a pool that is not stalled asks a session to read its database's
 	// code in advance. A busy pool with many tenants would otherwise do so at every release.
 	preloadInterval = 250 * time.Millisecond
-	// minCodeWait is the minimum queue timeout of a request that arrives blocked by these rules. A short
-	// timeout concerns a busy server, so it must not fail a request beside a free connection.
+	// minCodeWait is the minimum queue timeout of a request that arrives blocked by these rules. A short timeout is
+	// meant for a busy server, and must not fail a request that waits although a connection is free.
 	minCodeWait = 3 * time.Second
 )
 
 // codeWait is the part of a Request that lookupRoom manages.
 type codeWait struct {
-	onHeld         func(coderisk.Reason) // see Acquire.Held
+	onHeld         func(coderisk.Reason) // a copy of Acquire.Held
 	notifiedReason wait.Reason           // the argument of the last call of onHeld
-	heldReason     wait.Reason           // as of the last review
+	heldReason     wait.Reason           // the coderisk rule that blocked the request at the last review; "" if none did
 	withdrew       bool                  // the session has withdrawn the request in order to replace it
 }
 
@@ -37,18 +37,19 @@ type lookupRoom struct {
 	load      coderisk.Load
 	lastSince time.Time // since when load.AtLast has been true; zero if it is not
 
-	waiting    int // waiters with a risk
-	unprepared int // those of them that cannot have the last connection, even during a stall
+	waiting    int // waiters whose Request.Code level is not coderisk.None
+	unprepared int // those waiters that cannot have the last connection, even during a stall
 
-	// The results of the last review.
+	// blocked is the number of waiters that a rule blocked at the last review. overShare is how many of them wait
+	// because callers of unread code have used up their share of the pool (wait.CodeShare).
 	blocked, overShare int
-	holdsThen          int // load.Holds at that time
+	holdsThen          int // load.Holds at the last review
 	reviewAt           time.Time
 	due                time.Time // reviewAt, or zero if no review is needed
 	preloadAt          time.Time // when the next session may be asked to read code in advance
 }
 
-// count updates the load. pool is the number of the node's connections.
+// count recomputes m.load from the leases, dials and slot transfers. pool is the number of the node's connections.
 func (m *lookupRoom) count(cs *connections, pool int, now time.Time) {
 	m.load.Reset(pool)
 	for _, l := range cs.leases {
@@ -97,8 +98,8 @@ func (m *lookupRoom) track(r *Request, by int) {
 	}
 }
 
-// blockingRule returns the rule that makes r wait. If no connection is free, the rule for the last one is
-// not what r waits for.
+// blockingRule returns the rule that makes r wait, or "". free means that a connection is free. If none is, only
+// wait.CodeShare is returned: the other rules reserve the last free connection, so they are not the cause.
 func (m *lookupRoom) blockingRule(r *Request, free bool) wait.Reason {
 	if why := m.load.Blocks(&r.Code); free || why == wait.CodeShare {
 		return why
@@ -155,16 +156,16 @@ type doNotifyHeld struct {
 
 func (doNotifyHeld) effect() {}
 
-// countCodeLoad updates the load of the lookup rules. A node with fewer than two slots counts two,
-// because a waiting lookup makes it ask the fleet for another.
+// countCodeLoad recounts how many connections clients keep, for the coderisk rules. A node with fewer than two slots
+// counts as having two, because a waiting lookup makes it ask the fleet for another.
 func (s *state) countCodeLoad() {
-	s.publishCrowding(1) // set the flag before the count; see TryPin
+	s.publishCrowding(1) // before counting, so that a concurrent TryKeep is either counted or fails
 	s.room.count(&s.conns, max(s.limit(), min(2, s.settings.Limit)), s.now)
 }
 
-// TryKeep marks the lease for a request with the given risk, unless the pool may be short of
-// connections for lookups. If it returns false, the session should release the lease and ask again
-// with Request.Code.
+// TryKeep sets l.Code for a request that may keep the connection until stored code is read, unless the pool may be
+// short of connections for lookups. If it returns false, the session should release the lease and ask again with
+// Request.Code.
 func (l *Lease) TryKeep(u coderisk.Use) bool {
 	l.Code.Set(u)
 	if u.Level == coderisk.None || u.Lends || l.rests == nil || !l.rests.crowded.Load() {

@@ -84,7 +84,7 @@ type Gauges struct {
 	// Failure is the error of the last attempt to reach the server, or nil if
 	// it succeeded or there was none.
 	Failure atomic.Pointer[string]
-	// DialError is the latest Failure with its cause, or nil if that is another kind of error.
+	// DialError is the error behind the latest Failure, or nil if that error was not a *backend.DialError.
 	DialError atomic.Pointer[backend.DialError]
 	// NoRoom is the server's recent "server full" login error, or nil.
 	NoRoom atomic.Pointer[string]

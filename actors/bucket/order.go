@@ -23,9 +23,9 @@ func (r *Request) patienceWait() patience.Wait {
 	return w
 }
 
-// mayYield reports whether r can lose its place in arrival order. Logins and background requests
-// have clients that depend on them. The pin margin and the pace of replacements make a request wait
-// on purpose, and serve it only if it is still first afterwards.
+// mayYield reports whether r can lose its place in arrival order. Logins and background requests cannot, because other
+// work depends on them. Nor can a request that the pin margin or the replacement rate limit delays on purpose: it is
+// served only if it is still first after that delay.
 func (r *Request) mayYield() bool {
 	return r.Trusted && !r.Dedicated && !r.Background && !r.Pins && !r.hadTurn
 }
@@ -35,7 +35,8 @@ func (l *waitList) mustYield(r *Request, now time.Time) bool {
 	return r.mayYield() && l.patience.Late(r.patienceWait(), now)
 }
 
-// orderMatters reports whether another queue order could have served r, or another waiter in its place.
+// orderMatters reports whether r's wait depends on the order of the queue, and not on a pause, an outage or a rule that
+// delays r on purpose. Only then does losing r show that the queue is overloaded.
 func (s *state) orderMatters(r *Request) bool {
 	return s.queue.waiting > 0 && r.Trusted && !r.Background && !r.Pins && r.heldReason != wait.CodeShare && !s.paused && s.limit() > 0 && s.reach.outageFor(r) == nil
 }
@@ -140,8 +141,8 @@ func (c *chooser) urgentLogin(first *Request) *Request {
 	return nil
 }
 
-// keepTurn returns r to its place in arrival order, because it must wait although its turn has come.
-// Newer requests would otherwise bury it before a connection is replaced for it.
+// keepTurn returns r to its place in arrival order, and keeps it from yielding again. r's turn has come, but it must
+// wait until a connection is replaced for it, and newer requests would otherwise keep passing it.
 func (l *waitList) keepTurn(q *queue.State[*Request], r *Request, now time.Time) {
 	r.hadTurn = true
 	if !r.yields {
@@ -149,7 +150,7 @@ func (l *waitList) keepTurn(q *queue.State[*Request], r *Request, now time.Time)
 	}
 	l.setYields(r, false)
 	q.Remove(r.Session)
-	_ = q.Enqueue(r.waiter(), true, now) // cannot fail: the queue has just offered r
+	_ = q.Enqueue(r.waiter(), true, now) // cannot fail: q.Peek has just returned r
 }
 
 func (l *waitList) setYields(r *Request, yields bool) {

@@ -12,8 +12,7 @@ import "time"
 
 const (
 	maxMargin = 4
-	// marginWait is how long a pinning request waits before it may use a spare connection of the
-	// margin.
+	// marginWait is how long a pinning request waits before it may use a margin connection other than the last.
 	marginWait = time.Second
 	// lastConnectionWait is the longest that a pinning request waits before it may take the last
 	// unpinned connection. The wait restarts whenever another pinning request is served.

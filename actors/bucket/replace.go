@@ -110,7 +110,7 @@ func (p *pace) uncontestedAt(c replacementRequest, paced time.Time, bound time.D
 	if paced.Before(at) {
 		at = paced
 	}
-	if c.idleConnNeededSoon { // the pool key that loses the connection would replace yet another one
+	if c.idleConnNeededSoon { // wait longer: the key that loses the connection would soon need a replacement too
 		cost = min(2*cost, unusedAfter, bound)
 	}
 	if worthwhile := c.busySince.Add(cost); !c.idleConnUnneeded && worthwhile.After(at) {
@@ -145,7 +145,7 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 		interval = maxReplacementInterval
 	}
 	paced := p.last.Add(interval)
-	// A pool key's queue often forms by chance, and is gone before a login would end.
+	// Wait until the key's shortage has lasted as long as a replacement costs: short ones often arise by chance.
 	p.next = later(paced, c.shortageSince.Add(p.replacementCost(bound)))
 	if !c.contested {
 		p.next = p.uncontestedAt(c, paced, bound)
@@ -166,7 +166,7 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 // first waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
 	if len(s.conns.spares) > 0 && s.conns.idle.unreservedCount() == 0 {
-		return true // the spare connections have the only slots that r could get
+		return true // r can only get the slot of a spare, so no idle connection is closed
 	}
 	if rival != nil && r.arrivedLongBefore(rival) {
 		return true

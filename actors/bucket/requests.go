@@ -47,9 +47,9 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	back := s.recallFor(r, now)
 	// If all waiters would pin, r may pass them and use the connections kept for non-pinning requests.
 	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning)
-	// It may also pass waiters whose unread code has used up its share of the pool.
+	// r may also pass waiters that are blocked because callers of unread code have used up their share of the pool.
 	yielded = yielded || r.Code.Level != coderisk.Unread && s.queue.waiting == s.room.overShare
-	// The background slot is of no use to waiting clients.
+	// A background request may pass waiting clients to use the background slot, which they cannot use.
 	yielded = yielded || s.mayUseBackgroundSlot(r) && len(s.queue.background) == 0
 	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.hasConnectionLimit() && r.tenant.queued > 0) || s.paused && s.servedDuringPause(r) {
 		if out, ok := s.serve(r, now, false); ok {
@@ -68,7 +68,8 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	if !replaces && s.wouldTimeOut(r) {
 		return append(back, s.refuse(r, errWouldTimeOut)...)
 	}
-	// One database's unread code must not fill the queue for all others.
+	// If most waiters are blocked by unread code, other requests ignore the queue's size limit. One database's unread
+	// code could otherwise fill the queue for all.
 	crowdedOut := r.Code.Level != coderisk.Unread && 2*s.room.overShare > s.queue.waiting
 	out := append(back, s.enqueue(r, replaces || crowdedOut)...)
 	return append(out, s.serveNext()...)

@@ -89,7 +89,7 @@ func (d *spareDemand) targetCount(limit int) int {
 		return 0
 	}
 	gap := max(d.meanGap, time.Microsecond).Seconds()
-	// The close adds one round trip to the handshake's four.
+	// The mean number of spares in preparation. The factor adds one round trip for the close to the handshake's four.
 	preparing := 1.25 * d.meanHandshakeTime.Seconds() / gap
 	// Allow for handshakes that take twice as long, and for four standard deviations of the arrivals.
 	needed := 1.5 + 2*preparing + 4*math.Sqrt(preparing)

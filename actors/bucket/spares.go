@@ -71,7 +71,7 @@ func (s *state) openFor(r *Request) (out []effect) {
 	case !full:
 		cs.takeSlot()
 		out = s.useSlot(r)
-	case cs.idle.unreservedCount() == 0: // a session that dials itself cannot continue a handshake
+	case cs.idle.unreservedCount() == 0: // r needs a dedicated lease, which cannot use a spare: close one for its slot
 		s.sparePlan.demand.recordAbandoned()
 		cs.slotRecipients = append(cs.slotRecipients, r)
 		out = []effect{doCloseSpare{spare: cs.takeSpare(), slotRecipient: r}}

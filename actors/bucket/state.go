@@ -64,7 +64,7 @@ type Request struct {
 	AtOnce bool
 	// Pins means that the session is expected to keep the connection after its request. See pins.go.
 	Pins bool
-	// Begins means that the request may begin a transaction. See nextForReserve.
+	// Begins means that the request may begin a transaction, which lowers its priority in nextForReserve.
 	Begins bool
 	// Code is the risk that the session keeps the connection until stored code is read. See lookups.go.
 	Code coderisk.Use
@@ -104,8 +104,8 @@ type Request struct {
 	finished          bool         // the session has stopped, or has been sent a reply
 	lostSlot          bool         // a slot was revoked during a login for this request
 	slowLoginCanceled bool         // cancelSlowLogin has canceled a login for this request
-	expiredInOutage   bool         // see ExpiredInOutage
-	waitReason        wait.Reason  // see WaitReason
+	expiredInOutage   bool         // the server or database was still unavailable at the deadline
+	waitReason        wait.Reason  // why the request was last in the queue; "" if it never was
 	charge
 	codeWait
 	group          *keyGroup    // the waiters with an equivalent pool key; set while the request is queued
@@ -166,7 +166,7 @@ type state struct {
 	fileCeiling int
 
 	logins    *logins.Cache
-	prunedFor families // the key families that had connections when login responses were last pruned
+	prunedFor families // the equivalent-key groups that had connections at the last pruneAnswers
 	throttle  *logins.Throttle
 	lockout   *logins.Lockout
 	stall     stall
@@ -181,7 +181,7 @@ type state struct {
 	loginAt   time.Time // when the latest loginDue timer fires
 	demandAt  time.Time // when the demandDue timer fires
 
-	scarceUntil time.Time // see publishScarcity
+	scarceUntil time.Time // connections count as scarce until this time; see publishScarcity
 	minIdle     minIdle
 	vacancies   vacancies
 }

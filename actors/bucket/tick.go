@@ -64,7 +64,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.lockout.Expire(now)
 	out = append(out, s.refuseLockedOut()...)
 	s.checkStall(now)
-	if !s.room.lastSince.IsZero() { // leases end their risk without a message
+	if !s.room.lastSince.IsZero() { // a session clears Lease.Code without notifying the governor
 		s.countCodeLoad()
 	}
 	s.conns.idle.purge()

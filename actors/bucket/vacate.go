@@ -75,11 +75,11 @@ func (s scope) mayInclude(user, database string) bool {
 	return s.all() || database == "" || strings.EqualFold(database, s.database)
 }
 
-// vacancy is the remaining effect of Vacate messages. A connection is closed if it was opened before the
-// first of its two times, or is released before the second.
+// vacancy is the remaining effect of Vacate messages. A connection is closed if it was opened before openedBefore, or
+// is released before releasedBefore.
 type vacancy struct {
 	openedBefore, releasedBefore time.Time
-	reuse                        reuseState // applies only while the vacancy is open
+	reuse                        reuseState // applies only while a Vacate waits for its Until channel
 }
 
 // openVacancy is a Vacate whose Until channel has not been seen closed.
@@ -172,9 +172,9 @@ func (s scope) forgetLogins(cache *logins.Cache) {
 	}
 }
 
-// endVacancies ends the open vacancies whose channels are closed. The governor calls it at the start of
-// each turn, so the end needs no message that a full mailbox could lose. The statement may have taken
-// effect at any time until now, so all earlier connections and logins are outdated.
+// endVacancies ends each Vacate whose Until channel is closed. The governor calls it at the start of each turn, so the
+// end needs no message that a full mailbox could lose. The statement that needed the Vacate may have taken effect at
+// any time until now, so all earlier connections and cached logins are outdated.
 func (s *state) endVacancies(now time.Time) (out []effect) {
 	s.vacancies.open = slices.DeleteFunc(s.vacancies.open, func(o openVacancy) bool {
 		select {

@@ -21,7 +21,7 @@ const (
 	// reuseIdleTime is how long a reused connection may be idle. It is short because a statement
 	// may be waiting for that session to end.
 	reuseIdleTime = 250 * time.Millisecond
-	// reuseCheckInterval is how often the limits are applied while a Vacate waits for its Until channel.
+	// reuseCheckInterval is how often limitReuse runs while a Vacate waits for its Until channel.
 	reuseCheckInterval = reuseIdleTime / 2
 )
 

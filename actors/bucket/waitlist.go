@@ -62,8 +62,8 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 	l.runOnQueue(l.turn)
 }
 
-// enqueue queues r in arrival order, or refuses it if the queue rejects it. The
-// again flag means that r was queued before.
+// enqueue queues r in arrival order, or refuses it if the queue rejects it. The again flag exempts r from the queue's
+// size limit, for example because r was queued before.
 func (s *state) enqueue(r *Request, again bool) []effect {
 	s.queue.throughput.empty = s.queue.throughput.empty || s.queue.waiting == 0
 	r.dialStartNanos.Store(0)

@@ -46,7 +46,7 @@ func (p *Poller) Close() {
 	}
 	p.mu.Lock()
 	wasClosed := p.closed
-	p.closed = true // the set is no longer changed
+	p.closed = true // no call changes the epoll set after this
 	p.mu.Unlock()
 	if !wasClosed {
 		_ = p.sockets.close() // waits for the loop, which takes mu

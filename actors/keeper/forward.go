@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// After an upgrade, the previous process of a node reaches other nodes through the process that has the
-// fleet ports, the forwarder. A receiver takes the forwarder for the sender, which decides only where the
-// reply goes: witnesses' acknowledgements, loans and ledger calls name the session that they belong to. So
-// the receiver may run any release.
+// After an upgrade, a node's previous process reaches other nodes through the process that has the fleet ports, called
+// the forwarder. The receiving node treats the forwarder as the sender. That only decides where it sends the reply,
+// because heartbeat acknowledgements, loans and ledger calls each name the ledger session that they belong to. The
+// receiving node therefore needs no support for forwarding.
 
-// Flags in the number of a ledger call that was forwarded. Every process counts its calls from 1.
+// Flags in the number of a forwarded ledger call. They keep the numbers apart: every process counts its calls from 1.
 const (
 	forwardedCallBit = 1 << 63
 	secondProcessBit = 1 << 62
@@ -31,9 +31,8 @@ func (f Forwarder) callFlags() uint64 {
 	return forwardedCallBit
 }
 
-// ForwardRequest returns what to send to a peer for a message of the node's previous process. ok is false
-// for the messages of a witness, a lender or a failure detector, because peers know only the forwarder in
-// those roles.
+// ForwardRequest returns what to send to a peer for a message of the node's previous process. ok is false for messages
+// sent as a witness, a lender or a failure detector, because peers know only the forwarder in those roles.
 func ForwardRequest(msg []byte) (_ []byte, ok bool) { return Forwarder{}.Request(msg) }
 
 // Request is [ForwardRequest] for f's process.

@@ -53,8 +53,8 @@ func (in *intake) acknowledge() {
 	in.notified = false
 }
 
-// take adds the keeper's own events, and returns the next batch, or nil, with the time for its step.
-// If events remain, it wakes the keeper again.
+// take adds the keeper's own events to the inbox. It returns the current time, and the next batch of events or nil. If
+// events remain, it wakes the keeper again.
 func (in *intake) take(own ...limits.Event) (time.Duration, limits.Event) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -110,7 +110,7 @@ func (s *Registry) eventOf(m Msg) limits.Event {
 		return limits.Hint{From: m.From, Spare: spare, Needs: needs, Partial: m.Partial}
 	case Received:
 		if len(m.Bytes) > 0 && m.Bytes[0] == tagMsg {
-			e, _ := s.decode(m.From, m.Bytes[1:]) // the keeper logs the error
+			e, _ := s.decode(m.From, m.Bytes[1:]) // on failure e is nil, so m goes to the keeper, which logs the error
 			return e
 		}
 	}

@@ -22,7 +22,7 @@ type Registry struct {
 	clock      func() time.Duration
 	intake     *intake
 	view       atomic.Pointer[limits.View]
-	fenceAt    atomic.Int64 // when the right to the slots that the session owns expires
+	fenceAt    atomic.Int64 // when the node must fence, unless the slots that its ledger session owns are renewed
 	validUntil atomic.Int64 // the latest expiry time that any slot, owned or borrowed, has had
 
 	ledgerError atomic.Pointer[string]
@@ -43,7 +43,7 @@ type entry struct {
 	unsent           bool           // the latest Entitle was not delivered, because the governor's mailbox was full
 }
 
-// withSession is the expiry time of slots that expire at Registry.fenceAt. A renewal thus takes one
+// withSession is a special value of entry.slotsExpireAt: the slots expire at Registry.fenceAt. A renewal thus takes one
 // store, however many buckets there are.
 const withSession = math.MinInt64
 
@@ -175,8 +175,8 @@ type slotExpiry interface {
 	ValidUntil() time.Duration
 }
 
-// publishSlotExpiry stores when each bucket's slots expire, for Admit and Lapsed to read. It must be
-// called after every step. guard is the time by which a fence precedes the end of the session's right.
+// publishSlotExpiry stores when each bucket's slots expire, for Admit and Lapsed to read. It must be called after every
+// step. guard is the safety margin: the node fences that long before its right to its own slots expires.
 func (s *Registry) publishSlotExpiry(n slotExpiry, guard time.Duration) {
 	validUntil, fenceAt := max(time.Duration(s.validUntil.Load()), n.ValidUntil()), n.ValidUntil()-guard
 	s.mu.Lock()
@@ -189,7 +189,7 @@ func (s *Registry) publishSlotExpiry(n slotExpiry, guard time.Duration) {
 		}
 		s.entry(name).slotsExpireAt.Store(int64(until))
 	}
-	s.fenceAt.Store(int64(fenceAt)) // last, so that it extends no slots that a loan now limits
+	s.fenceAt.Store(int64(fenceAt)) // store this last, or it could extend slots whose expiry a loan has just limited
 	s.validUntil.Store(int64(validUntil))
 }
 

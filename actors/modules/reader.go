@@ -14,11 +14,11 @@ type Connector interface {
 	// database is the login's default. If the server rejects the login, the error wraps
 	// ErrCredentials or ErrDatabase.
 	Connect(ctx context.Context, database string) (Conn, error)
-	// Hold is no longer called: a connection is released when there is no work.
+	// Hold is never called: a connection is released when there is no work.
 	Hold(idle, age time.Duration) bool
 }
 
-// Conn is a connection of a Connector. Ask must return when the context of Connect ends.
+// Conn is a connection of a Connector. Its Ask method must return when the context passed to Connect ends.
 type Conn interface {
 	Ask(sql string) (rows []string, told bool, err error)
 	Release()

@@ -62,7 +62,7 @@ type Call struct {
 	mayBeServerHandle  bool // Handle may be a server handle of the pinned connection
 	handleOut          bool // Handle is an output parameter
 	tooLong            bool // the statement to prepare exceeds maxUntranslatedBytes
-	untranslatedReason Pin  // why a call that prepares does not have actRecordHandle
+	untranslatedReason Pin  // for a call that prepares, why the client gets the server's handle; "" if it does not
 	act                action
 	stmt               *Statement // the statement that Handle refers to, if act is actRun
 }
@@ -75,7 +75,7 @@ func (c *Call) start() int {
 	return c.OptionsAt - 2 - len(c.Name)
 }
 
-// sentOptions returns the option flags to send to the server; see clearOptions.
+// sentOptions returns the option flags to send to the server: the client's, without those that suppress metadata.
 func (c *Call) sentOptions() uint16 { return c.Options &^ (tds.RPCNoMetadata | tds.RPCReuseMetadata) }
 
 // HandleKind classifies the parameter in a handle's position.

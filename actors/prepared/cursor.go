@@ -26,7 +26,7 @@ type keptColumns struct {
 	open bool // the handle is that of an open cursor, not of a prepared one
 }
 
-// cost counts the map entry as 8 more columns.
+// cost returns the number of columns, plus 8 for the overhead of the map entry.
 func (k keptColumns) cost() int { return k.Len() + 8 }
 
 // keepColumns remembers the columns of a cursor. Drivers keep prepared cursors for a long time, so half

@@ -50,7 +50,7 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 		case tds.ProcExecute, tds.ProcUnprepare:
 			d.Pin.add(c.decideRun(h, pinned))
 		case tds.ProcPrepare, tds.ProcPrepExec, tds.ProcPrepExecRPC, tds.ProcCursorPrepare, tds.ProcCursorPrepExec:
-			if pin := c.decidePrepare(pinned); !c.Cut { // the plan decides again at the end of a truncated call
+			if pin := c.decidePrepare(pinned); !c.Cut { // streamedRequest.end decides for a truncated call, once it is complete
 				d.Pin.add(pin)
 			}
 		case tds.ProcCursorExecute, tds.ProcCursorUnprepare:

@@ -72,7 +72,7 @@ func (p *Plan) Streamed(i int) *Call {
 // Add appends the next payload. Call it before feeding the payload to the walker.
 func (p *Plan) Add(payload []byte) {
 	l := p.long
-	if len(p.namedCalls) > 0 { // this is the inspected part
+	if len(p.namedCalls) > 0 { // this is the first payload, which Inspect has parsed
 		rewritten := p.withNamedCalls(payload)
 		if l.pendingCallAt >= 0 {
 			l.pendingCallAt += len(rewritten) - len(payload)

@@ -38,8 +38,8 @@ func (p *Plan) planNamedCall(c *Call, i int) {
 	}
 }
 
-// finishNamedCalls builds the payload to send, once the other calls have their server handles. For
-// a long request, Add does that.
+// finishNamedCalls builds p.combined if some calls are made by name. The other calls must already have their server
+// handles. For a long request, Add rewrites the payload instead.
 func (p *Plan) finishNamedCalls(payload []byte) {
 	if len(p.namedCalls) > 0 && p.long == nil {
 		p.combined = p.withNamedCalls(payload)

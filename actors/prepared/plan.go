@@ -35,10 +35,10 @@ type Plan struct {
 	call               int  // index of the call whose response is being read
 	encrypted          bool
 	long               *streamedRequest
-	namedCalls         []namedCall // see odbccall.go
+	namedCalls         []namedCall // sp_execute calls that are rewritten to call the procedure by name; see odbccall.go
 	shifts             []shift     // corrections to the ordinals of output parameters, sorted by call
 
-	tracked           []trackedCall // sorted by call; see tracking.go
+	tracked           []trackedCall // calls that use a cursor, or may create or free a server handle; in request order
 	trackedCallsDone  int           // number of tracked calls whose response has ended
 	changes           []Change
 	afterCursorCall   int  // index of the call that follows the latest sp_cursor call
@@ -48,7 +48,7 @@ type Plan struct {
 	trackedTextBytes  int  // size of the texts in tracked
 	walker            *tds.Walker
 
-	combined             []byte         // the request with sp_execute rewritten as sp_prepexec; see combine.go
+	combined             []byte         // the rewritten request to send instead of the client's, or nil; see Combined
 	pendingCombinedCalls []combinedCall // calls rewritten as sp_prepexec whose handles have not arrived yet
 	omitFrom, omitTo     int
 
@@ -224,7 +224,7 @@ func (p *Plan) planHandleCall(payload []byte, c *Call, i int) {
 		return
 	}
 	if k.stmt.call {
-		setHandle(payload, c.Handle, firstHandle) // never issued, in case the caller uses the original payload
+		setHandle(payload, c.Handle, firstHandle) // a never-issued handle, in case the payload is sent without the rewrite
 		p.planNamedCall(c, i)
 		return
 	}
@@ -290,7 +290,7 @@ func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 // rows.
 func clearOptions(payload []byte, c *Call) {
 	if isCursor(c.Proc) {
-		return // cursor calls keep their options; see cursor.go
+		return // a cursor call's client expects no metadata; the node uses the columns that it kept (cursor.go)
 	}
 	if o := c.sentOptions(); o != c.Options {
 		binary.LittleEndian.PutUint16(payload[c.OptionsAt:], o)

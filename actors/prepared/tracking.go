@@ -44,7 +44,7 @@ const (
 type trackedCall struct {
 	index int        // position in the request
 	pin   Pin        // why the client gets the server's handle for the statement that the call prepares
-	text  *Statement // that statement, unless it is too long to keep
+	text  *Statement // the statement that the call prepares, if pin is set; nil if it is too long to keep
 
 	proc           tds.ProcID
 	outputCount    uint16 // output parameters seen so far
@@ -52,7 +52,7 @@ type trackedCall struct {
 	cursorHandle   int32  // handle of a cursor, from the response
 	preparedHandle int32  // handle of a statement, as the client receives it
 
-	passesServerHandle bool // handle is a statement's server handle
+	passesServerHandle bool // inputHandle is a statement's server handle
 	ranWithoutCursor   bool
 	autoClosed         bool
 	failed             bool // an error may have kept the call from freeing its handle
@@ -92,8 +92,8 @@ func (p *Plan) track(c *Call, i int) {
 	p.tracked = append(p.tracked, t)
 }
 
-// repeatsCursorUse reports whether t changes a row of the cursor that the previous call has used.
-// Such calls come by the thousand, and the columns of the first apply to all.
+// repeatsCursorUse reports whether t is an sp_cursor call that directly follows another on the same cursor. Such calls
+// come by the thousand, and need no tracking: the columns of the first apply to all.
 func (p *Plan) repeatsCursorUse(t *trackedCall) bool {
 	if t.proc != tds.ProcCursor {
 		return false
@@ -154,8 +154,8 @@ func (c *trackedCall) recordOutput(rv tds.ReturnValue, v tds.Version) {
 	}
 }
 
-// trackOutput handles an output parameter of c. issued is the node's handle that has replaced its
-// value, or 0. A handle counts from its arrival, because a cancel may cut off the end of the call.
+// trackOutput handles an output parameter of c. issued is the node's handle that has replaced its value, or 0. A handle
+// is recorded as soon as it arrives, because a cancel may cut off the end of the call.
 func (p *Plan) trackOutput(c *trackedCall, rv tds.ReturnValue, issued int32) {
 	before := *c
 	c.recordOutput(rv, p.version)

@@ -42,7 +42,7 @@ func (l lane[R]) search(p *entry[R]) int {
 
 func (l *lane[R]) insert(p *entry[R]) {
 	at := len(*l)
-	if at > 0 && (*l)[at-1].Order >= p.Order { // nearly every waiter is the newest
+	if at > 0 && (*l)[at-1].Order >= p.Order { // search only if p is not the newest, which it nearly always is
 		at = l.search(p)
 	}
 	*l = slices.Insert(*l, at, p)
@@ -54,11 +54,11 @@ func (l *lane[R]) remove(p *entry[R]) {
 		at = l.search(p)
 		at += slices.Index((*l)[at:], p)
 	}
-	if at >= len(*l)/2 { // includes the last waiter, which leaves the backing array to the next one
+	if at >= len(*l)/2 { // also for the only waiter, so that the next one reuses the backing array
 		*l = slices.Delete(*l, at, at+1)
 		return
 	}
-	copy((*l)[1:], (*l)[:at]) // waiters that time out are near the front
+	copy((*l)[1:], (*l)[:at]) // shift the front part, which is shorter; waiters that time out are there
 	(*l)[0] = nil
 	*l = (*l)[1:]
 }

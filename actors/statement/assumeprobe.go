@@ -14,7 +14,7 @@ func (st *State) AssumeProbes(likely *State, now time.Time) {
 			p.probed = true
 			p.ended = settings.setKey(p.Name, "0", p.Reason == SessionContextReadOnly)
 		case p.endedCondition() != "":
-			// A certain pin is probed only to confirm that it has ended with its transaction.
+			// A pin that is not uncertain is probed only to confirm that it has ended with its transaction.
 			p.ended = !p.uncertain || likely.find(p.Reason, p.Name, true) < 0
 			p.uncertain = false
 		}

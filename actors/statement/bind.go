@@ -22,9 +22,9 @@ type parameters struct {
 // usedVariable is a variable that a text passes to a procedure.
 type usedVariable struct {
 	name       string
-	typ        string // see declaredType; "" unless the variable is a parameter
-	position   int    // in the declaration
-	assignedAt int    // see firstAssignment
+	typ        string // the declared type; "" unless the variable is a parameter
+	position   int    // the parameter's position in the declaration, or -1
+	assignedAt int    // offset in the text from which the value may have changed, or neverAssigned
 }
 
 // neverAssigned is the assignedAt of a parameter that keeps its value throughout the text.
@@ -97,8 +97,8 @@ func inlineParameters(args []argument) parameters {
 	return parameters{declaration: toUTF16(args[1].value.value()), values: slices.Clone(args[2:])}
 }
 
-// firstAssignment returns the offset in text from which a variable may have another value than at
-// offset start, or neverAssigned. In doubt, a use counts as an assignment.
+// firstAssignment returns the offset in text from which a variable's value may differ from its value at offset start,
+// or neverAssigned. A use that might be an assignment counts as one.
 func firstAssignment(text []byte, start int, name string) int {
 	l := lexer{b: text, pos: start, final: true}
 	var before, t token

@@ -10,10 +10,11 @@ import (
 // maxChangedObjects limits the objects that a verdict names.
 const maxChangedObjects = 64
 
-// ObjectChange is a module, synonym or table whose code DDL may change. A trigger has its table's name.
+// ObjectChange is a module, synonym or table whose stored code a DDL statement may change. A trigger is listed under
+// its table's name.
 type ObjectChange struct {
-	Schema, Name string // an empty schema may be any
-	Removes      bool   // the object is a table that may lose code, but gains none
+	Schema, Name string // an empty schema means any schema
+	Removes      bool   // the object is a table that may lose triggers or other code, but gains none
 }
 
 // ChangedObjects narrows ChangedDatabases down to objects, if named is true. DDL that involves no code,
@@ -67,14 +68,14 @@ const (
 type objectDDL struct {
 	stage      ddlStage
 	verb       keyword
-	objectType keyword // noKeyword is a synonym
-	depth      int     // of parentheses
+	objectType keyword // noKeyword stands for SYNONYM
+	depth      int     // nesting of parentheses
 
 	object, referenced ddlName
 	afterDot           bool
-	afterQualifiedName bool        // the last token has followed a dot
+	afterQualifiedName bool        // the last token followed a dot, so it ended a qualified name
 	beforeFKAction     bool        // the last tokens were ON DELETE or ON UPDATE
-	loginFunction      LoginValues // the value whose function the last token names
+	loginFunction      LoginValues // the value that the last token names, if it is a function such as HOST_NAME
 }
 
 type ddlName struct {
@@ -221,7 +222,7 @@ func (d *objectDDL) endsAt(t *token, prev keyword) bool {
 		return false
 	case t.kw == kwDelete, t.kw == kwUpdate:
 		return prev != kwOn
-	case isAnyWord(t, "ELSE", "END", "THROW", "DUMP", "LOAD"): // parts of CASE, and possible names of columns
+	case isAnyWord(t, "ELSE", "END", "THROW", "DUMP", "LOAD"): // no end: may be part of a CASE, or a column name
 		return false
 	}
 	return t.is(';') || t.kw > noKeyword && t.kw < lastStarter

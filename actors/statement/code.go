@@ -42,7 +42,7 @@ type ObjectName struct {
 type Reference struct {
 	Triggers               bool // refers to the object's triggers, not to a procedure
 	Database, Schema, Name string
-	Queried                bool // as in ObjectName; it implies Triggers
+	Queried                bool // refers to the effect of naming the object in a query; implies Triggers
 }
 
 // Unread lists the stored code that the request runs and that has not been analyzed yet, without

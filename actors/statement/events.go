@@ -32,13 +32,13 @@ func (r *reader) addEvent(e event) {
 }
 
 func (r *reader) record(e event) {
-	if e.reason == UnseenCode && r.inTry() { // unreadable code may become readable while its pin lasts
+	if e.reason == UnseenCode && r.inTry() { // the errors matter if the code becomes readable while its pin lasts
 		r.v.hidesErrors = true
 	}
 	n := len(r.v.events)
 	if n > 0 && (e.kind == pinTransient || e.kind == pinMade && e.reason == UnseenCode) {
 		last, merged := &r.v.events[n-1], e
-		merged.uncounted = e.uncounted || e.reason.counted() // errors may leave the state of both
+		merged.uncounted = e.uncounted || e.reason.counted() // an error may leave the state of both events
 		if *last == e || *last == merged {
 			*last = merged
 			return

@@ -150,7 +150,7 @@ func (d *databases) scanText(text []byte, whole bool) {
 				}
 			}
 		}
-		d.afterSlowWork = delay < 0 || !startsWithDynamicSQL(e.toks[delay:]) // that text is visited next
+		d.afterSlowWork = delay < 0 || !startsWithDynamicSQL(e.toks[delay:]) // dynamic SQL is scanned next, not counted as slow
 		return true
 	})
 }

@@ -123,7 +123,7 @@ func (r *reader) noteHandleFreed(reason Reason, args []argument, ok bool) {
 		return
 	}
 	n, isInt := args[0].value.integer()
-	if !isInt || n == 0 || n >= 1<<31 || args[0].minus && r.isModule { // a summary loses the order of calls
+	if !isInt || n == 0 || n >= 1<<31 || args[0].minus && r.isModule { // a summary loses the order of calls, which -1 (all) needs
 		return
 	}
 	if args[0].minus {

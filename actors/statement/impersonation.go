@@ -35,12 +35,13 @@ func (p *Pin) addPrincipal(name string) {
 	}
 }
 
-// revertedCondition is endedCondition for an ExecuteAs pin.
+// revertedCondition returns a T-SQL condition that is true if an ExecuteAs pin's impersonation has ended, or "" if it
+// cannot end.
 func (p *Pin) revertedCondition() string {
 	if p.Name == noRevertPin {
 		return ""
 	}
-	// ORIGINAL_LOGIN() may keep the client's spelling, which a case-sensitive database would tell apart.
+	// Compare in upper case: ORIGINAL_LOGIN() may keep the client's spelling, and the database may be case-sensitive.
 	condition := "UPPER(SUSER_SNAME()) = UPPER(ORIGINAL_LOGIN())"
 	if names, ok := strings.CutPrefix(p.principals, ", "); ok {
 		condition += " AND USER_NAME() NOT IN (" + names + ") AND SUSER_SNAME() NOT IN (" + names + ")"

@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// LateChanges returns the databases and logins of Affected that must have no idle connection at any
-// time during the request. The statement that changes them follows work of unknown duration, and does
-// not wait for other sessions to end.
+// LateChanges returns those databases and logins from Affected that must have no idle connection at any time during the
+// request. The statement that changes them may run at any time, because it follows work of unknown duration, and it
+// does not wait for other sessions to end.
 func LateChanges(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (databases, logins []string) {
 	late := databasesIn(typ, payload, whole, v).late
 	return sorted(late.exclusive), late.logins.outdated()
@@ -35,8 +35,8 @@ func firstSlowToken(toks []token) int {
 	return len(toks)
 }
 
-// mayTakeLong reports whether toks starts with more than the usual preamble of a script, which sets
-// options, reads the catalog and changes principals.
+// mayTakeLong reports whether toks starts with work of unknown duration. The usual preamble of a script counts as fast:
+// setting options, reading the catalog and changing principals.
 func mayTakeLong(toks []token) bool {
 	is := func(i int, words ...string) bool { return i < len(toks) && toks[i].spellsAny(words...) }
 	switch {

@@ -69,7 +69,7 @@ func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 			st.markUncertain(c.reason)
 		}
 		if c.stateKey == (stateKey{reason: AppLock}) && (c.acquisitions > 0 || c.transient) {
-			st.distrustLockNames() // as in applyEvent
+			st.distrustLockNames() // this unnamed lock may have been paired with the release of another
 		}
 		if c.acquisitions > 0 || c.transient && call.uncertain {
 			name := c.name

@@ -17,14 +17,14 @@ const maxChanges = 64
 // maxUnread limit their lengths.
 type Module struct {
 	effects          Effects
-	tranControl      Effects // see Verdict.TransactionControl
+	tranControl      Effects // Begins, Commits and RollsBack, except for transactions that the module begins and ends
 	changes          []change
 	context          Settings // only the CONTEXT_INFO that the module sets, if it sets one
 	setsContextInfo  bool     // the module sets CONTEXT_INFO
 	unread           []Reference
 	defines          bool // the module may change the stored code of its database
 	replacesDatabase bool // the module may replace a whole database
-	lastingWrites    bool // the module writes, and has a readonly.Obstacle; writes to scratch tables cause none (see scratch.go)
+	lastingWrites    bool // the module writes to more than scratch tables (scratch.go), or writes and has another obstacle
 
 	sessionInfo sessionInfoReads
 }

@@ -31,9 +31,9 @@ type Names struct {
 
 	backendUses    map[uint32]BackendUse
 	loginValues    LoginValues
-	ignoresAccents bool // applies to the keys of uses, because no lookup confirms a match there
+	ignoresAccents bool // accents are ignored in the keys of backendUses, whose matches no lookup confirms
 
-	unsearched *Names // the objects that may be missing from uses, or nil; see WithUnsearched
+	unsearched *Names // the objects that may be missing from backendUses, or nil; see WithUnsearched
 }
 
 // NewNames returns the set of the given objects. The second argument is

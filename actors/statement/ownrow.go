@@ -41,7 +41,7 @@ func (o *ownRow) noteName(t *token) {
 	}
 }
 
-// include adds a derived table or a common table expression that the query reads.
+// include adds the findings for a derived table or a common table expression that the query reads.
 func (o *ownRow) include(table *ownRow) {
 	o.columns |= table.columns
 	o.loginTime = o.loginTime || table.loginTime
@@ -58,8 +58,8 @@ func (o *ownRow) ownColumns(spidStored bool) LoginValues {
 	return 0
 }
 
-// readsLoginTime is stricter than ownColumns, because the result is a pin: the query must read no other
-// session's row.
+// readsLoginTime reports whether the query reads its own session's login time. That causes a pin, so the test is
+// stricter than in ownColumns: the query must read no other session's row.
 func (o *ownRow) readsLoginTime() bool {
 	return o.loginTime && o.viewCount == 1 && o.filter.onlyOwnSession()
 }
@@ -113,7 +113,7 @@ func (f *sessionFilter) step(t *token) {
 		f.orDepths &^= 1 << f.depth
 		f.depth--
 		f.conditionDepth = min(f.conditionDepth, f.depth)
-	case t.kw == kwIf, isBareWord(t, "ORDER"): // a function's definition is not split into statements
+	case t.kw == kwIf, isBareWord(t, "ORDER"): // needed in a function's definition, which is not split into statements
 		f.ended = true
 	case isBareWord(t, "OR"):
 		f.orDepths |= 1 << f.depth

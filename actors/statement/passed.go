@@ -28,7 +28,8 @@ func (s *Settings) Import(p *passed.Settings) error {
 		isolation: p.Isolation, dateFirst: p.DateFirst, dateFormat: p.DateFormat, deadlock: p.Deadlock,
 		database: p.Database, language: p.Language, contextInfo: p.ContextInfo, keys: string(p.Keys),
 	}
-	// valid accepts no read-only keys, and only those can be stored with the value NULL.
+	// valid rejects read-only keys, so check a copy in which they are writable. Only read-only keys can be stored with
+	// the value NULL, so the copy has 0 instead.
 	writable := next
 	writable.keys = strings.ReplaceAll(next.keys, keyEnd+readOnlyMark+"NULL", keyEnd+"0")
 	writable.keys = strings.ReplaceAll(writable.keys, keyEnd+readOnlyMark, keyEnd)

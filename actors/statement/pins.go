@@ -69,7 +69,7 @@ func (st *State) release(e *event) {
 		st.distrustLockNames()
 	}
 	if p.Reason.counted() && (p.uncounted || p.count > 1) {
-		p.count, p.uncertain = max(p.count-1, 1), true // the count is an upper bound at best
+		p.count, p.uncertain = max(p.count-1, 1), true // the state may remain: the count is an upper bound at best
 		return
 	}
 	st.drop(func(q *Pin) bool { return q == p })

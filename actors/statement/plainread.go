@@ -20,8 +20,8 @@ func (a *readAnalysis) finish(j *Judge) {
 	a.withCode = j.Code != nil
 }
 
-// Obstacle returns why the request's own text may not be a plain read. After None, the views and
-// functions of the Footprint remain to be checked; after CodeNotYetRead, procedures too.
+// Obstacle returns why the request's own text may not be a plain read. If the result is None, the views and functions
+// of the Footprint remain to be checked. If it is CodeNotYetRead, its procedures do too.
 func (v *Verdict) Obstacle() readonly.Obstacle {
 	switch {
 	case v.reads.Obstacle != readonly.None:
@@ -40,9 +40,9 @@ func (v *Verdict) Footprint() (f *readonly.Footprint, withCode bool) {
 	return f, v.reads.withCode
 }
 
-// FullFootprint reports whether the whole request was analyzed with Judge.FullFootprint. Only then does an
-// Inspectable obstacle imply that there is no Final one, apart from those in the Footprint's objects and
-// in unreadable code.
+// FullFootprint reports whether the whole request was analyzed with Judge.FullFootprint. Otherwise the analysis may
+// have stopped at an Inspectable obstacle, and missed a Final one later in the text. The Footprint's objects and
+// unreadable code may have Final obstacles in either case.
 func (v *Verdict) FullFootprint() bool { return v.reads.Full && v.reads.complete && !v.reads.Partial }
 
 // FootprintOf analyzes the CREATE statement of a procedure. If procedure is false, the text is one that

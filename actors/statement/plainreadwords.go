@@ -31,7 +31,7 @@ type statementFilter struct {
 	hasUse, hasLoop bool // the text has USE; it has WHILE or GOTO
 }
 
-// step consumes a token. inCall means that the reader takes it for a part of a procedure call.
+// step consumes a token. inCall means that the reader considers the token part of a procedure call.
 func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obstacle {
 	first, label, afterRows := !f.inStatement, f.wantsColon, f.afterRows
 	f.inStatement = !t.is(';') && (!t.is(':') || f.afterColon) // two colons are an operator
@@ -86,7 +86,8 @@ func obstacleOfStatement(k keyword) readonly.Obstacle {
 	return readonly.OtherStatement
 }
 
-// obstacleOfKeyword finds the statements that begin with an accepted word or an unreserved one.
+// obstacleOfKeyword returns the obstacle for statements that their first word does not identify, such as BEGIN
+// TRANSACTION, and for those that begin with an unreserved word, such as RECEIVE.
 func obstacleOfKeyword(k, prev keyword) readonly.Obstacle {
 	switch {
 	case k == kwTransaction && (prev == kwBegin || prev == kwCommit || prev == kwRollback):
@@ -108,7 +109,7 @@ type clauseFilter struct {
 	phrase    phrase
 }
 
-// phrase is the part of a sequence of words that ends with the last token.
+// phrase tracks the progress through a sequence of words, such as NEXT VALUE FOR, as of the last token.
 type phrase uint8
 
 const (
@@ -124,8 +125,8 @@ const (
 var plainHints = strings.Fields(`NOLOCK READUNCOMMITTED READCOMMITTED READCOMMITTEDLOCK READPAST ROWLOCK PAGLOCK NOWAIT
 INDEX FORCESEEK FORCESCAN NOEXPAND FASTFIRSTROW SPATIAL_WINDOW_MAX_CELLS`)
 
-// lockingHints are the other hints of a query. Without WITH, only the name distinguishes a hint from
-// a function's argument.
+// lockingHints are the table hints that may keep locks. They are matched inside any parentheses, because a hint without
+// WITH looks like a function's argument.
 var lockingHints = strings.Fields("UPDLOCK XLOCK HOLDLOCK TABLOCK TABLOCKX SERIALIZABLE REPEATABLEREAD SNAPSHOT")
 
 func (t *token) isOneOf(words []string) bool {
@@ -225,7 +226,7 @@ func (r *reader) followSources(t *token) {
 	}
 }
 
-// typeMethods are common methods of built-in types. In alias.column.method(), the alias is no database.
+// typeMethods are common methods of built-in types. They tell alias.column.method() from database.schema.function().
 var typeMethods = strings.Fields("value query exist nodes ToString GetLevel GetAncestor IsDescendantOf STAsText STAsBinary STDistance STIntersects")
 
 // endSource ends the multi-part name that is being read. isCall means that a parenthesis follows it.
@@ -235,7 +236,7 @@ func (r *reader) endSource(isCall bool) {
 	n.parts = 0
 	n.dot = false
 	n.table = false
-	if parts == 0 || !table && (!isCall || parts == 1) { // a scalar function needs its schema
+	if parts == 0 || !table && (!isCall || parts == 1) { // a user-defined scalar function is always called with its schema
 		return
 	}
 	o := ObjectName{Database: n.part(parts - 3), Schema: n.part(parts - 2), Name: n.part(parts - 1)}

@@ -57,17 +57,17 @@ type readerState struct {
 
 	longLiteral *longLiteral       // the latest executed string that was too long to keep; usually nil
 	moreUnread  map[Reference]bool // the elements of v.unread except the first, as a set
-	textHandles []textHandle       // see handlecalls.go
+	textHandles []textHandle       // variables that hold handles which this text has created; see handlecalls.go
 
 	// The remaining fields are used if Judge.Code is set; see analyzeIndirect.
 	callee         ObjectName // the procedure of the current EXEC
 	firstArgToken  int        // index in toks of the current EXEC's first argument
-	locksPending   bool       // some events have a lockParameter that awaits the arguments of an RPC
+	locksPending   bool       // some locks are named by a procedure's parameter, whose RPC value has not arrived yet
 	isModule       bool       // the text is a module's definition
 	runsDynamic    bool       // the text runs dynamic SQL that is not a literal
 	text           []byte     // the whole text; nil if it is streamed
 	mentions       mentions
-	cursorTriggers *Module // set if the text is an API cursor's query; see cursorwrite.go
+	cursorTriggers *Module // for an API cursor's query, the triggers that a write through the cursor may fire
 }
 
 // currentStatement is the state of the statement that is being read.
@@ -228,7 +228,7 @@ func (r *reader) noteTruncated() {
 }
 
 func (r *reader) handleToken(t *token) {
-	if r.semicolon { // no statement begins with a number
+	if r.semicolon { // a number after the semicolon is a procedure number (p;1): no statement begins with one
 		r.semicolon = false
 		if t.kind == tokNumber {
 			r.add(&token{kind: tokPunct, punct: ';'})

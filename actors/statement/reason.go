@@ -19,8 +19,8 @@ const (
 	XMLDocument                   // sp_xml_preparedocument; ended by sp_xml_removedocument
 	TraceFlag                     // DBCC TRACEON for the session; ended by DBCC TRACEOFF
 	IdentityInsert                // SET IDENTITY_INSERT t ON; ended by OFF for the same table name
-	SessionContext                // a context value that is not a literal, or too many values; never ends
-	SessionContextReadOnly        // a context key that may be read-only and cannot be restored; never ends
+	SessionContext                // a context value that is not a literal, or too many values; ended if a probe reads it
+	SessionContextReadOnly        // a context key that may be read-only and is not tracked; ended if a probe reads it
 	SetOption                     // an untracked or unknown option; ended by setting it again
 	OpenKey                       // OPEN SYMMETRIC KEY or OPEN MASTER KEY; ended by CLOSE
 	OLEObject                     // unused, since sp_OACreate objects end with their batch; kept for configurations that name it

@@ -20,7 +20,7 @@ type rpc struct {
 	outer     reader     // accumulates the verdict of the whole message
 	inner     reader     // reads the current SQL text
 	textParts partReader // passes streamed SQL text to the inner reader
-	text      []byte     // the current SQL text, if it may be analyzed again; see rpcbind.go
+	text      []byte     // the current SQL text, if it may be analyzed again with its parameter values
 	call      rpcCall
 	param     parameter
 	calls     int // calls started so far

@@ -15,8 +15,8 @@ type rpcCall struct {
 	textAnalyzed  bool   // the call's SQL text has been analyzed
 	bindsText     bool   // the text runs with the call's parameter values, and is short enough to be kept
 	declaration   []byte // the declaration of the text's parameters
-	// beforeText is the state of the outer reader before the text was applied. It is nil unless the
-	// text waits for parameter values.
+	// beforeText is the state of the outer reader before the text's effects were applied. It is nil unless the text
+	// must be analyzed again with its parameter values.
 	beforeText *readerState
 }
 

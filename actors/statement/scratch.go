@@ -16,7 +16,7 @@ const maxOwnTables = 64
 type scratchFilter struct {
 	verb         keyword // the word that began the latest write
 	expects      writePart
-	mayFollowCTE bool // a common table expression may precede that word
+	mayFollowCTE bool // a common table expression may precede verb
 	afterThen    bool
 	merging      bool // inside a MERGE statement
 	hasTable     bool // the text may have declared or created a table
@@ -46,7 +46,7 @@ const (
 	indexOn                 // after the name of the index
 	newTable                // after CREATE TABLE
 	existingTable           // after DROP TABLE, TRUNCATE TABLE or CREATE INDEX ... ON
-	afterTarget             // anything but a dot
+	afterTarget             // after the target's name, which a dot must not continue
 )
 
 var indexKinds = []string{"UNIQUE", "CLUSTERED", "NONCLUSTERED", "COLUMNSTORE"}
@@ -182,8 +182,8 @@ func (r *reader) readNewTable(t *token) bool {
 	return true
 }
 
-// readExistingTable reads the name of a table that the procedure must have created itself. After a DROP, the
-// name may mean a table of the caller, in a loop also for earlier statements.
+// readExistingTable reads the name of a table that the procedure must have created itself. After a DROP, the name may
+// mean a table of the caller. In a loop that also affects earlier statements, so a DROP there returns false.
 func (r *reader) readExistingTable(t *token) bool {
 	f := &r.reads.scratch
 	if f.verb == kwDrop && (t.kw == kwIf || t.kw == kwExists) {
@@ -216,7 +216,8 @@ func (f *scratchFilter) isScratch(t *token) bool {
 	return t.kind == tokVar && !t.hasPrefix("@@") || f.owns(t)
 }
 
-// owns compares names exactly, because tempdb may be case-sensitive.
+// owns reports whether t names a #table that the procedure has created. It compares names exactly, because tempdb may
+// be case-sensitive.
 func (f *scratchFilter) owns(t *token) bool {
 	found := t.isName() && slices.ContainsFunc(f.ownTables, func(o ownTable) bool { return bytes.Equal(o.name, t.text) })
 	f.usesOwnTable = f.usesOwnTable || found

@@ -6,7 +6,7 @@ import "bytes"
 // to that name could reach any table.
 type shadowFilter struct {
 	found          bool
-	pending        bool // the last token is such a name, unless a dot follows
+	pending        bool // the last token is a #name that may be an alias, unless a dot follows
 	nextIsNotAlias bool // the next token is neither an alias nor the name of a common table expression
 	afterParen     bool
 	hasWith        bool // the text may have a common table expression
@@ -76,7 +76,7 @@ func (r *reader) beginAlias(t *token) bool {
 	return true
 }
 
-// followAlias consumes a token, and returns false if the target may be something else.
+// followAlias consumes a token. It returns false if the write's target may not be the alias of a scratch table.
 func (r *reader) followAlias(t *token) bool {
 	a := &r.reads.scratch.alias
 	if a.name == nil {

@@ -9,7 +9,7 @@ type sessionInfoReads uint16
 const (
 	// functionValuesMask holds the LoginValues that are read through functions, such as HOST_NAME().
 	functionValuesMask sessionInfoReads = 1<<columnShift - 1
-	// The LoginValues that are read from the session's row of a system view follow, shifted by columnShift.
+	// columnShift is the bit offset of the LoginValues that are read from the session's row of a system view.
 	columnShift = 4
 
 	fetchesSPID sessionInfoReads = 1 << (2 * columnShift)

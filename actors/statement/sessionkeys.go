@@ -177,7 +177,7 @@ func (r *reader) setSessionContext(args []argument, ok bool) {
 func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 	name, named := key.contextKey()
 	literal, isLiteral := value.literal()
-	r.assigned = true // even if the value is the same, which it need not be for another client
+	r.assigned = true // even if the value is unchanged: for another client, the same text may change it
 	r.v.setsContextKey = true
 	next := r.v.Settings
 	switch {

@@ -24,7 +24,7 @@ type Settings struct {
 
 	database, language string // "" means the login's default
 	contextInfo        string // a 0x... literal; "" if unset
-	keys               string // session context, see sessionkeys.go
+	keys               string // the session context, encoded as one string; see sessionkeys.go
 }
 
 // Levels of SET TRANSACTION ISOLATION LEVEL, as sys.dm_exec_sessions numbers them.

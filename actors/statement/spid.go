@@ -78,7 +78,7 @@ func (r *reader) followSPID(t *token) {
 		// A fragment of dynamic SQL may be part of any statement.
 		u.step(t, r.stmt != kwSelect || r.fragment)
 	}
-	r.v.sessionInfo |= u.reads // a streamed request chooses its backend before its text ends
+	r.v.sessionInfo |= u.reads // publish early: a streamed request chooses its backend before its text ends
 }
 
 // showsSPID reports whether the current statement uses @@SPID only to display it or to describe the
@@ -126,7 +126,7 @@ func (u *spidUse) step(t *token, stored bool) {
 	case t.is(')'):
 		open := u.n
 		u.closeFrom(u.depth)
-		if u.n > 0 && u.n < open { // the enclosing query has seen the opening parenthesis
+		if u.n > 0 && u.n < open { // pass it the closing parenthesis, because it has seen the opening one
 			u.queries[u.n-1].stepOwnRow(t)
 		}
 		u.depth = max(u.depth-1, 0)

@@ -160,7 +160,7 @@ func (s *summary) release(c *change, n int) {
 		return
 	}
 	c.transient, c.cond = true, true
-	if c.stateKey == (stateKey{reason: AppLock}) { // see State.distrustLockNames
+	if c.stateKey == (stateKey{reason: AppLock}) { // any lock may have been released, so none can be probed
 		for i := range s.changes {
 			other := &s.changes[i]
 			other.cannotProbe = other.cannotProbe || other.acquisitions > 0

@@ -24,7 +24,7 @@ func (n *Names) hasUnsearched() bool { return n != nil && n.unsearched != nil }
 // Unsearched reports whether a UTF-16LE name may be one of those passed to WithUnsearched.
 func (n *Names) Unsearched(name []byte) bool { return n.hasUnsearched() && n.unsearched.has(name) }
 
-// Searched returns the effect of naming an object, as far as n lists it.
+// Searched returns the effect of naming an object, based only on the BackendUse that n already lists for it.
 func (n *Names) Searched(name []byte) *Module { return n.backendUses[n.backendUseKey(name)].module() }
 
 func (use BackendUse) module() *Module {
@@ -62,7 +62,8 @@ func (j *Judge) awaitsNames() bool {
 	return !never && j.Code.Names() == nil
 }
 
-// noteUnlistedFunction records the name that t ends, if only its syntax can show that it is a function.
+// noteUnlistedFunction records schema.name as a possible function if t is the parenthesis after it. It applies only
+// while the database's objects have not been listed.
 func (r *reader) noteUnlistedFunction(t *token) {
 	n := &r.mentions.name
 	if n.parts == 2 && t.is('(') && !n.table && !r.mentions.inDDL && r.j.awaitsNames() && !equalsWord(n.part(0), "SYS") {

@@ -108,9 +108,9 @@ type Verdict struct {
 	scoped           Options // which of Database and Language an inner scope has set
 	events           []event
 	unread           []Reference
-	changedDatabases []string        // the databases for ChangedDatabases
-	changedObjects   *[]ObjectChange // for ChangedObjects; may be nil
-	unnamedChange    bool            // the request may change objects that are not listed in objects
+	changedDatabases []string        // databases whose objects or permissions the request may change
+	changedObjects   *[]ObjectChange // objects whose code the request may change; may be nil
+	unnamedChange    bool            // the request may change objects that are not listed in changedObjects
 	defines          bool
 	replacesDatabase bool // the request may replace a whole database
 	dropsDatabase    bool // the request may drop a database; see DropsDatabase
@@ -193,7 +193,7 @@ const (
 	pinMade               eventKind = iota
 	pinTransient                    // the state was created and ended, so it remains only if the response has an error
 	pinEnded                        // the named pin ended
-	pinsAllEnded                    // all pins with the reason ended
+	pinsAllEnded                    // CLOSE ALL SYMMETRIC KEYS ended the pins of all symmetric keys
 	pinMayHaveEnded                 // the named pin ended, if the statement ran
 	pinWithStatus                   // a pin was created, unless the return status is negative
 	transactionRolledBack           // the transaction was rolled back at all levels

@@ -51,7 +51,7 @@ type Table struct {
 	began time.Time
 }
 
-// shapeCacheShard is one shard of the shape cache, keyed by a text's exact or rough hash.
+// shapeCacheShard is one shard of the shape cache, keyed by the hash of a text, with or without its literals.
 type shapeCacheShard struct {
 	mu     sync.RWMutex
 	byHash map[uint64]*Shape

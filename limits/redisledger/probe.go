@@ -21,7 +21,7 @@ type Finding struct {
 	Warning string
 	// Err is why the server cannot host a ledger.
 	Err error
-	// Replicas is the number of connected replicas, from the check of replicas onward.
+	// Replicas is the number of connected replicas. It is 0 in the findings that precede the check of replicas.
 	Replicas int
 }
 

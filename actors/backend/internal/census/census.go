@@ -32,9 +32,9 @@ const (
 // until it can no longer be open at its server. The zero value is ready to use,
 // and is safe for concurrent use.
 type Census struct {
-	anyUnresponsive atomic.Bool  // some server is not responsive
-	declared        atomic.Bool  // see Declared
-	anyStuck        atomic.Bool  // a stuck IP address may have connections
+	anyUnresponsive atomic.Bool  // at least one server is not Responsive
+	declared        atomic.Bool  // the servers must be counted separately; see Declared
+	anyStuck        atomic.Bool  // some IP address that is stuck (hostIP.stuck) may have connections
 	distinctCount   atomic.Int32 // number of servers that an operator has declared distinct from others
 
 	mu                 sync.Mutex
@@ -43,7 +43,7 @@ type Census struct {
 	entries            map[*Entry]struct{}
 	lastUnresponsiveAt time.Time // when a server last stopped being responsive
 	scout              *Entry    // the one connection beyond the limit that learns a new server's name, or nil; see hosts.go
-	wantsScout         bool      // see ReviewHosts
+	wantsScout         bool      // a waiting request could open the scout connection; set by ReviewHosts
 }
 
 // server is the state of one server address.
@@ -147,7 +147,8 @@ func (c *Census) add(s *server, now time.Time) *Entry {
 	return e
 }
 
-// Admit counts a connection if its server is below the limit, or if it can be Census.scout.
+// Admit counts a connection if its server is below the limit, or if it may exceed the limit to learn a new server's
+// name (Census.scout).
 func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -60,8 +60,9 @@ func (e *Entry) atOtherServer(s *server, h *hostIP) bool {
 	return e.hostIP.declaredDistinct != h.declaredDistinct || name != "" && h.name != "" && name != h.name
 }
 
-// mayShareServer reports whether Heaviest must count two connections of one address together. MayDial
-// keeps a new connection away from a stuck IP address that is full.
+// mayShareServer reports whether two connections of one configured address may be at the same server, so that Heaviest
+// must count them together. A connection without an IP address yet is not counted with those at a stuck one, because
+// MayDial does not let it dial there if that server is full.
 func mayShareServer(a, b *Entry) bool {
 	return !a.atOtherServer(b.server, b.hostIP) && !(a.hostIP == nil && b.atStuckIP()) && !(b.hostIP == nil && a.atStuckIP())
 }
@@ -86,9 +87,9 @@ func (c *Census) Resolved(hostName string, ips, gone []string) {
 	}
 }
 
-// ReviewHosts returns the IP addresses that have just become stuck: DNS has removed them from their host
-// name, and they have sent nothing for the timeout. wantsScout means that a waiting request could be the
-// scout.
+// ReviewHosts returns the IP addresses that have just become stuck: DNS has removed them from their host name, and they
+// have sent nothing for the timeout. wantsScout means that a request is waiting, for which the scout connection could
+// be opened.
 func (c *Census) ReviewHosts(wantsScout bool, timeout time.Duration, now time.Time) (stuck []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,13 +21,12 @@ import (
 type Cache struct {
 	maxAge    time.Duration
 	proofs    map[ID]proof
-	oldest    time.Time // no proof is older, so Expire need not look at any until this one is due
+	oldest    time.Time // no proof is older than this, so Expire need not scan until this time plus maxAge
 	sweptAt   time.Time // when Expire last scanned proofs
 	responses map[backend.Key]*backend.Answer
-	unpruned  bool // see HasNewAnswers
-	// responseDatabases has the databases of all cached responses, or is nil. A PAUSE calls
-	// ForgetDatabase for up to 256 names in each bucket, and most of those databases belong to other
-	// buckets.
+	unpruned  bool // PruneAnswers may find something new to drop; see HasNewAnswers
+	// responseDatabases has the databases of all cached responses, or is nil. It lets ForgetDatabase skip its scan: a
+	// PAUSE calls that for up to 256 names in each bucket, and most of those databases belong to other buckets.
 	responseDatabases nameFilter
 	sealed            sealedLogins
 	databases         map[string]databaseUse // by user
@@ -119,8 +118,8 @@ func (c *Cache) ForgetServer() {
 	clear(c.responses)
 }
 
-// sweepsPerMaxAge is the maximum number of scans of all accepted logins within their maximum age. With many
-// tenants, some expire in every second.
+// sweepsPerMaxAge is how often, at most, Expire scans all accepted logins per maximum age. With many tenants, some
+// logins expire every second, which would otherwise cause a scan each time.
 const sweepsPerMaxAge = 8
 
 // Expire drops verified credentials that have reached the maximum age, and stored
