@@ -97,7 +97,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	recycle := ch.Reconnect() || t.DeadServerTimeout != rb.target.DeadServerTimeout // a socket gets its timeouts when it is opened
 	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.minIdleLogin(ch.New), Recycle: recycle})
 	if changed.Server != rb.Server {
-		changed.addressChangedAt = time.Now() // later requests reach the governor after the new target
+		changed.addressChangedAt = time.Now() // set after Configure is sent, so that any later lease is for the new address
 	}
 	if ch.Reconnect() {
 		n.setCatalogLogin(rb, ch.New)

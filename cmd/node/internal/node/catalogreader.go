@@ -40,9 +40,9 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	}
 }
 
-// library returns the bucket's library of stored code, and registers its metrics. From now on all of
-// the bucket's clients are watched for DDL, even those that do not use the library. A reload never
-// turns that off, because clients that are already connected go on using the library.
+// library returns the bucket's library of stored code, and registers its metrics. From this call on, all of the
+// bucket's clients are watched for DDL, even those that do not use the library. A reload never turns that off,
+// because clients that are already connected go on using the library.
 func (p *pool) library() *storedcode.Library {
 	p.changes.Wanted.Store(true)
 	p.metrics.RegisterStoredCode(&p.code)

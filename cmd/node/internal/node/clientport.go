@@ -64,7 +64,7 @@ func openClientPort(n *Node, cfg *configs.Config) (*clientPort, error) {
 		address: net.JoinHostPort(cfg.Proxy.ListenAddr, strconv.Itoa(cfg.Proxy.ListenPort)),
 	}
 	if n.sessions.KeepAlive.Enable {
-		p.listenConfig.KeepAlive = -1 // each session sets it
+		p.listenConfig.KeepAlive = -1 // each session sets the keep-alive on its own socket
 	}
 	l, err := n.sockets.Listen(&p.listenConfig, p.address)
 	if err != nil {
@@ -117,7 +117,7 @@ func (p *clientPort) watch() {
 	defer tick.Stop()
 	able := time.Now()
 	for now := able; ; {
-		p.node.countFiles() // the limits may have changed
+		p.node.countFiles() // refresh fileBudget.maxBackends, because the buckets' limits may have changed
 		why := p.node.cannotServeReason()
 		if why == "" {
 			able = now

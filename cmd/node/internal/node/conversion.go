@@ -19,12 +19,13 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/conversion"
 )
 
-// To convert a connected client is to apply a reload's stricter pooling settings to it (package conversion). A
-// review compares the connected clients of the whole fleet with the configuration. It converts a bucket's clients
-// if max_connections is high enough, and finds limits that were lowered below what clients hold. Each process
-// reviews its own clients after a reload, and then for as long as a status.Mismatch remains.
+// To convert a connected client is to apply a reload's stricter pooling settings to it (package conversion).
+// A review compares the connected clients of the whole fleet with the configuration. It converts a bucket's
+// clients if max_connections is high enough. It also detects limits that were lowered below the number of
+// connections that clients hold. Each process reviews its own clients after a reload, and repeats that while
+// a status.Mismatch remains.
 
-// conversionTopic is the call that returns a process's client counts for each bucket, by its id in lower case.
+// conversionTopic is the topic of the call that returns a process's client counts, by bucket id in lower case.
 const conversionTopic = "conversion.v1"
 
 const (
@@ -38,7 +39,7 @@ const (
 	// surveyLifetime is how long a survey is cached for other processes, so that its cost does not grow with the
 	// fleet.
 	surveyLifetime = time.Second
-	// maxMismatchWarnings limits the buckets that a reload warns of.
+	// maxMismatchWarnings is the maximum number of buckets whose mismatch a reload reports.
 	maxMismatchWarnings = 3
 )
 
@@ -49,12 +50,12 @@ type conversionState struct {
 	mu             sync.Mutex      // held during a review
 	reviewedConfig *configs.Config // the configuration of the last review
 	reviewedAt     time.Time       // when the last review ended
-	loweredLimits  map[string]bool // the buckets whose lowered limit clients may exceed
+	loweredLimits  map[string]bool // the buckets whose limit was lowered, and may still be exceeded
 	converting     bool            // some client will be converted at its next request
 	mismatches     map[string]status.Mismatch
 }
 
-// survey has this process's client counts for each bucket, under one configuration.
+// survey has this process's client counts for each bucket, as counted under the configuration cfg.
 type survey struct {
 	cfg    *configs.Config
 	at     time.Time
@@ -142,7 +143,7 @@ func (n *Node) reviewConversions(ctx context.Context) (unsettled bool) {
 	return unsettled
 }
 
-// noteLoweredLimits records the configuration of a review, and the limits that it has lowered.
+// noteLoweredLimits records which buckets have a lower limit in cfg than at the last review, and remembers cfg.
 func (c *conversionState) noteLoweredLimits(cfg *configs.Config) {
 	if cfg == c.reviewedConfig {
 		return

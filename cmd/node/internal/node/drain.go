@@ -40,7 +40,7 @@ func (n *Node) Drain() (interrupted int) {
 func (n *Node) announceDrain(sleep func(time.Duration)) {
 	n.life.Enter(lifecycle.Stopping) // the health check fails from now on
 	forEachConcurrently(n.previousProcesses(), func(_ int, p *previousProcess) {
-		_ = requestStep(p.Link, stepStopping, nil) // if this fails, that process ends with this one
+		_ = requestStep(p.Link, stepStopping, nil) // if this fails, the previous process still exits when this one does
 	})
 	if delay := n.config().ShutdownDelay; delay > 0 {
 		n.log.Info("readiness check now fails; client port closes after shutdown_delay", "in", delay)
@@ -48,8 +48,8 @@ func (n *Node) announceDrain(sleep func(time.Duration)) {
 	}
 }
 
-// hasClients covers all processes after an upgrade, so that the HTTP ports and their console stay
-// open until all have drained.
+// hasClients reports whether this process has clients, or another process of the node is still running. The HTTP
+// ports and their console thus stay open until all processes have drained.
 func (n *Node) hasClients() bool { return n.sessions.Connections() > 0 || n.fleet.Overlapping() }
 
 func (n *Node) finishDrain() (interrupted int) {
@@ -59,8 +59,8 @@ func (n *Node) finishDrain() (interrupted int) {
 
 // drainTimes says how long a drain waits for clients.
 type drainTimes struct {
-	idle time.Duration // for those that are idle outside a transaction, but have session state
-	busy time.Duration // for all others
+	idle time.Duration // for clients that are idle outside a transaction, but have session state
+	busy time.Duration // for all other clients
 }
 
 func fullDrainTimes(timeout time.Duration) drainTimes { return drainTimes{timeout, timeout} }

@@ -7,16 +7,16 @@ import (
 )
 
 // Clients and server connections share the process's file descriptors. The buckets' limits may add up to far more
-// than the buckets ever use, so only a part is reserved. If descriptors run short, the buckets divide those that
-// clients do not use, and requests wait as in a full pool.
+// than the buckets ever use, so descriptors are reserved for only a part of that sum. If descriptors run short, the
+// buckets share those that clients do not use, and requests wait as in a full pool.
 
 const (
 	// reserveDivisor limits the reserve for server connections to a fraction of all descriptors.
 	reserveDivisor = 32
 	// internalFiles is the part of reservedFiles that neither clients nor server connections may use.
 	internalFiles = 64
-	// spareFiles is the rest of reservedFiles. Only buckets with less than an equal share of the descriptors may
-	// use it.
+	// spareFiles is the rest of reservedFiles. A bucket may use these descriptors only while it has less than an
+	// equal share of all descriptors.
 	spareFiles = reservedFiles - internalFiles
 )
 
@@ -39,8 +39,9 @@ func (u fileUse) coversAllLimits() bool {
 	return u.limit == 0 || u.clients+u.maxBackends+reservedFiles <= u.limit
 }
 
-// bucketCeiling returns how many connections a bucket may have, given how many it has. When a small bucket
-// takes spare descriptors, the ceiling of large ones falls, and they close connections as they release them.
+// bucketCeiling returns how many connections the descriptors allow a bucket that has own connections.
+// When a small bucket takes spare descriptors, the ceiling of large buckets falls, and they close
+// connections as clients release them.
 func (u fileUse) bucketCeiling(own int) int {
 	all := u.limit - internalFiles - u.clients
 	reachable := own + all - u.backends
@@ -54,7 +55,8 @@ type fileBudget struct {
 	maxBackends atomic.Int64 // fileUse.maxBackends at the last count
 }
 
-// countFiles takes no lock, so that a reload delays neither new clients nor governors.
+// countFiles returns the current use of descriptors, and updates n.files.maxBackends. It takes no lock, so that a
+// reload delays neither new clients nor governors.
 func (n *Node) countFiles() fileUse {
 	u := fileUse{limit: n.files.limit, clients: n.sessions.Connections()}
 	var gauges []*bucket.Gauges
@@ -70,7 +72,8 @@ func (n *Node) countFiles() fileUse {
 	return u
 }
 
-// fileCeiling implements bucket.Config.FileCeiling.
+// fileCeiling returns how many connections the descriptors allow a bucket that has the given number open, or 0 for no
+// limit. It implements bucket.Config.FileCeiling.
 func (n *Node) fileCeiling(open int) int {
 	last := fileUse{limit: n.files.limit, clients: n.sessions.Connections(), maxBackends: int(n.files.maxBackends.Load())}
 	if last.coversAllLimits() {

@@ -23,15 +23,16 @@ import (
 const callCheckLogins = "judge.v1"
 
 const (
-	// maxLoginsPerCall limits the size of callCheckLogins, because ledger calls share the link.
+	// maxLoginsPerCall limits the size of one callCheckLogins call, so that it does not delay
+	// ledger calls on the same link.
 	maxLoginsPerCall = 1000
 	// reviewInterval is how often a previous process reviews its clients.
 	reviewInterval = time.Second
 )
 
-// follower applies the configuration of the serving process to the clients of the previous one. It reloads
-// the same files, but its version may reject them, and some keys are not reloadable. So it also asks the
-// serving process about each client.
+// follower runs in a previous process, and applies the serving process's configuration to its clients. It reloads the
+// same files, but the older version may reject them, and some keys are not reloadable. So it also asks the serving
+// process for its verdict on each client's login.
 type follower struct {
 	sessions          *session.Server
 	log               *slog.Logger
@@ -46,7 +47,7 @@ type follower struct {
 	routesMatch     bool // both processes routed all clients alike at the last check, and nothing has changed since
 	misrouted       map[resident.Names]bool
 	reloadSucceeded bool     // a reload has succeeded since the upgrade
-	eviction        eviction // unchanged once reloadSucceeded is set
+	eviction        eviction // the drain of connections to former servers; fixed once reloadSucceeded is set
 	// drainDeadlines has an entry for each reviewed client: the deadline of its drain, or zero if it may stay. A
 	// client's login is checked for refusal only once for each upgrade, because a later reload disconnects nobody.
 	drainDeadlines map[uint64]time.Time
@@ -78,7 +79,7 @@ func (n *Node) reloadReplaced(fallbacks int) (warnings []string, err error) {
 		return nil, nil
 	}
 	r, err := n.reloadProcess(fallbacks)
-	n.status.ReloadRefused.Store(false) // a restart would not run this version
+	n.status.ReloadRefused.Store(false) // the flag warns that a restart may fail, but a restart would run the new version
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, b := range n.cfg.EffectiveBuckets() {
@@ -118,7 +119,8 @@ func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, er
 	return outcome, f.review(ctx)
 }
 
-// run reviews the clients until ctx ends. Logins may still be in progress, and drains have deadlines.
+// run reviews the clients periodically until ctx ends. One review is not enough, because logins may still be in
+// progress, and drains have deadlines.
 func (f *follower) run(ctx context.Context) {
 	for {
 		select {
@@ -127,7 +129,7 @@ func (f *follower) run(ctx context.Context) {
 		case <-time.After(reviewInterval):
 		}
 		f.mu.Lock()
-		_ = f.review(ctx) // it fails only if the serving process has ended, or ctx has
+		_ = f.review(ctx) // fails only if the serving process or ctx has ended
 		f.mu.Unlock()
 	}
 }

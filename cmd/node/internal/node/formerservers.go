@@ -27,14 +27,14 @@ func (s formerServers) mayBeUsedBy(c resident.Client) bool {
 	return !c.Leased.IsZero() && c.Leased.Before(s[c.Login.Bucket])
 }
 
-// eviction ends the connections to former servers by a deadline.
+// eviction is the plan to close all connections to former servers by a deadline.
 type eviction struct {
 	from     formerServers
 	deadline time.Time
 }
 
-// mustDrain reports whether a client must be drained now. One in transaction pooling is left alone until the
-// last review, because it stays connected if it releases the server connection in time.
+// mustDrain reports whether a client must be drained now. A client in transaction pooling is left alone until the
+// last review before the deadline, because it can stay connected if it releases the server connection in time.
 func (e eviction) mustDrain(c resident.Client, now time.Time) bool {
 	return e.from.mayBeUsedBy(c) && (!c.Pooled || e.deadline.Sub(now) < reviewInterval)
 }

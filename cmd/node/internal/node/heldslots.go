@@ -17,7 +17,7 @@ const (
 	oldConnectionsPoll = 10 * time.Millisecond
 )
 
-// oldConnectionsText is in each warning of warnOfOldConnections.
+// oldConnectionsText appears in each warning of warnOfOldConnections, so that reloadReplaced can recognize them.
 const oldConnectionsText = "connections to the previous server keep their slots until it closes them"
 
 // warnOfOldConnections runs after a reload. For each bucket with a new address, it waits briefly for
@@ -53,7 +53,7 @@ func warnOfOldConnections(old, now *configs.Config, buckets []status.Bucket, log
 	return warnings
 }
 
-// newAddress returns the first address that a reload has given to a bucket, or "".
+// newAddress returns the first server address that a bucket has in now but not in old, or "".
 func newAddress(old, now configs.EffectiveBucket) string {
 	if old.Addr() != now.Addr() {
 		return now.Addr()

@@ -21,8 +21,8 @@ type Layout struct {
 	// KeepsClients means that the process supports upgrades in which the old process keeps serving its clients. If
 	// either process of an upgrade lacks this, the old one drains.
 	KeepsClients bool `json:"keeps_clients,omitempty"`
-	// Attaches means that the process can connect to and control a previous process that did not start it. Without
-	// this, an upgrade drains such a process first.
+	// Attaches means that the process can connect to and control the previous process of an earlier upgrade, which is
+	// not its parent. If the new process lacks this, the upgrade drains such a process first.
 	Attaches bool `json:"attaches,omitempty"`
 }
 

@@ -110,10 +110,10 @@ type Options struct {
 	// Next is called by Upgrade to start the new version. If the two versions cannot run side by side,
 	// it only checks that the new one could start. If Next is nil, the node cannot be upgraded.
 	Next func(context.Context, *Node, *Upgrade) error
-	// Crashes is the record in CrashDir. The node calls its Enter, and the owner of the process must call Leave. If
-	// it is nil, no crash of this process is reported.
+	// Crashes is the record of crashes in CrashDir. The node calls Crashes.Enter, and the owner of the process must
+	// call Crashes.Leave. If it is nil, no crash of this process is reported.
 	Crashes *crashes.Record
-	// BlindAnalyzer sets statement.Judge.Blind. It is for tests.
+	// BlindAnalyzer makes the analyzer treat every request as an empty batch (statement.Judge.Blind). It is for tests.
 	BlindAnalyzer bool
 
 	predecessor *fleet.Predecessor // set by TakeOver
@@ -361,7 +361,7 @@ func (n *Node) Close() {
 	n.upgrade.closeMu.Lock()
 	defer n.upgrade.closeMu.Unlock()
 	n.sessions.KillAll(refusal.Draining)
-	n.agreement.Withdraw() // the directory is no longer reread
+	n.agreement.Withdraw() // stop comparing routing, because the directory is not reread from here on
 	n.sessions.Admission.Close()
 	n.closedAtServers = n.closeBuckets(ctx)
 	if n.fleet != nil {

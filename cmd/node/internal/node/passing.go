@@ -16,18 +16,19 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/tlsrelay"
 )
 
-// passingTimeout is passing.Sender.ResponseTimeout. A client waits for at most two batches.
+// passingTimeout is how long a batch of clients stays suspended while the new process does not respond. A client
+// waits for at most two batches: the one in progress, and its own.
 const passingTimeout = 400 * time.Millisecond
 
 // passingState holds a node's state for clients that change processes in an upgrade.
 type passingState struct {
 	relay        *tlsrelay.Relay     // set by passClients; it outlives the node
-	relayedConns tlsrelay.ConnCounts // the relays of this process's clients
+	relayedConns tlsrelay.ConnCounts // counts this process's clients whose TLS an older process relays
 	received     passing.Totals
 }
 
-// Relay returns the TLS connections that this process keeps for its successors. The caller must wait for
-// them before the process exits. It may be called once Retire has returned.
+// Relay returns the relay of the TLS connections whose sessions have moved to newer processes. The caller must wait
+// for the relay to end before the process exits. Relay may be called once Retire has returned.
 func (n *Node) Relay() *tlsrelay.Relay { return n.passing.relay }
 
 // relayProcesses returns the processes that relay clients of this one, in the order of their ids.

@@ -90,7 +90,7 @@ func (n *Node) selectPooling(r *session.Routing, c *configs.Config) {
 	type way struct {
 		transaction *session.TransactionSettings
 		observing   *session.Observing
-		unconverted func() *session.TransactionSettings // built on first use, which has side effects
+		unconverted func() *session.TransactionSettings // built only on first use, because settingsFor has side effects
 	}
 	type place struct {
 		bucket string

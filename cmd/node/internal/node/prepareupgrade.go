@@ -19,12 +19,14 @@ const (
 	// stableCountTime is how long the number of clients in the previous processes must be unchanged before a
 	// further upgrade stops waiting for them to leave.
 	stableCountTime = 2 * time.Second
-	// maxPreviousWait limits that wait, because clients may keep leaving slowly for hours. It starts again with
-	// each full batch of clients that has passed, because a large node needs longer to pass them all.
+	// maxPreviousWait limits that wait, because clients may keep leaving slowly for hours. The limit
+	// restarts whenever another full batch of clients has moved to this process, because a large node
+	// needs longer to move them all.
 	maxPreviousWait = 30 * time.Second
 )
 
-// An upgrade never kills a previous process, because that may be the main process or relay TLS.
+// errPreviousStillRunning fails an upgrade. An upgrade never kills a previous process instead, because that process
+// may be the main process, or may relay TLS.
 var errPreviousStillRunning = errors.New("the process of the previous upgrade has not ended; repeat the upgrade, or restart the node if that process hangs")
 
 // PrepareUpgrade drains the previous processes that cannot run concurrently with a new process of the given layout.
@@ -65,8 +67,8 @@ func (n *Node) roomForPrevious(u *Upgrade, previous []*previousProcess, next Lay
 	return fleet.MaxPrevious - 1
 }
 
-// chooseKept returns up to room of the processes that have clients, preferring newer ones, and the number of
-// clients in the others. Both lists have the oldest process first.
+// chooseKept selects the previous processes that keep running: at most room of those that have clients, preferring
+// newer ones. drained is the number of clients in the others. previous and kept list the oldest process first.
 func chooseKept(previous []*previousProcess, room int) (kept []*previousProcess, drained int64) {
 	kept = slices.DeleteFunc(slices.Clone(previous), func(p *previousProcess) bool { return p.clients == 0 })
 	for ; len(kept) > room; kept = kept[1:] {
@@ -107,11 +109,11 @@ func (n *Node) planDrain(u *Upgrade, next Layout) error {
 	return nil
 }
 
-// awaitStableClientCount counts the clients of each previous process, until none would be drained or their
-// number has stopped falling.
+// awaitStableClientCount repeatedly counts the clients of each previous process. It returns when the upgrade would
+// drain no client, when the total has been unchanged for stableCountTime, or at a time limit.
 func (n *Node) awaitStableClientCount(ctx context.Context, u *Upgrade, previous []*previousProcess, room int) error {
 	limit := maxPreviousWait
-	if u.timeout > 0 { // a quarter for this wait, half for the drain, and the rest for the start
+	if u.timeout > 0 { // a quarter of the timeout for this wait, half for the drain, and the rest for the start
 		limit = min(limit, max(u.timeout/4, stableCountTime))
 	}
 	var last int64
@@ -140,7 +142,7 @@ func countPreviousClients(ctx context.Context, previous []*previousProcess) (tot
 	defer cancel()
 	for _, p := range previous {
 		p.clients = 0
-		if !p.keepsClients { // it is draining anyway
+		if !p.keepsClients { // a process of that version is already draining
 			continue
 		}
 		if err := p.Call(ctx, callClients, nil, &p.clients); err != nil && !errors.Is(err, handover.ErrClosed) {

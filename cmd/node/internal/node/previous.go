@@ -17,7 +17,8 @@ import (
 	"sluice.internal/sluice.git/internal/resident"
 )
 
-// This file has the serving process's control of the previous ones. retire.go has their side.
+// This file has the code by which the serving process controls the previous processes. retire.go has the code that
+// runs in a previous process.
 
 const (
 	// previousReloadTimeout is below the timeout of FLEET RELOAD.
@@ -31,8 +32,8 @@ type previousProcess struct {
 	*handover.Connection
 	sibling      fleet.Sibling
 	processInfo  processInfo
-	keepsClients bool  // its layout has KeepsClients
-	clients      int64 // as counted by the latest upgrade, which owns this field
+	keepsClients bool  // Layout.KeepsClients of that process
+	clients      int64 // its client count; only the running upgrade reads and writes this field
 }
 
 // processInfo identifies a process to operators. It is empty for versions before 0.12.0.

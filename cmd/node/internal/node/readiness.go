@@ -65,7 +65,8 @@ func whyNotInFleet(v limits.View, firstStart time.Duration) string {
 	return "not part of the fleet: the ledger is " + ledger
 }
 
-// watchAvailability creates the components that leave the node's clients to other nodes.
+// watchAvailability creates the components that detect when this node reaches no server although a peer does, and
+// that let its clients reconnect to other nodes while it cannot serve.
 func watchAvailability(n *Node) {
 	ready := func() bool { return n.notReadyReason() == "" }
 	buckets := func() (all []availability.Bucket) {

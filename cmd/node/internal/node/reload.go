@@ -27,11 +27,11 @@ func (n *Node) Reload() error {
 	return err
 }
 
-// ReloadAndDescribe is like Reload, but also returns what changed. fallbacks is the number of tenant
-// names that may fall back to another server.
+// ReloadAndDescribe is like Reload, but also returns what changed. fallbacks is the number of tenant names that may
+// fall back to another server.
 //
-// It covers the node's previous process, which reloads only when the serving process has, so that it
-// never applies files that the serving process has refused.
+// The serving process passes a successful reload on to the previous processes. They do not reload on their own, so
+// that they never apply files that the serving process has refused.
 func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
 	if n.read == nil {
 		return console.Reloaded{}, ErrNoFiles

@@ -12,8 +12,9 @@ func (n *Node) applyLimits(cfg *configs.Config) {
 	n.code.SetLimit(codeBytes)
 }
 
-// applyPoolLimits passes changed keys of the pool group, which configs.Compare does not attribute
-// to buckets, to every bucket. A changed route can also start or end inspection. mu must be held.
+// applyPoolLimits reconfigures every bucket if pool.max_parallel_logins or pool.dead_server_timeout has changed,
+// because configs.Compare does not report those as changes of a bucket. It also reconfigures a bucket whose
+// inspection starts or ends, as after a change of routes. mu must be held.
 func (n *Node) applyPoolLimits(old, now *configs.Config) {
 	changed := old.Pool.MaxParallelLogins != now.Pool.MaxParallelLogins || old.Pool.DeadServerTimeout != now.Pool.DeadServerTimeout
 	for _, b := range now.EffectiveBuckets() {

@@ -119,7 +119,7 @@ const sampleInterval = 100 * time.Millisecond
 func (n *Node) measureUse(ctx context.Context) {
 	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
-	var buckets []*runningBucket // sorting a new list would cost more than the samples
+	var buckets []*runningBucket // reused; bucketList would copy and maybe sort, which costs more than sampling
 	for {
 		select {
 		case <-ctx.Done():
@@ -145,7 +145,7 @@ func (rb *runningBucket) sampleUse(now time.Time) {
 		return
 	}
 	demand := g.InUse()
-	// Skip a paused or failing bucket, whose requests wait whatever the limit is.
+	// Do not count the waiting requests of a paused or failing bucket, which wait whatever the limit is.
 	if g.Paused.Load() == 0 && g.Failure.Load() == nil {
 		demand += g.Waiting.Load()
 	}

@@ -19,9 +19,9 @@ const (
 	callClients        = "clients.v1" // returns the number of clients
 	callDrain          = "drain.v1"   // carries a drainRequest, and starts the drain
 	callReload         = "reload.v1"  // carries the argument of RELOAD FALLBACKS; returns a reloadOutcome
-	callMetrics        = "metrics.v1" // returns the samples; see telemetry.Metrics.SinceNow
-	callClientsToDrain = "losses.v1"  // names the new process of an upgrade; returns follower.clientsToDrain
-	callFollow         = "follow.v1"  // names the new process, which now serves; returns a reloadOutcome
+	callMetrics        = "metrics.v1" // returns the metrics, with counters that start at the upgrade
+	callClientsToDrain = "losses.v1"  // carries the name of an upgrade's new process; returns the clients that it would drain
+	callFollow         = "follow.v1"  // carries the name of the new serving process; returns a reloadOutcome
 )
 
 // retirement is the state of a process that has been replaced.
@@ -49,8 +49,8 @@ type drainRequest struct {
 // idleDrainTime is how long a further upgrade waits for idle clients to drop their session state.
 const idleDrainTime = 3 * time.Second
 
-// times returns the drain times of a process that was replaced some time ago. No client gets less time than if the
-// drain had begun at the replacement. o may be nil.
+// times returns the drain times of a process that was replaced sinceReplaced ago. timeout is shutdown_timeout. No
+// client gets less time than if the drain had begun at the replacement. o may be nil.
 func (o *drainRequest) times(timeout, sinceReplaced time.Duration) drainTimes {
 	if o == nil {
 		return fullDrainTimes(timeout)
@@ -85,7 +85,7 @@ func (n *Node) Retire(reload func()) error {
 		}
 	}
 	times := r.requestedDrain.Load().times(n.config().ShutdownTimeout, time.Since(replaced))
-	n.drain(times, busy, r.orphaned.Load) // no process outlives the serving one, whatever its own shutdown_timeout
+	n.drain(times, busy, r.orphaned.Load) // abort when the serving process has ended, whatever this one's shutdown_timeout
 	first.StopAccepting()
 	closed()
 	r.tasks.Wait()

@@ -10,14 +10,15 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A previous process has a link to each newer process of its node, and follows the serving one. That process checks
-// the logins of its clients, receives the clients that pass, and is its gateway to other nodes.
+// A previous process has a link to each newer process of its node, and follows the serving one. The serving
+// process checks the logins of the previous process's clients, takes over the clients that can be passed, and is
+// the gateway to other nodes.
 
 // successor is a newer process of the node.
 type successor struct {
 	*handover.Successor
 	name     limits.Process
-	followed chan struct{} // closed once this process has begun to follow it
+	followed chan struct{} // closed once this process has begun to follow the successor
 }
 
 func newSuccessor(s *handover.Successor, name limits.Process) *successor {
@@ -27,7 +28,8 @@ func newSuccessor(s *handover.Successor, name limits.Process) *successor {
 // successors are the newer processes of the node.
 type successors struct {
 	mu sync.Mutex
-	// running lists the oldest first. Those after serving belong to an upgrade that may still fail.
+	// running lists the processes that have not ended, the oldest first. Those after serving belong to an
+	// upgrade that may still fail.
 	running []*successor
 	serving *successor // never nil; it is not in running if the node has no serving process
 }
@@ -93,7 +95,7 @@ func (r *retirement) serveSuccessor(s *successor) {
 	})
 	handover.Handle(l, callReload, func(ctx context.Context, fallbacks int) (any, error) {
 		select {
-		case <-s.followed: // until then, the clients would be checked against another process's configuration
+		case <-s.followed: // before that, the clients would be checked against another process's configuration
 			return r.follower.reload(ctx, fallbacks)
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -170,7 +172,7 @@ func (r *retirement) watchSuccessor(s *successor) {
 		return
 	}
 	switch wasServing, replacement := r.successors.remove(s); {
-	case replacement != nil: // if that process's upgrade is incomplete, it ends too
+	case replacement != nil: // if the replacement's upgrade is incomplete, that process exits too
 		r.follow(r.untilClosed, replacement)
 	case wasServing:
 		r.orphaned.Store(true)

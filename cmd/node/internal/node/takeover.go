@@ -44,7 +44,8 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 		closePrevious(earlier)
 		return nil, err
 	}
-	// Attach only now, because Close ends the links, and one of them must carry the errors above.
+	// Call attachPrevious only after the errors above. n.Close closes the attached links, and one of them must report
+	// such an error to the old process.
 	for _, p := range earlier {
 		n.attachPrevious(p)
 		n.upgrade.takeoverWG.Go(func() { n.awaitPreviousEnd(p) })
@@ -64,7 +65,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 	}
 	if err == nil {
 		if err = n.restore(state); err == nil {
-			if !o.Layout.Attaches { // the old version does not detect crashes, so their files may be stale
+			if !o.Layout.Attaches { // the old version does not detect crashes, so any crash files may be stale
 				n.crashes.Forget()
 			}
 			n.activate()

@@ -22,8 +22,8 @@ import (
 // This file is the old process's side of an upgrade. takeover.go is the new
 // process's side.
 
-// The steps of an upgrade, in order. The old process initiates every step
-// except the last. A process of an earlier upgrade has only stepAttached and the last two.
+// The steps of an upgrade, in order. The old process initiates every step except the last. A previous process from an
+// earlier upgrade takes part only in stepAttached, stepLeft and stepStopping.
 const (
 	stepPrepare  = "prepare"  // start and join the ledger, but accept nothing; carries an upgradeOffer
 	stepAttached = "attached" // a process of an earlier upgrade is ready for the new one's calls
@@ -48,13 +48,13 @@ type upgradeOffer struct {
 	Layout Layout       `json:"layout"`
 	LastID actor.ID     `json:"last_id"`
 	State  runtimeState `json:"state"`
-	// Programs has an element for each process of Fleet.Earlier, and then one for the old process.
+	// Programs has the pid and version of each process of Fleet.Earlier, and then those of the old process.
 	Programs []processInfo `json:"programs,omitempty"`
 }
 
 // upgradeState holds a node's state for upgrades.
 type upgradeState struct {
-	startNext func(context.Context, *Node, *Upgrade) error // see Options.Next
+	startNext func(context.Context, *Node, *Upgrade) error // starts the new version (Options.Next)
 	upgradeMu sync.Mutex                                   // held during Upgrade
 	done      chan struct{}                                // closed when Upgrade has succeeded
 	ctx       context.Context                              // cancelled by CancelUpgrades
@@ -62,17 +62,17 @@ type upgradeState struct {
 	reloads   atomic.Uint64 // reloads begun since the new process was started
 
 	previous   []*previousProcess // the oldest first; fixed once this process has started
-	takeoverWG sync.WaitGroup     // counts the goroutines that take over from those processes
+	takeoverWG sync.WaitGroup     // counts the goroutines that take over from the previous processes
 
 	retirement atomic.Pointer[retirement] // nil unless this process has been replaced
-	closeMu    sync.Mutex                 // held during Close; see unlessClosed
+	closeMu    sync.Mutex                 // held during Close, and by work that must not overlap with Close
 }
 
 // Upgrade is an upgrade in progress.
 type Upgrade struct {
 	mode           status.UpgradeMode
 	timeout        time.Duration // how long the caller waits; 0 if unknown
-	canKeepClients bool          // the new process supports a previous process that goes on serving
+	canKeepClients bool          // the new version lets this process go on serving its clients
 	drainedClients int64         // clients of an earlier upgrade's process whose drain has begun
 	notes          []string      // for the operator
 
@@ -147,7 +147,7 @@ func (n *Node) runUpgrade(ctx context.Context, attempt *Upgrade) error {
 	switch {
 	case err == nil:
 		n.status.FailedUpgrade.Store(nil)
-		n.life.Enter(lifecycle.Stopping) // unless a new process has replaced this one
+		n.life.Enter(lifecycle.Stopping) // has no effect if a new process has replaced this one
 		close(u.done)
 	case errors.Is(err, errWouldDrain):
 		n.log.Info("upgrade refused", "why", err)
@@ -276,7 +276,7 @@ func (u *Upgrade) checkClientsToDrain(ctx context.Context, f *follower, next *su
 }
 
 // followSuccessor makes this process and the previous ones apply the new process's configuration, and use it as their
-// gateway. A previous process that misses the call does so when this one has ended.
+// gateway. A previous process that misses the call switches by itself once this process has ended.
 func (u *Upgrade) followSuccessor(ctx context.Context, r *retirement, next *successor) {
 	outcomes := make([]reloadOutcome, len(u.kept))
 	var earlier sync.WaitGroup

@@ -12,14 +12,15 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// attachVacating connects the requests to close connections to the node's sessions, pools and fleet.
+// attachVacating creates the vacate.Relay, which carries requests to close connections, and connects it to the node's
+// sessions, buckets and fleet.
 func attachVacating(n *Node) {
 	n.vacating = vacate.New(fleet.NewVacateNetwork(n.fleet), func(t vacate.Target, ended <-chan struct{}) func() bool {
 		return vacateBuckets(n.bucketList(), t, ended)
 	}, n.log.Logger)
 	n.fleet.HandlePublic(vacate.Topic, n.vacating.Receive)
 	n.sessions.VacateWithReuse = func(id, database, login string, ended <-chan struct{}, reuse bool) {
-		// The request runs even if a node has not confirmed, and the relay has logged that.
+		// The client's request runs even if a node has not confirmed. The vacate.Relay has logged the error.
 		_ = vacateFleet(n, vacate.Target{Bucket: id, Database: database, Login: login, Reuse: reuse}, ended)
 	}
 }
@@ -53,7 +54,7 @@ func (n *Node) vacateLocally(v fleet.Vacancy) {
 	vacateBuckets(n.bucketList(), vacate.Target{Address: cmp.Or(v.Address, v.LoginAt), Database: v.Database, Login: v.Login}, nil)()
 }
 
-// vacateBuckets is the node's vacate.Pool. Several buckets may lead to t's server.
+// vacateBuckets implements vacate.Pool. It applies t to every bucket on t's server, because there may be several.
 func vacateBuckets(all []*runningBucket, t vacate.Target, ended <-chan struct{}) (await func() bool) {
 	here := t.Address
 	if i := slices.IndexFunc(all, func(rb *runningBucket) bool { return rb.ID == t.Bucket }); i >= 0 {

@@ -50,7 +50,7 @@ func Compare(old, next *Table) Changes {
 	}
 	for name, id := range old.Listed {
 		known(configs.Login{Database: name}, configs.ByDatabaseList)
-		if old.Resolve(configs.Login{Database: name}).By != configs.ByDatabaseList { // several buckets may list it
+		if old.Resolve(configs.Login{Database: name}).By != configs.ByDatabaseList { // several buckets may list the database
 			known(configs.Login{Database: name, ServerName: id}, configs.ByServerName)
 		}
 	}

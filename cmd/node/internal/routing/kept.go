@@ -43,7 +43,9 @@ func (t *Table) withKept(kept map[string]string) *Table {
 	return &next
 }
 
-// keeping returns a table that keeps those of the previous databases that it must. t keeps none.
+// keeping returns a copy of t in which each database of previous keeps its bucket, if no bucket lists it and it
+// would otherwise fall back to another server. previous maps case-folded names to bucket ids, and is modified. t
+// must keep no databases yet.
 func (t *Table) keeping(previous map[string]string) *Table {
 	for name := range t.Listed {
 		delete(previous, configs.FoldName(name))
@@ -68,10 +70,9 @@ func (t *Table) keeping(previous map[string]string) *Table {
 	return t.withKept(kept)
 }
 
-// Succeed returns the table that a reload puts in place of old, given the table of the new files, and
-// what changes. confirmed is the number of names that the operator allows to fall back to another
-// server. Removed databases keep their bucket unless that number covers them. Any other name that would
-// fall back is an error.
+// Succeed returns the table that replaces old in a reload, and the resulting changes. next is the table built from
+// the new files. confirmed is the number of names that the operator allows to fall back to another server. Removed
+// databases keep their bucket unless that number covers them. Any other name that would fall back is an error.
 func Succeed(old, next *Table, confirmed int) (*Table, Changes, error) {
 	changes := Compare(old, next)
 	err := changes.Check(confirmed)
@@ -94,7 +95,7 @@ func Succeed(old, next *Table, confirmed int) (*Table, Changes, error) {
 // Removal is a name that keeps its last bucket until an operator confirms.
 type Removal struct {
 	Name, Bucket string
-	Fallbacks    []string // the buckets that it can reach afterwards
+	Fallbacks    []string // the buckets that the name can reach once its removal is confirmed
 }
 
 // Removals yields the unconfirmed removals from the directory, and then those from the database lists.
@@ -150,7 +151,7 @@ func (t *Table) confirm(c directory.Confirmation) (*Table, error) {
 			}
 			c.Count, kept = c.Count-len(kept), nil
 		}
-		// The directory's source may be failing, which matters only for its own names.
+		// Skip the directory if c confirms only kept databases, so that a failing source does not prevent that.
 		if m := t.Mapping(); len(kept) < len(t.kept) && (m == nil || c.Count == 0 && !m.IsMissing(c.Name)) {
 			return t.withKept(kept), nil
 		}
@@ -168,7 +169,8 @@ func (t *Table) confirm(c directory.Confirmation) (*Table, error) {
 	return t.withDirectory(state), err
 }
 
-// keptFile is the file in which the kept databases outlast a restart. It exists only while there are some.
+// keptFile is the content of the file that preserves Table.kept across a restart. The file exists only
+// while some databases are kept.
 type keptFile struct {
 	Version   int               `json:"version"`
 	Databases map[string]string `json:"databases"` // bucket ids by case-folded name

@@ -187,7 +187,7 @@ func (l *Live) Run(ctx context.Context) {
 
 func (l *Live) rereadForLogins(ctx context.Context) {
 	outdated := func() bool {
-		l.updating.Lock() // during an update, the table is ahead of the sessions
+		l.updating.Lock() // wait for any update, during which the sessions do not have the new table yet
 		t := l.Table()
 		l.updating.Unlock()
 		return t.Directory.Outdated(ctx, t.Router.Config().Directory)

@@ -4,9 +4,9 @@
 //
 // Several files under cmd/node/internal list the conditions of a route. A new condition must be
 // added to each:
-//   - routing/table.go (Login) and routing/changes.go
+//   - routing/table.go (Login), routing/changes.go, routing/explain.go and routing/warnings.go
 //   - cluster/agreement/digest.go
-//   - node/timeouts.go and node/codechecks.go
+//   - node/terms.go (matchRoute) and node/codechecks.go
 //   - admin/status/routes.go
 package routing
 
@@ -26,8 +26,8 @@ type Table struct {
 	Directory *directory.State // nil if there is none
 
 	servers   map[string]string // addresses in lower case, by bucket id
-	kept      map[string]string // bucket ids of removed databases, by case-folded name; see kept.go
-	loginWait time.Duration     // the shortest of all buckets
+	kept      map[string]string // removed databases that keep their bucket until CONFIRM: bucket id by case-folded name
+	loginWait time.Duration     // the shortest login_wait of all buckets
 }
 
 // NewTable indexes c, which must not change afterwards.

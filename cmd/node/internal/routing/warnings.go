@@ -68,7 +68,7 @@ func hasConditions(r configs.Route) bool {
 }
 
 // shadowingRoute returns the index of an earlier route if earlier routes match all the logins of route i, and
-// otherwise -1. It tries the shortest and the longest names that the patterns allow.
+// otherwise -1. It tests sample logins with the shortest and the longest names that the patterns allow.
 func shadowingRoute(r *configs.Router, i int) (earlier int) {
 	route := r.Config().Routes[i]
 	if strings.Contains(route.User, `\`) { // Windows accounts can still match by their alias

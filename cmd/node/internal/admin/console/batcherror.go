@@ -17,7 +17,7 @@ func withNote(err *refusal.Error, note string) *refusal.Error {
 	return &longer
 }
 
-// formatCommands lists the commands among some statements. It returns "" if there are none.
+// formatCommands lists the statements that are console commands. It returns "" if there are none.
 func formatCommands(statements []parsedStatement) string {
 	var commands []string
 	for _, st := range statements {

@@ -10,14 +10,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// combiningRule says how to merge a command's results from two processes of a node. The zero value lists the rows of
-// both.
+// combiningRule says how to merge a command's results from two processes of a node. The zero
+// value concatenates their rows.
 type combiningRule struct {
 	// If grouped is set, rows with equal key columns are merged, as by GROUP BY. The merged row has the serving
 	// process's values, except in the columns that sum and highest name.
 	grouped           bool
 	key, sum, highest []string
-	// mergeCells, if set, returns the merged values of text columns that depend on each other.
+	// mergeCells, if set, merges text columns that depend on each other. own is the serving process's row, and
+	// theirs a previous process's.
 	mergeCells func(own, theirs status.Row) status.Row
 }
 
@@ -25,8 +26,8 @@ func groupBy(key, sum, highest string) combiningRule {
 	return combiningRule{grouped: true, key: strings.Fields(key), sum: strings.Fields(sum), highest: strings.Fields(highest)}
 }
 
-// forStandalone returns c for a standalone node, which must also add up the fleet_ columns. In a fleet, gossip
-// already gives each process the totals of both.
+// forStandalone returns c adapted to a standalone node, where the fleet_ columns must be summed too. In a fleet, each
+// process already has the totals of all processes from gossip.
 func (c combiningRule) forStandalone() combiningRule {
 	c.sum = slices.Concat(c.sum, []string{"fleet_held", "fleet_in_use", "fleet_open", "fleet_waiting"})
 	return c
@@ -34,8 +35,8 @@ func (c combiningRule) forStandalone() combiningRule {
 
 var bucketStates = groupBy("bucket", "in_use open waiting", "")
 
-// combiningRules has the commands that also run in previous processes, by combiningRuleKey. RELOAD, RECONNECT, DRAIN
-// and the pauses of clients reach those processes by other means.
+// combiningRules has the rule for each command that also runs in previous processes, keyed by combiningRuleKey.
+// RELOAD, RECONNECT, DRAIN and the pauses of clients reach those processes by other means.
 var combiningRules = map[string]combiningRule{
 	"clients": {}, "client": {}, "previous": {}, "backends": {}, "servers": {}, "sockets": {}, "queue": {}, "pins": {},
 	"pools": {}, "pooling": {}, "errors": {}, "timeouts": {}, "statements": {}, "tenants": {}, "TRACE": {}, "KILL": {},
@@ -54,10 +55,10 @@ var combiningRules = map[string]combiningRule{
 	"PAUSE": bucketStates, "RESUME": bucketStates, "DISABLE": bucketStates, "ENABLE": bucketStates, "WAIT_CLOSE": bucketStates,
 }
 
-// sharedLists are the rows of SHOW LISTS that count the same things in both processes.
+// sharedLists are the rows of SHOW LISTS that count the same things in every process, and so are not summed.
 var sharedLists = []string{"nodes", "buckets", "paused buckets"}
 
-// stillInUse is in the result of a command whose wait for a bucket's connections has expired.
+// stillInUse appears in the result of a command that timed out while waiting for a bucket's connections to close.
 const stillInUse = "still in use"
 
 // combine adds theirs, the result of a previous process, to own. It matches columns by name, because the versions

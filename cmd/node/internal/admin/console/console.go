@@ -131,9 +131,10 @@ type operator struct {
 	rank int
 	from string
 
-	outcomes func() status.Table // the rows of the last PAUSE or RESUME of clients; nil unless it had a list
+	// outcomes builds the rows of SHOW OUTCOMES. It is nil unless the last PAUSE or RESUME of clients had a list.
+	outcomes func() status.Table
 
-	waiting context.Context // for waits of the running batch; see interrupt.go
+	waiting context.Context // canceled when the running batch is interrupted or the console closes
 
 	// reconnectErr is the error of the last RECONNECT that some node did not confirm. It does not end its
 	// batch, because a dead node must not keep a later RESUME from running.
@@ -148,8 +149,8 @@ func (o *operator) Run(batch string) session.ConsoleAnswer {
 	return o.RunContext(context.Background(), batch)
 }
 
-// RunContext is Run for a batch that the end of request interrupts. It escapes text values, because
-// tools print them to terminals as is.
+// RunContext is like Run, but canceling request interrupts the batch. It escapes text values, because tools
+// print them to terminals as is.
 func (o *operator) RunContext(request context.Context, batch string) session.ConsoleAnswer {
 	a := o.run(request, batch)
 	results := a.Results
@@ -181,7 +182,7 @@ func (o *operator) run(request context.Context, text string) (a session.ConsoleA
 	batch := parseBatch(text)
 	a.Err = checkIntent(batch)
 	parseOnly, conditional := setsParseOnly(batch), false
-	var unconfirmed *refusal.Error // the first in this batch
+	var unconfirmed *refusal.Error // the error of the batch's first RECONNECT that some node did not confirm
 	var afterUnconfirmed []parsedStatement
 	for i, st := range batch {
 		conditional = conditional || st.conditional()

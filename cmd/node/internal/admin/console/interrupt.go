@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// A client interrupts a batch only by asking for it, not by leaving. A command that waits for clients then
-// stops waiting. Any other command finishes, because half of it could leave the nodes different. No
-// further command changes anything.
+// A client interrupts a batch only by canceling it, not by disconnecting. A command that waits for clients then stops
+// waiting. Any other command finishes, because stopping halfway could leave the nodes in different states. Later
+// commands that would change state are skipped.
 
 // waitsForClients reports whether an interruption ends the command early.
 func (st parsedStatement) waitsForClients() bool {
@@ -17,15 +17,16 @@ func (st parsedStatement) waitsForClients() bool {
 
 func (st parsedStatement) changesState() bool { return st.isCommand() && !st.isReadOnly() }
 
-// waitContext returns a context that ends with the console or with the client's request.
+// waitContext returns a context that is canceled when the console closes or the client cancels its request.
 func (c *Console) waitContext(request context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(request)
 	stop := context.AfterFunc(c.ctx, cancel)
 	return ctx, func() { stop(); cancel() }
 }
 
-// interruption returns the error of a batch that was interrupted during the statement st, and logs it
-// for a client that has left. If the interruption has made no difference, only err can end the batch.
+// interruption returns the error of a batch that was interrupted during the statement st. It also logs the
+// interruption, because the client may have disconnected. If the interruption neither ended a wait nor caused a
+// command to be skipped, it returns st's own error, err, which may be nil.
 func (o *operator) interruption(st parsedStatement, err *refusal.Error, rest []parsedStatement) *refusal.Error {
 	skipped := 0
 	for _, next := range rest {

@@ -27,7 +27,8 @@ func (o *operator) kill(st parsedStatement) (status.Table, *refusal.Error) {
 	}
 	_, byID := st.where.Value("client")
 	ended := o.status.Sessions.TerminateAll(func(c session.Info) bool { return (byID || !c.Console) && st.where.MatchesClient(c) })
-	if id, named := st.where.Value("bucket"); named && ended == 0 { // a removed bucket may still have clients
+	// Validate the bucket's name only if no client matched, because a removed bucket may still have clients.
+	if id, named := st.where.Value("bucket"); named && ended == 0 {
 		if _, err := o.bucket(token{text: id}); err != nil {
 			return status.Table{}, err
 		}

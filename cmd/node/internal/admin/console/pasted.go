@@ -22,8 +22,8 @@ func checkPastedChars(st parsedStatement) *refusal.Error {
 	return nil
 }
 
-// findPastedChar describes the first character of a word that checkPastedChars refuses. Apostrophes and zero-width
-// joiners occur within real names, so they count only at either end.
+// findPastedChar returns the first character of word that checkPastedChars refuses, and its description. Apostrophes
+// and zero-width joiners occur within real names, so they are refused only at the start or end of a word.
 func findPastedChar(word string) (kind string, _ rune) {
 	for i, r := range word {
 		atEdge := i == 0 || i+utf8.RuneLen(r) == len(word)

@@ -16,10 +16,11 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// After an upgrade, a command for this node also runs in the node's previous processes. A FLEET command
-// needs none of this, because it calls every process.
+// After an upgrade, a command for this node also runs in the node's previous processes. A FLEET command does not use
+// this file's forwarding, because it calls every process directly.
 
-// ErrPreviousNotReloaded means that a reload is known to have reached only the serving process.
+// ErrPreviousNotReloaded means that the serving process has reloaded, but a previous process has not
+// confirmed its own reload.
 var ErrPreviousNotReloaded = errors.New("the serving process has reloaded, but the clients of the previous process may still use the old routes")
 
 // ReloadPrevious runs RELOAD in a previous process of a version before 0.11.0. a is that process's admin settings.
@@ -77,7 +78,8 @@ func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (stat
 		switch {
 		case st.waitsForClients():
 			asking.Go(func() { ask() })
-		case st.verb == "KILL", st.verb == "SHOW": // ask the oldest first, so that a client that passes to a newer process is not missed
+		// Ask the oldest process first, so that a client that moves to a newer process is not missed.
+		case st.verb == "KILL", st.verb == "SHOW":
 			ask()
 		}
 	}
@@ -86,7 +88,7 @@ func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (stat
 		return t, err
 	}
 	for _, ask := range replies {
-		theirs := ask() // also after a failure, so that the command reaches every process that it can
+		theirs := ask() // call even after a failure, so that the command reaches every process that it can
 		if err == nil || isUnknownClient(err) {
 			t, err = how.addReply(st, t, err, theirs)
 		}
@@ -96,7 +98,8 @@ func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (stat
 
 func isUnknownClient(err *refusal.Error) bool { return strings.HasPrefix(err.Detail, "unknown client") }
 
-// addReply adds the reply of a previous process to the result so far. err is nil, or names an unknown client.
+// addReply merges the reply of a previous process into own, the result so far. err is the error so far:
+// either nil or "unknown client".
 func (c combiningRule) addReply(st parsedStatement, own status.Table, err *refusal.Error, theirs reply) (status.Table, *refusal.Error) {
 	switch {
 	case theirs.Cause != 0 && (err != nil || !st.isReadOnly()):
@@ -134,7 +137,7 @@ func (st parsedStatement) combiningRuleKey() string {
 
 func (r reply) table() status.Table {
 	t := mergeRows([]outcome{{reply: r}}, false)
-	t.Columns = t.Columns[1:] // the node's name
+	t.Columns = t.Columns[1:] // drop the column with the node's name
 	for i, row := range t.Rows {
 		t.Rows[i] = row[1:]
 	}

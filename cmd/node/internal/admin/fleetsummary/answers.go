@@ -23,10 +23,10 @@ type Responses struct {
 	Asked       string         // the node that ran the commands
 	AskedHealth *status.Health // that node's /health; used if the node is too old for SHOW HEALTH
 
-	askedProblems []status.Problem // if not nil, these replace the problems in that node's row of Health
+	askedProblems []status.Problem // if not nil, used instead of the problems in the Health row of the node Asked
 }
 
-// ProblemsOf returns the problems that sluice status would list if the node were alone.
+// ProblemsOf returns the problems that sluice status would list for a fleet of only the node that s describes.
 func ProblemsOf(s status.Symptoms) []Problem {
 	a := Responses{
 		Versions: []status.Row{{}}, Health: []status.Row{{"status": s.Status, "failed_nodes": status.JoinList(s.FailedNodes)}},

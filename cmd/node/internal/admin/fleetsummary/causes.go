@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// addAdvice adds the rows of SHOW POOLING whose diagnosis matches. Several nodes usually
-// report the same finding, so it keeps one row for each bucket and remedy.
+// addAdvice adds advice for each row of SHOW POOLING whose diagnosis satisfies matches. Several nodes usually report
+// the same finding, so it keeps one row for each bucket and remedy.
 func (s *summary) addAdvice(rows []status.Row, matches func(status.Diagnosis) bool) {
 	seen := map[[2]string]bool{}
 	for _, r := range rows {
@@ -54,7 +54,7 @@ func (s Snapshot) BlockedBuckets() (ids []string) {
 func (s *summary) addHolders(all []status.Row) {
 	for _, id := range s.BlockedBuckets() {
 		var rows []status.Row
-		seen := map[[3]string]bool{} // the page's lists overlap
+		seen := map[[3]string]bool{} // the rows from Summary.Backends and Summary.Holders overlap
 		for _, r := range all {
 			if key := [3]string{r["node"], r["client"], r["spid"]}; r["state"] == "in use" && r["bucket"] == id && !seen[key] {
 				seen[key], rows = true, append(rows, r)
@@ -64,7 +64,7 @@ func (s *summary) addHolders(all []status.Row) {
 			continue
 		}
 		h := chooseHolder(rows)
-		if h.LikelyBlocker { // its victims make the server look slow, and their tenant noisy
+		if h.LikelyBlocker { // drop the advice: blocked requests only make the server look slow and their tenant noisy
 			s.Advice = slices.DeleteFunc(s.Advice, func(a Advice) bool { return a.Bucket == id })
 		} else if !slices.ContainsFunc(s.Buckets, func(b Bucket) bool { return b.ID == id && b.Waiting > 0 }) {
 			continue
@@ -90,19 +90,19 @@ type suspect struct {
 	Holder
 	mayLockData bool // the client is inactive in a transaction, or with an unread result
 	hasVictims  bool // the client is inactive, and its database has a long-running request
-	mayBlock    bool // the client has victims, and may hold the kind of lock that they wait for
+	mayBlock    bool // hasVictims is true, and the client may hold the kind of lock that the long-running request waits for
 	busyWriter  bool // the client is active in a transaction that may have written, and its database has another long-running request
-	writes      int  // see status.WriteEvidence
-	// leadMS is how long before the oldest long-running request the client became inactive. It is
-	// unrelatedMS if that was much earlier, or later.
+	writes      int  // 1 if the transaction may have written, -1 if it has not, 0 if unknown
+	// leadMS is the time from when the client became inactive to the start of its database's oldest long-running
+	// request. It is unrelatedMS if the client became inactive much earlier, or after that start.
 	leadMS int64
 }
 
 const unrelatedMS = 10_000
 
-// rankSuspects sorts a bucket's connections in use, with the likeliest blocker first. Without one, the
-// first is a busy writer, then an inactive client in a transaction, which may lock another database, or
-// else the client that has held its connection longest.
+// rankSuspects sorts a bucket's connections in use, with the likeliest blocker first. If no client has mayBlock set,
+// it prefers a busyWriter, then an inactive client in a transaction, which may hold locks in another database, and
+// then the client that has held its connection longest.
 //
 // Transactions rank above application locks, which jobs routinely hold while they are idle.
 func rankSuspects(rows []status.Row) (all []suspect) {
@@ -143,7 +143,7 @@ func rankSuspects(rows []status.Row) (all []suspect) {
 	return all
 }
 
-// chooseHolder returns the first of rankSuspects, with the other clients that may be the blocker.
+// chooseHolder returns the client that rankSuspects ranks first, and lists in it the other possible blockers.
 func chooseHolder(rows []status.Row) Holder {
 	all := rankSuspects(rows)
 	h := all[0].Holder

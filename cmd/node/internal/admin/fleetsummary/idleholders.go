@@ -6,9 +6,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// addIdleHolderAdvice adds advice for each bucket whose idle holders (see status.IdleHolders) have half of its limit
-// across the fleet, or explain one node's queue. That advice replaces the diagnosis "overloaded", which older nodes
-// and nodes without idle holders report for the same state. rows are those of SHOW POOLING.
+// addIdleHolderAdvice adds advice for each bucket in which idle holders (clients that keep a connection
+// without using it) have half of the limit across the fleet, or cause one node's queue. That advice replaces
+// the diagnosis "overloaded", which older nodes and nodes without idle holders report for the same state.
+// rows are those of SHOW POOLING.
 func (s *summary) addIdleHolderAdvice(rows []status.Row) {
 	byBucket := map[string][]status.Row{}
 	for _, r := range rows {
@@ -36,7 +37,7 @@ func (s *summary) addLockoutProblem(b Bucket, rows []status.Row) {
 	for _, r := range rows {
 		withheld += r.Int("withheld")
 	}
-	if withheld < max(b.Limit, 2) { // a single client is normal in a pool of one
+	if withheld < max(b.Limit, 2) { // one idle holder is normal if max_connections is 1
 		return
 	}
 	for _, r := range rows {

@@ -42,8 +42,9 @@ func IsUnknownCommand(text string) bool { return strings.Contains(text, "unknown
 // isAvailable reports whether SHOW BUCKETS reports ok on all nodes.
 func (b *Bucket) isAvailable() bool { return b.Status == ok || b.Status == statusFailing }
 
-// failingRows returns all SHOW TIMEOUTS rows of a bucket if their sum counts as failing, or else the rows that do
-// so individually. A few clients may be spread over many nodes, and one node may have a network fault.
+// failingRows returns all SHOW TIMEOUTS rows of a bucket if their sum counts as failing, or else only the rows that
+// are failing on their own. The sum detects a few failing clients that are spread over many nodes. A single row
+// detects a network fault on one node.
 func failingRows(rows []status.Row) []status.Row {
 	if sumOutcomes(rows).Failing() {
 		return rows
@@ -75,7 +76,8 @@ func (s *summary) failureProblem(b *Bucket, c outcomes.Counts) Problem {
 	return Problem{Kind: status.KindRequests, Bucket: b.ID, Text: text, Remedy: s.withFleetPrefix(remedy)}
 }
 
-// withFleetPrefix adapts a remedy to a fleet, in which the operator's console may be on another node.
+// withFleetPrefix turns SHOW into FLEET SHOW in a remedy if there are several nodes, because the operator's
+// console may be on another node.
 func (s *summary) withFleetPrefix(remedy string) string {
 	if len(s.nodes) > 1 {
 		return strings.ReplaceAll(remedy, "SHOW ", "FLEET SHOW ")

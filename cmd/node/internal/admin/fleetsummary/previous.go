@@ -8,11 +8,11 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// isPreviousProcess reports whether a row of SHOW HEALTH is that of a process that an upgrade has replaced.
+// isPreviousProcess reports whether a row of SHOW HEALTH comes from a process that an upgrade has replaced.
 func isPreviousProcess(health status.Row) bool { return health["previous_process"] != "" }
 
-// addPreviousProcesses adds advice on the clients that upgrades have left in previous processes. Those clients are
-// not a problem, but it also adds any problems that such a process reports.
+// addPreviousProcesses adds advice on the clients that upgrades have left in previous processes. Such clients do not
+// count as a problem. It also adds any problems that a previous process reports.
 func (s *summary) addPreviousProcesses(health []status.Row) {
 	for _, r := range health {
 		if !isPreviousProcess(r) || r["status"] == string(status.Draining) {

@@ -41,7 +41,7 @@ type Advice struct {
 	Remedy string `json:"remedy"`
 }
 
-// Node is one node. During an upgrade, it is the sum of two processes.
+// Node is one node. After an upgrade, its counts are summed over all of its processes.
 type Node struct {
 	Name string `json:"name"`
 	// As in /health, but "degraded" if the node has any problem; "up" if the node is too old to report
@@ -109,9 +109,9 @@ type Holder struct {
 	LikelyBlocker bool   `json:"likely_blocker"`
 	InactiveMS    int64  `json:"inactive_ms"` // how long a likely blocker has been idle, or has not read its result
 
-	MayHaveWritten  bool     `json:"may_have_written,omitempty"` // in its open transaction
+	MayHaveWritten  bool     `json:"may_have_written,omitempty"` // the client's open transaction may have written
 	Candidates      int      `json:"candidates,omitempty"`       // the number of possible blockers, including this one
-	OtherCandidates []Holder `json:"other_candidates,omitempty"` // the next likeliest
+	OtherCandidates []Holder `json:"other_candidates,omitempty"` // the next likeliest blockers
 	Warning         string   `json:"warning,omitempty"`          // how to confirm the blocker, if there are several candidates
 }
 

@@ -17,7 +17,7 @@ type summary struct {
 	Snapshot
 	nodes      map[string]*Node
 	problems   map[[2]string]int // index in Problems, by bucket and text
-	deferred   []Problem         // each problem after a node's first two; these are listed last
+	deferred   []Problem         // each node's problems after its first two; these are listed last
 	troubled   map[string]bool   // the nodes that have a problem
 	incomplete bool              // a node's rows are missing
 }
@@ -76,7 +76,8 @@ func trueFirst(x, y bool) int {
 	return 1
 }
 
-// addProblem records a problem once, with all nodes that have it. node may be "". It ignores p.Nodes.
+// addProblem records that node has the problem p. A problem that several nodes have is listed once. node may
+// be "". p.Nodes is ignored.
 func (s *summary) addProblem(node string, p Problem) {
 	key := [2]string{p.Bucket, p.Text}
 	at, known := s.problems[key]
@@ -183,7 +184,7 @@ func (s *summary) setHealth(node, state string, problems []status.Problem) {
 		case p.Kind == status.KindServer: // skipped, because addBuckets reports these errors in detail
 		case i < 2:
 			s.addProblem(node, Problem{Kind: p.Kind, Text: p.Text, Remedy: p.Diagnosis.Remedy()})
-		default: // list further problems last, so that 120 bucket conflicts cannot hide a server that is down
+		default: // list further problems last, so that one node's many problems cannot hide a server that is down
 			s.deferred = append(s.deferred, Problem{Kind: p.Kind, Nodes: []string{node}, Text: p.Text, Remedy: p.Diagnosis.Remedy()})
 		}
 	}
@@ -242,7 +243,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	}
 }
 
-// undoVerbs has the command that ends each status of a bucket that an operator has chosen.
+// undoVerbs maps each bucket status that an operator can set to the command that undoes it.
 var undoVerbs = map[string]string{"paused": "RESUME", "disabled": "ENABLE"}
 
 // serverRemedy returns the remedy for the error in a row of SHOW BUCKETS, or "" if no setting is involved.
@@ -278,7 +279,7 @@ func (b *Bucket) addStatus(node, state string) {
 	}
 }
 
-// mergePoolingMode records a node's mode for b. It is "" if the node is too old to report one.
+// mergePoolingMode records the pooling mode that a node reports for b. mode is "" if the node is too old to report one.
 func (b *Bucket) mergePoolingMode(mode string) {
 	b.Pooling = cmp.Or(b.Pooling, mode)
 	if mode != "" && mode != b.Pooling {

@@ -21,7 +21,8 @@ const (
 	IdentityHold      = "identity_hold"
 )
 
-// Inspect is the advice for idle transactions that may have written or locked, which only the server can rule out.
+// Inspect is the advice for idle transactions that may have written or taken locks. Only the server
+// can tell whether they have.
 const Inspect = "To release those that have neither written nor locked, set pool.inspect_transactions: true once sluice verify passes."
 
 // None is the text for a reason without a remedy.

@@ -16,7 +16,7 @@ const (
 	minObservationPeriod = 24 * time.Hour
 )
 
-// withHeadroom adds 25%, and one connection for the bucket's own login.
+// withHeadroom returns n connections plus 25%, plus one for the bucket's own login.
 func withHeadroom(n int) int { return n + (n+3)/4 + 1 }
 
 // conclude sets the status, the recommendation and the remedies.
@@ -123,7 +123,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 // connections, and raises the sum to at least min_idle. The result never exceeds the current
 // max_connections, because only the DBA knows whether the server can take more.
 func (b *Bucket) clampWithReserve(n int, s settings) int {
-	if b.InspectTransactions { // each node reserves a connection, and withHeadroom has added one
+	if b.InspectTransactions { // each node reserves one connection for inspection; withHeadroom has counted the first
 		n += max(s.nodes-1, 0)
 	}
 	return max(min(max(n+b.Reserve, b.MinIdle), b.MaxConnections), 1)

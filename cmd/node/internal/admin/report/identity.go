@@ -13,8 +13,8 @@ import (
 // MaxCallers limits the Callers of a bucket.
 const MaxCallers = 5
 
-// Caller is a module that calls a function such as HOST_NAME(). Any transaction in its database might
-// run it, so all of them need a connection that has logged in with the client's value.
+// Caller is a procedure or other stored code that calls a function such as HOST_NAME(). Any transaction in its
+// database might run that code, so every transaction there needs a connection that logged in with the client's value.
 type Caller struct {
 	Function string `json:"function"`
 	Database string `json:"database"`

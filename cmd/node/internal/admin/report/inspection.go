@@ -7,14 +7,14 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// inspectionHelps reports whether pool.inspect_transactions might release the transactions of a finding.
+// inspectionHelps reports whether f is about idle transactions that pool.inspect_transactions might release.
 func inspectionHelps(f readiness.Finding) bool {
 	return f.Reason == readiness.ReasonIdleTransaction &&
 		slices.ContainsFunc(f.Examples, func(e readiness.Example) bool { return readonly.Explained(e.Object).Inspectable() })
 }
 
-// addInspectionNote recommends pool.inspect_transactions where it is off and might help. It is not one of
-// the report's steps, because it needs a grant and a test of the server.
+// addInspectionNote recommends pool.inspect_transactions where that setting is off and might help. This is a note
+// rather than a Step, because the setting needs an extra permission and a run of sluice verify.
 func (b *Bucket) addInspectionNote() {
 	helps := slices.ContainsFunc(b.Apps, func(a readiness.App) bool { return slices.ContainsFunc(a.Findings, inspectionHelps) })
 	b.addNoteIf(helps && !b.InspectTransactions,

@@ -12,8 +12,8 @@ type LoginCost struct {
 	PerSecond float64 `json:"per_second"`
 	Share     float64 `json:"share"` // the fraction of backend checkouts, or of measured requests, that need a login
 	Millis    float64 `json:"ms"`    // the mean duration of a login; 0 if unknown
-	// Connections is how many logins are in progress on average. It is also the most CPU cores that
-	// they can use on the server.
+	// Connections is how many logins are in progress on average. It is also an upper bound on the server's
+	// CPU cores that logins use.
 	Connections float64 `json:"connections"`
 }
 

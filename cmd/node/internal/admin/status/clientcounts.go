@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// cachedClientCounts caches the number of clients of each bucket. The longer the count took, the longer it is cached.
+// cachedClientCounts caches the number of clients of each bucket. The longer counting took, the
+// longer the result is cached.
 type cachedClientCounts struct {
 	mu       sync.Mutex
 	byBucket map[string]int

@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// noisyWait is the wait in the queue from which a dominant tenant or idle sessions are reported.
+	// noisyWait is the minimum wait in the queue at which a noisy tenant, idle sessions or idle holders
+	// are reported as its cause.
 	noisyWait = 500 * time.Millisecond
-	// minSlowRequests is the number of slow requests from which a server can be reported as slow.
+	// minSlowRequests is the minimum number of slow requests for a server to be reported as slow.
 	minSlowRequests = 3
-	// suddenWindowRecords is the short period, in records of the history, that reveals a sudden slowdown.
+	// suddenWindowRecords is the length, in history records, of the short window that detects a sudden slowdown.
 	suddenWindowRecords = 3
 )
 
@@ -29,7 +30,7 @@ type load struct {
 	idleHolders  IdleHolders
 	byTenant     map[tenantstats.Tenant]demand
 	inUse        int // connections that clients hold
-	idleSessions int // those of inUse that transaction pooling might free
+	idleSessions int // the part of inUse that transaction pooling might free
 }
 
 // demand counts requests in progress.
@@ -81,10 +82,10 @@ type circumstances struct {
 	limit      int64 // the bucket's max_connections
 	reserve    int   // the bucket's reserve_connections
 	unreadCode codeObstacles
-	completed  []requestCounts // the requests of some recent periods, the shortest first
+	completed  []requestCounts // the requests that completed in each of several recent windows, the shortest first
 }
 
-// circumstancesOf collects a bucket's circumstances. It calls tenants only after a long wait.
+// circumstancesOf collects a bucket's circumstances. It calls tenants only if a request has waited for noisyWait.
 func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map[string][]tenantstats.Tenant) circumstances {
 	c := circumstances{fairness: n.Config().Fairness.Tenant, limit: b.Gauges.Limit.Load()}
 	for _, records := range []int{suddenWindowRecords, int(rateWindowRecords)} {
@@ -152,7 +153,7 @@ func (l *load) diagnose(c circumstances) (all []cause) {
 	}
 	switch {
 	case hasBlocker:
-	case l.stall.readers > 0 && l.total().slow < minSlowRequests: // a client that does not read prolongs its own request
+	case l.stall.readers > 0 && l.total().slow < minSlowRequests: // the slow requests may be the unread ones
 	case len(all) > 0 || l.stall.readers > 0: // idle or non-reading clients explain a queue, but not a slow server
 		add(l.explainSlowResponses(c.completed))
 	default:
@@ -173,7 +174,7 @@ func (l *load) explainDemand(c circumstances) (why finding, help string) {
 	switch {
 	case why.name == "":
 		why, help = slow, slowHelp
-	case slow.name != "": // with one active tenant, a slow server looks the same
+	case slow.name != "": // with only one active tenant, a slow server looks like a noisy tenant
 		help = "Its requests are slow; if that is unusual, check SQL Server for load and blocking first. " + help
 	}
 	if c.overloaded {
@@ -182,8 +183,8 @@ func (l *load) explainDemand(c circumstances) (why finding, help string) {
 	return why, help
 }
 
-// withOverload adds to a finding that queued requests time out. Without a finding, it returns the diagnosis
-// overloaded.
+// withOverload appends "queued requests are timing out" to a finding. If why is empty, it returns the
+// diagnosis overloaded instead.
 func withOverload(why finding, help string) (finding, string) {
 	const symptom = "queued requests are timing out"
 	if why.name != "" {
@@ -193,7 +194,7 @@ func withOverload(why finding, help string) (finding, string) {
 	return overloaded.newFinding(symptom), "SHOW STATEMENTS lists what uses the connections. Reduce that load, or raise max_connections if SQL Server has spare capacity."
 }
 
-// tenantAttribute is a value of fairness.tenant that can tell clients apart here.
+// tenantAttribute is a way to group clients into tenants: a value of fairness.tenant, and the field that it selects.
 type tenantAttribute struct {
 	name configs.TenantBy
 	of   func(tenantstats.Tenant) string
@@ -212,8 +213,9 @@ func (l *load) total() (all demand) {
 	return all
 }
 
-// dominant returns the value of an attribute that has two thirds of the requests and half of the
-// connections, if the bucket also serves other tenants, and the server answers those quickly.
+// dominant looks for a noisy tenant, grouping clients by a. Such a tenant has at least two thirds of the requests and
+// half of the connections. The bucket must also serve other tenants, none of which has a slow request. known lists
+// the tenants that have used the bucket.
 func (l *load) dominant(a tenantAttribute, known []tenantstats.Tenant) (name string, its demand, found bool) {
 	all, by := l.total(), map[string]demand{}
 	for t, d := range l.byTenant {

@@ -81,22 +81,22 @@ var remedies = map[Diagnosis]string{
 	ledgerUnreachable:   "Restore Redis, and do not restart nodes until then. Unless a majority of limits.witnesses is up, nodes disconnect their clients after limits.hold_time.",
 }
 
-// Remedy returns the advice for a diagnosis of SHOW BUCKETS or SHOW HEALTH. The advice of SHOW POOLING
-// depends on the circumstances, so it is in the row.
+// Remedy returns the advice for a diagnosis of SHOW BUCKETS or SHOW HEALTH. The advice for one of SHOW POOLING
+// varies, so it is in the row's column what_helps instead.
 func (d Diagnosis) Remedy() string { return remedies[d] }
 
-// IsIndependent reports whether d is advice that applies with or without a blocker.
+// IsIndependent reports whether the advice for d applies even if the bucket has a likely blocker.
 func (d Diagnosis) IsIndependent() bool {
 	return d == idleSessions || d == bucketLoginRejected || d == bucketLoginDenied || d == inspectionInactive || d == unconverted || d == limitLowered
 }
 
-// IsIdleHolders reports whether d is one node's summary of its IdleHolders.
+// IsIdleHolders reports whether d says that clients keep a node's connections without using them.
 func (d Diagnosis) IsIdleHolders() bool { return d == idleHolders }
 
-// IsOverload reports whether d is a queue without a known cause.
+// IsOverload reports whether d says that queued requests time out for no known cause.
 func (d Diagnosis) IsOverload() bool { return d == overloaded }
 
-// IsSymptom reports whether d is advice on a slow bucket that a blocker would also explain.
+// IsSymptom reports whether d describes a slow bucket in a way that a blocker could also cause.
 func (d Diagnosis) IsSymptom() bool { return d == noisyTenant || d == slowResponses || d == overloaded }
 
 // isBucketWide reports whether d explains a delay of the whole bucket.
@@ -126,8 +126,8 @@ func (d Diagnosis) newFinding(format string, values ...any) finding {
 	return finding{d, headings[d] + fmt.Sprintf(format, values...)}
 }
 
-// diagnoseServer returns the diagnosis of a failed connection to a server, or "" if no setting can be the cause. e
-// may be nil.
+// diagnoseServer returns the diagnosis of a failed connection to a server, or "" if no Diagnosis
+// fits the error. e may be nil.
 func diagnoseServer(e *backend.DialError) Diagnosis {
 	switch {
 	case e == nil:

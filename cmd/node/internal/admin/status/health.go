@@ -24,7 +24,7 @@ type Health struct {
 	Buckets []BucketHealth `json:"buckets"`
 
 	PID       int  `json:"pid"`                 // ID of the serving process
-	Upgrading bool `json:"upgrading,omitempty"` // two versions are running
+	Upgrading bool `json:"upgrading,omitempty"` // the node has more than one process, during or after an upgrade
 
 	PassedClients uint64          `json:"passed_clients,omitempty"` // clients that previous processes have passed to this one
 	Crashes       []crashes.Crash `json:"crashes,omitempty"`        // recent ones, the latest first; they do not change Status
@@ -36,9 +36,10 @@ type Health struct {
 
 	CertificateExpired time.Time `json:"certificate_expired,omitzero"`
 	ReloadRefused      bool      `json:"reload_refused,omitempty"`
-	RemovedDatabases   string    `json:"removed_databases,omitempty"` // describes the databases that keep their last bucket
+	// RemovedDatabases describes the databases that no bucket lists, but that keep their last bucket until CONFIRM.
+	RemovedDatabases string `json:"removed_databases,omitempty"`
 
-	// Diagnosis is that of the first entry of ProblemList, if the entry concerns the ledger.
+	// Diagnosis classifies the first entry of ProblemList, if that entry concerns the ledger.
 	Diagnosis Diagnosis `json:"diagnosis,omitempty"`
 }
 
@@ -61,7 +62,7 @@ type BucketHealth struct {
 	LimitInForce int64 `json:"limit_in_force,omitempty"`
 	// UnreadCode says why clients keep connections for stored code that cannot be read.
 	UnreadCode string `json:"unread_code,omitempty"`
-	// Diagnosis classifies Error. It is empty if no setting can be the cause.
+	// Diagnosis classifies Error. It is empty if no Diagnosis fits.
 	Diagnosis Diagnosis `json:"diagnosis,omitempty"`
 }
 

@@ -40,7 +40,7 @@ type record struct {
 type requestCounts struct{ all, slow uint64 }
 
 func countsOf(t *workload.Traffic) requestCounts {
-	slow := t.Slow.Load() // first, so that it cannot exceed the total
+	slow := t.Slow.Load() // load this first, so that it cannot exceed the total
 	return requestCounts{t.Requests.Load(), slow}
 }
 

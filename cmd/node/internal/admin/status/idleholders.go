@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// An idle holder is a client in transaction pooling that keeps a connection without using it; see
-// session.Doing.IdleHold.
+// An idle holder is a client in transaction pooling that has kept a connection for a second or more, and is not using
+// it (session.Doing.IdleHold).
 
 // holderGroup counts the idle holders of one row of SHOW POOLING.
 type holderGroup struct {
@@ -34,7 +34,7 @@ func (g *holderGroup) add(n int64, statement string) {
 	g.statements[statement] += n
 }
 
-// commonestStatement returns the statement because of which most of the group keep their connections, or "".
+// commonestStatement returns the statement that most often makes the group's clients keep their connections, or "".
 func (g *holderGroup) commonestStatement() string {
 	return commonest(g.statements, func(n int64) int64 { return n })
 }
@@ -50,7 +50,7 @@ func commonest[V any](all map[string]V, count func(V) int64) (key string) {
 	return key
 }
 
-// holdingStatement returns the statement, without literals, because of which a client keeps its connection.
+// holdingStatement returns the statement, without literals, that makes a client keep its connection.
 func holdingStatement(d *session.Doing) string {
 	switch {
 	case d.Idle && len(d.Pins) > 0:
@@ -63,8 +63,8 @@ func holdingStatement(d *session.Doing) string {
 	return ""
 }
 
-// holdsDespiteWaiters reports whether a client keeps its connection however long others wait. The other idle holders usually
-// release theirs when requests wait.
+// holdsDespiteWaiters reports whether a client keeps its connection however long other clients wait. The remaining
+// kinds of idle holders usually lose their connection when requests wait.
 func holdsDespiteWaiters(d *session.Doing) bool {
 	switch {
 	case d.IdleHold == "", !d.Idle: // Sluice frees the connection of an unread result by buffering it
@@ -93,8 +93,8 @@ func (h *IdleHolders) add(why, help string, n int64, statement string) {
 	h.total += n
 }
 
-// AddRow adds a row of SHOW POOLING, and returns its number of idle holders. An older node does not count
-// them, so all clients of its lasting pins and idle transactions are taken to be idle holders.
+// AddRow adds a row of SHOW POOLING, and returns its number of idle holders. An older node does not count them. For
+// its rows, every client counts if the row is about pins or idle transactions, and the longest has lasted a second.
 func (h *IdleHolders) AddRow(r Row) int64 {
 	n := r.Int("idle_holders")
 	if d := PoolingDiagnosis(r); r["idle_holders"] == "" && (d == pinnedClient || d == idleInTransaction) && PreventsSharing(r) {
@@ -106,8 +106,8 @@ func (h *IdleHolders) AddRow(r Row) int64 {
 	return n
 }
 
-// HaveHalfOf reports whether the idle holders have at least half of limit connections. A single one does not
-// count, because that is normal in a tiny pool. The alert SluiceIdleHolders has the same rule.
+// HaveHalfOf reports whether the idle holders have at least half of limit connections. It is false for a single idle
+// holder, which is normal in a tiny pool. The alert SluiceIdleHolders has the same rule.
 func (h *IdleHolders) HaveHalfOf(limit int64) bool {
 	return h.total > 1 && limit > 0 && 2*h.total >= limit
 }
@@ -141,7 +141,7 @@ func (l *load) explainIdleHolders(c circumstances) (why finding, help string) {
 	return finding{idleHolders, text}, help
 }
 
-// transactionRemedy returns the remedy for idle transactions that o keeps from being released. o may be None.
+// transactionRemedy returns the remedy for idle transactions that cannot be released for the reason o, which may be None.
 func transactionRemedy(o readonly.Obstacle, inspection inspect.Status) string {
 	help := remedy.For(remedy.IdleInTransaction)
 	switch {
@@ -159,8 +159,8 @@ func transactionRemedy(o readonly.Obstacle, inspection inspect.Status) string {
 }
 
 // explainInspection returns the row of SHOW POOLING for a bucket on which pool.inspect_transactions is inactive, or
-// zero values. Inspection needs a second slot, which a node of a fleet gets only on demand. So a single slot has a
-// diagnosis only if requests wait, or if max_connections is 1.
+// zero values. Inspection needs a second slot, which a node of a fleet gets only on demand. So having only one slot
+// is reported as a problem only if requests wait, or if max_connections is 1.
 func explainInspection(s inspect.Status, h BucketHealth) (why finding, help string) {
 	if s.Mode != inspect.Inactive {
 		return finding{}, ""

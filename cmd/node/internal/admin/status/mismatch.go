@@ -10,12 +10,12 @@ import (
 type Mismatch struct {
 	conversion.Verdict
 	Missing     string // the processes that have not reported their clients, and why
-	Unconverted bool   // clients keep settings that a reload has made stricter
+	Unconverted bool   // connected clients keep their old pooling settings, although a reload has made them stricter
 	Exceeded    bool   // clients hold more connections than a lowered limit
 }
 
-// causes returns the findings with their remedies. The remedies contain no numbers, so that sluice status can list
-// each once for all nodes.
+// causes returns the findings with their remedies. The remedies contain no counts, so that they are equal on all
+// nodes and sluice status lists each only once.
 func (m Mismatch) causes() (all []cause) {
 	if m.Exceeded {
 		all = append(all, cause{
@@ -49,7 +49,7 @@ func (m Mismatch) explainUnconverted() cause {
 	}
 }
 
-// Warnings describes the mismatch of a bucket for a reload.
+// Warnings returns the warnings that a reload reports for a bucket with this mismatch.
 func (m Mismatch) Warnings(bucket string) (all []string) {
 	for _, c := range m.causes() {
 		all = append(all, fmt.Sprintf("bucket %s: %s. %s", bucket, c.why.text, c.help))
@@ -64,8 +64,8 @@ func (n *Node) mismatchOf(bucket string) Mismatch {
 	return Mismatch{}
 }
 
-// explain returns all findings about a bucket. An exceeded limit replaces those of diagnose, which would mistake
-// the clients that connected before the limit was lowered for blockers.
+// explain returns all findings about a bucket. If clients exceed a lowered limit, it skips diagnose, which would
+// mistake the clients that connected under the old limit for blockers.
 func (l *load) explain(c circumstances, m Mismatch) []cause {
 	if m.Exceeded {
 		return m.causes()

@@ -58,8 +58,8 @@ type Node struct {
 	Crashes *crashes.Record
 	// Passed returns the number of clients that previous processes have passed to this one. It may be nil.
 	Passed func() uint64
-	// Lag is how this process's configuration lags behind the serving one's. It is nil unless an upgrade has
-	// replaced this process.
+	// Lag describes how this process's configuration differs from the serving process's. It is nil unless an upgrade
+	// has replaced this process.
 	Lag atomic.Pointer[Lag]
 	// ReloadRefused is set from a refused reload until the next successful one.
 	ReloadRefused atomic.Bool

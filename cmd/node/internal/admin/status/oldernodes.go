@@ -90,8 +90,8 @@ var oldServerErrors = []textPattern[Diagnosis]{
 	oldPattern(cannotConnect, `connect to `),
 }
 
-// classifyProblems gives a node's first problem the diagnosis that the node has sent, and derives missing diagnoses and
-// kinds from the descriptions.
+// classifyProblems sets the diagnosis of a node's first problem to sent, the one that the node has reported. It
+// derives missing diagnoses and kinds from the problems' texts.
 func classifyProblems(all []Problem, sent Diagnosis) []Problem {
 	var ledger fleet.Health
 	for _, p := range all {

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	overdueTTL     = 2 * time.Second // bounds the scans of all sessions, whatever the number of viewers
-	minHarmfulWait = time.Second     // the queue wait from which overdue requests count as delaying other clients
+	overdueTTL     = 2 * time.Second // limits how often all sessions are scanned, whatever the number of viewers
+	minHarmfulWait = time.Second     // the minimum queue wait at which overdue requests count as delaying other clients
 )
 
 // cachedOverdue holds the latest result of session.Server.Overdue.

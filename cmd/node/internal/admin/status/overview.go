@@ -34,7 +34,7 @@ type Overview struct {
 	History  History        `json:"history"`
 	pauses   Table
 	errors   Table
-	holders  Table // see blockingCandidates
+	holders  Table // the rows of SHOW BACKENDS from which sluice status picks likely blockers
 	builtAt  time.Time
 }
 
@@ -96,8 +96,8 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 	return o
 }
 
-// shortenPooling keeps the rows of SHOW POOLING with the most connections, and the first diagnoses,
-// which have none.
+// shortenPooling shortens the table of SHOW POOLING. It keeps the rows with the most connections. Diagnoses of a
+// whole bucket count no connections, so it keeps the first of those separately.
 func shortenPooling(t Table) Table {
 	var others, diagnoses [][]any
 	for _, r := range t.Rows {

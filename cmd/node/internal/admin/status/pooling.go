@@ -84,7 +84,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		apps        []string
 		help        string
 		idleHolders holderGroup
-		withheld    int // connections that waiting clients can never get; see holdsDespiteWaiters
+		withheld    int // connections that are not released even when other clients wait
 	}
 	const apps = 4 // maximum number of application names
 	all, loads := map[key]*group{}, map[string]*load{}

@@ -22,7 +22,7 @@ type Problem struct {
 	Diagnosis Diagnosis // may be empty
 }
 
-// The kinds that package fleetsummary also finds in a node's other tables.
+// The kinds of problems that package fleetsummary also derives from tables other than SHOW HEALTH.
 const (
 	KindNode       = "node"
 	KindFleet      = "fleet"
@@ -35,8 +35,8 @@ const (
 	KindRequests   = "requests"
 )
 
-// KindIdleHolders is not among the ProblemKinds, because it needs the SHOW POOLING of all nodes. The alert
-// SluiceIdleHolders covers it.
+// KindIdleHolders is not among the ProblemKinds, because detecting it needs SHOW POOLING from all nodes, and the
+// metric covers only one. The alert SluiceIdleHolders covers this problem instead.
 const KindIdleHolders = "idle_holders"
 
 // ProblemKinds are the labels of the metric proxy_problems.
@@ -51,7 +51,7 @@ const bucketErrorsPrefix = "buckets with an error: "
 // Symptoms holds everything from which package fleetsummary derives one node's problems.
 type Symptoms struct {
 	Node, Status    string
-	Problems        []Problem // those of SHOW HEALTH, without its limit on their number
+	Problems        []Problem // as in SHOW HEALTH, but the list is not truncated
 	FailedNodes     []string
 	Buckets, Pauses []Row // as in SHOW BUCKETS and SHOW PAUSES, but a pause's clients are not counted
 	Outcomes        []Row // as in SHOW TIMEOUTS
@@ -112,7 +112,7 @@ func texts(problems []Problem) (all []string) {
 	return slices.Compact(all)
 }
 
-// ProblemList is Problems with the kinds.
+// ProblemList is like Problems, but includes each problem's kind and diagnosis.
 func (h Health) ProblemList() (all []Problem) {
 	add := func(kind, prefix string, details ...string) {
 		for _, text := range details {
@@ -196,8 +196,8 @@ func ProblemsOf(health Row) (all []Problem) {
 	return classifyProblems(all, Diagnosis(health["diagnosis"]))
 }
 
-// MergeProblems returns the cells of the serving process's row of SHOW HEALTH that change when the problems of a
-// previous process are added. As in sluice status, a previous process that drains adds none.
+// MergeProblems merges the problems in a previous process's row of SHOW HEALTH into those of the serving process. It
+// returns only the cells that change. As in sluice status, a previous process that is draining adds no problems.
 func MergeProblems(serving, previous Row) Row {
 	if previous["status"] == string(Draining) {
 		return nil
@@ -218,6 +218,6 @@ func MergeProblems(serving, previous Row) Row {
 		}
 		omitted = max(omitted, countOmitted(r["problems"])) // not the sum, because the processes share most problems
 	}
-	all = append(all, make([]string, omitted)...) // JoinList only counts these
+	all = append(all, make([]string, omitted)...) // placeholders, which JoinList counts but does not print
 	return Row{"problems": JoinList(all), "problem_kinds": JoinList(kinds[:min(len(kinds), maxListEntries)]), "diagnosis": diagnosis}
 }

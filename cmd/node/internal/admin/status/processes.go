@@ -25,7 +25,7 @@ type Process struct {
 
 // Lag is how the configuration of a previous process differs from that of the serving one.
 type Lag struct {
-	ReloadError string // why its last reload failed
+	ReloadError string // why the previous process's last reload failed
 	Held        int    // clients that wait, because the serving process routes them to another server
 }
 
@@ -67,8 +67,8 @@ func (n *Node) crashProblems(recent []crashes.Crash) []Problem {
 	return []Problem{{Kind: kindCrash, Text: text + ". Find the cause in the node's log before you upgrade another node"}}
 }
 
-// showPrevious lists the clients of a previous process, and why each has stayed. The console adds that
-// process's rows to the empty list of the serving one.
+// showPrevious lists the clients of a previous process, and why each has not moved to the serving process. In the
+// serving process the table is empty, and the console adds the previous processes' rows to it.
 func showPrevious(ctx context.Context, n *Node, q Query) Table {
 	t, stays := clientsTable(nil), map[string]session.Stay{}
 	if n.Life.Phase().Replaced() {

@@ -111,7 +111,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 	if len(longer) > 0 {
 		t.LeftOut = 0
 	}
-	// A client with a reason of its own waits before it joins the queue, as for a lookup of stored code.
+	// A client with its own Wait.Reason has not joined the queue yet. For example, it waits for a lookup of stored code.
 	rest, more := n.find(q, session.ByWait, func(c session.Info) bool {
 		return c.Wait.For == session.WaitBackend && (c.Wait.Reason != "" || longer[c.Bucket].Waiting > 0) && !listed[c.ID]
 	})

@@ -16,7 +16,8 @@ import (
 // stallThreshold is how long a request or a client must make no progress to count as stalled.
 const stallThreshold = 2 * time.Second
 
-// idleTimeoutAdvice states the cost, because a program that never reconnects fails until it is restarted.
+// idleTimeoutAdvice warns that the timeout disconnects clients, because an application that never reconnects then
+// fails until it is restarted.
 const idleTimeoutAdvice = "Set idle_transaction_timeout only if the applications can reconnect: it disconnects clients that are idle in a transaction, even if they have only read."
 
 // stall counts a bucket's clients by activity, to explain why its connections make no progress.
@@ -28,11 +29,11 @@ type stall struct {
 	listeners int // clients in WAITFOR (RECEIVE)
 	working   int
 
-	holdersIn, blockedIn []string // the databases of those clients, with folded names
+	holdersIn, blockedIn []string // the case-folded databases of the holders, and of the blocked clients
 
 	holderLogins map[workload.Who]bool
-	// leaks counts the dormant holders that only have a pin such as a temporary table, by its reason.
-	// Application locks do not count, because their holders often need a second connection.
+	// leaks counts, by pin reason, the dormant holders that have no transaction but only a pin, such as a temporary
+	// table. Application locks do not count, because their holders often need a second connection.
 	leaks map[string]int
 }
 

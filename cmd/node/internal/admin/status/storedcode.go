@@ -40,8 +40,8 @@ const (
 
 func awaitsConnection(p storedcode.Problem) bool { return errors.As(p.Err, new(storedcode.WaitError)) }
 
-// codeObstacles are what keeps a node from reading a bucket's code. While there is one, the usual
-// remedies for the pin unseen_code do not apply.
+// codeObstacles are the reasons why a node cannot read a bucket's stored code. While any is set, the usual remedies
+// for the pin unseen_code do not apply.
 type codeObstacles struct {
 	loginRejected bool // the server rejects the bucket's own login
 	noConnection  bool // a lookup waits for a connection
@@ -58,7 +58,7 @@ func (o codeObstacles) pinRemedy(usual string) string {
 	return usual
 }
 
-// stallRemedy returns the remedy if such clients have all connections.
+// stallRemedy returns the remedy for a bucket that is stalled because clients pinned by unseen_code hold its connections.
 func (o codeObstacles) stallRemedy(usual string) string {
 	switch {
 	case o.loginRejected:
@@ -85,7 +85,7 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 	if s.RejectedUser != "" {
 		why := bucketLoginRejected.newFinding("the server does not accept %q"+noBucketLoginEffect, s.RejectedUser)
 		rows = append(rows, codeRow{diagnosis: why.name, why: why.text, help: correctBucketLogin})
-		// The clients' permissions matter only because their logins stand in for the bucket's.
+		// Omit the clients' missing permissions: their logins are used only because the bucket's login was rejected.
 		problems = slices.DeleteFunc(slices.Clone(problems), func(p storedcode.Problem) bool {
 			return errors.Is(p.Err, storedcode.ErrPermission) || p.Cause() == "permission" && !p.LosesState
 		})

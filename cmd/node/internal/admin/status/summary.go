@@ -28,7 +28,7 @@ type Summary struct {
 // NodeAnswer is one line of /debug/fleet.
 type NodeAnswer struct {
 	Node    string          `json:"node"`
-	Process string          `json:"process"`        // a node has two processes during an upgrade
+	Process string          `json:"process"`        // a node can have several processes after an upgrade
 	Data    json.RawMessage `json:"data,omitempty"` // a Summary, or a SearchResult for a search
 	Error   string          `json:"error,omitempty"`
 	Older   bool            `json:"older_version,omitempty"` // the node does not support this request

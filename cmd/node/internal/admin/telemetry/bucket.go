@@ -231,7 +231,8 @@ func writeSessions(w io.Writer, n *status.Node) {
 	all := map[string]*sessionCounts{}
 	buckets := n.Buckets()
 	for _, b := range buckets {
-		all[b.ID] = &sessionCounts{states: map[string]int{}, idleHolders: map[string]int{"unread_result": 0}} // so that a query has a result
+		// Start unread_result at 0, so that a query of the metric has a result.
+		all[b.ID] = &sessionCounts{states: map[string]int{}, idleHolders: map[string]int{"unread_result": 0}}
 	}
 	n.Sessions.Census(func(s session.Standing) {
 		c := all[s.Tenant.Bucket]

@@ -22,7 +22,7 @@ import (
 // Metrics holds every instrument of a node in one set; the reference explains
 // what each means.
 type Metrics struct {
-	// MaxClients is proxy.max_client_connections. A scrape must not wait for the lock of a reload.
+	// MaxClients is a copy of proxy.max_client_connections, so that a scrape need not wait for a reload's lock.
 	MaxClients atomic.Int64
 
 	Sessions *session.Metrics

@@ -7,9 +7,9 @@ import (
 	"sync"
 )
 
-// After an upgrade, the serving process's metrics include those of the previous process. Counters and
-// histograms are added. The lists below name the gauges that are combined; the others describe the node's
-// configuration or membership, or one process's resources.
+// After an upgrade, the serving process's metrics include those of the previous processes. Counters and histograms
+// are summed. The lists below name the gauges that are summed, and those whose maximum is taken. Other gauges keep
+// the serving process's value: they describe the node's configuration or membership, or one process's resources.
 var (
 	addedGauges = []string{
 		"proxy_connections_active", "proxy_connections_idle", "proxy_connections_opening", "proxy_connections_spare",
@@ -74,8 +74,8 @@ func formatSamples(all []sample) (text []byte) {
 	return text
 }
 
-// SinceNow returns a function that returns this process's samples, for Include in a newer process. Counters and
-// histograms in them start at zero now, as those of the newer process do.
+// SinceNow returns a function that returns this process's samples, which a newer process merges with Include. Their
+// counters and histograms count from the call of SinceNow, because the newer process's also start at zero.
 func (m *Metrics) SinceNow() func() string {
 	read := func() []sample {
 		var b strings.Builder
@@ -145,7 +145,7 @@ func combineSamples(all, theirs []sample) []sample {
 	}
 	for _, s := range theirs {
 		switch i, both := index[s.series]; {
-		case s.rule == keepOwn, !buckets[s.bucket()]: // a removed bucket has no series
+		case s.rule == keepOwn, !buckets[s.bucket()]: // do not bring back the series of a removed bucket
 		case !both:
 			all = append(all, s)
 		case s.rule == maxGauges:

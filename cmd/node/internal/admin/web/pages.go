@@ -29,7 +29,7 @@ type Pages struct {
 	Admin func() configs.Admin
 	// Users are the logins of the console, nil if it has none.
 	Users func() Users
-	// Command runs console commands for a user with a role. The end of ctx interrupts them.
+	// Command runs console commands for a user with a role. Canceling ctx interrupts them.
 	Command func(ctx context.Context, who, role, from, text string) session.ConsoleAnswer
 	// Report collects the readiness report for a user with a role.
 	Report func(ctx context.Context, who, role string, q report.Query) report.Report

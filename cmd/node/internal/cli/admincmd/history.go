@@ -38,7 +38,8 @@ func loadHistory(path string) *history {
 	return h
 }
 
-// Add appends to the file at once, so that concurrent consoles keep each other's lines.
+// Add adds a line and appends it to the file immediately, so that concurrent consoles do not
+// overwrite each other's lines.
 func (h *history) Add(line string) {
 	if strings.TrimSpace(line) == "" || line != status.Printable(line) || h.Len() > 0 && line == h.At(0) {
 		return

@@ -57,7 +57,8 @@ func summarize(a fleetsummary.Responses, now time.Time) Snapshot {
 	return Snapshot{fleetsummary.Summarize(a, now)}
 }
 
-// query runs commands concurrently, because each waits several seconds for a node that hangs.
+// query runs commands concurrently, because each can wait several seconds for a node that hangs. It appends each
+// command's rows to its slice, and returns the errors by command.
 func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]adminclient.Row) map[string]error {
 	var (
 		mu      sync.Mutex

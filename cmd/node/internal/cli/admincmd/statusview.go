@@ -154,7 +154,7 @@ func (v view) waiters(s Snapshot) *section {
 		texts = append(texts, fmt.Sprintf("%s on %s: %d of %s, up to %s: %s", w.Bucket, w.Node, w.Clients, identity(w.User, w.Database, w.App), fleetsummary.Age(w.OldestWaitMS), w.Why))
 	}
 	c := v.sentences("WAITING", terminal.Yellow, texts)
-	// Other sections have the remedies for a full pool or an unavailable bucket, but not for a client's own limit.
+	// Add the remedy for a user's or tenant's limit. Other sections have those for a full pool or an unavailable bucket.
 	for _, reason := range []wait.Reason{wait.UserLimit, wait.TenantLimit} {
 		if i := slices.IndexFunc(s.Waiters, func(w fleetsummary.Waiters) bool { return w.Reason == reason }); i >= 0 {
 			c.entries[i] = append(c.entries[i], v.indented(s.Waiters[i].Remedy)...)
@@ -163,7 +163,7 @@ func (v view) waiters(s Snapshot) *section {
 	return c
 }
 
-// advice shows each remedy as an entry's last lines, so that a long reason cannot displace it.
+// advice puts each remedy on its own lines, so that truncating a long finding does not cut the remedy off.
 func (v view) advice(s Snapshot) *section {
 	var texts, remedies []string
 	for _, a := range s.Advice {

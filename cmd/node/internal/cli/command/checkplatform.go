@@ -41,7 +41,7 @@ func platformWarnings(cfg *configs.Config, b configs.EffectiveBucket, tried node
 	if isCannotOpenDatabase(failure) || tried.LacksDefinitions && usesTxPoolingOrObserve(cfg, b) {
 		warn("the bucket's login cannot read the definitions in all of its databases; on Amazon RDS, %s", rds.Grants(b.Username))
 	}
-	// After a successful connection, the system's trust store evidently has the CA.
+	// Warn only if no connection succeeded. Otherwise the system's trust store evidently has the CA.
 	if t := b.BackendTLS; t.Mode.Verifies() && t.CAFile == "" && tried.Address == "" && !tried.RDS {
 		warn("Amazon RDS has its own certificate authorities; set backend_tls.ca_file to their bundle, as in docs/aws.md")
 	}

@@ -170,8 +170,8 @@ func isFileName(arg string) bool {
 	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config", ".xml", ".yml", ".yaml", ".tsv", ".properties", ".ini", ".conf", ".toml", ".udl"}, extension))
 }
 
-// promptInput returns a reader for the replies to prompts. It decodes the text encoding only for a
-// regular file, because decoding reads ahead and would delay the prompts on a terminal or a pipe.
+// promptInput returns a reader for the replies to prompts. It converts the text to UTF-8 only if f is a regular file,
+// because conversion reads ahead and would delay the prompts on a terminal or a pipe.
 func promptInput(f *os.File) io.Reader {
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 		return directory.Text(f)

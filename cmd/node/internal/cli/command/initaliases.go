@@ -18,7 +18,7 @@ type aliasRow struct {
 	server          connstring.Server
 }
 
-// addAliasEntries lists each alias once. It fails if an alias could mean two servers.
+// addAliasEntries adds a directory entry for each distinct alias. It fails if an alias could mean two servers.
 func (p *plan) addAliasEntries() error {
 	hosts := map[string][]*plannedBucket{}
 	for _, b := range p.buckets {

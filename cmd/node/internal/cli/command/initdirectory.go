@@ -130,7 +130,7 @@ func findTenantDirectoryFile(dir string) string {
 		return tenants
 	}
 	var settings struct{ Directory struct{ File, Query string } }
-	text, _ := os.ReadFile(proxy) // loading the configuration reports an unreadable or invalid file
+	text, _ := os.ReadFile(proxy) // an unreadable or invalid file is reported later, when the configuration is loaded
 	if yaml.Unmarshal(text, &settings) == nil && settings.Directory.File+settings.Directory.Query != "" {
 		return proxy
 	}
@@ -167,8 +167,8 @@ func (p *plan) directoryCSV() string {
 	return text.String()
 }
 
-// checkDirectory reads the new directory as a node would. Not every name is valid there, and an
-// existing proxy.yaml may accept unknown aliases.
+// checkDirectory reads the new directory as a node would. It fails if the directory cannot route one of the names, or
+// if an existing proxy.yaml would route logins with an unknown alias.
 func (p *plan) checkDirectory(cfg *configs.Config) error {
 	m, err := directory.Read(context.Background(), cfg)
 	if err != nil {

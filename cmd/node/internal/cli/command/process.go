@@ -155,7 +155,7 @@ func (p *process) retire(ctx context.Context, stopping bool) error {
 	stopForwarding := p.forwardSignals(ctx, p.node.Stopping(), forward)
 	err := p.node.Retire(func() { forward(syscall.SIGHUP) })
 	if !p.isMain {
-		stopForwarding() // the successor may end long before the relay does
+		stopForwarding() // stop early, because the successor may exit long before the relayed clients disconnect
 	}
 	relay := p.node.Relay()
 	p.node = nil
@@ -249,7 +249,7 @@ func (p *process) exec(ctx context.Context, listening *sockets.Sockets, prepare 
 	}
 	terminated := signals.Await(syscall.SIGINT, syscall.SIGTERM)
 	proceed := prepare()
-	p.logQueue.close() // before the last check for a signal, because it may wait
+	p.logQueue.close() // this can block, so do it before the last check for a signal
 	if told, err := terminated(); err != nil || told || !proceed || ctx.Err() != nil {
 		return err
 	}

@@ -91,8 +91,8 @@ func serve(ctx context.Context, args []string, h host) error {
 	return err
 }
 
-// mutexProfileFraction is the number of waits for a mutex per sample in /debug/pprof/mutex. An uncontended mutex
-// costs nothing more.
+// mutexProfileFraction makes /debug/pprof/mutex sample one in this many contention events. Profiling adds no
+// cost to an uncontended mutex.
 const mutexProfileFraction = 10
 
 // configure loads the configuration, and sets up the process for it.

@@ -97,7 +97,7 @@ func startService(c *cobra.Command, s *winservice.Installed) error {
 	return err
 }
 
-// installService installs s. If it is already installed, it renews its permissions and settings.
+// installService installs s. If installed is not nil, it renews that service's permissions and settings instead.
 func installService(c *cobra.Command, s winservice.Service, installed *winservice.Installed) error {
 	program, err := os.Executable()
 	if err != nil {

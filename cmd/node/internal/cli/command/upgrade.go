@@ -53,7 +53,7 @@ type upgradeFlags struct {
 func (f upgradeFlags) endpoint(timeout time.Duration) (path string, query url.Values) {
 	query = url.Values{"timeout": {timeout.String()}}
 	switch {
-	case f.keepClients: // the node needs the timeout only to leave time for a drain; ending the request cancels any upgrade
+	case f.keepClients: // send no timeout: it serves only to plan a drain, and canceling the request cancels any upgrade
 		return "/debug/upgrade/keep-clients", nil
 	case f.drain:
 		query.Set("drain", "1")

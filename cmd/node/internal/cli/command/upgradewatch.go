@@ -45,8 +45,8 @@ func sampleNode(ctx context.Context, client *adminclient.Client) (s nodeSample) 
 // upgradeWatch decides from samples of /health whether an upgrade has succeeded.
 type upgradeWatch struct {
 	before nodeSample
-	// quietPeriod is how long the watch continues after the last client has passed to the new process. If it is 0, only
-	// readiness counts.
+	// quietPeriod is how long the watch continues after the last client has moved to the new process. If it is 0, the
+	// watch ends as soon as the new process is ready.
 	quietPeriod time.Duration
 	// portsStayOpen means that the new process had the ports when the watch began. Otherwise they may close for a while.
 	portsStayOpen bool
@@ -91,8 +91,8 @@ func (w *upgradeWatch) checkForCrash(s nodeSample) error {
 	return nil
 }
 
-// run samples the node until the watch is done. ctx ends after timeout. That is no failure if the new
-// version is ready and responds.
+// run samples the node until the watch is done, or ctx ends after timeout. A timeout is not a failure if the new
+// version is ready and still responds.
 func (w *upgradeWatch) run(ctx context.Context, client *adminclient.Client, timeout time.Duration) error {
 	var problem error
 	for ctx.Err() == nil {

@@ -17,7 +17,7 @@ var (
 
 func (c cell) isAliasTitle() bool { return aliasTitle.MatchString(normalize(c.text)) }
 
-// aliasesOf returns the text in a row's columns of aliases.
+// aliasesOf returns the text of a row's alias columns, joined by spaces.
 func (t table) aliasesOf(cells []cell) string {
 	var texts []string
 	for i, title := range t.titles {

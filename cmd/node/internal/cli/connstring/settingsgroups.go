@@ -14,7 +14,8 @@ var (
 	sqlServerSign = regexp.MustCompile(`(?i)sqlsrv|mssql|msodbc|sql[ _]?server|tds|^1433$|\.database\.windows\.net`)
 )
 
-// group returns what the settings of one connection have in common, and this setting's keyword.
+// group returns a key that the settings of one connection share (the section and the name's prefix), and this
+// setting's canonical keyword.
 func (s setting) group() (group, keyword string) {
 	m := keyParts.FindStringSubmatch(s.key)
 	if m == nil || strings.Contains(s.key, " ") {
@@ -61,7 +62,8 @@ func settingsEntries(text string) []Entry {
 	return entries
 }
 
-// isConnectionString also accepts a string with a misspelled Server, so that it gets a note.
+// isConnectionString reports whether value looks like a connection string. It accepts one in which the keyword Server
+// is misspelled, so that the user gets a note about it.
 func isConnectionString(value string) bool {
 	return candidate.MatchString(value) || laterKeyword.MatchString(value) && !scheme.MatchString(value) && !otherDialect.MatchString(value)
 }

@@ -13,11 +13,11 @@ import (
 // titles are keywords, such as Server and Database. SSMS, sqlcmd and bcp do not quote a value that
 // contains the separator, as connection strings do, so encoding/csv cannot read their files.
 type table struct {
-	above, rows []inputLine // above ends with the header, if there is one
+	above, rows []inputLine // the lines up to and including the header, if any, and the data lines
 	separator   string
 	titles      []cell // nil without a header
 	column      int    // index of the connection string or the server
-	byKeyword   bool   // column holds only the server
+	byKeyword   bool   // the cell at index column holds only a server name, not a connection string
 }
 
 type cell struct {
@@ -195,7 +195,7 @@ func (t table) entries() (entries []Entry, _ error) {
 	return entries, nil
 }
 
-// notes names the ignored columns of a table that has servers but no databases.
+// notes returns a note that names the ignored columns, if the table has a column of servers but none of databases.
 func (t table) notes() []string {
 	var ignored []string
 	for _, title := range t.titles {
@@ -217,7 +217,7 @@ func (t table) notes() []string {
 
 var (
 	columnBreak = regexp.MustCompile(`[\t|;]|  `)
-	commaBreak  = regexp.MustCompile(`, *"?(\pL|\d+\.)`) // unlike the comma in HOST,PORT
+	commaBreak  = regexp.MustCompile(`, *"?(\pL|\d+\.)`) // a comma between columns, as opposed to the one in HOST,PORT
 )
 
 // lacksHeader reports whether lines that are not a valid list look like a table of plain values.

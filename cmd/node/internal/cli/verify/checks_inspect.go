@@ -74,7 +74,7 @@ func inspectionCheck(id, title, consequence string, run func(inspectionProbe)) c
 			return
 		}
 		defer other.close()
-		other.batch("USE master") // a node also asks from another database; Azure SQL Database refuses this
+		other.batch("USE master") // a node also inspects from another database; Azure SQL Database refuses the USE
 		p.err = other.err
 		o := inspectionProbe{p, other}
 		o.runInspection(true)
@@ -127,7 +127,8 @@ func (o inspectionProbe) expectStateAfter(sql string, want inspect.State) inspec
 	return counts
 }
 
-// checkInspectedReads does not ignore tempdb, so that it shows any lock that a read leaves, even on metadata.
+// checkInspectedReads checks that inspection finds nothing after reads. The inspection includes tempdb, so that it
+// shows any lock that a read leaves, even on metadata.
 func checkInspectedReads(o inspectionProbe, table object) {
 	read := "SELECT n FROM " + table.name
 	for _, begin := range []string{"BEGIN TRAN", "SET IMPLICIT_TRANSACTIONS ON"} {

@@ -24,7 +24,7 @@ func plainReadCheck(id, kind string, run func(*probe)) check {
 }
 
 func checkTempTableRead(p *probe) {
-	table := newTable()            // an earlier run's table lasts until the server has ended that session
+	table := newTable()            // use a new name: an earlier run's table lasts until the server has ended that session
 	table.name = "##" + table.name // a second session must see it
 	p.setup(p.batch(table.create()))
 	checkPlainRead(p, table)
@@ -64,7 +64,7 @@ func (p *probe) requireUnblocked(other *client, level, sql string) {
 	for _, e := range r.errors {
 		p.require(e.Number != errLockTimeout, "after a read at %s, the transaction blocks %q", level, sql)
 	}
-	p.err = other.err // last, because a lock timeout otherwise counts as transient
+	p.err = other.err // set this last: a lock timeout would otherwise count as a transient error, not as a failure
 	p.setup(r)
 }
 

@@ -51,7 +51,8 @@ func checkTDS71TranCount(p *probe) {
 	p.expect("the sum of the committed rows", p.batch("SELECT SUM(n) FROM #sluice_verify"), "3")
 }
 
-// tds71ReleaseScenario has one connection for two clients, so the second is served only after a release.
+// tds71ReleaseScenario has one connection for two clients, so the second client is served only if Sluice releases the
+// first client's idle transaction.
 func tds71ReleaseScenario() scenario {
 	const commitAndBegin = "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"
 	return scenario{id: "release-tds71", title: "Idle transactions in TDS 7.1", tds71: true, clients: 2, poolSize: 1, steps: []step{

@@ -16,7 +16,7 @@ type Cost struct {
 	Added          AddedLatency  `json:"added_latency"`
 	LoginPerTenant LoginLoad     `json:"login_per_tenant"`
 	Catalog        []CatalogCost `json:"catalog_queries"`
-	// ColdStart is nil if one of its queries could not be measured.
+	// ColdStart is nil if one of the catalog queries that it needs could not be measured.
 	ColdStart *ColdStart `json:"cold_start,omitempty"`
 	Notes     []string   `json:"notes,omitempty"` // what is missing or understated, and why
 }
@@ -24,7 +24,7 @@ type Cost struct {
 // Timing is the duration of a round trip.
 type Timing struct {
 	Millis float64 `json:"ms"`
-	Ratio  float64 `json:"ratio"` // to SELECT 1
+	Ratio  float64 `json:"ratio"` // the duration as a multiple of that of SELECT 1
 }
 
 // AddedLatency is how much longer a request takes on a connection that another client used last.
@@ -36,7 +36,7 @@ type AddedLatency struct {
 	OtherLogin float64 `json:"other_login_ms"`
 }
 
-// LoginLoad is the cost of giving each tenant its own SQL login, if all tenants call equally often.
+// LoginLoad is the cost of giving each tenant its own SQL login, if all tenants send requests equally often.
 type LoginLoad struct {
 	Tenants     int     `json:"tenants"`
 	Assumed     bool    `json:"assumed"` // Tenants is an example, because few logins are visible
@@ -53,9 +53,10 @@ const (
 	exampleTenants     = 2500
 )
 
-// CatalogCost is the slowest query of a kind. Only its first execution includes the compilation.
+// CatalogCost has the timings of the slowest catalog query of one kind. Only the first execution
+// includes the compilation.
 type CatalogCost struct {
-	ID     string `json:"id"` // of the kind's check
+	ID     string `json:"id"` // the ID of the check for this kind of query
 	First  Timing `json:"first"`
 	Second Timing `json:"second"`
 }
@@ -65,7 +66,7 @@ type ColdStart struct {
 	Databases     int     `json:"databases"`
 	Logins        float64 `json:"logins_ms"`
 	EqualCode     float64 `json:"equal_code_ms"`     // the catalog queries, if all databases have the same code
-	DifferentCode float64 `json:"different_code_ms"` // the same, if no two have
+	DifferentCode float64 `json:"different_code_ms"` // the catalog queries, if no two databases have the same code
 	LoginCount    int     `json:"logins"`            // one for each database or SQL login, whichever are more
 }
 
@@ -73,13 +74,13 @@ type ColdStart struct {
 type samples struct {
 	login                    time.Duration
 	select1, reset, resetUse []time.Duration
-	catalog                  map[roundtrip.Kind][]repeated // in the order in which the kind's trial sent them
+	catalog                  map[roundtrip.Kind][]repeated // in the order in which storedcode.Try sent them
 	databases                int                           // 0 if unknown
-	sqlLogins                int                           // those that are visible
+	sqlLogins                int                           // the enabled SQL logins that this login can see
 	notes                    []string
 }
 
-// repeated is the duration of a new query, and of the same query again.
+// repeated has the durations of a query's first and second execution.
 type repeated struct{ first, second time.Duration }
 
 // coldStartKinds returns the kinds of catalog queries that a database's first use causes.
@@ -129,8 +130,8 @@ func (s samples) slowest(kind roundtrip.Kind) (slowest repeated) {
 	return slowest
 }
 
-// coldStart uses first executions, because each database compiles its own plans. It leaves out the
-// network's share of each query, which is about the duration of SELECT 1.
+// coldStart estimates the server's work when a new node uses every database once. It uses the times of first
+// executions, because each database compiles its own plans. From each it subtracts network, the duration of SELECT 1.
 func (s samples) coldStart(network time.Duration) *ColdStart {
 	if s.databases == 0 || slices.ContainsFunc(coldStartKinds(), func(k roundtrip.Kind) bool { return k != roundtrip.CatalogDigest && len(s.catalog[k]) == 0 }) {
 		return nil
@@ -138,7 +139,8 @@ func (s samples) coldStart(network time.Duration) *ColdStart {
 	work := func(q repeated) time.Duration { return max(q.first-network, 0) }
 	perDatabase := work(s.slowest(roundtrip.CatalogStamp)) + work(s.slowest(roundtrip.CatalogDefinitions)) + work(s.slowest(roundtrip.CatalogTextStamp))
 	perCode := work(s.slowest(roundtrip.CatalogSearch))
-	if digest := s.catalog[roundtrip.CatalogDigest]; len(digest) == 0 { // without a digest, no code is shared
+	// Without the digest query, databases cannot share the analysis of equal code.
+	if digest := s.catalog[roundtrip.CatalogDigest]; len(digest) == 0 {
 		perDatabase, perCode = perDatabase+perCode, 0
 	} else {
 		perDatabase += work(digest[0])

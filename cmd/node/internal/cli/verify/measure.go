@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	// maxRounds is kept small, because each reset fires the logon triggers and can be audited.
+	// maxRounds limits the rounds of timeResets. It is small, because each reset fires the logon
+	// triggers and can be audited.
 	maxRounds = 31
 	minRounds = 3
-	// roundsTime ends the rounds early on a distant server.
+	// roundsTime is the time after which timeResets stops early, as on a distant server.
 	roundsTime = 3 * time.Second
 )
 
-// measureCost times resets and catalog queries on one connection. It only reads. It starts no further
-// kind of catalog query after one timeout's worth of time.
+// measureCost times resets and catalog queries on one connection. It only reads. Once the catalog queries have taken
+// o.Timeout in total, it skips the remaining kinds.
 func measureCost(ctx context.Context, s Server, o Options) (*Cost, error) {
 	began := time.Now()
 	c, err := dial(ctx, s, tds.V74, o.Timeout)
@@ -55,7 +56,8 @@ func (m *samples) note(format string, args ...any) {
 	}
 }
 
-// timeResets alternates the requests, so that a change in the server's load affects all alike.
+// timeResets times SELECT 1 with and without a reset, and a reset with USE. It interleaves these requests, so that a
+// change in the server's load affects all alike.
 func (m *samples) timeResets(c *client) error {
 	use := "USE master"
 	if strings.EqualFold(c.conn.Answer.Database, "master") {
@@ -100,7 +102,7 @@ func (m *samples) countDatabases(c *client) {
 // countLogins counts the enabled SQL logins. A login without further permissions sees only itself and sa.
 func (m *samples) countLogins(c *client) {
 	r := c.batch("SELECT COUNT(*) FROM sys.server_principals WHERE type = 'S' AND is_disabled = 0")
-	m.sqlLogins, _ = strconv.Atoi(r.String()) // after an error, the report states its assumption
+	m.sqlLogins, _ = strconv.Atoi(r.String()) // 0 after an error; the report then assumes a number, and says so
 }
 
 func (m *samples) timeCatalog(c *client) {
@@ -117,7 +119,7 @@ func (m *samples) timeCatalog(c *client) {
 			return
 		}
 		err := storedcode.Try(kind, c.conn.Answer.Database, func(q storedcode.Query) ([]string, error) {
-			if q.Kind != kind { // it only prepares the trial
+			if q.Kind != kind { // a query of another kind only prepares the one to be timed
 				return c.catalogQuery(q)
 			}
 			return m.timeTwice(c, q)
@@ -136,7 +138,7 @@ func (m *samples) timeCatalog(c *client) {
 }
 
 func (m *samples) timeTwice(c *client, q storedcode.Query) (rows []string, err error) {
-	// The checks or a node may have sent this text. A unique comment makes the server compile it.
+	// The server may have cached a plan for this text. A unique comment forces a compilation.
 	q.Text += " /* " + rand.Text() + " */"
 	var took [2]time.Duration
 	for i := range took {

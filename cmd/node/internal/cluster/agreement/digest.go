@@ -22,7 +22,7 @@ type Digest struct {
 	Settings map[string][]uint64 `json:"settings"` // one hash for each shard of a setting
 	// Keyed by the bucket's name in the ledger, which does not change when the bucket is renamed.
 	Servers map[string]Server `json:"servers"`
-	// SameHosts means that Servers is omitted, because the caller has configured the same addresses.
+	// SameHosts means that Servers is omitted, because the requesting node has configured the same addresses.
 	SameHosts bool `json:"same_hosts,omitempty"`
 }
 
@@ -82,8 +82,8 @@ type snapshot struct {
 	sameHostsReply func() ([]byte, error) // the digest for a node with the same addresses
 }
 
-// newSnapshot hashes t. If it has the same configuration as earlier, which may be nil, only the
-// changes of the directory are hashed.
+// newSnapshot hashes t. earlier is the previous snapshot, or nil. If it has the same directory key and bucket names,
+// only the changed directory entries are hashed again.
 func newSnapshot(t *routing.Table, earlier *snapshot) *snapshot {
 	s := &snapshot{table: t, ledgerNames: map[string]string{}}
 	buckets := t.Router.Config().EffectiveBuckets()

@@ -10,13 +10,13 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// DetailTopic is the topic of the calls that return a Digest of what concerns certain buckets. It has
-// no servers, and a hash for each cell of the directory.
+// DetailTopic is the topic of the calls that return a detailed Digest, limited to the routing of the requested
+// buckets. That Digest has no Servers, and has a hash for each cell of the directory rather than for each shard.
 const DetailTopic = "routing.detail.v1"
 
 const (
-	// A tenant that signs up while nodes reread may share a cell with an earlier one. That rarely
-	// happens twice.
+	// maxRereads is 2, because a tenant that is added during a reread can make a cell differ again. That rarely
+	// happens twice to the same cell.
 	maxRereads     = 2
 	examineTimeout = 15 * time.Second
 	// Timeout is the longest duration of Differences.
@@ -24,13 +24,13 @@ const (
 )
 
 type detailRequest struct {
-	Buckets []string `json:"buckets"` // case-folded names in the ledger; none: all
+	Buckets []string `json:"buckets"` // the buckets' case-folded names in the ledger; empty for all buckets
 	Reread  bool     `json:"reread"`  // read the directory first
 }
 
-// Differences compares the nodes now, and returns what could split the writes of the given buckets, or
-// of any bucket if there are none. A difference in the directory counts only if it remains after all
-// nodes have read their source again. Nodes that do not respond are omitted.
+// Differences compares the nodes' routing now. It returns the differences that could send writes for the given
+// buckets to different servers; no buckets means all. A difference in the directory counts only if it remains after
+// all nodes have read their source again. Nodes that do not respond are omitted.
 func (m *Monitor) Differences(ctx context.Context, buckets ...string) (all []Difference) {
 	found, digests := m.survey(ctx, nil)
 	var settings []Difference
@@ -47,8 +47,9 @@ func (m *Monitor) Differences(ctx context.Context, buckets ...string) (all []Dif
 	return append(settings, all...)
 }
 
-// examine reduces the differences in settings to those that Differences returns. If one of the nodes
-// gives no details, as before release 0.9.0, the remaining differences all count.
+// examine fetches detailed digests, and drops the differences that do not affect the given buckets or that disappear
+// when the nodes reread the directory. If a node returns no detailed digest, as before release 0.9.0, the differences
+// that remain at that point are all kept.
 func (m *Monitor) examine(ctx context.Context, found []Difference, nodes map[limits.Process]Digest, buckets []string) []Difference {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
@@ -81,7 +82,8 @@ func (m *Monitor) examine(ctx context.Context, found []Difference, nodes map[lim
 	return found
 }
 
-// fetchDetails returns the details of all nodes that have a digest, or nil if one of them gives none.
+// fetchDetails returns the detailed digest of each process that has a digest in nodes, or nil if
+// one of them returns none.
 func (m *Monitor) fetchDetails(ctx context.Context, request detailRequest, nodes map[limits.Process]Digest) (members []member) {
 	want := 0
 	for _, d := range nodes {
@@ -106,7 +108,7 @@ func (m *Monitor) fetchDetails(ctx context.Context, request detailRequest, nodes
 			members = append(members, member{r.Node, r.Process, d})
 		}
 		if len(members) == want {
-			break // do not wait for nodes that have not responded before
+			break // do not wait for the nodes that sent no digest earlier
 		}
 	}
 	return members
@@ -135,7 +137,8 @@ func (m *Monitor) ServeDetail(_ context.Context, _ string, payload []byte) ([]by
 	return json.Marshal(m.detail.digest)
 }
 
-// concerning hashes the settings that send writes to the named buckets, or keep writes from them.
+// concerning returns the detailed Digest for the named buckets. It hashes only the settings that route writes to
+// those buckets, or away from them.
 func (s *snapshot) concerning(names []string) Digest {
 	scope := map[string]bool{}
 	var ids, lists uint64
@@ -146,7 +149,7 @@ func (s *snapshot) concerning(names []string) Digest {
 		scope[name] = true
 	}
 	inScope := func(id string) bool { return scope[s.ledgerName(id)] }
-	// A bucket that gets the logins with unknown names is concerned with every name.
+	// If a bucket is the fallback for unknown names, every name affects it.
 	all := len(names) == 0 || slices.ContainsFunc(s.table.Router.Fallbacks(""), inScope)
 	for name, id := range s.table.Listed {
 		if len(s.ledgerNames) > 1 && (all || inScope(id)) && s.table.Resolve(configs.Login{Database: name}).By == configs.ByDatabaseList {

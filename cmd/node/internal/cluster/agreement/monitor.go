@@ -42,7 +42,7 @@ type Monitor struct {
 	mu     sync.Mutex
 	latest *snapshot
 
-	detail struct { // the latest reply of ServeDetail; in a FLEET command, all nodes ask for the same
+	detail struct { // caches the latest reply of ServeDetail, because in a FLEET command all nodes send the same request
 		sync.Mutex
 		of      *snapshot
 		buckets []string
@@ -73,8 +73,8 @@ func (m *Monitor) current() *snapshot {
 	return m.latest
 }
 
-// ServeDigest handles calls to Topic by returning this node's Digest. The request is empty, or the
-// hash of the caller's addresses. Releases before 0.9.0 send none, and ignore it.
+// ServeDigest handles calls to Topic by returning this node's Digest. The request is empty, or the hash of the
+// caller's server addresses. Releases before 0.9.0 neither send nor read that hash.
 func (m *Monitor) ServeDigest(_ context.Context, _ string, request []byte) ([]byte, error) {
 	if m.withdrawn.Load() {
 		return json.Marshal(Digest{})
@@ -162,7 +162,7 @@ func (m *Monitor) Poll(ctx context.Context, now time.Time) {
 		}
 		if d.Setting == directorySetting {
 			grace += 2 * m.Table().Router.Config().Directory.RefreshInterval
-			for v, p := range m.seen { // a tenant that only some nodes have read hides an offset for a while
+			for v, p := range m.seen { // keep a difference's age while a new tenant temporarily changes its shard's hash
 				if _, current := seen[v]; !current && differing[v.shard] && now.Sub(p.last) < grace {
 					note(v, p)
 				}

@@ -17,7 +17,8 @@ type message struct {
 	Sibling bool `json:"sibling,omitempty"`
 
 	Version int `json:"version,omitempty"`
-	// Objects lists the changed objects of some of the Databases, by bucket and database. It is safe to ignore.
+	// Objects lists the changed objects of some of the Databases, by bucket and database. A receiver that ignores it
+	// treats the whole database as changed.
 	Objects map[string]map[string][]objectChange `json:"objects,omitempty"`
 }
 

@@ -65,7 +65,7 @@ type Result struct {
 	Reply   []byte
 	Err     error // one of the errors above, or the handler's (from another node, only its text)
 
-	via limits.Process // if set, the call goes through this process, the callee's sibling; see topicSibling
+	via limits.Process // if set, another process of the callee's node, which forwards the call
 }
 
 // Calls sends calls to the fleet's processes, and handles incoming calls.

@@ -12,8 +12,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// After an upgrade, only the newest process has the gossip and peer ports. It is the gateway of the previous
-// processes: it forwards their keepers' messages and their calls, and sends them the gossip state.
+// After an upgrade, only the newest process has the gossip and peer ports. It is the gateway of the
+// previous processes: it forwards their slot protocol messages and their calls to other nodes, and
+// sends them the gossip state.
 
 // The kinds of messages between the gateway and the previous process.
 const (
@@ -99,8 +100,8 @@ func (f *Fleet) publishPrevious() {
 	}
 }
 
-// UseGateway connects this process to its fleet through a newer one, until Close or the next call. Call it
-// after ReleasePeers.
+// UseGateway makes this process reach the fleet through p, a newer process of the node, until Close or the next
+// UseGateway. Call it after ReleasePeers.
 func (f *Fleet) UseGateway(p limits.Process) {
 	s := f.overlap.find(p)
 	f.overlap.gateway.Store(s)
@@ -151,7 +152,7 @@ func (f *Fleet) sendPeersToKeeper() {
 	_ = f.slots.Deliver(peers)
 }
 
-// members returns the gossip members. Self marks the process that has this node's ports.
+// members returns the gossip members. In a previous process they come from the gateway, so Self marks the gateway.
 func (f *Fleet) members() []gossip.Member {
 	if g := f.gossip.Load(); g != nil {
 		return g.Members()
@@ -193,7 +194,7 @@ func (o *overlap) exchangesSlotMessages(s *sibling) bool {
 // have them.
 func (o *overlap) portOwner() *sibling {
 	s, all := o.gateway.Load(), o.all()
-	if s == nil && len(all) > 0 { // the two processes of an upgrade in progress
+	if s == nil && len(all) > 0 { // no gateway yet: an upgrade is in progress, and the newest sibling has the ports
 		return all[len(all)-1]
 	}
 	return s

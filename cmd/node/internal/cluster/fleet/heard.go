@@ -59,8 +59,8 @@ func (f *Fleet) listen(ctx context.Context) {
 	}
 }
 
-// readGossip handles the values that have arrived since its last call. If the live peers have
-// changed, it reads all values again, because those of other processes are not kept.
+// readGossip handles the gossip values that have arrived since its last call. If the live peers have changed, it
+// reads all values again, because it keeps only the values of live peers.
 func (f *Fleet) readGossip(ctx context.Context, alive []limits.Process, peersChanged bool) {
 	f.sendPeersToKeeper()
 	f.vacating.forget(alive)

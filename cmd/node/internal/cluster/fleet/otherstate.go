@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// A node has a state file for each process that it can have, because each has sessions with the ledger. A
-// node starts with the first file, and an upgrade takes the first one that is not in use.
+// Each process of a node records its ledger sessions in a state file of its own. A node starts with the first file,
+// and the new process of an upgrade takes the first one that is not in use.
 
 // statePaths returns the paths of the node's state files. Versions before 0.12.0 know only two.
 func statePaths(cfg *configs.Config) []string {

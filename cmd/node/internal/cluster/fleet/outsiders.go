@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/gossip"
 )
 
-// dropOutsiderProblems removes the problems that anyone who can reach the fleet's ports can cause, for example with a
-// health check or a port scan. That hides no fault of a member or seed, because this node also connects to those,
-// and reports its own failures.
+// dropOutsiderProblems removes the problems that anyone with access to the fleet's ports can cause, for example with
+// a health check or a port scan. This hides no fault of a member or seed, because this node also connects to members
+// and seeds, and reports when that fails.
 //
 // Gossip with another key or cluster name comes from a Sluice node. That problem is kept if the sender is on a
 // member's host, or if the ledger lists nodes that are not gossip members.

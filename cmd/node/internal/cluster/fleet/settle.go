@@ -15,9 +15,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// This file releases the slots of a sibling (another process of this node) once it has ended. A process that
-// an upgrade has replaced releases no sibling's slots, because only newer processes are sure to know every
-// process of the node.
+// This file releases the slots of a sibling (another process of this node) once it has ended. A process that an
+// upgrade has replaced never does this, because it may not know all newer processes of the node.
 
 // markUnreleased records that a process, or the sessions in a state file, may still hold slots. name is the process or
 // the file's path.
@@ -39,7 +38,8 @@ func (o *overlap) markReleased(name string) {
 	}
 }
 
-// pendingReleases returns a channel for each name that may hold slots. It is closed on their release.
+// pendingReleases returns a channel for each process or state file that may hold slots. The channel is closed when
+// those slots are released.
 func (o *overlap) pendingReleases() map[string]chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -138,9 +138,8 @@ func (f *Fleet) reclaimSlots(ended limits.Process, r stateRecord, closedAtServer
 	}
 }
 
-// reclaimableSessions returns the ledger sessions of an ended process. It includes those of processes
-// whose slots are already released, because a recovering ledger waits for them if a keeper has reported an
-// outdated list of sessions.
+// reclaimableSessions returns the ledger sessions of an ended process, and of any process whose slots are already
+// released. A recovering ledger waits for the latter too, if a keeper has reported an outdated list of sessions.
 func reclaimableSessions(list limits.Reply, ended, self limits.Process, unsettled map[string]chan struct{}) []limits.Session {
 	return slices.DeleteFunc(append(slices.Collect(maps.Keys(list.Sessions)), list.Missing...), func(s limits.Session) bool {
 		p := s.Process()

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// After upgrades a node has up to three processes, called siblings, and each has a link to the others. Each
-// has its own session with the same ledger, so the slot protocol keeps them within the limits like any nodes.
+// After upgrades a node has up to three processes, called siblings, and each has a link to the others. Each has its
+// own session with the same ledger, so the slot protocol keeps them within the limits as if they were separate nodes.
 
 // The kinds of messages between siblings.
 const (
@@ -42,8 +42,8 @@ type Sibling struct {
 
 type sibling struct {
 	Sibling
-	forwarder *keeper.Forwarder           // nil unless it is older than this process
-	lastState atomic.Pointer[gossipState] // the latest that it has sent; see lastGossipState
+	forwarder *keeper.Forwarder           // nil unless the sibling is older than this process
+	lastState atomic.Pointer[gossipState] // the latest gossipState that the sibling has sent
 }
 
 // all returns the running siblings, the oldest first. The caller must not change the list.
@@ -88,18 +88,17 @@ type nudge struct {
 	Message []byte         `json:"message"`
 }
 
-// sendSyncHint passes msg to the sibling if it is a sync hint (keeper.Nudge), which asks a process to
-// synchronize with the ledger now. The sibling handles the hint if it is the addressee, and otherwise
-// forwards it.
+// sendSyncHint passes msg to the sibling if it is a sync hint (keeper.Nudge), which asks a process to synchronize
+// with the ledger now. The sibling handles the hint if it is the addressee, and otherwise forwards it.
 //
-// Any other kind of message is dropped, because it needs a gateway.
+// Any other message is dropped, because only a gateway can deliver it.
 func (s *sibling) sendSyncHint(to limits.Process, msg []byte) {
 	if keeper.IsNudge(msg) {
 		s.Link.Notify(kindNudge, nudge{to, msg})
 	}
 }
 
-// Overlapping reports whether an upgrade has left or started another process of the node.
+// Overlapping reports whether the node has another running process, during or after an upgrade.
 func (f *Fleet) Overlapping() bool { return len(f.overlap.all()) > 0 }
 
 // attachSibling registers another process of the node, until SiblingEnded.
@@ -133,7 +132,7 @@ func (f *Fleet) attachSibling(s *sibling) {
 	f.overlap.add(s)
 }
 
-// AddSuccessor registers the new process of a later upgrade in a process that has been replaced.
+// AddSuccessor is called in a previous process, and registers the new process of a later upgrade as a sibling.
 func (f *Fleet) AddSuccessor(p limits.Process, l *handover.Link) {
 	f.attachSibling(&sibling{Sibling: Sibling{Process: p, Link: l}})
 }

@@ -93,7 +93,7 @@ func (f *Fleet) attachOlderSiblings(older []Sibling) {
 }
 
 // Offer registers the new process of an upgrade, and returns the message to send to it. earlier are the previous
-// processes that keep running. Call AwaitSlotsReleased first, for all others.
+// processes that keep running. First call AwaitSlotsReleased for the previous processes that do not.
 func (f *Fleet) Offer(cfg *configs.Config, l *handover.Link, earlier []Sibling) Offer {
 	o := Offer{Process: f.self, Successor: limits.NewProcess(f.self.Name(), random64()), Earlier: earlier}
 	next := Sibling{Process: o.Successor, Link: l}

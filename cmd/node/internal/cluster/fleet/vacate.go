@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// vacateKey is the gossip key for vacate requests, which ask other nodes to close idle connections.
-// They are used only to and from nodes before 0.8.0; package vacate replaces them with calls.
-// Buckets gossip under their names, and no bucket can have this one.
+// vacateKey is the gossip key for vacate requests, which ask other nodes to close idle connections. They are used
+// only to and from nodes before 0.8.0; package vacate replaces them with calls. The other gossip keys include bucket
+// names, but no bucket can have this name.
 const vacateKey = "/let-go"
 
 // vacateGossip is the value that a node publishes under vacateKey. It carries the node's own requests,
@@ -23,7 +23,8 @@ const vacateKey = "/let-go"
 type vacateGossip struct {
 	Asked []vacateRequest           `json:"asked,omitempty"` // this node's requests, newest last
 	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of each node's last completed request
-	// Calls means that the node sends and accepts calls instead. Two such nodes ignore each other's requests.
+	// Calls means that the node sends and accepts vacate requests as calls (package vacate). Two such nodes ignore
+	// each other's gossiped requests.
 	Calls bool `json:"calls,omitempty"`
 }
 
@@ -114,8 +115,8 @@ func (l *vacateRequests) markDone(from limits.Process, n uint64) {
 	}
 }
 
-// pending reports whether any older live node has yet to complete this process's request number n. The
-// returned channel is closed at the next update.
+// pending reports whether any live node that relies on gossiped requests has yet to complete this process's request
+// number n. The returned channel is closed at the next update.
 func (l *vacateRequests) pending(self limits.Process, alive []limits.Process, n uint64) (more bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,8 +128,8 @@ func (l *vacateRequests) pending(self limits.Process, alive []limits.Process, n 
 	return false, l.changed
 }
 
-// usesCalls reports whether a process has announced that it uses calls. known is false if it has
-// published nothing yet.
+// usesCalls reports whether a process has announced that it accepts vacate requests as calls. known is false if it
+// has published nothing yet.
 func (l *vacateRequests) usesCalls(p limits.Process) (uses, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

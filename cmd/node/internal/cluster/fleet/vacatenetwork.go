@@ -10,18 +10,18 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Recipient is a process that is called to close connections.
+// Recipient is a process that can be asked to close connections.
 type Recipient struct {
 	Process limits.Process
-	Sibling bool // it is another process of this node
-	Failed  bool // gossip has lost it, but it may return
+	Sibling bool // another process of this node
+	Failed  bool // gossip has marked the process as failed, but it may return
 }
 
 // VacateNetwork carries requests to close connections to the other processes.
 type VacateNetwork struct {
 	fleet *Fleet
-	// gossiped has an element for each request in progress to older nodes. They would acknowledge a
-	// request that a later one has displaced from the gossip value.
+	// gossiped is a semaphore that limits the gossiped requests in progress to what the gossip value holds. Otherwise
+	// a later request could displace an earlier one, which older nodes would then acknowledge without having seen it.
 	gossiped chan struct{}
 }
 
@@ -43,7 +43,7 @@ func (n *VacateNetwork) members() []gossip.Member {
 	})
 }
 
-// Recipients returns the processes that may accept the call.
+// Recipients returns the processes that may accept vacate requests as calls.
 func (n *VacateNetwork) Recipients() (all []Recipient) {
 	for _, m := range n.members() {
 		p := limits.Process(m.ID)
@@ -75,11 +75,11 @@ func (n *VacateNetwork) Unreachable(ctx context.Context) (nodes []string) {
 	return nodes
 }
 
-// AskOlderSibling passes a request to a sibling that does not know the call.
+// AskOlderSibling sends a vacate request to this node's other processes, in the form that versions before 0.8.0 accept.
 func (n *VacateNetwork) AskOlderSibling(v Vacancy) { n.fleet.vacateSiblings(v) }
 
-// AskOlderNodes gossips a request, unless all nodes use calls. It waits for a bounded time, and
-// returns the older nodes that have not acknowledged the request.
+// AskOlderNodes gossips a vacate request, unless all nodes accept such requests as calls. It waits for a bounded
+// time, and returns the older nodes that have not acknowledged the request.
 func (n *VacateNetwork) AskOlderNodes(ctx context.Context, v Vacancy) (late []string) {
 	f := n.fleet
 	if !slices.ContainsFunc(n.members(), func(m gossip.Member) bool {
@@ -91,7 +91,7 @@ func (n *VacateNetwork) AskOlderNodes(ctx context.Context, v Vacancy) (late []st
 	select {
 	case n.gossiped <- struct{}{}:
 		defer func() { <-n.gossiped }()
-	case <-time.After(2 * vacateTimeout): // displace a request rather than wait without a limit
+	case <-time.After(2 * vacateTimeout): // displace an earlier request rather than wait forever
 	case <-ctx.Done():
 	}
 	ctx, cancel := context.WithTimeout(ctx, vacateTimeout)

@@ -26,8 +26,8 @@ func (a *AttachSocket) Close() {
 	}
 }
 
-// Attach connects this process to the previous one, whose Accept returns a Successor and the given name. If that
-// process has ended or does not accept, the returned link ends.
+// Attach connects this process to the previous process at the other end of a. There, Accept returns a Successor and
+// the given name. If that process has ended or does not accept, the returned link ends.
 func (a *AttachSocket) Attach(name string) (*Connection, error) {
 	link, farLink, err := descriptors.Pair()
 	if err != nil {
@@ -87,8 +87,8 @@ func (s *Successor) Accept() (later *Successor, name string, err error) {
 	return later, r.Name, nil
 }
 
-// StopAccepting makes Accept return. It is separate from Close, because later processes can attach after
-// this successor has ended.
+// StopAccepting makes Accept return. It is separate from Close, because later processes can still attach after the
+// process that s represents has ended.
 func (s *Successor) StopAccepting() {
 	if s.attachConn != nil {
 		s.attachConn.Close()

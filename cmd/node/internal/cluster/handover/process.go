@@ -42,7 +42,7 @@ type Successor struct {
 	*Link
 	// Process is the serving process. It differs from the started process if the binary is a wrapper script.
 	Process *os.Process
-	// Clients is the socket over which clients pass, or nil if the new version cannot receive any.
+	// Clients is the socket over which clients are passed to the new process, or nil if its version cannot receive any.
 	Clients *net.UnixConn
 
 	attachConn *net.UnixConn // this process's end of its AttachSocket, or nil
@@ -130,7 +130,7 @@ func (s *Successor) handshake(conn *net.UnixConn, listening *sockets.Sockets, ma
 	return reply.write(conn)
 }
 
-// Close ends the link and the passing of clients.
+// Close closes the link and the socket for passing clients.
 func (s *Successor) Close() {
 	if s.Clients != nil {
 		s.Clients.Close()
@@ -179,7 +179,7 @@ func (s *Successor) awaitExit(timeout time.Duration) bool {
 // Connection connects a process to an older one of its node.
 type Connection struct {
 	*Link
-	// Clients is the socket over which clients pass, or nil if the old version cannot pass any.
+	// Clients is the socket over which the older process passes clients, or nil if its version cannot pass any.
 	Clients *net.UnixConn
 	// AttachSocket is nil if no later process can attach to the old version.
 	AttachSocket *AttachSocket

@@ -15,7 +15,7 @@ type Phase int32
 
 // The phases.
 const (
-	Starting    Phase = iota // it accepts no clients yet
+	Starting    Phase = iota // the process accepts no clients yet
 	Serving                  // it has the node's ports
 	Stopping                 // it reports that it is not ready, but still accepts clients
 	Draining                 // it has closed the client port

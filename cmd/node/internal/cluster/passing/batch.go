@@ -11,7 +11,7 @@ import (
 // batch is the old process's record of the clients that it offers in one message.
 type batch struct {
 	offer      message
-	fds        []int           // one for each entry of offer; closed once they are sent
+	fds        []int           // the descriptor for each entry of offer; closed once they are sent
 	stateBytes int             // total size of the states
 	clients    []offeredClient // one for each entry of offer; nil once each has had its Decision
 	passed     int
@@ -58,7 +58,7 @@ func (b *batch) add(c Client, self tlsrelay.Process, canRelay func() error) (err
 	return nil
 }
 
-// resume keeps all clients that still await a Decision in this process.
+// resume makes this process go on serving the clients that still await a Decision.
 func (b *batch) resume() {
 	for _, c := range b.clients {
 		c.closeRelayEnd()

@@ -38,7 +38,7 @@ const (
 	stepCommit = "commit"
 )
 
-// errProtocol never quotes a message, because session states contain passwords.
+// errProtocol reports an invalid message. Errors never quote the message, because session states contain passwords.
 var errProtocol = errors.New("invalid message from the other process")
 
 // message is one step of a batch. Each step lists the same clients in the same order.
@@ -55,10 +55,10 @@ type entry struct {
 	OK     bool              `json:"ok,omitempty"`     // accept, commit: the step includes this client
 	Reason string            `json:"reason,omitempty"` // accept: why the new process has declined the client
 
-	state []byte // offer: follows the JSON
+	state []byte // offer: the serialized session, sent after the JSON header
 }
 
-// nextStep returns the following step of m's batch, which includes no client yet.
+// nextStep returns a message for the next step of m's batch, with an empty entry for each client.
 func (m message) nextStep(step string) message {
 	return message{Step: step, Batch: m.Batch, Clients: make([]entry, len(m.Clients))}
 }

@@ -92,7 +92,7 @@ func (r *Receiver) receiveBatch(number uint64) error {
 func (r *Receiver) restoreSessions(offer message, fds []int) ([]Arrival, message) {
 	arrivals := make([]Arrival, len(offer.Clients))
 	accept := offer.nextStep(stepAccept)
-	if len(fds) != len(offer.Clients) { // only its position ties a socket to its state
+	if len(fds) != len(offer.Clients) { // sockets are matched to states only by position
 		descriptors.Close(fds...)
 		for i := range accept.Clients {
 			accept.Clients[i].Reason = "the new process is out of file descriptors"

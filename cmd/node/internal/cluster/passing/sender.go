@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/descriptors"
 )
 
-// Passing at full speed would take all CPU time from requests. So a pause follows each batch, pauseFactor times as
-// long as the batch took. maxPause limits it, because the next batch's clients are already suspended.
+// Passing clients at full speed would leave no CPU time for requests. So a pause follows each batch, pauseFactor
+// times as long as the batch took. maxPause limits the pause, because the next batch's clients are already suspended.
 const (
 	pauseFactor = 2
 	maxPause    = 100 * time.Millisecond

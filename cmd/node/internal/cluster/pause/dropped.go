@@ -7,8 +7,9 @@ import (
 	"sync"
 )
 
-// droppedPauseLog logs the pauses that a restart has lost. To detect them, it lists the pauses that localCopy omits in a
-// separate file, which is never merged into the record; see record.savedPart.
+// droppedPauseLog logs the pauses that a restart has lost. The node's saved record (localCopy) omits pauses of
+// applications and addresses, so this type lists them in a separate file. That file is never merged into the record,
+// because it could bring back a pause that has ended.
 type droppedPauseLog struct {
 	store Store // nil on a standalone node, which keeps all pauses
 
@@ -18,8 +19,8 @@ type droppedPauseLog struct {
 	failing bool  // the last write failed
 }
 
-// update saves the list of active pauses. Its first call logs the pauses from before the restart that the fleet no
-// longer has. The record that latest returns must be up to date.
+// update saves the active pauses of applications and addresses. Its first call logs the pauses from before the
+// restart that the fleet does not have. The record that latest returns must be up to date.
 func (d *droppedPauseLog) update(ctx context.Context, log *slog.Logger, latest func() record) {
 	if d.store == nil {
 		return

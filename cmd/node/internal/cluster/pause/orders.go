@@ -19,7 +19,7 @@ const maxName = 128
 type Outcome struct {
 	session.Pause
 	Err     error        // why the command failed for this name
-	Nodes   []NodeResult // empty if no node was asked to carry it out
+	Nodes   []NodeResult // empty if the command was sent to no node for this name
 	Paused  bool         // a pause is in force after the command
 	Warning string
 
@@ -151,13 +151,13 @@ func (p *Pauses) findSources(ctx context.Context, c Command, b batch) {
 			return
 		}
 		for _, o := range b {
-			if s.disagreement(o.Pause) == nil { // otherwise some node knows the name, and RESUME records its bucket
+			if s.disagreement(o.Pause) == nil { // if nodes disagree, one knows the name, and RESUME records its bucket
 				o.Source = s.routes[session.LoginOf(o.Pause)][0].bucket
 				p.checkName(o, c.Force, p.o.FindDatabase, func() bool { return len(s.clients[o.Pause]) > 0 })
 			}
 		}
 	case session.PauseUser:
-		var s *survey // only an unknown name needs it
+		var s *survey // fetched only if a name is unknown
 		for _, o := range b {
 			o.Source = p.o.Sessions.BucketOf(session.LoginOf(o.Pause))
 			p.checkName(o, c.Force, p.o.FindUser, func() bool {
@@ -245,7 +245,7 @@ func (p *Pauses) begin(ctx context.Context, by string, b batch) error {
 
 // source returns the bucket that last served a paused tenant, or "" if it is unknown.
 func (r record) source(routing *session.Routing, pause entry) string {
-	// A mapping that contradicts the record has served nothing: the tenant was quarantined.
+	// If the mapping at PAUSE contradicted the record of moves, the tenant was quarantined, so pause.From served nothing.
 	if home, moved := r.moves.home(pause.Pause); moved && misroutesTo(routing, pause.From, pause.Pause, home) != "" {
 		return home.Bucket
 	}

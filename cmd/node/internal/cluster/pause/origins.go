@@ -24,7 +24,7 @@ const maxOriginLogins = 256
 type origin struct {
 	pausedAt        time.Time                 // identifies the pause; see entry.At
 	buckets         map[session.Client]string // by login
-	pendingRemovals map[string]bool           // case-folded names whose removal was already unconfirmed
+	pendingRemovals map[string]bool           // case-folded names whose removal already awaited CONFIRM at PAUSE
 }
 
 // origins has the origin of each paused tenant, by Pause.Key. A stored origin is immutable.
@@ -107,8 +107,8 @@ func (p *Pauses) localMoveProgress(pause entry, connected []session.Client) (g m
 	return g
 }
 
-// mustMoveWith reports whether a login must go to a tenant's new bucket. The exceptions are those of Routing.Strands:
-// a login that is routed by its read-only intent, and one that belongs to another database.
+// mustMoveWith reports whether a login must follow a tenant to its new bucket. As in Routing.Strands, a login need
+// not if it is routed by its read-only intent, or belongs to another database.
 func (p *Pauses) mustMoveWith(tenant session.Pause, who session.Client, by configs.RoutedBy) bool {
 	plain := who
 	plain.ReadOnly = false

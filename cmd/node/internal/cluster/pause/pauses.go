@@ -30,11 +30,13 @@ type Options struct {
 	Fleet    Fleet
 	// Store holds the pauses.
 	Store Store
-	// MovesStore and MovesJournal hold the fleet's moves; see checkpoint.go. They are nil on a standalone node.
+	// MovesStore and MovesJournal hold the fleet's moves: a checkpoint, and the moves that the checkpoint lacks. They
+	// are nil on a standalone node.
 	MovesStore, MovesJournal Store
 	// Copy and CopyJournal are the node's own copy of the moves. Their Swap ignores the old value.
 	Copy, CopyJournal Store
-	// List is the file that names the pauses that Copy omits. It is nil on a standalone node.
+	// List is the file that lists the pauses of applications and addresses, which Copy omits. It is
+	// nil on a standalone node.
 	List Store
 	Log  *slog.Logger
 	// Vacate closes the node's idle connections in a database, and returns when they are closed.
@@ -45,8 +47,8 @@ type Options struct {
 	FindDatabase func(name string) (found bool, nearest string)
 	// FindUser is like FindDatabase, for a user. Every user is found unless the directory is keyed by user.
 	FindUser func(name string) (found bool, nearest string)
-	// Explain returns the kind of routing rule that chooses a login's bucket. removed is the name whose unconfirmed
-	// removal from the mapping keeps the login there, if any.
+	// Explain returns the kind of routing rule that chooses a login's bucket. If the login keeps that bucket only
+	// until an operator confirms a removal from the mapping, removed is the removed name.
 	Explain func(session.Client) (by configs.RoutedBy, removed string)
 
 	journalLimit, pageLimit int // tests lower maxJournal and maxPage
@@ -75,7 +77,8 @@ const (
 	// every catchUpPollInterval whether it has joined the fleet, and then polls at once. If other
 	// nodes do not respond, it polls again after retryAfter.
 	pollInterval, retryAfter, catchUpPollInterval = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
-	// repairTimeout is how long this node waits for unreachable nodes to repair the store.
+	// repairTimeout is how long this node waits for unreachable nodes to write their pauses and moves back to the
+	// store, which may have lost data.
 	repairTimeout = 5 * pollInterval
 )
 

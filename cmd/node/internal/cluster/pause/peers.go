@@ -16,7 +16,7 @@ import (
 const (
 	topicState     = "pause.state.v1" // for release 0.3, which has no moves
 	topicExchange  = "pause.state.v2"
-	topicPause     = "pause.quiesce.v1" // for releases before 0.9, which have no lists
+	topicPause     = "pause.quiesce.v1" // for releases before 0.9, which accept only one name per call
 	topicPauseList = "pause.quiesce.v2"
 	topicRoutes    = "pause.routes.v1"
 	topicLogins    = "pause.logins.v1"
@@ -39,7 +39,7 @@ func decodeReply(r fleet.Result, into any) error {
 	return json.Unmarshal(r.Reply, into)
 }
 
-// decodeList decodes a reply that has n items. It returns n items even with an error, but then empty ones.
+// decodeList decodes a reply that has n items. On an error, it returns n zero values.
 func decodeList[T any](r fleet.Result, n int) (items []T, err error) {
 	if err = decodeReply(r, &items); err == nil && len(items) != n {
 		err = errIncompleteReply
@@ -67,7 +67,8 @@ type exchangeRequest struct {
 	Page *pageRequest `json:"page,omitempty"`
 }
 
-// pageRequest has the arguments of moves.page.
+// pageRequest asks for the moves in the leaves of the hash tree that differ from the caller's. Outline has the
+// digests of the caller's leaves, and From is the first leaf to compare.
 type pageRequest struct {
 	Outline []byte `json:"outline"`
 	From    int    `json:"from"`
@@ -133,8 +134,8 @@ type exchangeResults struct {
 	replies []exchangeReply
 }
 
-// exchange sends this node's pauses and the given moves to all nodes, and merges their replies. about
-// has the names of the command, if any.
+// exchange sends this node's pauses and the given moves to all nodes, and merges their replies. about has the names
+// in the operator's command, if any.
 func (p *Pauses) exchange(ctx context.Context, within time.Duration, about []session.Pause, news ...move) exchangeResults {
 	a := p.exchangePage(ctx, within, about, 0, news)
 	for from := a.nextPage(0); from > 0; from = a.nextPage(from) {

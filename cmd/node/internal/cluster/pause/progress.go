@@ -16,8 +16,8 @@ type moveProgress struct {
 	Paths []loginPath `json:"paths,omitempty"`
 	// Named means that a routing rule matches the tenant's database or user name, whatever the rest of the login.
 	Named bool `json:"named,omitempty"`
-	// Removed is a name whose unconfirmed removal keeps one of the tenant's logins on its bucket.
-	// RemovedBefore is the same for a removal that is older than the pause.
+	// Removed is a name that was removed from the mapping during the pause. Until an operator confirms the removal,
+	// one of the tenant's logins stays on its old bucket. RemovedBefore is the same for a removal before the pause.
 	Removed       string `json:"removed,omitempty"`
 	RemovedBefore string `json:"removed_before,omitempty"`
 }
@@ -25,7 +25,7 @@ type moveProgress struct {
 // loginPath represents all logins that had the bucket From at PAUSE, and have the bucket To now.
 type loginPath struct {
 	Login session.Client   `json:"login"` // an example
-	From  string           `json:"from"`  // equals To if it is unknown
+	From  string           `json:"from"`  // equals To if the bucket at PAUSE is unknown
 	To    string           `json:"to"`
 	By    configs.RoutedBy `json:"by"`
 }
@@ -112,9 +112,10 @@ func (g moveProgress) checkNotSplit(r *session.Routing) error {
 	return nil
 }
 
-// checkTarget returns an error unless the logins are routed to the server of the bucket to. Once the tenant is
-// routed there, logins that have always used another server, such as a replica, may keep it. So may logins whose
-// route overrides the directory. nameArrived means that the tenant's name alone is already routed there.
+// checkTarget returns an error unless the logins are routed to the server of the bucket to. A login may stay on the
+// server that it used at PAUSE, such as a replica, if the tenant's name or another login has moved to the target. A
+// login may also stay if its route overrides the directory. nameArrived means that a login with only the tenant's
+// name is routed to the target.
 func (g moveProgress) checkTarget(r *session.Routing, to string, nameArrived bool) error {
 	arrived := nameArrived || slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.reaches(r, to) && !l.reaches(r, l.From) })
 	for _, l := range g.Paths {
@@ -126,8 +127,8 @@ func (g moveProgress) checkTarget(r *session.Routing, to string, nameArrived boo
 	return nil
 }
 
-// endIfMoveComplete is like resumePlan.end, but also refuses a move whose logins are only partly rerouted. With FORCE, the
-// survey has no progress, so these checks pass.
+// endIfMoveComplete is like resumePlan.end, but also refuses a move if only some of the tenant's logins are rerouted.
+// With FORCE, survey.progress is empty, so these checks pass.
 func (c *resumePlan) endIfMoveComplete(name session.Pause, pause entry) (entry, session.Home, error) {
 	g := c.survey.progress[name]
 	if c.survey.unresponsive != "" {
@@ -136,7 +137,7 @@ func (c *resumePlan) endIfMoveComplete(name session.Pause, pause entry) (entry, 
 	byName := c.routing.HomeOf(name)
 	plan := *c
 	if g.routedByLogin(byName) && !strings.EqualFold(c.To, byName.Bucket) {
-		plan.To = "" // the record of moves is compared with the bucket of the name alone, so TO would cause a quarantine
+		plan.To = "" // recording TO would quarantine the tenant, whose name alone is routed elsewhere
 	}
 	end, home, err := plan.end(name, pause)
 	var incomplete error
@@ -147,8 +148,8 @@ func (c *resumePlan) endIfMoveComplete(name session.Pause, pause entry) (entry, 
 		nameArrived := plan.To != "" && (!g.routedByLogin(byName) || mappingChanged(byName, pause))
 		incomplete = g.checkTarget(c.routing, c.To, nameArrived)
 	}
-	// A TO that has passed the checks confirms where the data is. Otherwise an unconfirmed removal is the likely
-	// cause of any error.
+	// A TO that has passed the checks confirms where the data is. In all other cases, report an unconfirmed removal
+	// first, because it is the likely cause of any error.
 	if c.To == "" || err != nil || incomplete != nil {
 		incomplete = cmp.Or(g.checkRemovals(), incomplete)
 	}

@@ -30,14 +30,15 @@ type quarantineCache struct {
 	mu      sync.Mutex
 	routing *session.Routing
 	checked moves               // the moves that have been compared with some routing
-	stale   bool                // some of them only with an earlier one
+	stale   bool                // some of checked were compared only with an earlier routing
 	scanned time.Time           // when all moves were last compared
 	tenants []quarantinedTenant // oldest move first
 	logged  map[session.Pause]bool
 }
 
-// find returns the tenants that routing misroutes. New moves, and the end of a quarantine, show at once. A
-// quarantine that a changed mapping causes may show late; see scanRate.
+// find returns the tenants that routing does not send to their recorded bucket. The result reflects new moves
+// and ended quarantines immediately. A quarantine that a changed mapping causes may appear late, because
+// scanRate limits full scans.
 func (c *quarantineCache) find(routing *session.Routing, all moves) []quarantinedTenant {
 	c.mu.Lock()
 	defer c.mu.Unlock()

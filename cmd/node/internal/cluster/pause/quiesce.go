@@ -46,8 +46,8 @@ func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
 	}
 }
 
-// confirmQuiet sets the Nodes of each outcome. For each, it returns why nodes have not confirmed that its
-// clients have stopped.
+// confirmQuiet asks all nodes to wait until the paused clients have no request or transaction, and sets the Nodes of
+// each outcome. For each outcome, it returns the reasons why nodes have not confirmed this.
 func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, keepIdle bool) [][]string {
 	deadline, problems := time.Now().Add(wait), make([][]string, len(b))
 	note := func(i int, node string, reply pauseReply, err error) {
@@ -131,7 +131,7 @@ func (p *Pauses) handlePause(ctx context.Context, _ string, payload []byte) ([]b
 // of the databases that have become quiet.
 func (p *Pauses) quiesce(ctx context.Context, r pauseRequest) ([]pauseReply, error) {
 	before := p.adopt(ctx, record{pauses: r.State}).pauses.byKey()
-	if !r.KeepIdle { // otherwise the caller is RESUME
+	if !r.KeepIdle { // only RESUME sets KeepIdle, and it must not record origins
 		p.rememberOrigins(r.Pauses)
 	}
 	waiting, cancel := context.WithTimeout(ctx, r.Wait)

@@ -106,13 +106,13 @@ func (p *Pauses) endPauses(ctx context.Context, c ResumeCommand, b batch) error 
 	for i, o := range b {
 		o.Nodes = a.nodes(homes[i].Bucket, ends[i].Bucket != "")
 	}
-	if c.Force { // otherwise all nodes have just agreed
+	if c.Force { // without FORCE, all nodes have just agreed on the routing, so none quarantines a tenant
 		p.findQuarantines(ctx, b, a)
 	}
 	return nil
 }
 
-// resumePlan has all that decides whether a pause may end.
+// resumePlan holds the inputs for deciding whether a pause may end.
 type resumePlan struct {
 	ResumeCommand
 	record          record
@@ -252,8 +252,8 @@ func (p *Pauses) repeatResume(ctx context.Context, c ResumeCommand, b batch, r r
 	}
 }
 
-// findQuarantines sets the field Held of the outcomes' nodes. An exchange reports it only if it was
-// about one name. For a list, it follows from each node's routes, which all releases report.
+// findQuarantines sets NodeResult.Held in the outcomes of a command with several names. The replies of an exchange
+// report it only for a single name. So it is derived from each node's routes, which all releases report.
 func (p *Pauses) findQuarantines(ctx context.Context, b batch, a exchangeResults) {
 	if len(a.about) == 1 {
 		return

@@ -24,7 +24,8 @@ const (
 	maxRoutesRequest = 512 << 10
 )
 
-// routesRequest asks for the bucket of each login. Without logins, it asks for those of the pause's clients.
+// routesRequest asks for the bucket of each login. If Logins is empty, it asks for the logins of
+// the pause's clients instead.
 type routesRequest struct {
 	Pause  session.Pause    `json:"pause"`
 	Logins []session.Client `json:"logins"`
@@ -131,7 +132,7 @@ var errIncompleteReply = errors.New("incomplete reply")
 
 // survey records where each node routes the clients of some pauses.
 type survey struct {
-	// clients has the logins of each pause's connected clients. They count because routes may depend on
+	// clients has the logins of each pause's connected clients. They are compared too, because routes may depend on
 	// more than the paused name.
 	clients      map[session.Pause][]session.Client
 	routes       map[session.Client][]route
@@ -162,7 +163,7 @@ func (p *Pauses) withRoutes(ctx context.Context, s survey, pauses []session.Paus
 func (s survey) logins(pause session.Pause) []session.Client {
 	logins := append([]session.Client{session.LoginOf(pause)}, s.clients[pause]...)
 	for _, l := range s.progress[pause].Paths {
-		if l.From != l.To { // its client may have disconnected
+		if l.From != l.To { // include a rerouted login even if its client has disconnected
 			logins = append(logins, l.Login)
 		}
 	}
@@ -192,7 +193,7 @@ func (s survey) disagreement(pause session.Pause) error {
 	return nil
 }
 
-// misroutesTo is Routing.Misroutes for a mapping that leads the tenant to the given bucket.
+// misroutesTo returns what Routing.Misroutes would if the mapping routed the tenant to the given bucket.
 func misroutesTo(r *session.Routing, bucket string, tenant session.Pause, home session.Home) string {
 	return (&session.Routing{Buckets: r.Buckets, Route: func(*tds.Login7) string { return bucket }}).Misroutes(tenant, home)
 }

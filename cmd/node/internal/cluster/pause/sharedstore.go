@@ -31,7 +31,7 @@ func (v *sharedValue) load(ctx context.Context) (b []byte, changed bool, err err
 	}
 	changed = !bytes.Equal(b, v.last)
 	if !changed {
-		v.last = b // the store returns the same slice again, which is compared in constant time
+		v.last = b // keep the store's slice: comparing a slice with itself takes constant time
 	}
 	return b, changed, nil
 }
@@ -77,7 +77,7 @@ type sharedStore struct {
 	mu                  sync.Mutex
 	pauses              sharedValue
 	state               state       // pauses.last, decoded
-	checkpoint, journal sharedMoves // without stores if only the node's files have the moves
+	checkpoint, journal sharedMoves // their stores are nil on a standalone node, which keeps the moves only in its files
 	moves               moves       // the checkpoint merged with the journal
 	backlog             backlog
 }
@@ -117,8 +117,8 @@ func (s *sharedStore) sync(ctx context.Context, r record) (record, error) {
 	return r, errContended
 }
 
-// load returns the stored record. A record passes from the pauses to the journal, and from there to the
-// checkpoint. Reading in that order cannot miss one. mu must be held.
+// load returns the stored record. A move is stored first with the pauses, then in the journal, and finally in the
+// checkpoint. load reads them in that order, so it cannot miss a move. mu must be held.
 func (s *sharedStore) load(ctx context.Context, own moves) (r record, err error) {
 	b, changed, err := s.pauses.load(ctx)
 	if changed {
@@ -158,10 +158,10 @@ func (s *sharedStore) writeCheckpoint(ctx context.Context, all moves, final bool
 	if !due {
 		return nil
 	}
-	all.encode() // this is slow, so commands must not wait for it
+	all.encode() // encode before locking: this is slow, and commands must not wait for it
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, err := s.load(ctx, all); err != nil || !s.backlog.due(final) { // another node may have been faster
+	if _, err := s.load(ctx, all); err != nil || !s.backlog.due(final) { // another node may have just written it
 		return err
 	}
 	_, err := s.checkpoint.replace(ctx, all.merge(s.checkpoint.moves))

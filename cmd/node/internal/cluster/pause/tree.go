@@ -13,7 +13,7 @@ import (
 // and operations on two trees skip subtrees with equal digests. So their cost depends on the difference.
 
 const (
-	// The shape of the tree and leafOf are part of the exchange between nodes.
+	// These constants and leafOf must not change, because nodes exchange digests by leaf.
 	levelBits, levels = 4, 3
 	fanout, leafCount = 1 << levelBits, 1 << (levelBits * levels)
 
@@ -22,7 +22,7 @@ const (
 	maxLeaf = 512
 )
 
-// leafOf returns the index of a tenant's leaf: the FNV-1a hash of its name, folded.
+// leafOf returns the index of a tenant's leaf, derived from the FNV-1a hash of its name.
 func leafOf(key session.Pause) int {
 	h := uint32(2166136261)
 	for i := range len(key.Name) {
@@ -77,7 +77,8 @@ type tree struct {
 	items    []*item // sorted by key
 }
 
-// newLeaf takes ownership of items. It never drops a record that has a bucket.
+// newLeaf returns a leaf that takes ownership of items. Above maxLeaf items, it drops the oldest
+// ones that have no bucket.
 func newLeaf(items []*item) *tree {
 	if extra := len(items) - maxLeaf; extra > 0 {
 		cleared := slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.Bucket != "" })

@@ -72,7 +72,7 @@ func (c *Conn) SetLinger(seconds int) error {
 	if seconds != 0 {
 		return nil
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(resetWriteTimeout)) // the write reports a closed socket
+	_ = c.SetWriteDeadline(time.Now().Add(resetWriteTimeout)) // if the socket is closed, the Write below reports it
 	_, err := c.Write([]byte{resetMark})
 	return err
 }

@@ -51,7 +51,7 @@ func (p *pipe) forwardRequests(readable bool) {
 		deadline = time.Now().Add(recordWait)
 	}
 	for {
-		_ = p.socket.SetReadDeadline(deadline) // the read reports a closed socket
+		_ = p.socket.SetReadDeadline(deadline) // if the socket is closed, the Read below reports it
 		n, err := p.tlsConn.Read(b[:])
 		if n > 0 {
 			if _, err := p.inner.Write(b[:n]); err != nil {
@@ -82,7 +82,7 @@ func (p *pipe) forwardResponses() {
 	for buffered := 0; ; {
 		n, err := p.inner.Read(b[buffered:])
 		if err != nil {
-			_ = p.send(b[:buffered]) // some drivers need a fatal error in a truncated packet
+			_ = p.send(b[:buffered]) // forward an incomplete last packet too: for jTDS, a fatal error is truncated on purpose
 			break
 		}
 		buffered += n
@@ -154,6 +154,6 @@ func (p *pipe) close() {
 // resetOnClose makes the close of socket a TCP reset, unless that would discard a response.
 func resetOnClose(socket net.Conn) {
 	if tcp, ok := socket.(*net.TCPConn); ok && !hasUnackedData(tcp) {
-		_ = tcp.SetLinger(0) // otherwise the client sees an ordinary close
+		_ = tcp.SetLinger(0) // if this fails, the client sees an ordinary close
 	}
 }

@@ -1,9 +1,9 @@
-// Package vacate makes all processes of a fleet close their connections to a database, or of a login,
-// while a client's request changes it.
+// Package vacate makes all processes of a fleet close their connections to a database, or those of a login, while a
+// client's request changes that database or login.
 //
-// The announcing process reports the start and the end of the request, and repeats the start as a
-// renewal. A receiver that misses the end, or whose announcer dies, resumes pooling when the lease
-// expires. A receiver that misses the start still closes its connections at the end.
+// The announcing process reports the start and the end of the request. The start gives each receiver a lease, which
+// the announcer renews by repeating it. A receiver that misses the end, or whose announcer dies, resumes pooling when
+// the lease expires. A receiver that misses the start still closes its connections at the end.
 package vacate
 
 import (
@@ -46,7 +46,8 @@ type Target struct {
 	Address  string `json:"address"`
 	Database string `json:"database,omitempty"` // empty for all databases
 	Login    string `json:"login,omitempty"`
-	// Reuse is bucket.Vacate.Reuse. Nodes before 0.10.0 neither send nor read it, and never reuse the connections.
+	// Reuse lets busy connections be reused briefly while the request runs (bucket.Vacate.Reuse). Nodes before 0.10.0
+	// neither send nor read it, and never reuse the connections.
 	Reuse bool `json:"reuse,omitempty"`
 }
 
@@ -62,7 +63,7 @@ func (t Target) vacancy() fleet.Vacancy {
 const (
 	stateRunning = "running"
 	stateEnded   = "ended"
-	stateTimed   = "timed" // there is no request, so the pool's fixed period applies
+	stateTimed   = "timed" // not tied to a client's request; the bucket closes connections for a fixed period
 )
 
 // item is the latest state of one announcement.
@@ -74,8 +75,8 @@ type item struct {
 
 type message struct {
 	Items []item `json:"items"`
-	// Sibling is true if the sender is this node's other process, during an upgrade. The process that
-	// is connected to other nodes forwards items between them and its sibling.
+	// Sibling is true if the sender is another process of this node, after an upgrade. The process that is connected
+	// to other nodes forwards items between those nodes and its siblings.
 	Sibling bool `json:"sibling,omitempty"`
 }
 
@@ -83,10 +84,10 @@ type reply struct {
 	Unfinished []uint64 `json:"unfinished,omitempty"` // the items that were not carried out
 }
 
-// Pool closes this process's idle connections, and released ones until ended is closed. If ended is
-// nil, a fixed period applies. Pool does not block. Its result waits up to CloseTimeout for the
-// server to acknowledge the closes, and reports whether the pools have accepted the request. A hung
-// server is not a failure of the process.
+// Pool closes this process's idle connections that match t, and keeps closing released ones until ended is
+// closed, or for a fixed period if ended is nil. Pool does not block. The returned function waits up to
+// CloseTimeout for the server to acknowledge the closes, and reports whether the buckets accepted the request. So
+// a hung server does not count as a failure.
 type Pool func(t Target, ended <-chan struct{}) (await func() bool)
 
 // Network is implemented by fleet.VacateNetwork.
@@ -140,7 +141,7 @@ func (r *Relay) Vacate(t Target, ended <-chan struct{}) error {
 		r.tasks.start(func() { r.renew(it, ended) })
 	}
 	late := r.await(t, closed, sent, true)
-	if ended == nil { // a client's request does not wait for the ledger
+	if ended == nil { // ask the ledger only for a console command, so that a client's request is not delayed
 		late = append(late, r.network.Unreachable(r.tasks.ctx)...)
 	}
 	if len(late) == 0 {
@@ -234,7 +235,7 @@ func (r *Relay) Receive(_ context.Context, _ string, payload []byte) ([]byte, er
 type tasks struct {
 	ctx     context.Context // ends at stop
 	cancel  context.CancelFunc
-	mu      sync.Mutex // orders start and stop
+	mu      sync.Mutex // keeps start from racing with stop
 	running sync.WaitGroup
 }
 

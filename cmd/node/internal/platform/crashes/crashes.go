@@ -25,7 +25,8 @@ import (
 const (
 	// Period is how long a crash is reported.
 	Period = 15 * time.Minute
-	// scanInterval is well below the time for which `sluice upgrade` watches a node.
+	// scanInterval is how often Watch looks for crashes. It is well below the time for which
+	// `sluice upgrade` watches a node.
 	scanInterval = time.Second
 	// maxCrashes limits the reported crashes, and so the files of a node that keeps crashing.
 	maxCrashes = 10
@@ -64,7 +65,7 @@ type Record struct {
 // New returns the record that is stored in dir. dir may be "".
 func New(dir string, log *slog.Logger) *Record { return &Record{dir: dir, log: log} }
 
-// Enter makes any end of this process count as a crash, until Leave. It also looks for earlier crashes.
+// Enter creates this process's file, so that any exit before Leave counts as a crash. It also looks for earlier crashes.
 func (r *Record) Enter(version string) {
 	if r.dir == "" {
 		return
@@ -75,7 +76,8 @@ func (r *Record) Enter(version string) {
 	r.scan(time.Now())
 }
 
-// createOwnFile writes the file only once it is locked. Readers ignore an empty one.
+// createOwnFile creates, locks and then writes this process's file. Readers ignore an empty file, so they cannot
+// mistake it for a crash before it is locked.
 func (r *Record) createOwnFile(self Crash) (err error) {
 	if err := os.Mkdir(r.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -96,14 +98,14 @@ func (r *Record) Leave() {
 	if r == nil || r.ownFile == nil {
 		return
 	}
-	_ = r.ownFile.Truncate(0) // for a reader that has opened the file already
+	_ = r.ownFile.Truncate(0) // so that a reader that already has the file open does not see a crash
 	r.ownFile.Close()
 	_ = os.Remove(r.ownFile.Name())
 	r.ownFile = nil
 }
 
-// Forget removes the files of earlier crashes. Call it before Enter if a version that does not detect crashes has
-// run since, because they would seem new.
+// Forget removes the files of earlier crashes. Call it before Enter if a version that does not detect crashes has run
+// in between, because crashes from before that version would be reported as new.
 func (r *Record) Forget() {
 	if r.dir == "" {
 		return
@@ -193,8 +195,8 @@ func (r *Record) paths() (all []string) {
 	return all
 }
 
-// detectCrash reads a process's file. Noticed is zero unless the process has crashed. isNew is true for the
-// one caller that has noticed it.
+// detectCrash reads a process's file. c.Noticed is zero unless the process has crashed. isNew is true only for the
+// first caller that detects the crash.
 func detectCrash(path string, now time.Time) (c Crash, isNew bool) {
 	f, err := os.OpenFile(path, os.O_RDWR|filelock.NoFollow, 0)
 	if err != nil {
@@ -205,7 +207,7 @@ func detectCrash(path string, now time.Time) (c Crash, isNew bool) {
 	if !ok || !c.Noticed.IsZero() || filelock.Try(f) != nil {
 		return c, false
 	}
-	if c, ok = read(f); !ok || !c.Noticed.IsZero() { // it may have changed before the lock was free
+	if c, ok = read(f); !ok || !c.Noticed.IsZero() { // read again: the file may have changed before the lock was acquired
 		return c, false
 	}
 	c.Noticed = now.UTC()

@@ -11,7 +11,7 @@ import (
 
 const (
 	stampLayout = "20060102T150405.000Z"
-	// rotationRetryDelay is the pause after a failed rotation, which may have copied the whole file.
+	// rotationRetryDelay is the pause after a failed rotation, because each attempt may copy the whole file.
 	rotationRetryDelay = 10 * time.Second
 )
 

@@ -1,6 +1,6 @@
-// Package memlimit owns the settings of the garbage collector. It keeps a process within its cgroup's
-// memory limit, at which it would be killed. The cgroup also counts sockets, and the node's other processes.
-// Within that limit, it lets a small heap grow more, and releases memory after a busy period.
+// Package memlimit owns the settings of the garbage collector. It keeps a process below its cgroup's memory limit, at
+// which the kernel would kill it. That limit also covers sockets and the node's other processes. Below the limit, the
+// package lets a small heap grow more between collections, and releases memory after a busy period.
 package memlimit
 
 import (
@@ -80,7 +80,7 @@ func (g cgroup) usage() (u usage, ok bool) {
 		value, _, _ := strings.Cut(rest, "\n")
 		return parseIntOrZero(value)
 	}
-	if g.v1 { // socket buffers have a separate limit, and other kernel memory includes caches
+	if g.v1 { // omit kernel memory: v1 limits socket buffers separately, and the rest includes caches
 		u.processes = stat("total_rss") + stat("total_shmem")
 	} else {
 		u.processes = stat("anon") + stat("shmem")

@@ -18,7 +18,8 @@ const (
 	overloadHeapGrowth = 96 << 20
 
 	tuneInterval = time.Second
-	// A node is busy once it allocates busyBytes in a tuneInterval, until it allocates less than half of that.
+	// A node becomes busy when it allocates busyBytes in one tuneInterval. It stays busy until it
+	// allocates less than half of that.
 	busyBytes = 8 << 20
 	// releaseInterval is the minimum time between calls of Release, because each scans the heap twice.
 	releaseInterval = time.Minute
@@ -35,12 +36,12 @@ func gcPercent(live uint64, shortOfCPU bool) int {
 
 // releaseTimer decides when a busy period has ended, so that the memory that it needed can be released.
 type releaseTimer struct {
-	idle     bool          // the node has not been busy since the last release; its start counts as busy
-	cooldown time.Duration // until the next release is allowed
+	idle     bool          // the node has not been busy since the last Release; startup counts as busy
+	cooldown time.Duration // time until the next Release is allowed
 }
 
-// due is called once per tuneInterval, with the bytes allocated in it. A node that is short of CPU
-// allocates little, but is busy.
+// due reports whether to call Release now. Call it once per tuneInterval, with the bytes allocated in that interval.
+// A node that is short of CPU counts as busy, even though it allocates little.
 func (t *releaseTimer) due(allocated uint64, shortOfCPU bool) bool {
 	t.cooldown = max(t.cooldown-tuneInterval, 0)
 	if allocated >= busyBytes || shortOfCPU {
@@ -57,8 +58,8 @@ func (t *releaseTimer) due(allocated uint64, shortOfCPU bool) bool {
 
 // heapTuner applies gcPercent and releaseTimer to the process.
 type heapTuner struct {
-	percent   int    // the one in effect; 0 before the first step
-	allocated uint64 // bytes until the previous step
+	percent   int    // the GC percentage in effect; 0 before the first step
+	allocated uint64 // total bytes allocated as of the previous step
 	release   releaseTimer
 }
 
@@ -78,7 +79,7 @@ func tuneHeap(ctx context.Context, shortOfCPU func() bool) {
 	}
 }
 
-// step is called once per tuneInterval.
+// step adjusts the GC percentage, and releases memory if that is due. It is called once per tuneInterval.
 func (h *heapTuner) step(shortOfCPU bool) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(samples)

@@ -27,7 +27,7 @@ type Monitor struct {
 	adjustsGoLimit bool  // the cgroup has a limit, and GOMEMLIMIT is not set
 	sends          sendbudget.Budget
 
-	inUse     atomic.Int64 // see plan
+	inUse     atomic.Int64 // the latest plan.inUse: the memory use that the admission queue sees
 	reduction atomic.Int64 // by how much the collector's limit is below goLimit
 }
 
@@ -77,14 +77,15 @@ func (m *Monitor) Run(ctx context.Context, shortOfCPU func() bool) {
 	var tuning sync.WaitGroup
 	defer tuning.Wait()
 	if os.Getenv("GOGC") == "" {
-		tuning.Go(func() { tuneHeap(ctx, shortOfCPU) }) // a Release takes too long for the cgroup's loop
+		tuning.Go(func() { tuneHeap(ctx, shortOfCPU) }) // a separate goroutine, because Release would delay watchCgroup
 	}
 	if m.limited() {
 		m.watchCgroup(ctx)
 	}
 }
 
-// watchCgroup reads the cgroup's use, and applies the plan for it, until ctx ends.
+// watchCgroup periodically reads the cgroup's memory use, and adjusts the collector's limit and the send
+// budget to it, until ctx ends.
 func (m *Monitor) watchCgroup(ctx context.Context) {
 	defer m.setGoLimit(m.goLimit)
 	tick := time.NewTicker(readInterval)
@@ -114,7 +115,8 @@ func (m *Monitor) watchCgroup(ctx context.Context) {
 	}
 }
 
-// setGoLimit ignores small reductions, because each change stops all goroutines.
+// setGoLimit sets the collector's limit. It rounds the reduction down to steps of 1% of goLimit, because each
+// change stops all goroutines.
 func (m *Monitor) setGoLimit(limit int64) {
 	unit := max(m.goLimit/100, 1)
 	reduction := (m.goLimit - limit) / unit * unit

@@ -18,13 +18,13 @@ const FailoverTime = 2 * time.Minute
 func IsEndpoint(host string) bool {
 	host = strings.TrimSuffix(strings.ToLower(host), ".")
 	if name, inChina := strings.CutSuffix(host, ".amazonaws.com.cn"); inChina {
-		return strings.Contains(name+".", ".rds.") // the region can follow "rds" there
+		return strings.Contains(name+".", ".rds.") // in China, the region can follow "rds"
 	}
 	return strings.HasSuffix(host, ".rds.amazonaws.com")
 }
 
-// Grants returns the instructions by which RDS's master user lets a login read definitions. That user lacks CONNECT
-// ANY DATABASE, and so cannot grant it.
+// Grants returns instructions with which RDS's master user can let a login read definitions. They do not use CONNECT
+// ANY DATABASE, because the master user lacks that permission and cannot grant it.
 func Grants(login string) string {
 	return fmt.Sprintf("run GRANT VIEW ANY DEFINITION TO %[1]s in master, and CREATE USER %[1]s FOR LOGIN %[1]s in each database where it has no user",
 		"["+strings.ReplaceAll(login, "]", "]]")+"]")

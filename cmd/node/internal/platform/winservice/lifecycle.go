@@ -10,7 +10,7 @@ import (
 type Node struct {
 	// Reload asks for a reload, without waiting for it.
 	Reload func()
-	// Stopping is closed if the node shuts down by itself, as for DRAIN.
+	// Stopping receives a value if the node shuts down by itself, as for DRAIN.
 	Stopping <-chan struct{}
 	// DrainTime returns the sum of shutdown_delay, shutdown_patience and shutdown_timeout.
 	DrainTime func() time.Duration

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// maxReparsed is how many rows may differ from the base before a mapping gets a new base. Every
-// read parses those rows again.
+// maxReparsed is how many rows may differ from Mapping.base, the rows that successive mappings share, before a
+// mapping gets a new base. Every read parses the differing rows again.
 const maxReparsed = 2048
 
 // builder validates rows and collects them in a Mapping. The result depends only on the source: an
@@ -62,8 +62,8 @@ func (b *builder) reuse(earlier *Mapping, format string) {
 
 func (b *builder) isBucket(id string) bool { return b.ids[configs.FoldName(id)] != 0 }
 
-// addUnchanged adds a row without parsing it, if it has the text of the expected row of the base.
-// If it returns false, the caller must parse the row.
+// addUnchanged adds a row without parsing it, if its text equals that of the base's row b.expected. If it returns
+// false, the caller must parse the row.
 func (b *builder) addUnchanged(at position) bool {
 	m, i := b.m, b.expected
 	if i == len(m.base.list) || m.base.list[i].text != at.text || b.seen.has(i) || m.size == maxEntries {

@@ -90,7 +90,7 @@ func (p *csvParser) readLines() error {
 		}
 		switch at := (position{p.text.count, hashLine(line)}); {
 		case len(line) == 0, at.line <= p.skip:
-		case !p.text.partial && p.addUnchanged(at): // checkLastLine needs the cells of a partial line
+		case !p.text.partial && p.addUnchanged(at): // checkLastLine needs the cells of an unterminated line
 			p.text.skipLines(p.addUnchangedLines(p.text.peekPlainLines(), at.line+1))
 			p.lastLine = p.text.count
 		case p.spaced != nil:
@@ -114,7 +114,7 @@ func (p *csvParser) readRecord(at position, line []byte) error {
 		return err
 	}
 	if p.text.count != at.line {
-		at.text = 0 // the first line does not identify a record that has several
+		at.text = 0 // a record of several lines cannot be recognized by its first line's hash
 	}
 	return p.addRow(at, cells)
 }

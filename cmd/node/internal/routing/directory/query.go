@@ -127,7 +127,7 @@ func summarize(ctx context.Context, messages *sqlexp.ReturnMessage) (s responseS
 
 // readResult builds a mapping from the first result set, and reads the response to its end.
 func readResult(rows *sql.Rows, d configs.Directory, bucketIDs []string, earlier *Mapping) (*Mapping, error) {
-	if !rows.NextResultSet() && rows.Err() != nil { // Columns would hide a lost connection
+	if !rows.NextResultSet() && rows.Err() != nil { // check here, because Columns would hide a lost connection
 		return nil, rows.Err()
 	}
 	titles, err := rows.Columns()

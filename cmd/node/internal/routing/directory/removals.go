@@ -25,18 +25,18 @@ func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bo
 	kept := map[string]string{}
 	for name, bucket := range previous {
 		if !listed(name) && reroutes(name, bucket) {
-			kept[strings.Clone(name)] = bucket // name may be part of all names of a mapping
+			// Clone name, which may be a substring of one string that holds all names of a mapping.
+			kept[strings.Clone(name)] = bucket
 		}
 	}
 	return kept
 }
 
-// Reroutes returns the last argument of KeepMissing. The returned function finds the buckets that a
-// name could reach without its directory entry. It reports whether any of them is on a different
-// server than the given bucket.
+// Reroutes returns the reroutes argument for KeepMissing. The returned function finds the buckets that a name could
+// reach without its directory entry. It reports whether any of them is on a different server than the given bucket.
 //
-// If the name would reach no bucket, the result is false. If the given bucket is not configured,
-// the name's logins are currently refused, so every server counts as different.
+// If the name would reach no bucket, the result is false. If the given bucket is not configured, the name's logins
+// are currently refused, so every server counts as different.
 func Reroutes(c *configs.Config) func(name, bucket string) bool {
 	router, servers := configs.NewRouter(c), map[string]string{}
 	for _, b := range c.EffectiveBuckets() {
@@ -48,7 +48,7 @@ func Reroutes(c *configs.Config) func(name, bucket string) bool {
 	}
 }
 
-// keepFrom adds the names that m must keep from the previous mapping.
+// keepFrom sets m.missing to the names of previous that the source lacks, and that must keep their last bucket.
 func (m *Mapping) keepFrom(previous *Mapping, c *configs.Config) error {
 	listed := func(name string) bool { _, found := m.listed(name); return found }
 	m.missing = KeepMissing(previous.Unshared(m), listed, Reroutes(c))
@@ -76,8 +76,8 @@ func (m *Mapping) MissingNames() []string {
 	return names
 }
 
-// MissingWarning describes the missing names for an operator. It is "" if there are none. total is
-// the number that confirms all removals.
+// MissingWarning describes the missing names for an operator. It is "" if there are none. total is the count that the
+// operator must give to CONFIRM REMOVALS.
 func (m *Mapping) MissingWarning(total int) string {
 	if len(m.missing) == 0 {
 		return ""

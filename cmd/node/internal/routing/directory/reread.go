@@ -12,7 +12,7 @@ const (
 	// maxWaiting is how many logins may wait at once. Waiting logins count as clients, so without this
 	// limit a flood of unknown names could crowd out real clients.
 	maxWaiting = 256
-	// A read is followed by a pause; see pauseAfter.
+	// A pause follows each read. It is normally pauseFactor times as long as the read, within these bounds.
 	pauseFactor          = 4
 	minPause             = time.Second
 	minPauseAfterFailure = 5 * time.Second
@@ -62,8 +62,9 @@ func (r *Rereader) schedule() {
 	}
 }
 
-// pauseAfter limits the share of time that reads take to a fifth. A login may have to wait for two
-// reads and the pause between them. If that would not fit well into maxWait, the share is up to a half.
+// pauseAfter returns the pause after a read that lasted for took. Normally, reads then use at most a fifth of the
+// time. But a login may have to wait for two reads and the pause between them. If that would not fit well into
+// maxWait, the pause is shortened, so that reads use up to half of the time.
 func pauseAfter(took, maxWait time.Duration) time.Duration {
 	pause := pauseFactor * took
 	if took < maxWait {
@@ -72,12 +73,12 @@ func pauseAfter(took, maxWait time.Duration) time.Duration {
 	return min(max(pause, minPause), maxPause)
 }
 
-// Request schedules a directory read, and returns a function that waits for that read, or for any
-// mapping of which routes is true. The caller must call that function unless it is nil.
+// Request schedules a directory read. It returns a function that waits until that read has ended, or until routes
+// returns true for the current mapping. The caller must call that function unless it is nil.
 //
-// The function is nil if maxWaiting logins are already waiting, or if the read in progress has already
-// lasted longer than a login may wait. It is also nil if the read cannot begin now, and either hurry
-// is set or the last read failed. The read stays scheduled in all of these cases.
+// The function is nil if maxWaiting logins are already waiting, or if the read in progress has already lasted longer
+// than a login may wait. It is also nil if the read cannot begin now, and either hurry is set or the last read
+// failed. The read stays scheduled in all of these cases.
 func (r *Rereader) Request(hurry bool, routes func(*Mapping) bool) (wait func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,7 +106,7 @@ func (r *Rereader) Expedite() {
 	}
 }
 
-// awaitEndOfPause returns false if ctx ends first.
+// awaitEndOfPause waits until the next read may begin. It returns false if ctx ends first.
 func (r *Rereader) awaitEndOfPause(ctx context.Context) bool {
 	for end := r.notBefore; ; {
 		select {

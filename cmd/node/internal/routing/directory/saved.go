@@ -56,7 +56,7 @@ func (s savedSummary) encode() ([]byte, error) {
 
 var (
 	errDamaged  = errors.New("the file is damaged")
-	errReplaced = errors.New("another process has replaced the file") // as in an upgrade
+	errReplaced = errors.New("another process has replaced the file") // such as the other process of an upgrade
 )
 
 func savedPath(c *configs.Config, source string) string {
@@ -98,7 +98,7 @@ func (c savedCopy) summaryOf(m *Mapping, source string, read time.Time) savedSum
 	return s
 }
 
-// rowEncoder has the prefix of a saved line for each bucket.
+// rowEncoder has, for each bucket, the prefix of its lines in the saved copy.
 type rowEncoder []string
 
 func (m *Mapping) rowEncoder() (e rowEncoder) {
@@ -134,7 +134,7 @@ func (m *Mapping) encode(to io.Writer, s savedSummary) error {
 	return errors.Join(summaryErr, bucketsErr, w.Flush())
 }
 
-// savedCopy is what this process has last saved. The zero value means nothing.
+// savedCopy is what this process has last saved. The zero value means that it has saved nothing.
 type savedCopy struct {
 	mapping *Mapping
 	summary savedSummary

@@ -48,8 +48,8 @@ func (s *State) ShareInterval() time.Duration {
 	return max(least, time.Duration(s.Mapping.Len()+s.Mapping.Missing())*perName)
 }
 
-// Replacement returns the export that should replace the fleet's stored one. It is nil if the stored
-// one has the same names, which sets current, or if another node has just written it.
+// Replacement returns the Export that should replace stored, the fleet's copy in Redis. next is nil if another node
+// has just written that copy, or if the copy has the same names. current is true only in the latter case.
 func (s *State) Replacement(stored []byte, now time.Time) (next []byte, current bool, err error) {
 	var theirs savedSummary
 	if r, err := gzip.NewReader(bytes.NewReader(stored)); err == nil {
@@ -72,7 +72,7 @@ func (s *State) Replacement(stored []byte, now time.Time) (next []byte, current 
 // Offer describes a node's mapping to a new node.
 type Offer struct {
 	Key      configs.DirectoryKey `json:"key"`
-	Source   string               `json:"source"` // fingerprint
+	Source   string               `json:"source"` // the source's fingerprint
 	Read     time.Time            `json:"read"`
 	Entries  int                  `json:"entries"`
 	Missing  int                  `json:"missing"`
@@ -96,15 +96,15 @@ func (o Offer) SameNames(other Offer) bool {
 // Copy is another node's mapping.
 type Copy struct {
 	Offer
-	Data []byte // its Export; nil if this node has read the same names
+	Data []byte // the other node's Export; nil if this node has read the same names
 }
 
 // IsNew reports whether s was read without a saved copy or an earlier mapping to compare it with.
 func (s *State) IsNew() bool { return s != nil && s.noPreviousMapping }
 
-// Adopt returns the state that a start would have had with another node's mapping as its saved copy. s
-// is nil if the source has failed. If the nodes have different sources, Adopt is like Inherit. After an
-// error it returns s.
+// Adopt returns the state that this node would have if it had started with another node's mapping as its saved
+// copy. s is nil if reading the source has failed. If the nodes have different sources, Adopt is like Inherit.
+// After an error it returns s.
 func (s *State) Adopt(ctx context.Context, c *configs.Config, peer *Copy) (*State, error) {
 	saved := newState(c)
 	if peer.Data == nil || peer.Source != saved.id {
@@ -118,11 +118,11 @@ func (s *State) Adopt(ctx context.Context, c *configs.Config, peer *Copy) (*Stat
 	if s != nil {
 		saved.latest = s.latest
 	}
-	return saved.Next(ctx, c) // read again, or names that the other node has just gained would be missing
+	return saved.Next(ctx, c) // read the source again, or names just added on the other node would count as missing
 }
 
-// Inherit returns a state that keeps the names which an Export has and the source lacks; see
-// KeepMissing. It returns s if s is nil or export is empty, and after an error.
+// Inherit returns a state in which the names that export has and the source lacks keep their bucket, if they would
+// otherwise reach another server. It returns s if s is nil or export is empty, and after an error.
 func (s *State) Inherit(c *configs.Config, export []byte) (*State, error) {
 	if s == nil || len(export) == 0 {
 		return s, nil

@@ -31,7 +31,7 @@ type State struct {
 	id, savedCopyPath string      // fingerprint of the source, and path of the copy
 	file              os.FileInfo // the source file's state before the latest read; nil without a file
 	savedCopyErr      error       // why the saved copy was unusable at startup; nil if it was usable or absent
-	latest            *Mapping    // what the source had when it was last valid, even if that was rejected
+	latest            *Mapping    // the result of the last read without a parse error, even if accept rejected it
 	saved             savedCopy
 	unsaved           bool
 	noPreviousMapping bool // no earlier mapping was known at the latest read
@@ -65,7 +65,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	next.file, _ = os.Stat(d.File) // Read reports the error
 	m, err := read(ctx, c, next.latest)
 	if err == nil {
-		next.latest = new(*m) // accept adds the missing names to m
+		next.latest = new(*m) // copy m, because accept adds the missing names to it
 		previous := next.Mapping
 		if previous == nil && s != nil && s.key == d.Key { // the source changed, but has the same kind of names
 			previous = s.Mapping
@@ -104,7 +104,7 @@ func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	if changes != (Changes{}) || m.Missing() != s.Mapping.Missing() || !slices.Equal(m.Warnings, s.Mapping.Warnings) {
 		s.Mapping, s.unsaved = m, true
 	} else if s.Mapping.Columns == "" {
-		s.Mapping = m // unlike the saved copy, m shares its rows with later reads
+		s.Mapping = m // replace a mapping loaded from the saved copy, whose rows later reads cannot share
 	}
 	return nil
 }

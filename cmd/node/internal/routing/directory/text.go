@@ -26,7 +26,7 @@ var errWorkbook = errors.New("this is an Excel workbook or an archive: save it a
 type textReader struct {
 	blocks     *bufio.Scanner // yields whole lines, many at a time
 	block      []byte
-	at, cr, lf int  // offsets in block of the next line, CR and LF; len(block) if there is none
+	at, cr, lf int  // offsets in block of the next line, the next CR and the next LF; len(block) if none
 	plain      bool // block is UTF-8 without zero bytes, byte order marks or end-of-file marks
 
 	head          [][]byte // the first lines, after peek
