@@ -50,13 +50,19 @@ func (f *Fleet) Health() *Health {
 	}
 }
 
-// Members returns the number of nodes that gossip considers alive, including this one.
+// Members returns the number of nodes that gossip considers alive, including this one. A previous process
+// does not gossip, and counts the members that the serving process has reported.
 func (f *Fleet) Members() int {
-	g := f.gossip.Load()
-	if g == nil {
-		return 1
+	if g := f.gossip.Load(); g != nil {
+		return g.CountAlive()
 	}
-	return g.CountAlive()
+	alive := 0
+	for _, m := range f.members() {
+		if m.State == gossip.Alive {
+			alive++
+		}
+	}
+	return max(alive, 1)
 }
 
 // FailedNodes returns the names of the nodes that have recently failed and not returned.
