@@ -129,8 +129,12 @@ func TestClientLine(t *testing.T) {
 // A client that the node disconnects after a response is logged with the cause.
 func TestClientLineAfterAnUnusableBackend(t *testing.T) {
 	t.Parallel()
-	for text, cause := range map[string]string{"EXEC p": "session state probe failed", "SELECT twice": "cannot be used"} {
-		t.Run(text, func(t *testing.T) {
+	for _, tc := range []struct{ pooling, text, cause string }{
+		{"transaction", "EXEC p", "session state probe failed"},
+		{"transaction", "SELECT twice", "cannot be used"},
+		{"session", "SELECT twice", "cannot be used"},
+	} {
+		t.Run(tc.pooling+"/"+tc.text, func(t *testing.T) {
 			srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, got string) error {
 				switch got {
 				case "SELECT @@TRANCOUNT":
@@ -142,15 +146,17 @@ func TestClientLineAfterAnUnusableBackend(t *testing.T) {
 				return answerAll(c, m, got)
 			}))
 			n := startNode(t, srv.Addr(), func(o *setup) {
-				transactionPooled(1)(o)
-				o.transaction.Transactions = AskAlways
+				if tc.pooling == "transaction" {
+					transactionPooled(1)(o)
+					o.transaction.Transactions = AskAlways
+				}
 			})
 			log, c := n.captureLog(1, 0), n.connect(credentials())
-			query(t, c, text)
+			query(t, c, tc.text)
 			expectClosed(t, c)
 			n.awaitNoClients()
 			lines := log.lines()
-			if line := lines[len(lines)-1]; logField(t, line, "reason") != "backend_lost" || !strings.Contains(line, cause) {
+			if line := lines[len(lines)-1]; logField(t, line, "reason") != "backend_lost" || !strings.Contains(line, tc.cause) {
 				t.Errorf("the log says %s", line)
 			}
 		})

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
@@ -138,6 +139,9 @@ func loggedLoss(e *refusal.Error) error {
 	}
 	return &LostError{"backend", e.Err}
 }
+
+// ErrOutOfSync is logged for a client that is disconnected because of its backend's last response.
+var ErrOutOfSync = errors.New("session: the connection cannot be used after its last response")
 
 // LostError reports that the client, the backend or the slot was lost.
 type LostError struct {

@@ -187,6 +187,8 @@ func (f *follower) Sent() (done, again bool) {
 	switch {
 	case dead && !discard:
 		p.conn.BackendFailed(p.conn.Loss(p.lease, nil), false)
+	case unsure && !discard:
+		p.conn.Close(bucket.Broken, &client.LostError{Side: "backend", Err: client.ErrOutOfSync})
 	case unsure:
 		p.conn.Close(bucket.Broken, nil)
 	case discard:

@@ -1,7 +1,6 @@
 package txpool
 
 import (
-	"errors"
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/backend"
@@ -24,9 +23,6 @@ type conclusion struct {
 	r        *request
 	probeErr error // why a probe got no answer
 }
-
-// errOutOfSync is logged for a client that is disconnected because of its last response.
-var errOutOfSync = errors.New("session: the connection cannot be used after its last response")
 
 func (r *request) newConclusion() conclusion {
 	c, a := r.client, &r.analysis

@@ -150,7 +150,7 @@ func (c *Client) finish(r *request) txstate.Decision {
 	step.assessBackend()
 	d := step.conclude()
 	if step.Event.OutOfSync && !c.machine.Left() {
-		c.conn.SetCause(&client.LostError{Side: "backend", Err: cmp.Or(step.probeErr, errOutOfSync)})
+		c.conn.SetCause(&client.LostError{Side: "backend", Err: cmp.Or(step.probeErr, client.ErrOutOfSync)})
 	}
 	if d.Release && d.Act == txstate.ActNone {
 		r.run.handedOver = c.lease != nil && c.lease.InDemand()
