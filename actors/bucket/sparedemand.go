@@ -36,7 +36,7 @@ const (
 // spareDemand decides how many spares a pool should have, from its recent replacements for pool keys that
 // had no connection.
 type spareDemand struct {
-	lastReplacement   time.Time     // time of the latest replacement
+	lastReplacement   time.Time     // when a request last found no connection for its pool key
 	meanGap           time.Duration // moving average of the time between replacements
 	meanHandshakeTime time.Duration // moving average of the duration of a spare's handshake
 	credit            int

@@ -105,8 +105,8 @@ func isDatabaseWord(payload []byte, at int) bool {
 // databases collects the names for Affected and LateChanges.
 type databases struct {
 	changedNames
-	late          changedNames
-	afterSlowWork bool // the next text or call follows work of unknown duration
+	changedAfterSlowWork changedNames
+	afterSlowWork        bool // the next text or call follows work of unknown duration
 }
 
 type changedNames struct {
@@ -138,7 +138,7 @@ func (d *databases) scanText(text []byte, whole bool) {
 			d.scanStatement(e.toks, i)
 			altersDatabase := e.toks[i-1].kw == kwAlter && e.toks[i].kw == kwDatabase
 			if i-1 > delay && (!altersDatabase || !toleratesSessions(e.toks[i+1:])) {
-				d.late.scanStatement(e.toks, i)
+				d.changedAfterSlowWork.scanStatement(e.toks, i)
 			}
 		}
 		for proc, rest := range e.calls() {
@@ -146,7 +146,7 @@ func (d *databases) scanText(text []byte, whole bool) {
 				args, _ := parseArguments(nil, rest)
 				d.scanCall(proc.value(), args)
 				if callStart(e.toks[:len(e.toks)-len(rest)]) > delay {
-					d.late.scanCall(proc.value(), args)
+					d.changedAfterSlowWork.scanCall(proc.value(), args)
 				}
 			}
 		}
@@ -247,7 +247,7 @@ func (d *databases) scanRPC(b []byte, v tds.Version) {
 			b = b[p.Size:]
 		}
 		if d.afterSlowWork {
-			d.late.scanCall(proc, args)
+			d.changedAfterSlowWork.scanCall(proc, args)
 		}
 		if a := statementOf(proc, args); a != nil {
 			d.scanText(a.value.text, !a.value.incomplete)

@@ -17,10 +17,10 @@ const maxTextHandles = 16
 
 // textHandle is a variable that holds a handle.
 type textHandle struct {
-	variable string
-	reason   Reason
-	pinName  string
-	text     token
+	variable      string
+	reason        Reason
+	pinName       string
+	statementText token
 }
 
 // CreatesHandles reports whether the analysis has seen SQL text create a statement or an API cursor.
@@ -52,7 +52,7 @@ func (r *reader) noteHandleCreated(reason Reason, proc string, args []argument, 
 	if reason == Cursor {
 		r.noteCursorOpen(nil)
 	}
-	r.trackHandle(&args[0], textHandle{reason: reason, pinName: pin, text: text.value})
+	r.trackHandle(&args[0], textHandle{reason: reason, pinName: pin, statementText: text.value})
 }
 
 // noteMetadataCursor analyzes sp_ddopen in SQL text.
@@ -68,7 +68,7 @@ func (r *reader) noteMetadataCursor(args []argument, ok bool) {
 func (r *reader) trackHandle(receiver *argument, h textHandle) {
 	if receiver.value.kind == tokVar && !r.statementMayRepeat && len(r.textHandles) < maxTextHandles {
 		h.variable = receiver.value.value()
-		h.text.text = bytes.Clone(h.text.text)
+		h.statementText.text = bytes.Clone(h.statementText.text)
 		r.textHandles = append(r.textHandles, h)
 	}
 }
@@ -107,7 +107,7 @@ func (r *reader) noteHandleUsed(proc string, args []argument, ok bool) {
 	case strings.EqualFold(proc, "sp_unprepare"):
 		r.noteHandleFreed(Prepared, args, ok)
 	case i >= 0:
-		r.analyzeConditionalText(&r.textHandles[i].text)
+		r.analyzeConditionalText(&r.textHandles[i].statementText)
 	default:
 		r.noteUnseenCode(proc)
 	}

@@ -10,7 +10,7 @@ import (
 // request. The statement that changes them may run at any time, because it follows work of unknown duration, and it
 // does not wait for other sessions to end.
 func LateChanges(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (databases, logins []string) {
-	late := databasesIn(typ, payload, whole, v).late
+	late := databasesIn(typ, payload, whole, v).changedAfterSlowWork
 	return sorted(late.exclusive), late.logins.outdated()
 }
 

@@ -160,7 +160,7 @@ func (c *catalog) retryNow() {
 func (c *catalog) forget(event uint64) {
 	c.search.overran = false
 	c.setIndex(nil)
-	c.resetSources()
+	c.discardSourceList()
 	c.recordChange(event)
 	c.clear(everything)
 	c.preload.reset()
@@ -184,7 +184,7 @@ func (c *catalog) evict() {
 	l.scheduler.cancel(&c.search)
 	c.leaveOtherSearches()
 	c.setIndex(nil)
-	c.resetSources()
+	c.discardSourceList()
 	c.databases = nil
 	c.wanted = nil
 	c.side = nil

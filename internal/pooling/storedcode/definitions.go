@@ -53,7 +53,7 @@ func definitionsQuery(database string, batch []*node, policies bool, part lookup
 		q.indirect = true
 		selects = append(selects, q.writeSelects()...)
 	}
-	query.Text = strings.Join(append(selects, endSelect(database)), unionAll)
+	query.Text = strings.Join(append(selects, endMarkerSelect(database)), unionAll)
 	return query
 }
 

@@ -122,7 +122,7 @@ func (l *Library) Retry() {
 	for _, c := range l.catalogs {
 		c.retryNow()
 		if list := c.sources.current(); list != nil && list.refused {
-			c.resetSources()
+			c.discardSourceList()
 		}
 		if c.lacksAccess() {
 			c.recheckAt = now

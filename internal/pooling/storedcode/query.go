@@ -134,7 +134,7 @@ func askForRow(ask queryFunc, q Query, tag byte) (rows []string, value string, e
 	return rows, value, err
 }
 
-func endSelect(database string) string {
+func endMarkerSelect(database string) string {
 	return "SELECT CONCAT(N'.', " + seesDefinitions(database) + ")"
 }
 

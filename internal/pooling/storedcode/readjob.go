@@ -270,7 +270,7 @@ func (s source) refresh(needed bool) error {
 	switch {
 	case changed && !diff.exact:
 		c.databases = after
-		c.resetSources()
+		c.discardSourceList()
 		c.preload.reset()
 		c.shared.current = c.shared.current && own.status == offline
 		c.searchDue.Store(own.status == readable)

@@ -47,8 +47,8 @@ type sourceLister struct {
 	changed pendingChanges // objects that have changed since the list's query began; they count as listed
 }
 
-// resetSources discards the source list, and the result of any query in progress.
-func (c *catalog) resetSources() {
+// discardSourceList discards the source list, and the result of any query in progress.
+func (c *catalog) discardSourceList() {
 	if c.sources != nil {
 		c.lib.scheduler.cancel(&c.sources.task)
 	}
@@ -84,7 +84,7 @@ func (s *sourceLister) add(e objectEvent) {
 	switch {
 	case s == nil:
 	case len(s.changed.events) == maxDiffObjects:
-		s.catalog.resetSources()
+		s.catalog.discardSourceList()
 	case s.list != nil || s.task.running():
 		s.changed.add(e)
 	}
@@ -143,7 +143,7 @@ func readSources(ask queryFunc, database string, r reader) (*sourceList, error) 
 	text := "SELECT DISTINCT CONCAT(CASE WHEN o.type IN " + moduleTypes + " THEN N'q' ELSE N't' END, o.name" + collateBinary + ")" + objects + " WHERE " + runsCodeCondition(sys) +
 		unionAll + "SELECT DISTINCT N'P'" + objects + " WHERE o.type = 'SP'" +
 		unionAll + nothingHiddenSelect(database) +
-		unionAll + endSelect(database)
+		unionAll + endMarkerSelect(database)
 	rows, end, err := askForRow(ask, Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd)
 	if err != nil {
 		return nil, err

@@ -58,9 +58,9 @@ type Host struct {
 	// Gate checks requests outside a transaction; nil allows all requests.
 	Gate Gate
 
-	watches          watch.Timer
-	unparsedLogLimit loglimit.Limiter[struct{}]
-	changes          runningChanges
+	watches              watch.Timer
+	parseErrorLogLimiter loglimit.Limiter[struct{}]
+	changes              runningChanges
 
 	collector atomic.Pointer[Collector]
 }

@@ -57,7 +57,7 @@ func disconnectLine(u usage.Reading, how bucket.GiveBack, err error) trace.Line 
 
 // LogUnparsed logs the error that stopped w from parsing a response. The error names the token.
 func (c *Conn) LogUnparsed(w *tds.Walker, err error) {
-	if suppressed, ok := c.host.unparsedLogLimit.Allow(struct{}{}, time.Second, time.Now()); ok {
+	if suppressed, ok := c.host.parseErrorLogLimiter.Allow(struct{}{}, time.Second, time.Now()); ok {
 		h := c.loadHandshake()
 		c.host.Log.Warn("cannot parse a server response; please report this", "bucket", c.bucketID(), "id", c.owner.ID(), "database", h.database,
 			"app", h.app, "statement", c.Usage.LastText(), "offset", w.Offset(), "err", err, "suppressed", suppressed)
