@@ -78,6 +78,7 @@ func ReadFile(file io.Reader) ([]Entry, error) {
 
 const (
 	skippedTitle = "Skipped as a column title. If it is a server, write it as Server=NAME."
+	readAsHeader = "Read as the column titles."
 	skippedNull  = "Skipped, because the value is NULL."
 )
 

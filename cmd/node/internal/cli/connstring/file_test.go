@@ -114,3 +114,25 @@ func TestIgnoredColumnsAreNoted(t *testing.T) {
 		}
 	}
 }
+
+func TestShortRowsAreNoted(t *testing.T) {
+	for text, short := range map[string]bool{
+		"Server,User,Password,Database\nsql1,secret,app":     true,
+		"Server\tDatabase\tUser\nsql1\tapp":                  true,
+		"Server,Database,User\nsql1,app,":                    false,
+		"Server,Database,\nsql1,app":                         false,
+		"Server,Database\nsql1,1500,app":                     false,
+		"ConnectionString,Tenant\nServer=sql1;Database=d,t1": false,
+	} {
+		entries, err := ReadFile(strings.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if notes := strings.Join(entries[1].Notes, " "); strings.Contains(notes, "fewer columns") != short {
+			t.Errorf("%q has the notes %q", text, notes)
+		}
+		if got := entries[0].Skipped; got != readAsHeader {
+			t.Errorf("the header of %q has the note %q", text, got)
+		}
+	}
+}

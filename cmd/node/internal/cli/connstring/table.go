@@ -164,7 +164,11 @@ func separateAligned(lines []inputLine) []inputLine {
 
 func (t table) entries() (entries []Entry, _ error) {
 	for _, line := range t.above {
-		entries = append(entries, Entry{Line: line.number, Skipped: skippedTitle})
+		e := Entry{Line: line.number, Skipped: skippedTitle}
+		if slices.Equal(splitRow(line, t.separator), t.titles) {
+			e.Skipped = readAsHeader
+		}
+		entries = append(entries, e)
 	}
 	read := t.stringOf
 	if t.byKeyword {
@@ -184,7 +188,7 @@ func (t table) entries() (entries []Entry, _ error) {
 			e.Skipped = "Skipped, because the row has no connection string or server."
 		} else if err == nil {
 			e.Connection, err = Parse(text)
-			e.Notes = append(e.Notes, notes...)
+			e.Notes = slices.Concat(e.Notes, notes, t.shortRowNotes(cells))
 			e.Aliases = t.aliasesOf(cells)
 		}
 		if err != nil {
@@ -213,6 +217,16 @@ func (t table) notes() []string {
 		return []string{"The column " + ignored[0] + " is ignored. If it holds database names, change its title to Database and run init again."}
 	}
 	return []string{"The columns " + strings.Join(ignored, ", ") + " are ignored. If one holds database names, change its title to Database and run init again."}
+}
+
+// shortRowNotes returns a note if a row lacks its last columns. Some tools omit empty values there. But if
+// another value is missing, the later ones are in the wrong columns, and a password can become a login name.
+func (t table) shortRowNotes(cells []cell) []string {
+	if !t.byKeyword || !slices.ContainsFunc(t.titles[min(len(cells), len(t.titles)):], func(c cell) bool { return c.text != "" }) {
+		return nil
+	}
+	return []string{"The row has fewer columns than the header, so its last values are taken as empty. If another value is missing, " +
+		"the later ones are in the wrong columns: delete the files that init has written, correct the row, and run init again."}
 }
 
 var (
