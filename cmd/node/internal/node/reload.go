@@ -75,6 +75,7 @@ func (n *Node) reloadProcess(fallbacks int) (r console.Reloaded, _ error) {
 	r = n.apply(cfg, accounts)
 	n.applyLimits(n.cfg)
 	r.Warnings = append(r.Warnings, warnOfOldConnections(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
+	r.Warnings = append(r.Warnings, dir.WarningsSince(old.Directory)...)
 	for _, k := range replaced {
 		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
 	}

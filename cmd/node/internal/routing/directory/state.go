@@ -156,6 +156,19 @@ func (s *State) ChangesSince(previous *State) Changes {
 	return s.changes
 }
 
+// WarningsSince returns the warnings about the directory that the previous state did not have.
+func (s *State) WarningsSince(previous *State) (added []string) {
+	if s == nil {
+		return nil
+	}
+	for _, w := range s.Mapping.Warnings {
+		if previous == nil || !slices.Contains(previous.Mapping.Warnings, w) {
+			added = append(added, s.Source+": "+w)
+		}
+	}
+	return added
+}
+
 // Lookup returns the function that routing uses, or nil if there is no directory.
 func (s *State) Lookup() configs.DirectoryLookup {
 	if s == nil {

@@ -85,6 +85,23 @@ func TestLastGoodMappingStays(t *testing.T) {
 	expect(t, advance(t, s, c, tenants(1, "b2")), 1, "b2", "")
 }
 
+func TestWarningsSince(t *testing.T) {
+	c := fileConfig(t)
+	clean := advance(t, nil, c, "acme,b1\n")
+	ansi := advance(t, clean, c, "acme,b1\nm\xfcller,b1\n")
+	for _, previous := range []*State{nil, clean} {
+		if got := ansi.WarningsSince(previous); len(got) != 1 || !strings.Contains(got[0], "Windows-1252") {
+			t.Errorf("the new warnings are %q", got)
+		}
+	}
+	if got := advance(t, ansi, c, "acme,b1\nm\xfcller,b1\nother,b1\n").WarningsSince(ansi); got != nil {
+		t.Errorf("%q is repeated", got)
+	}
+	if got := (*State)(nil).WarningsSince(ansi); got != nil {
+		t.Errorf("a removed directory has the warnings %q", got)
+	}
+}
+
 func TestSavedCopyIsForOneSource(t *testing.T) {
 	c := fileConfig(t)
 	s := advance(t, nil, c, tenants(3, "b1"))
