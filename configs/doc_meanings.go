@@ -153,7 +153,7 @@ var meanings = map[string]string{
 	"limits.witnesses":    "See [Redis outages](../fleet.md#failures).",
 	"limits.hold_time":    "This slot timeout determines the effect of [failures](../fleet.md#failures).",
 	"limits.failover_lag": "Sluice does not read these values from Redis. Without replicas, use 0.",
-	"limits.state_dir":    "It must [never be shared or moved between hosts](../fleet.md#crash-detection). If set, it also holds the record of moves, and a standalone node's client pauses.",
+	"limits.state_dir":    "It must exist, and [never be shared or moved between hosts](../fleet.md#crash-detection). If set, it also holds the record of moves, and a standalone node's client pauses.",
 	"limits.bootstrap":    "Otherwise the fleet waits for the longer of `limits.hold_time` and `pool.server_keep_alive`.",
 
 	"recovery.enabled":   "Requires `recovery.key` or `gossip.secret_key`.",
