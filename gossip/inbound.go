@@ -9,8 +9,6 @@ import (
 	"io"
 	"net"
 	"time"
-
-	"sluice.internal/sluice.git/internal/accept"
 )
 
 // inbound is a connection on which a peer sends. done is closed when its goroutine will
@@ -20,12 +18,25 @@ type inbound struct {
 	done chan struct{}
 }
 
+const acceptPause = 50 * time.Millisecond
+
 func (l *Links) accept() {
-	report := func(err error) { l.log.Warn("gossip: failed to accept peer link", "err", err) }
 	for {
-		conn, ok := accept.Next(l.ctx, l.listener, report)
-		if !ok {
-			return
+		conn, err := l.listener.Accept()
+		if err != nil {
+			if l.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
+				return
+			}
+			// The usual cause is the file descriptor limit.
+			l.log.Warn("gossip: failed to accept peer link", "err", err)
+			t := time.NewTimer(acceptPause)
+			select {
+			case <-l.ctx.Done():
+				t.Stop()
+				return
+			case <-t.C:
+				continue
+			}
 		}
 		select {
 		case l.helloSlots <- struct{}{}:
