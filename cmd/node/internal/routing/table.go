@@ -6,7 +6,7 @@
 // added to each:
 //   - routing/table.go (Login), routing/changes.go, routing/explain.go and routing/warnings.go
 //   - cluster/agreement/digest.go
-//   - node/terms.go (matchRoute) and node/codechecks.go
+//   - node/terms.go and node/codechecks.go
 //   - admin/status/routes.go
 package routing
 
