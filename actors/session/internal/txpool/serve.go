@@ -149,7 +149,8 @@ func (c *Client) finish(r *request) txstate.Decision {
 	step := r.newConclusion()
 	step.assessBackend()
 	d := step.conclude()
-	if step.Event.OutOfSync && !c.machine.Left() {
+	// A MARS branch that has answered its request ends without a cause, which would disconnect its client.
+	if step.Event.OutOfSync && !c.machine.Left() && !c.conn.Lane().IsBranch() {
 		c.conn.SetCause(&client.LostError{Side: "backend", Err: cmp.Or(step.probeErr, client.ErrOutOfSync)})
 	}
 	if d.Release && d.Act == txstate.ActNone {
