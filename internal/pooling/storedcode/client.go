@@ -91,7 +91,7 @@ func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 	// Load this first: a search drops the outdated summaries before it counts as done.
 	unsearched := len(n.Database) > 0 && !k.view.forDatabase(tds.DecodeUTF16(n.Database)).current.Load().searchedAt(k.event)
 	if unsearched {
-		k.view.forDatabase(tds.DecodeUTF16(n.Database)).current.Load().resumeSearch()
+		k.view.forDatabase(tds.DecodeUTF16(n.Database)).current.Load().resumeDefinitionSearch()
 	}
 	m, hidden := k.view.summary(triggers, n, k.event)
 	k.callsUnsearched = k.callsUnsearched || unsearched && m != nil
@@ -145,7 +145,7 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	if !k.dependsOnCode(v, transacts) {
 		return nil
 	}
-	k.view.current.Load().resumeSearch()
+	k.view.current.Load().resumeDefinitionSearch()
 	footprint, _ := v.Footprint()
 	l := Lookup{view: k.view, refs: refs, event: k.event}
 	if transacts {

@@ -18,7 +18,7 @@ const (
 	rowActiveDefaults = 'A' // a fingerprint of the active defaults, which may depend on the backend or call a function
 )
 
-// lockedDefaultsGrace is how long routine checks may leave out column defaults because one is locked.
+// lockedDefaultsGrace is how long checks for code changes may skip column defaults because one is locked.
 const lockedDefaultsGrace = time.Minute
 
 // errDefaultsLocked means that nothing has changed, except perhaps a column default.

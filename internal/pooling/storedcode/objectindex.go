@@ -32,9 +32,9 @@ const (
 
 // Rows of an index.
 const (
-	rowIndexEnd = 'J' // marks a result that includes a list of objects
-	rowGroup    = 'B' // a group's number, count and sum
-	rowIndexed  = 'I' // an object's ID, hash, recent flag, schema and name
+	rowIndexEnd     = 'J' // marks a result that includes a list of objects
+	rowHashGroupSum = 'B' // a group's number, count and sum
+	rowIndexed      = 'I' // an object's ID, hash, recent flag, schema and name
 )
 
 func indexBytes(objects int) int { return objects * int(unsafe.Sizeof(indexedObject{})) }
@@ -97,7 +97,7 @@ func parseListing(rows []string) *objectListing {
 	}
 	l := new(objectListing)
 	for _, row := range rows {
-		if row != "" && (row[0] == rowGroup || row[0] == rowIndexed) && !l.add(row[0], strings.Split(row[1:], "\x01")) {
+		if row != "" && (row[0] == rowHashGroupSum || row[0] == rowIndexed) && !l.add(row[0], strings.Split(row[1:], "\x01")) {
 			return nil
 		}
 	}
@@ -114,7 +114,7 @@ func (l *objectListing) add(tag byte, fields []string) (ok bool) {
 		n[i] = number
 	}
 	switch {
-	case tag == rowGroup && len(fields) == 3 && n[1] >= 0 && n[1] <= maxIndexed:
+	case tag == rowHashGroupSum && len(fields) == 3 && n[1] >= 0 && n[1] <= maxIndexed:
 		l.sums[uint8(n[0])] = groupSum{n[1], n[2]}
 	case tag == rowIndexed && len(fields) == 5:
 		l.objects = append(l.objects, indexedObject{newObjectKey(fields[3], fields[4]), int32(n[0]), int32(n[1]), n[2] != 0})

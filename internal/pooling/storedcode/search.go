@@ -253,9 +253,9 @@ func (c *catalog) startSearch() {
 	}
 }
 
-// resumeSearch submits a search that became due during its pause after a slow or failed attempt.
+// resumeDefinitionSearch submits a search that became due during its pause after a slow or failed attempt.
 // Normally a check submits the search, but there may be no further check.
-func (c *catalog) resumeSearch() {
+func (c *catalog) resumeDefinitionSearch() {
 	if !c.searchDue.Load() && !c.othersUnsearched.Load() {
 		return
 	}

@@ -15,7 +15,7 @@ const slowCheckThreshold = 50 * time.Millisecond
 type sideCheck struct {
 	catalog *catalog
 	task    task
-	result  *checkResult // the result that the read task has not applied yet, or nil
+	result  *checkResult // the outcome of the last check for code changes, until source.refresh takes it; otherwise nil
 }
 
 // checkStart holds the inputs of a check of a catalog's own database.

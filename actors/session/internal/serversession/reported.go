@@ -22,8 +22,8 @@ const (
 
 var begunMessageUTF16 = tds.AppendUTF16(nil, begunMessage)
 
-// ReportsSpares reports whether setup batches may begin spare transactions that the server does not announce,
-// and confirm them with reportBegunSQL.
+// ReportsSpares reports whether the node may begin a transaction in advance (a spare; see spare.go) under
+// TDS 7.1. The server then sends no ENVCHANGE for it, so the batch confirms it with reportBegunSQL.
 func (l *Login) ReportsSpares() bool {
 	return !l.Format.Version.AtLeast(tds.V72) && l.ReleasesTransactions()
 }

@@ -42,7 +42,7 @@ func (t *trial) expectOpen(when string, transactions int) {
 	}
 }
 
-func (t *trial) skipUnlessSpares() {
+func (t *trial) skipUnlessTransactionsAnnounced() {
 	t.skipUnless(t.login.BeginsSpares(), "it is not known to announce transactions")
 }
 
@@ -59,7 +59,7 @@ func (t *trial) beginInSetup() {
 }
 
 func (t *trial) checkBeginInSetup() {
-	t.skipUnlessSpares()
+	t.skipUnlessTransactionsAnnounced()
 	t.run(setOptions)
 	t.commitAndRollBack(func() *deferred.Transaction {
 		tran := t.deferBegin(tds.TransMgr{})
@@ -69,7 +69,7 @@ func (t *trial) checkBeginInSetup() {
 }
 
 func (t *trial) beginAhead() {
-	t.skipUnlessSpares()
+	t.skipUnlessTransactionsAnnounced()
 	t.claim(t.conn.Key.Database) // SendAhead sends a BEGIN only for a client that has resumed its session
 	t.commitAndRollBack(func() *deferred.Transaction {
 		tran := t.deferBegin(tds.TransMgr{})
@@ -79,7 +79,7 @@ func (t *trial) beginAhead() {
 }
 
 func (t *trial) rollBackSpare() {
-	t.skipUnlessSpares()
+	t.skipUnlessTransactionsAnnounced()
 	t.beginInSetup()
 	t.runStep("in a setup batch with a reset", t.beginInSetup)
 	t.must(t.link.DropSpare())

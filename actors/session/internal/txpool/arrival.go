@@ -78,7 +78,7 @@ func (r *request) releaseForOtherBackend() bool {
 	c := r.client
 	named := c.machine.Transaction() != 0
 	alive := c.survivesReview(idle.NeedsOther)
-	if named && c.machine.Deferred() { // the request names the server's transaction, which has ended
+	if named && c.machine.Deferred() { // the request's header has the descriptor of the server transaction that has just ended
 		ours, _ := c.tran.Descriptors()
 		r.msg.setTransaction(ours)
 		c.translateDescriptor(r)
