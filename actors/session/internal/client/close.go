@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
