@@ -44,24 +44,24 @@ var rules = []rule{
 	{folder: "actors/session", never: []string{"actors/keeper"}},
 	{folder: "actors/session/internal/client", never: sessionServices},
 	{folder: "actors/session/internal/txpool", never: []string{"actors/session/internal/sessionpool"}},
-	{folder: "actors/session/internal/clientrecovery", never: sessionIO},
-	{folder: "actors/session/internal/clientstate", never: sessionIO},
-	{folder: "actors/session/internal/deferred", never: sessionIO},
+	{folder: "actors/session/internal/txpool/clientrecovery", never: sessionIO},
+	{folder: "actors/session/internal/txpool/clientstate", never: sessionIO},
+	{folder: "actors/session/internal/txpool/deferred", never: sessionIO},
 	{folder: "actors/session/internal/drain", never: sessionIO},
 	{folder: "actors/session/internal/driver", only: []string{"tds"}},
 	{folder: "actors/session/internal/gate", only: []string{"actors/session/internal/gate"}, stdOnly: true},
-	{folder: "actors/session/internal/lastvalues", never: sessionIO},
+	{folder: "actors/session/internal/txpool/lastvalues", never: sessionIO},
 	{folder: "actors/session/internal/phase", only: []string{"actors/session/internal/phase"}, stdOnly: true},
 	{folder: "actors/session/internal/pins", never: sessionIO},
-	{folder: "actors/session/internal/loginvalues", never: sessionIO},
-	{folder: "actors/session/internal/query", never: sessionIO},
-	{folder: "actors/session/internal/serversession", never: sessionIO},
+	{folder: "actors/session/internal/txpool/loginvalues", never: sessionIO},
+	{folder: "actors/session/internal/txpool/query", never: sessionIO},
+	{folder: "actors/session/internal/txpool/serversession", never: sessionIO},
 	{folder: "actors/session/internal/report", never: sessionIO},
 	{folder: "actors/session/internal/response", only: []string{"tds"}},
-	{folder: "actors/session/internal/serverstate", never: sessionIO},
+	{folder: "actors/session/internal/txpool/serverstate", never: sessionIO},
 	{folder: "actors/session/internal/timeout", never: sessionIO},
-	{folder: "actors/session/internal/idle", never: sessionIO},
-	{folder: "actors/session/internal/txstate", never: sessionIO},
+	{folder: "actors/session/internal/txpool/idlepolicy", never: sessionIO},
+	{folder: "actors/session/internal/txpool/txstate", never: sessionIO},
 	{folder: "actors/session/internal/usage", never: sessionIO},
 	{folder: "actors/session/internal/watch", only: []string{"actors/session/internal/watch"}, stdOnly: true},
 	{folder: "actors/keeper", never: []string{"actors/session", "gossip"}},
@@ -201,9 +201,17 @@ func (l rule) check(t *testing.T, folder, dep string, standard bool) {
 		t.Errorf("%s depends on %s: %s takes the standard library only", folder, dep, l.folder)
 	case own && l.only != nil && !within(to, l.only...):
 		t.Errorf("%s depends on %s: %s depends on nothing else of this module", folder, to, l.folder)
-	case own && within(to, l.never...):
+	case own && l.forbids(to):
 		t.Errorf("%s depends on %s: the rule for %s forbids it", folder, to, l.folder)
 	}
+}
+
+// forbids reports whether the rule's list never covers a folder. An entry above the rule's own folder
+// covers only its own package, so the packages below txpool may import each other.
+func (l rule) forbids(folder string) bool {
+	return slices.ContainsFunc(l.never, func(root string) bool {
+		return folder == root || within(folder, root) && !within(l.folder, root)
+	})
 }
 
 // documentedLayers returns the depth of each folder in the architecture page's diagram.

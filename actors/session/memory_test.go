@@ -13,9 +13,9 @@ import (
 	"unsafe"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/clientrecovery"
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientrecovery"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -60,7 +60,7 @@ func TestKnownReaderKeepsItsLastValue(t *testing.T) {
 		c, other := m.connect(t, n), n.connect(credentials())
 		expectTrue(t, c, "@@ERROR = 0")
 		expectServerError(t, c, "SELECT n / 0 FROM stock", 8134)
-		n.timesOutInQueue(other, "SELECT 1", idle.LastValueHold+2*idle.MaxInterval)
+		n.timesOutInQueue(other, "SELECT 1", idlepolicy.LastValueHold+2*idlepolicy.MaxInterval)
 		expectTrue(t, c, "@@ERROR = 8134")
 	})
 }

@@ -2,7 +2,7 @@ package session
 
 import (
 	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/session/internal/trial"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/trial"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/idle"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
@@ -70,13 +70,13 @@ func (f *findings) recordIdle(h txpool.IdleState) {
 	pins := f.countPins(h.Pins)
 	f.causes = nil
 	switch {
-	case len(pins) > 0 && h.Reason != idle.InTransaction: // a pin that ends inside a transaction costs nothing
+	case len(pins) > 0 && h.Reason != idlepolicy.InTransaction: // a pin that ends inside a transaction costs nothing
 		f.need = readiness.Pinned
 		f.causes = pins
 	case h.Obstacle != readonly.None:
 		f.need = readiness.Busy
 		f.causes = []readiness.Cause{{Reason: readiness.ReasonIdleTransaction, Object: h.Obstacle.String(), Statement: h.Cause, Episode: h.Episode}}
-	case h.Reason != idle.NotKept:
+	case h.Reason != idlepolicy.NotKept:
 		f.need = readiness.Busy
 	case h.Unsure:
 		f.need = readiness.Unsure

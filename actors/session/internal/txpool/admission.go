@@ -8,7 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/patience"
 	"sluice.internal/sluice.git/internal/wait"

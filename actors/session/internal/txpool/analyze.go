@@ -2,7 +2,7 @@ package txpool
 
 import (
 	"sluice.internal/sluice.git/actors/prepared"
-	"sluice.internal/sluice.git/actors/session/internal/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )

@@ -1,14 +1,14 @@
 package txpool
 
 import (
-	"sluice.internal/sluice.git/actors/session/internal/idle"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/tds"
 )
 
 // This file finds out what a new request needs from the backend that its client has kept. Each need is an
-// idle.Cause that starts a review of whether the client keeps that backend (review.go).
+// idlepolicy.Cause that starts a review of whether the client keeps that backend (review.go).
 
 // dependsOnTransaction reports whether to query @@TRANCOUNT before the request is analyzed. If not, the
 // request runs on the client's backend, as if the transaction were still open.
@@ -23,7 +23,7 @@ func (r *request) dependsOnTransaction() bool {
 		return !r.mayReadUnsavedValue()
 	}
 	m, _ := r.transactionRequest()
-	return m.BeginNext || c.demand(idle.Request) == idle.Urgent
+	return m.BeginNext || c.demand(idlepolicy.Request) == idlepolicy.Urgent
 }
 
 // mayReadUnsavedValue reports whether a query would destroy a value that the request may read, such as
@@ -51,13 +51,13 @@ func (r *request) mayReadUnsavedValue() bool {
 func (r *request) needsOtherBackend() bool {
 	c := r.client
 	switch c.state.Reason() {
-	case idle.AwaitsNextRead:
+	case idlepolicy.AwaitsNextRead:
 		reads := r.valuesRequest(r.verdictSoFar())
 		// A request gives up the backend while its stored code is read, unless it needs a value of an
 		// earlier request.
 		awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || r.codeRisk().Asks)
 		return awaitsCode || !c.state.Values().Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start))
-	case idle.InTransaction:
+	case idlepolicy.InTransaction:
 		if c.state.SessionObstacle() != readonly.None {
 			return false
 		}
@@ -77,7 +77,7 @@ func (r *request) needsOtherBackend() bool {
 func (r *request) releaseForOtherBackend() bool {
 	c := r.client
 	named := c.machine.Transaction() != 0
-	alive := c.survivesReview(idle.NeedsOther)
+	alive := c.survivesReview(idlepolicy.NeedsOther)
 	if named && c.machine.Deferred() { // the request's header has the descriptor of the server transaction that has just ended
 		ours, _ := c.tran.Descriptors()
 		r.msg.setTransaction(ours)

@@ -8,13 +8,13 @@ import (
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/clientrecovery"
-	"sluice.internal/sluice.git/actors/session/internal/clientstate"
-	"sluice.internal/sluice.git/actors/session/internal/deferred"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
-	"sluice.internal/sluice.git/actors/session/internal/loginvalues"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientrecovery"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
@@ -146,7 +146,7 @@ func (c *Client) stepKind(kind txstate.Kind) txstate.Decision {
 func (c *Client) BackendLost(l *bucket.Lease) {
 	c.submit(func() {
 		if c.lease == l {
-			c.review(idle.Lost)
+			c.review(idlepolicy.Lost)
 		}
 	})
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/clientstate"
-	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"

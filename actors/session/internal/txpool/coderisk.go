@@ -5,7 +5,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"

@@ -8,9 +8,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/session/internal/deferred"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )

@@ -3,9 +3,9 @@ package txpool
 import (
 	"cmp"
 
-	"sluice.internal/sluice.git/actors/session/internal/deferred"
-	"sluice.internal/sluice.git/actors/session/internal/query"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )

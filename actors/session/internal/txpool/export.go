@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/internal/pooling/passed"
 	"sluice.internal/sluice.git/tds"
 )
@@ -26,7 +26,7 @@ func (c *Client) Export() (*passed.Client, error) {
 	c.owner.acquire()
 	defer c.owner.release()
 	c.nextStartsIdentityHold = c.lease == nil && c.mayStillReadValue()
-	if c.machine.Stage() != txstate.Idle || c.nextStartsIdentityHold || !c.reviewAndSchedule(idle.Upgrade) {
+	if c.machine.Stage() != txstate.Idle || c.nextStartsIdentityHold || !c.reviewAndSchedule(idlepolicy.Upgrade) {
 		return nil, ErrNeedsBackend
 	}
 	session, ok := c.state.Export()

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"sluice.internal/sluice.git/actors/prepared"
-	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )

@@ -5,8 +5,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
 	"sluice.internal/sluice.git/actors/session/internal/stack"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 )
 
@@ -19,20 +19,20 @@ func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
 		c.code.Unfollow()
 		return 0
 	}
-	d := (&review{c: c, cause: idle.Timer}).next()
+	d := (&review{c: c, cause: idlepolicy.Timer}).next()
 	c.state.ReadPauses().BeginIdle(d)
 	c.scheduleReview(d)
-	if d.Step != idle.Keep || c.code.LoanDue() { // the review runs after this request, and before the next
+	if d.Step != idlepolicy.Keep || c.code.LoanDue() { // the review runs after this request, and before the next
 		c.submitReview()
 	}
-	if d.Reason != idle.AwaitsNextRead {
+	if d.Reason != idlepolicy.AwaitsNextRead {
 		return 0
 	}
 	return d.After
 }
 
 // reviewAndSchedule reviews a client that stays idle. It returns false if the session has ended.
-func (c *Client) reviewAndSchedule(cause idle.Cause) bool {
+func (c *Client) reviewAndSchedule(cause idlepolicy.Cause) bool {
 	d, alive := c.review(cause)
 	if alive && c.lease != nil {
 		c.scheduleReview(d)
@@ -41,8 +41,8 @@ func (c *Client) reviewAndSchedule(cause idle.Cause) bool {
 }
 
 // scheduleReview publishes why the client keeps its backend, and arranges the next review.
-func (c *Client) scheduleReview(d idle.Decision) {
-	if d.Reason == idle.InTransaction {
+func (c *Client) scheduleReview(d idlepolicy.Decision) {
+	if d.Reason == idlepolicy.InTransaction {
 		c.conn.SetObstacle(d.Obstacle)
 	}
 	if d.After > 0 {
@@ -58,7 +58,7 @@ func (c *Client) scheduleReview(d idle.Decision) {
 		c.code.Unfollow()
 	}
 	c.code.Show(&c.lease.Code)
-	if d.Step == idle.Keep && c.resetHistory != nil && c.state.Reclaimable() && !c.conn.Wire.Backlogged() {
+	if d.Step == idlepolicy.Keep && c.resetHistory != nil && c.state.Reclaimable() && !c.conn.Wire.Backlogged() {
 		c.listedAsReclaimable = true
 		c.settings.Idle.Add(c, c.resetHistory, c.conn.Born().Add(c.state.IdleSince()))
 	}
@@ -97,7 +97,7 @@ func (c *Client) endIdle() {
 func (c *Client) GiveWay(since time.Time) {
 	c.submit(func() {
 		if c.listedAsReclaimable && c.state.IdleSince() == since.Sub(c.conn.Born()) {
-			c.reviewAndSchedule(idle.Pressure)
+			c.reviewAndSchedule(idlepolicy.Pressure)
 		}
 	})
 }

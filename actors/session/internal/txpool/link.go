@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
-	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/response"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
@@ -139,7 +139,7 @@ func (c *Client) idleLink(timeout time.Duration) *idleLink {
 
 // untimedLink returns an idleLink whose queries are never canceled.
 func (c *Client) untimedLink() *idleLink {
-	l := c.idleLink(idle.MaxInterval)
+	l := c.idleLink(idlepolicy.MaxInterval)
 	l.untimed = true
 	return l
 }

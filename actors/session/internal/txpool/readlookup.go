@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/idle"
-	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
@@ -110,10 +110,10 @@ func (c *Client) runLookupsWhile(open bool, deadline time.Time, waits func(wake 
 	return nil
 }
 
-// runIdleLookup runs a catalog query in the client's session (the step idle.RunLookup). If the client's next
+// runIdleLookup runs a catalog query in the client's session (the step idlepolicy.RunLookup). If the client's next
 // request needs another backend, no later review follows, so runIdleLookup waits for the whole lookup.
-func (c *Client) runIdleLookup(cause idle.Cause) error {
-	if cause != idle.NeedsOther {
+func (c *Client) runIdleLookup(cause idlepolicy.Cause) error {
+	if cause != idlepolicy.NeedsOther {
 		c.followCode(c.waker())
 		return c.runLookup(nil, c.machine.Open())
 	}

@@ -6,11 +6,11 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/internal/response"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/tds"
 )

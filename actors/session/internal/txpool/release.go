@@ -6,8 +6,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/query"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 

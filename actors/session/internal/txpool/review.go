@@ -4,61 +4,61 @@ import (
 	"cmp"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
-	"sluice.internal/sluice.git/actors/session/internal/query"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// review performs the steps that package idle chooses for a client between two requests.
+// review performs the steps that package idlepolicy chooses for a client between two requests.
 type review struct {
 	c         *Client
-	cause     idle.Cause
-	done      idle.Steps
+	cause     idlepolicy.Cause
+	done      idlepolicy.Steps
 	condition string // SQL by which the server confirms, in EndTransaction, that the release is still safe
 	err       error  // the error of the last step's query
 }
 
 // review takes the steps that are due, and returns why the client then keeps its backend.
-func (c *Client) review(cause idle.Cause) (d idle.Decision, alive bool) {
+func (c *Client) review(cause idlepolicy.Cause) (d idlepolicy.Decision, alive bool) {
 	v := review{c: c, cause: cause}
 	for c.lease != nil {
 		if m := c.control.current(); m.Stage() != txstate.Idle {
 			return d, false
 		}
 		c.state.Refresh(c.conn.Now(), c.conn.Age())
-		if d = v.next(); d.Step == idle.Keep {
+		if d = v.next(); d.Step == idlepolicy.Keep {
 			c.publishPins()
 			return d, true
 		}
 		v.perform(d)
 		v.done = v.done.With(d.Step)
 		if !query.Answered(v.err) {
-			v.cause = idle.Lost
+			v.cause = idlepolicy.Lost
 		}
 	}
-	return idle.Decision{}, true
+	return idlepolicy.Decision{}, true
 }
 
 // survivesReview runs a review during a request, without scheduling another. It returns false if the session
 // has ended.
-func (c *Client) survivesReview(cause idle.Cause) bool {
+func (c *Client) survivesReview(cause idlepolicy.Cause) bool {
 	_, alive := c.review(cause)
 	return alive
 }
 
-// next collects the client's state, and returns the decision of idle.Next.
-func (v *review) next() idle.Decision {
+// next collects the client's state, and returns the decision of idlepolicy.Next.
+func (v *review) next() idlepolicy.Decision {
 	c := v.c
 	age, since := c.conn.Age(), c.state.IdleSince()
 	state := c.state.Idle(age)
 	state.Done = v.done
 	state.LookupDue = c.code.LoanDue() && c.mayRunLookup(nil, c.machine.Open())
 	state.CanSave = state.CanSave && c.resets.pending == 0 && v.err == nil
-	if state.Reason != idle.InTransaction {
-		return idle.Next(&state, v.cause, idle.Quiet, age-since)
+	if state.Reason != idlepolicy.InTransaction {
+		return idlepolicy.Next(&state, v.cause, idlepolicy.Quiet, age-since)
 	}
-	if v.done.Has(idle.CheckCode) {
+	if v.done.Has(idlepolicy.CheckCode) {
 		v.condition = c.state.CheckCode(&state)
 	}
 	if c.resets.pending != 0 {
@@ -67,61 +67,61 @@ func (v *review) next() idle.Decision {
 	// Query @@TRANCOUNT well before a transaction timeout, so that the timeout does not disconnect a client
 	// whose transaction has already ended.
 	state.AskAfter.Quiet = min(state.AskAfter.Quiet, c.conn.IdleTimeAllowed(since)/2)
-	return idle.Next(&state, v.cause, c.demand(v.cause), age-since)
+	return idlepolicy.Next(&state, v.cause, c.demand(v.cause), age-since)
 }
 
 // demand returns how much the backend of the client's transaction is needed.
-func (c *Client) demand(cause idle.Cause) idle.Demand {
-	if cause == idle.Observed {
-		return idle.Scarce
+func (c *Client) demand(cause idlepolicy.Cause) idlepolicy.Demand {
+	if cause == idlepolicy.Observed {
+		return idlepolicy.Scarce
 	}
 	now := c.conn.Now()
 	claim := c.lease.Claim(now)
 	since, _ := c.lease.Held()
 	switch {
-	case claim == bucket.Revoking, claim == bucket.Wanted && now.Sub(since) > idle.MaxInterval, c.conn.Pass.Check() != nil:
-		return idle.Urgent
-	case cause != idle.Timer, c.conn.Age()-c.state.IdleSince() < c.state.ReadPauses().MinIdle() && !c.state.InDoubt(): // a busy client avoids the cost of Lease.Scarce
+	case claim == bucket.Revoking, claim == bucket.Wanted && now.Sub(since) > idlepolicy.MaxInterval, c.conn.Pass.Check() != nil:
+		return idlepolicy.Urgent
+	case cause != idlepolicy.Timer, c.conn.Age()-c.state.IdleSince() < c.state.ReadPauses().MinIdle() && !c.state.InDoubt(): // a busy client avoids the cost of Lease.Scarce
 	case c.lease.Scarce(now, c.waker()):
-		return idle.Scarce
+		return idlepolicy.Scarce
 	case c.conn.Draining():
-		return idle.Draining
+		return idlepolicy.Draining
 	}
-	return idle.Quiet
+	return idlepolicy.Quiet
 }
 
-func (v *review) perform(d idle.Decision) {
+func (v *review) perform(d idlepolicy.Decision) {
 	c := v.c
 	switch d.Step {
-	case idle.Keep, idle.CheckCode:
-	case idle.AskTransaction:
+	case idlepolicy.Keep, idlepolicy.CheckCode:
+	case idlepolicy.AskTransaction:
 		v.err = c.askTransaction()
-	case idle.RunLookup:
+	case idlepolicy.RunLookup:
 		v.err = c.runIdleLookup(v.cause)
-	case idle.Inspect:
+	case idlepolicy.Inspect:
 		c.state.Inspect(c.settings.Inspector, c.lease.Conn.SPID, c.waker())
-	case idle.GiveUpValue:
+	case idlepolicy.GiveUpValue:
 		link := c.untimedLink()
 		defer link.close()
 		v.err = c.state.GiveUpValue(&link.prober)
-	case idle.EndTransaction:
+	case idlepolicy.EndTransaction:
 		v.err = c.endTransaction(v.condition)
-	case idle.DropTransaction:
+	case idlepolicy.DropTransaction:
 		c.deferAgain()
 		c.stepKind(txstate.EvUnpinned)
 		c.saveAndRelease(bucket.Broken)
-	case idle.ReadBack:
+	case idlepolicy.ReadBack:
 		v.err = c.queryWhileIdle(c.state.ReadBackIdle)
-	case idle.RevisePins:
+	case idlepolicy.RevisePins:
 		c.state.RevisePins(c.conn.Now())
-	case idle.SaveValues:
+	case idlepolicy.SaveValues:
 		v.err = c.queryWhileIdle(c.state.SaveValues)
-	case idle.Release:
+	case idlepolicy.Release:
 		if fate := c.stepKind(c.state.Releasing(d.Reason)); fate.Release {
 			c.traceRelease(d.Reason)
 			c.saveAndRelease(fate.How)
 		}
-	case idle.Abandon:
+	case idlepolicy.Abandon:
 		if fate := c.stepKind(txstate.EvDied); fate.Act == txstate.ActCut {
 			c.conn.BackendFailed(c.conn.Loss(c.lease, v.err), false)
 		} else if fate.Release {

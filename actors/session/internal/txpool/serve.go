@@ -7,10 +7,10 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
-	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/stack"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -27,7 +27,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	c.owner.acquire()
 	defer c.owner.release()
 	c.adoptOffer()
-	if c.machine.Stage() == txstate.Over || c.machine.Open() && !c.survivesReview(idle.Request) {
+	if c.machine.Stage() == txstate.Over || c.machine.Open() && !c.survivesReview(idlepolicy.Request) {
 		return false
 	}
 	r := newRequest(c, m.At)
@@ -36,7 +36,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 		c.conn.Close(bucket.Used, client.ClientLost(err))
 		return false
 	}
-	if r.dependsOnTransaction() && !c.survivesReview(idle.Dependent) {
+	if r.dependsOnTransaction() && !c.survivesReview(idlepolicy.Dependent) {
 		return false
 	}
 	if err := r.awaitAdmission(); err != nil {

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/modules" //nolint:staticcheck // for the deprecated field
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/inspect"

@@ -6,10 +6,10 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/clientstate"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
@@ -98,8 +98,8 @@ func (s *Shadow) detach() {
 
 // IdleState describes what an idle client would hold in transaction pooling.
 type IdleState struct {
-	Reason idle.Reason     // why the client would keep its backend
-	Pins   []statement.Pin // valid until the next call of the Shadow
+	Reason idlepolicy.Reason // why the client would keep its backend
+	Pins   []statement.Pin   // valid until the next call of the Shadow
 	// Obstacle is why a transaction that has been idle for longIdle cannot be released. Cause is the
 	// statement responsible, if it is known.
 	Obstacle readonly.Obstacle
@@ -121,7 +121,7 @@ func (s *Shadow) Review() IdleState {
 	s.code.follow()
 	idleFor := c.conn.Age() - c.state.IdleSince()
 	s.code.assumesUnreadHarmless = idleFor >= storedcode.MaxWait
-	d, _ := c.review(idle.Observed)
+	d, _ := c.review(idlepolicy.Observed)
 	s.code.assumesUnreadHarmless = false
 	if !c.machine.Open() && (!c.machine.Deferred() || !c.tran.Released()) {
 		s.code.assumedReadOnly = false
@@ -129,7 +129,7 @@ func (s *Shadow) Review() IdleState {
 	h := IdleState{Reason: c.state.Reason(), Pins: c.state.Pins(), Unsure: s.code.calledUnread || s.code.assumedReadOnly, Queries: s.server.queries}
 	s.server.queries = 0
 	switch {
-	case d.Reason == idle.Pinned, d.Reason == idle.UnreadCode: // observe mode makes one attempt to read code
+	case d.Reason == idlepolicy.Pinned, d.Reason == idlepolicy.UnreadCode: // observe mode makes one attempt to read code
 	case d.Obstacle.Temporary(), d.Obstacle == readonly.UnrestorableValue && d.After > 0:
 		h.Due = d.After
 	case idleFor < longIdle:

@@ -3,7 +3,7 @@ package txpool
 import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 	"sluice.internal/sluice.git/internal/pooling/readonly"

@@ -1,7 +1,7 @@
 package txpool
 
 import (
-	"sluice.internal/sluice.git/actors/session/internal/idle"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/internal/panics"
 )
 
@@ -21,7 +21,7 @@ func (c *Client) submit(task func()) {
 func (c *Client) submitReview() {
 	c.owner.submit(func() {
 		defer c.recoverTask()
-		c.reviewAndSchedule(idle.Timer)
+		c.reviewAndSchedule(idlepolicy.Timer)
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/idle"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/internal/trace"
 )
 
@@ -71,7 +71,7 @@ func (r *request) traceBatch(name string) {
 	}
 }
 
-func (c *Client) traceRelease(why idle.Reason) {
+func (c *Client) traceRelease(why idlepolicy.Reason) {
 	if conn := c.conn; conn.Tracing() {
 		conn.Trace(trace.Line{Event: "release", SPID: c.lease.Conn.SPID, Reason: string(why)})
 	}

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
-	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )

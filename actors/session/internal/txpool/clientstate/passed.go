@@ -1,0 +1,49 @@
+package clientstate
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/passed"
+)
+
+// raisableReasons are the raised pin reasons (see raised.go) that Import accepts from another process.
+const raisableReasons statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID | 1<<statement.Transaction
+
+// Export returns the state for another process of the node. ok is false if the client has a backend or a pin,
+// or if its state is unknown.
+func (s *State) Export() (p passed.Session, ok bool) {
+	// The pins of a reclaimed session do not matter: its next request resets it or is refused.
+	if s.server != nil || s.parseFailed || s.Pinned() && !s.reclaimed {
+		return p, false
+	}
+	return passed.Session{
+		Settings: s.session.Settings.Export(), Inferred: uint16(s.inferred), Values: s.values.Export(),
+		OwnValues: uint8(s.ownValues), PoolValues: uint8(s.login.Policy.valueUsers.Of(&s.login.Key)),
+		Announced: s.announces.seen, NotAnnounced: s.announces.missed, AnnounceUnknown: s.doubt != 0, Reclaimed: s.reclaimed,
+	}, true
+}
+
+// Import is the reverse of Export, for a new State.
+func (s *State) Import(p *passed.Session) error {
+	if statement.LoginValues(p.OwnValues|p.PoolValues)&^clientValues != 0 {
+		return passed.NotUnderstood("login values")
+	}
+	if err := s.session.Settings.Import(&p.Settings); err != nil {
+		return err
+	}
+	s.inferred = serverstate.Inferred(p.Inferred)
+	s.ownValues = s.login.Own.Detected(statement.LoginValues(p.OwnValues))
+	s.login.Policy.valueUsers.Add(&s.login.Key, statement.LoginValues(p.PoolValues))
+	s.announces = announcements{seen: p.Announced, missed: p.NotAnnounced}
+	if p.AnnounceUnknown {
+		s.doubt = inDoubt | queryFailed
+	}
+	s.reclaimed = p.Reclaimed
+	if u := p.Unconverted; u != nil {
+		s.raised = statement.ReasonSet(u.Raised)
+		if s.raised&^raisableReasons != 0 {
+			return passed.NotUnderstood("raised pins")
+		}
+	}
+	return s.values.Import(&p.Values)
+}

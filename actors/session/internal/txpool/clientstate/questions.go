@@ -1,0 +1,144 @@
+package clientstate
+
+import (
+	"errors"
+	"hash/crc32"
+
+	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// An idle client outside a transaction keeps its backend only for state that really exists. Probe
+// queries check any uncertain state. They run at the end of a request, once no transaction is open.
+
+// Question is a set of follow-up queries.
+type Question uint8
+
+// The follow-up queries.
+const (
+	AskState     Question = 1 << iota // some session state is uncertain, or unanalyzed code has run: call Conclusion.Settle
+	AskTranCount                      // a transaction may be open: call Conclusion.AskTransaction to read @@TRANCOUNT
+)
+
+// unannouncedTransactionPin names the pin for a transaction whose end the server would not report.
+const unannouncedTransactionPin = "transaction not announced"
+
+// announcements records whether the client's servers announce the transactions that T-SQL begins.
+type announcements struct {
+	seen   bool // a transaction was announced
+	missed bool // a transaction began without an announcement
+}
+
+// observe learns from a response whether the server announces transactions with an ENVCHANGE token.
+// It returns true if a transaction began without one. The last argument is true if a transaction
+// was open before the request.
+func (a *announcements) observe(o *lastvalues.Outcome, was bool) (unannounced bool) {
+	switch t := &o.Response.Transaction; {
+	case o.Type != tds.PacketTransMgr && t.Changed && t.Descriptor != 0:
+		a.seen = true
+	case t.Depth > 0 && !t.Changed && !was:
+		a.missed = true
+		return true
+	}
+	return false
+}
+
+// Announces reports whether the server would announce a transaction begun by a setup batch.
+func (s *State) Announces() bool {
+	return s.login.BeginsSpares() && !s.login.Policy.AlwaysAsks && !s.announces.missed
+}
+
+// NotAnnounced records that the server did not announce a setup batch's transaction.
+func (s *State) NotAnnounced() { s.announces.missed = true }
+
+// Questions returns the follow-up queries that are needed to determine the session state. If an
+// unannounced transaction is certainly open, or the query for it can wait or cannot be sent, Questions
+// pins the client instead, and returns none.
+func (c *Conclusion) Questions() (q Question) {
+	s, e := c.state, &c.Event
+	if c.Unparsed || s.machine.Left() || s.machine.Transaction() != 0 {
+		return 0
+	}
+	if s.PinnedBy(statement.BulkLoad) {
+		return 0 // a server that waits for bulk rows accepts no query
+	}
+	switch {
+	case !c.leavesDoubt():
+	case e.OutOfSync: // the session ends, and its driver must not resume it without the transaction
+		c.assumeOpen()
+	case c.certainlyOpen():
+		// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
+		// transaction. So the node asks only once the transaction may have ended.
+		s.doubt = 0
+		c.assumeOpen()
+	default:
+		s.doubt = c.nextDoubt()
+		if c.postponesTranCount() {
+			c.assumeOpen()
+		} else {
+			q |= AskTranCount
+		}
+	}
+	if !e.OutOfSync && !e.Unannounced && (s.calls.anyUnread() || c.needsReadBack() || c.MarkedByCancel()) {
+		q |= AskState
+	}
+	return q
+}
+
+// MarkedByCancel reports whether the client would be pinned only because the server marked its session
+// unrecoverable after a cancel.
+func (c *Conclusion) MarkedByCancel() bool {
+	recovery := &c.state.server.Recovery
+	return c.Response.Cancelled && !c.state.Pinned() && !recovery.Recoverable() && !recovery.Off()
+}
+
+// Settle runs the probes that could remove the client's pins. Call it only outside a transaction.
+func (c *Conclusion) Settle(server *query.Prober) (err error) {
+	s := c.state
+	if c.needsReadBack() {
+		err = s.ReadBack(server)
+		c.cacheMisses.Learn(s.session.Settings, s.login.Policy.readBacks.get())
+	}
+	c.adoptSettings(s.session.Settings)
+	return err
+}
+
+func (c *Conclusion) needsReadBack() bool {
+	if found := c.Response; c.state.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
+		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that cannot be restored
+	}
+	return c.state.needsReadBack()
+}
+
+// needsReadBack reports whether probe queries could remove the client's pins.
+func (s *State) needsReadBack() bool {
+	// A probe cannot end an unread-code pin. But if IMPLICIT_TRANSACTIONS is unknown, probe anyway.
+	// Without that value the node cannot defer the client's next BEGIN, and the client would keep
+	// the backend.
+	beforeBegin := s.calls.anyUnread() && s.session.Settings.Unknown().Has(statement.ImplicitTransactions)
+	return (beforeBegin || s.session.Readable()) && (!s.server.ReadBackPause.Active() || !s.server.ReadBackPause.Covers(readBackChecksum(&s.session)))
+}
+
+// readBackChecksum returns a checksum of the queries that a read-back would send. It is never 0.
+func readBackChecksum(s *statement.State) uint32 {
+	return max(crc32.ChecksumIEEE([]byte(s.ContextQuestion()+s.NarrowQuestion())), 1)
+}
+
+// ReadBack reads the uncertain state from the server.
+func (s *State) ReadBack(server *query.Prober) error {
+	// The probes overwrite @@ROWCOUNT. This client may read it next, or is probed only because a lookup is late.
+	if s.values.IsReader() || s.calls.anyUnread() {
+		if err := s.values.SaveRowCount(&s.server.Values, server); err != nil {
+			return err
+		}
+	}
+	err := server.ReadBack(&s.session, &s.login.Policy.narrowReadBack)
+	// Remember the failure, so that the same probes are not sent again at once. But do not remember it
+	// under FMTONLY or a similar option: the probes will work once the option is off.
+	if err != nil && !errors.Is(err, query.ErrCancelled) && s.session.Settings.Executes() {
+		s.server.ReadBackPause.Failed(readBackChecksum(&s.session))
+	}
+	return err
+}

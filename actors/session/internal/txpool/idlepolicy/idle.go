@@ -1,0 +1,207 @@
+// Package idlepolicy decides whether a client keeps its backend between requests. It has no sockets, timers
+// or clock. A "review" of a client calls Next and performs the step, until the step is Keep. A "reader" is
+// a client whose open transaction has only read.
+package idlepolicy
+
+import (
+	"cmp"
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/readonly"
+)
+
+const (
+	// MinIdle is how long a reader must be idle before a timer releases its transaction, unless ReadPauses
+	// shortens that time. A reader that sends its next statement at once thus keeps its backend, and avoids
+	// two round trips and another wait in the queue.
+	MinIdle = 20 * time.Millisecond
+	// MaxInterval is the longest interval between reviews of an idle transaction that may yet be released. It
+	// bounds the delay in noticing a move, a failover or the end of a lookup. It is also how long a reader
+	// that never pauses may keep others waiting.
+	MaxInterval = time.Second
+	// LastValueHold is how long a reader keeps its backend, while others wait, for an @@ERROR or @@ROWCOUNT
+	// that cannot be restored and that its application has never read (UnreadLastValue).
+	LastValueHold = 5 * time.Second
+)
+
+// Step is an action on an idle client.
+type Step uint8
+
+// The steps.
+const (
+	Keep            Step = iota // end the review
+	AskTransaction              // read @@TRANCOUNT
+	CheckCode                   // include the transaction's stored code in Client.Obstacle
+	RunLookup                   // run a catalog query in the client's session
+	Inspect                     // ask the server whether the transaction has written or holds locks
+	GiveUpValue                 // discard Client.LastValue
+	EndTransaction              // roll back a transaction that has only read, and defer it again
+	DropTransaction             // the backend of such a transaction has failed: close it, and defer the transaction again
+	ReadBack                    // read uncertain session state
+	RevisePins                  // apply what a lookup or a read-back has shown
+	SaveValues                  // save values such as @@IDENTITY
+	Release                     // give up the backend, for Decision.Reason
+	Abandon                     // close the failed backend, and disconnect a client that had state there
+)
+
+// Steps is a set of steps.
+type Steps uint16
+
+// Has reports whether the set contains s.
+func (d Steps) Has(s Step) bool { return d&(1<<s) != 0 }
+
+// With returns the set with s added.
+func (d Steps) With(s Step) Steps { return d | 1<<s }
+
+// Decision is the result of Next.
+type Decision struct {
+	Step     Step
+	Reason   Reason
+	Obstacle readonly.Obstacle // with InTransaction: why the transaction is not released
+	After    time.Duration     // with Keep: the time until the next review; 0 means after the next request
+}
+
+// Next returns the next step for a client that has been idle for the given time.
+func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
+	d := Decision{Reason: c.Reason}
+	switch {
+	case c.Reason == NotKept:
+	case cause == Lost:
+		d.Step = stepAfterLoss(c)
+	case c.Reason == InTransaction && c.InDoubt:
+		return decideInDoubt(c, cause, demand, idle)
+	case c.Reason == InTransaction:
+		return decideInTransaction(c, cause, demand, idle)
+	case c.Reason == AwaitsNextRead:
+		return decideInIdentityHold(c, cause)
+	case c.NeedsReadBack:
+		d.Step = ReadBack
+	case c.PinsOutdated:
+		d.Step = RevisePins
+	case !c.Pinned:
+		return Decision{Step: Release, Reason: Unpinned}
+	case cause == Pressure && c.Reclaimable:
+		return Decision{Step: Release, Reason: Reclaimed}
+	case cause == Timer && c.LookupDue && !c.Done.Has(RunLookup):
+		d.Step = RunLookup
+	default:
+		d.After = c.Due
+	}
+	return d
+}
+
+func stepAfterLoss(c *Client) Step {
+	switch {
+	case c.Reason != InTransaction || c.InDoubt || c.Obstacle != readonly.None:
+	case !c.Done.Has(CheckCode):
+		return CheckCode
+	case c.SurvivesLoss:
+		return DropTransaction
+	}
+	return Abandon
+}
+
+func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
+	d := Decision{Reason: InTransaction, Obstacle: c.Obstacle}
+	limit := c.AskAfter.Quiet
+	if demand != Quiet || idle < c.AskAfter.InDemand {
+		limit = min(limit, c.AskAfter.InDemand)
+	}
+	switch {
+	case cause == Request, cause == NeedsOther: // the request may read a value that the query would destroy
+	case cause == Dependent, idle >= limit:
+		d.Step = AskTransaction
+	default:
+		d.After = min(limit-idle, MaxInterval)
+	}
+	return d
+}
+
+func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
+	d := Decision{Reason: InTransaction, Obstacle: c.Obstacle}
+	wanted := wantsRelease(c, cause, demand, idle)
+	idleLongEnough := cause == Timer && idle >= MinIdle
+	inspects := c.Inspection != NoInspection && idleLongEnough && demand >= Scarce
+	needsLookup := wanted && c.Obstacle == readonly.CodeNotYetRead && cause != Observed
+	switch {
+	case (c.Obstacle == readonly.None && (wanted || idleLongEnough) || inspects) && !c.Done.Has(CheckCode):
+		d.Step = CheckCode
+		d.Obstacle = cmp.Or(c.Obstacle, readonly.NotIdleLongEnough)
+	case inspects && c.Inspection == InspectNow && !c.Done.Has(Inspect):
+		d.Step = Inspect
+	case c.LastValue != NoLastValue && c.Obstacle.Temporary():
+		return decideWithLastValue(c, cause, demand, idle)
+	case (needsLookup || cause == Timer && c.LookupDue) && !c.Done.Has(RunLookup):
+		d.Step = RunLookup
+	case c.Obstacle == readonly.None && wanted && !c.Done.Has(EndTransaction):
+		d.Step = EndTransaction
+	case !c.Obstacle.Temporary() && !c.AwaitsAccess && c.Inspection == NoInspection:
+		d.After = c.Due
+	default:
+		if idle < MinIdle {
+			d.Obstacle = cmp.Or(c.Obstacle, readonly.NotIdleLongEnough)
+		} else if c.AwaitsLookup {
+			d.Obstacle = cmp.Or(c.Obstacle, readonly.CodeNotYetRead)
+		}
+		d.After = untilNextReview(c, idle)
+	}
+	return d
+}
+
+// untilNextReview returns the time until a transaction that may yet be released is reviewed. The intervals double.
+func untilNextReview(c *Client, idle time.Duration) time.Duration {
+	if first := c.ReadPauses.MinIdle(); idle < first && c.Obstacle == readonly.None {
+		return first - idle
+	}
+	if idle < MinIdle {
+		return MinIdle - idle
+	}
+	return min(idle, MaxInterval, cmp.Or(c.Due, MaxInterval))
+}
+
+// decideWithLastValue decides for a transaction whose only known obstacle is an @@ERROR or @@ROWCOUNT that
+// cannot be restored on another backend.
+func decideWithLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
+	d := Decision{Reason: InTransaction, Obstacle: readonly.UnrestorableValue}
+	othersWait := cause == Timer && demand == Urgent || cause == Observed
+	switch {
+	case c.LastValue == ExpectedLastValue:
+		d.After = c.Due
+	case othersWait && idle >= LastValueHold && !c.Done.Has(GiveUpValue):
+		d.Step = GiveUpValue
+	default:
+		d.After = untilNextReview(c, idle)
+	}
+	return d
+}
+
+// wantsRelease reports whether releasing a transaction that has only read is worth its round trips.
+func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) bool {
+	switch cause {
+	case NeedsOther, Upgrade:
+		return true
+	case Request:
+		return demand == Urgent
+	case Observed:
+		return idle >= MinIdle
+	case Timer:
+		// Even in a quiet pool, a release ends a pin, or lets the client survive a failover.
+		return idle >= c.ReadPauses.MinIdle() && demand >= Scarce || idle >= MaxInterval && (c.Pinned || !c.SurvivesLoss)
+	default:
+		return false
+	}
+}
+
+func decideInIdentityHold(c *Client, cause Cause) Decision {
+	release := Decision{Step: Release, Reason: HoldEnded}
+	switch {
+	case cause == Request, cause == Dependent: // the request's analysis shows whether it needs the values
+	case cause == Upgrade && c.CanSave && !c.Done.Has(SaveValues):
+		return Decision{Step: SaveValues, Reason: AwaitsNextRead}
+	case cause == Upgrade && c.CanSave, cause == NeedsOther, c.Due == 0:
+		return release
+	case c.Done.Has(AskTransaction): // the delay before the @@TRANCOUNT query has served as the identity hold
+		return release
+	}
+	return Decision{Reason: AwaitsNextRead, After: c.Due}
+}

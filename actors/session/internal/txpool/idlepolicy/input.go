@@ -1,0 +1,104 @@
+package idlepolicy
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/readonly"
+)
+
+// Reason is why an idle client keeps its backend, or why it releases it.
+type Reason string
+
+// The reasons to keep a backend, in order of precedence, followed by the reasons to release it.
+const (
+	NotKept        Reason = ""
+	InTransaction  Reason = "a transaction is open"
+	UnreadCode     Reason = "the client has run code that is not read yet"
+	Pinned         Reason = "the client is pinned"
+	AwaitsNextRead Reason = "the next request may read a value such as @@IDENTITY or @@ERROR"
+
+	Unpinned  Reason = "the last pin has ended"
+	HoldEnded Reason = "no request has read a value of the last one"
+	Reclaimed Reason = "other clients wait, and the driver resets its connections"
+)
+
+// Cause is the event that starts a review of an idle client.
+type Cause uint8
+
+// The causes.
+const (
+	Timer      Cause = iota // a request has ended, Decision.After has elapsed, or a lookup has progressed
+	Request                 // the next request has arrived
+	Dependent               // the next request depends on whether a transaction is open
+	NeedsOther              // the next request needs another backend
+	Pressure                // other clients wait, and the driver is known to reset its connections
+	Upgrade                 // the client is to pass to another process
+	Lost                    // the backend has failed
+	Observed                // like Timer, in observe mode, which assumes that connections are scarce
+)
+
+// Demand is how much the bucket, a pause or a drain needs the client's backend.
+type Demand uint8
+
+// The levels of demand.
+const (
+	Quiet    Demand = iota
+	Draining        // a drain waits for the end of the transaction
+	Scarce          // few connections are free, so an idle client should release its backend
+	Urgent          // even a client that sends requests without a pause should release its backend
+)
+
+// Delay is how long a client must be idle before the node asks for @@TRANCOUNT.
+type Delay struct {
+	InDemand time.Duration
+	Quiet    time.Duration
+}
+
+// Inspection says whether the node may ask the server if a transaction has written or holds locks. It applies
+// when the analysis of the SQL cannot prove that the transaction has only read.
+type Inspection uint8
+
+// The states of an inspection. If the server finds the transaction empty, Client.Obstacle is None instead.
+const (
+	NoInspection Inspection = iota // the server has been asked already, or its answer could not remove the obstacle
+	InspectLater                   // the transaction's stored code must be checked first
+	InspectNow
+)
+
+// LastValue describes an @@ERROR or @@ROWCOUNT that only the client's backend can have.
+type LastValue uint8
+
+// The kinds of such values.
+const (
+	NoLastValue       LastValue = iota
+	UnreadLastValue             // the application has never read such a value
+	ExpectedLastValue           // the application has read such a value before
+)
+
+// Client is the state of a client between two requests.
+type Client struct {
+	Reason Reason
+	Done   Steps // the steps that this review has taken
+	Pinned bool
+	// Due is the time until the identity hold ends, or until pins must be checked again. For pins, 0
+	// means never.
+	Due       time.Duration
+	LookupDue bool // a catalog query needs the backend, and would not disturb the session
+
+	// These fields apply in a transaction.
+	Obstacle     readonly.Obstacle // includes stored code once CheckCode is done
+	Inspection   Inspection
+	LastValue    LastValue
+	AwaitsAccess bool // the obstacle is unreadable code, which a later GRANT may make readable
+	AwaitsLookup bool // a lookup is pending, although the server could confirm a release without it
+	SurvivesLoss bool // the client could continue if its backend failed; set once CheckCode is done
+	InDoubt      bool // the transaction may not be open
+	AskAfter     Delay
+	ReadPauses   ReadPauses
+
+	// These fields apply outside a transaction.
+	NeedsReadBack bool // a query could remove a pin
+	PinsOutdated  bool
+	Reclaimable   bool // all pins are for unreadable code, and the server has reported no state
+	CanSave       bool // a query can save the values for which the identity hold keeps the backend
+}

@@ -1,0 +1,173 @@
+// Package lastvalues keeps the values that one request of a client leaves for its later ones in
+// transaction pooling: SCOPE_IDENTITY(), @@IDENTITY, @@ROWCOUNT and @@ERROR.
+//
+// A Client records the correct values, and a Backend records which of them a server session has.
+// The package decides how long a backend is held for the next request and which request may use it
+// (hold.go), and when values are saved and restored (restore.go). A request that is seen to read a
+// value gets the right one, or is refused. Queries go through a Server; there is no other I/O.
+package lastvalues
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Lost is the name of a value that a request reads and that cannot be restored.
+type Lost string
+
+// The values that can be lost.
+const (
+	LostRowCount      Lost = "@@ROWCOUNT"
+	LostError         Lost = "@@ERROR"
+	LostIdentity      Lost = "@@IDENTITY"
+	LostScopeIdentity Lost = "SCOPE_IDENTITY()"
+)
+
+func (v Lost) Error() string { return string(v) + " cannot be restored" }
+
+// Client is the state of one client. Use New to create it.
+type Client struct {
+	identity   *identities // nil until a request may have changed the identity values
+	requestSeq uint64      // number of the last request
+	writes     uint32      // counts the requests that may have written
+	// pastEffects predicts which values are worth keeping. It records the values that this client
+	// or its application has read. It also records whether this client has inserted rows
+	// (statement.Inserts), and whether it has read a value itself (ownReads).
+	pastEffects    statement.Effects
+	last           lastStatement
+	queueSkips     uint8 // requests that the identity hold has served ahead of waiting clients
+	holdEndedEarly bool  // the identity hold has ended early since the last request ran
+}
+
+// ownReads is set in Client.pastEffects once the client itself has read a value of an earlier request.
+const ownReads = statement.ReadsLast
+
+// New returns the state of a client that has just logged in.
+func New() Client { return Client{last: noRows} }
+
+// Reset applies a reset that the client has asked for.
+func (c *Client) Reset() { c.last, c.identity = noRows, nil }
+
+// TransactionAnswered records that the node has answered a begin, commit or rollback by itself.
+func (c *Client) TransactionAnswered() {
+	if c.last != noRows {
+		c.requestSeq++ // the last backend still has the earlier values
+	}
+	c.last = noRows
+}
+
+// Refused records that a request got an error instead of being run. No backend has that @@ERROR.
+func (c *Client) Refused() { c.last.refused = true }
+
+// Failed records that a request has failed while its backend was prepared.
+func (c *Client) Failed() { c.last = lastStatement{failed: true, refused: true} }
+
+// Missed records the effects of a request that was refused because it reads a lost value, so that
+// the value is kept next time.
+func (c *Client) Missed(e statement.Effects) { c.noteReads(e) }
+
+func (c *Client) noteReads(e statement.Effects) {
+	if reads := e & statement.NeedsEarlier; reads != 0 {
+		c.pastEffects |= reads | ownReads
+	}
+}
+
+// Expect tells c which values other clients of the same application have read. From then on, those
+// values are saved for this client too. If one cannot be saved, the client gets an identity hold.
+// Only a read by the client itself causes a hold after every request.
+func (c *Client) Expect(reads statement.Effects) { c.pastEffects |= reads & statement.NeedsEarlier }
+
+// RanElsewhere records requests that have run on a backend which the client cannot use again.
+func (c *Client) RanElsewhere(wrote bool) {
+	if c.requestSeq++; wrote {
+		c.writes++
+		c.identity = lostIdentities(c.requestSeq)
+	}
+}
+
+// CountedElsewhere records the @@ROWCOUNT of the last request that RanElsewhere recorded.
+func (c *Client) CountedElsewhere(rows query.RowCount) { c.last = lastStatement{rows: rows} }
+
+// Outcome describes a request that a backend has answered.
+type Outcome struct {
+	Response *response.Summary
+	Effects  statement.Effects
+	Type     tds.PacketType
+	Analyzed bool // the request was fully analyzed, so Effects is complete
+	Ignored  bool // the server was told to discard the request
+	Unparsed bool // the response could not be parsed, so Response is incomplete
+	OneCall  bool // the request is an RPC with a single call
+	NoCount  bool // NOCOUNT may have been ON
+}
+
+// Record notes which values a request has left on a backend. It reports whether the request may
+// have written.
+func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
+	if o.setsRowCountAndError() {
+		b.wrongRowCount = false
+	} else if b.requestSeq != c.requestSeq {
+		b.wrongRowCount = true
+	}
+	c.requestSeq++
+	b.requestSeq = c.requestSeq
+	if b.wrongRowCount {
+		b.requestSeq = 0
+	}
+	if wrote = !o.Analyzed || o.Effects&(statement.Writes|statement.Identity|statement.Unseen) != 0; wrote {
+		c.writes++
+		b.writes = c.writes
+	}
+	c.last, c.holdEndedEarly = c.last.afterRequest(o), false
+	c.noteReads(o.Effects)
+	c.pastEffects |= o.Effects & (ownReads | statement.MayNeedIdentity | statement.Inserts)
+	c.recordIdentity(b, o)
+	return wrote
+}
+
+func (c *Client) recordIdentity(b *Backend, o *Outcome) {
+	if o.Ignored || o.Type == tds.PacketTransMgr {
+		return
+	}
+	e := o.Effects
+	if !o.Analyzed {
+		e = statement.Identity | statement.BatchIdentity
+	}
+	if e&statement.Resets != 0 && !o.Response.Failed {
+		c.identity, b.identity = nil, identityVersions{}
+	}
+	if e&statement.Identity == 0 {
+		return
+	}
+	if c.identity == nil {
+		c.identity = new(identities)
+	}
+	c.identity.record(e, c.requestSeq, &b.identity)
+}
+
+// RowCount returns the client's @@ROWCOUNT, as far as it is known.
+func (c *Client) RowCount() query.RowCount { return c.last.rows }
+
+// IsReader reports whether the client has ever read a value of an earlier request, or is expected to
+// read a value that cannot be restored on another backend.
+func (c *Client) IsReader() bool {
+	return c.pastEffects&ownReads != 0 || c.ReadsUnsavable()
+}
+
+// Blank reports whether @@ROWCOUNT and @@ERROR are both 0, as after a BEGIN.
+func (c *Client) Blank() bool { return c.last == noRows }
+
+// SurvivesQuery reports whether @@ROWCOUNT and @@ERROR can be restored after an internal query,
+// provided that SaveRowCount comes first.
+func (c *Client) SurvivesQuery() bool { return !c.last.hasError() && !c.last.tooManyRows }
+
+// SurvivesReset reports whether the client would lose no value if the backend were reset.
+func (c *Client) SurvivesReset(b *Backend) bool {
+	return !c.last.hasError() && c.last.rows != 0 && !c.identity.unsavedIn(&b.identity)
+}
+
+// ReadsFailure reports whether a request with effects e reads an @@ERROR that may not be 0.
+func (c *Client) ReadsFailure(e statement.Effects) bool {
+	return e&statement.NeedsError != 0 && (c.last.hasError() || c.last.refused)
+}

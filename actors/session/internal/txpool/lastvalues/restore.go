@@ -1,0 +1,219 @@
+package lastvalues
+
+import (
+	"errors"
+
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// Server runs the node's queries on a backend. query.Prober implements it. The sender of the
+// queries calls Backend.Queried.
+type Server interface {
+	Values(transaction uint64) (query.Identities, query.RowCount, error)
+	RowCount() (query.RowCount, error)
+	SetIdentities(ids query.Identities, s *statement.Settings, transaction uint64) (query.Identities, error)
+	SetRowCount(n query.RowCount, s *statement.Settings, transaction uint64) (ok bool, err error)
+}
+
+// Request describes a request that is about to run.
+type Request struct {
+	Settings    *statement.Settings // the settings with which it runs
+	Transaction uint64              // descriptor of the open transaction
+	Effects     statement.Effects
+	Blind       bool // the request cannot read earlier values: it resets the session, or is bulk rows
+	Unknown     bool // the request may read any value: it is too long to buffer, or runs unknown code
+	Trusted     bool // the request runs code that the configuration exempts from analysis
+	Open        bool // a transaction is open
+	Fragile     bool // on this server an error can end a transaction, and a SET can outlive its scope
+}
+
+const (
+	needsRowCountOrError = statement.NeedsRowCount | statement.NeedsError
+	needsIdentities      = statement.NeedsIdentity | statement.NeedsScopeIdentity
+	readsIdentities      = needsIdentities | statement.MayNeedIdentity
+)
+
+// needs returns the values of earlier requests that the request is known to read.
+func (r *Request) needs() statement.Effects {
+	if r.Blind || !r.Settings.Executes() {
+		return 0
+	}
+	return r.Effects & statement.NeedsEarlier
+}
+
+// mayNeed returns the values to restore as a precaution, for example because the request runs
+// unknown code. The request still runs if they cannot be restored.
+func (c *Client) mayNeed(b *Backend, r *Request) statement.Effects {
+	switch {
+	case r.Blind || !r.Settings.Executes() || c.QueryWouldInterfere(b, r):
+	case r.Unknown:
+		return statement.NeedsEarlier
+	case r.Effects&statement.MayNeedIdentity != 0, r.Trusted && c.holdEndedEarly:
+		return needsIdentities
+	case r.Effects&statement.Identity != 0: // if the request generates no identity, a later one may read the old values
+		return c.pastEffects & needsIdentities
+	}
+	return 0
+}
+
+// unrestorable returns @@ERROR or @@ROWCOUNT if the given effects read it and it cannot be restored.
+// Otherwise it returns "".
+func (c *Client) unrestorable(r *Request, reads statement.Effects) Lost {
+	unsafe := r.Fragile && (r.Open || r.Settings.MayBe(statement.ImplicitTransactions, false))
+	switch {
+	case c.ReadsFailure(reads):
+		return LostError
+	case reads&statement.NeedsRowCount != 0 && (c.last.rows == 0 || unsafe):
+		return LostRowCount
+	case reads&statement.NeedsError != 0 && unsafe:
+		return LostError
+	}
+	return ""
+}
+
+// QueryWouldInterfere reports whether an internal query would destroy a value that a request reads.
+func (c *Client) QueryWouldInterfere(b *Backend, r *Request) bool {
+	return !r.Blind && c.isCurrent(b) && c.unrestorable(r, r.Effects) != ""
+}
+
+// Missing returns the name of a value that the request reads and the backend lacks, or "". It
+// restores nothing. Pass the first result of RestoreRowCount as hasRowCount.
+func (c *Client) Missing(b *Backend, r *Request, hasRowCount bool) Lost {
+	needs := r.needs()
+	switch {
+	case c.lacksError(b, needs):
+		return LostError
+	case needs&statement.NeedsRowCount != 0 && !hasRowCount:
+		return LostRowCount
+	}
+	lost, _ := c.identity.missing(needs, &b.identity)
+	return lost
+}
+
+// lacksError reports whether needs includes an @@ERROR that may not be 0, and the backend lacks it.
+func (c *Client) lacksError(b *Backend, needs statement.Effects) bool {
+	return c.ReadsFailure(needs) && (c.last.refused || !c.isCurrent(b))
+}
+
+// RestoreIdentity gives the backend the client's identity values, if the request may read them. It
+// returns a Lost if the request is known to read a value that cannot be restored.
+func (c *Client) RestoreIdentity(b *Backend, r *Request, server Server) error {
+	if c.identity == nil { // the values are NULL, and already are on any backend that the client gets
+		return nil
+	}
+	needs := r.needs()
+	wants := needs | c.mayNeed(b, r)
+	if lacking, _ := c.identity.missing(wants, &b.identity); lacking != "" && (!r.Fragile || !r.Open) {
+		if err := c.copyIdentity(b, r, wants, server); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+			return err
+		}
+	}
+	if lost, _ := c.identity.missing(needs, &b.identity); lost != "" {
+		return lost
+	}
+	return nil
+}
+
+// copyIdentity sets the saved values on the backend. That overwrites both identity values, so it
+// first saves any that only this backend has.
+func (c *Client) copyIdentity(b *Backend, r *Request, wants statement.Effects, server Server) error {
+	ids, held := c.identity, &b.identity
+	if ids.unsavedIn(held) {
+		if err := c.Save(b, server, r.Transaction); err != nil {
+			return err
+		}
+	}
+	if _, restorable := ids.missing(wants, held); !restorable {
+		return nil
+	}
+	read, err := server.SetIdentities(ids.saved(), r.Settings, r.Transaction)
+	if err != nil {
+		*held = identityVersions{unknownVersion, unknownVersion}
+		return err
+	}
+	ids.recordRestored(read, held)
+	return nil
+}
+
+// RestoreRowCount sets the client's @@ROWCOUNT and @@ERROR on the backend, if the request may read
+// them. It reports whether the backend now has the right @@ROWCOUNT. The error is a Lost if the
+// request reads a value that cannot be restored.
+//
+// Call it last before the request, because any other query would overwrite both values.
+func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has bool, err error) {
+	reads := r.needs() & needsRowCountOrError
+	switch {
+	case c.lacksError(b, reads):
+		return false, LostError
+	case c.isCurrent(b):
+		return true, nil
+	case reads == 0:
+		has = c.last == noRows && (b.resetDue || !b.wrongRowCount)
+		if has || c.mayNeed(b, r)&statement.NeedsRowCount == 0 || c.unrestorable(r, statement.NeedsRowCount) != "" {
+			return has, nil
+		}
+	}
+	if lost := c.unrestorable(r, reads); lost != "" {
+		return false, lost
+	}
+	switch ok, err := server.SetRowCount(max(c.last.rows, noRows.rows), r.Settings, r.Transaction); {
+	case err != nil:
+		return false, err
+	case ok:
+		b.wrongRowCount = false
+		return true, nil
+	case reads == 0:
+		return false, nil
+	case reads == statement.NeedsError:
+		return false, LostError
+	}
+	return false, LostRowCount
+}
+
+// ShouldSave reports whether to query the backend before its release, because it has the only copy of
+// a value that the client may need.
+func (c *Client) ShouldSave(b *Backend) bool {
+	unsaved := c.identity.unsavedIn(&b.identity)
+	switch {
+	case c.pastEffects&ownReads != 0 && c.ReadsUnsavable():
+		return false
+	case c.last.failed || c.last.tooManyRows: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
+		return unsaved && c.pastEffects&readsIdentities != 0
+	}
+	// Saving costs a query, and few clients read the identity values that triggers and procedures
+	// generate. So save identity values only if the client has run an INSERT itself, is expected to
+	// read them, or had its identity hold cut short.
+	return unsaved && (c.holdEndedEarly || c.pastEffects&(statement.Inserts|readsIdentities) != 0) ||
+		c.pastEffects&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.isCurrent(b)
+}
+
+// ReadsUnsavable reports whether the client has an @@ERROR or @@ROWCOUNT that cannot be restored,
+// and its application has read that value before.
+func (c *Client) ReadsUnsavable() bool {
+	return c.last.hasError() && c.pastEffects&statement.NeedsError != 0 || c.last.tooManyRows && c.pastEffects&statement.NeedsRowCount != 0
+}
+
+// Save reads the client's values from its backend.
+func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
+	current := c.isCurrent(b)
+	read, rows, err := server.Values(transaction)
+	if err != nil {
+		return err
+	}
+	if c.identity != nil {
+		c.identity.save(read, &b.identity)
+	}
+	if current {
+		c.last.rows = rows
+	}
+	return nil
+}
+
+// SaveRowCount reads @@ROWCOUNT if only the backend has it. Call it only outside a transaction.
+func (c *Client) SaveRowCount(b *Backend, server Server) (err error) {
+	if c.last.rows == 0 && c.isCurrent(b) {
+		c.last.rows, err = server.RowCount()
+	}
+	return err
+}

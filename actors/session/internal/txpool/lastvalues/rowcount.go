@@ -1,0 +1,57 @@
+package lastvalues
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// lastStatement is the known state of the client's @@ROWCOUNT and @@ERROR.
+type lastStatement struct {
+	rows        query.RowCount
+	tooManyRows bool // @@ROWCOUNT may be too large to restore
+	failed      bool // the request had an error or was cancelled
+	raised      bool // a RAISERROR message may have set @@ERROR; see response.Summary.Raised
+	refused     bool // the node has answered a later request with an error, which no backend has seen
+}
+
+// hasError reports whether the server's @@ERROR may be nonzero. Only 0 can be restored.
+func (l lastStatement) hasError() bool { return l.failed || l.raised }
+
+// noRows is the state of a new session, and after a transaction has begun or ended.
+var noRows = lastStatement{rows: query.CountOf(0)}
+
+// afterRequest returns the state after a request.
+func (l lastStatement) afterRequest(o *Outcome) lastStatement {
+	a, e, sets := o.Response, o.Effects, o.setsRowCountAndError()
+	switch {
+	case o.Ignored:
+		return l
+	case a.Failed || a.Cancelled || o.Unparsed:
+		return lastStatement{failed: true}
+	case o.Type == tds.PacketTransMgr, e&statement.Resets != 0 && o.OneCall:
+		return noRows
+	}
+	next := lastStatement{tooManyRows: a.Rows > query.MaxRows, failed: l.failed && !sets, raised: a.Raised || l.raised && !sets, refused: l.refused && !sets}
+	switch {
+	case !o.Analyzed || e&statement.Unseen != 0:
+	case a.Counted && e&statement.Uncounted == 0:
+		next.rows = query.CountOf(a.LastCount)
+	case a.Counted || o.NoCount:
+	case a.HidesCount && sets:
+	case a.Rows == 0 && e&statement.Writes != 0: // NOCOUNT may be the server's default
+	case sets && e&statement.Uncounted == 0, !sets && l == noRows && a.Rows == 0:
+		next.rows = noRows.rows // statements without a count, such as PRINT, set @@ROWCOUNT to 0
+	}
+	return next
+}
+
+// setsRowCountAndError reports whether the request has run any statement that sets @@ROWCOUNT and @@ERROR.
+func (o *Outcome) setsRowCountAndError() bool {
+	a := o.Response
+	if o.Ignored || a.Cancelled || o.Type == tds.PacketTransMgr {
+		return false
+	}
+	reported := o.Type == tds.PacketSQLBatch && (a.Counted && a.LastCount <= query.MaxRows || a.Transaction.Ended)
+	return reported || !o.Analyzed || o.Effects&statement.LeavesLast == 0
+}

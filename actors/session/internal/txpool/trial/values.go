@@ -1,0 +1,48 @@
+package trial
+
+import (
+	"fmt"
+
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+const (
+	selectTwoRows = "SELECT 1 UNION ALL SELECT 2"
+	readRowCount  = "SELECT @@ROWCOUNT"
+)
+
+func (t *trial) saveIdentity() {
+	t.run("CREATE TABLE #sluice_verify (id int IDENTITY(7, 1), n int) INSERT #sluice_verify (n) VALUES (0)")
+	got, rows, err := t.link.Prober().Values(0)
+	t.must(err)
+	t.require(got == query.Identities{"7", "7"}, "SCOPE_IDENTITY() and @@IDENTITY are %q, expected 7 for both", got)
+	t.require(rows == query.CountOf(1), "@@ROWCOUNT is %d, expected 1", int(rows)-1)
+}
+
+func (t *trial) restoreIdentity() {
+	t.eachImplicitMode(func(s *statement.Settings) {
+		for _, want := range []query.Identities{{"7", "7"}, {"8", "9"}, {"5", ""}} {
+			got, err := t.link.Prober().SetIdentities(want, s, 0)
+			t.must(err)
+			t.require(got == want, "SCOPE_IDENTITY() and @@IDENTITY are %q, expected %q", got, want)
+		}
+	})
+}
+
+func (t *trial) saveRowCount() {
+	t.run(selectTwoRows)
+	rows, err := t.link.Prober().RowCount()
+	t.must(err)
+	t.require(rows == query.CountOf(2), "@@ROWCOUNT is %d, expected 2", int(rows)-1)
+}
+
+func (t *trial) restoreRowCount() {
+	t.eachImplicitMode(func(s *statement.Settings) {
+		for _, rows := range []uint64{0, 123} {
+			_, err := t.link.Prober().SetRowCount(query.CountOf(rows), s, 0)
+			t.must(err)
+			t.expect("after the restore", readRowCount, fmt.Sprint(rows))
+		}
+	})
+}
