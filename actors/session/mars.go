@@ -41,7 +41,7 @@ func (m *marsClient) Refusal(typ tds.PacketType) []byte {
 		request.XactAbort = p.XactAbort()
 	}
 	tokens, _ := m.conn.Wire.ReportError(why)
-	if unserved.Decide(unserved.ObstacleOf(why, false), request) != unserved.Fail {
+	if unserved.Decide(unserved.CauseOf(why, false), request) != unserved.Fail {
 		m.conn.Go(func() { m.conn.Interrupt(unserved.Closing(why)) })
 		return nil // send no response, or the client's next request could arrive before the close
 	}

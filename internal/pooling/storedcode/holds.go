@@ -14,13 +14,13 @@ import (
 
 // holders tracks the clients that keep a connection until some code is read. It also tracks the
 // workers that need a connection to read code. In a full pool, a client and a worker can wait for
-// each other. The client then runs the worker's query on its own connection (loan.go).
+// each other. The client then runs the worker's query on its own connection (sessionquery.go).
 type holders struct {
 	unread atomic.Int32 // number of holders with an unread-code pin
 
-	mu    sync.Mutex // may be taken under the library's lock
-	all   []*holder
-	loans []*Loan
+	mu     sync.Mutex // may be taken under the library's lock
+	all    []*holder
+	posted []*SessionQuery
 }
 
 // holder is a client that keeps its connection until some code is read. holders.mu guards it.
@@ -135,7 +135,7 @@ func (k *Client) Expect(refs []statement.Reference) {
 
 // Follow starts reading the called code, and records that the client keeps its connection until
 // Unfollow. It reports whether a read attempt is in progress. The wake function, which must not
-// block, is called when the attempt ends and when a Loan is on offer. The caller repeats Follow until
+// block, is called when the attempt ends and when a SessionQuery is on offer. The caller repeats Follow until
 // all the code is known.
 func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	next := holder{view: k.view, calls: slices.Clone(calls), wake: wake}

@@ -13,7 +13,7 @@ import (
 var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
 
 // followCalls calls Follow for up to the given time, as an idle session does, and reports whether all the
-// called code was read. It runs Loan queries on the given connection, unless that is nil.
+// called code was read. It runs session queries on the given connection, unless that is nil.
 func (k *client) followCalls(limit time.Duration, own Conn) bool {
 	woken, end := time.NewTimer(0), time.Now().Add(limit)
 	for {
@@ -34,8 +34,8 @@ func (k *client) followCalls(limit time.Duration, own Conn) bool {
 		if own == nil {
 			continue
 		}
-		if loan := k.TakeLoan(); loan != nil {
-			loan.Return(own.Query(context.Background(), loan.Query))
+		if offered := k.TakeSessionQuery(); offered != nil {
+			offered.Return(own.Query(context.Background(), offered.Query))
 		}
 	}
 }

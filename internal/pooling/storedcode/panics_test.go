@@ -55,7 +55,7 @@ func TestPanicInATaskFailsOnlyThatAttempt(t *testing.T) {
 				work(2*maxRetryDelay, k)
 				k.expect("EXEC p", "open_key")
 				advanceTime(maxRetryDelay)
-				r.equal("posted queries", len(r.lib.holders.loans), 0)
+				r.equal("posted queries", len(r.lib.holders.posted), 0)
 			}, proc("p", opensKey), proc("other.p", "SELECT 1"))
 		})
 	}

@@ -133,8 +133,8 @@ func (k *readTransaction) obstacle() readonly.Obstacle {
 	o, confirm := k.CheckReads(&k.reads)
 	for i := 0; o == readonly.CodeNotYetRead && i < 100; i++ {
 		k.FollowReads(&k.reads, func() {})
-		if loan := k.TakeLoan(); loan != nil {
-			loan.Return(session(BatchInTransaction(loan.Query)))
+		if offered := k.TakeSessionQuery(); offered != nil {
+			offered.Return(session(BatchInTransaction(offered.Query)))
 		}
 		advanceTime(10 * time.Millisecond)
 		o, confirm = k.CheckReads(&k.reads)

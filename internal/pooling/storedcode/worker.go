@@ -124,12 +124,12 @@ func (w *worker) runQuery(ctx context.Context, r reader, database string, query 
 		w.release()
 	}
 	if w.conn == nil {
-		loan := &Loan{Query: query, Timeout: w.timeout, view: r.view, database: database, noFallback: w.borrowed}
-		switch taken, err := w.connectOrBorrow(ctx, r, loan); {
+		pending := &SessionQuery{Query: query, Timeout: w.timeout, view: r.view, database: database, noFallback: w.borrowed}
+		switch taken, err := w.connectOrBorrow(ctx, r, pending); {
 		case taken:
 			w.queryCount++
-			w.borrowed = w.borrowed || !errors.Is(loan.err, errStarved)
-			return loan.rows, loan.err
+			w.borrowed = w.borrowed || !errors.Is(pending.err, errStarved)
+			return pending.rows, pending.err
 		case err != nil:
 			return nil, connectError{err}
 		}
@@ -146,14 +146,14 @@ func (w *worker) runQuery(ctx context.Context, r reader, database string, query 
 }
 
 // connectOrBorrow waits for a connection, and stores it in w.conn. If the pool has none, it offers the
-// query in loan to clients with an unread-code pin, which can run it on their own connections. If a
-// client takes it, connectOrBorrow waits until the result is in loan.
-func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (taken bool, err error) {
+// query in pending to clients with an unread-code pin, which can run it on their own connections. If a
+// client takes it, connectOrBorrow waits until the result is in pending.
+func (w *worker) connectOrBorrow(ctx context.Context, r reader, pending *SessionQuery) (taken bool, err error) {
 	h := &w.lib.holders
-	ctx, loan.cancelWait = context.WithTimeout(context.WithValue(ctx, starvedKey{}, func() { h.offer(loan) }), queryTimeout)
-	loan.done = make(chan struct{})
-	h.post(loan)
-	defer h.withdraw(loan) // in case of a panic
+	ctx, pending.cancelWait = context.WithTimeout(context.WithValue(ctx, starvedKey{}, func() { h.offer(pending) }), queryTimeout)
+	pending.done = make(chan struct{})
+	h.post(pending)
+	defer h.withdraw(pending) // in case of a panic
 	if r.bucket != nil {
 		w.conn, err = r.bucket.connect(ctx, r.database)
 	} else {
@@ -161,14 +161,14 @@ func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (tak
 	}
 	w.leasedAt = time.Now()
 	// A pinned client's session works even if its password no longer does.
-	if err != nil && r.bucket == nil && ctx.Err() == nil && h.offer(loan) {
+	if err != nil && r.bucket == nil && ctx.Err() == nil && h.offer(pending) {
 		select {
 		case <-ctx.Done():
-		case <-time.After(refusedLoanTimeout):
+		case <-time.After(refusedOfferTimeout):
 		}
 	}
-	if taken = !h.withdraw(loan); taken {
-		<-loan.done
+	if taken = !h.withdraw(pending); taken {
+		<-pending.done
 	}
 	return taken, err
 }

@@ -170,7 +170,7 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 	if why == nil && v != nil {
 		why = p.conn.Pass.CannotFollow(v, "the client keeps its server connection for the whole session")
 	}
-	if why != nil && unserved.Decide(unserved.ObstacleOf(why, false), p.conn.UnanalyzedRequest()) != unserved.Fail {
+	if why != nil && unserved.Decide(unserved.CauseOf(why, false), p.conn.UnanalyzedRequest()) != unserved.Fail {
 		return p.dropPausedRequest(m, r, unserved.Closing(why))
 	}
 	if why != nil {

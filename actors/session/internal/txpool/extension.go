@@ -39,7 +39,7 @@ func (r *request) mayKeepWaiting() bool { return time.Now().Before(r.extension()
 // full mailbox never sees the request, and a reload may have set ignores_errors during the wait.
 func (r *request) keepsWaitingAfter(err error) bool {
 	c := r.client
-	o := unserved.ObstacleOf(err, r.run.expiredInOutage)
+	o := unserved.CauseOf(err, r.run.expiredInOutage)
 	if o != unserved.Busy && o != unserved.Outage {
 		return false
 	}

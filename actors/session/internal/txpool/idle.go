@@ -22,7 +22,7 @@ func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
 	d := (&review{c: c, cause: idlepolicy.Timer}).next()
 	c.state.ReadPauses().BeginIdle(d)
 	c.scheduleReview(d)
-	if d.Step != idlepolicy.Keep || c.code.LoanDue() { // the review runs after this request, and before the next
+	if d.Step != idlepolicy.Keep || c.code.SessionQueryDue() { // the review runs after this request, and before the next
 		c.submitReview()
 	}
 	if d.Reason != idlepolicy.AwaitsNextRead {

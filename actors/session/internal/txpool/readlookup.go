@@ -13,7 +13,7 @@ import (
 )
 
 // Clients keep their backends until their stored code is known. If such clients fill the pool, no lookup gets
-// a connection. The node then runs the lookup's catalog queries in those clients' sessions. A storedcode.Loan
+// a connection. The node then runs the lookup's catalog queries in those clients' sessions. A storedcode.SessionQuery
 // is one such query.
 
 var (
@@ -26,7 +26,7 @@ var (
 //
 // The query's SET options last only for its own scope, and it generates no identity value.
 func (c *Client) runLookup(next *request, open bool) error {
-	if !c.code.LoanDue() || !c.mayRunLookup(next, open) {
+	if !c.code.SessionQueryDue() || !c.mayRunLookup(next, open) {
 		return nil
 	}
 	link := c.idleLink(idleQueryTimeout)
@@ -47,14 +47,14 @@ func (c *Client) runLookup(next *request, open bool) error {
 			return err
 		}
 	}
-	loan := c.code.TakeLoan()
-	if loan == nil {
+	offered := c.code.TakeSessionQuery()
+	if offered == nil {
 		return nil
 	}
 	link.inCatalogQuery = !open
-	link.timeout = loan.Timeout
-	rows, whole, err := server.Texts(loan.Query.Kind, transaction, batch(loan.Query), storedcode.MaxResponse)
-	loan.Return(rows, lookupError(err, whole))
+	link.timeout = offered.Timeout
+	rows, whole, err := server.Texts(offered.Query.Kind, transaction, batch(offered.Query), storedcode.MaxResponse)
+	offered.Return(rows, lookupError(err, whole))
 	switch {
 	case errors.Is(err, query.ErrCancelled) && next == nil:
 		return link.WithdrawCancelReport()

@@ -59,7 +59,7 @@ func (r *request) followsFailure() bool {
 // It may read the rest of a long request.
 func (r *request) sessionSurvives(err error) bool {
 	// A draining client is disconnected even in an outage; see client.Conn.WaitFailed.
-	o := unserved.ObstacleOf(err, r.run.expiredInOutage && !r.client.conn.Draining())
+	o := unserved.CauseOf(err, r.run.expiredInOutage && !r.client.conn.Draining())
 	switch {
 	case o == unserved.Outage:
 		r.analyzeWithLastKnownCode()
@@ -96,7 +96,7 @@ func (w preparation) refuse(err error) txstate.Decision {
 // sends the error.
 func (r *request) refuseRest(err error, v *statement.Verdict) {
 	r.err = err
-	r.run.fatal = unserved.Decide(unserved.ObstacleOf(err, false), r.unservedRequest(v)) != unserved.Fail
+	r.run.fatal = unserved.Decide(unserved.CauseOf(err, false), r.unservedRequest(v)) != unserved.Fail
 	if r.run.fatal {
 		r.err = unserved.Closing(err)
 	} else {
@@ -107,7 +107,7 @@ func (r *request) refuseRest(err error, v *statement.Verdict) {
 // errorResponse returns the response for an error that leaves the client connected.
 func (r *request) errorResponse(err error) (tokens []byte) {
 	conn := r.client.conn
-	if rejected, ok := errors.AsType[*tds.ServerError](err); ok && unserved.ObstacleOf(err, false) == unserved.Rejected {
+	if rejected, ok := errors.AsType[*tds.ServerError](err); ok && unserved.CauseOf(err, false) == unserved.Rejected {
 		tokens = rejected.Append(nil, conn.Version())
 	} else {
 		tokens, _ = conn.Wire.ReportError(err)

@@ -53,7 +53,7 @@ func (v *review) next() idlepolicy.Decision {
 	age, since := c.conn.Age(), c.state.IdleSince()
 	state := c.state.Idle(age)
 	state.Done = v.done
-	state.LookupDue = c.code.LoanDue() && c.mayRunLookup(nil, c.machine.Open())
+	state.LookupDue = c.code.SessionQueryDue() && c.mayRunLookup(nil, c.machine.Open())
 	state.CanSave = state.CanSave && c.resets.pending == 0 && v.err == nil
 	if state.Reason != idlepolicy.InTransaction {
 		return idlepolicy.Next(&state, v.cause, idlepolicy.Quiet, age-since)

@@ -26,20 +26,20 @@ const (
 	Wait
 )
 
-// Obstacle is the kind of reason why a request cannot run.
-type Obstacle uint8
+// Cause is the kind of reason why a request cannot run.
+type Cause uint8
 
-// The obstacles.
+// The causes.
 const (
-	Fatal    Obstacle = iota // the session cannot continue
-	Busy                     // a temporary shortage of resources, or a pause
-	Outage                   // the server or database was still unavailable at the end of the wait
-	Rejected                 // the server has rejected the node's USE or BEGIN for the request
-	Unfit                    // this request cannot run in this session, however long it waits
+	Fatal    Cause = iota // the session cannot continue
+	Busy                  // a temporary shortage of resources, or a pause
+	Outage                // the server or database was still unavailable at the end of the wait
+	Rejected              // the server has rejected the node's USE or BEGIN for the request
+	Unfit                 // this request cannot run in this session, however long it waits
 )
 
-// ObstacleOf classifies an error. inOutage means that the error has ended a wait for an unavailable server.
-func ObstacleOf(err error, inOutage bool) Obstacle {
+// CauseOf classifies an error. inOutage means that the error has ended a wait for an unavailable server.
+func CauseOf(err error, inOutage bool) Cause {
 	own, isOwn := errors.AsType[*refusal.Error](err)
 	_, fromLogin := errors.AsType[*backend.LoginError](err)
 	_, fromServer := errors.AsType[*tds.ServerError](err)
@@ -84,22 +84,22 @@ type Request struct {
 	BulkRows       bool // the server is waiting for this message
 }
 
-// Decide returns what an obstacle does to a request.
-func Decide(o Obstacle, r Request) Outcome {
+// Decide returns what happens to a request that cannot run for this cause.
+func Decide(c Cause, r Request) Outcome {
 	transactional := r.Transaction != Autocommit
 	indispensable := r.IgnoresErrors && (transactional || r.ChangesSession)
 	reliedOn := r.Transaction == Started || transactional && r.XactAbort
 	waits := indispensable || reliedOn || r.Extended
 	switch {
-	case o == Busy && waits, o == Outage && (waits || transactional):
+	case c == Busy && waits, c == Outage && (waits || transactional):
 		return Wait
-	case o == Fatal, indispensable, r.BulkRows:
+	case c == Fatal, indispensable, r.BulkRows:
 		return Close
 	case r.ReadsError && r.AfterFailure: // a script would skip its error check, and run its next step
 		return Close
-	case o == Outage && (r.ChangesSession || r.ReadsError): // the outage would have closed a direct connection
+	case c == Outage && (r.ChangesSession || r.ReadsError): // the outage would have closed a direct connection
 		return Close
-	case o == Rejected && r.Writes && reliedOn: // the client could commit its transaction without this write
+	case c == Rejected && r.Writes && reliedOn: // the client could commit its transaction without this write
 		return Close
 	case r.XactAbort && r.Transaction >= Empty: // the client would assume that its transaction has ended
 		return Close
@@ -120,7 +120,7 @@ func Scope(r Request) wait.Scope {
 
 // Closing returns err as an error that closes the connection.
 func Closing(err error) error {
-	if ObstacleOf(err, false) == Fatal {
+	if CauseOf(err, false) == Fatal {
 		return err
 	}
 	fatal := refusal.Error{Cause: refusal.BackendUnavailable, Err: err, Detail: err.Error()}

@@ -51,12 +51,12 @@ func TestDecide(t *testing.T) {
 }
 
 func TestEveryErrorIsClassified(t *testing.T) {
-	check := func(err error, usually, inOutage Obstacle) {
+	check := func(err error, usually, inOutage Cause) {
 		t.Helper()
-		if ObstacleOf(Closing(err), false) != Fatal {
+		if CauseOf(Closing(err), false) != Fatal {
 			t.Errorf("%v cannot close the connection", err)
 		}
-		if a, b := ObstacleOf(err, false), ObstacleOf(err, true); a != usually || b != inOutage {
+		if a, b := CauseOf(err, false), CauseOf(err, true); a != usually || b != inOutage {
 			t.Errorf("%v: got %d and %d, want %d and %d", err, a, b, usually, inOutage)
 		}
 	}
