@@ -64,9 +64,10 @@ LINT_VERSION := v2.15.0
 LINT         := bin/golangci-lint-$(LINT_VERSION)
 VULN_VERSION := v1.11.0
 
-# The releases whose exported Go API must keep working: 0.2.0, 0.3.1, 0.5.0, 0.7.1, 0.9.1 and, last, the latest.
+# The releases whose exported Go API must keep working: 0.2.0, 0.3.1, 0.5.0, 0.7.1, 0.9.1, 0.11.3 and, last, the latest.
 API_BASE := 5a2b439df027839a3ad2f2b092953859a708e69a e3a55b9de034f5725cde9fcc030b1c026ba56cd7 04727efe0b5befc1afc30cffd8312d0693a1b2d9 \
-	9ac0cd30db020cf381aef873f062fda5dfe78dd1 1fabe19b572f079a093a2ade32d46740d044b08a 04a395e69987ad6673a0f19ff979d3fd08a36e7f
+	9ac0cd30db020cf381aef873f062fda5dfe78dd1 1fabe19b572f079a093a2ade32d46740d044b08a 04a395e69987ad6673a0f19ff979d3fd08a36e7f \
+	ae7d5c185da0d66f78fabbc9e7c217aade853048
 
 # The releases between those, for `make releases`.
 API_INTERIM := 16aa93e980386686dd6e3e16b0e408a6fc4c1e54 e641f30f8831bf67a972e934c1cf57ad296bcf57 d8220c5be8455038425572bc2bbc103b80d5941a \

@@ -52,6 +52,7 @@ func releases() []Release {
 		{Version: "0.10.0", Commit: "7d4ec8c3", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, Interim: true},
 		{Version: "0.11.0", Commit: "8e584432", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, PassesClients: true, Interim: true},
 		{Version: "0.11.3", Commit: "04a395e6", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, PassesClients: true},
+		{Version: "0.12.0", Commit: "ae7d5c18", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, PassesClients: true},
 	}
 }
 
