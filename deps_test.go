@@ -87,6 +87,7 @@ var rules = []rule{
 	{folder: "sandbox", never: []string{"actors", "cmd", "configs"}},
 	{folder: "cmd/node/internal/routing/directory", never: []string{"actors/session", "actors/bucket", "gossip", "limits", "cmd/node/internal/node"}},
 	{folder: "cmd/node/internal/auth/keytabs", only: []string{"cmd/node/internal/platform/fileaccess", "configs", "tds", "internal/pooling/passed", "internal/auth/credential", "internal/auth/kerberos"}},
+	{folder: "cmd/node/internal/upgrade", never: []string{"cmd/node/internal/node", "cmd/node/internal/admin/web"}},
 	{folder: "cmd/node/internal/admin/status", never: []string{"cmd/node/internal/admin/telemetry", "cmd/node/internal/admin/web", "cmd/node/internal/admin/console"}},
 	{folder: "cmd/node/internal/admin/telemetry", never: []string{"cmd/node/internal/node", "cmd/node/internal/admin/web", "cmd/node/internal/admin/console"}},
 	{folder: "cmd/node/internal/admin/web", never: []string{"cmd/node/internal/node", "cmd/node/internal/admin/console"}},

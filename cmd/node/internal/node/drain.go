@@ -39,9 +39,7 @@ func (n *Node) Drain() (interrupted int) {
 // announceDrain makes the health check fail, and waits for shutdown_delay.
 func (n *Node) announceDrain(sleep func(time.Duration)) {
 	n.life.Enter(lifecycle.Stopping) // the health check fails from now on
-	forEachConcurrently(n.previousProcesses(), func(_ int, p *previousProcess) {
-		_ = requestStep(p.Link, stepStopping, nil) // if this fails, the previous process still exits when this one does
-	})
+	n.Upgrades.AnnounceStop()
 	if delay := n.config().ShutdownDelay; delay > 0 {
 		n.log.Info("readiness check now fails; client port closes after shutdown_delay", "in", delay)
 		sleep(delay)
@@ -54,26 +52,18 @@ func (n *Node) hasClients() bool { return n.sessions.Connections() > 0 || n.flee
 
 func (n *Node) finishDrain() (interrupted int) {
 	n.logBucketPauses()
-	return n.drain(fullDrainTimes(n.config().ShutdownTimeout), n.hasClients, func() bool { return false })
+	return n.drain(lifecycle.FullDrainTimes(n.config().ShutdownTimeout), n.hasClients, func() bool { return false })
 }
-
-// drainTimes says how long a drain waits for clients.
-type drainTimes struct {
-	idle time.Duration // for clients that are idle outside a transaction, but have session state
-	busy time.Duration // for all other clients
-}
-
-func fullDrainTimes(timeout time.Duration) drainTimes { return drainTimes{timeout, timeout} }
 
 // drain closes the client port, waits while busy returns true or slots are lent, and closes the node.
 // It stops waiting when abort returns true.
-func (n *Node) drain(times drainTimes, busy, abort func() bool) (interrupted int) {
-	n.log.Info("draining", "timeout", times.busy, "clients", n.sessions.Connections())
+func (n *Node) drain(times lifecycle.DrainTimes, busy, abort func() bool) (interrupted int) {
+	n.log.Info("draining", "timeout", times.Busy, "clients", n.sessions.Connections())
 	n.life.Drain()
 	n.port.close()
 	n.fleet.RecallLoans()
-	deadline := time.Now().Add(times.busy)
-	n.sessions.DrainBy(time.Now().Add(times.idle))
+	deadline := time.Now().Add(times.Busy)
+	n.sessions.DrainBy(time.Now().Add(times.Idle))
 	for n.sessions.Connections() > 0 && time.Since(time.Unix(0, n.port.lastArrival.Load())) < newClientGrace && !abort() {
 		time.Sleep(drainPoll)
 	}

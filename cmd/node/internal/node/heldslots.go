@@ -17,7 +17,7 @@ const (
 	oldConnectionsPoll = 10 * time.Millisecond
 )
 
-// oldConnectionsText appears in each warning of warnOfOldConnections, so that reloadReplaced can recognize them.
+// oldConnectionsText appears in each warning of warnOfOldConnections, so that ReloadReplaced can recognize them.
 const oldConnectionsText = "connections to the previous server keep their slots until it closes them"
 
 // warnOfOldConnections runs after a reload. For each bucket with a new address, it waits briefly for

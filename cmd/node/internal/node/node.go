@@ -39,6 +39,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
@@ -46,6 +47,9 @@ import (
 
 // Node is one running node.
 type Node struct {
+	// Upgrades replaces this process by a new version, and controls the processes of earlier upgrades.
+	Upgrades *upgrade.Coordinator
+
 	log       *telemetry.Logger
 	sessions  *session.Server
 	poller    *idle.Poller
@@ -91,8 +95,6 @@ type Node struct {
 	cancelRun     context.CancelFunc
 	stop          chan struct{} // signaled when an operator requests a drain
 	blindAnalyzer bool
-	upgrade       upgradeState
-	passing       passingState
 	// closedAtServers is set by Close if the servers confirmed the end of all connections.
 	closedAtServers bool
 }
@@ -107,17 +109,15 @@ type Options struct {
 	Read func() (*configs.Config, error)
 	// Sockets are the inherited listening sockets, or nil.
 	Sockets *sockets.Sockets
-	// Next is called by Upgrade to start the new version. If the two versions cannot run side by side,
-	// it only checks that the new one could start. If Next is nil, the node cannot be upgraded.
-	Next func(context.Context, *Node, *Upgrade) error
+	// Next starts the new version of a node; see upgrade.Options. If it is nil, the node cannot be upgraded.
+	Next func(context.Context, *Node, *upgrade.Attempt) error
 	// Crashes is the record of crashes in CrashDir. The node calls Crashes.Enter, and the owner of the process must
 	// call Crashes.Leave. If it is nil, no crash of this process is reported.
 	Crashes *crashes.Record
 	// BlindAnalyzer makes the analyzer treat every request as an empty batch (statement.Judge.Blind). It is for tests.
 	BlindAnalyzer bool
 
-	predecessor *fleet.Predecessor // set by TakeOver
-	lastID      actor.ID           // client ids start above this value
+	origin upgrade.Origin // set by TakeOver
 }
 
 // New makes a node, which opens its ports with Start.
@@ -132,7 +132,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	n := &Node{
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets, tls: new(clientTLS),
-		upgrade: upgradeState{startNext: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer,
+		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer,
 		ledgerRecoveryTime: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
 	n.metrics.RegisterPanics(o.Log.Logger)
@@ -147,8 +147,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		n.metrics.Sessions.Statements = workload.NewTable(cfg.Admin.Statements)
 	}
 	n.runCtx, n.cancelRun = context.WithCancel(context.Background())
-	n.upgrade.ctx, n.upgrade.cancel = context.WithCancel(n.runCtx)
-	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.lastID))
+	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.origin.LastID))
 	n.applyLimits(cfg)
 	n.metrics.RegisterCodeCache(&n.code)
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
@@ -163,7 +162,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		n.background.Go(func() { o.Memory.Run(n.runCtx, n.shortOfCPU) })
 	}
 	n.metrics.RegisterAdmission(n.sessions.Admission)
-	if err := n.assemble(o.Version, o.predecessor); err != nil {
+	if err := n.assemble(o); err != nil {
 		n.Close()
 		return nil, err
 	}
@@ -184,7 +183,7 @@ func newServer(cfg *configs.Config, log *telemetry.Logger, m *telemetry.Metrics,
 }
 
 // assemble creates the components that depend on others.
-func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
+func (n *Node) assemble(o Options) error {
 	t, err := n.tls.load(n.cfg, n.log.Logger)
 	if err != nil {
 		return err
@@ -196,8 +195,8 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		return err
 	}
 	n.fleet, err = fleet.New(n.cfg, fleet.Options{
-		System: n.sessions.System, Workers: &n.workers, Log: n.log.Logger, Version: version, Observe: n.metrics.CountRedisCall, Vacate: n.vacateLocally,
-		Joins: n.pauses.Invalidate, Predecessor: predecessor, Life: &n.life,
+		System: n.sessions.System, Workers: &n.workers, Log: n.log.Logger, Version: o.Version, Observe: n.metrics.CountRedisCall, Vacate: n.vacateLocally,
+		Joins: n.pauses.Invalidate, Predecessor: o.origin.Predecessor, Life: &n.life,
 	})
 	if err != nil {
 		return err
@@ -231,9 +230,9 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.fleet.HandlePublic(agreement.DetailTopic, n.agreement.ServeDetail)
 	n.fleet.Handle(directorycopy.Topic, directorycopy.Handler(n.routing.Offered))
 	n.status = &status.Node{
-		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
+		Sessions: n.sessions, Fleet: n.fleet, Version: o.Version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
 		Condition: n.condition, Unready: n.notReadyReason, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
-		Life: &n.life, Crashes: n.crashes, Passed: n.passing.received.Passed.Load,
+		Life: &n.life, Crashes: n.crashes,
 		Kerberos: func() []string {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -247,8 +246,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.fleet.HandlePublic(conversionTopic, n.serveSurvey)
 	n.fleet.Handle(topicRevoked, n.handleRevoked)
 	n.fleet.Handle(topicRevokedV2, n.handleRevoked)
-	n.status.Relays = n.relayProcesses
-	n.metrics.RegisterPassing(&n.passing.received, &n.passing.relayedConns)
+	attachUpgrades(n, o.Next)
 	n.metrics.Watch(n.status)
 	for _, b := range n.cfg.EffectiveBuckets() {
 		if err := n.addBucket(n.cfg, b); err != nil {
@@ -357,9 +355,8 @@ func (n *Node) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	n.cancelRun()
-	n.upgrade.takeoverWG.Wait()
-	n.upgrade.closeMu.Lock()
-	defer n.upgrade.closeMu.Unlock()
+	endClose := n.Upgrades.BeginClose()
+	defer endClose()
 	n.sessions.KillAll(refusal.Draining)
 	n.agreement.Withdraw() // stop comparing routing, because the directory is not reread from here on
 	n.sessions.Admission.Close()
@@ -378,7 +375,7 @@ func (n *Node) Close() {
 	if n.fleet != nil {
 		n.fleet.Close()
 	}
-	closePrevious(n.upgrade.previous)
+	n.Upgrades.ClosePrevious()
 	n.http.close()
 	n.background.Wait()
 	n.log.Flush()

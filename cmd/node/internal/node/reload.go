@@ -36,8 +36,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
 	if n.read == nil {
 		return console.Reloaded{}, ErrNoFiles
 	}
-	n.upgrade.reloads.Add(1)
-	if r := n.upgrade.retirement.Load(); r != nil && r.follower != nil {
+	if !n.Upgrades.BeginReload() {
 		return console.Reloaded{}, nil
 	}
 	before := n.config()
@@ -45,7 +44,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
 	if err != nil && !errors.Is(err, directory.ErrStale) {
 		return r, err
 	}
-	warnings, previousErr := n.reloadPrevious(before, fallbacks)
+	warnings, previousErr := n.Upgrades.ReloadPrevious(before, fallbacks)
 	for _, w := range warnings {
 		if !slices.Contains(r.Warnings, w) {
 			r.Warnings = append(r.Warnings, w)

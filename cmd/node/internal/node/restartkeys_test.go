@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
 )
@@ -61,7 +61,7 @@ func TestManualListsTheKeysThatMakeAnUpgradeDrain(t *testing.T) {
 	old, next := config(), config()
 	var draining, documented []string
 	changeEachKey(t, reflect.ValueOf(next).Elem(), func() {
-		if node.LayoutOf(old).Conflict(node.LayoutOf(next)) != nil {
+		if upgrade.LayoutOf(old).Conflict(upgrade.LayoutOf(next)) != nil {
 			d := configs.Compare(old, next)
 			draining = slices.Concat(draining, d.Restart, d.Live)
 		}

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -25,7 +26,7 @@ func TestSuccessorThatCannotStartReportsWhy(t *testing.T) {
 	defer old.Close()
 	defer next.Close()
 	reported := make(chan error, 1)
-	go func() { reported <- old.Step(t.Context(), "prepare", map[string]any{"layout": node.LayoutOf(c)}) }()
+	go func() { reported <- old.Step(t.Context(), "prepare", map[string]any{"layout": upgrade.LayoutOf(c)}) }()
 	_, failure := node.TakeOver(t.Context(), &handover.Predecessor{Connection: handover.Connection{Link: next}}, func() (*configs.Config, node.Options, error) {
 		return c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log)}, nil
 	})
@@ -43,8 +44,8 @@ func TestSuccessorGivesUpWhenTheOldProcessDies(t *testing.T) {
 	defer old.Close()
 	defer next.Close()
 	handover.Handle(old, "ledger", func(context.Context, any) (any, error) { return nil, near.Close() })
-	go func() { _ = old.Step(t.Context(), "prepare", map[string]any{"layout": node.LayoutOf(c)}) }()
-	ctx, cancel := context.WithTimeout(t.Context(), node.StartTimeout/2)
+	go func() { _ = old.Step(t.Context(), "prepare", map[string]any{"layout": upgrade.LayoutOf(c)}) }()
+	ctx, cancel := context.WithTimeout(t.Context(), upgrade.StartTimeout/2)
 	defer cancel()
 	_, err := node.TakeOver(ctx, &handover.Predecessor{Connection: handover.Connection{Link: next}}, func() (*configs.Config, node.Options, error) {
 		return c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log)}, nil

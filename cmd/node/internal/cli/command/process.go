@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/memlimit"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/signals"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
+	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 )
 
 // process is one operating system process of `sluice serve`. A node starts as a single process, the
@@ -40,7 +41,7 @@ type process struct {
 // run serves until the node shuts down or is upgraded.
 func (p *process) run(ctx context.Context) error {
 	stopping := p.handleSignals(ctx)
-	upgraded := p.node.CancelUpgrades()
+	upgraded := p.node.Upgrades.Cancel()
 	switch {
 	case p.successor != nil:
 		return p.retire(ctx, stopping)
@@ -57,14 +58,14 @@ func (p *process) run(ctx context.Context) error {
 func (p *process) handleSignals(ctx context.Context) (stopping bool) {
 	var upgrades sync.WaitGroup
 	defer upgrades.Wait()
-	defer p.node.CancelUpgrades()
+	defer p.node.Upgrades.Cancel()
 	for n := p.node; ; {
 		select {
 		case <-p.reload:
 			_ = n.Reload() // Reload logs its errors
 		case <-p.upgrade:
-			upgrades.Go(func() { _, _ = n.Upgrade(ctx, status.UpgradeDefault, 0) }) // Upgrade logs its errors
-		case <-n.Upgrading():
+			upgrades.Go(func() { _, _ = n.Upgrades.Run(ctx, status.UpgradeDefault, 0) }) // Run logs its errors
+		case <-n.Upgrades.Done():
 			return false
 		case <-n.Stopping():
 			return true
@@ -85,7 +86,7 @@ func (p *process) reportStopped() error {
 // startSuccessor checks the installed binary, starts it, and hands it the node's ports. It implements
 // node.Options.Next. If the two versions cannot run side by side, it succeeds without starting the new
 // one. p.successor then stays nil, and this process must drain first; see restart.
-func (p *process) startSuccessor(ctx context.Context, n *node.Node, u *node.Upgrade) error {
+func (p *process) startSuccessor(ctx context.Context, n *node.Node, attempt *upgrade.Attempt) error {
 	if err := handover.Available(); err != nil {
 		return err
 	}
@@ -99,12 +100,12 @@ func (p *process) startSuccessor(ctx context.Context, n *node.Node, u *node.Upgr
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	if err := n.PrepareUpgrade(ctx, u, layout); err != nil {
+	if err := attempt.Prepare(ctx, layout); err != nil {
 		return err
 	}
 	ctx, cancel = withStartTimeout(ctx)
 	defer cancel()
-	if why := n.Layout().Conflict(layout); why != nil {
+	if why := n.Upgrades.Layout().Conflict(layout); why != nil {
 		p.log.Warn("the new version cannot run beside this one; logins wait until this one has drained", "why", why)
 		return nil
 	}
@@ -117,10 +118,10 @@ func (p *process) startSuccessor(ctx context.Context, n *node.Node, u *node.Upgr
 	if err != nil {
 		return err
 	}
-	next, err := handover.Start(ctx, path, p.commandLine(), listening, p.main, u.AttachSockets()...)
+	next, err := handover.Start(ctx, path, p.commandLine(), listening, p.main, attempt.AttachSockets()...)
 	listening.Close()
 	if err == nil {
-		err = n.HandOver(ctx, u, next)
+		err = attempt.HandOver(ctx, next)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -130,7 +131,7 @@ func (p *process) startSuccessor(ctx context.Context, n *node.Node, u *node.Upgr
 }
 
 func withStartTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, node.StartTimeout, fmt.Errorf("it was not ready within %v", node.StartTimeout))
+	return context.WithTimeoutCause(ctx, upgrade.StartTimeout, fmt.Errorf("it was not ready within %v", upgrade.StartTimeout))
 }
 
 func (p *process) commandLine() []string { return append([]string{os.Args[0], "serve"}, p.args...) }
@@ -140,7 +141,7 @@ func (p *process) commandLine() []string { return append([]string{os.Args[0], "s
 // forwarding afterwards, until the node's last serving process has exited. Any process also waits for
 // the clients whose TLS it relays.
 func (p *process) retire(ctx context.Context, stopping bool) error {
-	send := p.node.SignalServing
+	send := p.node.Upgrades.SignalServing
 	if p.isMain {
 		p.main.Close()
 		p.supervisor.Follow(p.successor.Process)
@@ -153,11 +154,11 @@ func (p *process) retire(ctx context.Context, stopping bool) error {
 		forward(syscall.SIGTERM)
 	}
 	stopForwarding := p.forwardSignals(ctx, p.node.Stopping(), forward)
-	err := p.node.Retire(func() { forward(syscall.SIGHUP) })
+	err := p.node.Upgrades.Retire(func() { forward(syscall.SIGHUP) })
 	if !p.isMain {
 		stopForwarding() // stop early, because the successor may exit long before the relayed clients disconnect
 	}
-	relay := p.node.Relay()
+	relay := p.node.Upgrades.Relay()
 	p.node = nil
 	p.successor = nil
 	if p.isMain || relay.Clients() > 0 {

@@ -15,13 +15,14 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 )
 
-// layoutPrefix begins the line in which `sluice takeover` prints its node.Layout.
+// layoutPrefix begins the line in which `sluice takeover` prints its upgrade.Layout.
 const layoutPrefix = "handover: "
 
 // takeoverCommand returns `sluice takeover`, which checks that this binary can start with a node's
-// configuration, and prints its node.Layout. A running node invokes the command on the new binary
+// configuration, and prints its upgrade.Layout. A running node invokes the command on the new binary
 // before an upgrade, passing the flags that the node was started with. That node may be an older
 // release.
 func takeoverCommand() *cobra.Command {
@@ -35,7 +36,7 @@ func takeoverCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		layout := node.LayoutOf(cfg)
+		layout := upgrade.LayoutOf(cfg)
 		err = errors.Join(
 			layout.CheckHosts(), node.CheckCertificate(cfg), directory.CheckStart(c.Context(), cfg), fleet.Check(c.Context(), cfg, c.OutOrStdout()),
 		)
@@ -59,7 +60,7 @@ func installedBinary() (string, error) {
 
 // checkBinary runs a binary's `takeover` command with this node's flags. The layout is empty if the
 // binary is too old to print one.
-func checkBinary(ctx context.Context, path string, args []string) (layout node.Layout, err error) {
+func checkBinary(ctx context.Context, path string, args []string) (layout upgrade.Layout, err error) {
 	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
 	cmd.WaitDelay = time.Second // do not wait long for children of a killed script that keep its output open
 	out, err := cmd.CombinedOutput()

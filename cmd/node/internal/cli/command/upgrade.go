@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
-	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 )
 
 func upgradeCommand() *cobra.Command {
@@ -82,7 +82,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, f upgradeFl
 	}
 	outcome := responseText(r)
 	fmt.Fprintln(out, outcome)
-	w := upgradeWatch{before: before, quietPeriod: f.watch, portsStayOpen: strings.HasPrefix(outcome, node.AcceptsClients)}
+	w := upgradeWatch{before: before, quietPeriod: f.watch, portsStayOpen: strings.HasPrefix(outcome, upgrade.AcceptsClients)}
 	if err := w.run(ctx, client, timeout); err != nil {
 		return err
 	}

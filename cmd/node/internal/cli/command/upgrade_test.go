@@ -20,8 +20,8 @@ import (
 
 	mssql "github.com/microsoft/go-mssqldb"
 
-	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/redisd"
@@ -234,7 +234,7 @@ func TestUpgradeHasTheToken(t *testing.T) {
 	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
 	c.Admin.Token = "right"
 	n := nodetest.Start(t, c)
-	for token, want := range map[string]string{"right": node.ErrNoNext.Error(), "wrong": "403", "": "403"} {
+	for token, want := range map[string]string{"right": upgrade.ErrNoNext.Error(), "wrong": "403", "": "403"} {
 		t.Setenv("SLUICE_ADMIN_TOKEN", token)
 		err := run(t.Context(), []string{"upgrade", "--address", n.Addr("health").String()}, io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -1,9 +1,10 @@
-package node
+package upgrade
 
 import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
 	"sluice.internal/sluice.git/internal/resident"
 )
 
@@ -12,13 +13,13 @@ func TestDrainTimesOfAPreviousProcess(t *testing.T) {
 	for name, tc := range map[string]struct {
 		order *drainRequest
 		since time.Duration
-		want  drainTimes
+		want  lifecycle.DrainTimes
 	}{
-		"the node stops": {nil, time.Hour, drainTimes{30 * s, 30 * s}},
-		"no limit":       {&drainRequest{}, time.Hour, drainTimes{3 * s, 30 * s}},
-		"long limit":     {&drainRequest{90 * s}, time.Hour, drainTimes{3 * s, 30 * s}},
-		"short limit":    {&drainRequest{10 * s}, time.Hour, drainTimes{3 * s, 10 * s}},
-		"just replaced":  {&drainRequest{10 * s}, 5 * s, drainTimes{25 * s, 25 * s}},
+		"the node stops": {nil, time.Hour, lifecycle.DrainTimes{Idle: 30 * s, Busy: 30 * s}},
+		"no limit":       {&drainRequest{}, time.Hour, lifecycle.DrainTimes{Idle: 3 * s, Busy: 30 * s}},
+		"long limit":     {&drainRequest{90 * s}, time.Hour, lifecycle.DrainTimes{Idle: 3 * s, Busy: 30 * s}},
+		"short limit":    {&drainRequest{10 * s}, time.Hour, lifecycle.DrainTimes{Idle: 3 * s, Busy: 10 * s}},
+		"just replaced":  {&drainRequest{10 * s}, 5 * s, lifecycle.DrainTimes{Idle: 25 * s, Busy: 25 * s}},
 	} {
 		if got := tc.order.times(30*s, tc.since); got != tc.want {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
@@ -28,7 +29,7 @@ func TestDrainTimesOfAPreviousProcess(t *testing.T) {
 
 func TestEvictionFromAFormerServer(t *testing.T) {
 	before, changed, after := time.Unix(1, 0), time.Unix(2, 0), time.Unix(3, 0)
-	e, b := eviction{formerServers{"b": changed}, changed.Add(time.Minute)}, resident.Login{Bucket: "b"}
+	e, b := eviction{FormerServers{"b": changed}, changed.Add(time.Minute)}, resident.Login{Bucket: "b"}
 	for name, tc := range map[string]struct {
 		client      resident.Client
 		first, last bool

@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"context"
@@ -86,9 +86,9 @@ func (l *successors) remove(s *successor) (wasServing bool, replacement *success
 
 // serveSuccessor answers the calls of a newer process.
 func (r *retirement) serveSuccessor(s *successor) {
-	n, l, samples := r.node, s.Link, r.node.metrics.SinceNow()
+	c, l, samples := r.coordinator, s.Link, r.coordinator.metrics.SinceNow()
 	handover.Handle(l, callMetrics, func(context.Context, any) (any, error) { return samples(), nil })
-	handover.Handle(l, callClients, func(context.Context, any) (any, error) { return n.sessions.Metrics.Clients.Load(), nil })
+	handover.Handle(l, callClients, func(context.Context, any) (any, error) { return c.sessions.Metrics.Clients.Load(), nil })
 	handover.Handle(l, callDrain, func(_ context.Context, o drainRequest) (any, error) {
 		r.requestedDrain.Store(&o)
 		return nil, nil
@@ -103,7 +103,7 @@ func (r *retirement) serveSuccessor(s *successor) {
 	})
 	handover.Handle(l, callClientsToDrain, func(ctx context.Context, name limits.Process) (any, error) {
 		switch next := r.successors.find(name); {
-		case n.life.Phase().Drains():
+		case c.life.Phase().Drains():
 			return nil, nil
 		case next == nil:
 			return nil, errors.New("the new process has not attached to the previous one")
@@ -121,7 +121,7 @@ func (r *retirement) serveSuccessor(s *successor) {
 
 // follow applies the configuration of the process that has begun to serve, and makes it the gateway.
 func (r *retirement) follow(ctx context.Context, s *successor) reloadOutcome {
-	r.node.unlessClosed(func() { r.node.fleet.UseGateway(s.name) })
+	r.coordinator.unlessClosed(func() { r.coordinator.fleet.UseGateway(s.name) })
 	r.follower.follow(s.Link)
 	close(s.followed)
 	outcome, _ := r.follower.reload(ctx, 0) // after an error, follower.run repeats the review
@@ -130,18 +130,18 @@ func (r *retirement) follow(ctx context.Context, s *successor) reloadOutcome {
 
 // acceptSuccessors connects this process to the new process of each later upgrade, until first.StopAccepting.
 func (r *retirement) acceptSuccessors(first *handover.Successor) {
-	n := r.node
+	c := r.coordinator
 	for {
 		next, name, err := first.Accept()
 		if errors.Is(err, handover.ErrNoAttach) {
 			return
 		} else if err != nil {
-			n.log.Warn("failed to connect to the new process of an upgrade", "err", err)
+			c.log.Warn("failed to connect to the new process of an upgrade", "err", err)
 			continue
 		}
 		s := newSuccessor(next, limits.Process(name))
-		attached := n.unlessClosed(func() {
-			n.fleet.AddSuccessor(s.name, s.Link)
+		attached := c.unlessClosed(func() {
+			c.fleet.AddSuccessor(s.name, s.Link)
 			r.serveSuccessor(s)
 		})
 		if !attached {
@@ -167,7 +167,7 @@ func (r *retirement) watchSuccessor(s *successor) {
 	case <-r.untilClosed.Done():
 	}
 	if !s.Ended() {
-		_ = requestStep(s.Link, stepLeft, r.node.closedAtServers) // without this step, the other process assumes a crash
+		_ = requestStep(s.Link, stepLeft, r.closedAtServers) // without this step, the other process assumes a crash
 		s.Close()
 		return
 	}
@@ -178,16 +178,5 @@ func (r *retirement) watchSuccessor(s *successor) {
 		r.orphaned.Store(true)
 	}
 	s.Close()
-	r.node.fleet.SiblingEnded(r.node.config(), s.name, false)
-}
-
-// unlessClosed calls f, and keeps the node from closing meanwhile. It returns false if the node has begun to close.
-func (n *Node) unlessClosed(f func()) bool {
-	n.upgrade.closeMu.Lock()
-	defer n.upgrade.closeMu.Unlock()
-	if n.runCtx.Err() != nil {
-		return false
-	}
-	f()
-	return true
+	r.coordinator.fleet.SiblingEnded(r.coordinator.config(), s.name, false)
 }

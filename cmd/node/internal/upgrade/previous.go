@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"context"
@@ -43,8 +43,8 @@ type processInfo struct {
 }
 
 // previousProcesses returns the previous processes that are still running, the oldest first.
-func (n *Node) previousProcesses() []*previousProcess {
-	return slices.DeleteFunc(slices.Clone(n.upgrade.previous), (*previousProcess).Ended)
+func (c *Coordinator) previousProcesses() []*previousProcess {
+	return slices.DeleteFunc(slices.Clone(c.previous), (*previousProcess).Ended)
 }
 
 // forEachConcurrently calls f for all processes concurrently, and waits for the calls.
@@ -57,20 +57,20 @@ func forEachConcurrently(previous []*previousProcess, f func(i int, p *previousP
 }
 
 // attachPrevious connects this process to an older one. Call it for the oldest first.
-func (n *Node) attachPrevious(p *previousProcess) {
-	n.upgrade.previous = append(n.upgrade.previous, p)
+func (c *Coordinator) attachPrevious(p *previousProcess) {
+	c.previous = append(c.previous, p)
 	if !p.keepsClients {
 		return
 	}
 	handover.Handle(p.Link, callCheckLogins, func(_ context.Context, logins []resident.Login) (any, error) {
 		all := make([]resident.Verdict, len(logins))
 		for i, login := range logins {
-			all[i] = n.sessions.Judge(login)
+			all[i] = c.sessions.Judge(login)
 		}
 		return all, nil
 	})
-	n.metrics.Include(func() (samples string, err error) {
-		ctx, cancel := context.WithTimeout(n.runCtx, previousMetricsTimeout)
+	c.metrics.Include(func() (samples string, err error) {
+		ctx, cancel := context.WithTimeout(c.untilClosing, previousMetricsTimeout)
 		defer cancel()
 		err = p.Call(ctx, callMetrics, nil, &samples)
 		return samples, err
@@ -78,21 +78,28 @@ func (n *Node) attachPrevious(p *previousProcess) {
 }
 
 // awaitPreviousEnd waits until a previous process has ended, and then releases its slots.
-func (n *Node) awaitPreviousEnd(p *previousProcess) {
+func (c *Coordinator) awaitPreviousEnd(p *previousProcess) {
 	var closedAtServers bool
-	done, err := p.Await(n.runCtx, stepLeft, &closedAtServers)
-	if n.runCtx.Err() != nil {
+	done, err := p.Await(c.untilClosing, stepLeft, &closedAtServers)
+	if c.untilClosing.Err() != nil {
 		return
 	}
 	if err == nil {
-		n.log.Info("the previous version has ended")
+		c.log.Info("the previous version has ended")
 		done(nil)
 	} else {
-		n.log.Warn("the previous process ended unexpectedly; any clients that it served or relayed are disconnected")
-		n.crashes.Add(crashes.Crash{PID: p.processInfo.PID, Version: p.processInfo.Version, Noticed: time.Now().UTC()})
+		c.log.Warn("the previous process ended unexpectedly; any clients that it served or relayed are disconnected")
+		c.status.Crashes.Add(crashes.Crash{PID: p.processInfo.PID, Version: p.processInfo.Version, Noticed: time.Now().UTC()})
 	}
 	p.Close()
-	n.fleet.SiblingEnded(n.config(), p.sibling.Process, closedAtServers)
+	c.fleet.SiblingEnded(c.config(), p.sibling.Process, closedAtServers)
+}
+
+// AnnounceStop informs the previous processes that the node shuts down gracefully.
+func (c *Coordinator) AnnounceStop() {
+	forEachConcurrently(c.previousProcesses(), func(_ int, p *previousProcess) {
+		_ = requestStep(p.Link, stepStopping, nil) // if this fails, the previous process still exits when this one does
+	})
 }
 
 // closePrevious ends this process's connections to the previous ones.
@@ -106,30 +113,30 @@ func closePrevious(previous []*previousProcess) {
 	}
 }
 
-// reloadPrevious passes a reload on to the previous processes. before is the configuration that the reload
+// ReloadPrevious passes a reload on to the previous processes. before is the configuration that the reload
 // has replaced.
-func (n *Node) reloadPrevious(before *configs.Config, fallbacks int) ([]string, error) {
-	if n.life.Phase() == lifecycle.Starting { // the old process is still the serving one
+func (c *Coordinator) ReloadPrevious(before *configs.Config, fallbacks int) ([]string, error) {
+	if c.life.Phase() == lifecycle.Starting { // the old process is still the serving one
 		return nil, nil
 	}
-	previous := n.previousProcesses()
+	previous := c.previousProcesses()
 	warnings, errs := make([][]string, len(previous)), make([]error, len(previous))
-	forEachConcurrently(previous, func(i int, p *previousProcess) { warnings[i], errs[i] = n.reloadOnePrevious(p, before, fallbacks) })
+	forEachConcurrently(previous, func(i int, p *previousProcess) { warnings[i], errs[i] = c.reloadOnePrevious(p, before, fallbacks) })
 	if err := errors.Join(errs...); err != nil {
-		n.log.Error("previous process has not confirmed the reload", "err", err)
+		c.log.Error("previous process has not confirmed the reload", "err", err)
 		return nil, fmt.Errorf("%w: %w", console.ErrPreviousNotReloaded, err)
 	}
 	return slices.Concat(warnings...), nil
 }
 
-func (n *Node) reloadOnePrevious(p *previousProcess, before *configs.Config, fallbacks int) (warnings []string, err error) {
-	ctx, cancel := context.WithTimeout(n.runCtx, previousReloadTimeout)
+func (c *Coordinator) reloadOnePrevious(p *previousProcess, before *configs.Config, fallbacks int) (warnings []string, err error) {
+	ctx, cancel := context.WithTimeout(c.untilClosing, previousReloadTimeout)
 	defer cancel()
 	var outcome reloadOutcome
 	if p.keepsClients {
 		err = p.Call(ctx, callReload, fallbacks, &outcome)
 	} else {
-		err = console.ReloadPrevious(ctx, n.fleet, p.sibling.Process, before.Admin, fallbacks)
+		err = console.ReloadPrevious(ctx, c.fleet, p.sibling.Process, before.Admin, fallbacks)
 	}
 	switch {
 	case p.Ended():

@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"context"
@@ -38,7 +38,7 @@ type follower struct {
 	log               *slog.Logger
 	config            func() *configs.Config
 	reloadFiles       func(fallbacks int) (warnings []string, err error)
-	findFormerServers func() formerServers
+	findFormerServers func() FormerServers
 	publishedLag      *atomic.Pointer[status.Lag]
 
 	mu              sync.Mutex     // held during a reload or a review
@@ -53,10 +53,10 @@ type follower struct {
 	drainDeadlines map[uint64]time.Time
 }
 
-func newFollower(n *Node, l *handover.Link) *follower {
+func newFollower(c *Coordinator, l *handover.Link) *follower {
 	return &follower{
-		sessions: n.sessions, link: l, log: n.log.Logger, config: n.config, reloadFiles: n.reloadReplaced, publishedLag: &n.status.Lag,
-		findFormerServers: n.formerServers, drainDeadlines: map[uint64]time.Time{},
+		sessions: c.sessions, link: l, log: c.log, config: c.config, reloadFiles: c.reloadReplaced, publishedLag: &c.status.Lag,
+		findFormerServers: c.host.FormerServers, drainDeadlines: map[uint64]time.Time{},
 	}
 }
 
@@ -70,25 +70,10 @@ func (f *follower) follow(l *handover.Link) {
 	maps.DeleteFunc(f.drainDeadlines, func(_ uint64, deadline time.Time) bool { return deadline.IsZero() })
 }
 
-// reloadReplaced reloads a process that an upgrade has replaced. It leaves min_idle to the serving process, and
-// returns only the warnings about this process's own connections.
-func (n *Node) reloadReplaced(fallbacks int) (warnings []string, err error) {
-	n.upgrade.closeMu.Lock()
-	defer n.upgrade.closeMu.Unlock()
-	if n.runCtx.Err() != nil {
-		return nil, nil
-	}
-	r, err := n.reloadProcess(fallbacks)
-	n.status.ReloadRefused.Store(false) // the flag warns that a restart may fail, but a restart would run the new version
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, b := range n.cfg.EffectiveBuckets() {
-		if b.MinIdle > 0 {
-			b.MinIdle = 0
-			n.changeBucket(n.cfg, configs.BucketChange{Old: b, New: b})
-		}
-	}
-	return slices.DeleteFunc(r.Warnings, func(w string) bool { return !strings.Contains(w, oldConnectionsText) }), err
+// reloadReplaced reloads a process that an upgrade has replaced, unless it has begun to close.
+func (c *Coordinator) reloadReplaced(fallbacks int) (warnings []string, err error) {
+	c.unlessClosed(func() { warnings, err = c.host.ReloadReplaced(fallbacks) })
+	return warnings, err
 }
 
 // reloadOutcome is the result of a reload in the previous process.

@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"cmp"
@@ -26,19 +26,21 @@ const (
 
 // retirement is the state of a process that has been replaced.
 type retirement struct {
-	node              *Node
+	coordinator       *Coordinator
 	successors        successors
 	follower          *follower                    // nil unless the successor forwards its reloads to this process
 	requestedDrain    atomic.Pointer[drainRequest] // nil unless a further upgrade waits for the drain
 	successorStopping atomic.Bool                  // the serving process has announced its shutdown
 	orphaned          atomic.Bool                  // the serving process has ended
 
-	untilClosed context.Context // ends when the node has closed; set by Retire
-	tasks       sync.WaitGroup
+	awaitRequests   func()          // the result of Host.ReleasePorts
+	untilClosed     context.Context // ends when the node has closed; set by Retire
+	closedAtServers bool            // the result of Host.Drain; set before untilClosed ends
+	tasks           sync.WaitGroup
 }
 
-func newRetirement(n *Node, next *successor) *retirement {
-	return &retirement{node: n, successors: successors{running: []*successor{next}, serving: next}}
+func newRetirement(c *Coordinator, next *successor) *retirement {
+	return &retirement{coordinator: c, successors: successors{running: []*successor{next}, serving: next}}
 }
 
 // drainRequest asks a previous process to drain, so that a further upgrade can start.
@@ -51,13 +53,13 @@ const idleDrainTime = 3 * time.Second
 
 // times returns the drain times of a process that was replaced sinceReplaced ago. timeout is shutdown_timeout. No
 // client gets less time than if the drain had begun at the replacement. o may be nil.
-func (o *drainRequest) times(timeout, sinceReplaced time.Duration) drainTimes {
+func (o *drainRequest) times(timeout, sinceReplaced time.Duration) lifecycle.DrainTimes {
 	if o == nil {
-		return fullDrainTimes(timeout)
+		return lifecycle.FullDrainTimes(timeout)
 	}
 	remaining := timeout - sinceReplaced
 	busy := min(timeout, cmp.Or(o.Limit, timeout))
-	return drainTimes{idle: max(remaining, min(busy, idleDrainTime)), busy: max(remaining, busy)}
+	return lifecycle.DrainTimes{Idle: max(remaining, min(busy, idleDrainTime)), Busy: max(remaining, busy)}
 }
 
 // Retire serves this process's clients after HandOver, until none is left or they must be drained, and
@@ -66,26 +68,25 @@ func (o *drainRequest) times(timeout, sinceReplaced time.Duration) drainTimes {
 //
 // If the serving process crashes, Retire returns handover.ErrCrashed without a drain, so that the service
 // manager can restart the node.
-func (n *Node) Retire(reload func()) error {
-	r, replaced := n.upgrade.retirement.Load(), time.Now()
+func (c *Coordinator) Retire(reload func()) error {
+	r, replaced := c.retirement.Load(), time.Now()
 	first := r.successors.current()
 	var closed context.CancelFunc
 	r.untilClosed, closed = context.WithCancel(context.Background())
 	r.tasks.Go(func() { r.watchSuccessor(first) })
 	r.tasks.Go(func() { r.acceptSuccessors(first.Successor) })
-	n.http.awaitRequests()
-	if n.upgrade.reloads.Load() > 0 { // the new process may have read the files before they changed
+	r.awaitRequests()
+	if c.reloads.Load() > 0 { // the new process may have read the files before they changed
 		reload()
 	}
-	busy := func() bool { return n.sessions.Connections() > 0 }
-	if n.life.Phase() == lifecycle.Previous {
+	if c.life.Phase() == lifecycle.Previous {
 		r.keepServing()
 		if r.successorStopping.Load() {
-			n.serveDuringShutdown(func() bool { return busy() && !r.orphaned.Load() })
+			c.serveDuringShutdown(func() bool { return c.sessions.Connections() > 0 && !r.orphaned.Load() })
 		}
 	}
-	times := r.requestedDrain.Load().times(n.config().ShutdownTimeout, time.Since(replaced))
-	n.drain(times, busy, r.orphaned.Load) // abort when the serving process has ended, whatever this one's shutdown_timeout
+	times := r.requestedDrain.Load().times(c.config().ShutdownTimeout, time.Since(replaced))
+	r.closedAtServers = c.host.Drain(times, r.orphaned.Load) // abort when the serving process has ended, whatever this one's shutdown_timeout
 	first.StopAccepting()
 	closed()
 	r.tasks.Wait()
@@ -96,25 +97,25 @@ func (n *Node) Retire(reload func()) error {
 }
 
 // SignalServing sends a signal to the process that serves in place of this one.
-func (n *Node) SignalServing(sig os.Signal) error {
-	return n.upgrade.retirement.Load().successors.current().Process.Signal(sig)
+func (c *Coordinator) SignalServing(sig os.Signal) error {
+	return c.retirement.Load().successors.current().Process.Signal(sig)
 }
 
 // keepServing returns when no client or lent slot is left, a drain has been requested, or the serving process
 // stops.
 func (r *retirement) keepServing() {
-	n := r.node
-	n.log.Info("serving the remaining clients", "clients", n.sessions.Connections(), "successor", r.successors.current().Process.Pid)
+	c := r.coordinator
+	c.log.Info("serving the remaining clients", "clients", c.sessions.Connections(), "successor", r.successors.current().Process.Pid)
 	defer runInBackground(r.follower.run)()
 	serves := func() bool {
-		needed := n.sessions.Connections() > 0 || n.fleet.HasLentSlots()
+		needed := c.sessions.Connections() > 0 || c.fleet.HasLentSlots()
 		return needed && r.requestedDrain.Load() == nil && !r.successorStopping.Load() && !r.orphaned.Load()
 	}
 	for serves() {
 		to := r.successors.current()
-		stopPassing := runInBackground(func(ctx context.Context) { n.passClients(ctx, to.Clients) })
+		stopPassing := runInBackground(func(ctx context.Context) { c.passClients(ctx, to.Clients) })
 		for serves() && r.successors.current() == to {
-			time.Sleep(drainPoll)
+			time.Sleep(pollInterval)
 		}
 		stopPassing()
 	}
@@ -133,9 +134,9 @@ func runInBackground(f func(context.Context)) (stop func()) {
 
 // serveDuringShutdown gives this process's clients as much time before the drain as the serving process
 // gives its own. It returns early when busy returns false.
-func (n *Node) serveDuringShutdown(busy func() bool) {
-	for end := time.Now().Add(n.config().ShutdownDelay); busy() && time.Now().Before(end); {
-		time.Sleep(drainPoll)
+func (c *Coordinator) serveDuringShutdown(busy func() bool) {
+	for end := time.Now().Add(c.config().ShutdownDelay); busy() && time.Now().Before(end); {
+		time.Sleep(pollInterval)
 	}
-	n.drainPatiently(busy, nil)
+	c.host.DrainPatiently(busy)
 }

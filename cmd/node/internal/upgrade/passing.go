@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"context"
@@ -20,20 +20,13 @@ import (
 // waits for at most two batches: the one in progress, and its own.
 const passingTimeout = 400 * time.Millisecond
 
-// passingState holds a node's state for clients that change processes in an upgrade.
-type passingState struct {
-	relay        *tlsrelay.Relay     // set by passClients; it outlives the node
-	relayedConns tlsrelay.ConnCounts // counts this process's clients whose TLS an older process relays
-	received     passing.Totals
-}
-
 // Relay returns the relay of the TLS connections whose sessions have moved to newer processes. The caller must wait
 // for the relay to end before the process exits. Relay may be called once Retire has returned.
-func (n *Node) Relay() *tlsrelay.Relay { return n.passing.relay }
+func (c *Coordinator) Relay() *tlsrelay.Relay { return c.relay }
 
 // relayProcesses returns the processes that relay clients of this one, in the order of their ids.
-func (n *Node) relayProcesses() (all []status.Process) {
-	for p, clients := range n.passing.relayedConns.Clients() {
+func (c *Coordinator) relayProcesses() (all []status.Process) {
+	for p, clients := range c.relayedConns.Clients() {
 		all = append(all, status.Process{PID: p.PID, Version: p.Version, Role: "relay", Clients: clients})
 	}
 	slices.SortFunc(all, func(a, b status.Process) int { return a.PID - b.PID })
@@ -42,32 +35,33 @@ func (n *Node) relayProcesses() (all []status.Process) {
 
 // passClients passes clients to the new process until ctx ends. conn is nil if that process cannot
 // receive any.
-func (n *Node) passClients(ctx context.Context, conn *net.UnixConn) {
+func (c *Coordinator) passClients(ctx context.Context, conn *net.UnixConn) {
 	if conn == nil {
 		return
 	}
-	passed, err := n.runSender(ctx, conn)
+	passed, err := c.runSender(ctx, conn)
 	if err != nil && !passing.Ended(err) {
-		n.log.Warn("failed to pass clients to the new version; this process keeps serving them", "err", err)
+		c.log.Warn("failed to pass clients to the new version; this process keeps serving them", "err", err)
 	}
-	n.log.Info("passed clients to the new version", "clients", passed, "relayed", n.passing.relay.Clients())
+	c.log.Info("passed clients to the new version", "clients", passed, "relayed", c.relay.Clients())
 }
 
-func (n *Node) runSender(ctx context.Context, conn *net.UnixConn) (passed int, err error) {
-	if n.passing.relay == nil { // one relay serves all successors
-		if n.passing.relay, err = tlsrelay.New(); err != nil {
+func (c *Coordinator) runSender(ctx context.Context, conn *net.UnixConn) (passed int, err error) {
+	if c.relay == nil { // one relay serves all successors
+		if c.relay, err = tlsrelay.New(); err != nil {
 			return 0, err
 		}
 	}
-	relay := n.passing.relay
-	departures := n.sessions.BeginDepartures(passing.MaxBatch)
+	relay := c.relay
+	departures := c.sessions.BeginDepartures(passing.MaxBatch)
 	defer departures.Close()
-	limit := fileLimit()
+	limit, _ := c.host.Files()
 	sender := passing.Sender[*session.Departure]{
 		Conn: conn, Ready: departures.Ready(), Client: departingClient, ResponseTimeout: passingTimeout,
-		Relay: relay, Self: tlsrelay.Process{PID: os.Getpid(), Version: n.status.Version},
+		Relay: relay, Self: tlsrelay.Process{PID: os.Getpid(), Version: c.status.Version},
 		CanRelay: func() error {
-			return checkFilesForPassing(limit, n.sessions.Connections()+n.countFiles().backends+2*relay.Clients())
+			_, used := c.host.Files()
+			return checkFilesForPassing(limit, used+2*relay.Clients())
 		},
 	}
 	return sender.Run(ctx)
@@ -83,36 +77,36 @@ func departingClient(d *session.Departure) passing.Client {
 
 // receiveClients serves the clients that the old process passes, until either process ends. conn is nil
 // if that process cannot pass any.
-func (n *Node) receiveClients(conn *net.UnixConn) {
+func (c *Coordinator) receiveClients(conn *net.UnixConn) {
 	if conn == nil {
 		return
 	}
-	receiver := passing.Receiver{Conn: conn, Arrive: n.arrive, Relays: &n.passing.relayedConns, Totals: &n.passing.received, Panics: n.metrics.Sessions.Panics}
-	if err := receiver.Run(n.runCtx); err != nil {
-		n.log.Warn("failed to receive clients from the previous version, which keeps serving them", "err", err)
+	receiver := passing.Receiver{Conn: conn, Arrive: c.arrive, Relays: &c.relayedConns, Totals: &c.received, Panics: c.metrics.Sessions.Panics}
+	if err := receiver.Run(c.untilClosing); err != nil {
+		c.log.Warn("failed to receive clients from the previous version, which keeps serving them", "err", err)
 	}
 }
 
 // arrive implements passing.Receiver.Arrive. proxy.max_client_connections does not apply, because the
 // client is already connected to the node.
-func (n *Node) arrive(state []byte, socket net.Conn) (passing.Arrival, error) {
+func (c *Coordinator) arrive(state []byte, socket net.Conn) (passing.Arrival, error) {
 	// Package net has just applied its default keep-alive settings to the socket, which the old process shares.
-	if tcp, ok := socket.(*net.TCPConn); ok && n.sessions.KeepAlive.Enable {
-		_ = tcp.SetKeepAliveConfig(n.sessions.KeepAlive) // the next read reports a broken connection
+	if tcp, ok := socket.(*net.TCPConn); ok && c.sessions.KeepAlive.Enable {
+		_ = tcp.SetKeepAliveConfig(c.sessions.KeepAlive) // the next read reports a broken connection
 	}
-	if n.life.Phase().Leaving() {
+	if c.life.Phase().Leaving() {
 		return nil, errors.New("the new process is shutting down, or has been replaced")
 	}
-	if err := checkFilesForPassing(fileLimit(), n.sessions.Connections()+n.countFiles().backends); err != nil {
+	if err := checkFilesForPassing(c.host.Files()); err != nil {
 		return nil, err
 	}
-	return n.sessions.Arrive(state, socket)
+	return c.sessions.Arrive(state, socket)
 }
 
 // checkFilesForPassing fails unless a process has the descriptors for a whole batch, with 2% of its limit to
 // spare for further backends. A limit of 0 means unlimited.
 func checkFilesForPassing(limit, used int) error {
-	if limit > 0 && used+reservedFiles+2*passing.MaxBatch+limit/50 > limit {
+	if limit > 0 && used+2*passing.MaxBatch+limit/50 > limit {
 		return fmt.Errorf("too few file descriptors are free (the limit is %d)", limit)
 	}
 	return nil

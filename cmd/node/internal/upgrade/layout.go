@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"fmt"
@@ -10,7 +10,6 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/neterr"
 )
 
 // Layout holds the settings that two processes must agree on to run concurrently during an upgrade.
@@ -32,9 +31,9 @@ func LayoutOf(cfg *configs.Config) Layout {
 }
 
 // Layout returns the layout of the running node.
-func (n *Node) Layout() Layout {
-	cfg := n.config()
-	return Layout{handover.Version, n.fleet.Accounting(cfg), listenHosts(cfg), true, true}
+func (c *Coordinator) Layout() Layout {
+	cfg := c.config()
+	return Layout{handover.Version, c.fleet.Accounting(cfg), listenHosts(cfg), true, true}
 }
 
 func listenHosts(cfg *configs.Config) map[string]string {
@@ -71,23 +70,6 @@ func (l Layout) CheckHosts() error {
 			return fmt.Errorf("cannot listen on %s: %w", host, err)
 		}
 		_ = probe.Close()
-	}
-	return nil
-}
-
-// checkNewPorts fails if another program listens on a port that only the next layout has.
-func (n *Node) checkNewPorts(next Layout) error {
-	added := maps.Clone(next.Listen)
-	for _, own := range n.addrs {
-		_, port, _ := net.SplitHostPort(own.String()) // always valid for TCP
-		delete(added, port)
-	}
-	for port, host := range added {
-		if probe, err := net.Listen("tcp", net.JoinHostPort(host, port)); err == nil {
-			_ = probe.Close()
-		} else if neterr.IsAddressInUse(err) {
-			return listenError("the new version", "the configuration", err)
-		}
 	}
 	return nil
 }

@@ -1,17 +1,17 @@
-package node_test
+package upgrade
 
 import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/cmd/node/internal/node"
-	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 )
 
 func TestWhichChangesPreventAnOverlap(t *testing.T) {
 	config := func() *configs.Config {
-		c := nodetest.Config(configs.Bucket{ID: "a", Host: "sql1", Port: 1433, MaxConnections: 5})
+		c := configs.Defaults()
+		c.Buckets = []configs.Bucket{{ID: "a", Host: "sql1", Port: 1433, MaxConnections: 5}}
+		c.Proxy.InstanceID, c.Proxy.ListenAddr = "node-1", "127.0.0.1"
 		c.Proxy.ListenPort, c.Redis.Addr = 1433, "redis:6379"
 		return c
 	}
@@ -33,12 +33,12 @@ func TestWhichChangesPreventAnOverlap(t *testing.T) {
 	} {
 		next := config()
 		c.change(next)
-		err := node.LayoutOf(config()).Conflict(node.LayoutOf(next))
+		err := LayoutOf(config()).Conflict(LayoutOf(next))
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
-	if node.LayoutOf(config()).Conflict(node.Layout{}) == nil {
+	if LayoutOf(config()).Conflict(Layout{}) == nil {
 		t.Error("a binary that reports no layout may overlap")
 	}
 }

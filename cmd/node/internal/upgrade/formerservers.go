@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"time"
@@ -6,30 +6,18 @@ import (
 	"sluice.internal/sluice.git/internal/resident"
 )
 
-// formerServers has the buckets that still have connections to a former address, each with the time when its
+// FormerServers has the buckets that still have connections to a former address, each with the time when its
 // address changed. A reload leaves such connections to their clients, but an upgrade must end them.
-type formerServers map[string]time.Time
-
-func (n *Node) formerServers() formerServers {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	all := formerServers{}
-	for id, b := range n.buckets {
-		if !b.addressChangedAt.IsZero() && b.metrics.Governor.Gauges.Census.Load().Elsewhere(b.target.Address, time.Now()) > 0 {
-			all[id] = b.addressChangedAt
-		}
-	}
-	return all
-}
+type FormerServers map[string]time.Time
 
 // mayBeUsedBy reports whether a client may hold a connection to its bucket's former address.
-func (s formerServers) mayBeUsedBy(c resident.Client) bool {
+func (s FormerServers) mayBeUsedBy(c resident.Client) bool {
 	return !c.Leased.IsZero() && c.Leased.Before(s[c.Login.Bucket])
 }
 
 // eviction is the plan to close all connections to former servers by a deadline.
 type eviction struct {
-	from     formerServers
+	from     FormerServers
 	deadline time.Time
 }
 

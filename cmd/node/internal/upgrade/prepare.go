@@ -1,4 +1,4 @@
-package node
+package upgrade
 
 import (
 	"context"
@@ -29,39 +29,40 @@ const (
 // may be the main process, or may relay TLS.
 var errPreviousStillRunning = errors.New("the process of the previous upgrade has not ended; repeat the upgrade, or restart the node if that process hangs")
 
-// PrepareUpgrade drains the previous processes that cannot run concurrently with a new process of the given layout.
+// Prepare drains the previous processes that cannot run concurrently with a new process of the given layout.
 // Call it only once the new binary has passed its checks.
-func (n *Node) PrepareUpgrade(ctx context.Context, u *Upgrade, next Layout) error {
-	previous := n.previousProcesses()
-	if len(previous) > 0 && n.Layout().Conflict(next) == nil {
-		if err := n.checkNewPorts(next); err != nil {
+func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
+	c := a.coordinator
+	previous := c.previousProcesses()
+	if len(previous) > 0 && c.Layout().Conflict(next) == nil {
+		if err := c.host.CheckNewPorts(next.Listen); err != nil {
 			return err
 		}
 	}
 	var drained int64
-	u.kept = previous
-	if room := n.roomForPrevious(u, previous, next); len(previous) > room {
-		if err := n.awaitStableClientCount(ctx, u, previous, room); err != nil {
+	a.kept = previous
+	if room := a.roomForPrevious(previous, next); len(previous) > room {
+		if err := a.awaitStableClientCount(ctx, previous, room); err != nil {
 			return err
 		}
-		u.kept, drained = chooseKept(previous, room)
+		a.kept, drained = chooseKept(previous, room)
 	}
-	if err := n.planDrain(u, next); err != nil {
+	if err := a.planDrain(next); err != nil {
 		return err
 	}
 	if drained > 0 {
-		if err := u.allowDrain(formatClientCount(drained) + " that an earlier upgrade left in the previous process"); err != nil {
+		if err := a.allowDrain(formatClientCount(drained) + " that an earlier upgrade left in the previous process"); err != nil {
 			return err
 		}
 	}
-	u.drainedClients = drained
-	return n.drainPrevious(ctx, u, previous)
+	a.drainedClients = drained
+	return a.drainPrevious(ctx, previous)
 }
 
 // roomForPrevious returns how many previous processes can keep running in addition to this one and the new one.
-func (n *Node) roomForPrevious(u *Upgrade, previous []*previousProcess, next Layout) int {
+func (a *Attempt) roomForPrevious(previous []*previousProcess, next Layout) int {
 	tooOld := slices.ContainsFunc(previous, func(p *previousProcess) bool { return p.AttachSocket == nil })
-	if tooOld || !next.Attaches || u.mode == status.UpgradeWithDrain || n.Layout().Conflict(next) != nil {
+	if tooOld || !next.Attaches || a.mode == status.UpgradeWithDrain || a.coordinator.Layout().Conflict(next) != nil {
 		return 0
 	}
 	return fleet.MaxPrevious - 1
@@ -77,50 +78,51 @@ func chooseKept(previous []*previousProcess, room int) (kept []*previousProcess,
 	return kept, drained
 }
 
-// drainPrevious drains the processes that u does not keep, and waits until their slots are released.
-func (n *Node) drainPrevious(ctx context.Context, u *Upgrade, previous []*previousProcess) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, n.config().ShutdownTimeout+StartTimeout, errPreviousStillRunning)
+// drainPrevious drains the processes that the attempt does not keep, and waits until their slots are released.
+func (a *Attempt) drainPrevious(ctx context.Context, previous []*previousProcess) error {
+	c := a.coordinator
+	ctx, cancel := context.WithTimeoutCause(ctx, c.config().ShutdownTimeout+StartTimeout, errPreviousStillRunning)
 	defer cancel()
 	var kept []limits.Process
 	for _, p := range previous {
-		if slices.Contains(u.kept, p) {
+		if slices.Contains(a.kept, p) {
 			kept = append(kept, p.sibling.Process)
 		} else if !p.Ended() {
-			n.log.Info("upgrade waits until the previous version has drained", "clients", p.clients)
-			_ = p.Call(ctx, callDrain, drainRequest{Limit: u.timeout / 2}, nil) // a release before 0.11.0 is draining anyway
+			c.log.Info("upgrade waits until the previous version has drained", "clients", p.clients)
+			_ = p.Call(ctx, callDrain, drainRequest{Limit: a.timeout / 2}, nil) // a release before 0.11.0 is draining anyway
 		}
 	}
-	return n.fleet.AwaitSlotsReleased(ctx, kept...)
+	return c.fleet.AwaitSlotsReleased(ctx, kept...)
 }
 
 // planDrain decides whether this process's own clients must be drained.
-func (n *Node) planDrain(u *Upgrade, next Layout) error {
-	why := n.Layout().Conflict(next)
+func (a *Attempt) planDrain(next Layout) error {
+	why := a.coordinator.Layout().Conflict(next)
 	if why == nil && !next.KeepsClients {
 		why = errors.New("the installed version is older than 0.11.0")
 	}
-	u.canKeepClients = why == nil
-	if why == nil && u.mode == status.UpgradeWithDrain {
+	a.canKeepClients = why == nil
+	if why == nil && a.mode == status.UpgradeWithDrain {
 		why = errors.New("--drain is set")
 	}
-	if clients := n.sessions.Metrics.Clients.Load(); why != nil && clients > 0 {
-		return u.allowDrain(fmt.Sprintf("%s, because %v", formatClientCount(clients), why))
+	if clients := a.coordinator.sessions.Metrics.Clients.Load(); why != nil && clients > 0 {
+		return a.allowDrain(fmt.Sprintf("%s, because %v", formatClientCount(clients), why))
 	}
 	return nil
 }
 
 // awaitStableClientCount repeatedly counts the clients of each previous process. It returns when the upgrade would
 // drain no client, when the total has been unchanged for stableCountTime, or at a time limit.
-func (n *Node) awaitStableClientCount(ctx context.Context, u *Upgrade, previous []*previousProcess, room int) error {
+func (a *Attempt) awaitStableClientCount(ctx context.Context, previous []*previousProcess, room int) error {
 	limit := maxPreviousWait
-	if u.timeout > 0 { // a quarter of the timeout for this wait, half for the drain, and the rest for the start
-		limit = min(limit, max(u.timeout/4, stableCountTime))
+	if a.timeout > 0 { // a quarter of the timeout for this wait, half for the drain, and the rest for the start
+		limit = min(limit, max(a.timeout/4, stableCountTime))
 	}
 	var last int64
 	var batches uint64
 	start := time.Now()
-	for changed := start; time.Since(changed) < stableCountTime && time.Since(start) < limit; time.Sleep(drainPoll) {
-		if now := n.passing.received.Passed.Load() / passing.MaxBatch; now > batches {
+	for changed := start; time.Since(changed) < stableCountTime && time.Since(start) < limit; time.Sleep(pollInterval) {
+		if now := a.coordinator.received.Passed.Load() / passing.MaxBatch; now > batches {
 			batches = now
 			start = time.Now()
 		}

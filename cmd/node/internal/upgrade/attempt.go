@@ -1,0 +1,122 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
+)
+
+// Attempt is an upgrade in progress. Options.Next calls Prepare, starts the new process, and calls HandOver.
+type Attempt struct {
+	coordinator    *Coordinator
+	mode           status.UpgradeMode
+	timeout        time.Duration // how long the caller waits; 0 if unknown
+	canKeepClients bool          // the new version lets this process go on serving its clients
+	drainedClients int64         // clients of an earlier upgrade's process whose drain has begun
+	notes          []string      // for the operator
+
+	kept []*previousProcess // the previous processes that keep running, the oldest first
+}
+
+// AttachSockets returns the sockets through which the new process reaches the previous processes that keep running.
+func (a *Attempt) AttachSockets() (all []*handover.AttachSocket) {
+	for _, p := range a.kept {
+		all = append(all, p.AttachSocket)
+	}
+	return all
+}
+
+// allowDrain notes that the upgrade drains some clients, or fails if the operator has forbidden that.
+func (a *Attempt) allowDrain(clients string) error {
+	if a.mode == status.UpgradeKeepingClients {
+		return fmt.Errorf("%w %s", errWouldDrain, clients)
+	}
+	a.notes = append(a.notes, "the upgrade drains "+clients)
+	return nil
+}
+
+// AcceptsClients is the prefix of Coordinator.Run's first line if the new process has taken over the ports.
+const AcceptsClients = "the new version accepts clients"
+
+// Errors that prevent an upgrade.
+var (
+	ErrNoNext    = errors.New("this node does not support in-place upgrades")
+	ErrUpgrading = errors.New("an upgrade or a shutdown is already in progress")
+
+	errWouldDrain = errors.New("--keep-clients is set, and the upgrade would drain")
+)
+
+// Run starts the new version by calling Options.Next, and describes the outcome. On success, it closes
+// the channel that Done returns, and the node's owner must retire or drain this process. On failure,
+// this process keeps serving. timeout is how long the caller waits, or 0.
+func (c *Coordinator) Run(ctx context.Context, mode status.UpgradeMode, timeout time.Duration) (lines []string, err error) {
+	attempt := &Attempt{coordinator: c, mode: mode, timeout: timeout}
+	err = c.runAttempt(ctx, attempt)
+	outcome := "the new version cannot run beside the running one (see the log); logins wait until the node has drained"
+	switch {
+	case err != nil && attempt.drainedClients > 0:
+		return nil, fmt.Errorf("%w; the process of an earlier upgrade, with %s, has been told to drain", err, formatClientCount(attempt.drainedClients))
+	case err != nil:
+		return nil, err
+	case attempt.canKeepClients && mode != status.UpgradeWithDrain:
+		outcome = AcceptsClients + "; existing clients stay connected"
+	case c.life.Phase().Replaced():
+		outcome = AcceptsClients + "; the previous version drains in the background"
+	}
+	return append([]string{outcome}, attempt.notes...), nil
+}
+
+func (c *Coordinator) runAttempt(ctx context.Context, attempt *Attempt) error {
+	if c.startNext == nil {
+		return ErrNoNext
+	}
+	if !c.attemptMu.TryLock() {
+		return ErrUpgrading
+	}
+	defer c.attemptMu.Unlock()
+	if c.life.Phase().Leaving() || c.untilCancelled.Err() != nil {
+		return ErrUpgrading
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.untilCancelled, cancel)()
+	c.reloads.Store(0)
+	err := c.startNext(ctx, attempt)
+	switch {
+	case err == nil:
+		c.status.FailedUpgrade.Store(nil)
+		c.life.Enter(lifecycle.Stopping) // has no effect if a new process has replaced this one
+		close(c.done)
+	case errors.Is(err, errWouldDrain):
+		c.log.Info("upgrade refused", "why", err)
+	case ctx.Err() != nil:
+		c.log.Info("upgrade cancelled before the new binary responded")
+	default:
+		c.status.FailedUpgrade.Store(&status.FailedUpgrade{At: time.Now(), Reason: err.Error()})
+		c.log.Error("upgrade aborted: the new binary cannot take over; the current version keeps running", "err", err)
+	}
+	return err
+}
+
+// Done returns a channel that is closed when this process must hand over
+// to the new version.
+func (c *Coordinator) Done() <-chan struct{} { return c.done }
+
+// Cancel cancels any running upgrade, waits for it to return, and prevents new ones. An
+// upgrade that is nearly complete may still succeed. The result reports whether one has succeeded.
+func (c *Coordinator) Cancel() (upgraded bool) {
+	c.cancel()
+	c.attemptMu.Lock()
+	defer c.attemptMu.Unlock()
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
