@@ -237,6 +237,9 @@ func FuzzFootprint(f *testing.F) {
 			f.Add(u16(text), uint64(1))
 		}
 	}
+	for text := range variableWrites {
+		f.Add(u16(text), uint64(1))
+	}
 	f.Fuzz(func(t *testing.T, b []byte, seed uint64) {
 		b = b[:min(len(b), maxPartialTokenBytes)]
 		whole := Judge{}.Batch(b, true, Settings{})
@@ -244,12 +247,11 @@ func FuzzFootprint(f *testing.F) {
 		if whole.Obstacle() != parts.Obstacle() || !slices.Equal(slices.Collect(whole.reads.Objects()), slices.Collect(parts.reads.Objects())) {
 			t.Fatalf("whole %+v, in parts %+v", whole.reads, parts.reads)
 		}
-		joinHint := bytes.Contains(bytes.ToUpper(b), u16("MERGE"))
 		refused := Writes | Unseen | Commits | RollsBack | Saves
-		if bytes.Contains(b, u16("@")) { // the target may be a table variable
+		if variables, others := writeTargets(b); variables > 0 && others == 0 {
 			refused &^= Writes
 		}
-		if whole.Obstacle() == readonly.None && whole.Effects&refused != 0 && !joinHint {
+		if whole.Obstacle() == readonly.None && whole.Effects&refused != 0 {
 			t.Fatalf("no obstacle, but effects %b", whole.Effects)
 		}
 		FootprintOf(tds.DecodeUTF16(b), seed%2 == 0)
