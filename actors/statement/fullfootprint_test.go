@@ -90,3 +90,30 @@ func TestFootprintOfImpersonatingModule(t *testing.T) {
 		}
 	}
 }
+
+func TestHazards(t *testing.T) {
+	const named = readonly.Unbalanced | readonly.LeavesNamed
+	for text, want := range map[string]readonly.Hazards{
+		"DELETE t EXEC sp_who EXEC sp_help 't' EXEC ('DELETE t')": 0,
+		"BEGIN TRAN sale IF 1 = 0 ROLLBACK TRAN sale COMMIT":      0,
+		"DELETE t EXEC (@q)":                 readonly.UnknownCode,
+		"DELETE t EXEC ('EXEC @p')":          readonly.UnknownCode,
+		"DELETE t EXEC sp_executesql @q":     readonly.UnknownCode,
+		"EXEC sp_execute 1":                  readonly.UnknownCode,
+		"EXEC sp_cursoropen @c OUTPUT, @q":   readonly.UnknownCode,
+		"COMMIT":                             readonly.Unbalanced,
+		"COMMIT TRAN a BEGIN TRAN DELETE t":  readonly.Unbalanced,
+		"BEGIN TRAN; DELETE t":               readonly.Unbalanced,
+		"IF 1 = 0 BEGIN TRAN a":              named,
+		"EXEC ('ROLLBACK BEGIN TRAN [a b]')": named,
+		"COMMIT BEGIN TRANSACTION @name":     named,
+	} {
+		j := cachingJudge(text)
+		j.FullFootprint = true
+		inFormsOf(j, text, func(form string, v *Verdict) {
+			if got := v.reads.Hazards; got != want {
+				t.Errorf("%s, %s: %b, want %b", text, form, got, want)
+			}
+		})
+	}
+}

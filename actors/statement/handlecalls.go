@@ -46,6 +46,7 @@ func (r *reader) noteHandleCreated(reason Reason, proc string, args []argument, 
 		if reason == Prepared {
 			r.noteUnseenCode(proc)
 		}
+		r.noteUnreadableCall()
 		return
 	}
 	r.analyzeConditionalText(&text.value) // also for sp_prepare, because a later request may run the statement

@@ -104,10 +104,22 @@ func (r *reader) endReads() {
 	}
 	r.endSource(false)
 	r.v.reads.Note(r.reads.statements.end())
+	r.v.reads.Hazards |= r.transactionHazards()
 	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous) { // a fragment of dynamic SQL already counts as unreadable code
 		r.v.reads.NoteGap(readonly.OtherStatement)
 	}
 	r.v.reads.finish(&r.j)
+}
+
+// transactionHazards returns the hazards of the text's own transaction statements.
+func (r *reader) transactionHazards() readonly.Hazards {
+	switch {
+	case r.v.tranControl.own == 0, r.balancesTransactions():
+		return 0
+	case r.reads.statements.hasNamedBegin:
+		return readonly.Unbalanced | readonly.LeavesNamed
+	}
+	return readonly.Unbalanced
 }
 
 // noteAnalysisGap records an obstacle for any part of a request that was not analyzed.

@@ -28,6 +28,8 @@ type statementFilter struct {
 	hasOffset       bool // the query has an OFFSET clause
 	afterRows       bool // the last token ended that clause
 	hasBegin        bool // the text has BEGIN TRANSACTION
+	afterBegin      bool // the last token ended those words
+	hasNamedBegin   bool // a name may have followed them
 	hasUse, hasLoop bool // the text has USE; it has WHILE or GOTO
 }
 
@@ -38,7 +40,9 @@ func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obs
 	f.afterColon = t.is(':')
 	f.wantsColon = false
 	f.afterRows = f.hasOffset && (equalsWord(t.text, "ROWS") || equalsWord(t.text, "ROW"))
-	f.hasBegin = f.hasBegin || t.kw == kwTransaction && prev == kwBegin
+	f.hasNamedBegin = f.hasNamedBegin || f.afterBegin && t.kind != tokPunct && (t.kw == noKeyword || t.kw > lastStarter)
+	f.afterBegin = t.kw == kwTransaction && prev == kwBegin
+	f.hasBegin = f.hasBegin || f.afterBegin
 	switch {
 	case f.hasBegin && prev == kwWith && equalsWord(t.text, "MARK"):
 		return readonly.Nested

@@ -185,7 +185,7 @@ type Handle struct {
 type Transaction struct {
 	Deferred   bool // the client is in the transaction
 	Released   bool // the transaction has read data, and was then ended on the server
-	Inspected  bool `json:",omitzero"` // it was released after the server had shown that it was empty
+	Inspected  bool `json:",omitzero"` // a release after an inspection may have discarded a savepoint
 	Descriptor uint64
 	Isolation  uint8
 	Name       string

@@ -40,6 +40,7 @@ type Footprint struct {
 	// Impersonates means that a module, or a part of it, may run as another user than its caller.
 	Impersonates bool
 	Cursors      Cursors
+	Hazards      Hazards // complete only with Full, and without a final obstacle
 
 	// An object is encoded as its Access and three zero-terminated parts.
 	inlineLen uint8
@@ -72,6 +73,7 @@ func (f *Footprint) Note(o Obstacle) {
 
 func (f *Footprint) note(o Obstacle) {
 	f.Obstacle = f.Obstacle.Or(o)
+	f.Hazards |= o.Hazards()
 	if f.Settled() {
 		*f = Footprint{Obstacle: f.Obstacle, Full: f.Full, Partial: f.Partial || !f.Full, Impersonates: f.Impersonates}
 	}
@@ -81,6 +83,7 @@ func (f *Footprint) note(o Obstacle) {
 func (f *Footprint) NoteGap(o Obstacle) {
 	f.Note(o)
 	f.Partial = true
+	f.Hazards |= UnknownCode
 }
 
 // Add records an object, whose name is in UTF-16LE.
@@ -127,6 +130,7 @@ func (f *Footprint) Merge(o *Footprint) {
 	f.Full = f.Full || o.Full
 	f.Partial = f.Partial || o.Partial
 	f.Impersonates = f.Impersonates || o.Impersonates
+	f.Hazards |= o.Hazards
 	f.Note(o.Obstacle)
 	f.Cursors.Add(o.Cursors)
 	f.add(o.inline[:o.inlineLen])

@@ -30,6 +30,7 @@ type footprint struct {
 	modifiedAfter, modifiedBefore time.Time
 
 	obstacle readonly.Obstacle
+	hazards  readonly.Hazards
 	uses     []readonly.Object
 	// impersonates means that the module, or a part of it, may run as another user than its caller.
 	impersonates bool
@@ -126,6 +127,7 @@ func (o *footprint) analyze(text string, called bool) {
 		f.Note(readonly.OtherStatement)
 	}
 	o.obstacle = f.Obstacle
+	o.hazards = f.Hazards
 	o.impersonates = f.Impersonates
 	o.uses = slices.Collect(f.Objects())
 	for i, name := range o.uses {

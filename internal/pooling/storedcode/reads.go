@@ -34,6 +34,7 @@ type readSet struct {
 	refused      bool // as of the last resolve, a pending name is hidden or its lookup was rejected
 	cursors      readonly.Cursors
 	pending      []nameRead
+	calls        map[procedureVersion]Query // see Reads.CallConditions
 
 	// The lookups that the last resolve has requested.
 	unreadDatabases []string // the databases whose catalogs lack a footprint
@@ -41,15 +42,17 @@ type readSet struct {
 }
 
 // firstObstacle keeps the first obstacle that is noted. If full is set, analysis continues after an
-// obstacle that an inspection could refute, because a final one may follow.
+// obstacle that an inspection could refute, because a final one or a hazard may follow.
 type firstObstacle struct {
 	obstacle readonly.Obstacle
+	hazards  readonly.Hazards
 	full     bool
 }
 
 func (s *firstObstacle) note(o readonly.Obstacle) {
 	if !s.settled() {
 		s.obstacle = s.obstacle.Or(o)
+		s.hazards |= o.Hazards()
 	}
 }
 
@@ -99,6 +102,7 @@ func (k *Client) RecordReads(r *Reads, v *statement.Verdict, failure *tds.Server
 		s.note(o)
 	}
 	footprint, withCode := v.Footprint()
+	s.hazards |= footprint.Hazards
 	s.cursors.Add(footprint.Cursors)
 	if c := s.cursors; c.Fetched && (c.Opened == 0 || c.Closed > c.Opened) { // an earlier transaction's cursor may lock rows
 		s.note(readonly.LockHint)
@@ -215,8 +219,11 @@ func (s *readSet) resolve() (conditions []Query) {
 			s.awaitsLookup = s.awaitsLookup || w.incomplete()
 		case !w.incomplete():
 			s.note(w.obstacle)
+			s.hazards |= w.hazards
 			for _, called := range w.procedures {
-				conditions = append(conditions, callCondition(called.name, called.code))
+				condition := callCondition(called.name, called.code)
+				conditions = append(conditions, condition)
+				s.addCall(called, condition)
 			}
 			return len(w.procedures) == 0 || s.obstacle != readonly.None
 		case !w.inSourceList && !refuted && s.obstacle == readonly.None && p.mayConfirmAsTable():

@@ -125,6 +125,7 @@ func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 // visitUses follows the names in o, which is the object that the name "from" resolves to.
 func (w *readWalk) visitUses(o *footprint, from nameUse) {
 	w.note(o.obstacle)
+	w.hazards |= o.hazards
 	for _, name := range o.uses {
 		next := nameUse{name, o.schema, from.impersonated || o.impersonates}
 		if name.Schema != statement.AnyName || next.impersonated || o.kind == "SN" && name.Access == readonly.Calls {

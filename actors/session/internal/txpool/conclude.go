@@ -59,7 +59,9 @@ func (w *conclusion) conclude() txstate.Decision {
 	wasOpen := c.machine.Open() && (!w.Reset || w.KeepsTransaction || w.Dropped)
 	if !wasOpen {
 		c.state.ForgetTransaction()
-		c.tran.SetInspected(false) // in TDS 7.1, it may still describe an earlier transaction
+	}
+	if !wasOpen && !c.machine.Deferred() {
+		c.tran.Ended() // in TDS 7.1, it may still describe an earlier transaction
 	}
 	w.checkSavepoint()
 	w.record()
@@ -96,7 +98,7 @@ func (w *conclusion) conclude() txstate.Decision {
 // checkSavepoint ends the session if a ROLLBACK has missed a savepoint that a release may have discarded.
 // The client's COMMIT would otherwise store the writes that it has tried to undo.
 func (w *conclusion) checkSavepoint() {
-	if !w.Response.UnknownSavepoint || !w.c.tran.Inspected() {
+	if !w.Response.UnknownSavepoint || !w.c.tran.MayLackSavepoint() {
 		return
 	}
 	who := w.c.conn.Client()

@@ -7,6 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/passed"
 	"sluice.internal/sluice.git/tds"
 )
@@ -33,8 +34,9 @@ func (c *Client) Export() (*passed.Client, error) {
 	if !ok || c.machine.Open() || c.machine.Pinned() {
 		return nil, ErrNeedsBackend
 	}
-	if c.machine.Deferred() && !c.tran.Unnamed() && !c.conn.Version().AtLeast(tds.V72) {
-		return nil, ErrNeedsBackend // a process of version 0.11 would begin the transaction without its name
+	implicit := c.state.Settings().MayBe(statement.ImplicitTransactions, false)
+	if c.machine.Deferred() && !c.tran.Unnamed() && (implicit || !c.conn.Version().AtLeast(tds.V72)) {
+		return nil, ErrNeedsBackend // a process of version 0.11 or 0.12 would begin the transaction without its name
 	}
 	login, err := c.login.export()
 	if err != nil {

@@ -3,6 +3,7 @@ package txpool
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/packets"
@@ -26,7 +27,7 @@ type nextTransaction struct {
 func (r *request) splitOffBegin(m *statement.TransactionText) {
 	r.next.wanted, r.next.tran = true, deferred.Requested(&m.TransMgr)
 	if r.msg.typ == tds.PacketSQLBatch {
-		r.msg.replaceText(r.msg.payload()[r.msg.headers.Size : r.msg.headers.Size+m.First])
+		r.msg.replaceText(endText(r.msg.body(), m))
 		r.analyzeAgain(false) // the old verdict includes the BEGIN, and so implies that a transaction stays open
 		return
 	}
@@ -35,6 +36,18 @@ func (r *request) splitOffBegin(m *statement.TransactionText) {
 	r.msg.payload()[flags] &^= 1
 	r.msg.n = flags + 1
 	r.manager.BeginNext, r.manager.Isolation = false, 0
+}
+
+// endText returns the SQL that the server gets for a batch that ends a transaction and begins the next.
+//
+// An unguarded COMMIT or ROLLBACK fails if a trigger has ended the transaction unnoticed. Only the server knows
+// whether the batch continues after that error, so it keeps the BEGIN for that case.
+func endText(batch []byte, m *statement.TransactionText) []byte {
+	end, begin := batch[:m.First], batch[m.First:]
+	if m.Guarded {
+		return end
+	}
+	return append(tds.AppendUTF16(slices.Clone(end), "IF @@ERROR <> 0 "), begin...)
 }
 
 // mustBeginNext reports whether the next transaction must begin after this response.

@@ -150,10 +150,10 @@ func (c *Client) endTransaction(condition string) error {
 	if ended, err := c.state.EndTransaction(&link.prober, condition); !ended {
 		return err
 	}
-	inspected := c.state.FoundEmpty()
+	mayLoseSavepoint := c.state.MayHideSavepoint()
 	c.deferAgain()
-	if inspected {
-		c.tran.SetInspected(true)
+	if mayLoseSavepoint {
+		c.tran.DoubtSavepoints()
 	}
 	return c.state.SettleEnded(&link.prober, c.conn.Now())
 }

@@ -106,11 +106,12 @@ type habitRig struct {
 	config func(queueTimeout time.Duration) *configs.Config
 }
 
-func habitNode(t *testing.T, inspects bool) (n habitRig, direct *sql.Conn) {
+func habitNode(t *testing.T, inspects bool, moreObjects ...string) (n habitRig, direct *sql.Conn) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "reader": {Password: nodetest.Password}}})
 	direct = nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1", "user", "reader"))
 	executeAll(t, direct, habitObjects...)
+	executeAll(t, direct, moreObjects...)
 	s.BackdateProcedures(time.Hour)
 	n.config = func(queueTimeout time.Duration) *configs.Config {
 		config := readerConfig(s, map[bool]int{false: 1, true: 2}[inspects], nodetest.Password)

@@ -2,6 +2,7 @@ package clientstate
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/inspect"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
@@ -20,6 +21,22 @@ func (c *Conclusion) scanLiteralsForState() {
 	}
 }
 
+// recordUnwatched notes a request in which the open transaction may have begun at an unknown point. That applies to the
+// request that began it, and without announcements to every request: under NOCOUNT, a procedure's COMMIT and
+// BEGIN send no DONE token.
+func (c *Conclusion) recordUnwatched(wasOpen bool) {
+	if wasOpen && !c.Event.Unannounced {
+		return
+	}
+	open := &c.state.server.Open
+	open.Unwatched = true
+	if c.state.PinnedBy(statement.TempTable) {
+		open.UnwatchedTable = true
+		// These can also separate the table's creation from the open transaction, and leave no hazard.
+		open.BeganPinned = open.BeganPinned || c.probablyEnded() || c.Verdict.Changes().Has(statement.ImplicitTransactions)
+	}
+}
+
 // inspection returns whether an inspection could remove the obstacle o, without regard to stored code.
 func (s *State) inspection(o readonly.Obstacle) idlepolicy.Inspection {
 	open := &s.server.Open
@@ -31,18 +48,22 @@ func (s *State) inspection(o readonly.Obstacle) idlepolicy.Inspection {
 
 // applyInspection applies the state of the inspection to c. c.Obstacle must already cover the transaction's
 // stored code. If the server has found the transaction empty, it returns SQL which confirms that the session
-// still has the same transaction.
+// still has the same transaction, and that its procedures are unchanged.
 func (s *State) applyInspection(c *idlepolicy.Client) (confirmation string) {
 	c.Inspection = s.inspection(c.Obstacle)
 	if c.Inspection == idlepolicy.NoInspection || !s.server.Open.Reads.Complete() {
 		return ""
 	}
-	switch answer := s.inspectionResult(); {
-	case s.server.Open.Question == nil:
+	switch open, answer := &s.server.Open, s.inspectionResult(); {
+	case open.Unwatched && open.Reads.Hazards()&readonly.LeavesNamed != 0: // a release would lose the name
+		s.KeepTransaction(readonly.Nested)
+		c.Obstacle = readonly.Nested
+		c.Inspection = idlepolicy.NoInspection
+	case open.Question == nil:
 		c.Inspection = idlepolicy.InspectNow
 	case answer.State == inspect.Empty:
 		c.Obstacle = readonly.None
-		return storedcode.Confirmation(answer.Condition())
+		return storedcode.Confirmation(append(open.Reads.CallConditions(), answer.Condition())...)
 	}
 	return ""
 }
@@ -54,14 +75,21 @@ func (s *State) inspectionResult() (a inspect.Answer) {
 	return a
 }
 
-// FoundEmpty reports whether an inspection has found the open transaction empty.
-func (s *State) FoundEmpty() bool { return s.inspectionResult().State == inspect.Empty }
+// foundEmpty reports whether an inspection has found the open transaction empty.
+func (s *State) foundEmpty() bool { return s.inspectionResult().State == inspect.Empty }
+
+// MayHideSavepoint reports whether the open transaction was found empty, but has run code that may have set a savepoint.
+func (s *State) MayHideSavepoint() bool {
+	return s.foundEmpty() && s.Reads().Hazards()&readonly.UnknownCode != 0
+}
 
 // Inspect starts an inspection of the open transaction (the step idlepolicy.Inspect). The client has no pin at this
 // point. If it also had none when the transaction began, it has dropped every #table that the transaction
 // used. Rolling back that work changes nothing, so the inspection ignores tempdb.
 func (s *State) Inspect(by *inspect.Inspector, spid uint16, wake func()) {
-	s.server.Open.Question = by.Ask(spid, !s.server.Open.BeganPinned, wake)
+	open := &s.server.Open
+	mayHaveCommittedTable := open.UnwatchedTable && open.Reads.Hazards()&(readonly.Unbalanced|readonly.UnknownCode) != 0
+	open.Question = by.Ask(spid, !open.BeganPinned && !mayHaveCommittedTable, wake)
 }
 
 // EndInspection discards the inspection of the transaction, because the next request will invalidate its result.

@@ -35,6 +35,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 	if s.obstacle == readonly.None || s.obstacle.Inspectable() && recordedAll && c.Verdict.FullFootprint() {
 		s.calls.code.RecordReads(reads, c.Verdict, c.Response.Error)
 		c.scanLiteralsForState()
+		c.recordUnwatched(wasOpen)
 	} else {
 		*reads = storedcode.Reads{}
 	}
@@ -181,8 +182,10 @@ func (s *State) EndTransaction(server *query.Prober, condition string) (ended bo
 	ended, err = server.EndReadOnly(s.machine.Transaction(), condition)
 	switch {
 	case ended || err != nil: // after an error, the caller tries again or has lost the backend
-	case condition != "" && !s.FoundEmpty():
-		s.server.Open.Reads.Refuted()
+	case condition != "" && !s.foundEmpty():
+		s.Reads().Refuted()
+	case s.foundEmpty() && len(s.Reads().CallConditions()) > 0: // the next attempt omits them
+		s.Reads().CallsUnconfirmed()
 	default:
 		s.KeepTransaction(readonly.Nested)
 	}

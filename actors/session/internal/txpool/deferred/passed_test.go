@@ -38,16 +38,16 @@ func TestUnannouncedTransactionAdoptsOnlyLaterConfirmedSpares(t *testing.T) {
 func TestInspectionOutlastsUpgradesAndReleases(t *testing.T) {
 	var old Transaction
 	old.Release(5)
-	old.SetInspected(true)
+	old.DoubtSavepoints()
 	exported := old.Export()
 	tran := Import(&exported)
 	tran.Adopt(Spare{Descriptor: 6})
 	tran.Release(6)
-	if !tran.Inspected() {
+	if !tran.MayLackSavepoint() {
 		t.Error("the transaction is no longer marked")
 	}
 	tran.Release(7)
-	if tran.Inspected() {
+	if tran.MayLackSavepoint() {
 		t.Error("another transaction is marked")
 	}
 }

@@ -31,7 +31,7 @@ type options struct {
 	isolation byte // isolation level; 0 means the session's level
 	name      string
 	released  bool // statements ran in the transaction before it was deferred again
-	inspected bool // a release has relied on an inspection; see Transaction.Inspected
+	inspected bool // see Transaction.MayLackSavepoint
 }
 
 func optionsOf(m *tds.TransMgr) options {

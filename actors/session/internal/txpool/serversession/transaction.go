@@ -13,6 +13,9 @@ type Transaction struct {
 	Question *inspect.Question
 	// BeganPinned means that the session may have had a #table when the transaction began.
 	BeganPinned bool
+	// Unwatched means that a request may have ended or begun a transaction without the node's noticing. UnwatchedTable
+	// means that the session had a #table after such a request.
+	Unwatched, UnwatchedTable bool
 	// MayHaveState means that a literal or parameter may have run as dynamic SQL, and set a savepoint or read @@SPID.
 	MayHaveState bool
 }

@@ -30,6 +30,11 @@ func (t *trial) beginImplicit() {
 	t.skipUnlessReleases()
 	t.run("SET IMPLICIT_TRANSACTIONS ON")
 	t.commitAndRollBack(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{}) })
+	_, t.transaction = t.beginDeferred(tds.TransMgr{Name: "sluice"}).Descriptors()
+	t.expectOpen("after a named BEGIN", 1)
+	t.expect("after a named BEGIN", "SELECT @@OPTIONS & 2", "2")
+	t.run("ROLLBACK TRANSACTION sluice")
+	t.expectOpen("after the rollback by name", 0)
 }
 
 func (t *trial) peekRowCount() {
