@@ -69,6 +69,8 @@ const (
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
 	CredentialExpired  Cause = 50042 // a ticket or an access token has expired
 	CredentialUnusable Cause = 50043 // the KDC or the Kerberos setup prevents a server login
+
+	IncompleteTransaction Cause = 50044 // a request would continue a transaction from which an earlier request is missing
 )
 
 // Error numbers that SQL Server itself uses and drivers know.
@@ -187,6 +189,8 @@ func (c Cause) Describe() Info {
 		return Info{"credential_unusable", 20, unavailable, "the server login failed", true}
 	case CredentialExpired:
 		return Info{"credential_expired", 20, unavailable, "the client's ticket or access token has expired", true}
+	case IncompleteTransaction:
+		return Info{"incomplete_transaction", 20, 0, "the request was not run and the connection is closed, because the transaction is incomplete", true}
 	case UnreadResults:
 		return Info{"unread_results", 16, 0, "the command was not run, because unread results on this MARS connection exceed the buffer limit", false}
 	}

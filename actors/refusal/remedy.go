@@ -39,6 +39,8 @@ func (c Cause) remedy() string {
 		return "Open a new connection. To prevent this, grant VIEW DEFINITION to the login, or raise max_connections."
 	case IdleTransactionTimeout, TransactionTimeout:
 		return "Open a new connection and repeat the whole transaction."
+	case IncompleteTransaction:
+		return "Open a new connection and repeat the whole transaction. To stay connected, roll back after an error or a timeout."
 	case QueryTimeout:
 		return "Tune the query, or raise the timeout."
 	case CodeUnread:

@@ -51,6 +51,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 		"settings onBackendLost owner resumableLease timer resetHistory admissionUnused inheritsExtension nextStartsIdentityHold", "lease listedAsReclaimable",
 	},
 	"txpool.control":         {"machine", "mu admissionWait", "lease waiting branchState sent attentionPending querying hasDeadline graceGiven queued stopped broken"},
+	"unserved.Mark":          {"cause Restartable Savepoints", "", ""},
 	"txpool.raisedReasons":   {"adopted", "offered", ""},
 	"txpool.resets":          {"count pending rolledBack", "", ""},
 	"txpool.backendLogin":    {"Login answer", "governor digest storedLoginID", "pending"},
@@ -63,7 +64,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"backend.Traits":         {"Silent Uncounted OneLevel Contextless Keyless Seedless Keeps Lasting LastingInside", "", ""},
 	"storedcode.Client":      {"", "view counted", "event version analyzedAt callsUnsearched pending holder hiddenCalls"},
 	"txstate.Machine": {
-		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending clientGone failedBackends",
+		"deferred incomplete", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending clientGone failedBackends",
 	},
 
 	"clientstate.State":         {"login machine session values announces doubt inferred ownValues reclaimed raised", "readPauses", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},

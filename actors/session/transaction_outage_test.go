@@ -58,19 +58,20 @@ func TestWaitThatExpiresInAnOutage(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before, request string
 		begins, fatal   bool
+		marks           int
 	}{
 		"read":                       {request: read},
 		"write":                      {request: write},
-		"write in a transaction":     {begins: true, request: write, fatal: true},
-		"implicit rollback":          {before: "SET IMPLICIT_TRANSACTIONS ON", request: "IF @@TRANCOUNT > 0 ROLLBACK", fatal: true},
+		"write in a transaction":     {begins: true, request: write, marks: 1},
+		"implicit rollback":          {before: "SET IMPLICIT_TRANSACTIONS ON", request: "IF @@TRANCOUNT > 0 ROLLBACK"},
 		"XACT_ABORT, autocommit":     {before: abort, request: write},
 		"XACT_ABORT, read":           {before: abort, begins: true, request: read, fatal: true},
 		"XACT_ABORT, write":          {before: abort, begins: true, request: write, fatal: true},
 		"XACT_ABORT, implicit write": {before: abort + " SET IMPLICIT_TRANSACTIONS ON", request: write, fatal: true},
 		"check of @@ERROR":           {request: "IF @@ERROR <> 0 SELECT 1", fatal: true},
 		"begin":                      {request: "BEGIN TRAN " + write, fatal: true},
-		"savepoint":                  {begins: true, request: "SAVE TRAN s", fatal: true},
-		"commit":                     {begins: true, request: write + " COMMIT", fatal: true},
+		"savepoint":                  {begins: true, request: "SAVE TRAN s", marks: 1},
+		"commit":                     {begins: true, request: write + " COMMIT", marks: 1},
 		"option":                     {request: abort, fatal: true},
 		"database":                   {request: "USE master", fatal: true},
 		"context":                    {request: "EXEC sp_set_session_context N'k', 1", fatal: true},
@@ -92,6 +93,7 @@ func TestWaitThatExpiresInAnOutage(t *testing.T) {
 			n.failsInOutage(c, tc.request, int32(refusal.BackendUnavailable), tc.fatal)
 			if !tc.fatal {
 				n.failsInOutage(c, read, int32(refusal.BackendUnavailable), false)
+				n.expectMarks(tc.marks)
 			}
 		})
 	}

@@ -142,7 +142,7 @@ func TestExtendedWaitEndsWithItsSession(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*testing.T, *node, *tdstest.Client){
 		"limit": func(t *testing.T, n *node, c *tdstest.Client) {
-			n.withQueueTimeout(time.Millisecond, func() { expectFatal(t, c, addStock, refusal.QueueTimeout) })
+			n.withQueueTimeout(time.Millisecond, func() { expectFatal(t, c, addStock+" SET DATEFIRST 3", refusal.QueueTimeout) })
 		},
 		"deadline of a drain": func(t *testing.T, n *node, c *tdstest.Client) {
 			sendBatch(t, c, addStock)

@@ -134,13 +134,16 @@ func (v *Verdict) Harmless() bool {
 
 // ChangesSession reports whether the request changes settings or other state that later requests may
 // rely on. Unknown procedures count, but triggers that are not read yet do not.
-func (v *Verdict) ChangesSession() bool {
+func (v *Verdict) ChangesSession() bool { return v.ChangesKnownState() || v.RunsUnknownCode() }
+
+// ChangesKnownState is ChangesSession without the unknown procedures.
+func (v *Verdict) ChangesKnownState() bool {
 	for i := range v.events {
-		if k := v.events[i].kind; k != transactionRolledBack && k != pinTransient && k != pinUndone {
+		if e := &v.events[i]; e.kind != transactionRolledBack && e.kind != pinTransient && e.kind != pinUndone && e.reason != UnseenCode {
 			return true
 		}
 	}
-	return v.varied != 0 || v.Effects&Resets != 0 || v.RunsUnknownCode()
+	return v.varied != 0 || v.Effects&Resets != 0
 }
 
 // Changes returns the options that the request sets to new values.

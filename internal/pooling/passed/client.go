@@ -20,6 +20,7 @@ type Client struct {
 	Session     Session
 	Handles     Handles
 	Transaction Transaction `json:",omitzero"`
+	Incomplete  *Incomplete `json:",omitzero"`
 	Resets      Resets      `json:",omitzero"`
 	Recovery    *Recovery   `json:",omitzero"`
 }
@@ -189,6 +190,13 @@ type Transaction struct {
 	Descriptor uint64
 	Isolation  uint8
 	Name       string
+}
+
+// Incomplete is the serialized form of unserved.Mark: the client must roll back, because a request of its transaction
+// was skipped. The transaction may not have begun, or may have ended already.
+type Incomplete struct {
+	Cause                   int32 // the number of the request's error, or 0 after a cancel
+	Restartable, Savepoints bool
 }
 
 // Resets are the resets that the client's driver has asked for.

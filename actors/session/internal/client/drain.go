@@ -56,10 +56,7 @@ func (c *Conn) isRecoverable() bool {
 // serve and sends its clients elsewhere (Host.Releasing), that error closes the connection. If the driver has
 // canceled the request, usually at its own timeout, no error can be sent. So the client is also drained.
 func (c *Conn) WaitFailed(err error) error {
-	if c.host.Releasing == nil || c.Lane().IsBranch() {
-		return err
-	}
-	why := c.host.Releasing()
+	why := c.Releasing()
 	if why == nil {
 		return err
 	}
@@ -68,6 +65,14 @@ func (c *Conn) WaitFailed(err error) error {
 		return why.After(own.Waited)
 	}
 	return err
+}
+
+// Releasing returns why the node sends this client elsewhere, or nil.
+func (c *Conn) Releasing() *refusal.Error {
+	if c.host.Releasing == nil || c.Lane().IsBranch() {
+		return nil
+	}
+	return c.host.Releasing()
 }
 
 // Draining reports whether a drain is waiting for the client.

@@ -37,6 +37,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	if s.LeasesPerRequest && s.Usage.Attached { // a released transaction has begun again on this backend
 		s.Transaction = min(s.Transaction, max(s.Usage.Backend.Held, 1))
 	}
+	s.IncompleteTransaction = c.Service().Incomplete()
 	// A MARS branch starts only while the client's main request runs, so read the phase first.
 	s.Branches = h.lane.Branches()
 	return s

@@ -36,8 +36,9 @@ type Status struct {
 	EmptyTransaction bool
 	TransactionWrote bool // the open transaction may have written; known only in transaction pooling
 	// ReleasedTransaction means that the transaction is empty because the node has released it.
-	ReleasedTransaction bool
-	Obstacle            readonly.Obstacle // why the open transaction cannot be released
+	ReleasedTransaction   bool
+	IncompleteTransaction bool              // the client must roll back, because a request was skipped
+	Obstacle              readonly.Obstacle // why the open transaction cannot be released
 
 	Usage usage.Reading
 	Pins  *pins.Snapshot // never nil
@@ -64,6 +65,7 @@ func (s Status) Info(id actor.ID, address, request string) Info {
 		Bucket: s.Tenant.Bucket, User: s.Tenant.Login, UserAlias: s.UserAlias, Database: s.Tenant.Database, App: s.Tenant.App, Host: s.Host,
 		BackendPID: b.SPID, Warm: b.Warm, Waited: b.Waited, Requests: s.Requests, InTx: s.Transaction > 0, EmptyTx: s.EmptyTransaction,
 		Request: request, Pins: s.Pins.All(s.At), Console: s.Console, Beside: s.Branches, TxWrote: s.TransactionWrote,
+		IncompleteTx: s.IncompleteTransaction,
 	}
 	if s.LeasesPerRequest {
 		i.Pooling = "transaction"
@@ -103,6 +105,8 @@ func (s Status) Wait() Wait {
 // describeIdleTransaction says why an idle client's transaction needs a backend, or why it needs none.
 func (s Status) describeIdleTransaction() string {
 	switch {
+	case s.IncompleteTransaction:
+		return "its transaction is incomplete, and must be rolled back"
 	case s.ReleasedTransaction:
 		return "its transaction has only read, and was released"
 	case s.EmptyTransaction:

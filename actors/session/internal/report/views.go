@@ -32,6 +32,8 @@ type Info struct {
 	EmptyTx    bool          `json:"empty_transaction,omitempty"`
 	TxWrote    bool          `json:"-"` // the transaction may have written (transaction pooling only)
 	Age        time.Duration `json:"age_ns"`
+	// IncompleteTx means that the client must roll back, because a request of its transaction was skipped.
+	IncompleteTx bool `json:"incomplete_transaction,omitempty"`
 	// Wait is what the session waits for now, and for how long.
 	Wait Wait `json:"wait"`
 	// Pooling is "transaction" in transaction pooling. Request is then the stage of the current

@@ -141,6 +141,9 @@ func (r *request) answerWithdrawn(err error) bool {
 		return false
 	}
 	c.takeAttention(tds.HeaderSize)
+	if r.mayHaveTimedOut() {
+		r.analyzeWithoutAnswer()
+	}
 	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, r.cancelUnsent()), attentionAcknowledgement(c.conn.Version())))
 	return true
 }

@@ -63,6 +63,25 @@ func (c *Client) analyze(r *request) (answer []byte) {
 	return nil
 }
 
+// analyzeWithoutAnswer predicts the effect of a completely buffered request. Unlike analyze, it does not change the
+// client's prepared statements.
+func (r *request) analyzeWithoutAnswer() {
+	c := r.client
+	r.analysis.want = *c.state.Settings()
+	if r.msg.reset {
+		r.analysis.want = c.login.Policy.AfterReset(r.analysis.want)
+	}
+	switch j := c.analyzer(&r.analysis.want); r.msg.typ {
+	case tds.PacketSQLBatch:
+		r.analyzeBuffered(j)
+	case tds.PacketRPC:
+		r.readCalls(j, &r.rpc)
+		r.finishCallScan()
+	case tds.PacketTransMgr:
+		r.manager, _ = tds.DecodeTransMgr(r.msg.payload(), c.conn.Version()) // analyze handles an error
+	}
+}
+
 // pinnedStatements returns the statement cache of the backend that the client is pinned to, or nil.
 func (c *Client) pinnedStatements() *prepared.Cache {
 	if c.state.Pinned() && c.lease != nil {

@@ -4,7 +4,6 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
-	"sluice.internal/sluice.git/tds"
 )
 
 // This file finds out what a new request needs from the backend that its client has kept. Each need is an
@@ -21,6 +20,8 @@ func (r *request) dependsOnTransaction() bool {
 		return true
 	case !c.state.Values().SurvivesQuery():
 		return !r.mayReadUnsavedValue()
+	case c.machine.Incomplete().Set(): // whether a BEGIN or ROLLBACK clears the mark depends on the transaction
+		return true
 	}
 	m, _ := r.transactionRequest()
 	return m.BeginNext || c.demand(idlepolicy.Request) == idlepolicy.Urgent
@@ -29,18 +30,10 @@ func (r *request) dependsOnTransaction() bool {
 // mayReadUnsavedValue reports whether a query would destroy a value that the request may read, such as
 // @@ERROR. It discards its analysis, which would be invalid if the transaction turned out to have ended.
 func (r *request) mayReadUnsavedValue() bool {
-	c := r.client
 	if !r.msg.complete {
 		return true
 	}
-	r.analysis.want = *c.state.Settings()
-	switch j := c.analyzer(&r.analysis.want); r.msg.typ {
-	case tds.PacketSQLBatch:
-		r.analyzeBuffered(j)
-	case tds.PacketRPC:
-		r.readCalls(j, &r.rpc)
-		r.finishCallScan()
-	}
+	r.analyzeWithoutAnswer()
 	interferes := r.queryWouldInterfere()
 	r.analysis = analysis{}
 	return interferes

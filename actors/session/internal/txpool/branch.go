@@ -24,7 +24,7 @@ func (r *request) allowsBranches() bool {
 	if !j.hasVerdict || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.run.outsideDatabase {
 		return false
 	}
-	return !c.state.KeepsSession() && (c.state.Stateless() || r.msg.resetsTransaction() && !c.state.OutlivesReset())
+	return !c.state.KeepsSession() && !c.machine.Incomplete().Set() && (c.state.Stateless() || r.msg.resetsTransaction() && !c.state.OutlivesReset())
 }
 
 // branchState is the state that a branch copies from the main Client.

@@ -223,14 +223,15 @@ func (w preparation) updateAnalysis() error {
 
 // readBeforeRunning waits for the request's stored code to be read. It applies when a transaction
 // or pin ties the client to its backend, and the code might use a login value that is wrong there,
-// such as HOST_NAME().
+// such as HOST_NAME(). It also applies in an incomplete transaction, in which the code must only read.
 //
 // Requests that wait here could hold every connection of the pool. So each of them also runs
 // catalog queries that can get no other connection.
 func (w preparation) readBeforeRunning() error {
 	c, r := w.c, w.r
 	awaits := func() bool {
-		return !c.machine.Free() && c.state.AwaitsLookup(r.run.analysisGaps) && r.analysis.want.Executes()
+		mayBeWrong := !c.machine.Free() && c.state.AwaitsLookup(r.run.analysisGaps)
+		return (mayBeWrong || r.mustOnlyRead() && r.run.analysisGaps.Unread) && r.analysis.want.Executes()
 	}
 	if !awaits() {
 		return nil

@@ -30,7 +30,7 @@ func (r *request) newConclusion() conclusion {
 		Outcome: r.valuesOutcome(), Verdict: &a.verdict, Payload: r.msg.payload(), Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
 		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.run.resetsFirst, Dropped: r.resetWasDiscarded(),
 		OutsideDatabase: r.run.outsideDatabase, Commits: a.commitsInHold, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
-		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil,
+		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil || r.run.marked.hasRollback(),
 	}}
 }
 
@@ -63,6 +63,11 @@ func (w *conclusion) conclude() txstate.Decision {
 	if !wasOpen && !c.machine.Deferred() {
 		c.tran.Ended() // in TDS 7.1, it may still describe an earlier transaction
 	}
+	certainlyOpen := wasOpen && !c.state.InDoubt()
+	timedOut := w.timedOut()
+	if timedOut {
+		r.markIfTimedOut()
+	}
 	w.checkSavepoint()
 	w.record()
 	c.nextStartsIdentityHold = false
@@ -73,6 +78,9 @@ func (w *conclusion) conclude() txstate.Decision {
 			w.Event.OutOfSync, w.probeErr = true, fmt.Errorf("session state probe failed: %w", err)
 		}
 		w.Now = c.conn.Now()
+	}
+	if !timedOut { // otherwise a statement after the ROLLBACK may be missing
+		w.reviseMark(certainlyOpen)
 	}
 	if !w.Open() && r.mustBeginNext() {
 		r.next.tokens = r.deferBegin(nil, r.next.tran)
@@ -93,6 +101,14 @@ func (w *conclusion) conclude() txstate.Decision {
 		c.stopBranches()
 	}
 	return d
+}
+
+// timedOut reports whether the client has canceled a request that the node had delayed, before any of its response.
+// A client can also cancel a long request by setting the IGNORE bit.
+func (w *conclusion) timedOut() bool {
+	r := w.r
+	canceled := w.Response.Cancelled || r.msg.ignored && r.err == nil
+	return r.run.delayed && canceled && !w.c.machine.Left()
 }
 
 // checkSavepoint ends the session if a ROLLBACK has missed a savepoint that a release may have discarded.

@@ -6,6 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
@@ -17,6 +18,9 @@ import (
 // cancelUnsent handles a request that was canceled before it was sent to a server, and returns the response.
 func (r *request) cancelUnsent() []byte {
 	c := r.client
+	if r.mayHaveTimedOut() {
+		r.markIfTimedOut()
+	}
 	tokens := c.resets.appendRollback(nil)
 	s := c.state.Settings()
 	aborts := s.MayBe(statement.XactAbort, false) && !s.Unknown().Has(statement.XactAbort) && !r.msg.reset
@@ -29,6 +33,12 @@ func (r *request) cancelUnsent() []byte {
 		c.state.DoubtTransaction()
 	}
 	return tds.Done{Status: tds.DoneError}.Append(tokens, c.conn.Version())
+}
+
+// mayHaveTimedOut reports whether the cancel of an unsent request may make its transaction incomplete.
+func (r *request) mayHaveTimedOut() bool {
+	conn := r.client.conn
+	return conn.IgnoresErrors() && conn.Now().Sub(r.msg.start) > unserved.BlameAfter
 }
 
 // abortTransaction rolls back the transaction on the server, and appends the token that reports it. If

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/passed"
 	"sluice.internal/sluice.git/tds"
@@ -42,6 +43,7 @@ func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Log
 		c.tran = deferred.Import(t)
 		c.stepKind(txstate.EvDeferred)
 	}
+	c.setIncomplete(unserved.Import(p.Incomplete))
 	var err error
 	c.recovery, err = clientrecovery.Import(p.Recovery, login.Recovery)
 	err = errors.Join(err, c.login.importResponse(&p.Login, conn.Version()), c.state.Import(&p.Session), c.handles.Import(&p.Handles))

@@ -11,8 +11,8 @@ import (
 // client can therefore stay connected, which matters to applications that never reconnect.
 // Package unserved decides that, from an analysis of the whole request.
 
-// analyzeWithLastKnownCode completes the request's analysis during an outage. It uses the cached definitions
-// of procedures, although the node cannot check that they are current.
+// analyzeWithLastKnownCode completes the request's analysis at the end of a wait. It uses the cached definitions
+// of procedures, although the node may be unable to check that they are current.
 func (r *request) analyzeWithLastKnownCode() {
 	j := r.client.analyzer(&r.analysis.want)
 	if code, ok := j.Code.(*storedcode.Client); ok {

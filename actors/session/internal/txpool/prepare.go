@@ -84,6 +84,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	if err == nil && r.run.analysisGaps.Unread {
 		err = w.readBeforeRunning()
 	}
+	if err == nil && r.mustOnlyRead() {
+		err = w.checkMarkedCode()
+	}
 	if err == nil && (r.needs.Any(clientstate.NeedsLoginValues) || r.run.analysisGaps != storedcode.Doubt{}) {
 		err = w.requireLoginValues()
 	}

@@ -55,29 +55,57 @@ func (r *request) followsFailure() bool {
 	return !r.msg.reset && r.client.state.Values().ReadsFailure(statement.NeedsError)
 }
 
-// sessionSurvives reports whether the session continues if the request, which can wait no longer, gets err.
-// It may read the rest of a long request.
-func (r *request) sessionSurvives(err error) bool {
-	// A draining client is disconnected even in an outage; see client.Conn.WaitFailed.
-	o := unserved.CauseOf(err, r.run.expiredInOutage && !r.client.conn.Draining())
+// outcome decides what happens to a request that gets err and can wait no longer. It never returns
+// unserved.Wait. It may read the rest of a long request.
+func (r *request) outcome(err error) unserved.Outcome {
+	cause := unserved.CauseOf(err, r.run.expiredInOutage && !r.leavesInOutage())
+	expired := cause != unserved.Fatal && !errors.Is(err, errMemoryFull) && !r.mayKeepWaiting()
 	switch {
-	case o == unserved.Outage:
+	case cause == unserved.Outage, cause == unserved.Busy && expired && r.run.extension.Active():
 		r.analyzeWithLastKnownCode()
-	case o != unserved.Fatal && r.followsFailure() && !r.msg.complete && r.analysis.streamed && r.msg.typ == tds.PacketSQLBatch:
+	case cause != unserved.Fatal && r.followsFailure() && !r.msg.complete && r.analysis.streamed && r.msg.typ == tds.PacketSQLBatch:
 		r.analyzeAndDiscard(r.client.analyzer(&r.analysis.want)) // the rest may check @@ERROR
 	}
-	return unserved.Decide(o, r.unservedRequest(r.verdictSoFar())) == unserved.Fail
+	request := r.unservedRequest(r.verdictSoFar())
+	switch outcome := unserved.Decide(cause, request); {
+	case outcome != unserved.Wait:
+		return outcome
+	case expired:
+		return unserved.AfterWait(request, r.loss())
+	}
+	return unserved.Close
+}
+
+// leavesInOutage reports whether an outage disconnects the waiting client, so that it can use another node; see
+// client.Conn.WaitFailed. A drain does not do that to a client whose wait is extended.
+func (r *request) leavesInOutage() bool {
+	conn := r.client.conn
+	return conn.Draining() && (!r.run.extension.Active() || conn.Releasing() != nil)
+}
+
+// skip returns the response to a request that gets err instead of running, and marks its transaction if
+// necessary. If the session cannot continue, skip ends it with the error and returns nil.
+func (r *request) skip(err error) (response []byte) {
+	switch r.outcome(err) {
+	case unserved.Fail:
+		return r.errorResponse(err)
+	case unserved.FailAndMark:
+		r.markTransaction(unserved.Refused(err), r.unservedRequest(r.verdictSoFar()))
+		return r.errorResponse(unserved.Marking(err))
+	}
+	r.client.closeWithError(r, bucket.Broken, unserved.Closing(err))
+	return nil
 }
 
 // refuse answers a request with an error instead of running it. It returns false if that has ended
 // the session.
 func (c *Client) refuse(r *request, err error) bool {
-	if !r.sessionSurvives(err) {
-		c.closeWithError(r, bucket.Broken, unserved.Closing(err))
+	response := r.skip(err)
+	if response == nil {
 		return false
 	}
 	c.state.Values().Refused()
-	c.respond(r, r.errorResponse(err))
+	c.respond(r, response)
 	return true
 }
 
@@ -85,10 +113,9 @@ func (c *Client) refuse(r *request, err error) bool {
 func (w preparation) refuse(err error) txstate.Decision {
 	r := w.r
 	r.err = r.withTotalWait(err)
-	if r.sessionSurvives(r.err) {
-		return w.answerEarly(r.errorResponse(r.err), false)
+	if response := r.skip(r.err); response != nil {
+		return w.answerEarly(response, false)
 	}
-	w.c.closeWithError(r, bucket.Broken, unserved.Closing(r.err))
 	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 }
 

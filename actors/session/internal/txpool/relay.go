@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/tds"
 )
@@ -20,6 +21,7 @@ import (
 func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
 	r.run.sent = c.conn.Now()
+	r.run.delayed = r.run.sent.Sub(r.msg.start) > unserved.BlameAfter
 	f.start = r.run.sent
 	f.forwardedBytes = 0
 	f.refill = relay.NewRefill(c.lease.Conn.Answer.PacketSize, c.conn.PacketSize())
@@ -309,6 +311,9 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	r, c, conn := f.r, f.r.client, f.r.client.conn
 	if c.lease != nil && c.lease.Waited > 0 {
 		c.control.responseBegan()
+	}
+	if r.run.delayed && !c.control.cancelling() { // the response has arrived in time
+		r.run.delayed = false
 	}
 	var prefix []byte
 	if f.needsPrefix && (eom || !r.next.wanted) {

@@ -57,6 +57,7 @@ type backendRun struct {
 	fresh              bool         // the backend was acquired for this request
 	handedOver         bool         // the backend was released while other requests waited
 	lookedUp           bool         // the request has waited for stored code to be read
+	delayed            bool         // the request has waited for unserved.BlameAfter before it was sent, and has no response yet
 	queuedForCPU       bool         // the request has waited in the admission queue
 	expiredInOutage    bool         // see bucket.Request.ExpiredInOutage
 	needsLivenessCheck bool         // the backend's liveness check is still due
@@ -72,6 +73,7 @@ type backendRun struct {
 	sent               time.Time    // when the request was completely sent
 	prober             query.Prober // storage for the result of request.prober
 
+	marked       markedStep     // valid if the transaction is incomplete
 	admissionErr error          // why the request may not get a backend; see awaitAdmission
 	extension    wait.Extension // see request.extension
 

@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -59,7 +60,9 @@ func (c *Client) serve(r *request) bool {
 		c.refuseReclaimed(r)
 		return false
 	}
-	switch answer := c.answerLocally(r); {
+	switch answer, allowed := c.answerLocally(r); {
+	case !allowed:
+		return c.refuse(r, c.incompleteError())
 	case answer != nil:
 		r.traceAnswered()
 		c.respond(r, answer)
@@ -78,15 +81,23 @@ func (c *Client) serve(r *request) bool {
 	}))
 }
 
-// answerLocally analyzes a request. It returns the complete response if no server is needed.
-func (c *Client) answerLocally(r *request) []byte {
-	answer := c.analyze(r)
-	if answer == nil {
-		if answer = c.answerTransaction(r); answer != nil {
-			c.state.Values().TransactionAnswered()
-		}
+// answerLocally analyzes a request. It returns the complete response if no server is needed. allowed is
+// false if the request would continue an incomplete transaction.
+func (c *Client) answerLocally(r *request) (answer []byte, allowed bool) {
+	if answer = c.analyze(r); answer != nil {
+		return answer, true
 	}
-	return answer
+	if !r.passesMark() {
+		return nil, false
+	}
+	if answer = c.answerTransaction(r); answer == nil {
+		return nil, true
+	}
+	c.state.Values().TransactionAnswered()
+	if r.run.marked.hasRollback() { // the node answers only the rollback of a whole transaction
+		c.setIncomplete(unserved.Mark{})
+	}
+	return answer, true
 }
 
 // carryOut follows the state machine's decisions until the request is over. It returns false if
@@ -188,7 +199,7 @@ func (c *Client) endRequest(r *request) bool {
 	if c.conn.Wire.Backlogged() {
 		at = c.idleUntilClientReads(at)
 	}
-	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: c.beginIdle(at), Stateful: c.withholdsContext()}
+	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: c.beginIdle(at), Stateful: c.withholdsContext() || c.machine.Incomplete().Set()}
 	result.AwaitsRows = c.state.PinnedBy(statement.BulkLoad)
 	if c.conn.Tracing() {
 		r.addTraceDetails(&result)
@@ -228,6 +239,9 @@ func (c *Client) beginRequest(r *request, m client.Message) {
 	if r.msg.reset {
 		c.state.Values().Reset()
 		lane.Lost().Reset()
+	}
+	if c.machine.Incomplete().Set() && r.msg.resetsTransaction() {
+		c.setIncomplete(unserved.Mark{})
 	}
 	c.recordResetHistory(r, c.conn.Wire.CountRequest(h.Type) == 1)
 }

@@ -75,7 +75,7 @@ func (s *Shadow) analyze() shadowStage {
 		return shadowAnsweredLocally // the server closes the connection
 	}
 	c.state.CodeRead(c.conn.Now())
-	if c.answerLocally(r) != nil {
+	if answer, _ := c.answerLocally(r); answer != nil {
 		return shadowAnsweredLocally
 	}
 	r.decideNeeds()

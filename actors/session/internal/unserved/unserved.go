@@ -1,8 +1,9 @@
 // Package unserved decides what happens to a request that the node cannot run now.
 //
 // A request that fails while its client stays connected is skipped: the client's later requests run
-// without it, and may commit half a transaction. SQL Server waits or disconnects instead. No Outcome ends a
-// transaction while its client stays connected. The package does no I/O.
+// without it, and may commit half a transaction. SQL Server waits or disconnects instead. So a request keeps
+// waiting where it can, and otherwise its transaction is marked as incomplete (incomplete.go) or its connection
+// closed. No Outcome ends a transaction while its client stays connected. The package does no I/O.
 package unserved
 
 import (
@@ -22,8 +23,11 @@ const (
 	Close Outcome = iota
 	// Fail sends the error, and leaves the session and its transaction unchanged.
 	Fail
-	// Wait extends the wait; see wait.Extension. If the request can wait no longer, Wait means Close.
+	// Wait extends the wait; see wait.Extension. If the wait reaches its limit, AfterWait decides. If
+	// the request cannot wait at all, Wait means Close.
 	Wait
+	// FailAndMark sends the error, and marks the transaction as incomplete.
+	FailAndMark
 )
 
 // Cause is the kind of reason why a request cannot run.
@@ -128,9 +132,13 @@ func Closing(err error) error {
 		fatal = *own // several requests may share the error
 	}
 	fatal.Fatal = true
-	if fatal.Detail != "" {
-		fatal.Detail += "; "
+	return withDetail(fatal, "the connection is closed, because later requests may depend on this one")
+}
+
+func withDetail(e refusal.Error, detail string) *refusal.Error {
+	if e.Detail != "" {
+		e.Detail += "; "
 	}
-	fatal.Detail += "the connection is closed, because later requests may depend on this one"
-	return &fatal
+	e.Detail += detail
+	return &e
 }

@@ -78,3 +78,36 @@ func TestEveryErrorIsClassified(t *testing.T) {
 	check(&backend.LoginError{Errors: []*tds.ServerError{server}}, Fatal, Outage)
 	check(errors.New("unknown"), Fatal, Fatal)
 }
+
+func TestAfterWait(t *testing.T) {
+	type outcomes struct{ state, work, nothing Outcome }
+	for name, tc := range map[string]struct {
+		r    Request
+		want outcomes
+	}{
+		"autocommit":             {Request{}, outcomes{Close, Close, Fail}},
+		"autocommit, XACT_ABORT": {Request{XactAbort: true}, outcomes{Close, Close, Fail}},
+		"implicit":               {Request{Transaction: Implicit}, outcomes{Close, FailAndMark, Fail}},
+		"first statement":        {Request{Transaction: Empty}, outcomes{Close, FailAndMark, Fail}},
+		"started":                {Request{Transaction: Started}, outcomes{Close, FailAndMark, Fail}},
+		"XACT_ABORT":             {Request{Transaction: Started, XactAbort: true}, outcomes{Close, Close, Close}},
+		"@@ERROR":                {Request{Transaction: Started, ReadsError: true}, outcomes{Close, Close, Close}},
+		"bulk rows":              {Request{Transaction: Started, BulkRows: true}, outcomes{Close, Close, Close}},
+	} {
+		if got := (outcomes{AfterWait(tc.r, State), AfterWait(tc.r, Work), AfterWait(tc.r, Nothing)}); got != tc.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)
+		}
+	}
+}
+
+func TestMarkIsPassed(t *testing.T) {
+	restartable := Canceled()
+	restartable.Restartable = true
+	withSavepoints := Refused(&refusal.Error{Cause: refusal.QueueTimeout})
+	withSavepoints.Savepoints = true
+	for _, m := range []Mark{{}, restartable, withSavepoints, Refused(&backend.LoginError{})} {
+		if got := Import(m.Export()); got != m {
+			t.Errorf("got %+v, want %+v", got, m)
+		}
+	}
+}

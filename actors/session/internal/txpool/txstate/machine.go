@@ -3,7 +3,10 @@
 // of a request. It has no sockets, goroutines or clock: an Event goes in, a Decision comes out.
 package txstate
 
-import "sluice.internal/sluice.git/actors/bucket"
+import (
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
+)
 
 // Machine is the state of one client. The zero value is an idle client without a backend.
 type Machine struct {
@@ -21,6 +24,8 @@ type Machine struct {
 	attentionPending bool  // the client's attention has not been acknowledged yet
 	clientGone       bool  // the client is gone
 	failedBackends   uint8 // number of backends that could not be prepared for the current request
+
+	incomplete unserved.Mark
 }
 
 // Stage returns the stage of the current request.
@@ -43,6 +48,9 @@ func (m *Machine) Open() bool { return m.tran != 0 || m.unannounced }
 
 // Deferred reports whether the client has a transaction that no server has begun.
 func (m *Machine) Deferred() bool { return m.deferred }
+
+// Incomplete returns the mark of a transaction from which a request is missing. The mark can outlast the transaction.
+func (m *Machine) Incomplete() unserved.Mark { return m.incomplete }
 
 // Pinned reports whether the backend holds state of the client, apart from a transaction.
 func (m *Machine) Pinned() bool { return m.pinned }
@@ -107,12 +115,14 @@ const (
 	EvDeferredAgain             // an idle client's transaction, which has only read, has ended on the server
 	EvFoundEnded                // between requests, the node has found that the transaction has ended
 	EvClosed                    // the session was ended for a reason outside this machine
+	EvMarked                    // the transaction has become incomplete, or the client has given it up
 )
 
 // Event is an input to the state machine.
 type Event struct {
 	Transaction uint64 // EvRequest, EvBegan: the transaction descriptor
 	Kind        Kind
+	Mark        unserved.Mark // EvMarked: the new mark, or the zero value
 
 	Bulk        bool // EvRequest: the message has the rows of a bulk load
 	Ignored     bool // EvRequest: the client ended the message with the IGNORE bit

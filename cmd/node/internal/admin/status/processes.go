@@ -78,14 +78,15 @@ func showPrevious(ctx context.Context, n *Node, q Query) Table {
 		}
 		t = showClients(ctx, n, q)
 	}
+	at := len(t.Columns) - 1 // SHOW CLIENTS got its last column later, and released columns keep their positions
 	for i, r := range Rows(t) {
 		s := stays[r["client"]]
 		if n.Life.Phase().Drains() {
 			s = session.Stay{Reason: "draining"}
 		}
-		t.Rows[i] = append(t.Rows[i], cmp.Or(s.Reason, "passing"), s.Detail)
+		t.Rows[i] = slices.Insert(t.Rows[i], at, any(cmp.Or(s.Reason, "passing")), any(s.Detail))
 	}
-	t.Columns = append(t.Columns, NewTable("stay_reason", "stay_detail").Columns...)
+	t.Columns = slices.Insert(t.Columns, at, NewTable("stay_reason", "stay_detail").Columns...)
 	return t
 }
 

@@ -1,0 +1,180 @@
+package unserved
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/pooling/passed"
+)
+
+// A waiting request has not reached a server, so skipping it need not close the connection. Only a commit without
+// it would be wrong. Its transaction is therefore marked as incomplete: until the client rolls back, no
+// request may write or commit.
+
+// Loss is what a client loses if its request is skipped.
+type Loss uint8
+
+// The losses, from the largest to the smallest.
+const (
+	State   Loss = iota // a change of session state or a BEGIN, which a rollback would not make up for
+	Work                // a part of its transaction
+	Nothing             // only the result of a plain read
+)
+
+// AfterWait returns what happens to a request for which Decide returns Wait, when the wait has reached its limit.
+func AfterWait(r Request, loss Loss) Outcome {
+	transactional := r.Transaction != Autocommit
+	switch {
+	case loss == State, r.ReadsError, r.BulkRows:
+		return Close
+	case transactional && r.XactAbort: // the client would assume that its transaction has ended
+		return Close
+	case loss == Nothing:
+		return Fail
+	case transactional:
+		return FailAndMark
+	}
+	return Close
+}
+
+// BlameAfter is how long a request must have waited in the node before its cancel counts as a timeout that the
+// node has caused.
+const BlameAfter = 500 * time.Millisecond
+
+// Timeout describes a request that was canceled after it had waited for BlameAfter, and before any response.
+type Timeout struct {
+	Request
+	Loss
+	Opens bool // the request would have left a transaction open
+	// Resumes means that a rollback would change nothing: the transaction has only read, and the next
+	// statement begins another implicitly.
+	Resumes bool
+}
+
+// Marks reports whether the timeout makes the transaction incomplete.
+func (t Timeout) Marks() bool {
+	switch {
+	case !t.IgnoresErrors:
+		return false
+	case t.Transaction == Autocommit:
+		return t.Opens
+	case t.Loss != Nothing:
+		return true
+	}
+	// Under XACT_ABORT, the cancel of a read rolls back too. The rest of the transaction would then be stored alone.
+	return t.XactAbort && t.Transaction >= Empty && !t.Resumes
+}
+
+// Mark records that a client's transaction is incomplete. The zero value is no mark. Every client has room for
+// one, so it is small.
+type Mark struct {
+	cause uint8 // canceled, or refused plus the offset of the request's error from refusal.Internal
+	// Restartable means that an outermost BEGIN is the client's next transaction. Otherwise the
+	// skipped request was to begin the transaction, and the client may intend a BEGIN to be nested in it.
+	Restartable bool
+	// Savepoints means that a named ROLLBACK may refer to a savepoint.
+	Savepoints bool
+}
+
+const (
+	canceled = 1
+	refused  = 2
+)
+
+// Canceled returns the mark for a Timeout.
+func Canceled() Mark { return Mark{cause: canceled} }
+
+// Refused returns the mark for a request that got err.
+func Refused(err error) Mark {
+	if own, ok := errors.AsType[*refusal.Error](err); ok {
+		return refusedWith(own.Cause)
+	}
+	return refusedWith(refusal.BackendUnavailable)
+}
+
+func refusedWith(c refusal.Cause) Mark { return Mark{cause: refused + uint8(c-refusal.Internal)} }
+
+// refusal returns the error that the skipped request got, or 0 if it was canceled.
+func (m Mark) refusal() refusal.Cause {
+	if m.cause == canceled {
+		return 0
+	}
+	return refusal.Internal + refusal.Cause(m.cause-refused)
+}
+
+// Marking returns err with the advice for a client whose transaction it makes incomplete. It does not change
+// a server's error.
+func Marking(err error) error {
+	own, ok := errors.AsType[*refusal.Error](err)
+	if !ok {
+		return err
+	}
+	return withDetail(*own, "the transaction is incomplete, and must be rolled back")
+}
+
+// Set reports whether the transaction is incomplete.
+func (m Mark) Set() bool { return m.cause != 0 }
+
+// Why says what has happened to the skipped request.
+func (m Mark) Why() string {
+	cause := m.refusal()
+	if cause == 0 {
+		return "the client canceled an earlier request, as at a command timeout, after it had waited in Sluice"
+	}
+	return fmt.Sprintf("an earlier request was refused with error %d (%v), because %s", int32(cause), cause, cause.Describe().Text)
+}
+
+// Step is what a request would do to an incomplete transaction.
+type Step uint8
+
+// The steps.
+const (
+	Continues     Step = iota // it may write or commit
+	Reads                     // it is a plain read, or a driver's call that executes no statement
+	MayRollBack               // it has a ROLLBACK that may not run, and otherwise only reads
+	NamedRollback             // it starts with a ROLLBACK to a name, and otherwise only reads
+	RollsBack                 // it starts by rolling back any open transaction
+	Begins                    // it starts with BEGIN TRANSACTION
+)
+
+// Admits reports whether a request may run, and whether it clears the mark before it runs. If the client is
+// in a transaction, only the outcome of a ROLLBACK can clear the mark.
+func (m Mark) Admits(s Step, inTransaction bool) (runs, clears bool) {
+	switch s {
+	case Reads, MayRollBack:
+		return true, false
+	case NamedRollback:
+		return true, !inTransaction && !m.Savepoints
+	case RollsBack:
+		return true, !inTransaction
+	case Begins:
+		restarts := !inTransaction && m.Restartable
+		return restarts, restarts
+	}
+	return false, false
+}
+
+// Export returns the mark for another process of the node, or nil.
+func (m Mark) Export() *passed.Incomplete {
+	if !m.Set() {
+		return nil
+	}
+	return &passed.Incomplete{Cause: int32(m.refusal()), Restartable: m.Restartable, Savepoints: m.Savepoints}
+}
+
+// Import is the reverse of Export. A cause that this version does not know still marks the transaction.
+func Import(p *passed.Incomplete) Mark {
+	if p == nil {
+		return Mark{}
+	}
+	m := Canceled()
+	if cause := refusal.Cause(p.Cause); slices.Contains(refusal.All(), cause) {
+		m = refusedWith(cause)
+	}
+	m.Restartable = p.Restartable
+	m.Savepoints = p.Savepoints
+	return m
+}
