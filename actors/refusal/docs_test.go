@@ -3,6 +3,7 @@ package refusal
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -44,6 +45,22 @@ func TestDocs(t *testing.T) {
 		}
 		if row[5] == "" || row[6] == "" {
 			t.Errorf("%v: its meaning or what to do is missing", c)
+		}
+	}
+}
+
+func TestEveryClosingErrorIsAmongTheDisconnects(t *testing.T) {
+	page, err := os.ReadFile("../../docs/reference/disconnects.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	onlyAtLogin := []Cause{
+		NoRoute, EncryptionRequired, LoginNotSupported, LoginRejected, NotRecovered, BucketForbidden, TooManyClients, TooManyLogins,
+		TooManyFailedLogins, OutOfFiles, WrongCertificate,
+	}
+	for _, c := range All() {
+		if c.Describe().Closes && !slices.Contains(onlyAtLogin, c) && !strings.Contains(string(page), fmt.Sprint(int32(c))) {
+			t.Errorf("error %d (%v) closes a connection, but the table lacks it", c, c)
 		}
 	}
 }

@@ -358,3 +358,40 @@ func TestMarkSurvivesAnUpgrade(t *testing.T) {
 	sendBatch(t, c, "COMMIT")
 	expectIncomplete(t, c, "error 50004")
 }
+
+func TestTimeoutDuringAPauseInSessionPooling(t *testing.T) {
+	t.Parallel()
+	for name, m := range map[string]manualCommit{
+		"request":  {version: tds.V74},
+		"implicit": {version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"},
+		"text":     {version: tds.V71, begin: "BEGIN TRANSACTION", next: " BEGIN TRANSACTION"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction = nil })
+			s := skipping{n, t, connectDirectly(t, srv)}
+			query(t, s.direct, createStock)
+			n.setIgnoresErrors(true)
+			c := m.connect(t, n)
+			timeOut := func(text string, marks int) {
+				n.srv.SetPauses([]Pause{{Kind: PauseUser, Name: credentials().Login.UserName}})
+				sendBatch(t, c, text)
+				n.awaitExtendedWaits(1)
+				testwait.Pause(t.Context(), unserved.BlameAfter+time.Millisecond)
+				s.cancel(c)
+				n.srv.SetPauses(nil)
+				n.expectMarks(marks)
+			}
+			timeOut(readStock, 0)
+			timeOut(addStock, 1)
+			query(t, c, readStock)
+			m.end(t, c, tds.TMRollback)
+			query(t, c, addStock)
+			m.end(t, c, tds.TMCommit)
+			timeOut(addStock, 1)
+			sendBatch(t, c, addStock+" COMMIT")
+			expectIncomplete(t, c, "canceled")
+			s.expectStored(1)
+		})
+	}
+}

@@ -1,6 +1,9 @@
 package client
 
-import "sluice.internal/sluice.git/actors/session/internal/unserved"
+import (
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
+)
 
 // IgnoresErrors returns the client's setting ignores_errors.
 func (p *Profile) IgnoresErrors() bool {
@@ -18,6 +21,19 @@ func (c *Conn) UnanalyzedRequest() unserved.Request {
 		r.Transaction = unserved.Started
 	}
 	return r
+}
+
+// LogIncomplete reports that the client's transaction has become incomplete.
+func (p *Profile) LogIncomplete(m unserved.Mark) {
+	who := p.Client()
+	p.host.Log.Warn("transaction is incomplete; its client must roll back", "bucket", who.Bucket, "user", who.User, "app", who.App, "reason", m.Why())
+}
+
+// IncompleteError returns the error for a request that would continue an incomplete transaction.
+func (p *Profile) IncompleteError(m unserved.Mark) *refusal.Error {
+	e := p.Error(refusal.IncompleteTransaction, nil, m.Why())
+	e.Fatal = true // so that the driver does not recover the session
+	return e
 }
 
 // CountExtendedWait counts a request that waits beyond queue_timeout outside its bucket's queue.

@@ -188,6 +188,9 @@ func (p *Pool) dropPausedRequest(m client.Message, r *pausedRequest, why error) 
 		c.Close(bucket.Used, nil)
 		return false
 	}
+	if why == nil {
+		p.markIfTimedOut(m, r.packets)
+	}
 	attention := false
 	if !r.whole {
 		attention = c.Wire.SkipMessage()

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
@@ -76,6 +77,7 @@ type Pool struct {
 	closed        bool
 	legacy        legacyTransaction // used only before TDS 7.2
 	prior         priorState
+	incomplete    unserved.Mark // the goroutine that reads the client may read it without mu
 }
 
 // New returns the service of a client that was granted a lease. A lease without a connection

@@ -23,7 +23,15 @@ func (p *Pool) Receive(m client.Message) bool {
 	if !h.Type.IsRequest() { // an SSPI or token message of a relayed login
 		return p.forwardLoginMessage(h.Type)
 	}
-	if v, err := p.checkGate(&m); v != nil || err != nil {
+	v, err := p.checkGate(&m)
+	if err == nil {
+		err = p.checkMark(m)
+	}
+	switch {
+	case err != nil && !m.Begins: // another goroutine is relaying a response, so no error can be sent
+		p.conn.Close(bucket.Broken, err)
+		return false
+	case v != nil || err != nil:
 		return p.stopAtGate(m, v, err)
 	}
 	return p.forwardRequest(m)

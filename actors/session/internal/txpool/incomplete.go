@@ -3,7 +3,6 @@ package txpool
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
@@ -18,10 +17,6 @@ import (
 type markedStep struct {
 	unserved.Step
 	namesRollback bool // a ROLLBACK of the request may only return to a savepoint
-}
-
-func (s markedStep) hasRollback() bool {
-	return s.Step == unserved.MayRollBack || s.Step == unserved.NamedRollback || s.Step == unserved.RollsBack
 }
 
 // passesMark reports whether the analyzed request may proceed. It judges only the request's own text, so
@@ -59,13 +54,7 @@ func (w preparation) checkMarkedCode() error {
 	if r.markedStep(r.onlyReads).Step != unserved.Continues {
 		return nil
 	}
-	return refusedError{w.c.incompleteError()}
-}
-
-func (c *Client) incompleteError() *refusal.Error {
-	e := c.conn.Error(refusal.IncompleteTransaction, nil, c.machine.Incomplete().Why())
-	e.Fatal = true // so that the driver does not recover the session
-	return e
+	return refusedError{w.c.conn.IncompleteError(w.c.machine.Incomplete())}
 }
 
 // markedStep classifies the request. onlyReads judges the part of the request that does not roll back.
@@ -73,7 +62,7 @@ func (r *request) markedStep(onlyReads func(*statement.Verdict) bool) markedStep
 	a := &r.analysis
 	switch {
 	case r.msg.typ == tds.PacketTransMgr && a.pin == "":
-		return managerStep(&r.manager)
+		return markedStep{unserved.StepOfManager(&r.manager), r.manager.Name != ""}
 	case r.executesNothing():
 		return markedStep{Step: unserved.Reads}
 	case !r.fullyAnalyzed():
@@ -86,59 +75,23 @@ func (r *request) markedStep(onlyReads func(*statement.Verdict) bool) markedStep
 		return markedStep{Step: unserved.RollsBack}
 	}
 	text := statement.ReadRestart(r.onlyText())
-	s := markedStep{namesRollback: text.AnyNamed}
-	switch {
-	case text.Begins:
-		s.Step = unserved.Begins
-	case text.RollsBack && !text.Named:
-		s.Step = unserved.RollsBack
-	case text.Rest == nil || !onlyReads(new(r.client.analyzer(&a.want).Batch(text.Rest, true, a.want))):
-		s.Step = unserved.Continues
-	case text.RollsBack:
-		s.Step = unserved.NamedRollback
-	default:
-		s.Step = unserved.MayRollBack
-	}
-	return s
+	step := unserved.StepOfText(text, func(rest []byte) bool {
+		return onlyReads(new(r.client.analyzer(&a.want).Batch(rest, true, a.want)))
+	})
+	return markedStep{step, text.AnyNamed}
 }
 
-func managerStep(m *tds.TransMgr) markedStep {
-	switch {
-	case m.Type == tds.TMBegin:
-		return markedStep{Step: unserved.Begins}
-	case m.Type != tds.TMRollback:
-		return markedStep{Step: unserved.Continues}
-	case m.Name != "":
-		return markedStep{Step: unserved.NamedRollback, namesRollback: true}
-	}
-	return markedStep{Step: unserved.RollsBack}
-}
-
-// executesNothing reports whether the request only prepares or frees statements, or fetches from or closes cursors.
 func (r *request) executesNothing() bool {
-	if !r.analysis.needsHandlePlan || !r.msg.complete {
-		return false
-	}
-	for i := range r.rpc.Len() {
-		switch r.rpc.At(i).Proc {
-		case tds.ProcPrepare, tds.ProcUnprepare, tds.ProcCursorPrepare, tds.ProcCursorUnprepare, tds.ProcCursorFetch, tds.ProcCursorOption, tds.ProcCursorClose:
-		default:
-			return false
-		}
-	}
-	return true
+	return r.analysis.needsHandlePlan && r.msg.complete && unserved.ExecutesNothing(&r.rpc)
 }
 
 // onlyText returns the SQL text of a batch, or of an RPC that executes one text. It returns nil for other requests.
 func (r *request) onlyText() []byte {
-	switch call := &r.rpc.First; {
+	switch {
 	case r.msg.typ == tds.PacketSQLBatch:
 		return r.msg.body()
-	case !r.analysis.needsHandlePlan || r.rpc.Len() != 1:
-	case call.Proc == tds.ProcExecute:
-		return call.Runs()
-	case call.Proc == tds.ProcExecuteSQL, call.Proc == tds.ProcPrepExec:
-		return call.Stmt.UTF16
+	case r.analysis.needsHandlePlan:
+		return unserved.OnlyText(&r.rpc)
 	}
 	return nil
 }
@@ -148,7 +101,7 @@ func (r *request) onlyText() []byte {
 func (w *conclusion) reviseMark(certainlyOpen bool) {
 	const errorNoTransaction = 3903 // a ROLLBACK has run without a transaction
 	s, found := w.r.run.marked, w.Response
-	if !w.c.machine.Incomplete().Set() || !s.hasRollback() {
+	if !w.c.machine.Incomplete().Set() || !s.HasRollback() {
 		return
 	}
 	reported := found.Transaction.RolledBack || (found.Transaction.Aborted || found.Number() == errorNoTransaction) && !s.namesRollback

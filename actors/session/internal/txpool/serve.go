@@ -62,7 +62,7 @@ func (c *Client) serve(r *request) bool {
 	}
 	switch answer, allowed := c.answerLocally(r); {
 	case !allowed:
-		return c.refuse(r, c.incompleteError())
+		return c.refuse(r, c.conn.IncompleteError(c.machine.Incomplete()))
 	case answer != nil:
 		r.traceAnswered()
 		c.respond(r, answer)
@@ -94,7 +94,7 @@ func (c *Client) answerLocally(r *request) (answer []byte, allowed bool) {
 		return nil, true
 	}
 	c.state.Values().TransactionAnswered()
-	if r.run.marked.hasRollback() { // the node answers only the rollback of a whole transaction
+	if r.run.marked.HasRollback() { // the node answers only the rollback of a whole transaction
 		c.setIncomplete(unserved.Mark{})
 	}
 	return answer, true

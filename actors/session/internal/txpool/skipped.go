@@ -82,8 +82,7 @@ func (r *request) markTransaction(m unserved.Mark, skipped unserved.Request) {
 	m.Restartable = skipped.Transaction >= unserved.Empty || skipped.XactAbort || onlyControl && lone.Type == tds.TMBegin
 	m.Savepoints = c.machine.Open() && !c.machine.Free() || c.tran.MayLackSavepoint() || v.Effects&statement.Saves != 0 || r.manager.Type == tds.TMSave
 	c.setIncomplete(m)
-	who := c.conn.Client()
-	c.conn.Host().Log.Warn("transaction is incomplete; its client must roll back", "bucket", who.Bucket, "user", who.User, "app", who.App, "reason", m.Why())
+	c.conn.LogIncomplete(m)
 }
 
 func (c *Client) setIncomplete(m unserved.Mark) {

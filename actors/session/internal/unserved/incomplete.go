@@ -127,19 +127,6 @@ func (m Mark) Why() string {
 	return fmt.Sprintf("an earlier request was refused with error %d (%v), because %s", int32(cause), cause, cause.Describe().Text)
 }
 
-// Step is what a request would do to an incomplete transaction.
-type Step uint8
-
-// The steps.
-const (
-	Continues     Step = iota // it may write or commit
-	Reads                     // it is a plain read, or a driver's call that executes no statement
-	MayRollBack               // it has a ROLLBACK that may not run, and otherwise only reads
-	NamedRollback             // it starts with a ROLLBACK to a name, and otherwise only reads
-	RollsBack                 // it starts by rolling back any open transaction
-	Begins                    // it starts with BEGIN TRANSACTION
-)
-
 // Admits reports whether a request may run, and whether it clears the mark before it runs. If the client is
 // in a transaction, only the outcome of a ROLLBACK can clear the mark.
 func (m Mark) Admits(s Step, inTransaction bool) (runs, clears bool) {

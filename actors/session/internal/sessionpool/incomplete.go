@@ -1,0 +1,102 @@
+package sessionpool
+
+import (
+	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/tds"
+)
+
+// A request that is canceled while it waits for a pause can leave its transaction incomplete (package unserved). An open
+// transaction never waits, so an incomplete one has written nothing, and any rollback that the client sends clears the mark.
+// Requests are judged by their first packet, and without stored code.
+
+// markIfTimedOut marks the transaction if the cancel of a paused request leaves it incomplete.
+func (p *Pool) markIfTimedOut(m client.Message, packet []byte) {
+	if p.incomplete.Set() || p.conn.Now().Sub(m.At) <= unserved.BlameAfter {
+		return
+	}
+	step := p.stepOf(m.Header, packet)
+	t := unserved.Timeout{Request: p.conn.UnanalyzedRequest(), Loss: unserved.Work, Opens: step == unserved.Begins}
+	if step == unserved.Reads {
+		t.Loss = unserved.Nothing
+	}
+	p.mu.Lock()
+	if t.Transaction == unserved.Autocommit && p.legacy.implicit {
+		t.Transaction = unserved.Implicit
+	}
+	p.mu.Unlock()
+	if !t.Marks() {
+		return
+	}
+	mark := unserved.Canceled()
+	mark.Restartable = t.Transaction != unserved.Implicit
+	p.setIncomplete(mark)
+	p.conn.LogIncomplete(mark)
+}
+
+// checkMark returns the error for a request that would continue an incomplete transaction, or nil.
+func (p *Pool) checkMark(m client.Message) *refusal.Error {
+	if !p.incomplete.Set() {
+		return nil
+	}
+	step := p.stepOf(m.Header, m.Packet)
+	runs, clears := p.incomplete.Admits(step, step == unserved.Begins && p.conn.Transaction() != client.NoTransaction)
+	switch {
+	case clears, m.Header.Status&tds.StatusReset != 0:
+		p.setIncomplete(unserved.Mark{})
+	case !runs:
+		return p.conn.IncompleteError(p.incomplete)
+	}
+	return nil
+}
+
+// stepOf classifies the request that begins with the packet.
+func (p *Pool) stepOf(h tds.Header, packet []byte) unserved.Step {
+	version, payload := p.format.Version, packet[tds.HeaderSize:h.Length]
+	headers, err := tds.DecodeAllHeaders(payload, version)
+	if err != nil || !h.EOM() {
+		return unserved.Continues
+	}
+	judge, text := statement.Judge{Version: version}, payload[headers.Size:]
+	onlyReads := func(utf16 []byte) bool { return isPlainRead(judge.Batch(utf16, true, statement.Settings{})) }
+	switch h.Type {
+	case tds.PacketTransMgr:
+		if m, err := tds.DecodeTransMgr(payload, version); err == nil {
+			return unserved.StepOfManager(&m)
+		}
+	case tds.PacketSQLBatch:
+		if onlyReads(text) {
+			return unserved.Reads
+		}
+		return unserved.StepOfText(statement.ReadRestart(text), onlyReads)
+	case tds.PacketRPC:
+		rpc, err := prepared.Inspect(payload, true, version)
+		if err != nil {
+			break
+		}
+		if unserved.ExecutesNothing(&rpc) || isPlainRead(judge.RPC(text, true, statement.Settings{})) {
+			return unserved.Reads
+		}
+		return unserved.StepOfText(statement.ReadRestart(unserved.OnlyText(&rpc)), onlyReads)
+	}
+	return unserved.Continues
+}
+
+func isPlainRead(v statement.Verdict) bool { return v.Obstacle() == readonly.None }
+
+func (p *Pool) setIncomplete(m unserved.Mark) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.incomplete = m
+}
+
+// Incomplete implements client.Service.
+func (p *Pool) Incomplete() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.incomplete.Set()
+}

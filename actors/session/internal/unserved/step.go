@@ -1,0 +1,75 @@
+package unserved
+
+import (
+	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Step is what a request would do to an incomplete transaction.
+type Step uint8
+
+// The steps.
+const (
+	Continues     Step = iota // it may write or commit
+	Reads                     // it is a plain read, or a driver's call that executes no statement
+	MayRollBack               // it has a ROLLBACK that may not run, and otherwise only reads
+	NamedRollback             // it starts with a ROLLBACK to a name, and otherwise only reads
+	RollsBack                 // it starts by rolling back any open transaction
+	Begins                    // it starts with BEGIN TRANSACTION
+)
+
+// HasRollback reports whether the request may roll back.
+func (s Step) HasRollback() bool { return s == MayRollBack || s == NamedRollback || s == RollsBack }
+
+// StepOfManager classifies a transaction manager request.
+func StepOfManager(m *tds.TransMgr) Step {
+	switch {
+	case m.Type == tds.TMBegin:
+		return Begins
+	case m.Type != tds.TMRollback:
+		return Continues
+	case m.Name != "":
+		return NamedRollback
+	}
+	return RollsBack
+}
+
+// StepOfText classifies a text that is not a plain read. onlyReads judges the text without its ROLLBACK statements.
+func StepOfText(text statement.Restart, onlyReads func(utf16 []byte) bool) Step {
+	switch {
+	case text.Begins:
+		return Begins
+	case text.RollsBack && !text.Named:
+		return RollsBack
+	case text.Rest == nil || !onlyReads(text.Rest):
+		return Continues
+	case text.RollsBack:
+		return NamedRollback
+	}
+	return MayRollBack
+}
+
+// ExecutesNothing reports whether an RPC only prepares or frees statements, or fetches from or closes cursors.
+func ExecutesNothing(rpc *prepared.Request) bool {
+	for i := range rpc.Len() {
+		switch rpc.At(i).Proc {
+		case tds.ProcPrepare, tds.ProcUnprepare, tds.ProcCursorPrepare, tds.ProcCursorUnprepare, tds.ProcCursorFetch, tds.ProcCursorOption, tds.ProcCursorClose:
+		default:
+			return false
+		}
+	}
+	return true
+}
+
+// OnlyText returns the SQL text of an RPC that does nothing but execute one, or else nil.
+func OnlyText(rpc *prepared.Request) []byte {
+	switch call := &rpc.First; {
+	case rpc.Len() != 1:
+	case call.Proc == tds.ProcExecute:
+		return call.Runs()
+	case call.Proc == tds.ProcExecuteSQL, call.Proc == tds.ProcPrepExec:
+		return call.Stmt.UTF16
+	}
+	return nil
+}
