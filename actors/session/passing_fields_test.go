@@ -51,7 +51,6 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 		"settings onBackendLost owner resumableLease timer resetHistory admissionUnused inheritsExtension nextStartsIdentityHold", "lease listedAsReclaimable",
 	},
 	"txpool.control":         {"machine", "mu admissionWait", "lease waiting branchState sent attentionPending querying hasDeadline graceGiven queued stopped broken"},
-	"unserved.Mark":          {"cause Restartable Savepoints", "", ""},
 	"txpool.raisedReasons":   {"adopted", "offered", ""},
 	"txpool.resets":          {"count pending rolledBack", "", ""},
 	"txpool.backendLogin":    {"Login answer", "governor digest storedLoginID", "pending"},

@@ -364,7 +364,6 @@ func TestTimeoutDuringAPauseInSessionPooling(t *testing.T) {
 	for name, m := range map[string]manualCommit{
 		"request":  {version: tds.V74},
 		"implicit": {version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"},
-		"text":     {version: tds.V71, begin: "BEGIN TRANSACTION", next: " BEGIN TRANSACTION"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

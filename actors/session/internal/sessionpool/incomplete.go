@@ -32,10 +32,8 @@ func (p *Pool) markIfTimedOut(m client.Message, packet []byte) {
 	if !t.Marks() {
 		return
 	}
-	mark := unserved.Canceled()
-	mark.Restartable = t.Transaction != unserved.Implicit
-	p.setIncomplete(mark)
-	p.conn.LogIncomplete(mark)
+	p.setIncomplete(unserved.Canceled.With(unserved.Restartable, t.Transaction != unserved.Implicit))
+	p.conn.LogIncomplete(unserved.Canceled)
 }
 
 // checkMark returns the error for a request that would continue an incomplete transaction, or nil.
@@ -47,7 +45,7 @@ func (p *Pool) checkMark(m client.Message) *refusal.Error {
 	runs, clears := p.incomplete.Admits(step, step == unserved.Begins && p.conn.Transaction() != client.NoTransaction)
 	switch {
 	case clears, m.Header.Status&tds.StatusReset != 0:
-		p.setIncomplete(unserved.Mark{})
+		p.setIncomplete(0)
 	case !runs:
 		return p.conn.IncompleteError(p.incomplete)
 	}

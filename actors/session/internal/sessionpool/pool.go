@@ -52,8 +52,9 @@ type Pool struct {
 
 	// Owned by the goroutine that reads the client.
 	words           stateWordScanner
-	pendingReset    tds.Status // reset bits of a dropped request, which the next request must carry
-	forwardingBytes uint16     // bytes of the client's buffer that are being sent to the server
+	pendingReset    tds.Status    // reset bits of a dropped request, which the next request must carry
+	incomplete      unserved.Mark // written with mu held, so that other goroutines can read it
+	forwardingBytes uint16        // bytes of the client's buffer that are being sent to the server
 
 	changes changeWatch
 
@@ -77,7 +78,6 @@ type Pool struct {
 	closed        bool
 	legacy        legacyTransaction // used only before TDS 7.2
 	prior         priorState
-	incomplete    unserved.Mark // the goroutine that reads the client may read it without mu
 }
 
 // New returns the service of a client that was granted a lease. A lease without a connection

@@ -31,7 +31,7 @@ func (r *request) passesMark() bool {
 	})
 	runs, clears := c.machine.Incomplete().Admits(r.run.marked.Step, c.mayBeInTransaction())
 	if clears {
-		c.setIncomplete(unserved.Mark{})
+		c.setIncomplete(0)
 	}
 	return runs
 }
@@ -106,6 +106,6 @@ func (w *conclusion) reviseMark(certainlyOpen bool) {
 	}
 	reported := found.Transaction.RolledBack || (found.Transaction.Aborted || found.Number() == errorNoTransaction) && !s.namesRollback
 	if reported || s.Step == unserved.RollsBack && !w.Failed() || certainlyOpen && !w.Open() {
-		w.c.setIncomplete(unserved.Mark{})
+		w.c.setIncomplete(0)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
-	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -95,7 +94,7 @@ func (c *Client) answerLocally(r *request) (answer []byte, allowed bool) {
 	}
 	c.state.Values().TransactionAnswered()
 	if r.run.marked.HasRollback() { // the node answers only the rollback of a whole transaction
-		c.setIncomplete(unserved.Mark{})
+		c.setIncomplete(0)
 	}
 	return answer, true
 }
@@ -241,7 +240,7 @@ func (c *Client) beginRequest(r *request, m client.Message) {
 		lane.Lost().Reset()
 	}
 	if c.machine.Incomplete().Set() && r.msg.resetsTransaction() {
-		c.setIncomplete(unserved.Mark{})
+		c.setIncomplete(0)
 	}
 	c.recordResetHistory(r, c.conn.Wire.CountRequest(h.Type) == 1)
 }

@@ -68,7 +68,7 @@ func (r *request) markIfTimedOut() {
 		Resumes: r.analysis.want.MayBe(statement.ImplicitTransactions, false) && c.machine.Free(),
 	}
 	if t.Marks() {
-		r.markTransaction(unserved.Canceled(), t.Request)
+		r.markTransaction(unserved.Canceled, t.Request)
 	}
 }
 
@@ -79,9 +79,9 @@ func (r *request) markTransaction(m unserved.Mark, skipped unserved.Request) {
 		return
 	}
 	lone, onlyControl := r.transactionRequest()
-	m.Restartable = skipped.Transaction >= unserved.Empty || skipped.XactAbort || onlyControl && lone.Type == tds.TMBegin
-	m.Savepoints = c.machine.Open() && !c.machine.Free() || c.tran.MayLackSavepoint() || v.Effects&statement.Saves != 0 || r.manager.Type == tds.TMSave
-	c.setIncomplete(m)
+	restartable := skipped.Transaction >= unserved.Empty || skipped.XactAbort || onlyControl && lone.Type == tds.TMBegin
+	savepoints := c.machine.Open() && !c.machine.Free() || c.tran.MayLackSavepoint() || v.Effects&statement.Saves != 0 || r.manager.Type == tds.TMSave
+	c.setIncomplete(m.With(unserved.Restartable, restartable).With(unserved.Savepoints, savepoints))
 	c.conn.LogIncomplete(m)
 }
 

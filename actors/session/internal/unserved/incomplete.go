@@ -68,24 +68,32 @@ func (t Timeout) Marks() bool {
 	return t.XactAbort && t.Transaction >= Empty && !t.Resumes
 }
 
-// Mark records that a client's transaction is incomplete. The zero value is no mark. Every client has room for
-// one, so it is small.
-type Mark struct {
-	cause uint8 // canceled, or refused plus the offset of the request's error from refusal.Internal
-	// Restartable means that an outermost BEGIN is the client's next transaction. Otherwise the
-	// skipped request was to begin the transaction, and the client may intend a BEGIN to be nested in it.
-	Restartable bool
-	// Savepoints means that a named ROLLBACK may refer to a savepoint.
-	Savepoints bool
-}
+// Mark records that a client's transaction is incomplete: a cause and two flags, in one byte because every client
+// has room for it. The zero value is no mark.
+type Mark uint8
 
 const (
-	canceled = 1
-	refused  = 2
+	// Canceled is the mark for a Timeout.
+	Canceled Mark = 1
+	// refused, plus the offset of an error from refusal.Internal, is the mark for that error.
+	refused Mark = 2
+
+	// Restartable means that an outermost BEGIN is the client's next transaction. Otherwise the
+	// skipped request was to begin the transaction, and the client may intend a BEGIN to be nested in it.
+	Restartable Mark = 1 << 6
+	// Savepoints means that a named ROLLBACK may refer to a savepoint.
+	Savepoints Mark = 1 << 7
 )
 
-// Canceled returns the mark for a Timeout.
-func Canceled() Mark { return Mark{cause: canceled} }
+// With returns m with a flag, if the condition is true.
+func (m Mark) With(flag Mark, condition bool) Mark {
+	if condition {
+		return m | flag
+	}
+	return m
+}
+
+func (m Mark) has(flag Mark) bool { return m&flag != 0 }
 
 // Refused returns the mark for a request that got err.
 func Refused(err error) Mark {
@@ -95,14 +103,15 @@ func Refused(err error) Mark {
 	return refusedWith(refusal.BackendUnavailable)
 }
 
-func refusedWith(c refusal.Cause) Mark { return Mark{cause: refused + uint8(c-refusal.Internal)} }
+func refusedWith(c refusal.Cause) Mark { return refused + Mark(c-refusal.Internal) }
 
 // refusal returns the error that the skipped request got, or 0 if it was canceled.
 func (m Mark) refusal() refusal.Cause {
-	if m.cause == canceled {
+	cause := m &^ (Restartable | Savepoints)
+	if cause == Canceled {
 		return 0
 	}
-	return refusal.Internal + refusal.Cause(m.cause-refused)
+	return refusal.Internal + refusal.Cause(cause-refused)
 }
 
 // Marking returns err with the advice for a client whose transaction it makes incomplete. It does not change
@@ -116,7 +125,7 @@ func Marking(err error) error {
 }
 
 // Set reports whether the transaction is incomplete.
-func (m Mark) Set() bool { return m.cause != 0 }
+func (m Mark) Set() bool { return m != 0 }
 
 // Why says what has happened to the skipped request.
 func (m Mark) Why() string {
@@ -134,11 +143,11 @@ func (m Mark) Admits(s Step, inTransaction bool) (runs, clears bool) {
 	case Reads, MayRollBack:
 		return true, false
 	case NamedRollback:
-		return true, !inTransaction && !m.Savepoints
+		return true, !inTransaction && !m.has(Savepoints)
 	case RollsBack:
 		return true, !inTransaction
 	case Begins:
-		restarts := !inTransaction && m.Restartable
+		restarts := !inTransaction && m.has(Restartable)
 		return restarts, restarts
 	}
 	return false, false
@@ -149,19 +158,17 @@ func (m Mark) Export() *passed.Incomplete {
 	if !m.Set() {
 		return nil
 	}
-	return &passed.Incomplete{Cause: int32(m.refusal()), Restartable: m.Restartable, Savepoints: m.Savepoints}
+	return &passed.Incomplete{Cause: int32(m.refusal()), Restartable: m.has(Restartable), Savepoints: m.has(Savepoints)}
 }
 
 // Import is the reverse of Export. A cause that this version does not know still marks the transaction.
 func Import(p *passed.Incomplete) Mark {
 	if p == nil {
-		return Mark{}
+		return 0
 	}
-	m := Canceled()
+	m := Canceled
 	if cause := refusal.Cause(p.Cause); slices.Contains(refusal.All(), cause) {
 		m = refusedWith(cause)
 	}
-	m.Restartable = p.Restartable
-	m.Savepoints = p.Savepoints
-	return m
+	return m.With(Restartable, p.Restartable).With(Savepoints, p.Savepoints)
 }

@@ -3,10 +3,12 @@ package unserved
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/pooling/passed"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )
@@ -100,14 +102,19 @@ func TestAfterWait(t *testing.T) {
 	}
 }
 
-func TestMarkIsPassed(t *testing.T) {
-	restartable := Canceled()
-	restartable.Restartable = true
-	withSavepoints := Refused(&refusal.Error{Cause: refusal.QueueTimeout})
-	withSavepoints.Savepoints = true
-	for _, m := range []Mark{{}, restartable, withSavepoints, Refused(&backend.LoginError{})} {
-		if got := Import(m.Export()); got != m {
-			t.Errorf("got %+v, want %+v", got, m)
+func TestEveryMarkIsPassedWithItsCause(t *testing.T) {
+	marks := map[Mark]string{Canceled: "canceled", Refused(&backend.LoginError{}): "50003"}
+	for _, cause := range refusal.All() {
+		marks[Refused(&refusal.Error{Cause: cause})] = cause.String()
+	}
+	for m, why := range marks {
+		for _, flags := range []Mark{0, Restartable, Savepoints} {
+			if got := Import((m | flags).Export()); got != m|flags || m.has(flags) || !strings.Contains(got.Why(), why) {
+				t.Errorf("%s with flags %b: got %b, %s", why, flags, got, got.Why())
+			}
 		}
+	}
+	if Import(Mark(0).Export()).Set() || !Import(&passed.Incomplete{Cause: 59999}).Set() {
+		t.Error("passing has set or cleared a mark")
 	}
 }
