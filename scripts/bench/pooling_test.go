@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/gobuild"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -212,8 +212,9 @@ func buildNodeBinary(t *testing.T) options {
 		t.Skip("builds and starts nodes; run without -short")
 	}
 	path := t.TempDir() + "/sluice"
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", path, "../../cmd/node").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	node := gobuild.Program{Package: "../../cmd/node"}
+	if err := node.Write(t.Context(), path); err != nil {
+		t.Fatal(err)
 	}
 	return options{sluice: path, user: "demo", password: "Demo-passw0rd", backend: backendSandbox, short: true}
 }

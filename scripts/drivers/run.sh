@@ -46,9 +46,10 @@ node_build() {
 }
 
 # go_suite DIRECTORY [PREFIX...]: builds the suite first, since go run hides its exit status.
+# It copies the executable that go run caches, whereas go build would link it every time.
 go_suite() {
   local dir=$here/$1; shift
-  (cd "$dir" && go build -o "$work/suite" .) || return 2
+  (cd "$dir" && go run -exec cp . "$work/suite") || return 2
   "$work/suite" "$@"
 }
 

@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
+
+	"sluice.internal/sluice.git/internal/testing/gobuild"
 )
 
 // programName is the file name of the binary from Build.
@@ -16,22 +17,18 @@ const programName = "sluice"
 // Build builds the node's program in a folder and returns its path. Its clock can
 // be stopped with the machine (see Node.Freeze).
 func Build(ctx context.Context, dir string, race bool) (path string, err error) {
-	path = filepath.Join(dir, programName)
-	args := []string{"build", "-trimpath", "-o", path}
-	clock, err := withClock(ctx, dir)
+	flags, err := withClock(ctx, dir)
 	if err != nil {
 		return "", err
 	}
-	args = append(args, clock...)
 	cgo := "CGO_ENABLED=0"
 	if race {
-		args, cgo = append(args, "-race"), "CGO_ENABLED=1"
+		flags, cgo = append(flags, "-race"), "CGO_ENABLED=1"
 	}
-	build := exec.CommandContext(ctx, "go", append(args, "sluice.internal/sluice.git/cmd/node")...)
-	build.Env = append(build.Environ(), cgo)
-	out, err := build.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("building the node: %w\n%s", err, out)
+	path = filepath.Join(dir, programName)
+	node := gobuild.Program{Package: "sluice.internal/sluice.git/cmd/node", Flags: flags, Env: []string{cgo}}
+	if err := node.Write(ctx, path); err != nil {
+		return "", err
 	}
 	return path, nil
 }

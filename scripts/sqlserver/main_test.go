@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/gobuild"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
@@ -223,8 +224,9 @@ func TestSignalsRemoveTheContainer(t *testing.T) {
 
 func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 	sluice := filepath.Join(t.TempDir(), "sluice")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", sluice, root+"/cmd/node").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	node := gobuild.Program{Package: root + "/cmd/node"}
+	if err := node.Write(t.Context(), sluice); err != nil {
+		t.Fatal(err)
 	}
 	emulator := "STANDIN_SLUICE=" + sluice
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"sluice.internal/sluice.git/internal/testing/gobuild"
 )
 
 // Release is a version that later ones must stay compatible with (docs/reference/formats.md).
@@ -65,8 +67,7 @@ func (r Release) TestName() string {
 }
 
 // Build returns the path of the release's binary and the directory with its source. It skips the
-// test if the Git history lacks the release. Each call links the binary again, so share the result
-// between subtests.
+// test if the Git history lacks the release.
 func (r Release) Build(t *testing.T) (binary, source string) {
 	t.Helper()
 	run := func(dir string, argv ...string) (string, error) {
@@ -90,8 +91,8 @@ func (r Release) Build(t *testing.T) (binary, source string) {
 	if _, err := run(source, "tar", "-xf", archive); err != nil {
 		t.Fatal(err)
 	}
-	// With -trimpath, the build cache does not depend on the temporary directory.
-	if _, err := run(source, "go", "build", "-trimpath", "-buildvcs=false", "-o", binary, "./cmd/node"); err != nil {
+	node := gobuild.Program{Package: "./cmd/node", Dir: source}
+	if err := node.Write(t.Context(), binary); err != nil {
 		t.Fatal(err)
 	}
 	return binary, source
