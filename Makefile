@@ -51,6 +51,10 @@ SEQUENTIAL := . ./actors/prepared ./actors/statement ./cmd/node/internal/cli/con
 # calls, and the simulations of buckets, pauses, stored code and limits are ten times as long.
 BOTH_WAYS := ./actors/bucket ./actors/session ./cmd/node/internal/cluster/pause ./internal/pooling/storedcode ./limits ./limits/redisledger
 
+# These variants of the leak oracle run without the race detector, which makes them several times as
+# long. It still sees the oracle, its faults and restarts, and the ordinary day.
+LONG_ORACLE_TESTS := ^TestLeakOracle(WithIdentities|WithAutocommitOff|WithTDS71|AcrossDatabases|OnOneServer)$$|^TestReadOnlyTransactionsInAScarcePool$$
+
 CONCURRENT = $(filter-out $(shell $(GO) list $(SEQUENTIAL) ./scripts/lint),$(shell $(GO) list ./...))
 
 # Simulated schedules of five minutes; real schedules, and their time for faults.
@@ -76,7 +80,7 @@ API_INTERIM := 16aa93e980386686dd6e3e16b0e408a6fc4c1e54 e641f30f8831bf67a972e934
 	5ee5e76531df065aebff5d09baf350885f759ad3
 
 .DEFAULT_GOAL := help
-.PHONY: help build generate demo test test-full test-race test-norace program releases race lint linter lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day atomicity bench pooling mission tenants tenants-full overload failover upgrades drivers external sqlserver pins stack-up stack-down dist clean
+.PHONY: help build generate demo test test-full test-race test-norace program program-race program-rigs program-older program-load prebuild releases race lint linter lint-ports typecheck apidiff apidiff-latest apidiff-older vuln fuzz sim chaos scenarios leak day atomicity bench pooling mission tenants tenants-full overload failover upgrades drivers external sqlserver pins stack-up stack-down dist clean
 
 ##@ Start here
 
@@ -98,26 +102,54 @@ test-full: test-race test-norace ## run the tests at full length, shuffled, with
 # The race detector makes packages CPU-bound, so each gets a processor. More tests at a
 # time would only delay their nodes past the time limits of lookups and logins.
 test-race:
-	$(RACE_TEST) -p $$(getconf _NPROCESSORS_ONLN) -parallel 5 -skip '$(SEPARATE)' $(CONCURRENT)
+	$(RACE_TEST) -p $$(getconf _NPROCESSORS_ONLN) -parallel 5 -skip '$(SEPARATE)|$(LONG_ORACLE_TESTS)' $(CONCURRENT)
 
 # Redis failovers take as long without the race detector, so they run only with it.
 test-norace:
 	$(TEST) -shuffle=on -skip Failover $(BOTH_WAYS)
+	$(TEST) -shuffle=on -run '$(LONG_ORACLE_TESTS)' ./cmd/node/internal/testing/leak
 	$(TEST) -shuffle=on -skip '$(SEPARATE)' $(SEQUENTIAL)
 	cd scripts/dist && $(TEST) -shuffle=on .
 
 PROGRAM_TESTS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' .)))
 
-# The packages whose tests put fleets under load, and judge the outcome.
-LOAD_TESTS := ./cmd/node/internal/node/ $(foreach name,bench chaos drivers failover mission overload scenarios tenants,./scripts/$(name)/)
+# The rigs run their nodes as separate binaries, in which the race detector would see nothing.
+RIG_TESTS = $(filter ./docker/% ./scripts/%,$(PROGRAM_TESTS))
 
-# Load tests run one package at a time. The others mostly wait, so two run at once. With
-# earlier releases, the race detector would see only the code that the other tests use too,
-# so it runs with the latest release alone.
-program: ## test the binary with Redis, HAProxy and Prometheus, and inject faults
+# The packages whose tests put a node or a fleet under load, and judge the outcome.
+NODE_LOAD_TESTS  := ./cmd/node/internal/node/
+FLEET_LOAD_TESTS := $(foreach name,bench chaos drivers failover mission overload scenarios tenants,./scripts/$(name)/)
+
+PROGRAM := -parallel 2 -run '^TestProgram' -skip 'EarlierRelease/^older_'
+
+program: program-race program-rigs program-older program-load ## test the binary with Redis, HAProxy and Prometheus, and inject faults
+
+# These two parts mostly wait, so CI runs them side by side. Both include the latest release.
+program-race:
+	$(RACE_TEST) -p 1 $(PROGRAM) $(filter-out $(RIG_TESTS) $(NODE_LOAD_TESTS),$(PROGRAM_TESTS))
+
+program-rigs:
+	$(TEST) -shuffle=on -p 1 $(PROGRAM) $(filter-out $(FLEET_LOAD_TESTS),$(RIG_TESTS))
+
+# With older releases, the race detector would see only the code that the latest one uses too.
+program-older:
 	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
-	$(RACE_TEST) -p 2 -parallel 2 -run '^TestProgram' -skip 'EarlierRelease/^older_' $(filter-out $(LOAD_TESTS),$(PROGRAM_TESTS))
-	$(RACE_TEST) -p 1 -parallel 2 -run '^TestProgram' $(LOAD_TESTS)
+
+# Load tests run one package at a time.
+program-load:
+	$(RACE_TEST) -p 1 $(PROGRAM) $(NODE_LOAD_TESTS)
+	$(TEST) -shuffle=on -p 1 $(PROGRAM) $(FLEET_LOAD_TESTS)
+
+# prebuild fills Go's build cache with what the tests of `make program` would build while they run.
+prebuild: $(API_BASE:%=bin/.api-%)
+	$(GO) run -C scripts/dist -exec true .
+	$(GO) build -C docker/kubernetes/strict -o /dev/null .
+	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/node/sluice
+	for release in $^; do $(GO) run -C $$release -exec true ./cmd/node || exit 1; done
+
+# unchanged-CHECK prints whether CI may skip a check.
+unchanged-%:
+	@$(GO) run ./scripts/unchanged $*
 
 # The longest of these tests use a connection or two at a time, which gives the race
 # detector little to find.
@@ -156,9 +188,16 @@ $(LINT):
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 	mv bin/golangci-lint $@
 
-apidiff: bin/apidiff $(API_BASE:%=bin/.api-%) ## check that the exported Go API is compatible with each release
-	for base in $(filter-out $(lastword $(API_BASE)),$(API_BASE)); do bin/apidiff bin/.api-$$base . || exit 1; done
-	bin/apidiff bin/.api-$(lastword $(API_BASE)) . scripts/apidiff/added.txt
+apidiff: apidiff-older apidiff-latest ## check that the exported Go API is compatible with each release
+
+API_LATEST := bin/.api-$(lastword $(API_BASE))
+API_OLDER  := $(filter-out $(API_LATEST),$(API_BASE:%=bin/.api-%))
+
+apidiff-latest: bin/apidiff $(API_LATEST)
+	bin/apidiff $(API_LATEST) . scripts/apidiff/added.txt
+
+apidiff-older: bin/apidiff $(API_OLDER)
+	for base in $(API_OLDER); do bin/apidiff $$base . || exit 1; done
 
 bin/apidiff: $(wildcard scripts/apidiff/*)
 	$(GO) test -C scripts/apidiff .
