@@ -1,5 +1,5 @@
 # This workflow passes actionlint, but has not run on GitHub yet.
-# "GitHub Actions" in CONTRIBUTING.md explains the variable ACCEPT_EULA.
+# "GitHub Actions" in docs/dev/testing.md explains the variable ACCEPT_EULA.
 name: test
 
 on: [push, pull_request, workflow_dispatch]

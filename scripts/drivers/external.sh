@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the leak oracle, the test of whole transactions and the driver suites against one external
-# server. See "Testing against your own server" in CONTRIBUTING.md.
+# server. See "Testing against your own server" in docs/dev/testing.md.
 #
 #   external.sh                                               # all
 #   external.sh oracle|transactions|drivers [GO-TEST-FLAG...]
@@ -12,7 +12,7 @@ if [ -z "${SLUICE_TEST_SERVER:-}" ]; then
 SLUICE_TEST_SERVER is not set. Set it to a disposable server and an existing database:
   export SLUICE_TEST_SERVER='tds://USER@HOST:1433/DATABASE'
   read -rs SQLCMDPASSWORD && export SQLCMDPASSWORD
-CONTRIBUTING.md lists what the tests create on that server.
+docs/dev/testing.md lists what the tests create on that server.
 END
   exit 2
 fi

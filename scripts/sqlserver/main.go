@@ -1,6 +1,6 @@
 // Command sqlserver is `make sqlserver`. It starts SQL Server in a container, runs sluice
 // verify, the leak oracle and the driver suites against it, removes the container and
-// writes a report. It runs in the root of the repository. CONTRIBUTING.md describes it.
+// writes a report. It runs in the root of the repository. docs/dev/testing.md describes it.
 package main
 
 import (
