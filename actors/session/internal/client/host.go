@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/backlog"
 	"sluice.internal/sluice.git/actors/session/internal/pins"
+	"sluice.internal/sluice.git/actors/session/internal/waittimer"
 	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
@@ -57,6 +58,11 @@ type Host struct {
 	Releasing func() *refusal.Error
 	// Gate checks requests outside a transaction; nil allows all requests.
 	Gate Gate
+
+	// Waits and Acquisitions serve the requests that ask for a backend in transaction pooling. They are not
+	// global, because their timer and channels cannot leave the testing/synctest bubble that created them.
+	Waits        waittimer.Timer
+	Acquisitions sync.Pool
 
 	watches              watch.Timer
 	parseErrorLogLimiter loglimit.Limiter[struct{}]

@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/waittimer"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
@@ -117,7 +118,7 @@ func (c *Client) askBucket(r *request, req *bucket.Request) bucket.Grant {
 	if r != nil {
 		req.Extension = *r.extension()
 	}
-	a := acquisitions.Get().(*acquisition)
+	a := getAcquisition(&c.conn.Host().Acquisitions)
 	a.owner, a.request = c.conn.Owner(), req
 	if !c.control.beginWait(a) {
 		a.free()
@@ -153,8 +154,8 @@ func (c *Client) awaitGrant(r *request, a *acquisition) bool {
 		if r.msg.complete {
 			c.conn.WatchIfPending(r.msg.start)
 		}
-		waits.begin(a, c.settings.Idle)
-		defer a.waits.Add(1)
+		c.conn.Host().Waits.Begin(&a.wait, a.signal, a.request, c.settings.Idle)
+		defer a.wait.End()
 		queue := c.conn.Host().Admission
 		place := queue.TakePlace(c.memoryOwner())
 		defer queue.FreePlace(place)
@@ -169,7 +170,7 @@ func (c *Client) awaitGrant(r *request, a *acquisition) bool {
 		if a.replied.Load() {
 			return true
 		}
-		if r != nil && a.needsWatch.Load() {
+		if r != nil && a.wait.NeedsWatch.Load() {
 			r.watchClient(r.msg.start)
 		}
 		if !a.mustWithdraw.Swap(false) {
@@ -235,12 +236,12 @@ type acquisition struct {
 
 	replied      atomic.Bool // the bucket has replied, which it does exactly once unless the session's actor stops
 	grant        bucket.Grant
-	mustWithdraw atomic.Bool                     // the request must be withdrawn from the queue
-	needsWatch   atomic.Bool                     // the wait is so long that the client must be watched for an attention or disconnect
+	mustWithdraw atomic.Bool // the request must be withdrawn from the queue
+	wait         waittimer.Wait
 	held         atomic.Pointer[coderisk.Reason] // set if the bucket delays the request until stored code is read
-	signal                                       // signals a change of replied, mustWithdraw, needsWatch or held
+	signal                                       // signals a change of replied, mustWithdraw, wait.NeedsWatch or held
 
-	waits atomic.Uint64 // number of completed waits
+	pool *sync.Pool // where free puts the acquisition
 
 	// The bucket's callbacks, allocated once and reused with the acquisition.
 	watch  func(*actor.Context[bucket.Msg], func(actor.Down) bucket.Msg) func()
@@ -248,8 +249,16 @@ type acquisition struct {
 	onHeld func(coderisk.Reason)
 }
 
-var acquisitions = sync.Pool{New: func() any {
-	a := &acquisition{signal: newSignal()}
+// getAcquisition returns an unused acquisition from pool, or a new one.
+func getAcquisition(pool *sync.Pool) *acquisition {
+	if a, ok := pool.Get().(*acquisition); ok {
+		return a
+	}
+	return newAcquisition(pool)
+}
+
+func newAcquisition(pool *sync.Pool) *acquisition {
+	a := &acquisition{signal: newSignal(), pool: pool}
 	a.watch = func(g *actor.Context[bucket.Msg], wrap func(actor.Down) bucket.Msg) func() {
 		return a.owner.Watch(g, wrap)
 	}
@@ -264,7 +273,7 @@ var acquisitions = sync.Pool{New: func() any {
 		a.notify()
 	}
 	return a
-}}
+}
 
 // wake makes the waiting goroutine withdraw the request. a may be nil.
 func (a *acquisition) wake() {
@@ -282,11 +291,11 @@ func (a *acquisition) free() {
 	}
 	a.replied.Store(false)
 	a.mustWithdraw.Store(false)
-	a.needsWatch.Store(false)
+	a.wait.NeedsWatch.Store(false)
 	a.held.Store(nil)
 	a.request = nil
 	a.owner = nil
 	a.refused = nil
 	a.grant = bucket.Grant{}
-	acquisitions.Put(a)
+	a.pool.Put(a)
 }

@@ -1,4 +1,4 @@
-package txpool
+package waittimer
 
 import (
 	"slices"
@@ -40,36 +40,42 @@ func (w *reclaimLog) clients(n int) *reclaim.Clients {
 	return idle
 }
 
+type request struct {
+	Wait
+	signal chan struct{}
+}
+
+func begin(w *Timer, idle *reclaim.Clients) *request {
+	r := &request{signal: make(chan struct{}, 1)}
+	w.Begin(&r.Wait, r.signal, new(bucket.Request), idle)
+	return r
+}
+
 // While a request waits, connections are reclaimed at growing intervals, and its client's
 // watcher is started once. Neither happens after the request has stopped waiting.
 func TestPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w waitTimer
+		var w Timer
 		var got reclaimLog
 		idle := got.clients(20)
-		waiting := func() *acquisition {
-			a := &acquisition{signal: make(chan struct{}, 1), request: &bucket.Request{}}
-			w.begin(a, idle)
-			return a
-		}
-		served := waiting()
+		served := begin(&w, idle)
 		<-time.After(4 * time.Millisecond)
-		served.waits.Add(1)
+		served.End()
 		<-time.After(time.Second) // let the remaining timer checks run
 		got.mu.Lock()
-		if len(got.after) > 0 || served.needsWatch.Load() {
+		if len(got.after) > 0 || served.NeedsWatch.Load() {
 			t.Errorf("%d connections were reclaimed for requests that were served", len(got.after))
 		}
 		got.begin = time.Now()
 		got.mu.Unlock()
 
-		a := waiting()
+		a := begin(&w, idle)
 		<-time.After(watchDelay)
 		if len(a.signal) > 0 {
 			t.Error("the client is watched too early")
 		}
 		<-time.After(time.Second)
-		a.waits.Add(1)
+		a.End()
 		<-time.After(time.Second)
 		synctest.Wait()
 		var want []time.Duration
@@ -81,7 +87,7 @@ func TestPatience(t *testing.T) {
 		if !slices.Equal(got.after, want) {
 			t.Errorf("reclaimed after %v, want %v", got.after, want)
 		}
-		if !a.needsWatch.Load() || len(a.signal) != 1 {
+		if !a.NeedsWatch.Load() || len(a.signal) != 1 {
 			t.Error("the client is not watched")
 		}
 	})
@@ -90,18 +96,16 @@ func TestPatience(t *testing.T) {
 // One connection is reclaimed for each of several requests that arrive together.
 func TestPatienceOfMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w waitTimer
+		var w Timer
 		got := reclaimLog{begin: time.Now()}
 		idle := got.clients(20)
-		var all []*acquisition
+		var all []*request
 		for range 10 {
-			a := &acquisition{signal: make(chan struct{}, 1), request: &bucket.Request{}}
-			w.begin(a, idle)
-			all = append(all, a)
+			all = append(all, begin(&w, idle))
 		}
 		<-time.After(2 * minReclaimInterval)
 		for _, a := range all {
-			a.waits.Add(1)
+			a.End()
 		}
 		<-time.After(time.Second) // let the remaining timer checks run
 		got.mu.Lock()
@@ -119,9 +123,8 @@ func TestFirstCheckIsEarlyOnlyWithIdleClients(t *testing.T) {
 		early bool
 	}{{nil, false}, {new(reclaim.Clients), false}, {listed, true}} {
 		synctest.Test(t, func(t *testing.T) {
-			var w waitTimer
-			a, start := &acquisition{signal: make(chan struct{}, 1), request: &bucket.Request{}}, time.Now()
-			w.begin(a, c.idle)
+			var w Timer
+			a, start := begin(&w, c.idle), time.Now()
 			w.mu.Lock()
 			first := w.at.Sub(start)
 			w.mu.Unlock()
@@ -129,20 +132,18 @@ func TestFirstCheckIsEarlyOnlyWithIdleClients(t *testing.T) {
 				t.Errorf("first check after %v, want early: %v", first, c.early)
 			}
 			<-a.signal
-			if after := time.Since(start); !a.needsWatch.Load() || after < watchDelay || after > 2*watchDelay {
-				t.Errorf("watched after %v: %v", after, a.needsWatch.Load())
+			if after := time.Since(start); !a.NeedsWatch.Load() || after < watchDelay || after > 2*watchDelay {
+				t.Errorf("watched after %v: %v", after, a.NeedsWatch.Load())
 			}
-			a.waits.Add(1)
+			a.End()
 		})
 	}
 }
 
 func TestFinishedWaitsDoNotSetTheTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w waitTimer
-		a := &acquisition{signal: make(chan struct{}, 1), request: &bucket.Request{}}
-		w.begin(a, nil)
-		a.waits.Add(1)
+		var w Timer
+		begin(&w, nil).End()
 		w.checkDue(time.Now())
 		if !w.at.IsZero() {
 			t.Errorf("the timer is set for %v", w.at)

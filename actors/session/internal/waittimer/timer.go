@@ -1,8 +1,10 @@
-package txpool
+// Package waittimer checks at intervals on the requests that wait for a backend.
+package waittimer
 
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
@@ -22,16 +24,22 @@ const (
 	checksBeforeWatch = 4
 )
 
-// waits is shared by all requests of the process that wait for a backend.
-var waits waitTimer
+// Wait is what a request shares with the Timer. It can be used again after End.
+type Wait struct {
+	NeedsWatch atomic.Bool   // the wait is so long that the client must be watched for an attention or disconnect
+	ended      atomic.Uint64 // number of completed waits
+}
 
-// waitTimer is one timer for all requests that wait for a backend. At intervals, it reclaims
+// End ends the checks.
+func (w *Wait) End() { w.ended.Add(1) }
+
+// Timer is one timer for all requests of a node that wait for a backend. At intervals, it reclaims
 // backends from idle clients for them. After watchDelay, it tells a request to start watching its
 // client for an attention or disconnect.
 //
 // Most requests wait only a few milliseconds. A timer or goroutine wakeup for each would cost more
-// than the acquisition itself.
-type waitTimer struct {
+// than the acquisition itself. The zero Timer is ready for use.
+type Timer struct {
 	mu     sync.Mutex
 	timer  *time.Timer
 	at     time.Time   // when the timer fires; zero if it is not set
@@ -40,8 +48,9 @@ type waitTimer struct {
 
 // waiter is a queue entry for a request that waits, or has stopped waiting.
 type waiter struct {
-	a       *acquisition
-	waitSeq uint64 // value of a.waits when this wait began; the wait is over once they differ
+	wait    *Wait
+	wake    chan<- struct{}
+	waitSeq uint64 // value of wait.ended when this wait began; the wait is over once they differ
 	request *bucket.Request
 	idle    *reclaim.Clients // clients whose backends may be reclaimed; nil: none
 	since   time.Time
@@ -49,9 +58,11 @@ type waiter struct {
 	checks  int // number of checks so far
 }
 
-func (w *waitTimer) begin(a *acquisition, idle *reclaim.Clients) {
+// Begin checks on a request until wait ends. After setting wait.NeedsWatch, the Timer sends on wake, unless
+// that channel is full. idle has the clients whose backends may be reclaimed, and may be nil.
+func (w *Timer) Begin(wait *Wait, wake chan<- struct{}, request *bucket.Request, idle *reclaim.Clients) {
 	now := time.Now()
-	r := waiter{a: a, waitSeq: a.waits.Load(), request: a.request, idle: idle, since: now}
+	r := waiter{wait: wait, wake: wake, waitSeq: wait.ended.Load(), request: request, idle: idle, since: now}
 	if idle == nil || idle.Empty() {
 		r.checks = checksBeforeWatch
 	}
@@ -61,7 +72,7 @@ func (w *waitTimer) begin(a *acquisition, idle *reclaim.Clients) {
 }
 
 // add schedules a waiter's next check. The caller must hold mu.
-func (w *waitTimer) add(r waiter, now time.Time) {
+func (w *Timer) add(r waiter, now time.Time) {
 	r.due = now.Add(min(minReclaimInterval<<r.checks, maxReclaimInterval))
 	queue := &w.queues[min(r.checks, len(w.queues)-1)]
 	*queue = append(*queue, r)
@@ -69,7 +80,7 @@ func (w *waitTimer) add(r waiter, now time.Time) {
 }
 
 // set sets the timer, unless it is set for an earlier time. mu must be held.
-func (w *waitTimer) set(at, now time.Time) {
+func (w *Timer) set(at, now time.Time) {
 	if !w.at.IsZero() && !at.Before(w.at) {
 		return
 	}
@@ -83,7 +94,7 @@ func (w *waitTimer) set(at, now time.Time) {
 }
 
 // fire checks the waiters that are due.
-func (w *waitTimer) fire() {
+func (w *Timer) fire() {
 	now := time.Now()
 	for idle, needed := range w.checkDue(now) {
 		for needed > 0 && idle.Reclaim(now) {
@@ -94,7 +105,7 @@ func (w *waitTimer) fire() {
 
 // checkDue checks the waiters that are due, and returns how many backends to reclaim from each set of
 // idle clients: one for each waiter.
-func (w *waitTimer) checkDue(now time.Time) (needed map[*reclaim.Clients]int) {
+func (w *Timer) checkDue(now time.Time) (needed map[*reclaim.Clients]int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.at = time.Time{}
@@ -102,14 +113,17 @@ func (w *waitTimer) checkDue(now time.Time) (needed map[*reclaim.Clients]int) {
 		n := 0
 		for ; n < len(w.queues[i]); n++ {
 			r := w.queues[i][n]
-			if r.a.waits.Load() != r.waitSeq { // the request has stopped waiting
+			if r.wait.ended.Load() != r.waitSeq { // the request has stopped waiting
 				continue
 			}
 			if r.due.After(now) {
 				break
 			}
-			if now.Sub(r.since) >= watchDelay && !r.a.needsWatch.Swap(true) {
-				r.a.notify()
+			if now.Sub(r.since) >= watchDelay && !r.wait.NeedsWatch.Swap(true) {
+				select {
+				case r.wake <- struct{}{}:
+				default:
+				}
 			}
 			// A request that waits for a new connection's login needs no reclaimed backend.
 			if r.idle != nil && r.request.Opening() == 0 {
