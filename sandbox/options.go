@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -141,6 +142,8 @@ type Options struct {
 	// Listen, if not nil, configures the listener and its TCP keep-alive. Go's default is longer
 	// than SQL Server's.
 	Listen *net.ListenConfig
+	// NewListener, if not nil, replaces Listen.Listen, for example to listen in memory.
+	NewListener func(ctx context.Context, network, address string) (net.Listener, error)
 	// Link, if not nil, is the simulated network link that every connection passes through.
 	Link *Link
 	// Engine replaces the T-SQL engine. The server closes it.
@@ -172,7 +175,9 @@ func (o Options) withDefaults() (Options, error) {
 		listen = *o.Listen
 	}
 	listen.SetMultipathTCP(false) // MPTCP sockets do not support the packet filter that Vanish needs
-	o.Listen = &listen
+	if o.NewListener == nil {
+		o.NewListener = listen.Listen
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
 	}

@@ -73,7 +73,7 @@ func (s *Server) Restart(addr string) error {
 // started holds a copy of the closed listener until its exec.
 func (s *Server) listenAgain(addr string) (net.Listener, error) {
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-		ln, err := s.opts.Listen.Listen(context.Background(), "tcp", addr)
+		ln, err := s.opts.NewListener(context.Background(), "tcp", addr)
 		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
 			return ln, err
 		}

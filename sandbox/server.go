@@ -88,7 +88,7 @@ func Start(o Options) (*Server, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("sandbox: %w", err), engine.Close())
 	}
-	ln, err := o.Listen.Listen(context.Background(), "tcp", o.Addr)
+	ln, err := o.NewListener(context.Background(), "tcp", o.Addr)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("sandbox: %w", err), seen.close(), engine.Close())
 	}

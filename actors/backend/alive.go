@@ -28,7 +28,10 @@ func (c *Conn) Readable() bool {
 		return true
 	}
 	if c.raw == nil {
-		raw, err := c.tcp.SyscallConn()
+		if s, ok := c.tcp.(simulatedSocket); ok {
+			return s.Readable()
+		}
+		raw, err := descriptorOf(c.tcp)
 		if err != nil {
 			return true
 		}

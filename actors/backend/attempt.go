@@ -21,10 +21,13 @@ type dialer struct {
 	multiSubnetTimeout time.Duration
 	// closeUnwanted closes an unwanted connection. It returns when the server has
 	// closed it too, or when Target.Unanswered has taken over the wait for that.
-	closeUnwanted func(*net.TCPConn)
+	closeUnwanted func(socket)
 }
 
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if d.target.DialContext != nil {
+		return d.target.DialContext(ctx, network, address)
+	}
 	var made connectingSocket
 	defer made.forget()
 	own := d.Dialer

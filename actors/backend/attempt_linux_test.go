@@ -22,7 +22,7 @@ func TestConnectionMadeAsTheDialEnds(t *testing.T) {
 	defer l.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	left := make(chan *net.TCPConn, 1)
-	d := dialer{closeUnwanted: func(c *net.TCPConn) { left <- c }}
+	d := dialer{closeUnwanted: func(c socket) { left <- c.(*net.TCPConn) }}
 	// Cancel after the last check of the context, and before the kernel connects.
 	d.Control = func(string, string, syscall.RawConn) error { cancel(); return nil }
 	if _, err := connect(ctx, &d, l.Addr().String()); !errors.Is(err, context.Canceled) {
@@ -49,7 +49,7 @@ func TestDialWithoutAnswerLeavesNothing(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	d := dialer{closeUnwanted: func(*net.TCPConn) { t.Error("there is a connection to end") }}
+	d := dialer{closeUnwanted: func(socket) { t.Error("there is a connection to end") }}
 	if c, err := connect(ctx, &d, fullListener(t)); err == nil {
 		c.Close()
 		t.Fatal("a server that does not answer was reached")

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -15,8 +16,10 @@ import (
 // dialScripted returns a connection to a server that runs steps after the login.
 func dialScripted(t *testing.T, steps ...tdstest.Step) (*Conn, *tdstest.Server) {
 	t.Helper()
-	s := tdstest.NewServer(t, append(tdstest.Script{plain(), tdstest.LoginOK()}, steps...))
-	c, err := Dial(context.Background(), target(s), login(), Key{})
+	s := tdstest.NewServerOn(t, testnet.Listen(t), append(tdstest.Script{plain(), tdstest.LoginOK()}, steps...))
+	tg := target(s)
+	tg.DialContext = testnet.DialHook(t)
+	c, err := Dial(context.Background(), tg, login(), Key{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,8 +114,9 @@ func TestCleanCancelled(t *testing.T) {
 }
 
 // The deadline that Clean sets must not affect the next user of the connection.
-func TestCleanLeavesNoDeadline(t *testing.T) {
-	t.Parallel()
+func TestCleanLeavesNoDeadline(t *testing.T) { testnet.Virtual(t, testCleanLeavesNoDeadline) }
+
+func testCleanLeavesNoDeadline(t *testing.T) {
 	release := make(chan struct{})
 	late := func(c *tdstest.ServerConn, m tds.Message) []byte {
 		if m.Status&tds.StatusReset == 0 {
@@ -120,15 +124,10 @@ func TestCleanLeavesNoDeadline(t *testing.T) {
 		}
 		return tds.Done{}.Append(nil, c.Version)
 	}
-	var (
-		c *Conn
-		s *tdstest.Server
-	)
-	testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
-		c, s = dialScripted(t, tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: late}))
-		c.cleanTimeout = timeout
-		return c.Clean(context.Background())
-	})
+	c, s := dialScripted(t, tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: late}))
+	if err := c.Clean(context.Background()); err != nil {
+		t.Fatal(err)
+	}
 	// The timer fires after the deadline that Clean had set.
 	timer := time.AfterFunc(c.cleanTimeout+100*time.Millisecond, func() { close(release) })
 	defer timer.Stop()

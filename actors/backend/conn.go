@@ -14,8 +14,8 @@ import (
 // Conn is a logged-in connection to a server. It has one user at a time: the
 // session that leases it, or the goroutine that cleans it.
 type Conn struct {
-	Net     net.Conn     // the TCP connection, or TLS over it
-	tcp     *net.TCPConn // nil in tests over pipes
+	Net     net.Conn // the TCP connection, or TLS over it
+	tcp     socket   // nil in tests over pipes
 	raw     syscall.RawConn
 	closer  *closer
 	Answer  *Answer
@@ -106,7 +106,9 @@ func (c *Conn) Watch(p *idle.Poller, died func()) {
 	if c.tcp == nil {
 		return
 	}
-	if t, ok := p.Add(c.tcp, idle.HungUp, idle.Func(died)); ok {
+	if s, ok := c.tcp.(simulatedSocket); ok {
+		s.OnHangUp(died)
+	} else if t, ok := p.Add(c.tcp, idle.HungUp, idle.Func(died)); ok {
 		c.poller, c.ticket = p, t
 	}
 	c.getCloser().watchdog.wrap(func(abort func()) {
@@ -116,7 +118,12 @@ func (c *Conn) Watch(p *idle.Poller, died func()) {
 	})
 }
 
-func (c *Conn) forget() { c.poller.Remove(c.ticket) }
+func (c *Conn) forget() {
+	if s, ok := c.tcp.(simulatedSocket); ok {
+		s.OnHangUp(nil)
+	}
+	c.poller.Remove(c.ticket)
+}
 
 // ErrUnsynced means that a connection's reader and the server disagree on where
 // a response ends; it can only be closed.

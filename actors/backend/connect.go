@@ -75,7 +75,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 		}
 		return dial(ctx, network, ip)
 	}
-	return dialParallel(ctx, ips, dialWithinLimit, func(c net.Conn) { d.closeUnwanted(c.(*net.TCPConn)) })
+	return dialParallel(ctx, ips, dialWithinLimit, func(c net.Conn) { d.closeUnwanted(c.(socket)) })
 }
 
 // connect opens a TCP connection for t. An address that does not respond may belong
@@ -83,7 +83,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 // Then the name is resolved again, or the search moves to the next server.
 func (t *Target) connect(ctx context.Context, address string, entry *census.Entry) (net.Conn, error) {
 	var mayBeOpen atomic.Bool // the server may still have the connection of an abandoned attempt
-	d := dialer{target: *t, entry: entry, closeUnwanted: func(c *net.TCPConn) {
+	d := dialer{target: *t, entry: entry, closeUnwanted: func(c socket) {
 		closer := t.closer(c, entry)
 		closer.close()
 		if closer.mayBeOpen {

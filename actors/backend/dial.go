@@ -48,7 +48,7 @@ type Wire struct {
 	PreLogin tds.PreLogin // the server's PRELOGIN response
 	server   tds.Greeted
 	target   *Target
-	tcp      *net.TCPConn
+	tcp      socket
 	closer   *closer
 }
 
@@ -95,7 +95,7 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		return nil, &DialError{StageConnect, address, contextCauseOr(ctx, err)}
 	}
 	t.reportProgress()
-	w := &Wire{Address: address, target: t, tcp: c.(*net.TCPConn)}
+	w := &Wire{Address: address, target: t, tcp: c.(socket)}
 	entry.Connected(hostOf(c.RemoteAddr().String()))
 	w.closer = t.closer(w.tcp, entry)
 	t.socket.record(w.closer)

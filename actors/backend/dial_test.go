@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"runtime"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"time"
 	"weak"
 
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testport"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
@@ -230,7 +230,7 @@ func TestDialFailures(t *testing.T) {
 	request := tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, []byte{1, 2, 3, 4})
 	endless := tds.Header{Type: tds.PacketReply, Length: tds.MaxPacketSize}.Append(nil)
 	endless = append(endless, make([]byte, tds.MaxPacketSize-tds.HeaderSize)...)
-	stall := tdstest.WaitFor(never)
+	stall := tdstest.WaitFor(nil)
 	hang := tdstest.Step(tdstest.Hangup)
 	for _, tc := range []struct {
 		name   string
@@ -263,32 +263,36 @@ func TestDialFailures(t *testing.T) {
 		{"stalls after the login", EncryptOff, tdstest.Script{plain(), stall}, StageLogin, true},
 		{"half of a login answer, then nothing", EncryptFull, tdstest.Script{tdstest.Begin(full), tdstest.SendRaw(noise[:10]), stall}, StageLogin, true},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			s := tdstest.NewServer(t, tc.script)
+		test := func(t *testing.T) {
+			s := tdstest.NewServerOn(t, testnet.Listen(t), tc.script)
 			tg := target(s)
+			tg.DialContext = testnet.DialHook(t)
 			tg.Encryption, tg.TLS = tc.mode, &tls.Config{InsecureSkipVerify: true}
 			// This timeout is shorter than the target's other timeouts, so a dial that
 			// waited for one of those would fail with a different cause.
 			ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout*3/4)
 			defer cancel()
-			var err error
-			testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
-				if tc.stalls {
-					tg.ConnectTimeout = timeout
-				}
-				_, err = Dial(ctx, tg, login(), Key{})
-				var d *DialError
-				if !errors.As(err, &d) || d.Stage != tc.stage || d.Address != tg.Address {
-					return fmt.Errorf("got %w, want a DialError at %s", err, tc.stage)
-				}
-				return nil
-			})
+			if tc.stalls {
+				tg.ConnectTimeout = 200 * time.Millisecond
+			}
+			_, err := Dial(ctx, tg, login(), Key{})
+			var d *DialError
+			if !errors.As(err, &d) || d.Stage != tc.stage || d.Address != tg.Address {
+				t.Fatalf("got %v, want a DialError at %s", err, tc.stage)
+			}
 			if tc.stalls != errors.Is(err, ErrConnectTimeout) {
 				t.Errorf("because of %v", err)
 			}
 			if !tc.stalls {
 				_ = s.Wait(1)
+			}
+		}
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			if tc.stalls {
+				testnet.Virtual(t, test)
+			} else {
+				test(t)
 			}
 		})
 	}

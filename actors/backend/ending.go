@@ -35,7 +35,7 @@ const (
 // Ending is a connection that is closed locally and may still be open at the
 // server.
 type Ending struct {
-	tcp       *net.TCPConn
+	tcp       socket
 	since     time.Time
 	discarded int64
 	gaveUp    chan struct{} // closed by GiveUp
@@ -55,7 +55,7 @@ type Ending struct {
 }
 
 // sendFIN sends the FIN, without waiting for anything.
-func sendFIN(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
+func sendFIN(tcp socket, keepAlive time.Duration) *Ending {
 	e := &Ending{tcp: tcp, since: time.Now(), keepAlive: keepAlive, systemLimit: halfCloseLimit, gaveUp: make(chan struct{})}
 	_ = tcp.CloseWrite() // any error also surfaces at the first read
 	return e
@@ -63,7 +63,7 @@ func sendFIN(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
 
 // closer closes a connection exactly once, for any number of callers.
 type closer struct {
-	tcp        *net.TCPConn
+	tcp        socket
 	lent       net.Conn // the wrapper around tcp that sessions use
 	keepAlive  time.Duration
 	unanswered func(*Ending) // Target.Unanswered; if nil, slow closes are not awaited
@@ -79,7 +79,7 @@ type closer struct {
 	mayBeOpen bool
 }
 
-func (t *Target) closer(tcp *net.TCPConn, entry *census.Entry) *closer {
+func (t *Target) closer(tcp socket, entry *census.Entry) *closer {
 	entry.Hold()
 	return &closer{tcp: tcp, lent: lend(tcp), entry: entry, keepAlive: t.ServerKeepAlive, unanswered: t.Unanswered}
 }
@@ -93,7 +93,7 @@ func (c *closer) close() {
 }
 
 // begin starts closing tcp, which is c.tcp or its duplicate.
-func (c *closer) begin(tcp *net.TCPConn) *Ending {
+func (c *closer) begin(tcp socket) *Ending {
 	e := sendFIN(tcp, c.keepAlive)
 	if lent, ok := c.lent.(*revocable.Conn); ok {
 		e.serverClosed = lent.PeerClosed()
@@ -131,7 +131,7 @@ func (c *closer) abort() {
 	})
 }
 
-func resetSocket(tcp *net.TCPConn) {
+func resetSocket(tcp socket) {
 	_ = tcp.SetLinger(0)
 	_ = tcp.Close()
 }

@@ -8,14 +8,24 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"sluice.internal/sluice.git/actors/backend/internal/revocable"
 	"sluice.internal/sluice.git/actors/rawio"
 )
 
 // lend returns the connection that sessions use.
-func lend(tcp *net.TCPConn) net.Conn { return rawio.Wrap(tcp) }
+func lend(tcp socket) net.Conn {
+	if _, ok := tcp.(simulatedSocket); ok { // has no descriptor to duplicate
+		return revocable.New(tcp)
+	}
+	return rawio.Wrap(tcp)
+}
 
 // takeBack closes tcp, and returns a duplicate that keeps the connection open.
-func takeBack(tcp *net.TCPConn, _ net.Conn) (*net.TCPConn, error) {
+func takeBack(tcp socket, lent net.Conn) (socket, error) {
+	if lent, ok := lent.(*revocable.Conn); ok {
+		lent.Revoke()
+		return tcp, nil
+	}
 	own, err := dupConn(tcp)
 	if err == nil {
 		_ = tcp.Close()
@@ -26,8 +36,8 @@ func takeBack(tcp *net.TCPConn, _ net.Conn) (*net.TCPConn, error) {
 // dupConn duplicates a socket. TCPConn.File would too, but using its result
 // briefly puts the socket in blocking mode, and a concurrent reader would then
 // block until the server sends data.
-func dupConn(tcp *net.TCPConn) (*net.TCPConn, error) {
-	raw, err := tcp.SyscallConn()
+func dupConn(tcp socket) (*net.TCPConn, error) {
+	raw, err := descriptorOf(tcp)
 	if err != nil {
 		return nil, err
 	}
@@ -52,29 +62,29 @@ func connOf(fd int) (*net.TCPConn, error) {
 
 // acknowledged reports whether the peer has acknowledged all sent data,
 // including the FIN.
-func acknowledged(tcp *net.TCPConn) bool {
+func acknowledged(tcp socket) bool {
 	info := infoOf(tcp)
 	return info != nil && info.Unacked == 0
 }
 
 // peerReceivedFIN reports whether the peer has received the FIN and not sent its own.
 // Unlike acknowledged, it is false while the peer's receive window is closed.
-func peerReceivedFIN(tcp *net.TCPConn) bool {
+func peerReceivedFIN(tcp socket) bool {
 	const finWait2 = 5
 	info := infoOf(tcp)
 	return info != nil && info.State == finWait2
 }
 
 // lastData returns how long ago the peer last sent data, or -1 if that is unknown.
-func lastData(tcp *net.TCPConn, _ net.Conn) time.Duration {
+func lastData(tcp socket, _ net.Conn) time.Duration {
 	if info := infoOf(tcp); info != nil {
 		return time.Duration(info.Last_data_recv) * time.Millisecond
 	}
 	return -1
 }
 
-func infoOf(tcp *net.TCPConn) (info *unix.TCPInfo) {
-	raw, err := tcp.SyscallConn()
+func infoOf(tcp socket) (info *unix.TCPInfo) {
+	raw, err := descriptorOf(tcp)
 	if err != nil {
 		return nil
 	}

@@ -141,7 +141,7 @@ func TestClosedTwiceAtATime(t *testing.T) {
 func TestAbortErrorNeedsEvidenceFromTheServer(t *testing.T) {
 	t.Parallel()
 	const wsaConnAborted = syscall.Errno(10053)
-	for name, end := range map[string]func(*net.TCPConn){"open": nil, "RST": resetSocket, "FIN": func(c *net.TCPConn) { _ = c.Close() }} {
+	for name, end := range map[string]func(*net.TCPConn){"open": nil, "RST": func(c *net.TCPConn) { resetSocket(c) }, "FIN": func(c *net.TCPConn) { _ = c.Close() }} {
 		ours, theirs := tdstest.Pair(t)
 		c := closer{tcp: ours, lent: revocable.New(ours)}
 		if end != nil {

@@ -48,7 +48,7 @@ type silence struct {
 
 // watchdog aborts a connection whose peer has stopped acknowledging packets.
 type watchdog struct {
-	tcp     *net.TCPConn
+	tcp     socket
 	timeout time.Duration
 	// maxHealthySilence is the longest silence of a healthy peer with an open receive window.
 	maxHealthySilence time.Duration

@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"net"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,8 +11,8 @@ const tcpRTOMax = 44
 
 // tuneTimeouts prepares a socket for a watchdog, and reports whether one can run. It limits the
 // back-off of zero-window probes, which older kernels extend to two minutes.
-func tuneTimeouts(tcp *net.TCPConn, t *Target) bool {
-	raw, err := tcp.SyscallConn()
+func tuneTimeouts(tcp socket, t *Target) bool {
+	raw, err := descriptorOf(tcp)
 	if err != nil || t.DeadServerTimeout <= 0 {
 		return false
 	}
@@ -23,7 +22,7 @@ func tuneTimeouts(tcp *net.TCPConn, t *Target) bool {
 }
 
 // silenceOf reads the peer's silence from TCP_INFO. ok is false once the socket is closed.
-func silenceOf(tcp *net.TCPConn) (s silence, ok bool) {
+func silenceOf(tcp socket) (s silence, ok bool) {
 	info := infoOf(tcp)
 	if info == nil {
 		return s, false

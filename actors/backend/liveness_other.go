@@ -2,11 +2,9 @@
 
 package backend
 
-import "net"
-
 // tuneTimeouts reports that no watchdog runs here: only keep-alive detects a dead peer.
-func tuneTimeouts(*net.TCPConn, *Target) bool { return false }
+func tuneTimeouts(socket, *Target) bool { return false }
 
-func silenceOf(*net.TCPConn) (silence, bool) { return silence{}, false }
+func silenceOf(socket) (silence, bool) { return silence{}, false }
 
-func peerReceivedFIN(*net.TCPConn) bool { return false }
+func peerReceivedFIN(socket) bool { return false }

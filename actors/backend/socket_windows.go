@@ -21,20 +21,24 @@ const (
 
 // tuneTimeouts extends retransmission from about 20 seconds to the keep-alive timeout. No watchdog
 // runs on this system.
-func tuneTimeouts(tcp *net.TCPConn, t *Target) bool {
-	if raw, err := tcp.SyscallConn(); err == nil {
+func tuneTimeouts(tcp socket, t *Target) bool {
+	if raw, err := descriptorOf(tcp); err == nil {
 		// The error is ignored. The call fails only if the connection is gone, or under
 		// Wine, where the Linux kernel retransmits for longer anyway.
-		_ = raw.Control(func(socket uintptr) { _ = winsock.SetRetransmissionTimeout(socket, t.systemTimeout()) })
+		_ = raw.Control(func(fd uintptr) { _ = winsock.SetRetransmissionTimeout(fd, t.systemTimeout()) })
 	}
 	return false
 }
 
-func silenceOf(*net.TCPConn) (silence, bool) { return silence{}, false }
+func silenceOf(socket) (silence, bool) { return silence{}, false }
 
 // peerReceivedFIN reports whether the peer has received the FIN and not sent its own.
-func peerReceivedFIN(tcp *net.TCPConn) bool {
-	info, err := winsock.InfoOf(tcp)
+func peerReceivedFIN(tcp socket) bool {
+	c, ok := tcp.(*net.TCPConn)
+	if !ok {
+		return false
+	}
+	info, err := winsock.InfoOf(c)
 	return err == nil && info.State == winsock.FinWait2
 }
 

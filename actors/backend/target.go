@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"net"
 	"time"
 )
 
@@ -70,6 +71,9 @@ type Target struct {
 	Census *Census
 	// LookupHost resolves host names. The default is the system's resolver.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// DialContext, if set, replaces the TCP handshake, for tests in virtual time. Its connections must
+	// have the methods of simulatedSocket.
+	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
 	// LoggedIn, if set, is called after a login attempt with the server's address and @@SERVERNAME,
 	// which may be "".
 	LoggedIn func(remote, name string)

@@ -62,6 +62,11 @@ func NewServer(tb testing.TB, scripts ...Script) *Server {
 	if err != nil {
 		tb.Fatal(err)
 	}
+	return NewServerOn(tb, l, scripts...)
+}
+
+// NewServerOn is NewServer with a listener, which the server closes.
+func NewServerOn(tb testing.TB, l net.Listener, scripts ...Script) *Server {
 	s := newServer(tb, scripts)
 	s.listener = l
 	s.running.Go(s.accept)
