@@ -2,13 +2,13 @@ package session
 
 import (
 	"errors"
-	"fmt"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
@@ -75,6 +75,10 @@ func readSuccess(t *testing.T, c *tdstest.Client) {
 }
 
 func TestSaturatedNodeDelaysOnlyRequestsWithoutAConnection(t *testing.T) {
+	inVirtualTime(t, testSaturatedNodeDelaysOnlyRequestsWithoutAConnection)
+}
+
+func testSaturatedNodeDelaysOnlyRequestsWithoutAConnection(t *testing.T) {
 	s, cpu := &txServer{}, &scheduler{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
 		transactionPooled(4)(o)
@@ -149,7 +153,7 @@ func TestWaitForAdmissionEndsOnEveryKindOfStream(t *testing.T) {
 		},
 		"MARS": func(n *node) *tdstest.Client { return openStream(n.t, n.connectMux()) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, virtual(func(t *testing.T) {
 			s, cpu := &txServer{}, &scheduler{}
 			n, _ := startTransactionPooling(t, s, func(o *setup) {
 				transactionPooled(2)(o)
@@ -179,11 +183,15 @@ func TestWaitForAdmissionEndsOnEveryKindOfStream(t *testing.T) {
 			if slices.Contains(s.texts(), "SELECT 'canceled'") {
 				t.Error("the server ran a canceled request")
 			}
-		})
+		}))
 	}
 }
 
 func TestTransactionIsAdmittedOnceAtItsBegin(t *testing.T) {
+	inVirtualTime(t, testTransactionIsAdmittedOnceAtItsBegin)
+}
+
+func testTransactionIsAdmittedOnceAtItsBegin(t *testing.T) {
 	s, cpu := &txServer{}, &scheduler{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
 		keepingTransactions(2)(o)
@@ -204,27 +212,28 @@ func TestTransactionIsAdmittedOnceAtItsBegin(t *testing.T) {
 	resume()
 	readSuccess(t, late)
 
-	// A statement keeps the turn only if it follows quickly, so a busy machine may need another attempt.
-	for attempt := range 5 {
-		text, waited := fmt.Sprint("SELECT ", attempt), false
+	// A statement keeps the turn only if it follows within two seconds.
+	for delay, want := range map[time.Duration]int{2*time.Second - 1: 0, 2 * time.Second: 1} {
 		mustBegin(t, begun)
+		due := time.Now().Add(delay)
 		resume = cpu.saturate(n, admission.Request)
-		sendBatch(t, begun, text)
-		eventually(t, "the statement runs or waits", func() bool {
-			waited = n.srv.Admission.Status().Waiting[admission.Request] > 0
-			return waited || slices.Contains(s.texts(), text)
-		})
-		if !waited {
-			return
+		pause(time.Until(due))
+		sendBatch(t, begun, "SELECT 1")
+		synctest.Wait()
+		if got := n.srv.Admission.Status().Waiting[admission.Request]; got != want {
+			t.Errorf("%d requests wait for admission %v after the BEGIN, want %d", got, delay, want)
 		}
 		resume()
 		readSuccess(t, begun)
 		runTransMgr(t, begun, tds.TransMgr{Type: tds.TMCommit})
 	}
-	t.Error("the first statement of a transaction waits for admission again")
 }
 
 func TestCanceledWaitForAdmissionKeepsItsReset(t *testing.T) {
+	inVirtualTime(t, testCanceledWaitForAdmissionKeepsItsReset)
+}
+
+func testCanceledWaitForAdmissionKeepsItsReset(t *testing.T) {
 	s, cpu := &txServer{}, &scheduler{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
 		transactionPooled(2)(o)
@@ -248,10 +257,10 @@ func TestCanceledWaitForAdmissionKeepsItsReset(t *testing.T) {
 }
 
 func TestWaitForAdmissionFailsOnlyRequestsThatNeedAServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes the shortest timeout of that wait, 10 s")
-	}
-	t.Parallel()
+	inVirtualTime(t, testWaitForAdmissionFailsOnlyRequestsThatNeedAServer)
+}
+
+func testWaitForAdmissionFailsOnlyRequestsThatNeedAServer(t *testing.T) {
 	cpu := &scheduler{}
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
 		transactionPooled(2)(o)
@@ -277,6 +286,10 @@ func TestWaitForAdmissionFailsOnlyRequestsThatNeedAServer(t *testing.T) {
 }
 
 func TestSaturatedNodeDoesNotDelaySessionPooling(t *testing.T) {
+	inVirtualTime(t, testSaturatedNodeDoesNotDelaySessionPooling)
+}
+
+func testSaturatedNodeDoesNotDelaySessionPooling(t *testing.T) {
 	cpu := &scheduler{}
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) { o.admission.Pass = cpu.pass })
 	c := n.connect(credentials())
@@ -338,6 +351,10 @@ func TestLoginWaitsForAdmission(t *testing.T) {
 }
 
 func TestUnencryptedLoginLearnsWhyItWasNotAdmitted(t *testing.T) {
+	inVirtualTime(t, testUnencryptedLoginLearnsWhyItWasNotAdmitted)
+}
+
+func testUnencryptedLoginLearnsWhyItWasNotAdmitted(t *testing.T) {
 	cpu := &scheduler{}
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
 		transactionPooled(2)(o)
@@ -353,6 +370,10 @@ func TestUnencryptedLoginLearnsWhyItWasNotAdmitted(t *testing.T) {
 }
 
 func TestNodeNearItsMemoryLimitRefusesOnlyNewWaiters(t *testing.T) {
+	inVirtualTime(t, testNodeNearItsMemoryLimitRefusesOnlyNewWaiters)
+}
+
+func testNodeNearItsMemoryLimitRefusesOnlyNewWaiters(t *testing.T) {
 	const limit = 100 << 20
 	var inUse atomic.Int64
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {

@@ -63,7 +63,7 @@ func logField(t *testing.T, line, name string) string {
 func TestClientLine(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {
-		t.Run(pooling, func(t *testing.T) {
+		t.Run(pooling, virtual(func(t *testing.T) {
 			s := &txServer{slow: untilAttention}
 			n := startNode(t, newServer(t, s.script(), s.script(), s.script()).Addr(), func(o *setup) {
 				if o.limit = 1; pooling == "transaction" {
@@ -122,7 +122,7 @@ func TestClientLine(t *testing.T) {
 			if d, err := time.ParseDuration(logField(t, first, "in_transaction")); err != nil || d < 20*time.Millisecond {
 				t.Errorf("in a transaction for %v, %v", d, err)
 			}
-		})
+		}))
 	}
 }
 

@@ -6,7 +6,10 @@ import (
 )
 
 func TestLingerStillSetsTheIdentityHold(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testLingerStillSetsTheIdentityHold)
+}
+
+func testLingerStillSetsTheIdentityHold(t *testing.T) {
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
 		transactionPooled(1)(o)
 		o.transaction.IdentityHold = 0

@@ -15,7 +15,7 @@ import (
 func TestDrainWaitsForClientsWithState(t *testing.T) {
 	t.Parallel()
 	for mode, pooling := range map[string]func(*setup){"session": func(o *setup) { o.limit = 10 }, "transaction": transactionPooled(10)} {
-		t.Run(mode, func(t *testing.T) {
+		t.Run(mode, virtual(func(t *testing.T) {
 			s := &txServer{}
 			n, _ := startTransactionPooling(t, s, pooling)
 			manage := func(c *tdstest.Client, m tds.TransMgr) {
@@ -67,7 +67,7 @@ func TestDrainWaitsForClientsWithState(t *testing.T) {
 				n.srv.Drain()
 				return n.srv.Connections() == 0
 			})
-		})
+		}))
 	}
 }
 

@@ -46,8 +46,9 @@ func TestDrainBeginsWithClientsThatCanGoOn(t *testing.T) {
 
 // Java pools validate a connection before reuse, unless it was just used. Such a client is
 // disconnected later, or at its validation query.
-func TestDrainLetsJavasPoolsAsk(t *testing.T) {
-	t.Parallel()
+func TestDrainLetsJavasPoolsAsk(t *testing.T) { inVirtualTime(t, testDrainLetsJavasPoolsAsk) }
+
+func testDrainLetsJavasPoolsAsk(t *testing.T) {
 	s := &txServer{}
 	n := startNode(t, newServer(t, s.script(), s.script()).Addr(), transactionPooled(2))
 	cfg := credentials()
@@ -81,7 +82,10 @@ func TestDrainLetsJavasPoolsAsk(t *testing.T) {
 
 // A drain waits for the identity hold, because no other node could return the identity value.
 func TestDrainWaitsForTheQuestionAfterAnInsert(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testDrainWaitsForTheQuestionAfterAnInsert)
+}
+
+func testDrainWaitsForTheQuestionAfterAnInsert(t *testing.T) {
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
 		transactionPooled(2)(o)

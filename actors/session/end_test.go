@@ -173,8 +173,9 @@ func TestKillWhileTheServerDoesNotRead(t *testing.T) {
 	n.awaitGauges(0, 0, 0)
 }
 
-func TestSessionTimeout(t *testing.T) {
-	t.Parallel()
+func TestSessionTimeout(t *testing.T) { inVirtualTime(t, testSessionTimeout) }
+
+func testSessionTimeout(t *testing.T) {
 	gate := make(chan struct{})
 	s := newServer(t, sqlServer(transactional(gate)))
 	n := startNode(t, s.Addr(), func(o *setup) { o.timeouts.Session = 300 * time.Millisecond })

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -98,30 +97,23 @@ func TestHostileClients(t *testing.T) {
 		{"half a strict ClientHello", partialClientHello(16000, 10000), false, nil, false, true, "login_timeout"},
 		{"strict where it is off", partialClientHello(1000, 1000), false, nil, false, false, "strict_disabled"},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			var (
-				n *node
-				c net.Conn
-			)
-			testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
-				n = startNode(t, "127.0.0.1:1", func(o *setup) {
-					o.tls, o.strict = true, tc.strict
-					if tc.reason == "login_timeout" {
-						o.loginTimeout = timeout
-					}
-				})
-				c = n.dial().Conn()
-				// The node may disconnect before the write completes.
-				_, _ = c.Write(tc.first)
-				if tc.answer {
-					if _, err := tds.ReadMessage(c, nil, 4096); err != nil {
-						return err
-					}
-					_, _ = c.Write(tc.then)
+		t.Run(tc.name, virtual(func(t *testing.T) {
+			const timeout = 200 * time.Millisecond
+			n := startNode(t, "127.0.0.1:1", func(o *setup) {
+				o.tls, o.strict = true, tc.strict
+				if tc.reason == "login_timeout" {
+					o.loginTimeout = timeout
 				}
-				return nil
 			})
+			c := n.dial().Conn()
+			// The node may disconnect before the write completes.
+			_, _ = c.Write(tc.first)
+			if tc.answer {
+				if _, err := tds.ReadMessage(c, nil, 4096); err != nil {
+					t.Fatal(err)
+				}
+				_, _ = c.Write(tc.then)
+			}
 			if tc.hangUp {
 				_ = c.Close()
 			} else {
@@ -132,13 +124,14 @@ func TestHostileClients(t *testing.T) {
 			if n.dropped.get(tc.reason) != 1 {
 				t.Errorf("not dropped as %s but as %v", tc.reason, n.dropped.names())
 			}
-		})
+		}))
 	}
 }
 
 // Sending one byte at a time does not extend the login deadline.
-func TestSlowClientIsDropped(t *testing.T) {
-	t.Parallel()
+func TestSlowClientIsDropped(t *testing.T) { inVirtualTime(t, testSlowClientIsDropped) }
+
+func testSlowClientIsDropped(t *testing.T) {
 	n := startNode(t, "127.0.0.1:1", func(o *setup) { o.loginTimeout = 150 * time.Millisecond })
 	c := n.dial().Conn()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -157,19 +150,20 @@ func TestSlowClientIsDropped(t *testing.T) {
 
 // The login deadline does not apply once the client has logged in.
 func TestLoginTimeoutEndsWithTheLogin(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testLoginTimeoutEndsWithTheLogin)
+}
+
+func testLoginTimeoutEndsWithTheLogin(t *testing.T) {
 	s := newServer(t, sqlServer(answerAll))
-	testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
-		n := startNode(t, s.Addr(), func(o *setup) { o.loginTimeout = timeout })
-		c := n.dial()
-		if err := c.Connect(credentials()); err != nil {
-			return err
-		}
-		silent := n.dial()
-		expectClosed(t, silent) // this waits until the login timeout has passed
-		query(t, c, "SELECT n")
-		return nil
-	})
+	const timeout = 200 * time.Millisecond
+	n := startNode(t, s.Addr(), func(o *setup) { o.loginTimeout = timeout })
+	c := n.dial()
+	if err := c.Connect(credentials()); err != nil {
+		t.Fatal(err)
+	}
+	silent := n.dial()
+	expectClosed(t, silent) // this waits until the login timeout has passed
+	query(t, c, "SELECT n")
 }
 
 // A client that breaks TLS after its login ends its own session only.

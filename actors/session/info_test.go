@@ -36,8 +36,9 @@ func serverWithSessions(n int) *Server {
 }
 
 // Find returns the first sessions in order, and keeps no more than requested.
-func TestFind(t *testing.T) {
-	t.Parallel()
+func TestFind(t *testing.T) { inVirtualTime(t, testFind) }
+
+func testFind(t *testing.T) {
 	srv := serverWithSessions(5000)
 	var top []ranked
 	for _, c := range []struct {

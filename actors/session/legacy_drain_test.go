@@ -52,7 +52,7 @@ func TestTDS71TransactionsAreFollowed(t *testing.T) {
 		"+BEGIN TRAN DELETE k", "?SELECT 1 / 0", "-COMMIT",
 		"+BEGIN TRAN DELETE k", "?SELECT 1 / 0", "+IF @@TRANCOUNT > 0 ROLLBACK BEGIN TRAN", "+DELETE k", "-COMMIT",
 	}
-	bothPoolings(t, func(t *testing.T, pooled bool) {
+	bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 		n, _ := startLegacy(t, pooled, Timeouts{})
 		c := n.connect71()
 		for i, step := range steps {
@@ -73,12 +73,12 @@ func TestTDS71TransactionsAreFollowed(t *testing.T) {
 				return want == (n.srv.sessions.conns()[0].Transaction() != client.NoTransaction)
 			})
 		}
-	})
+	}))
 }
 
 func TestTDS71Drain(t *testing.T) {
 	t.Parallel()
-	bothPoolings(t, func(t *testing.T, pooled bool) {
+	bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 		n, direct := startLegacy(t, pooled, Timeouts{})
 		idle, busy := n.connect71(), n.connect71()
 		runSteps(t, idle, "BEGIN TRAN DELETE k", "COMMIT")
@@ -94,14 +94,14 @@ func TestTDS71Drain(t *testing.T) {
 			return n.srv.Connections() == 0
 		})
 		assertCondition(t, direct, "(SELECT COUNT(*) FROM k) = 2")
-	})
+	}))
 }
 
 func TestTDS71Timeouts(t *testing.T) {
 	t.Parallel()
 	const limit = 100 * time.Millisecond
 	for cause, limits := range map[refusal.Cause]Timeouts{refusal.IdleTransactionTimeout: {IdleTransaction: limit}, refusal.TransactionTimeout: {Transaction: limit}} {
-		bothPoolings(t, func(t *testing.T, pooled bool) {
+		bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 			n, direct := startLegacy(t, pooled, limits)
 			c, other := n.connect71(), n.connect71()
 			query(t, other, "SELECT 1 AS a")
@@ -109,18 +109,18 @@ func TestTDS71Timeouts(t *testing.T) {
 			n.expire("the transaction has timed out", func() bool { return n.errors.get(cause.String()) == 1 })
 			eventually(t, "it is rolled back", func() bool { return queryScalar(t, direct, "SELECT COUNT(*) AS n FROM k") == "0" })
 			query(t, other, "SELECT 1 AS a")
-		})
+		}))
 	}
 }
 
 func TestTDS71QueryTimeout(t *testing.T) {
 	t.Parallel()
-	bothPoolings(t, func(t *testing.T, pooled bool) {
+	bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 		n, _ := startLegacy(t, pooled, Timeouts{Query: 100 * time.Millisecond})
 		n.srv.KeepTime()
 		r, err := n.connect71().Query("WAITFOR DELAY '00:10'")
 		if err != nil || !slices.Equal(errorNumbers(r), []int32{int32(refusal.QueryTimeout)}) {
 			t.Errorf("got %v, %v", errorNumbers(r), err)
 		}
-	})
+	}))
 }

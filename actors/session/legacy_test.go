@@ -16,8 +16,9 @@ func (n *node) connect71() *tdstest.Client {
 }
 
 // An attention in place of a bulk load's rows reaches the server and frees the connection.
-func TestAbandonedBulkLoad(t *testing.T) {
-	t.Parallel()
+func TestAbandonedBulkLoad(t *testing.T) { inVirtualTime(t, testAbandonedBulkLoad) }
+
+func testAbandonedBulkLoad(t *testing.T) {
 	for _, inTransaction := range []bool{false, true} {
 		n, srv, _ := startPrepared(t, 1)
 		c := n.connect(credentials())

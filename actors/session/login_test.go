@@ -285,8 +285,9 @@ func TestQueueing(t *testing.T) {
 	}
 }
 
-func TestQueueTimeout(t *testing.T) {
-	t.Parallel()
+func TestQueueTimeout(t *testing.T) { inVirtualTime(t, testQueueTimeout) }
+
+func testQueueTimeout(t *testing.T) {
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) {
 		o.limit, o.queue = 1, bucket.QueueSettings{Timeout: 30 * time.Millisecond, MaxSize: 2}

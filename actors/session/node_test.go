@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ import (
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/sendbudget"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -92,7 +94,7 @@ type node struct {
 	queries  count
 	failing  count
 	logins   count
-	listener *net.TCPListener
+	listener net.Listener
 	cert     tls.Certificate
 }
 
@@ -165,15 +167,21 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 			Bucket: "b1", Address: address, ConnectTimeout: generousTimeout, CleanTimeout: generousTimeout,
 			KeepAlive: d.Proxy.ClientKeepAlive, ServerKeepAlive: d.Pool.ServerKeepAlive, DeadServerTimeout: d.Pool.DeadServerTimeout,
 			SkipResetCheck: !d.Pool.ResetCheck, ShareDatabases: d.Pool.ShareDatabases, Enclaves: new(backend.Enclaves),
+			DialContext: testnet.DialHook(t),
 		},
 	}
 	if change != nil {
 		change(&o)
 	}
 	n := &node{t: t}
-	poller, err := idle.NewPoller()
-	if err != nil {
-		t.Fatal(err)
+	var poller *idle.Poller
+	var err error
+	if !testnet.IsVirtual(t) {
+		if poller, err = idle.NewPoller(); err != nil {
+			t.Fatal(err)
+		}
+	} else if o.admission.Pass == nil {
+		o.admission.Pass = runtime.Gosched // the default waits for a pipe, behind sockets that do not exist here
 	}
 	log := slog.New(slog.DiscardHandler)
 	sys := actor.NewSystem()
@@ -241,16 +249,12 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		Mapping: o.mapping, Timeouts: func(Client) *Timeouts { return &o.timeouts }, ShortestTimeout: minSweepInterval,
 		Buckets: map[string]*Bucket{"b1": {ID: "b1", Governor: governor, Username: o.username, Password: o.password, Metrics: bm, Transaction: o.transaction, Traffic: new(workload.Traffic)}},
 	})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.listener = l.(*net.TCPListener)
+	n.listener = testnet.Listen(t)
 	accepting := make(chan struct{})
 	go func() {
 		defer close(accepting)
 		for {
-			c, err := n.listener.AcceptTCP()
+			c, err := n.listener.Accept()
 			if err != nil {
 				return
 			}
@@ -370,12 +374,12 @@ func (n *node) dial() *tdstest.Client {
 
 func dial(t testing.TB, address string) *tdstest.Client {
 	t.Helper()
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
+	conn := testnet.Dial(t, address)
+	if testnet.IsVirtual(t) {
+		pause(time.Microsecond) // the node records times as a connection's age, where 0 means never
 	}
 	if _, measured := t.(*testing.B); !measured {
-		conn = progressConn{conn.(*net.TCPConn)}
+		conn = progressConn{conn.(tcpConn)}
 	}
 	c := tdstest.NewClient(conn)
 	t.Cleanup(func() { _ = c.Close() })

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -108,7 +109,7 @@ func received(s *tdstest.Server, typ tds.PacketType) (all []tdstest.Record) {
 // newServer starts a scripted server that passes the reset check. Its scripts and records have
 // only the requests that come after the check.
 func newServer(t testing.TB, scripts ...tdstest.Script) *tdstest.Server {
-	s := tdstest.NewServer(t, scripts...)
+	s := tdstest.NewServerOn(t, testnet.Listen(t), scripts...)
 	s.SetFilter(passResetCheck)
 	return s
 }

@@ -2,13 +2,11 @@ package session
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -180,7 +178,7 @@ func TestRelayedLoginIsBounded(t *testing.T) {
 // The client disconnects at each stage of the login. The slot is freed once the connection closes.
 func TestRelayedLoginClientVanishes(t *testing.T) {
 	t.Parallel()
-	stall := tdstest.WaitFor(make(chan struct{}))
+	stall := tdstest.WaitFor(nil)
 	for _, tc := range []struct {
 		name   string
 		script tdstest.Script
@@ -189,31 +187,24 @@ func TestRelayedLoginClientVanishes(t *testing.T) {
 		{"while dialling", tdstest.Script{tdstest.Expect(tds.PacketPreLogin, nil), stall}, tds.PacketPreLogin},
 		{"while the server thinks", tdstest.Script{plainBegin(), stall}, tds.PacketLogin7},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			testwait.Lengthen(t, 300*time.Millisecond, func(timeout time.Duration) error {
-				s := newServer(t, tc.script)
-				n := startNode(t, s.Addr(), func(o *setup) {
-					abortsSilentServers(o)
-					o.target.ConnectTimeout = timeout
-				})
-				c := n.dial()
-				sendPreLogin(t, c)
-				l := integrated()
-				if err := c.Send(tds.PacketLogin7, 0, l.Append(nil)); err != nil {
-					t.Fatal(err)
-				}
-				arrived := func() bool { return len(received(s, tc.wait)) > 0 }
-				eventually(t, "the stage is reached", func() bool { return arrived() || n.srv.Connections() == 0 })
-				if !arrived() {
-					return errors.New("the login ended before that stage")
-				}
-				_ = c.Close()
-				n.awaitGauges(0, 0, 0)
-				n.awaitNoClients()
-				return nil
+		t.Run(tc.name, virtual(func(t *testing.T) {
+			const timeout = 300 * time.Millisecond
+			s := newServer(t, tc.script)
+			n := startNode(t, s.Addr(), func(o *setup) {
+				abortsSilentServers(o)
+				o.target.ConnectTimeout = timeout
 			})
-		})
+			c := n.dial()
+			sendPreLogin(t, c)
+			l := integrated()
+			if err := c.Send(tds.PacketLogin7, 0, l.Append(nil)); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the stage is reached", func() bool { return len(received(s, tc.wait)) > 0 })
+			_ = c.Close()
+			n.awaitGauges(0, 0, 0)
+			n.awaitNoClients()
+		}))
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -41,33 +40,32 @@ func TestRelayedLoginFollowsRedirects(t *testing.T) {
 }
 
 // A client may take longer than the login timeout for its token, and is asked for it only once.
-func TestSlowTokenFollowsRedirects(t *testing.T) {
-	t.Parallel()
+func TestSlowTokenFollowsRedirects(t *testing.T) { inVirtualTime(t, testSlowTokenFollowsRedirects) }
+
+func testSlowTokenFollowsRedirects(t *testing.T) {
 	ask := func(c *tdstest.ServerConn) error {
 		return c.Reply([]byte{byte(tds.TokenFedAuthInfo), 4, 0, 0, 0, 0, 0, 0, 0})
 	}
 	token := tdstest.Expect(tds.PacketFedAuthToken, nil)
 	last := newServer(t, tdstest.Script{plainBegin(), ask, token, tdstest.LoginOK(), loop(answerAll)})
 	first := newServer(t, tdstest.Script{plainBegin(), ask, token, redirectTo(last)})
-	var c *tdstest.Client
-	testwait.Lengthen(t, 500*time.Millisecond, func(timeout time.Duration) error {
-		c = startNode(t, first.Addr(), func(o *setup) { o.loginTimeout = timeout }).dial()
-		p := tds.PreLogin{Encryption: tds.EncryptNotSupported}
-		p.Set(tds.OptVersion, tds.OptEncryption, tds.OptFedAuthRequired)
-		if _, err := c.PreLogin(p); err != nil {
-			return err
-		}
-		r, err := c.SendLogin(tds.Login7{Version: tds.V74, Features: []tds.Feature{{ID: tds.FeatureFedAuth, Data: []byte{4, 3}}}})
-		if err == nil && r.Err() == nil {
-			testwait.Pause(t.Context(), timeout*5/4)
-		}
-		return cmp.Or(err, r.Err())
-	})
+	const timeout = 500 * time.Millisecond
+	c := startNode(t, first.Addr(), func(o *setup) { o.loginTimeout = timeout }).dial()
+	p := tds.PreLogin{Encryption: tds.EncryptNotSupported}
+	p.Set(tds.OptVersion, tds.OptEncryption, tds.OptFedAuthRequired)
+	if _, err := c.PreLogin(p); err != nil {
+		t.Fatal(err)
+	}
+	r, err := c.SendLogin(tds.Login7{Version: tds.V74, Features: []tds.Feature{{ID: tds.FeatureFedAuth, Data: []byte{4, 3}}}})
+	if err := cmp.Or(err, r.Err()); err != nil {
+		t.Fatal(err)
+	}
+	pause(timeout * 5 / 4)
 	sent := bytes.Repeat([]byte{9}, 6000)
 	if err := c.Send(tds.PacketFedAuthToken, 0, sent); err != nil {
 		t.Fatal(err)
 	}
-	r, err := c.Read()
+	r, err = c.Read()
 	if _, ok := r.LoginAck(); err != nil || !ok {
 		t.Fatalf("got %+v, %v", r, err)
 	}

@@ -42,14 +42,14 @@ func TestTransactionStateWithoutAnAnnouncement(t *testing.T) {
 		}, true, false},
 	} {
 		for mode, change := range map[string]func(*setup){"session": nil, "transaction": transactionPooled(2)} {
-			t.Run(name+", "+mode, func(t *testing.T) {
+			t.Run(name+", "+mode, virtual(func(t *testing.T) {
 				_, srv, _ := startPrepared(t, 1)
 				n := startNode(t, srv.Addr().String(), change)
 				c.steps(t, n.connect(credentials()))
 				if i := n.srv.sessions.conns()[0].Info(); i.InTx != c.open || i.EmptyTx != c.empty {
 					t.Errorf("open: %v, empty: %v", i.InTx, i.EmptyTx)
 				}
-			})
+			}))
 		}
 	}
 }

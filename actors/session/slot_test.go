@@ -328,8 +328,9 @@ func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 }
 
 // No connection is opened while the bucket is not permitted to dial.
-func TestNoRightToDial(t *testing.T) {
-	t.Parallel()
+func TestNoRightToDial(t *testing.T) { inVirtualTime(t, testNoRightToDial) }
+
+func testNoRightToDial(t *testing.T) {
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) {
 		o.style = refusal.StyleDrivers

@@ -27,7 +27,10 @@ func TestTimekeepingMeetsClientsBeforeTheirLogin(t *testing.T) {
 }
 
 func TestTimekeepingCostsNothingWithoutTimeouts(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTimekeepingCostsNothingWithoutTimeouts)
+}
+
+func testTimekeepingCostsNothingWithoutTimeouts(t *testing.T) {
 	for shortest, want := range map[time.Duration]time.Duration{
 		0: time.Second, time.Hour: time.Second, 10 * time.Second: 500 * time.Millisecond, 50 * time.Millisecond: 20 * time.Millisecond,
 	} {
@@ -99,7 +102,7 @@ func TestIdleTransactionTimeout(t *testing.T) {
 		if limits.Transaction > 0 {
 			cause = refusal.TransactionTimeout
 		}
-		bothPoolings(t, func(t *testing.T, pooled bool) {
+		bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 			n, tx, log := timeoutRig(t, pooled, limits, nil)
 			c, other := n.connect(credentials()), n.connect(credentials())
 			query(t, c, beginOnServer)
@@ -133,13 +136,13 @@ func TestIdleTransactionTimeout(t *testing.T) {
 			if got := n.errors.get(cause.String()); got != 1 {
 				t.Errorf("counted %d times", got)
 			}
-		})
+		}))
 	}
 }
 
 func TestClientIdleTimeout(t *testing.T) {
 	t.Parallel()
-	bothPoolings(t, func(t *testing.T, pooled bool) {
+	bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 		n, _, _ := timeoutRig(t, pooled, Timeouts{ClientIdle: 100 * time.Millisecond}, nil)
 		fresh, idle, busy := n.connect(credentials()), n.connect(credentials()), n.connect(credentials())
 		query(t, busy, "BEGIN TRAN")
@@ -154,7 +157,7 @@ func TestClientIdleTimeout(t *testing.T) {
 		if got := n.errors.get("client_idle_timeout"); got != 3 {
 			t.Errorf("counted %d times", got)
 		}
-	})
+	}))
 }
 
 // A request that runs too long is canceled at the server, and its connection is reused.
@@ -174,7 +177,7 @@ func TestQueryTimeout(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothPoolings(t, func(t *testing.T, pooled bool) {
+			bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 				n, _, log := timeoutRig(t, pooled, Timeouts{Query: 100 * time.Millisecond}, slow)
 				c := n.connect(credentials())
 				query(t, c, "SELECT quick")
@@ -188,7 +191,7 @@ func TestQueryTimeout(t *testing.T) {
 				if got := n.errors.get("query_timeout"); got != 1 || !strings.Contains(log.String(), `statement="slow ?"`) {
 					t.Errorf("counted %d times, the log says %s", got, log.String())
 				}
-			})
+			}))
 		})
 	}
 }
@@ -196,7 +199,7 @@ func TestQueryTimeout(t *testing.T) {
 // The client gets the error even if the final DONE of the canceled response spans two packets.
 func TestQueryTimeoutWithASplitDone(t *testing.T) {
 	t.Parallel()
-	bothPoolings(t, func(t *testing.T, pooled bool) {
+	bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 		response := make(chan tdstest.Step, 1)
 		n, _, _ := timeoutRig(t, pooled, Timeouts{Query: 50 * time.Millisecond}, func(c *tdstest.ServerConn, _ []byte) error {
 			if _, err := c.Expect(tds.PacketAttention); err != nil {
@@ -216,13 +219,13 @@ func TestQueryTimeoutWithASplitDone(t *testing.T) {
 		proceed()
 		expectFatalError(t, c, refusal.QueryTimeout)
 		n.awaitGauges(1, 1, 0)
-	})
+	}))
 }
 
 // If the server ignores the attention, its connection is closed, and the client still gets the error.
 func TestQueryTimeoutOfDeafServer(t *testing.T) {
 	t.Parallel()
-	bothPoolings(t, func(t *testing.T, pooled bool) {
+	bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 		n, _, _ := timeoutRig(t, pooled, Timeouts{Query: 50 * time.Millisecond}, func(c *tdstest.ServerConn, _ []byte) error {
 			for {
 				if _, err := c.Receive(); err != nil {
@@ -237,12 +240,13 @@ func TestQueryTimeoutOfDeafServer(t *testing.T) {
 		}
 		expectFatalError(t, c, refusal.QueryTimeout)
 		n.awaitGauges(0, 0, 0)
-	})
+	}))
 }
 
 // A reload applies to clients that are already connected.
-func TestTimeoutsAfterReload(t *testing.T) {
-	t.Parallel()
+func TestTimeoutsAfterReload(t *testing.T) { inVirtualTime(t, testTimeoutsAfterReload) }
+
+func testTimeoutsAfterReload(t *testing.T) {
 	n, _, _ := timeoutRig(t, false, Timeouts{Session: time.Hour}, nil)
 	n.srv.KeepTime()
 	c := n.connect(credentials())
@@ -262,7 +266,7 @@ func TestTimeoutsAfterReload(t *testing.T) {
 // statement, although that statement ran before the reload.
 func TestStatementFromBeforeTheTimeout(t *testing.T) {
 	t.Parallel()
-	bothPoolings(t, func(t *testing.T, pooled bool) {
+	bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
 		n, _, log := timeoutRig(t, pooled, Timeouts{Session: time.Hour}, nil)
 		n.srv.KeepTime()
 		c := n.connect(credentials())
@@ -272,5 +276,5 @@ func TestStatementFromBeforeTheTimeout(t *testing.T) {
 		now.Timeouts = func(Client) *Timeouts { return &Timeouts{IdleTransaction: time.Millisecond} }
 		n.srv.Routing.Store(&now)
 		eventually(t, "the log tells the statement", func() bool { return strings.Contains(log.String(), `statement="UPDATE t SET secret = ?"`) })
-	})
+	}))
 }

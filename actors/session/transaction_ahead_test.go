@@ -277,8 +277,9 @@ func TestCancelBehindSetupAhead(t *testing.T) {
 }
 
 // With setups sent ahead, clients get the same results as on a dedicated connection.
-func TestSetupAheadRandom(t *testing.T) {
-	t.Parallel()
+func TestSetupAheadRandom(t *testing.T) { inVirtualTime(t, testSetupAheadRandom) }
+
+func testSetupAheadRandom(t *testing.T) {
 	const state = "SELECT CONCAT(@@ROWCOUNT, '|', @@TRANCOUNT, '|', @@OPTIONS, '|', @@LOCK_TIMEOUT, '|', DB_NAME(), '|', @@IDENTITY, '|', SESSION_CONTEXT(N'k'), '|', " +
 		"(SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID), '|', (SELECT COUNT(*) FROM db.dbo.t%d))"
 	changes := []string{

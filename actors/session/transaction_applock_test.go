@@ -8,7 +8,10 @@ import (
 
 // JDBC prepares {call sp_getapplock(?, ?, ?, ?)} once, and runs it with other values each time.
 func TestPreparedLockPinsOnlyItsHolder(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testPreparedLockPinsOnlyItsHolder)
+}
+
+func testPreparedLockPinsOnlyItsHolder(t *testing.T) {
 	n, srv, pins := startPrepared(t, 1)
 	leader, c, other := connectDirectly(t, srv), n.connect(credentials()), n.connect(credentials())
 	const declared = "@P0 nvarchar(4000),@P1 nvarchar(4000)"

@@ -47,8 +47,9 @@ func commitAndBegin(t testing.TB, c *tdstest.Client) {
 }
 
 // Clients with autocommit off hold a backend only once their transaction has run a statement.
-func TestIdleTransactionsHoldNothing(t *testing.T) {
-	t.Parallel()
+func TestIdleTransactionsHoldNothing(t *testing.T) { inVirtualTime(t, testIdleTransactionsHoldNothing) }
+
+func testIdleTransactionsHoldNothing(t *testing.T) {
 	n, srv, _ := startPrepared(t, 5)
 	query(t, n.connect(credentials()), "CREATE TABLE t (a int)")
 	clients := make([]*tdstest.Client, 100)
@@ -162,7 +163,10 @@ func TestServerGoesBeforeTheBegin(t *testing.T) {
 
 // A request that is refused or canceled in the queue leaves the transaction open and empty.
 func TestEmptyTransactionOutlivesRequests(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testEmptyTransactionOutlivesRequests)
+}
+
+func testEmptyTransactionOutlivesRequests(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	other, c := n.connect(credentials()), n.connect(credentials())
 	mustBegin(t, c)
@@ -227,8 +231,9 @@ func TestDescriptorsInPieces(t *testing.T) {
 }
 
 // The isolation level of a BEGIN stays with the client.
-func TestIsolationComesWithTheBegin(t *testing.T) {
-	t.Parallel()
+func TestIsolationComesWithTheBegin(t *testing.T) { inVirtualTime(t, testIsolationComesWithTheBegin) }
+
+func testIsolationComesWithTheBegin(t *testing.T) {
 	const level = "SELECT 1 WHERE @@TRANCOUNT = %d AND 4 = (SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID)"
 	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.StoredCode = nil }) // catalog queries would be counted
 	c, o := n.connect(credentials()), n.connect(credentials())
@@ -251,8 +256,9 @@ func TestIsolationComesWithTheBegin(t *testing.T) {
 }
 
 // A request that names a deferred transaction which has already ended is refused.
-func TestStrayEmptyTransaction(t *testing.T) {
-	t.Parallel()
+func TestStrayEmptyTransaction(t *testing.T) { inVirtualTime(t, testStrayEmptyTransaction) }
+
+func testStrayEmptyTransaction(t *testing.T) {
 	n, _, _ := startPrepared(t, 2)
 	c := n.connect(credentials())
 	mustBegin(t, c)
@@ -272,8 +278,7 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 	for _, pooled := range []bool{true, false} {
 		for _, way := range []string{"begin", "commit and begin", "text"} {
 			for _, expires := range []bool{false, true} {
-				t.Run(fmt.Sprint("shared ", pooled, ", ", way, ", expires ", expires), func(t *testing.T) {
-					t.Parallel()
+				t.Run(fmt.Sprint("shared ", pooled, ", ", way, ", expires ", expires), virtual(func(t *testing.T) {
 					_, srv, _ := startPrepared(t, 1)
 					n := startNode(t, srv.Addr().String(), func(o *setup) {
 						if o.limit = 3; pooled {
@@ -314,7 +319,7 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 					}
 					expectClosed(t, c)
 					n.awaitNoClients()
-				})
+				}))
 			}
 		}
 	}
@@ -324,7 +329,7 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 func TestUsedTransactionIsNotIdle(t *testing.T) {
 	t.Parallel()
 	for _, pooled := range []bool{true, false} {
-		t.Run(fmt.Sprint("shared ", pooled), func(t *testing.T) {
+		t.Run(fmt.Sprint("shared ", pooled), virtual(func(t *testing.T) {
 			_, srv, _ := startPrepared(t, 1)
 			n := startNode(t, srv.Addr().String(), func(o *setup) {
 				if pooled {
@@ -344,13 +349,14 @@ func TestUsedTransactionIsNotIdle(t *testing.T) {
 			}
 			expectClosed(t, c)
 			n.awaitNoClients()
-		})
+		}))
 	}
 }
 
 // A client that gets no backend receives an error, and stays in its transaction.
-func TestEmptyTransactionInTheQueue(t *testing.T) {
-	t.Parallel()
+func TestEmptyTransactionInTheQueue(t *testing.T) { inVirtualTime(t, testEmptyTransactionInTheQueue) }
+
+func testEmptyTransactionInTheQueue(t *testing.T) {
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
@@ -367,8 +373,9 @@ func TestEmptyTransactionInTheQueue(t *testing.T) {
 }
 
 // The identity value of an INSERT can be read after the commit too.
-func TestIdentityAfterCommit(t *testing.T) {
-	t.Parallel()
+func TestIdentityAfterCommit(t *testing.T) { inVirtualTime(t, testIdentityAfterCommit) }
+
+func testIdentityAfterCommit(t *testing.T) {
 	_, srv, _ := startPrepared(t, 1)
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(1)(o)
@@ -402,7 +409,7 @@ func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 		"implicit transactions": func(t *testing.T, c *tdstest.Client) { query(t, c, "SET IMPLICIT_TRANSACTIONS ON") },
 		"@@ROWCOUNT was read":   func(t *testing.T, c *tdstest.Client) { query(t, c, "SELECT @@ROWCOUNT") },
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, virtual(func(t *testing.T) {
 			_, srv, _ := startPrepared(t, 1)
 			n := startNode(t, srv.Addr().String(), func(o *setup) {
 				transactionPooled(1)(o)
@@ -417,7 +424,7 @@ func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 			if r := query(t, c, "SELECT 1 WHERE SCOPE_IDENTITY() IS NOT NULL"); r.Rows != 0 {
 				t.Error("it has got the key of another client")
 			}
-		})
+		}))
 	}
 }
 
@@ -426,7 +433,7 @@ func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 func TestLevelOfATransactionBegunLate(t *testing.T) {
 	t.Parallel()
 	const serializable = 4
-	level := func(c *tdstest.Client, v tds.Version) string {
+	level := func(t *testing.T, c *tdstest.Client, v tds.Version) string {
 		t.Helper()
 		r := query(t, c, "SELECT CAST(transaction_isolation_level AS nvarchar(2)) FROM sys.dm_exec_sessions WHERE session_id = @@SPID")
 		got, err := tds.Texts(r.Message.Payload, v, false)
@@ -438,7 +445,7 @@ func TestLevelOfATransactionBegunLate(t *testing.T) {
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		for name, before := range map[string]string{"without a backend": "SELECT 1", "with one": "CREATE TABLE #t (a int)"} {
 			for _, runs := range []bool{false, true} {
-				t.Run(fmt.Sprint(v, " ", name, ", something runs ", runs), func(t *testing.T) {
+				t.Run(fmt.Sprint(v, " ", name, ", something runs ", runs), virtual(func(t *testing.T) {
 					n, _, _ := startPrepared(t, 2)
 					cfg := credentials()
 					cfg.Login.Version = v
@@ -446,15 +453,15 @@ func TestLevelOfATransactionBegunLate(t *testing.T) {
 					query(t, c, before)
 					runTransMgr(t, c, tds.TransMgr{Type: tds.TMBegin, Isolation: serializable})
 					if runs {
-						if got := level(c, v); got != "4" {
+						if got := level(t, c, v); got != "4" {
 							t.Errorf("in the transaction the level is %s", got)
 						}
 					}
 					runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback})
-					if got := level(c, v); got != "4" {
+					if got := level(t, c, v); got != "4" {
 						t.Errorf("after the transaction the level is %s", got)
 					}
-				})
+				}))
 			}
 		}
 	}
@@ -463,7 +470,10 @@ func TestLevelOfATransactionBegunLate(t *testing.T) {
 // If a cancel arrives while the server begins the transaction, the transaction still belongs to the
 // client, and ends when the client ends it.
 func TestCancelWhileATransactionIsBegun(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testCancelWhileATransactionIsBegun)
+}
+
+func testCancelWhileATransactionIsBegun(t *testing.T) {
 	n, _, _ := startPrepared(t, 2)
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE #t (a int)") // pins the client to its backend
@@ -493,8 +503,9 @@ func TestCancelWhileATransactionIsBegun(t *testing.T) {
 
 // The query for type information, which ODBC drivers send when they connect, does not begin the
 // client's transaction. The next statement does.
-func TestTypeInformationHoldsNothing(t *testing.T) {
-	t.Parallel()
+func TestTypeInformationHoldsNothing(t *testing.T) { inVirtualTime(t, testTypeInformationHoldsNothing) }
+
+func testTypeInformationHoldsNothing(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c, other := n.connect(credentials()), n.connect(credentials())
 	mustBegin(t, c)

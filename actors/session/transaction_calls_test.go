@@ -15,8 +15,9 @@ func prepExecRPC(text string) []byte {
 }
 
 // Clients that call procedures as ODBC does share one backend, whether or not the procedure exists.
-func TestTransactionODBCCalls(t *testing.T) {
-	t.Parallel()
+func TestTransactionODBCCalls(t *testing.T) { inVirtualTime(t, testTransactionODBCCalls) }
+
+func testTransactionODBCCalls(t *testing.T) {
 	n, _, pins := startPrepared(t, 1)
 	clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}
 	query(t, clients[0], "CREATE PROCEDURE dbo.p @a int AS SELECT @a AS a")
@@ -46,8 +47,9 @@ func TestTransactionODBCCalls(t *testing.T) {
 }
 
 // A cursor pins its client while it is open, and no longer.
-func TestTransactionCursorEnds(t *testing.T) {
-	t.Parallel()
+func TestTransactionCursorEnds(t *testing.T) { inVirtualTime(t, testTransactionCursorEnds) }
+
+func testTransactionCursorEnds(t *testing.T) {
 	n, _, pins := startPrepared(t, 1)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)

@@ -10,8 +10,9 @@ import (
 
 // A client whose database is gone gets an error, stays connected, and can switch to another database.
 // None of its requests runs in the login's database instead.
-func TestTransactionClosedDatabase(t *testing.T) {
-	t.Parallel()
+func TestTransactionClosedDatabase(t *testing.T) { inVirtualTime(t, testTransactionClosedDatabase) }
+
+func testTransactionClosedDatabase(t *testing.T) {
 	for _, begun := range []bool{false, true} {
 		n, srv, _ := startPrepared(t, 2)
 		c, other := n.connect(credentials()), n.connect(credentials())

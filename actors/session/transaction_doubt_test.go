@@ -22,7 +22,7 @@ func expectServerError(t *testing.T, c *tdstest.Client, text string, number int3
 
 func TestErrorNumberCanBeReadInATransaction(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 8)
 		direct := connectDirectly(t, srv)
 		query(t, direct, "CREATE TABLE k (n int PRIMARY KEY) INSERT k VALUES (0)")
@@ -34,11 +34,14 @@ func TestErrorNumberCanBeReadInATransaction(t *testing.T) {
 		}
 		m.end(t, c, tds.TMCommit)
 		expectTrue(t, direct, "(SELECT COUNT(*) FROM k) = 3")
-	})
+	}))
 }
 
 func TestEndOfATransactionClearsTheErrorNumber(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testEndOfATransactionClearsTheErrorNumber)
+}
+
+func testEndOfATransactionClearsTheErrorNumber(t *testing.T) {
 	n, _, _ := startPrepared(t, 4, withHold(time.Hour))
 	for _, c := range []*tdstest.Client{n.connect71(), n.connect(credentials())} {
 		for _, steps := range [][]string{
@@ -57,7 +60,10 @@ func TestEndOfATransactionClearsTheErrorNumber(t *testing.T) {
 }
 
 func TestErrorNumberCanBeReadAfterAProcedure(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testErrorNumberCanBeReadAfterAProcedure)
+}
+
+func testErrorNumberCanBeReadAfterAProcedure(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
 	query(t, connectDirectly(t, srv), "CREATE PROCEDURE fails AS SELECT 1 / 0")
 	c := n.connect71()
@@ -67,7 +73,10 @@ func TestErrorNumberCanBeReadAfterAProcedure(t *testing.T) {
 
 // A client whose transaction an error has ended gives up its connection without another request.
 func TestDoubtEndsWhileTheClientIsIdle(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testDoubtEndsWhileTheClientIsIdle)
+}
+
+func testDoubtEndsWhileTheClientIsIdle(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), createStock)
 	c, other := n.connect71(), n.connect71()
@@ -83,7 +92,10 @@ func TestDoubtEndsWhileTheClientIsIdle(t *testing.T) {
 }
 
 func TestImplicitWritePinsIfTheNodeMayNotAsk(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testImplicitWritePinsIfTheNodeMayNotAsk)
+}
+
+func testImplicitWritePinsIfTheNodeMayNotAsk(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Transactions = AskNever })
 	query(t, connectDirectly(t, srv), createStock)
 	c := n.connect71()
@@ -125,8 +137,9 @@ func TestResponsePrecedesTheQueryForATransaction(t *testing.T) {
 	n.awaitGauges(1, 1, 0)
 }
 
-func TestOwnBeginIsNotCanceled(t *testing.T) {
-	t.Parallel()
+func TestOwnBeginIsNotCanceled(t *testing.T) { inVirtualTime(t, testOwnBeginIsNotCanceled) }
+
+func testOwnBeginIsNotCanceled(t *testing.T) {
 	var armed atomic.Bool
 	reached, resume := make(chan struct{}, 1), make(chan struct{})
 	srv := newServer(t, holdsResponse("BEGIN TRANSACTION", &armed, reached, resume))
@@ -155,7 +168,10 @@ func TestOwnBeginIsNotCanceled(t *testing.T) {
 }
 
 func TestCancelInTheQueueRollsBackUnderXactAbort(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testCancelInTheQueueRollsBackUnderXactAbort)
+}
+
+func testCancelInTheQueueRollsBackUnderXactAbort(t *testing.T) {
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		for option, count := range map[string]int{"ON": 0, "OFF": 1} {
 			n, _, _ := startPrepared(t, 1)
@@ -174,8 +190,9 @@ func TestCancelInTheQueueRollsBackUnderXactAbort(t *testing.T) {
 	}
 }
 
-func TestLoneBeginNeedsNoConnection(t *testing.T) {
-	t.Parallel()
+func TestLoneBeginNeedsNoConnection(t *testing.T) { inVirtualTime(t, testLoneBeginNeedsNoConnection) }
+
+func testLoneBeginNeedsNoConnection(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), createStock)
 	for _, c := range []*tdstest.Client{n.connect71(), n.connect(credentials())} {
@@ -201,8 +218,7 @@ func TestRollbackRestoresATableWhoseDropBeganTheTransaction(t *testing.T) {
 		"explicit": {"BEGIN TRANSACTION DROP TABLE #k"},
 	} {
 		for _, end := range []string{"ROLLBACK", "COMMIT"} {
-			t.Run(name+" "+end, func(t *testing.T) {
-				t.Parallel()
+			t.Run(name+" "+end, virtual(func(t *testing.T) {
 				n, _, _ := startPrepared(t, 1)
 				other := n.connect(credentials())
 				c := manualCommit{version: tds.V71, begin: "CREATE TABLE #k (n int) INSERT #k VALUES (7)"}.connect(t, n)
@@ -215,7 +231,7 @@ func TestRollbackRestoresATableWhoseDropBeganTheTransaction(t *testing.T) {
 				}
 				n.timesOutInQueue(other, "SELECT 1", 100*time.Millisecond)
 				expectTrue(t, c, "(SELECT n FROM #k) = 7")
-			})
+			}))
 		}
 	}
 }

@@ -104,8 +104,9 @@ func TestEndedWhilePreparing(t *testing.T) {
 }
 
 // No client, with or without state, is affected if the server ends a session in a catalog query.
-func TestEndedInACatalogQuery(t *testing.T) {
-	t.Parallel()
+func TestEndedInACatalogQuery(t *testing.T) { inVirtualTime(t, testEndedInACatalogQuery) }
+
+func testEndedInACatalogQuery(t *testing.T) {
 	for _, first := range []string{"SELECT 1", "CREATE TABLE #t (a int)"} {
 		k, code := &killingServer{}, new(storedcode.Library)
 		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
@@ -146,7 +147,10 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 // After an error, the SQL text does not show whether state such as IDENTITY_INSERT remains. The node
 // asks the server, and keeps the pin only if the state remains.
 func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionAsksWhatErrorsLeft)
+}
+
+func testTransactionAsksWhatErrorsLeft(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE t (id int IDENTITY PRIMARY KEY, v int NOT NULL) CREATE TABLE u (id int IDENTITY, v int)")
@@ -196,8 +200,9 @@ func TestTransactionDocumentNotPrepared(t *testing.T) {
 }
 
 // A procedure that is called late in a long batch is analyzed as soon as the batch has run.
-func TestProcedureLateInALongBatch(t *testing.T) {
-	t.Parallel()
+func TestProcedureLateInALongBatch(t *testing.T) { inVirtualTime(t, testProcedureLateInALongBatch) }
+
+func testProcedureLateInALongBatch(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), "CREATE PROCEDURE p AS SELECT 1 AS a")
 	c := n.connect(credentials())
@@ -211,8 +216,9 @@ func TestProcedureLateInALongBatch(t *testing.T) {
 }
 
 // The triggers that a long batch fires are unknown until the tables with triggers have been read.
-func TestTriggerLateInALongBatch(t *testing.T) {
-	t.Parallel()
+func TestTriggerLateInALongBatch(t *testing.T) { inVirtualTime(t, testTriggerLateInALongBatch) }
+
+func testTriggerLateInALongBatch(t *testing.T) {
 	n, srv, _ := startPrepared(t, 2)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int)")

@@ -11,7 +11,7 @@ import (
 
 func TestFailedReadIsStillARead(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		direct := connectDirectly(t, srv)
 		query(t, direct, createStock)
@@ -23,12 +23,12 @@ func TestFailedReadIsStillARead(t *testing.T) {
 		query(t, c, "INSERT stock VALUES (0)")
 		m.end(t, c, tds.TMRollback)
 		expectTrue(t, direct, "(SELECT COUNT(*) FROM stock) = 3")
-	})
+	}))
 }
 
 func TestTransactionThatAFailedReadEndsIsNotBegunAgain(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c := m.connect(t, n)
@@ -36,12 +36,12 @@ func TestTransactionThatAFailedReadEndsIsNotBegunAgain(t *testing.T) {
 		expectServerError(t, c, "SELECT n / 0 FROM stock", 8134)
 		query(t, n.connect(credentials()), "SELECT 1")
 		expectTrue(t, c, "@@TRANCOUNT = 0")
-	})
+	}))
 }
 
 func TestUnreadLastValueGivesWay(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := m.connect(t, n), n.connect(credentials())
@@ -49,12 +49,12 @@ func TestUnreadLastValueGivesWay(t *testing.T) {
 		n.withQueueTimeout(time.Minute, func() { query(t, other, "SELECT 1") })
 		expectServerError(t, c, "SELECT @@ROWCOUNT", int32(refusal.ValueLost))
 		expectTrue(t, c, "@@TRANCOUNT = 1")
-	})
+	}))
 }
 
 func TestKnownReaderKeepsItsLastValue(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := m.connect(t, n), n.connect(credentials())
@@ -62,5 +62,5 @@ func TestKnownReaderKeepsItsLastValue(t *testing.T) {
 		expectServerError(t, c, "SELECT n / 0 FROM stock", 8134)
 		n.timesOutInQueue(other, "SELECT 1", idlepolicy.LastValueHold+2*idlepolicy.MaxInterval)
 		expectTrue(t, c, "@@ERROR = 8134")
-	})
+	}))
 }

@@ -23,12 +23,12 @@ type handleClient struct {
 func withHandleClient(t *testing.T, limits prepared.Limits, test func(handleClient)) {
 	t.Parallel()
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
-		t.Run(v.String(), func(t *testing.T) {
+		t.Run(v.String(), virtual(func(t *testing.T) {
 			n, _, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Statements = prepared.NewStore(limits) })
 			login := credentials()
 			login.Login.Version = v
 			test(handleClient{n.connect(login), t, n})
-		})
+		}))
 	}
 }
 

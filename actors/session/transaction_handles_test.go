@@ -25,18 +25,15 @@ func tokensOf(r tdstest.Response) string {
 
 // A client calls sp_execute after another client has used the connection. The node sends the reset and
 // the call in one message. The response must equal that of a direct connection.
-func TestExecuteAfterAReset(t *testing.T) {
-	t.Parallel()
+func TestExecuteAfterAReset(t *testing.T) { inVirtualTime(t, testExecuteAfterAReset) }
+
+func testExecuteAfterAReset(t *testing.T) {
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		n, srv, pins := startPrepared(t, 1)
 		login := credentials()
 		login.Login.Version = v
-		direct, err := tdstest.Dial(srv.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = direct.Close() })
+		direct := dial(t, srv.Addr().String())
 		if err := direct.Connect(login); err != nil {
 			t.Fatal(err)
 		}
@@ -125,11 +122,7 @@ func TestHandleIsOmittedAcrossPackets(t *testing.T) {
 // BenchmarkExecuteAfterAReset has two clients run their prepared statements in turns on
 // one connection, which is reset each time.
 func BenchmarkExecuteAfterAReset(b *testing.B) {
-	srv, err := sandbox.Start(sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = srv.Close() })
+	srv := startSandbox(b, sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
 	n := startNode(b, srv.Addr().String(), transactionPooled(1))
 	exchange := func(c *tdstest.Client, proc tds.ProcID, params []byte) tdstest.Response {
 		if err := c.RPC(tds.RPCHeader{ProcID: proc}, params, 0); err != nil {

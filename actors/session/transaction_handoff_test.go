@@ -69,7 +69,7 @@ func TestHandoffResets(t *testing.T) {
 			[]string{"SELECT 1", "!" + emptyResetBatch, longText("SELECT 2")},
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, virtual(func(t *testing.T) {
 			srv := newServer(t, (&txServer{}).script())
 			n := startNode(t, srv.Addr(), func(o *setup) {
 				transactionPooled(1)(o)
@@ -84,7 +84,7 @@ func TestHandoffResets(t *testing.T) {
 			if got := batches(t, srv, tds.V74); !slices.Equal(got, tt.want) {
 				t.Errorf("the server got %.40q", got)
 			}
-		})
+		}))
 	}
 }
 

@@ -17,7 +17,10 @@ import (
 
 // A request that arrives just as the identity hold ends is served, whichever comes first.
 func TestTransactionHoldEndsAsARequestComes(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionHoldEndsAsARequestComes)
+}
+
+func testTransactionHoldEndsAsARequestComes(t *testing.T) {
 	const hold = 300 * time.Microsecond
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
@@ -62,8 +65,7 @@ func TestLoopYieldsToAWaiter(t *testing.T) {
 		"commit that begins":   {"begin", insert, "commit", insert, "commit"},
 		"guard after an error": {"SELECT @@ERROR AS n", "SELECT 1 / 0 AS a", "SELECT @@ERROR AS n", insert},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
 			runSteps(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE p AS INSERT u (a) VALUES (1)")
 			c, other := n.connect(credentials()), n.connect(credentials())
@@ -93,13 +95,16 @@ func TestLoopYieldsToAWaiter(t *testing.T) {
 			if err := <-served; err != nil {
 				t.Error(err)
 			}
-		})
+		}))
 	}
 }
 
 // Requests that the node answers by itself do not extend an identity hold.
 func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testEmptyTransactionsDoNotRenewTheHold)
+}
+
+func testEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1, withHold(200*time.Millisecond))
 	query(t, connectDirectly(t, srv), identityTables)
 	c := n.connect(credentials())
@@ -114,12 +119,12 @@ func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
 func TestShortcutsYieldToANewTarget(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{"hold": "INSERT t (a) VALUES (1)", "rest": beginOnServer} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
 			query(t, connectDirectly(t, srv), identityTables)
 			c := n.connect(credentials())
 			query(t, c, text)
+			pause(time.Millisecond) // only older connections are recycled
 			logins := n.logins.get()
 			n.tellBucket(bucket.Configure{Settings: n.bucket.Settings, Queue: n.bucket.Queue, Target: n.bucket.Target, Recycle: true})
 			n.tellBucket(bucket.Pause{})
@@ -134,12 +139,13 @@ func TestShortcutsYieldToANewTarget(t *testing.T) {
 			if got := mustValueOrLost(t, c, readIdentities); got != want || n.logins.get() == logins {
 				t.Errorf("got %s after %d logins, want %s on a new connection", got, n.logins.get()-logins, want)
 			}
-		})
+		}))
 	}
 }
 
-func TestHoldYieldsToAPause(t *testing.T) {
-	t.Parallel()
+func TestHoldYieldsToAPause(t *testing.T) { inVirtualTime(t, testHoldYieldsToAPause) }
+
+func testHoldYieldsToAPause(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
 	query(t, connectDirectly(t, srv), identityTables)
 	c := n.connect(credentials())
@@ -160,7 +166,10 @@ func TestHoldYieldsToAPause(t *testing.T) {
 
 // A read-only procedure causes neither an identity hold nor a query that saves values.
 func TestReadOnlyProcedureTakesNoHold(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testReadOnlyProcedureTakesNoHold)
+}
+
+func testReadOnlyProcedureTakesNoHold(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
 	runSteps(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE inner_p AS SELECT a FROM t", "CREATE PROCEDURE p AS SELECT 7 AS a EXEC inner_p")
 	for range 3 {
@@ -179,8 +188,7 @@ func TestWritingProcedureKeepsItsValues(t *testing.T) {
 		"row count":   {"SET NOCOUNT ON UPDATE t SET a = a", "SELECT @@ROWCOUNT AS n"},
 		"OUTPUT INTO": {"UPDATE t SET a = a OUTPUT inserted.a INTO u (a)", readIdentities},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			setup := []string{identityTables, "INSERT t (a) VALUES (1), (2)", "CREATE PROCEDURE p AS " + tt.body}
 			_, twin, _ := startPrepared(t, 1)
 			direct := connectDirectly(t, twin)
@@ -199,7 +207,7 @@ func TestWritingProcedureKeepsItsValues(t *testing.T) {
 			if got, want := mustValueOrLost(t, c, tt.read), mustValueOrLost(t, direct, tt.read); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
-		})
+		}))
 	}
 }
 
@@ -213,8 +221,7 @@ func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 		if refused == "long guard" {
 			guard = "/*" + strings.Repeat("x", 40_000) + "*/ " + guard
 		}
-		t.Run(refused, func(t *testing.T) {
-			t.Parallel()
+		t.Run(refused, virtual(func(t *testing.T) {
 			n, _, _ := startPrepared(t, 1)
 			c, other := n.connect(credentials()), n.connect(credentials())
 			if refused != "step" {
@@ -232,6 +239,6 @@ func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 				}
 			}
 			expectClosed(t, c)
-		})
+		}))
 	}
 }

@@ -48,7 +48,7 @@ func TestCancelWhilePreparing(t *testing.T) {
 		deaf bool
 		open int64 // expected number of open backends
 	}{{"acknowledged", false, 2}, {"the server is deaf", true, 1}} {
-		t.Run(tt.name, func(t *testing.T) {
+		t.Run(tt.name, virtual(func(t *testing.T) {
 			var deaf atomic.Bool
 			deaf.Store(tt.deaf)
 			reached := make(chan struct{}, 4)
@@ -79,14 +79,17 @@ func TestCancelWhilePreparing(t *testing.T) {
 					t.Errorf("%q reached the server, %v", b.Text, err)
 				}
 			}
-		})
+		}))
 	}
 }
 
 // The node may block while it prepares a backend for a request, for example on a schema lock. That
 // wait has no timeout of its own. It ends when the server responds or the client cancels.
 func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testPreparationWaitsAsTheClientDoes)
+}
+
+func testPreparationWaitsAsTheClientDoes(t *testing.T) {
 	var deaf, locked atomic.Bool
 	reached := make(chan struct{}, 4)
 	unlock := make(chan struct{})

@@ -30,8 +30,9 @@ func summarizeResponse(r tdstest.Response) string {
 
 // A client with deferred transactions gets the same responses as a directly connected one, for any
 // sequence of requests.
-func TestLateBeginRandom(t *testing.T) {
-	t.Parallel()
+func TestLateBeginRandom(t *testing.T) { inVirtualTime(t, testLateBeginRandom) }
+
+func testLateBeginRandom(t *testing.T) {
 	n, _, _ := startPrepared(t, 2)
 	_, other, _ := startPrepared(t, 3) // a separate server, because writers would block each other
 	texts := []string{

@@ -83,8 +83,9 @@ func TestProbeLeavesATransactionOpen(t *testing.T) {
 
 // An earlier client's identity values are never visible to the next client, whatever it has run before
 // and however long its request is.
-func TestTransactionIdentityOfOthers(t *testing.T) {
-	t.Parallel()
+func TestTransactionIdentityOfOthers(t *testing.T) { inVirtualTime(t, testTransactionIdentityOfOthers) }
+
+func testTransactionIdentityOfOthers(t *testing.T) {
 	for _, read := range []string{"SCOPE_IDENTITY()", "@@IDENTITY"} {
 		for _, size := range []func(string) string{strings.Clone, longText} {
 			n, srv, _ := startPrepared(t, 1)
@@ -119,7 +120,7 @@ func TestTransactionHandlesOfOthersInText(t *testing.T) {
 			}
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.StoredCode = nil }) // catalog queries would cause resets too
 			a, b := n.connect(credentials()), n.connect(credentials())
 			before := srv.Stats().Resets // resets caused by the reset check
@@ -132,7 +133,7 @@ func TestTransactionHandlesOfOthersInText(t *testing.T) {
 			if resets := srv.Stats().Resets - before; resets != 1 {
 				t.Errorf("%d resets", resets)
 			}
-		})
+		}))
 	}
 }
 
@@ -168,7 +169,10 @@ func TestTransactionIsolationAfterReset(t *testing.T) {
 // An unavailable database, for which servers also report a failed login, does not invalidate the
 // stored logins of the user's other clients.
 func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionUnknownDatabaseOfOneClient)
+}
+
+func testTransactionUnknownDatabaseOfOneClient(t *testing.T) {
 	n, _, _ := startPrepared(t, 2)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	c := n.dial()
@@ -185,7 +189,10 @@ func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
 
 // A session that stops before it has read its grant still releases its stored login.
 func TestTransactionLoginOfStoppedSession(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionLoginOfStoppedSession)
+}
+
+func testTransactionLoginOfStoppedSession(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	routing, arrived, goOn := *n.srv.Routing.Load(), make(chan struct{}), make(chan struct{})
 	routing.Route = func(*tds.Login7) string {

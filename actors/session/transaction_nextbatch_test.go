@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -83,6 +84,9 @@ func tryNextBatch(t testing.TB, v nextBatchRead, pause time.Duration, tries, cli
 	busy.Go(func() {
 		for err := error(nil); err == nil && !over.Load(); {
 			_, err = other.Query("SELECT 1 AS a")
+			if testnet.IsVirtual(t) { // a request takes no time there
+				testwait.Pause(t.Context(), time.Millisecond)
+			}
 		}
 	})
 	readers.Wait()
@@ -94,8 +98,9 @@ func tryNextBatch(t testing.TB, v nextBatchRead, pause time.Duration, tries, cli
 	return &counts
 }
 
-func TestNextBatchUnderContention(t *testing.T) {
-	t.Parallel()
+func TestNextBatchUnderContention(t *testing.T) { inVirtualTime(t, testNextBatchUnderContention) }
+
+func testNextBatchUnderContention(t *testing.T) {
 	for _, v := range nextBatchReads {
 		if tryNextBatch(t, v, 20*time.Millisecond, 12, 6, 3).right.Load() == 0 {
 			t.Errorf("%s: no read was right", v.name)

@@ -21,8 +21,7 @@ func TestNextTransactionAtAnotherLevel(t *testing.T) {
 		"pinned":   {"CREATE TABLE #t (a int)", true},
 		"held":     {"SELECT @@ROWCOUNT", true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			n, _, _ := startPrepared(t, 1, withHold(time.Hour))
 			c, other := n.connect(credentials()), n.connect(credentials())
 			next := func(how tds.TransMgrType, isolation byte) {
@@ -56,6 +55,6 @@ func TestNextTransactionAtAnotherLevel(t *testing.T) {
 			query(t, c, "BEGIN TRANSACTION")
 			runTransMgr(t, c, tds.TransMgr{Type: tds.TMCommit, BeginNext: true, Isolation: 3})
 			assertCondition(t, c, fmt.Sprintf(level, 3, 2))
-		})
+		}))
 	}
 }

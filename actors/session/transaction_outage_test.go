@@ -80,8 +80,7 @@ func TestWaitThatExpiresInAnOutage(t *testing.T) {
 		"whole transaction":          {request: "BEGIN TRAN " + write + " COMMIT", fatal: true},
 		"long":                       {request: strings.Repeat(" ", 40_000) + "BEGIN TRAN", fatal: true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, c := startForOutage(t, func(o *setup) { o.transaction.ExtensionLimit = time.Nanosecond })
 			other := n.connect(credentials())
 			query(t, c, "SET DATEFIRST 3 "+tc.before)
@@ -95,12 +94,15 @@ func TestWaitThatExpiresInAnOutage(t *testing.T) {
 				n.failsInOutage(c, read, int32(refusal.BackendUnavailable), false)
 				n.expectMarks(tc.marks)
 			}
-		})
+		}))
 	}
 }
 
 func TestClientIsServedAfterALongOutage(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testClientIsServedAfterALongOutage)
+}
+
+func testClientIsServedAfterALongOutage(t *testing.T) {
 	const resolving = 983
 	n, srv, c := startForOutage(t)
 	query(t, c, "SET DATEFIRST 3")
@@ -114,8 +116,9 @@ func TestClientIsServedAfterALongOutage(t *testing.T) {
 	}
 }
 
-func TestLongCallInAnOutage(t *testing.T) {
-	t.Parallel()
+func TestLongCallInAnOutage(t *testing.T) { inVirtualTime(t, testLongCallInAnOutage) }
+
+func testLongCallInAnOutage(t *testing.T) {
 	n, srv, c := startForOutage(t)
 	n.crash(srv)
 	n.failsInOutage(c, "SELECT 1", int32(refusal.BackendUnavailable), false)
@@ -136,7 +139,10 @@ func TestLongCallInAnOutage(t *testing.T) {
 }
 
 func TestClientWaitsForADatabaseUnlessItIsDropped(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testClientWaitsForADatabaseUnlessItIsDropped)
+}
+
+func testClientWaitsForADatabaseUnlessItIsDropped(t *testing.T) {
 	const cannotOpen = 4060
 	n, srv, c := startForOutage(t)
 	query(t, c, "SET DATEFIRST 3")
@@ -169,7 +175,10 @@ func TestClientWaitsForADatabaseUnlessItIsDropped(t *testing.T) {
 }
 
 func TestReleasingNodeDisconnectsInAnOutage(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testReleasingNodeDisconnectsInAnOutage)
+}
+
+func testReleasingNodeDisconnectsInAnOutage(t *testing.T) {
 	var why atomic.Pointer[refusal.Error]
 	n, srv, c := startForOutage(t, func(o *setup) { o.releasing = why.Load })
 	n.crash(srv)

@@ -8,7 +8,9 @@ import (
 )
 
 // The node deletes the acknowledgement of its own reset from the first packet.
-func TestPacketsStayFullAfterAReset(t *testing.T) {
+func TestPacketsStayFullAfterAReset(t *testing.T) { inVirtualTime(t, testPacketsStayFullAfterAReset) }
+
+func testPacketsStayFullAfterAReset(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c, other := connectPlainly(n), connectPlainly(n)
 	query(t, c, "SELECT 1")

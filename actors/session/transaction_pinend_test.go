@@ -36,8 +36,7 @@ func TestPinEndsWithItsState(t *testing.T) {
 		"long literal":             {"EXEC ('/*" + strings.Repeat(" ", 100_000) + "*/ CREATE TABLE ##g (a int)')", "global_temp", "DROP TABLE ##g"},
 	} {
 		for mode, around := range map[string][2]string{"autocommit on": {"SELECT 1", "SELECT 1"}, "autocommit off": {"begin", "commit"}} {
-			t.Run(name+", "+mode, func(t *testing.T) {
-				t.Parallel()
+			t.Run(name+", "+mode, virtual(func(t *testing.T) {
 				n, srv, _ := startPrepared(t, 1)
 				runSteps(t, connectDirectly(t, srv), "CREATE TABLE t (a int PRIMARY KEY) "+duplicate, "CREATE PROCEDURE harmless AS SELECT 1 AS a")
 				c, other := n.connect(credentials()), n.connect(credentials())
@@ -48,7 +47,7 @@ func TestPinEndsWithItsState(t *testing.T) {
 				runSteps(t, c, tt.end, around[1])
 				awaitUnpinned(t, n)
 				assertCondition(t, other, "USER_NAME() = 'dbo'")
-			})
+			}))
 		}
 	}
 }

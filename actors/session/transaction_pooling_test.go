@@ -112,8 +112,9 @@ func TestTransactionStrayTransaction(t *testing.T) {
 }
 
 // A client that waits for too long gets an error, and its session goes on.
-func TestTransactionQueueTimeout(t *testing.T) {
-	t.Parallel()
+func TestTransactionQueueTimeout(t *testing.T) { inVirtualTime(t, testTransactionQueueTimeout) }
+
+func testTransactionQueueTimeout(t *testing.T) {
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
@@ -252,8 +253,9 @@ func TestTransactionAttention(t *testing.T) {
 }
 
 // Attentions race the grant and the end of the response, over and over.
-func TestTransactionAttentionRaces(t *testing.T) {
-	t.Parallel()
+func TestTransactionAttentionRaces(t *testing.T) { inVirtualTime(t, testTransactionAttentionRaces) }
+
+func testTransactionAttentionRaces(t *testing.T) {
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())

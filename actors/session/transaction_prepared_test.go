@@ -38,11 +38,7 @@ func (p *pinsSeen) get() string {
 // statements.
 func startPrepared(t testing.TB, limit int, change ...func(*setup)) (*node, *sandbox.Server, *pinsSeen) {
 	t.Helper()
-	srv, err := sandbox.Start(sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = srv.Close() })
+	srv := startSandbox(t, sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
 	pins := &pinsSeen{}
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(limit)(o)
@@ -113,7 +109,10 @@ func handleOf(t *testing.T, c *tdstest.Client) (handle int32) {
 
 // A timeout reports the statement's text, however the statement was run.
 func TestPreparedStatementThatTookTooLong(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testPreparedStatementThatTookTooLong)
+}
+
+func testPreparedStatementThatTookTooLong(t *testing.T) {
 	n, _, _ := startPrepared(t, 1, func(o *setup) { o.timeouts.IdleTransaction = 100 * time.Millisecond })
 	log := new(capturedLog)
 	n.log.to(log)
@@ -127,7 +126,10 @@ func TestPreparedStatementThatTookTooLong(t *testing.T) {
 // Clients that take turns on one backend keep their prepared statements, although each
 // handoff resets the session.
 func TestTransactionPreparedAcrossResets(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionPreparedAcrossResets)
+}
+
+func testTransactionPreparedAcrossResets(t *testing.T) {
 	n, srv, pins := startPrepared(t, 1)
 	clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}
 	turn := func() {
@@ -163,7 +165,10 @@ func TestTransactionPreparedAcrossResets(t *testing.T) {
 
 // A prepared statement cannot read state that another client left.
 func TestTransactionPreparedReadsNothingOfAnother(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionPreparedReadsNothingOfAnother)
+}
+
+func testTransactionPreparedReadsNothingOfAnother(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "SELECT 1 AS one UNION ALL SELECT 2")
@@ -176,7 +181,10 @@ func TestTransactionPreparedReadsNothingOfAnother(t *testing.T) {
 
 // All calls of a streamed message are analyzed, not only the prepared statement at its start.
 func TestTransactionLongCallBeforeAnother(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionLongCallBeforeAnother)
+}
+
+func testTransactionLongCallBeforeAnother(t *testing.T) {
 	for _, more := range []bool{false, true} {
 		n, _, pins := startPrepared(t, 1)
 		c := n.connect(credentials())
@@ -202,7 +210,10 @@ func TestTransactionLongCallBeforeAnother(t *testing.T) {
 // A batch of prepared statement calls that is too long to buffer gets the same response as on a
 // direct connection, even if its backend has prepared none of the statements.
 func TestTransactionLongBatchOfStatements(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionLongBatchOfStatements)
+}
+
+func testTransactionLongBatchOfStatements(t *testing.T) {
 	n, srv, pins := startPrepared(t, 2)
 	direct := connectDirectly(t, srv)
 	var answers []string
@@ -277,7 +288,10 @@ func TestTransactionLongBatchOfStatements(t *testing.T) {
 // A request that is too long to buffer calls sp_cursorexecute once or several times. The node must
 // translate the prepared handle in every call. Closing the cursors must unpin the client.
 func TestTransactionLongCursorRequests(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTransactionLongCursorRequests)
+}
+
+func testTransactionLongCursorRequests(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
@@ -324,8 +338,9 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 
 // The node translates a handle in a batch that runs sp_execute, directly or in dynamic SQL. It leaves
 // the same words unchanged in a string that is only data.
-func TestTransactionHandlesInTexts(t *testing.T) {
-	t.Parallel()
+func TestTransactionHandlesInTexts(t *testing.T) { inVirtualTime(t, testTransactionHandlesInTexts) }
+
+func testTransactionHandlesInTexts(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	h := rpc(t, c, tds.ProcPrepare, prepareParams("@a int", "SELECT CAST(@a * 2 AS nvarchar(20)) AS r"))

@@ -75,7 +75,7 @@ func (n *node) awaitExplanation(t *testing.T, text string) {
 
 func TestReadersShareOneConnection(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		direct := connectDirectly(t, srv)
 		query(t, direct, createStock)
@@ -98,7 +98,7 @@ func TestReadersShareOneConnection(t *testing.T) {
 		_ = c.Close() // rolls back whatever one commit has not made durable
 		m.end(t, other, tds.TMCommit)
 		expectTrue(t, direct, "(SELECT COUNT(*) FROM stock WHERE n = 0) = 2")
-	})
+	}))
 }
 
 func TestTransactionsThatKeepTheirConnection(t *testing.T) {
@@ -125,8 +125,7 @@ func TestTransactionsThatKeepTheirConnection(t *testing.T) {
 		"large count":     {requests: []string{many}, want: readonly.UnrestorableValue, afterwards: " AND @@ROWCOUNT = 177147"},
 		"large uncounted": {requests: []string{"SET NOCOUNT ON", many}, want: readonly.UnrestorableValue, afterwards: " AND @@ROWCOUNT = 177147"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1, func(o *setup) {
 				o.transaction.Silenced = test.silence
 				o.transaction.Raised = test.raised
@@ -142,13 +141,13 @@ func TestTransactionsThatKeepTheirConnection(t *testing.T) {
 			n.awaitExplanation(t, test.want.String())
 			n.timesOutInQueue(n.connect(credentials()), "SELECT 1", 100*time.Millisecond)
 			expectTrue(t, c, "@@TRANCOUNT = 1"+test.afterwards)
-		})
+		}))
 	}
 }
 
 func TestReleasedTransactionKeepsIdentityValues(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := m.connect(t, n), m.connect(t, n)
@@ -157,12 +156,12 @@ func TestReleasedTransactionKeepsIdentityValues(t *testing.T) {
 		query(t, c, "SELECT n FROM stock")
 		query(t, other, "SELECT n FROM stock")
 		expectTrue(t, c, "SCOPE_IDENTITY() = 4 AND @@IDENTITY = 4 AND @@TRANCOUNT = 1")
-	})
+	}))
 }
 
 func TestReaderSurvivesTheLossOfItsConnection(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 20)
 		query(t, connectDirectly(t, srv), createStock)
 		c := m.connect(t, n)
@@ -171,11 +170,14 @@ func TestReaderSurvivesTheLossOfItsConnection(t *testing.T) {
 		srv.KillAll()
 		n.awaitExplanation(t, "was released")
 		expectTrue(t, c, "@@TRANCOUNT = 1")
-	})
+	}))
 }
 
 func TestTimeoutsApplyToReleasedTransactions(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testTimeoutsApplyToReleasedTransactions)
+}
+
+func testTimeoutsApplyToReleasedTransactions(t *testing.T) {
 	for cause, limits := range map[refusal.Cause]Timeouts{
 		refusal.IdleTransactionTimeout: {IdleTransaction: 50 * time.Millisecond},
 		refusal.TransactionTimeout:     {Transaction: 50 * time.Millisecond},
@@ -195,7 +197,10 @@ func TestTimeoutsApplyToReleasedTransactions(t *testing.T) {
 
 // The shorter client_idle_timeout must not disconnect the client before its transaction expires.
 func TestReleasedTransactionIsNotAnIdleClient(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testReleasedTransactionIsNotAnIdleClient)
+}
+
+func testReleasedTransactionIsNotAnIdleClient(t *testing.T) {
 	n, _, _ := startPrepared(t, 1, func(o *setup) {
 		o.timeouts = Timeouts{IdleTransaction: 500 * time.Millisecond, ClientIdle: time.Millisecond}
 	})
@@ -206,7 +211,7 @@ func TestReleasedTransactionIsNotAnIdleClient(t *testing.T) {
 
 func TestPauseDoesNotWaitForReaders(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 20)
 		n.srv.Routing.Load().Buckets["b1"].PauseWait = time.Minute
 		query(t, connectDirectly(t, srv), createStock)
@@ -224,11 +229,14 @@ func TestPauseDoesNotWaitForReaders(t *testing.T) {
 			t.Fatal(err, r.Err())
 		}
 		expectTrue(t, c, "@@TRANCOUNT = 1")
-	})
+	}))
 }
 
 func TestReaderThatNeverPausesGivesWay(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testReaderThatNeverPausesGivesWay)
+}
+
+func testReaderThatNeverPausesGivesWay(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), createStock)
 	c, other := manualCommit{version: tds.V74}.connect(t, n), n.connect(credentials())
@@ -242,6 +250,7 @@ func TestReaderThatNeverPausesGivesWay(t *testing.T) {
 		served <- err
 	}()
 	for len(served) == 0 {
+		pause(500 * time.Microsecond) // the round trip, which is too short to count as a pause
 		query(t, c, "SELECT n FROM stock")
 	}
 	if err := <-served; err != nil {

@@ -18,11 +18,7 @@ import (
 func startUnreadable(t *testing.T, limit int, o sandbox.Options) *node {
 	t.Helper()
 	o.Databases, o.Logins = []string{"db"}, map[string]sandbox.Login{"u": {Password: "p"}}
-	srv, err := sandbox.Start(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = srv.Close() })
+	srv := startSandbox(t, o)
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(limit)(o)
 		o.transaction.StoredCode, o.transaction.Idle = new(storedcode.Library), &reclaim.Clients{Least: 20 * time.Millisecond}
@@ -60,8 +56,9 @@ func establishResetHistory(t *testing.T, n *node) {
 }
 
 // Clients that call unreadable code still share connections if their driver resets them before reuse.
-func TestReclaimFromClientsThatReset(t *testing.T) {
-	t.Parallel()
+func TestReclaimFromClientsThatReset(t *testing.T) { inVirtualTime(t, testReclaimFromClientsThatReset) }
+
+func testReclaimFromClientsThatReset(t *testing.T) {
 	const see = "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"
 	n := startUnreadable(t, 2, sandbox.Options{})
 	establishResetHistory(t, n)
@@ -85,7 +82,10 @@ func TestReclaimFromClientsThatReset(t *testing.T) {
 // A client that returns without a reset gets an error that its state is lost. That happens at most
 // once per application.
 func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testReclaimedStateIsNotMissedInSilence)
+}
+
+func testReclaimedStateIsNotMissedInSilence(t *testing.T) {
 	n := startUnreadable(t, 1, sandbox.Options{})
 	establishResetHistory(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
@@ -111,7 +111,10 @@ func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 
 // The reset may come with a BEGIN request, which the node answers itself.
 func TestReclaimedBeforeABeginWithReset(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testReclaimedBeforeABeginWithReset)
+}
+
+func testReclaimedBeforeABeginWithReset(t *testing.T) {
 	n := startUnreadable(t, 1, sandbox.Options{})
 	establishResetHistory(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
@@ -141,8 +144,7 @@ func TestNotReclaimed(t *testing.T) {
 		{"lock that the procedure took", "EXEC leads", true, sandbox.Options{}},
 		{"server that tells of no locks", "EXEC leads", true, sandbox.Options{NoSessionRecovery: true}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(c.name, virtual(func(t *testing.T) {
 			n := startUnreadable(t, 1, c.server)
 			if c.resets {
 				establishResetHistory(t, n)
@@ -151,6 +153,6 @@ func TestNotReclaimed(t *testing.T) {
 			query(t, a, c.text)
 			n.timesOutInQueue(b, "SELECT 1", 300*time.Millisecond)
 			query(t, a, "SELECT 1")
-		})
+		}))
 	}
 }

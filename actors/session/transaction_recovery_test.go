@@ -148,7 +148,7 @@ func TestRecoveryAfterAnUnacknowledgedReset(t *testing.T) {
 		"refused":  {sandbox.RefuseConnect, 50 * time.Millisecond},
 		"canceled": {sandbox.StallLogin, generousTimeout},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, virtual(func(t *testing.T) {
 			sharing := func(o *setup) {
 				transactionPooled(1)(o)
 				offersRecovery(o)
@@ -183,6 +183,6 @@ func TestRecoveryAfterAnUnacknowledgedReset(t *testing.T) {
 			}
 			srv.ClearFaults()
 			holdsOnServer(t, startNode(t, srv.Addr().String(), sharing).connectRecovering(c.Recovery), "@@DATEFIRST = 7")
-		})
+		}))
 	}
 }

@@ -202,8 +202,9 @@ func (r reportedRig) sendBehindSetup(c *tdstest.Client, text string) {
 	eventually(r.t, "the request reads the response", func() bool { return r.n.trips.get("setup") > setups })
 }
 
-func TestReportedBeginIsNotCanceled(t *testing.T) {
-	t.Parallel()
+func TestReportedBeginIsNotCanceled(t *testing.T) { inVirtualTime(t, testReportedBeginIsNotCanceled) }
+
+func testReportedBeginIsNotCanceled(t *testing.T) {
 	r := startReported(t)
 	resume := make(chan struct{})
 	r.warmUp(func(c *tdstest.ServerConn, _ []byte) error {
@@ -253,7 +254,7 @@ func TestReportedBeginOnADeadConnection(t *testing.T) {
 // Readers whose transactions were released adopt new ones, in which one COMMIT commits and a ROLLBACK undoes.
 func TestAdoptedTransactionsAreWhole(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1, withHold(time.Microsecond))
 		direct := connectDirectly(t, srv)
 		query(t, direct, "CREATE TABLE k (n int)")
@@ -275,12 +276,12 @@ func TestAdoptedTransactionsAreWhole(t *testing.T) {
 			m.end(t, c, []tds.TransMgrType{tds.TMCommit, tds.TMRollback}[i%2])
 		}
 		expectTrue(t, direct, "(SELECT COUNT(*) FROM k) = 6 AND (SELECT SUM(n) FROM k) = 30")
-	})
+	}))
 }
 
 func TestReadInAKnownTransactionNeedsNoProbe(t *testing.T) {
 	t.Parallel()
-	eachManualCommit(t, func(t *testing.T, m manualCommit) {
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := m.connect(t, n), n.connect(credentials())
@@ -296,5 +297,5 @@ func TestReadInAKnownTransactionNeedsNoProbe(t *testing.T) {
 		if got := n.trips.get("probe") - probes; got != 0 {
 			t.Errorf("%d probes", got)
 		}
-	})
+	}))
 }

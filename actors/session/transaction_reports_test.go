@@ -29,8 +29,7 @@ func TestReportedChangesWithoutAnalysis(t *testing.T) {
 		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE":        level + " = 4",
 		"BEGIN TRAN SET XACT_ABORT ON; SELECT 1 AS a; COMMIT": "@@OPTIONS & 16384 = 16384",
 	} {
-		t.Run(text, func(t *testing.T) {
-			t.Parallel()
+		t.Run(text, virtual(func(t *testing.T) {
 			n, _, _ := startPrepared(t, 1, withoutAnalysis)
 			other := n.connect(credentials())
 			for range 2 { // the second client is served from the cache of read-backs
@@ -44,14 +43,15 @@ func TestReportedChangesWithoutAnalysis(t *testing.T) {
 				}
 				assertCondition(t, c, condition)
 			}
-		})
+		}))
 	}
 }
 
 // A change that the server reports and that cannot be read back pins the client, unless the
 // analyzer predicted it.
-func TestUnreadableReportedChange(t *testing.T) {
-	t.Parallel()
+func TestUnreadableReportedChange(t *testing.T) { inVirtualTime(t, testUnreadableReportedChange) }
+
+func testUnreadableReportedChange(t *testing.T) {
 	for want, change := range map[string][]func(*setup){"": nil, "set_option": {withoutAnalysis}} {
 		n, _, _ := startPrepared(t, 1, change...)
 		query(t, n.connect(credentials()), "SET DEADLOCK_PRIORITY -3")
@@ -111,8 +111,9 @@ func TestUseInAnRPC(t *testing.T) {
 }
 
 // An RPC of sp_reset_connection frees the connection's handles, whose numbers are then reused.
-func TestResetByName(t *testing.T) {
-	t.Parallel()
+func TestResetByName(t *testing.T) { inVirtualTime(t, testResetByName) }
+
+func testResetByName(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	const one, two = "SELECT 1 AS a", "SELECT 1 AS a UNION ALL SELECT 2"
@@ -172,8 +173,9 @@ func TestResidueIsCleared(t *testing.T) {
 }
 
 // Only a syntax error proves that no statement of a batch ran.
-func TestErrorsThatProveNothingRan(t *testing.T) {
-	t.Parallel()
+func TestErrorsThatProveNothingRan(t *testing.T) { inVirtualTime(t, testErrorsThatProveNothingRan) }
+
+func testErrorsThatProveNothingRan(t *testing.T) {
 	for text, want := range map[string]string{
 		"SET STATISTICS IO ON SELECT FROM":         "",
 		"SET STATISTICS IO ON EXEC('SELECT FROM')": "set_option",
@@ -190,7 +192,10 @@ func TestErrorsThatProveNothingRan(t *testing.T) {
 // A client that turns autocommit off and on again, as JDBC does, needs no setup afterwards. Options
 // that it has set itself meanwhile are still restored.
 func TestOptionsReturnToTheirDefaults(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testOptionsReturnToTheirDefaults)
+}
+
+func testOptionsReturnToTheirDefaults(t *testing.T) {
 	for between, options := range map[string]int{"SELECT 1": 0, "SET NOCOUNT ON": 512, "SET XACT_ABORT ON SET NOCOUNT OFF": 16384} {
 		n, _, _ := startPrepared(t, 1)
 		cfg := credentials()

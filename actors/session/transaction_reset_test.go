@@ -118,52 +118,51 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback})
 		}},
 	} {
-		t.Run(way.name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(way.name, virtual(func(t *testing.T) {
 			_, srv, _ := startPrepared(t, 1)
 			n := startNode(t, srv.Addr().String(), transactionPooled(2))
 			c := n.connect(credentials())
 			query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
 			query(t, c, "CREATE PROCEDURE p_context AS EXEC sp_set_session_context N'tenant', N'first'")
 			for _, left := range leftoverStates {
-				t.Run(left.name, func(t *testing.T) {
-					query(t, c, left.leave)
-					if r := query(t, c, left.see); r.Rows != 1 {
-						t.Fatal("it was not left")
+				t.Log(left.name)
+				query(t, c, left.leave)
+				if r := query(t, c, left.see); r.Rows != 1 {
+					t.Fatal("it was not left")
+				}
+				var others []*tdstest.Client
+				if way.taken {
+					for range 2 {
+						o := n.connect(credentials())
+						n.withQueueTimeout(100*time.Millisecond, func() { // c may be pinned to one of the two backends
+							if r, err := o.Query(beginOnServer); err != nil {
+								t.Fatal(err)
+							} else if r.Err() == nil {
+								others = append(others, o)
+							}
+						})
 					}
-					var others []*tdstest.Client
-					if way.taken {
-						for range 2 {
-							o := n.connect(credentials())
-							n.withQueueTimeout(100*time.Millisecond, func() { // c may be pinned to one of the two backends
-								if r, err := o.Query(beginOnServer); err != nil {
-									t.Fatal(err)
-								} else if r.Err() == nil {
-									others = append(others, o)
-								}
-							})
-						}
-					}
-					way.lose(t, n, c)
-					for _, o := range others {
-						query(t, o, "COMMIT")
-						_ = o.Close()
-					}
-					n.awaitGauges(n.governor.Gauges.Open.Load(), n.governor.Gauges.Open.Load(), 0)
-					if r := query(t, c, left.see); r.Rows != 0 {
-						t.Error("the next user sees it")
-					}
-				})
+				}
+				way.lose(t, n, c)
+				for _, o := range others {
+					query(t, o, "COMMIT")
+					_ = o.Close()
+				}
+				n.awaitGauges(n.governor.Gauges.Open.Load(), n.governor.Gauges.Open.Load(), 0)
+				if r := query(t, c, left.see); r.Rows != 0 {
+					t.Error("the next user sees it")
+				}
 			}
-		})
+		}))
 	}
 }
 
 // A reset rolls back the client's transaction, and the node must report that. Until then, a driver
 // keeps sending the old transaction descriptor, even in the request with the reset. If that request is
 // discarded, the rollback must still be reported by the end of the next response.
-func TestUndoneTransactionIsTold(t *testing.T) {
-	t.Parallel()
+func TestUndoneTransactionIsTold(t *testing.T) { inVirtualTime(t, testUndoneTransactionIsTold) }
+
+func testUndoneTransactionIsTold(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	for name, open := range map[string]func(){

@@ -22,8 +22,9 @@ func queryScalar(t *testing.T, c *tdstest.Client, text string) string {
 
 // Clients that share one backend each read the @@ROWCOUNT of their own last request, as on a dedicated
 // connection.
-func TestRowCountOfTheLastRequest(t *testing.T) {
-	t.Parallel()
+func TestRowCountOfTheLastRequest(t *testing.T) { inVirtualTime(t, testRowCountOfTheLastRequest) }
+
+func testRowCountOfTheLastRequest(t *testing.T) {
 	n, srv, pins := startPrepared(t, 1)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
@@ -64,8 +65,9 @@ func TestRowCountOfTheLastRequest(t *testing.T) {
 }
 
 // The node's probe queries and resets do not change the @@ROWCOUNT that a client reads.
-func TestRowCountBehindQuestions(t *testing.T) {
-	t.Parallel()
+func TestRowCountBehindQuestions(t *testing.T) { inVirtualTime(t, testRowCountBehindQuestions) }
+
+func testRowCountBehindQuestions(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
@@ -99,8 +101,9 @@ func TestRowCountBehindQuestions(t *testing.T) {
 
 // Probes for unannounced transactions do not change @@ROWCOUNT either. TDS 7.1 clients get shorter
 // count fields.
-func TestRowCountInATransaction(t *testing.T) {
-	t.Parallel()
+func TestRowCountInATransaction(t *testing.T) { inVirtualTime(t, testRowCountInATransaction) }
+
+func testRowCountInATransaction(t *testing.T) {
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		n, _, _ := startPrepared(t, 1)
 		cfg := credentials()
@@ -127,7 +130,10 @@ func TestRowCountInATransaction(t *testing.T) {
 // A probe query on a backend that the client keeps does not change @@ROWCOUNT. If the count is
 // unknown, the client never gets the probe's own row count.
 func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testRowCountBehindAQuestionToItsOwn)
+}
+
+func testRowCountBehindAQuestionToItsOwn(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), "CREATE PROCEDURE p AS SELECT 1 AS n")
 	c := n.connect(credentials())
@@ -147,7 +153,10 @@ func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
 // A request that runs no statement leaves another client's @@ROWCOUNT and @@ERROR on the backend.
 // Neither the next request nor its transaction sees them.
 func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testRowCountOfOthersBehindARequestWithoutStatements)
+}
+
+func testRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	other := n.connect(credentials())
 	for _, quiet := range []string{"sp_prepare", "-- ping", "DECLARE @a int", "EXEC sp_executesql N''", "IF 1 = 0 SELECT 1 AS a"} {
@@ -175,8 +184,9 @@ func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 }
 
 // A streamed batch reads the same @@ROWCOUNT as a short one.
-func TestRowCountInLongBatches(t *testing.T) {
-	t.Parallel()
+func TestRowCountInLongBatches(t *testing.T) { inVirtualTime(t, testRowCountInLongBatches) }
+
+func testRowCountInLongBatches(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
 	c, other := n.connect(credentials()), n.connect(credentials())
@@ -253,8 +263,9 @@ func TestRowCountThatAServerRefuses(t *testing.T) {
 	}
 }
 
-func TestRowCountText(t *testing.T) {
-	t.Parallel()
+func TestRowCountText(t *testing.T) { inVirtualTime(t, testRowCountText) }
+
+func testRowCountText(t *testing.T) {
 	_, srv, _ := startPrepared(t, 1)
 	c := connectDirectly(t, srv)
 	for _, rows := range []uint64{0, 1, 2, 9, 10, 11, 100, 101, 12345, nodequery.MaxRows} {

@@ -67,8 +67,7 @@ func TestSettledAtTheCommit(t *testing.T) {
 		"no catalog query under NOEXEC":     {[]string{"DELETE t", "SET NOEXEC ON", "EXEC enter", "SET NOEXEC OFF", "EXEC enter"}, tenant},
 		"a procedure that ends with errors": {[]string{"BEGIN TRAN", "EXEC enter RAISERROR('no', 16, 1)", "COMMIT"}, tenant},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.IdentityHold = time.Millisecond })
 			direct := connectDirectly(t, srv)
 			for _, text := range []string{
@@ -86,6 +85,6 @@ func TestSettledAtTheCommit(t *testing.T) {
 			}
 			assertCondition(t, other, "SESSION_CONTEXT(N'tenant') IS NULL")
 			assertCondition(t, c, tt.holds)
-		})
+		}))
 	}
 }

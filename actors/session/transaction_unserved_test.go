@@ -42,7 +42,10 @@ func (n *node) occupy() (leave func()) {
 }
 
 func TestRequestsThatKeepWaitingInABusyPool(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testRequestsThatKeepWaitingInABusyPool)
+}
+
+func testRequestsThatKeepWaitingInABusyPool(t *testing.T) {
 	const implicit = "SET IMPLICIT_TRANSACTIONS ON"
 	n, srv, _ := startPrepared(t, 1)
 	direct := connectDirectly(t, srv)
@@ -95,8 +98,9 @@ func TestRequestsThatKeepWaitingInABusyPool(t *testing.T) {
 	n.awaitExtendedWaits(0)
 }
 
-func TestTransactionsOutlastAnOutage(t *testing.T) {
-	t.Parallel()
+func TestTransactionsOutlastAnOutage(t *testing.T) { inVirtualTime(t, testTransactionsOutlastAnOutage) }
+
+func testTransactionsOutlastAnOutage(t *testing.T) {
 	const resolving = 983
 	n, srv, other := startForOutage(t)
 	query(t, other, createStock)
@@ -119,7 +123,10 @@ func TestTransactionsOutlastAnOutage(t *testing.T) {
 }
 
 func TestExecutionContinuesTheWaitOfItsPrepare(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testExecutionContinuesTheWaitOfItsPrepare)
+}
+
+func testExecutionContinuesTheWaitOfItsPrepare(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), createStock)
 	c := manualCommit{version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"}.connect(t, n)
@@ -154,12 +161,12 @@ func TestExtendedWaitEndsWithItsSession(t *testing.T) {
 			n.awaitNoClients()
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, virtual(func(t *testing.T) {
 			n, _, _ := startPrepared(t, 1, func(o *setup) { o.transaction.ExtensionLimit = time.Nanosecond })
 			c := manualCommit{version: tds.V71, begin: "BEGIN TRANSACTION"}.connect(t, n)
 			n.occupy()
 			end(t, n, c)
-		})
+		}))
 	}
 }
 
@@ -174,7 +181,7 @@ func TestPausedRequestIsNotSkipped(t *testing.T) {
 		"pinned":          {"CREATE TABLE #t (a int)", true},
 		"session pooling": {"SELECT 1", false},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, virtual(func(t *testing.T) {
 			n, _, _ := startPrepared(t, 2, func(o *setup) {
 				o.transaction.ExtensionLimit = time.Nanosecond
 				if !tc.pooled {
@@ -193,12 +200,15 @@ func TestPausedRequestIsNotSkipped(t *testing.T) {
 			n.srv.SetPauses(nil)
 			readSuccess(t, c)
 			n.awaitExtendedWaits(0)
-		})
+		}))
 	}
 }
 
 func TestOtherRefusalsCloseIfErrorsAreIgnored(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testOtherRefusalsCloseIfErrorsAreIgnored)
+}
+
+func testOtherRefusalsCloseIfErrorsAreIgnored(t *testing.T) {
 	n, _, _ := startPrepared(t, 2)
 	n.setIgnoresErrors(true)
 	stray, homeless, other := n.connect(credentials()), n.connect(credentials()), n.connect(credentials())

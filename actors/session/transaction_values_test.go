@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -136,22 +135,9 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 		"SETERROR, then rows":     {[]string{"RAISERROR('x', 1, 1) WITH SETERROR " + insert}, "SELECT @@ERROR AS v", "0"},
 		"SETERROR and identity":   {[]string{insert + " RAISERROR('x', 1, 1) WITH SETERROR"}, readIdentities, "41/41"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var (
-				c   *tdstest.Client
-				got string
-			)
-			// A call whose lookup is late runs unread. If the machine was that slow, start again.
-			for range 5 {
-				begun := time.Now()
-				c = afterSteps(t, tt.steps)
-				got = mustValueOrLost(t, c, tt.read)
-				if got == tt.want || time.Since(begun) < storedcode.MaxWait {
-					break
-				}
-			}
-			if got != tt.want {
+		t.Run(name, virtual(func(t *testing.T) {
+			c := afterSteps(t, tt.steps)
+			if got := mustValueOrLost(t, c, tt.read); got != tt.want {
 				t.Fatalf("got %s, want %s", got, tt.want)
 			}
 			if tt.want == ended {
@@ -159,13 +145,14 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 				return
 			}
 			query(t, c, "SELECT 1 AS a") // the session is still usable
-		})
+		}))
 	}
 }
 
 // Earlier values are restored, or the request is refused, without ending the client's transaction.
-func TestValuesInALaterTransaction(t *testing.T) {
-	t.Parallel()
+func TestValuesInALaterTransaction(t *testing.T) { inVirtualTime(t, testValuesInALaterTransaction) }
+
+func testValuesInALaterTransaction(t *testing.T) {
 	for hold, want := range map[time.Duration]string{0: lost, time.Microsecond: "41/41"} {
 		n, srv, _ := startPrepared(t, 1, withHold(hold))
 		query(t, connectDirectly(t, srv), identityTables)
@@ -182,8 +169,9 @@ func TestValuesInALaterTransaction(t *testing.T) {
 	}
 }
 
-func TestIdentityUnderContention(t *testing.T) {
-	t.Parallel()
+func TestIdentityUnderContention(t *testing.T) { inVirtualTime(t, testIdentityUnderContention) }
+
+func testIdentityUnderContention(t *testing.T) {
 	n, srv, _ := startPrepared(t, 2, withHold(50*time.Microsecond))
 	query(t, connectDirectly(t, srv), identityTables)
 	var clients sync.WaitGroup

@@ -40,7 +40,10 @@ func TestVersionedSystemProcedures(t *testing.T) {
 
 // A user procedure that is named like a versioned system procedure runs in the client's transaction.
 func TestProcedureNamedLikeAVersionIsRolledBack(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testProcedureNamedLikeAVersionIsRolledBack)
+}
+
+func testProcedureNamedLikeAVersionIsRolledBack(t *testing.T) {
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE t (a int)")

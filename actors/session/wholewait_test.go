@@ -16,8 +16,7 @@ func TestErrorStatesTheWholeWait(t *testing.T) {
 	const paused = 200 * time.Millisecond
 	for _, timeout := range []time.Duration{0, 100 * time.Millisecond} {
 		for _, what := range []string{"request", "login"} {
-			t.Run(fmt.Sprint(what, "/", timeout), func(t *testing.T) {
-				t.Parallel()
+			t.Run(fmt.Sprint(what, "/", timeout), virtual(func(t *testing.T) {
 				n, _ := startTransactionPooling(t, &txServer{}, transactionPooled(1))
 				b := n.srv.Routing.Load().Buckets["b1"]
 				b.PauseWait = time.Hour
@@ -64,7 +63,7 @@ func TestErrorStatesTheWholeWait(t *testing.T) {
 				if stated, _ := time.ParseDuration(match[1]); stated < paused+timeout {
 					t.Errorf("%s; want at least %v", text, paused+timeout)
 				}
-			})
+			}))
 		}
 	}
 }

@@ -14,11 +14,7 @@ func TestStatementsAreCounted(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*setup){"session pooling": nil, "transaction pooling": transactionPooled(2)} {
 		t.Run(name, func(t *testing.T) {
-			srv, err := sandbox.Start(sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = srv.Close() })
+			srv := startSandbox(t, sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
 			n := startNode(t, srv.Addr().String(), change)
 			c := n.connect(credentials())
 			// A response is counted shortly after the client has received it. In session pooling, a
