@@ -88,9 +88,11 @@ func (n *Node) wakeFor(b *bucketState) time.Duration {
 	return at
 }
 
-// syncDueAt returns when the next Sync is due.
+// syncDueAt returns when the next Sync is due. That is never at the end of the last one, even if it took
+// longer than a heartbeat: the other calls would get no turn.
 func (n *Node) syncDueAt() time.Duration {
 	l := &n.ledger
+	periodic := max(l.nextSync, l.syncEnded+minSyncInterval)
 	pause := n.p.Heartbeat / 4
 	switch {
 	case n.heartbeats.pinsMissing(), slices.ContainsFunc(n.active.list, n.isUrgent):
@@ -98,9 +100,9 @@ func (n *Node) syncDueAt() time.Duration {
 	case slices.ContainsFunc(n.active.list, (*bucketState).demandFell):
 		pause = demandFallSyncInterval
 	case !n.heartbeats.pinsOutdated():
-		return l.nextSync
+		return periodic
 	}
-	return min(l.nextSync, l.syncEnded+pause)
+	return min(periodic, l.syncEnded+pause)
 }
 
 // isUrgent reports whether b needs a Sync soon: it is marked urgent, lacks slots, or has slots to return or transfer.

@@ -38,11 +38,12 @@ func (c *configuredLimits) repeat(now, interval time.Duration) {
 
 func (c *configuredLimits) pending() bool { return c.declareAll || len(c.changed) > 0 }
 
-// declare builds the next Declare. If c.declareAll is set, the Declare has all limits, and the flag
-// is cleared. Otherwise it has only the limits that an operator has changed.
+// declare builds the next Declare. It has only the limits that an operator has changed, if there are any.
+// They go first, because until then each reply can ask for a repeat. Otherwise it has all limits, and
+// c.declareAll is cleared.
 func (c *configuredLimits) declare(e Epoch, s Session) Declare {
 	c.declareSeq++
-	if c.declareAll {
+	if len(c.changed) == 0 {
 		c.declareAll = false
 		return Declare{e, s, c.declareSeq, c.limits, false}
 	}
