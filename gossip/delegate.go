@@ -22,10 +22,20 @@ var (
 	_ memberlist.EventDelegate    = delegate{}
 	_ memberlist.AliveDelegate    = delegate{}
 	_ memberlist.ConflictDelegate = delegate{}
+	_ memberlist.PingDelegate     = delegate{}
 )
 
 // NodeMeta returns the metadata, whose size was checked when it was set.
 func (d delegate) NodeMeta(int) []byte { return *d.g.meta.Load() }
+
+// AckPayload adds nothing to the response to a probe.
+func (d delegate) AckPayload() []byte { return nil }
+
+// NotifyPingComplete is called when a member has answered a probe by UDP. A stall of either process
+// also makes a probe fail, and must not be reported as a blocked port for long.
+func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
+	d.g.problems.clear(PacketsBlocked, sanitize(n.Name))
+}
 
 // NotifyMsg merges the values in a packet.
 func (d delegate) NotifyMsg(b []byte) { d.g.mergeValues(b, true) }

@@ -110,6 +110,7 @@ func (g *Gossip) open(ml *memberlist.Config) error {
 	ml.Events = d
 	ml.Alive = d
 	ml.Conflict = d
+	ml.Ping = d
 	ml.SecretKey = cfg.SecretKey
 	ml.DeadNodeReclaimTime = 10 * time.Second
 	// memberlist's LZW needs a 64 KiB table per packet, and gains little on binary
