@@ -22,12 +22,12 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	t.Parallel()
 	const limit, most = 20, 19 // 19 is 95% of the limit
 	r := nodetest.NewFleet(t, limit, nodetest.Names(3)...)
+	r.UseLongLoans()
 	r.StartAll(nodetest.Names(3)...)
 	l := r.Traffic("WAITFOR DELAY '00:00:00.300'")
 	stop := l.Run(30, -1)
 
-	took := nodetest.Eventually(t, "one node uses the whole limit", func() bool { return r.Nodes[0].InUse() >= most })
-	t.Logf("Redis up: 95 %% in use on one node after %v", took)
+	release := l.Occupy(r.Nodes[0], most)
 	// Slots that the ledger is transferring are unusable until it replies, so do not stop Redis
 	// during a transfer.
 	nodetest.Eventually(t, "nothing is borrowed", func() bool {
@@ -49,17 +49,18 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 		return true
 	})
 	l.Hot.Store(1)
-	took = nodetest.Eventually(t, "another node uses the whole limit", func() bool { return r.Nodes[1].InUse() >= most })
-	t.Logf("Redis down: 95 %% in use on another node after %v", took)
+	release()
+	release = l.Occupy(r.Nodes[1], most)
 	if code, h := r.Nodes[1].Health(t); code != http.StatusOK || h.Status != "degraded" || h.Ledger != "unreachable" {
 		t.Errorf("without Redis /health says %d, %s, ledger %s", code, h.Status, h.Ledger)
 	}
 	nodetest.Eventually(t, "it shows that it borrows", func() bool { return r.Nodes[1].Slots().Borrowed > 0 })
+	release()
 
 	if err := r.Redis.Restart(false); err != nil {
 		t.Fatal(err)
 	}
-	took = nodetest.Eventually(t, "the ledger is open and no loan is left", func() bool {
+	took := nodetest.Eventually(t, "the ledger is open and no loan is left", func() bool {
 		for _, n := range r.Nodes {
 			if v := n.Fleet().View(); v.Ledger != "open" || n.Slots().Borrowed+n.Slots().Lent > 0 {
 				return false
@@ -68,9 +69,10 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 		return true
 	})
 	t.Logf("Redis back, empty: normal after %v", took)
-	took = nodetest.Eventually(t, "the whole limit is in use", func() bool { return r.Nodes[1].InUse() >= most })
-	t.Logf("and 95 %% in use after another %v; %d requests served", took, l.Served.Load())
+	release = l.Occupy(r.Nodes[1], most)
+	release()
 	stop()
+	t.Logf("%d requests served", l.Served.Load())
 	if n := l.Failed.Load(); n > 0 {
 		t.Errorf("%d requests failed", n)
 	}
@@ -83,14 +85,16 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	first, second := r.Nodes[0], r.Nodes[1]
 	stopFirst, stopSecond := l.Run(30, 0), l.Run(30, 1)
-	nodetest.Eventually(t, "two nodes share the slots", func() bool { return first.InUse() >= 8 && second.InUse() >= 8 })
+	releaseFirst, releaseSecond := l.Occupy(first, 8), l.Occupy(second, 8)
+	releaseFirst()
+	releaseSecond()
 	before := l.Failed.Load()
 	go stopFirst() // the leaving node's clients do not reconnect to it, as with a load balancer
 	start := time.Now()
 	done := make(chan struct{})
 	go func() { defer close(done); first.End(func() { first.Drain() }) }()
-	nodetest.Eventually(t, "the other node has all slots", func() bool { return second.InUse() >= 19 })
-	t.Logf("slots of a node that left are in use elsewhere after %v", time.Since(start))
+	releaseSecond = l.Occupy(second, 19)
+	releaseSecond()
 	select {
 	case <-done:
 	case <-time.After(testwait.Timeout):

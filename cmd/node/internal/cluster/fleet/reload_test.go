@@ -27,18 +27,25 @@ func withLimit(n *nodetest.Node, limit int) *configs.Config {
 func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 6, "node-1")
+	r.UseLongLoans()
 	r.StartAll("node-1", "node-2")
 	first, second := r.Nodes[0], r.Nodes[1]
 	fleetPage(t, r)
 	nodetest.Eventually(t, "both know the limit", func() bool { return first.Slots().Limit == 6 && second.Slots().Limit == 6 })
 	l := r.Traffic("WAITFOR DELAY '00:00:00.100'")
 	stop := l.Run(14, 0)
-	nodetest.Eventually(t, "six are in use", func() bool { return first.InUse() == 6 })
+	useAll := func(n *nodetest.Node, limit int) {
+		t.Helper()
+		release := l.Occupy(n, limit)
+		defer release()
+		if inUse, sessions := n.InUse(), r.SQL.Sessions(); inUse != limit || sessions > limit {
+			t.Errorf("%d connections in use and %d sessions at the server, with a limit of %d", inUse, sessions, limit)
+		}
+	}
+	useAll(first, 6)
 
-	up := time.Now()
 	first.ReloadWith(t, withLimit(first, 10))
-	nodetest.Eventually(t, "ten are in use", func() bool { return first.InUse() == 10 })
-	t.Logf("raised: in use after %v", time.Since(up))
+	useAll(first, 10)
 	second.AwaitProblem(t, "different max_connections", "10 is in effect", "configured with 6")
 	first.AwaitProblem(t, "different max_connections", "10 is in effect")
 	if code, h := second.Health(t); code != http.StatusOK || h.Status != "degraded" {
@@ -82,10 +89,7 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	t.Logf("lowered: four are open %v after the clients were done", time.Since(down))
 	nodetest.Eventually(t, "and owned", func() bool { return first.Slots().Owned+second.Slots().Owned <= 4 })
 	stop = l.Run(14, 1)
-	nodetest.Eventually(t, "four are in use", func() bool { return second.InUse() == 4 })
-	if s := r.SQL.Sessions(); s > 4 {
-		t.Errorf("%d sessions at the server, 4 are allowed now", s)
-	}
+	useAll(second, 4)
 	stop()
 	if n := l.Failed.Load(); n > 0 {
 		t.Errorf("%d requests failed", n)
@@ -129,10 +133,13 @@ func TestBucketThatComesBackCountsItsOldConnections(t *testing.T) {
 // fleetPage checks /debug/actors for an idle fleet.
 func fleetPage(t *testing.T, r *nodetest.Fleet) {
 	t.Helper()
+	// A node has a share only once it has had slots. While Redis is slow, slots move only on demand.
+	for _, n := range r.Nodes {
+		db := n.Open(t, "app1")
+		nodetest.One[int](t, db, "SELECT 1")
+		nodetest.MustClose(t, db)
+	}
 	n := r.Nodes[0]
-	db := n.Open(t, "app1")
-	nodetest.One[int](t, db, "SELECT 1")
-	nodetest.MustClose(t, db)
 	var rep struct {
 		Fleet   *fleet.Report         `json:"fleet"`
 		Buckets []status.BucketHealth `json:"buckets"`
@@ -142,13 +149,13 @@ func fleetPage(t *testing.T, r *nodetest.Fleet) {
 			t.Logf("the report: %+v", rep.Fleet)
 		}
 	}()
-	nodetest.Eventually(t, "ledger and gossip agree that all slots are owned", func() bool {
+	nodetest.Eventually(t, "ledger and gossip agree that all slots are owned, and there is no problem", func() bool {
 		_, body := n.Get(t, "health", "/debug/actors")
 		rep.Fleet, rep.Buckets = nil, nil
 		if err := json.Unmarshal([]byte(body), &rep); err != nil {
 			t.Fatal(err)
 		}
-		if rep.Fleet == nil || len(rep.Fleet.Buckets) != 1 {
+		if rep.Fleet == nil || len(rep.Fleet.Buckets) != 1 || rep.Fleet.LedgerError != "" || len(rep.Fleet.Problems) > 0 {
 			return false
 		}
 		b := rep.Fleet.Buckets[0]
@@ -168,9 +175,6 @@ func fleetPage(t *testing.T, r *nodetest.Fleet) {
 	}
 	if sh := f.Buckets[0].Nodes; !sh[0].Self || sh[1].Self || sh[1].Node != "node-2" {
 		t.Errorf("shares: %+v", sh)
-	}
-	if f.LedgerError != "" || len(f.Problems) > 0 {
-		t.Errorf("at rest: %q, %q", f.LedgerError, f.Problems)
 	}
 	_, nodes := n.Get(t, "health", "/debug/actors?show=nodes&format=text")
 	for _, want := range []string{"owned_by_ledger", "node-1", "node-2", "alive"} {

@@ -1,21 +1,16 @@
 package nodetest
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/limits/redisledger"
@@ -67,6 +62,10 @@ func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 
 // UseShortTimings switches the fleet to the short timings.
 func (f *Fleet) UseShortTimings() { f.Hold, f.Loan, f.Heartbeat = ShortHold, ShortLoan, ShortHeartbeat }
+
+// UseLongLoans is for tests whose clients wait for slots, and must not fail. A node borrows slots whenever
+// Redis answers slowly, and a machine that stalls for over a third of the usual Loan aborts their connections.
+func (f *Fleet) UseLongLoans() { f.Hold, f.Loan = time.Minute, 20*time.Second }
 
 // Config returns the configuration for a node of this fleet.
 func (f *Fleet) Config(name string) *configs.Config {
@@ -208,52 +207,4 @@ func SessionsOf(t *testing.T, l keeper.Ledger, name string) map[limits.Session]l
 		}
 	}
 	return out
-}
-
-// Traffic is a set of clients that repeatedly connect to a node.
-type Traffic struct {
-	Served, Failed atomic.Int64
-	Hot            atomic.Int64 // index of the node used by clients that have no fixed node
-
-	t     *testing.T
-	fleet *Fleet
-	batch string
-}
-
-// Traffic returns clients that each send a batch whenever they have connected.
-func (f *Fleet) Traffic(batch string) *Traffic { return &Traffic{t: f.t, fleet: f, batch: batch} }
-
-// Run starts clients, which run until stop is called; stop waits for them to finish. They use
-// the node with the given index, or Hot if it is -1.
-func (l *Traffic) Run(clients, node int) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var all sync.WaitGroup
-	for range clients {
-		all.Go(func() {
-			for ctx.Err() == nil {
-				at := node
-				if at < 0 {
-					at = int(l.Hot.Load())
-				}
-				if err := l.connectAndQuery(l.fleet.Nodes[at]); err != nil {
-					l.Failed.Add(1)
-					l.t.Logf("client of node %d: %v", at+1, err)
-				} else {
-					l.Served.Add(1)
-				}
-			}
-		})
-	}
-	end := sync.OnceFunc(func() { cancel(); all.Wait() })
-	l.t.Cleanup(end)
-	return end
-}
-
-func (l *Traffic) connectAndQuery(n *Node) error {
-	db, err := testdriver.Open(DSN(n.TDS(), "app1"))
-	if err != nil {
-		return err
-	}
-	_, err = db.ExecContext(context.Background(), l.batch)
-	return errors.Join(err, db.Close())
 }
