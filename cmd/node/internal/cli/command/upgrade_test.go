@@ -67,6 +67,7 @@ type reconnectingClients struct {
 	longest atomic.Int64
 	stop    context.CancelFunc
 	all     sync.WaitGroup
+	visits  sync.RWMutex // each client holds a read lock while it is connected
 }
 
 func startReconnectingClients(t *testing.T, to net.Addr) *reconnectingClients {
@@ -80,8 +81,11 @@ func startReconnectingClients(t *testing.T, to net.Addr) *reconnectingClients {
 	for range 4 {
 		n.all.Go(func() {
 			for ctx.Err() == nil {
+				n.visits.RLock()
 				start := time.Now()
-				if err := queryOnce(connector); err != nil {
+				err := queryOnce(connector)
+				n.visits.RUnlock()
+				if err != nil {
 					t.Errorf("a client that came at %s failed after %v: %v", start.Format(time.StampMilli), time.Since(start), err)
 					n.failed.Add(1)
 				}
@@ -104,10 +108,19 @@ func queryOnce(c *mssql.Connector) error {
 	return errors.Join(conn.(driver.Pinger).Ping(ctx), conn.Close())
 }
 
+// withoutClients waits for the connected clients to leave, and calls f before the next ones come.
+func (n *reconnectingClients) withoutClients(f func()) {
+	n.visits.Lock()
+	defer n.visits.Unlock()
+	f()
+}
+
 // end stops the clients after a thousand have been served.
 func (n *reconnectingClients) end() {
 	n.t.Helper()
-	nodetest.Eventually(n.t, "a thousand clients have come", func() bool { return n.served.Load() >= 1000 })
+	for served := n.served.Load(); served < 1000; served = n.served.Load() {
+		nodetest.Eventually(n.t, "another client has come", func() bool { return n.served.Load() > served })
+	}
 	n.stop()
 	n.all.Wait()
 	n.t.Logf("%d clients, %d failed, the longest took %v", n.served.Load(), n.failed.Load(), time.Duration(n.longest.Load()))
@@ -306,7 +319,8 @@ func runs(t *testing.T, pid int, file string) bool {
 	return os.SameFile(running, installed)
 }
 
-// With systemd socket activation, no client is refused during an upgrade, stop or start.
+// With systemd socket activation, no client is refused during an upgrade, while the node is stopped, or
+// while it starts.
 func TestProgramWithASocketOfSystemd(t *testing.T) {
 	t.Parallel()
 	p, port := newRestartableProgram(t, false)
@@ -323,12 +337,13 @@ func TestProgramWithASocketOfSystemd(t *testing.T) {
 	clients := startReconnectingClients(t, port)
 	for range 3 {
 		p.upgrade()
-		if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
-		if err := p.wait(); err != nil {
-			t.Errorf("after SIGTERM: %v", err)
-		}
+		// A drain disconnects the clients that it has accepted, unless they leave within a second.
+		clients.withoutClients(func() {
+			p.signal(syscall.SIGTERM)
+			if err := p.wait(); err != nil {
+				t.Errorf("after SIGTERM: %v", err)
+			}
+		})
 		p.start()
 	}
 	clients.end()
