@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -52,15 +54,27 @@ func writer(t *testing.T, c *sql.Conn, inTransaction bool, acknowledged *atomic.
 	return func() { stopped.Store(true); done.Wait() }
 }
 
-// retryCommand repeats a command, because on a busy machine Redis or a node may answer too late.
+// commandTimeouts are the texts by which a console error reports a timeout. All such errors have one number.
+var commandTimeouts = []string{
+	fleet.ErrNoAnswer.Error(),        // another node
+	context.DeadlineExceeded.Error(), // Redis
+	os.ErrDeadlineExceeded.Error(),   // a socket of either
+}
+
+// retryCommand repeats a command that times out, because on a busy machine Redis or a node may answer too late.
+// Any other error fails the test.
 func retryCommand(t *testing.T, console *sql.Conn, command string) (rows []map[string]string) {
 	t.Helper()
 	nodetest.Eventually(t, command+" succeeds", func() bool {
 		var err error
-		if rows, err = nodetest.QueryRows(t.Context(), console, command); err != nil {
-			t.Log(err)
+		if rows, err = nodetest.QueryRows(t.Context(), console, command); err == nil {
+			return true
 		}
-		return err == nil
+		if !slices.ContainsFunc(commandTimeouts, func(text string) bool { return strings.Contains(err.Error(), text) }) {
+			t.Fatalf("%s: %v", command, err)
+		}
+		t.Logf("%s: %v", command, err)
+		return false
 	})
 	return rows
 }
