@@ -24,7 +24,7 @@ var (
 	flagDayOnly     = flag.String("day.only", "", "ordinary day: events to choose from, separated by commas (default: all)")
 	flagDayDirect   = flag.Bool("day.direct", false, "ordinary day: bypass the node on both sides, to check the test itself")
 	flagDayDefaults = flag.Bool("day.defaults", true, "ordinary day: some clients log in without a database and language")
-	flagDayTimeout  = flag.Duration("day.timeout", testwait.Timeout/2, "ordinary day: queue_timeout, and the time for pins to end")
+	flagDayTimeout  = flag.Duration("day.timeout", testwait.Timeout/2, "ordinary day: the time for a response, and for pins to end")
 	flagDayLog      = flag.String("day.log", "warn", "ordinary day: the node's log level")
 )
 
@@ -196,17 +196,6 @@ func (d *day) disconnect(databases ...string) {
 			c.conn.close()
 		}
 	}
-}
-
-// await polls cond, and reports whether it became true within the timeout. Unlike testwait.Until,
-// it may run on a client's goroutine.
-func (d *day) await(cond func() bool) bool {
-	for deadline := time.Now().Add(*flagDayTimeout); !cond(); testwait.Pause(d.t.Context(), time.Millisecond) {
-		if time.Now().After(deadline) {
-			return cond()
-		}
-	}
-	return true
 }
 
 func (d *day) note(format string, args ...any) {

@@ -110,7 +110,7 @@ func (c *dayConn) run(requests ...dayRequest) error {
 			return err
 		}
 		from := time.Now()
-		got, err := c.send(&a, 0)
+		got, err := c.sendPooled(&a)
 		if err != nil {
 			return c.fail(kindOf(err), "%s\n  %v", a.what, err)
 		}
@@ -166,6 +166,9 @@ func (c *dayConn) fail(kind, format string, args ...any) error {
 func kindOf(err error) string {
 	if e, ok := errors.AsType[*tds.ServerError](err); ok {
 		return fmt.Sprint("error ", e.Number)
+	}
+	if errors.Is(err, errNoResponse) {
+		return "no response"
 	}
 	return "connection lost"
 }

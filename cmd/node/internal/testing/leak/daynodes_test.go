@@ -35,7 +35,7 @@ func (ns *dayNodes) config(i int) *configs.Config {
 		c.Buckets, c.Admin.Users = []configs.Bucket{b}, users
 	}
 	c.DefaultBucket, c.Log.Level = b.ID, *flagDayLog
-	c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, *flagDayTimeout
+	c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, responseTimeout // see sendPooled
 	c.Pool.ShareDatabases, c.BackendTLS.Mode = d.shareDatabases, configs.BackendTLSOff
 	return c
 }
