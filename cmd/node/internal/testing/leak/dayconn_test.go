@@ -48,6 +48,7 @@ func (d *day) connect(node *nodetest.Node, login tds.Login7) (dayConn, error) {
 		c.node, c.sides[0].addr = node, node.TDS().String()
 		c.history[0] += " at " + node.Config.Proxy.InstanceID
 		d.activity.record(&c, true)
+		defer d.activity.watch()()
 	}
 	c.version = cmp.Or(login.Version, tds.V74)
 	login.Version = c.version

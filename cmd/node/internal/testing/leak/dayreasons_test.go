@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/sandbox"
@@ -22,8 +24,12 @@ type waitFacts struct {
 	serverCounts
 	Impaired  bool // an event has made some code or database inaccessible
 	Refused   bool // the server has refused a login today; a node learns of its recovery only by trying again
+	Slow      bool // a response has taken slowLogin today, so a node may have given up a login to the server
 	CodeKnown bool // the same request has run before, and no code has changed
 }
+
+// slowLogin is how long a node with a full pool waits for a login, before the database counts as unavailable.
+const slowLogin = time.Second
 
 // serverCounts are counts of the pooled server.
 type serverCounts struct {
@@ -47,7 +53,7 @@ var waitReasons = []struct {
 	{"turnover", "a connection must first be reset, replaced or allowed to log in", func(f waitFacts) bool {
 		return f.Active+f.Catalog+f.Connects > 0
 	}},
-	{"unavailable", "the server or the database is unavailable", func(f waitFacts) bool { return f.Impaired || f.Refused }},
+	{"unavailable", "the server or the database is unavailable", func(f waitFacts) bool { return f.Impaired || f.Refused || f.Slow }},
 	{"lookup", "a lookup of stored code is in progress", waitFacts.readsCode},
 	{"unread-share", "clients that have run unread stored code", waitFacts.runsUnreadCode},
 	{"last-for-lookup", "the last connection is kept for the lookup", func(f waitFacts) bool {
@@ -84,6 +90,7 @@ var showsFullPool = regexp.MustCompile(`^all (\d+ )?connections .*in use`).Match
 type activity struct {
 	day                  *day
 	catalog, definitions *sandbox.ActiveCatalogFault
+	slow                 atomic.Bool
 
 	mu       sync.Mutex
 	held     int
@@ -132,6 +139,18 @@ func (a *activity) record(c *dayConn, plain bool) {
 	a.clients[key] = a.clients[key] || !plain
 }
 
+// watch notes if a client's login or request lasts for slowLogin, that is, unless end is called before.
+func (a *activity) watch() (end func()) {
+	start := time.Now()
+	timer := time.AfterFunc(slowLogin, func() { a.slow.Store(true) })
+	return func() {
+		timer.Stop()
+		if time.Since(start) >= slowLogin { // the timer may be late
+			a.slow.Store(true)
+		}
+	}
+}
+
 // facts returns the facts for the request that c has just completed.
 func (a *activity) facts(c *dayConn, plain bool) waitFacts {
 	now := a.serverCounts()
@@ -140,6 +159,7 @@ func (a *activity) facts(c *dayConn, plain bool) waitFacts {
 	f := waitFacts{Held: a.held, Plain: plain, Impaired: a.impaired[0] || a.impaired[1], CodeKnown: c.codeKnown}
 	f.serverCounts = serverCounts{now.Catalog - a.counts[0].Catalog, now.Definitions - a.counts[0].Definitions, now.Connects - a.counts[1].Connects}
 	f.Refused = a.day.servers[0].Stats().FailedLogins > 0
+	f.Slow = a.slow.Load()
 	if len(a.day.nodes.all) == 1 {
 		f.Pool = a.day.pool
 	}

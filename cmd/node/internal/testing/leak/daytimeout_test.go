@@ -36,6 +36,7 @@ var errNoResponse = errors.New("no response within -day.timeout")
 // sendPooled sends a request on the pooled side, and closes the connection after the timeout. It takes the place
 // of queue_timeout, which would also count the time in which the machine does not run the node.
 func (c *dayConn) sendPooled(a *dayRequest) (tdstest.Response, error) {
+	defer c.day.activity.watch()()
 	pending, answered := context.WithCancel(context.Background())
 	socket := c.sides[0].recorded
 	var watch sync.WaitGroup
