@@ -15,7 +15,7 @@ var chainedEnds = []string{
 // The node reads no triggers here, so in TDS 7.1 it does not know that the transaction has ended.
 func TestChainedBeginAfterAHiddenRollback(t *testing.T) {
 	t.Parallel()
-	inOldAndNewTDS(t, func(t *testing.T, connect func(*node) *tdstest.Client) {
+	inOldAndNewTDS(t, virtualWith(func(t *testing.T, connect func(*node) *tdstest.Client) {
 		n, srv, _ := startPrepared(t, 1)
 		direct := connectDirectly(t, srv)
 		runSteps(t, direct, createStock, "CREATE TABLE orders (n int)",
@@ -42,12 +42,12 @@ func TestChainedBeginAfterAHiddenRollback(t *testing.T) {
 				}
 			}
 		}
-	})
+	}))
 }
 
 func TestChainedBeginNeedsNoConnection(t *testing.T) {
 	t.Parallel()
-	inOldAndNewTDS(t, func(t *testing.T, connect func(*node) *tdstest.Client) {
+	inOldAndNewTDS(t, virtualWith(func(t *testing.T, connect func(*node) *tdstest.Client) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := connect(n), connect(n)
@@ -59,5 +59,5 @@ func TestChainedBeginNeedsNoConnection(t *testing.T) {
 			query(t, other, "SELECT 1")
 			expectTrue(t, c, "@@ERROR = 0 AND @@TRANCOUNT = 1")
 		}
-	})
+	}))
 }

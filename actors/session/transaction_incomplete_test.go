@@ -110,17 +110,17 @@ func expectIncomplete(t *testing.T, c *tdstest.Client, cause string) {
 // eachSkip runs a test with both ways to skip a request. cause is a part of the error that names it.
 func eachSkip(t *testing.T, run func(s skipping, m manualCommit, skip func(*tdstest.Client, string), cause string)) {
 	t.Run("refused", func(t *testing.T) {
-		eachManualCommit(t, func(t *testing.T, m manualCommit) {
+		eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 			s := startSkipping(t)
 			run(s, m, s.refuse, "error 50004")
-		})
+		}))
 	})
 	t.Run("timed out", func(t *testing.T) {
-		eachManualCommit(t, func(t *testing.T, m manualCommit) {
+		eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 			s := startSkipping(t)
 			s.setIgnoresErrors(true)
 			run(s, m, s.timeOut, "canceled")
-		})
+		}))
 	})
 }
 
@@ -189,8 +189,9 @@ func TestOnlyAPlainReadIsSkippedWithoutAMark(t *testing.T) {
 	})
 }
 
-func TestWhichRollbacksClearTheMark(t *testing.T) {
-	t.Parallel()
+func TestWhichRollbacksClearTheMark(t *testing.T) { inVirtualTime(t, testWhichRollbacksClearTheMark) }
+
+func testWhichRollbacksClearTheMark(t *testing.T) {
 	for _, version := range []tds.Version{tds.V71, tds.V74} {
 		s := startSkipping(t)
 		for text, marks := range map[string]int{
@@ -224,7 +225,10 @@ func TestWhichRollbacksClearTheMark(t *testing.T) {
 }
 
 func TestResetClearsTheMarkOnlyWithTheTransaction(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testResetClearsTheMarkOnlyWithTheTransaction)
+}
+
+func testResetClearsTheMarkOnlyWithTheTransaction(t *testing.T) {
 	s := startSkipping(t)
 	c := s.reader(manualCommit{version: tds.V74})
 	s.refuse(c, addStock)
@@ -239,8 +243,9 @@ func TestResetClearsTheMarkOnlyWithTheTransaction(t *testing.T) {
 	s.expectStored(1)
 }
 
-func TestRefusalsThatStillClose(t *testing.T) {
-	t.Parallel()
+func TestRefusalsThatStillClose(t *testing.T) { inVirtualTime(t, testRefusalsThatStillClose) }
+
+func testRefusalsThatStillClose(t *testing.T) {
 	s := startSkipping(t)
 	for _, text := range []string{"SET DATEFIRST 3", "CREATE TABLE #t (a int)", "BEGIN TRAN " + addStock, "IF @@ERROR <> 0 RETURN", "SET XACT_ABORT ON " + readStock} {
 		c := s.reader(manualCommit{version: tds.V71, begin: "BEGIN TRANSACTION"})
@@ -251,7 +256,10 @@ func TestRefusalsThatStillClose(t *testing.T) {
 }
 
 func TestLongWriteIsSkippedLikeAShortOne(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testLongWriteIsSkippedLikeAShortOne)
+}
+
+func testLongWriteIsSkippedLikeAShortOne(t *testing.T) {
 	s := startSkipping(t)
 	c := s.reader(manualCommit{version: tds.V71, begin: "BEGIN TRANSACTION"})
 	s.refuse(c, readStock+strings.Repeat(" ", 1<<16)+addStock)
@@ -283,8 +291,7 @@ func TestWhichCancelsMark(t *testing.T) {
 		"XACT_ABORT, read":            {before: []string{abort, "BEGIN TRAN"}, canceled: readStock, marks: 1, next: addStock, closes: true},
 		"XACT_ABORT, implicit read":   {before: []string{abort, implicit, readStock}, canceled: readStock},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			s := startSkipping(t)
 			s.setIgnoresErrors(!tc.checks)
 			c := manualCommit{version: tds.V71, begin: "SELECT 1"}.connect(t, s.node)
@@ -302,7 +309,7 @@ func TestWhichCancelsMark(t *testing.T) {
 				query(t, c, tc.next)
 				s.expectMarks(0)
 			}
-		})
+		}))
 	}
 }
 
@@ -318,8 +325,7 @@ func TestCancelAfterTheRequestHasReachedTheServer(t *testing.T) {
 		"a plain read":         {slow + readStock, false, 0},
 		"a part of a response": {strings.Repeat("SELECT REPLICATE('x', 4000) ", 20) + slow + addStock, true, 0},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			s := startSkipping(t)
 			s.setIgnoresErrors(true)
 			c := s.reader(manualCommit{version: tds.V71, begin: "BEGIN TRANSACTION"})
@@ -333,7 +339,7 @@ func TestCancelAfterTheRequestHasReachedTheServer(t *testing.T) {
 			})
 			s.cancel(c)
 			s.expectMarks(tc.marks)
-		})
+		}))
 	}
 }
 
@@ -365,8 +371,7 @@ func TestTimeoutDuringAPauseInSessionPooling(t *testing.T) {
 		"request":  {version: tds.V74},
 		"implicit": {version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction = nil })
 			s := skipping{n, t, connectDirectly(t, srv)}
 			query(t, s.direct, createStock)
@@ -391,6 +396,6 @@ func TestTimeoutDuringAPauseInSessionPooling(t *testing.T) {
 			sendBatch(t, c, addStock+" COMMIT")
 			expectIncomplete(t, c, "canceled")
 			s.expectStored(1)
-		})
+		}))
 	}
 }

@@ -24,7 +24,7 @@ func inOldAndNewTDS(t *testing.T, run func(*testing.T, func(*node) *tdstest.Clie
 func TestReleasedTransactionKeepsItsName(t *testing.T) {
 	t.Parallel()
 	const on, read = "SET IMPLICIT_TRANSACTIONS ON", "SELECT n FROM stock"
-	inOldAndNewTDS(t, func(t *testing.T, connect func(*node) *tdstest.Client) {
+	inOldAndNewTDS(t, virtualWith(func(t *testing.T, connect func(*node) *tdstest.Client) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := connect(n), connect(n)
@@ -45,7 +45,7 @@ func TestReleasedTransactionKeepsItsName(t *testing.T) {
 		query(t, c, read)
 		query(t, other, "SELECT 1")
 		expectServerError(t, c, "ROLLBACK TRAN [Ed]]it]", 6401)
-	})
+	}))
 }
 
 func TestNamedTransactionPassesOnlyIfEveryVersionKeepsItsName(t *testing.T) {

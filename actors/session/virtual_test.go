@@ -13,7 +13,7 @@ import (
 // inVirtualTime runs a test in parallel with others, on a clock that advances only while all of the test's
 // goroutines wait. Use it for every test that depends on a hold, a wait, a lookup or a timeout:
 //
-//	func TestX(t *testing.T) { inVirtualTime(t, testX) }
+//	func TestQueueTimeout(t *testing.T) { inVirtualTime(t, testQueueTimeout) }
 //	t.Run(name, virtual(func(t *testing.T) { ... }))
 //	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) { ... }))
 //
