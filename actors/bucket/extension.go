@@ -30,7 +30,7 @@ func (s *state) updateExpiry(r *Request) {
 	if !e.Active() && (s.reach.outageFor(r) != nil || s.hasSlowLogin(r)) {
 		e.NoteOutage()
 	}
-	r.extendedTo = later(r.extendedTo, e.Deadline(r.deadline.Sub(r.arrived)))
+	r.extendedTo = later(r.extendedTo, e.Deadline(s.now, r.deadline.Sub(r.arrived)))
 	if s.paused && e.Active() { // extend by at least a tick, or a nearly expired request would keep waking the governor
 		r.extendedTo = later(r.extendedTo, s.now.Add(tickInterval))
 	}

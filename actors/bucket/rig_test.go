@@ -187,6 +187,8 @@ type sess struct {
 	unwatched bool
 	died      chan *Lease
 	extension wait.Scope
+	// ignoresErrors is the client's setting ignores_errors.
+	ignoresErrors atomic.Bool
 }
 
 func (r *rig) session(mailbox int) *sess {
@@ -194,6 +196,8 @@ func (r *rig) session(mailbox int) *sess {
 	s.ref = actor.Spawn(r.sys, "session", func() actor.Actor[sessionMsg] { return &session{s.grants} }, actor.With(actor.Mailbox(mailbox)))
 	return s
 }
+
+func (s *sess) IgnoresErrors() bool { return s.ignoresErrors.Load() }
 
 func (s *sess) ask(user, password string) { s.askIn("db", user, password) }
 
@@ -203,7 +207,7 @@ func (s *sess) askIn(database, user, password string) {
 	req.cancelWatch, req.Dedicated, req.Trusted, req.Background = nil, s.dedicated, s.trusted, s.background
 	req.Tenant, req.User, req.Key.Transaction = s.tenant, s.user, s.transaction
 	req.Key.Holder = s.identity
-	req.Extension = wait.Extension{Scope: s.extension, Since: time.Now()}
+	req.Extension = wait.Extension{Scope: s.extension, Since: time.Now(), Client: s}
 	req.Login.Version = tds.V74 // so that a stored login can be loaded
 	err := s.rig.gov.Tell(Acquire{
 		Request: req,

@@ -276,7 +276,7 @@ func (s *Session) delayPausedLogin(m *loginReceived) bool {
 	}
 	s.conn.Go(func() {
 		var refused *refusal.Error
-		if _, err := s.conn.AwaitResume(&v, s.conn.Born(), new(wait.Extension), nil); err == nil || errors.As(err, &refused) {
+		if _, err := s.conn.AwaitResume(&v, s.conn.Born(), func() *wait.Extension { return new(wait.Extension) }, nil); err == nil || errors.As(err, &refused) {
 			s.tell(loginResumed{m, refused}, err)
 		}
 	})

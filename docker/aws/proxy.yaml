@@ -5,6 +5,7 @@ proxy:
   keep_port_open: true    # the NLB checks /health/ready
   queue_timeout: 3m       # longer than a Multi-AZ failover
 
+# If programs use two connections at once, also set pool.reserve_connections to 2 per node.
 # Only the first matching route applies, so repeat this option in routes that you add above it.
 routes:
   - ignores_errors: true  # the programs may continue after an error

@@ -33,6 +33,12 @@ tests:
     input_series:
       - series: 'proxy_extended_waits{bucket_id="b1",instance="n1:9090"}'
         values: '2x60'
+      - series: 'proxy_extended_wait_holder_seconds{bucket_id="b1",instance="n1:9090",spid="52",app="erp"}'
+        values: '40x60'
+      - series: 'proxy_extended_wait_holder_seconds{bucket_id="b1",instance="n2:9090",spid="57",app="erp"}'
+        values: '600x60'
+      - series: 'proxy_extended_wait_holder_seconds{bucket_id="b2",instance="n1:9090",spid="60",app="erp"}'
+        values: '900x60'
     alert_rule_test:
       - alertname: SluiceTransactionsWaiting
         eval_time: 15m
@@ -40,7 +46,7 @@ tests:
           - exp_labels: {bucket_id: b1, instance: 'n1:9090', severity: critical}
             exp_annotations:
               summary: 'Transactions of bucket b1 wait beyond queue_timeout'
-              description: 'Requests for b1 on n1:9090 keep waiting instead of failing. Unless they are paused, their clients are disconnected after 5 minutes. Run sluice status.'
+              description: 'Requests for b1 on n1:9090 keep waiting instead of failing. With ignores_errors, they wait without a limit. Idle holder: spid 57 (erp) on n2:9090, for 10m 0s. Idle holder: spid 52 (erp) on n1:9090, for 40s. Run sluice status.'
               runbook_url: docs/runbook.md#sluicetransactionswaiting
 
   - name: SluiceTransactionsWaiting does not fire

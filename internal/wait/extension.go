@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// ExtensionLimit is how long an extended wait lasts, unless queue_timeout is longer.
+// ExtensionLimit is how long an extended wait lasts, unless queue_timeout is longer or the client
+// has ignores_errors.
 const ExtensionLimit = 5 * time.Minute
 
 // Scope says when a request's wait is extended.
@@ -25,9 +26,17 @@ const (
 // value extends nothing.
 type Extension struct {
 	Scope Scope
-	Since time.Time     // the request's arrival, plus the time for which it has been paused
+	Since time.Time     // the request's arrival, plus the time that does not count toward the limit
 	Limit time.Duration // 0 means ExtensionLimit
+	// Client, if not nil, is asked for its current ignores_errors, which suspends the limit. It must be safe for
+	// concurrent use, and must not block.
+	Client interface{ IgnoresErrors() bool }
+
+	suspended bool // the client had ignores_errors at the last call of Deadline
 }
+
+// minRenewal is the shortest time by which a wait without a limit is prolonged.
+const minRenewal = time.Second
 
 // Active reports whether the wait is extended.
 func (e *Extension) Active() bool { return e.Scope == Always }
@@ -43,9 +52,21 @@ func (e *Extension) NoteOutage() {
 func (e *Extension) NotePause(d time.Duration) { e.Since = e.Since.Add(d) }
 
 // Deadline returns the end of the extended wait, or the zero time if the wait is not extended.
-func (e *Extension) Deadline(queueTimeout time.Duration) time.Time {
+//
+// With ignores_errors, each call starts the limit again, so a stage that reaches the deadline must ask for a new
+// one before it gives up. The limit starts for the last time at the first call after a reload has cleared the key.
+func (e *Extension) Deadline(now time.Time, queueTimeout time.Duration) time.Time {
 	if !e.Active() {
 		return time.Time{}
 	}
-	return e.Since.Add(max(cmp.Or(e.Limit, ExtensionLimit), queueTimeout))
+	limit := max(cmp.Or(e.Limit, ExtensionLimit), queueTimeout)
+	wasSuspended := e.suspended
+	e.suspended = e.Client != nil && e.Client.IgnoresErrors()
+	if wasSuspended || e.suspended {
+		e.Since = now
+	}
+	if e.suspended {
+		limit = max(limit, minRenewal)
+	}
+	return e.Since.Add(limit)
 }

@@ -129,19 +129,13 @@ var ErrWoken = errors.New("session: the wait for a pause has ended")
 const disconnectPollInterval = 250 * time.Millisecond
 
 // AwaitResume waits until the client is no longer paused. It returns nil if the request may then
-// run, or a Verdict if the client has moved. The deadline is since.Add(v.Wait), unless e extends the
-// wait. The error is ErrWoken or a *refusal.Error.
-func (c *Conn) AwaitResume(v *Verdict, since time.Time, e *wait.Extension, wake <-chan struct{}) (*Verdict, error) {
+// run, or a Verdict if the client has moved. The deadline is since.Add(v.Wait), unless the wait is extended
+// by then: a reload can change what extension returns. The error is ErrWoken or a *refusal.Error.
+func (c *Conn) AwaitResume(v *Verdict, since time.Time, extension func() *wait.Extension, wake <-chan struct{}) (*Verdict, error) {
 	deadline := since.Add(v.Wait)
-	v, err := c.awaitResumeUntil(v, e, wake, func(*Verdict) <-chan time.Time { return time.After(time.Until(deadline)) })
-	if err != nil && !errors.Is(err, ErrWoken) && e.Active() {
-		defer c.CountExtendedWait()()
-		v, err = c.awaitResumeUntil(v, e, wake, func(v *Verdict) <-chan time.Time {
-			if !v.Presumed {
-				return nil
-			}
-			return time.After(time.Until(e.Deadline(v.Wait)))
-		})
+	v, err := c.awaitResumeUntil(v, extension(), wake, func(*Verdict) <-chan time.Time { return time.After(time.Until(deadline)) })
+	if e := extension(); err != nil && !errors.Is(err, ErrWoken) && e.Active() {
+		v, err = c.awaitResumeExtended(v, e, wake)
 	}
 	if err == nil {
 		return v, nil
@@ -150,6 +144,26 @@ func (c *Conn) AwaitResume(v *Verdict, since time.Time, e *wait.Extension, wake 
 		refused.Waited = time.Since(since)
 	}
 	return nil, err
+}
+
+// awaitResumeExtended waits beyond the pause's own timeout. Only a presumed pause can reach the limit of e.
+func (c *Conn) awaitResumeExtended(v *Verdict, e *wait.Extension, wake <-chan struct{}) (_ *Verdict, err error) {
+	defer c.CountExtendedWait()()
+	remaining := func(v *Verdict) time.Duration {
+		now := time.Now()
+		return e.Deadline(now, v.Wait).Sub(now)
+	}
+	for {
+		v, err = c.awaitResumeUntil(v, e, wake, func(v *Verdict) <-chan time.Time {
+			if !v.Presumed {
+				return nil
+			}
+			return time.After(remaining(v))
+		})
+		if err == nil || errors.Is(err, ErrWoken) || remaining(v) <= 0 {
+			return v, err
+		}
+	}
 }
 
 // awaitResumeUntil waits for the end of the pause or for a timeout, and returns the latest verdict.

@@ -159,7 +159,7 @@ func (s Status) Doing() (d Doing, ok bool) {
 	}
 	d = Doing{
 		Live: u.Statement, Database: s.Tenant.Database, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.Phase == phase.Idle,
-		Has: u.Attached, Held: u.Backend.Held, Pool: s.LeasesPerRequest,
+		Has: u.Attached, Held: u.Backend.Held, SPID: u.Backend.SPID, Pool: s.LeasesPerRequest,
 		IdleHold: s.idleHoldReason(), Obstacle: s.obstacle(), Blamed: u.Blamed,
 	}
 	d.Bucket, d.Who = s.Tenant.Bucket, workload.Who{User: s.Tenant.Login, App: s.Tenant.App}

@@ -105,6 +105,7 @@ type Doing struct {
 	Idle      bool
 	Has       bool          // the client has a backend
 	Held      time.Duration // how long the client has had the backend
+	SPID      uint16        // the backend's session id at the server
 	Pool      bool          // the client is in transaction pooling
 	// ClientWait is how long the node has been waiting for the client. An idle client has yet to
 	// send its next request; a busy one has yet to read its result.

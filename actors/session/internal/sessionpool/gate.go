@@ -3,6 +3,7 @@ package sessionpool
 import (
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
@@ -162,8 +163,7 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 			p.conn.Watch(m.At)
 		}
 		var err error
-		extension := wait.Extension{Scope: unserved.Scope(p.conn.UnanalyzedRequest()), Since: m.At}
-		if v, err = p.conn.AwaitResume(v, m.At, &extension, r.wake); err != nil && !errors.As(err, &why) {
+		if v, err = p.conn.AwaitResume(v, m.At, p.trackExtension(m.At), r.wake); err != nil && !errors.As(err, &why) {
 			return p.dropPausedRequest(m, r, nil)
 		}
 	}
@@ -178,6 +178,17 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 	}
 	m.Packet = r.packets[:m.Header.Length]
 	return p.forwardRequest(m)
+}
+
+// trackExtension returns a function that returns the current state of a paused request's extended wait.
+func (p *Pool) trackExtension(arrived time.Time) func() *wait.Extension {
+	e := &wait.Extension{Since: arrived, Client: p.conn}
+	return func() *wait.Extension {
+		r := p.conn.UnanalyzedRequest()
+		r.Extended = e.Active()
+		e.Scope = unserved.Scope(r)
+		return e
+	}
 }
 
 // dropPausedRequest ends a paused request without sending it to the server. The client gets an error, unless it

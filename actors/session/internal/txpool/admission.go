@@ -86,7 +86,7 @@ func (r *request) finishAdmission() error {
 	if waiter == nil { // an attention has ended the wait
 		return bucket.ErrWithdrawn
 	}
-	waiter.Deadline = r.extension().Deadline(0)
+	waiter.Deadline = r.extension().Deadline(time.Now(), 0)
 	interrupted := r.await(func(stop <-chan struct{}) {
 		defer c.conn.CountExtendedWait()()
 		c.conn.Usage.BeginWaitFor(wait.CPU)

@@ -18,6 +18,7 @@ func (r *request) extension() *wait.Extension {
 	if e.Since.IsZero() {
 		e.Since = r.msg.start
 		e.Limit = c.settings.ExtensionLimit
+		e.Client = c.conn
 	}
 	e.Scope = unserved.Scope(r.unservedRequest(r.verdictSoFar()))
 	return e
@@ -32,11 +33,15 @@ func (r *request) nextInheritsExtension() bool {
 }
 
 // mayKeepWaiting reports whether the request has time left in an extended wait.
-func (r *request) mayKeepWaiting() bool { return time.Now().Before(r.extension().Deadline(0)) }
+func (r *request) mayKeepWaiting() bool {
+	now := time.Now()
+	return now.Before(r.extension().Deadline(now, 0))
+}
 
 // keepsWaitingAfter reports whether the request keeps waiting although a stage has refused it with err. A stage can
 // refuse a request without knowing that its wait is extended: admission runs before the analysis, a bucket with a
-// full mailbox never sees the request, and a reload may have set ignores_errors during the wait.
+// full mailbox never sees the request, and a reload may have set ignores_errors during the wait. With that setting,
+// the admission queue's deadline is not final either.
 func (r *request) keepsWaitingAfter(err error) bool {
 	c := r.client
 	o := unserved.CauseOf(err, r.run.expiredInOutage)

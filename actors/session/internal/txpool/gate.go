@@ -87,7 +87,7 @@ func (r *request) awaitResume(v *client.Verdict) (next *client.Verdict, err erro
 	c := r.client
 	r.trace.wait = wait.ClientPaused.Text()
 	interrupted := r.await(func(stop <-chan struct{}) {
-		if next, err = c.conn.AwaitResume(v, r.msg.start, r.extension(), stop); errors.Is(err, client.ErrWoken) {
+		if next, err = c.conn.AwaitResume(v, r.msg.start, r.extension, stop); errors.Is(err, client.ErrWoken) {
 			c.control.withdraw() // AwaitResume also notices a disconnect by itself
 		}
 	})

@@ -33,7 +33,7 @@ type Settings struct {
 	// analyzed before it runs.
 	QueueTimeout time.Duration
 	// ExtensionLimit is the longest wait of a request that may wait beyond queue_timeout (see extension.go);
-	// 0 means five minutes.
+	// 0 means five minutes. It does not apply to clients with ignores_errors.
 	ExtensionLimit time.Duration
 	// IdentityHold is how long a client keeps its backend after an INSERT, in case its next request
 	// reads the identity value (pool.identity_hold). With 0 the backend is not kept, and identity

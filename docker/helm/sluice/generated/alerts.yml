@@ -23,7 +23,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Transactions of bucket {{ $labels.bucket_id }} wait beyond queue_timeout'
-          description: 'Requests for {{ $labels.bucket_id }} on {{ $labels.instance }} keep waiting instead of failing. Unless they are paused, their clients are disconnected after 5 minutes. Run sluice status.'
+          description: 'Requests for {{ $labels.bucket_id }} on {{ $labels.instance }} keep waiting instead of failing. With ignores_errors, they wait without a limit.{{ range printf "sort_desc(topk(3, proxy_extended_wait_holder_seconds{bucket_id=%q}))" $labels.bucket_id | query }} Idle holder: spid {{ .Labels.spid }} ({{ .Labels.app }}) on {{ .Labels.instance }}, for {{ .Value | humanizeDuration }}.{{ end }} Run sluice status.'
           runbook_url: docs/runbook.md#sluicetransactionswaiting
 
       - alert: SluiceQueueNearlyFull

@@ -237,7 +237,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 		if b.ExtendedWaits > 0 {
 			s.addProblem("", Problem{
 				Kind: status.KindQueue, Bucket: b.ID, Text: Count(b.ExtendedWaits, "client") + " waiting beyond queue_timeout",
-				Remedy: "Unless paused, they are disconnected after 5 minutes of waiting. SHOW CLIENTS shows why they wait",
+				Remedy: "With ignores_errors or in a pause, they wait without a limit, and otherwise for 5 minutes. SHOW CLIENTS shows why they wait, and SHOW BACKENDS lists the holders",
 			})
 		}
 	}

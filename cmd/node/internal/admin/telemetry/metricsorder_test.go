@@ -63,7 +63,7 @@ func checkExtendedWaitMetrics(t *testing.T, seen *changedFamilies) {
 			_, err := waiter.ExecContext(t.Context(), "SET DATEFIRST 3")
 			done <- err
 		}()
-	}, metricChanges{"proxy_extended_waits": "=1"})
+	}, metricChanges{"proxy_extended_waits": "=1", "proxy_extended_wait_holder_seconds": ">0"})
 	m.expect("it is served", func() {
 		if err := errors.Join(holder.Rollback(), <-done); err != nil {
 			t.Error(err)

@@ -53,7 +53,8 @@ const (
 	maxAppName = 64 // characters
 )
 
-func (a *appNames) label(app string) string {
+// printableApp returns an application name in a form that can be a label.
+func printableApp(app string) string {
 	r := []rune(app)
 	r = r[:min(len(r), maxAppName)]
 	for i := range r {
@@ -61,7 +62,11 @@ func (a *appNames) label(app string) string {
 			r[i] = '?'
 		}
 	}
-	app = string(r)
+	return string(r)
+}
+
+func (a *appNames) label(app string) string {
+	app = printableApp(app)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.known[app] {

@@ -79,6 +79,7 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 	}
 	router := configs.NewRouter(cfg)
 	f := findings{warnings: slices.Concat(routing.AliasFallbacks(router), cfg.Warnings, routing.DeadRoutes(router), accounts.Warnings(), node.CertificateWarnings(cfg))}
+	f.passed = reserveNotes(cfg)
 	failure := f.checkDirectory(ctx, router, connect, verbose)
 	if failure != nil && cfg.Directory.File != "" {
 		return failure

@@ -1,0 +1,43 @@
+package telemetry
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
+// maxNamedHolders limits the series of proxy_extended_wait_holder_seconds for each bucket.
+const maxNamedHolders = 3
+
+// writeHolders names the idle holders that have been inactive longest, in the buckets that have extended waits. The
+// alert about those waits quotes them. Other buckets have no series, because each new SPID adds one.
+func writeHolders(w io.Writer, n *status.Node) {
+	holders := map[string][]session.Doing{}
+	for _, b := range n.Buckets() {
+		if b.Sessions.ExtendedWaits() > 0 {
+			holders[b.ID] = nil
+		}
+	}
+	if len(holders) == 0 {
+		return
+	}
+	n.Sessions.Work(func(d session.Doing) {
+		if others, waits := holders[d.Bucket]; waits && d.IdleHold != "" {
+			holders[d.Bucket] = append(others, d)
+		}
+	})
+	for id, all := range holders {
+		slices.SortFunc(all, func(x, y session.Doing) int { return cmp.Compare(y.ClientWait, x.ClientWait) })
+		written := map[string]bool{} // two servers of one bucket can use the same SPID
+		for _, d := range all[:min(len(all), maxNamedHolders)] {
+			if labels := fmt.Sprintf(`bucket_id=%q,spid="%d",app=%q`, id, d.SPID, printableApp(d.App)); !written[labels] {
+				written[labels] = true
+				fmt.Fprintf(w, "proxy_extended_wait_holder_seconds{%s} %v\n", labels, d.ClientWait.Seconds())
+			}
+		}
+	}
+}
