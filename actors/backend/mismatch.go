@@ -3,7 +3,7 @@ package backend
 import "sluice.internal/sluice.git/tds"
 
 // Mismatch is the error of a server that is incompatible with the current
-// settings. Retrying does not help.
+// settings. Retrying helps only after one of them has changed.
 type Mismatch string
 
 func (m Mismatch) Error() string { return string(m) }

@@ -153,6 +153,21 @@ func (s *reachability) degraded() bool {
 	return s.serverBreaker.failures > 0 || len(s.unavailable) > 0 || s.slowLogins > 0
 }
 
+// failsFast reports whether r, which may be nil, gets err instead of waiting for the server. It does if the
+// bucket may be misconfigured: the server has never responded, or the handshake shows a mismatch. A connected
+// client's request waits even then, because the error would disconnect it, and a reload may correct the settings.
+func (s *reachability) failsFast(r *Request, err error) bool {
+	connected := r != nil && r.Trusted && !r.Background
+	return !connected && !inconclusive(err) && (!s.hasResponded || isMismatch(err))
+}
+
+// bypassesBreaker reports whether r makes its own attempt although connected clients wait for the server.
+// It would otherwise wait behind them, instead of failing with the cause.
+func (s *reachability) bypassesBreaker(r *Request) bool {
+	err := s.outageFor(r)
+	return err != nil && s.failsFast(r, err)
+}
+
 // mayDial reports whether a login for key k may start. The second argument is the
 // limit on parallel logins.
 func (s *reachability) mayDial(k *backend.Key, most int) bool {
@@ -175,7 +190,9 @@ func (s *reachability) mayDial(k *backend.Key, most int) bool {
 // mayOpen reports whether a connection may be opened for r now, either by the
 // bucket or, for a dedicated lease, by r's session.
 func (s *state) mayOpen(r *Request) bool {
-	return r.Dedicated || s.reach.mayDial(&r.Key, s.settings.MaxParallelLogins) && s.maySendPassword(r)
+	most := s.settings.MaxParallelLogins
+	mayDial := s.reach.mayDial(&r.Key, most) || !s.reach.atLoginLimit(most) && s.reach.bypassesBreaker(r)
+	return r.Dedicated || mayDial && s.maySendPassword(r)
 }
 
 // maxUnavailable limits the destinations that have their own breaker.
@@ -203,7 +220,7 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 		if isRefusal(err) || errors.Is(err, backend.ErrNoPrimary) {
 			s.serverBreaker = breaker{} // close the server's breaker: only this database is unavailable
 		}
-		if !s.hasResponded && !inconclusive(err) {
+		if s.failsFast(d.req, err) {
 			return nil
 		}
 		b := s.unavailable[d.to]
@@ -216,7 +233,7 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 		}
 		return b.fail(err, len(s.unavailable), now)
 	case serverUnreachable:
-		if s.hasResponded {
+		if !s.failsFast(d.req, err) {
 			s.unreachableAt = now
 			return s.serverBreaker.fail(err, 1, now)
 		}
@@ -235,7 +252,7 @@ func (s *reachability) outcome(r *Request, err error, now time.Time) outcome {
 // shouldRetry reports whether r waits for another attempt after its login failed with err. A retry
 // is safe, because the client's request has not been sent yet. Requests wait out an outage, with
 // two exceptions:
-//   - The server has never responded, so it is more likely misconfigured than down.
+//   - The bucket may be misconfigured, and r is not from a connected client; see failsFast.
 //   - The client is logging in, and the server's error is about that login. Many clients log in to
 //     test whether a database exists, so they get the error.
 func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
@@ -245,7 +262,7 @@ func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 	if inconclusive(err) {
 		return true
 	}
-	if !s.hasResponded {
+	if s.failsFast(r, err) {
 		return false
 	}
 	switch s.outcome(r, err, now) {

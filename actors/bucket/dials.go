@@ -157,6 +157,9 @@ func (g *Governor) dialError(ctx context.Context, err error) error {
 	if errors.Is(context.Cause(ctx), backend.ErrCut) {
 		return errSlotLost
 	}
+	if cause := context.Cause(ctx); errors.Is(cause, errNoLoginResponse) && !errors.Is(err, cause) {
+		err = cause // the request must try again, whatever error the cancellation has caused
+	}
 	if own := backend.CredentialRefusal(err); own != nil {
 		return own.At(g.cfg.Node, g.cfg.ID)
 	}

@@ -104,15 +104,7 @@ func (l *eventLog) logDialFailure(m dialed, now time.Time) {
 		level = l.throttledWarnLevel(what, now)
 	} else {
 		inc(l.metrics.Dials.Unreachable)
-		text := underlyingError(m.err).Error()
-		cause, _ := errors.AsType[*backend.DialError](m.err)
-		l.metrics.Gauges.DialError.Store(cause)
-		l.metrics.Gauges.Failure.Store(&text)
-		if text == l.failure && now.Sub(l.failedAt) < logRepeatInterval {
-			level = slog.LevelDebug
-		} else {
-			l.failure, l.failedAt = text, now
-		}
+		level = l.markUnreachable(m.err, now)
 	}
 	l.log.Log(context.Background(), level, what, "bucket", l.bucket, "user", m.login.Key.User, "database", m.login.Key.Database, "err", underlyingError(m.err))
 }
@@ -123,6 +115,27 @@ func (l *eventLog) throttledWarnLevel(message string, now time.Time) slog.Level 
 	}
 	return slog.LevelDebug
 }
+
+// logSilence reports a server as unreachable before a login to it has failed.
+func (l *eventLog) logSilence(err error, now time.Time) {
+	l.log.Log(context.Background(), l.markUnreachable(err, now), "cannot connect to server", "bucket", l.bucket, "err", err)
+}
+
+// markUnreachable publishes why the server cannot be reached, and returns the level at which to log that.
+func (l *eventLog) markUnreachable(err error, now time.Time) slog.Level {
+	text := underlyingError(err).Error()
+	cause, _ := errors.AsType[*backend.DialError](err)
+	l.metrics.Gauges.DialError.Store(cause)
+	l.metrics.Gauges.Failure.Store(&text)
+	if text == l.failure && now.Sub(l.failedAt) < logRepeatInterval {
+		return slog.LevelDebug
+	}
+	l.failure, l.failedAt = text, now
+	return slog.LevelWarn
+}
+
+// failingSince reports whether the server is unreachable, and that was logged after t.
+func (l *eventLog) failingSince(t time.Time) bool { return l.failure != "" && l.failedAt.After(t) }
 
 // markReachable records that the server responded.
 func (l *eventLog) markReachable() {

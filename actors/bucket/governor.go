@@ -269,6 +269,8 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.detectUnresponsiveServers(now)
 		g.run(c, g.state.tick(now, g.minIdleKey()))
 		c.After(untilTick(now), tick{})
+		g.restartOutdatedDials()
+		g.reportSilentServer(now)
 		g.publishRefusal()
 		g.publishKeys()
 		g.events.expire(now)
@@ -365,24 +367,6 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 	}
 	g.attributeToPause(err)
 	return err
-}
-
-func (g *Governor) configure(c *actor.Context[Msg], m Configure) {
-	if m.Target != nil {
-		g.run(c, g.state.closeSpares()) // their handshakes used the old address and TLS settings
-		g.cfg.Target, g.state.reach.address = g.bindTarget(m.Target), m.Target.Address
-		if m.Recycle {
-			g.run(c, g.state.recycle(time.Now()))
-		}
-	}
-	g.cfg.Settings, g.cfg.Queue = m.Settings, m.Queue
-	g.publishSettings()
-	if w := g.cfg.Warm; w == nil || m.Warm == nil || w.Digest != m.Warm.Digest {
-		g.cfg.Warm = m.Warm // only for new credentials, so a reload does not undo adoptLoginShape
-		g.state.minIdle.resetBackoff(false)
-	}
-	g.state.queue.ask(func(q *queue.State[*Request]) { q.SetLimit(m.Queue.MaxSize) })
-	g.run(c, g.state.configure(m.Settings))
 }
 
 func (g *Governor) entitle(c *actor.Context[Msg], m Entitle) {

@@ -14,10 +14,10 @@ import (
 type outcome int
 
 const (
-	loginUntried           outcome = iota // no information: the login was canceled, or needs other settings
+	loginUntried           outcome = iota // no information: the login was canceled, or failed in the node
 	loginDecided                          // the server definitely accepted or refused the login
 	destinationUnavailable                // the server responds, but this database is unavailable
-	serverUnreachable                     // the server does not respond
+	serverUnreachable                     // the server does not respond, or the handshake fails
 )
 
 // transientErrors are the login errors that may go away on a retry. The server
@@ -57,8 +57,6 @@ func outcomeOf(err error, address string) outcome {
 	var (
 		refused *backend.LoginError
 		failed  *backend.DialError
-		foreign *tls.CertificateVerificationError
-		unfit   backend.Mismatch
 	)
 	switch {
 	case err == nil, errors.Is(err, backend.ErrSameServer):
@@ -72,7 +70,7 @@ func outcomeOf(err error, address string) outcome {
 		return loginDecided
 	case errors.Is(err, errNoLoginResponse):
 		return destinationUnavailable
-	case errors.Is(err, errSlotLost), errors.Is(err, errLoginUnknown), errors.As(err, &foreign), errors.As(err, &unfit):
+	case errors.Is(err, errSlotLost), errors.Is(err, errLoginUnknown):
 		return loginUntried
 	case !errors.As(err, &failed):
 		return loginUntried
@@ -81,6 +79,13 @@ func outcomeOf(err error, address string) outcome {
 		return destinationUnavailable
 	}
 	return serverUnreachable
+}
+
+// isMismatch reports whether a handshake failed because the bucket's settings do not fit the server.
+func isMismatch(err error) bool {
+	_, rejected := errors.AsType[*tls.CertificateVerificationError](err)
+	_, unfit := errors.AsType[backend.Mismatch](err)
+	return rejected || unfit
 }
 
 // inconclusive reports whether the node itself ended or withheld a login, or the database is

@@ -66,7 +66,8 @@ type Node struct {
 	vacating  *vacate.Relay
 	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
 
-	conversions conversionState
+	conversions    conversionState
+	changedServers *availability.ChangedServers
 
 	routing             *routing.Live // the routing state, whose lock also serializes reloads
 	read                func() (*configs.Config, error)
@@ -306,6 +307,7 @@ func (n *Node) activate() {
 		n.background.Go(func() { n.isolation.Run(n.runCtx) })
 		n.background.Go(func() { n.release.Run(n.runCtx) })
 	}
+	n.background.Go(func() { n.changedServers.Run(n.runCtx) })
 	n.background.Go(func() { n.crashes.Watch(n.runCtx) })
 	n.background.Go(func() { n.changes.Run(n.runCtx) })
 	n.background.Go(func() { n.status.Record(n.runCtx) })

@@ -65,8 +65,8 @@ func whyNotInFleet(v limits.View, firstStart time.Duration) string {
 	return "not part of the fleet: the ledger is " + ledger
 }
 
-// watchAvailability creates the components that detect when this node reaches no server although a peer does, and
-// that let its clients reconnect to other nodes while it cannot serve.
+// watchAvailability creates the components that detect when this node reaches no server although a peer does,
+// that test changed servers, and that let its clients reconnect to other nodes while it cannot serve.
 func watchAvailability(n *Node) {
 	ready := func() bool { return n.notReadyReason() == "" }
 	buckets := func() (all []availability.Bucket) {
@@ -76,6 +76,7 @@ func watchAvailability(n *Node) {
 		return all
 	}
 	n.isolation = availability.NewIsolation(n.fleet, buckets, ready, n.log.Logger)
+	n.changedServers = availability.NewChangedServers(buckets)
 	n.release = availability.NewRelease(n.fleet, n.sessions, ready, func() *refusal.Error { return outageError(n) })
 	n.sessions.Releasing = n.release.Refusal
 }

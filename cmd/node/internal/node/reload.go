@@ -23,26 +23,34 @@ var ErrNoFiles = errors.New("this node has no configuration files")
 // configuration changes nothing. Reload returns once the directory has been reread and is in
 // effect. If that read fails, Reload applies the rest and returns [directory.ErrStale].
 func (n *Node) Reload() error {
-	_, err := n.ReloadAndDescribe(0)
+	_, untested, err := n.reloadAllProcesses(0)
+	n.changedServers.Schedule(untested)
 	return err
 }
 
 // ReloadAndDescribe is like Reload, but also returns what changed. fallbacks is the number of tenant names that may
-// fall back to another server.
+// fall back to another server. It waits a few seconds at most for the changed servers, and warns of those that do not respond.
+func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
+	r, untested, err := n.reloadAllProcesses(fallbacks)
+	r.Warnings = append(r.Warnings, n.changedServers.Test(n.runCtx, untested)...)
+	return r, err
+}
+
+// reloadAllProcesses reloads the node, and returns the buckets whose servers should be tested.
 //
 // The serving process passes a successful reload on to the previous processes. They do not reload on their own, so
 // that they never apply files that the serving process has refused.
-func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
+func (n *Node) reloadAllProcesses(fallbacks int) (_ console.Reloaded, untested map[string]bool, _ error) {
 	if n.read == nil {
-		return console.Reloaded{}, ErrNoFiles
+		return console.Reloaded{}, nil, ErrNoFiles
 	}
 	if !n.Upgrades.BeginReload() {
-		return console.Reloaded{}, nil
+		return console.Reloaded{}, nil, nil
 	}
 	before := n.config()
 	r, err := n.reloadProcess(fallbacks)
 	if err != nil && !errors.Is(err, directory.ErrStale) {
-		return r, err
+		return r, nil, err
 	}
 	warnings, previousErr := n.Upgrades.ReloadPrevious(before, fallbacks)
 	for _, w := range warnings {
@@ -51,7 +59,21 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
 		}
 	}
 	n.convertAfterReload(&r)
-	return r, errors.Join(err, previousErr)
+	return r, n.serversToTest(before), errors.Join(err, previousErr)
+}
+
+// serversToTest returns the ids of the buckets that have another address or other TLS settings than before, and of
+// other changed buckets whose server is unreachable.
+func (n *Node) serversToTest(before *configs.Config) map[string]bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	ids := map[string]bool{}
+	for _, ch := range configs.Compare(before, n.cfg).Changed {
+		if b := n.buckets[ch.New.ID]; b != nil && (ch.Address || ch.TLS || b.metrics.Governor.Gauges.Failure.Load() != nil) {
+			ids[b.ID] = true
+		}
+	}
+	return ids
 }
 
 func (n *Node) reloadProcess(fallbacks int) (r console.Reloaded, _ error) {
