@@ -11,7 +11,6 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -22,15 +21,18 @@ func TestTimeoutsThroughDriver(t *testing.T) {
 	short, never := 200*time.Millisecond, time.Duration(0)
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		s := nodetest.Server(t, sandbox.Options{})
-		c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
-		c.Proxy.Pooling, c.Proxy.IdleTransactionTimeout = pooling, time.Hour
-		c.Buckets[0].QueryTimeout = &short
-		c.Routes = []configs.Route{
-			{AppName: "patient", Bucket: "bucket-001", Timeouts: configs.Timeouts{QueryTimeout: &never}},
-			{Bucket: "bucket-001"},
+		config := func(queryTimeout time.Duration) *configs.Config {
+			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
+			c.Proxy.Pooling, c.Proxy.IdleTransactionTimeout = pooling, time.Hour
+			c.Buckets[0].QueryTimeout = &queryTimeout
+			c.Routes = []configs.Route{
+				{AppName: "patient", Bucket: "bucket-001", Timeouts: configs.Timeouts{QueryTimeout: &never}},
+				{Bucket: "bucket-001"},
+			}
+			c.Users = []configs.UserRule{{User: "S*", Timeouts: configs.Timeouts{IdleTransactionTimeout: &short}}}
+			return c
 		}
-		c.Users = []configs.UserRule{{User: "S*", Timeouts: configs.Timeouts{IdleTransactionTimeout: &short}}}
-		n := nodetest.Start(t, c)
+		n := nodetest.Start(t, config(short))
 
 		db := n.Open(t, "app1", "app name", "patient") // this route keeps the setup statements from timing out
 		db.SetMaxOpenConns(1)
@@ -56,12 +58,12 @@ func TestTimeoutsThroughDriver(t *testing.T) {
 		hasty := n.Open(t, "app1")
 		_, err = hasty.ExecContext(t.Context(), "WAITFOR DELAY '00:00:20'")
 		wantCause(t, err, refusal.QueryTimeout)
-		testwait.Lengthen(t, short, func(time.Duration) error { // the driver has dropped that connection
-			_, err := hasty.ExecContext(t.Context(), "SELECT 1")
-			return err
-		})
 		if _, err = db.ExecContext(t.Context(), "WAITFOR DELAY '00:00:00.500'"); err != nil {
 			t.Errorf("%s: the route's time-out does not count: %v", pooling, err)
+		}
+		n.ReloadWith(t, config(never)) // so that a busy machine cannot fail the next query
+		if _, err := hasty.ExecContext(t.Context(), "SELECT 1"); err != nil {
+			t.Errorf("%s: the driver has not replaced its connection: %v", pooling, err)
 		}
 	}
 }
