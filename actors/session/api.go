@@ -44,6 +44,10 @@ type (
 
 	// TransactionSettings configure transaction pooling.
 	TransactionSettings = txpool.Settings
+	// Habits is what a node has learned about the applications of a bucket.
+	Habits = txpool.Habits
+	// ServerFacts is what clients' requests have shown about a bucket's server.
+	ServerFacts = txpool.ServerFacts
 	// Announcing selects how to treat a server that may not announce transactions.
 	Announcing = txpool.Announcing
 	// Observing configures observe mode, which uses session pooling but counts the

@@ -43,6 +43,8 @@ type Observing struct {
 	Code *modules.Library
 	// MayRead reports whether the bucket can spare a connection for reading stored code.
 	MayRead func() bool
+	// Habits is shared with the bucket's transaction pooling. It may be nil.
+	Habits *txpool.Habits
 
 	once     sync.Once
 	settings *txpool.Settings
@@ -51,11 +53,11 @@ type Observing struct {
 
 // shadowSettings returns the settings with which transaction pooling would serve the observed clients.
 // The settings have a separate store of prepared statements, so that observed clients do not use up that of
-// pooled clients.
+// pooled clients. They also have separate ServerFacts, because their server is only simulated.
 func (o *Observing) shadowSettings() *txpool.Settings {
 	o.once.Do(func() {
 		o.settings = &txpool.Settings{
-			Judge: o.Judge, Silenced: o.Silenced, Raised: o.Raised, Transactions: o.Transactions,
+			Judge: o.Judge, Silenced: o.Silenced, Raised: o.Raised, Transactions: o.Transactions, Habits: o.Habits,
 			IdentityHold: cmp.Or(o.IdentityHold, o.Linger),
 			StoredCode:   cmp.Or(o.StoredCode, o.Code.Core()),
 			Statements:   prepared.NewStore(prepared.Limits{}),

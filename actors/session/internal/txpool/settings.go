@@ -50,10 +50,21 @@ type Settings struct {
 	// in Raised pins even if the node could restore the state on another backend.
 	Silenced, Raised statement.ReasonSet
 	Idle             *reclaim.Clients // idle clients whose backends may be reclaimed; nil: none
+	// Habits and Server hold what is learned from the clients. Give all Settings of a bucket the same ones. If
+	// one is nil, these Settings get their own.
+	Habits *Habits
+	Server *ServerFacts
 
 	once   sync.Once
 	policy *clientstate.Policy
 }
+
+type (
+	// Habits is what a node has learned about the applications of a bucket.
+	Habits = clientstate.Habits
+	// ServerFacts is what clients' requests have shown about a bucket's server.
+	ServerFacts = clientstate.ServerFacts
+)
 
 // Announcing selects how to treat a server that might not announce the transactions which T-SQL
 // begins (ENVCHANGE 8 to 10). Babelfish does not, and no server does to clients of TDS 7.1.
@@ -75,6 +86,7 @@ func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 		s.policy = &clientstate.Policy{
 			Silenced: s.Silenced, Raised: s.Raised, IdentityHold: cmp.Or(s.IdentityHold, s.Linger),
 			AlwaysAsks: s.Transactions == AskAlways, NeverAsks: s.Transactions == AskNever, PinsUnseen: s.Judge.Unseen == statement.PinUnseen,
+			Habits: cmp.Or(s.Habits, new(Habits)), Server: cmp.Or(s.Server, new(ServerFacts)),
 			Warn: func(text string, k *backend.Key) {
 				log.Warn(text, "user", k.User, "database", k.Database, "app", k.AppName)
 			},

@@ -58,7 +58,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 		Target: t, Warm: n.minIdleLogin(b), Metrics: m.Governor, Log: n.log.Logger, Panics: n.metrics.Sessions.Panics, FileCeiling: n.fileCeiling,
 		Revoked: func(r bucket.Revoked) { n.announceRevoked(revocation{r, b.ID}) },
 	}
-	rb := &runningBucket{metrics: m, target: t, pool: n.newPool(b.ID, m), Bucket: session.Bucket{
+	rb := &runningBucket{metrics: m, target: t, pool: n.newPool(b.ID, m, n.learnedFor(cfg, b)), Bucket: session.Bucket{
 		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Holder: n.keytabs.Bucket(b), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),
 	}}
 	rb.CodeChanges = &rb.pool.changes
@@ -98,6 +98,9 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.minIdleLogin(ch.New), Recycle: recycle})
 	if changed.Server != rb.Server {
 		changed.addressChangedAt = time.Now() // set after Configure is sent, so that any later lease is for the new address
+	}
+	if ch.Address {
+		rb.pool.learned.server.Forget()
 	}
 	if ch.Reconnect() {
 		n.setCatalogLogin(rb, ch.New)

@@ -7,7 +7,6 @@ import (
 
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
@@ -27,15 +26,15 @@ type pool struct {
 	checks     codeChecks
 	failures   catalogFailures
 	changes    session.CodeChanges
-	idle       reclaim.Clients
+	learned    *learned
 	texts      *statement.Texts // shared by all buckets of the node
 	observed   readiness.Recorder
 	measured   readiness.Meter
 	isMeasured atomic.Bool // the bucket's use is measured for the report; see report.Observation.Measures
 }
 
-func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
-	p := &pool{metrics: m, statements: prepared.NewStore(prepared.Limits{}), texts: n.texts}
+func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics, l *learned) *pool {
+	p := &pool{metrics: m, statements: prepared.NewStore(prepared.Limits{}), texts: n.texts, learned: l}
 	n.connectLibrary(bucketID, p)
 	p.inspector = p.newInspector(n.log.With("bucket", bucketID))
 	return p
@@ -59,7 +58,8 @@ func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins con
 		}
 		return &session.TransactionSettings{
 			Judge: j, StoredCode: code, Statements: p.statements, IdentityHold: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: transactionReporting(c),
-			Silenced: silenced, Raised: raised, Idle: &p.idle, Inspector: p.inspector,
+			Silenced: silenced, Raised: raised, Inspector: p.inspector,
+			Idle: &p.learned.idle, Habits: &p.learned.habits, Server: &p.learned.server,
 		}, nil
 	case configs.PoolingObserve:
 		var code *storedcode.Library
@@ -68,7 +68,7 @@ func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins con
 		}
 		return nil, &session.Observing{
 			Judge: j, Silenced: silenced, Recorder: &p.observed, IdentityHold: c.Pool.IdentityHold, StoredCode: code, MayRead: p.hasFreeCapacity,
-			Raised: raised, Transactions: transactionReporting(c),
+			Raised: raised, Transactions: transactionReporting(c), Habits: &p.learned.habits,
 			Requests: func(app string) session.Counter { return p.metrics.ObservedRequests(app) },
 			Pins:     func(app string, r statement.Reason) session.Counter { return p.metrics.ObservedPins(app, r.String()) },
 			Calls:    func(app string) session.Counter { return p.metrics.ObservedPins(app, "stored_code") },

@@ -3,6 +3,7 @@ package clientstate
 import (
 	"time"
 
+	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/statement"
 )
 
@@ -12,7 +13,7 @@ const sharedColumnsWarning = "a system view returned the login values of a share
 // login value from a view such as sysprocesses. Unlike UsedLoginValues, it has no effect on later requests.
 func (s *State) warnOfSessionColumns(read statement.LoginValues) {
 	l, wrong := s.login, s.Lacks(read)
-	if wrong != 0 && wrong&^l.Policy.columnWarnings.Add(l.Key, wrong) != 0 {
+	if wrong != 0 && wrong&^l.Policy.Habits.columnWarnings.Add(loginvalues.Group(&l.Key), wrong) != 0 {
 		l.Policy.Warn(sharedColumnsWarning, &l.Key)
 	}
 }

@@ -18,7 +18,7 @@ func (s *State) Export() (p passed.Session, ok bool) {
 	}
 	return passed.Session{
 		Settings: s.session.Settings.Export(), Inferred: uint16(s.inferred), Values: s.values.Export(),
-		OwnValues: uint8(s.ownValues), PoolValues: uint8(s.login.Policy.valueUsers.Of(&s.login.Key)),
+		OwnValues: uint8(s.ownValues), PoolValues: uint8(s.login.Policy.Habits.valueUsers.Of(&s.login.Key)),
 		Announced: s.announces.seen, NotAnnounced: s.announces.missed, AnnounceUnknown: s.doubt != 0, Reclaimed: s.reclaimed,
 	}, true
 }
@@ -33,7 +33,7 @@ func (s *State) Import(p *passed.Session) error {
 	}
 	s.inferred = serverstate.Inferred(p.Inferred)
 	s.ownValues = s.login.Own.Detected(statement.LoginValues(p.OwnValues))
-	s.login.Policy.valueUsers.Add(&s.login.Key, statement.LoginValues(p.PoolValues))
+	s.login.Policy.Habits.valueUsers.Add(&s.login.Key, statement.LoginValues(p.PoolValues))
 	s.announces = announcements{seen: p.Announced, missed: p.NotAnnounced}
 	if p.AnnounceUnknown {
 		s.doubt = inDoubt | queryFailed

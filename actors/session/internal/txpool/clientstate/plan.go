@@ -44,7 +44,7 @@ func (s *State) Plan(r Request) (n Needs) {
 	// A client in a transaction or with a pin cannot switch backends later. So its backend must
 	// already match every login value, such as HOST_NAME(), that any stored code in the database
 	// reads.
-	used := v.LoginValues() | s.login.Policy.valueUsers.Of(&s.login.Key)
+	used := v.LoginValues() | s.login.Policy.Habits.valueUsers.Of(&s.login.Key)
 	awaitsLookup := len(v.Unread()) > 0 && m.Stage() != txstate.Preparing // the lookup may show that the code does not pin
 	if n.Any(NeedsTransaction) || v.Pins() && !awaitsLookup {
 		used |= s.calls.code.Names().LoginValues()
@@ -81,7 +81,7 @@ func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
 func (s *State) UsedLoginValues(used statement.LoginValues) {
 	l := s.login
 	s.ownValues |= l.Own.Detected(used)
-	for _, warning := range l.Policy.valueUsers.Add(&l.Key, s.Lacks(used)) {
+	for _, warning := range l.Policy.Habits.valueUsers.Add(&l.Key, s.Lacks(used)) {
 		l.Policy.Warn(warning, &l.Key)
 	}
 }
@@ -98,7 +98,7 @@ func (s *State) MissedValue(e statement.Effects) {
 // has read. A record per client would not help an application that reconnects for each page.
 func (s *State) shareReads(e statement.Effects) {
 	l, reads := s.login, e&statement.NeedsEarlier
-	s.values.Expect(reads | l.Policy.valuesReadByApp.Add(application{l.Key.User, l.Key.AppName}, reads))
+	s.values.Expect(reads | l.Policy.Habits.valuesReadByApp.Add(application{l.Key.User, l.Key.AppName}, reads))
 }
 
 // clientValues are the login values that identify a client.

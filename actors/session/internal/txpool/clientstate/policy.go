@@ -1,15 +1,11 @@
 package clientstate
 
 import (
-	"hash/maphash"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
-	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
 	"sluice.internal/sluice.git/actors/statement"
 )
 
@@ -23,7 +19,8 @@ type Login struct {
 	Mapped   bool // the server gets a configured login instead of the client's
 }
 
-// Policy is the configuration and the observations that the clients of a bucket share.
+// Policy is the configuration that the clients of a route and bucket share. A reload replaces it for new
+// clients, but keeps its Habits and Server.
 type Policy struct {
 	// Silenced are reasons that do not pin. Raised are kinds of requests that pin although their
 	// state could be restored; see State.Raised.
@@ -35,25 +32,6 @@ type Policy struct {
 	// Warn logs that a backend did not match one of its client's login values.
 	Warn func(text string, key *backend.Key)
 
-	readBacks       readBacks
-	levelAtReset    atomic.Int32 // whether resets keep the isolation level; see levelUntested
-	narrowReadBack  atomic.Bool  // read back only the needed options; see query.Prober.ReadBack
-	valueUsers      loginvalues.Users
-	columnWarnings  loginvalues.Habits[backend.Key, statement.LoginValues]
-	valuesReadByApp loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
-}
-
-// application identifies clients that probably run the same code.
-type application struct{ user, name string }
-
-// readBacks is the serverstate.Cache of a bucket, made on first use.
-type readBacks struct {
-	once  sync.Once
-	seed  maphash.Seed
-	cache *serverstate.Cache
-}
-
-func (b *readBacks) get() *serverstate.Cache {
-	b.once.Do(func() { b.seed, b.cache = maphash.MakeSeed(), serverstate.NewCache() })
-	return b.cache
+	Habits *Habits
+	Server *ServerFacts
 }

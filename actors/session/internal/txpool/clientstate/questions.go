@@ -99,7 +99,7 @@ func (c *Conclusion) Settle(server *query.Prober) (err error) {
 	s := c.state
 	if c.needsReadBack() {
 		err = s.ReadBack(server)
-		c.cacheMisses.Learn(s.session.Settings, s.login.Policy.readBacks.get())
+		c.cacheMisses.Learn(s.session.Settings, s.login.Policy.Server.readBacks.get())
 	}
 	c.adoptSettings(s.session.Settings)
 	return err
@@ -134,7 +134,7 @@ func (s *State) ReadBack(server *query.Prober) error {
 			return err
 		}
 	}
-	err := server.ReadBack(&s.session, &s.login.Policy.narrowReadBack)
+	err := server.ReadBack(&s.session, &s.login.Policy.Server.narrowReadBack)
 	// Remember the failure, so that the same probes are not sent again at once. But do not remember it
 	// under FMTONLY or a similar option: the probes will work once the option is off.
 	if err != nil && !errors.Is(err, query.ErrCancelled) && s.session.Settings.Executes() {

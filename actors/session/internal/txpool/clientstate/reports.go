@@ -43,7 +43,7 @@ func (c *Conclusion) checkReports() {
 	if !s.server.Reports.Pending() {
 		return
 	}
-	readBacks := &s.login.Policy.readBacks
+	readBacks := &s.login.Policy.Server.readBacks
 	cache := readBacks.get()
 	login := s.login.Key
 	login.Database, login.Language = s.login.Base.Database(), s.login.Base.Language()
@@ -62,13 +62,13 @@ func (c *Conclusion) adoptSettings(settings statement.Settings) {
 	switch now := &s.session.Settings; {
 	case c.testedLevel == 0 || now.Unknown().Has(statement.Isolation):
 	case now.Level() == c.testedLevel:
-		s.login.Policy.levelAtReset.Store(levelKept)
+		s.login.Policy.Server.levelAtReset.Store(levelKept)
 	case now.Level() == 0:
-		s.login.Policy.levelAtReset.Store(levelCleared)
+		s.login.Policy.Server.levelAtReset.Store(levelCleared)
 	}
 }
 
-// The values of Policy.levelAtReset. A reset keeps the isolation level on SQL Server, but clears it
+// The values of ServerFacts.levelAtReset. A reset keeps the isolation level on SQL Server, but clears it
 // on Azure SQL Database. When a client asks for a reset, the node must behave like the bucket's
 // server. So it reads the level back after clients' resets until it knows which behavior applies.
 const (
@@ -79,11 +79,11 @@ const (
 
 // TestsLevel reports whether a reset's effect on the isolation level is still unknown, so that
 // Conclusion.KeptLevel is needed.
-func (p *Policy) TestsLevel() bool { return p.levelAtReset.Load() == levelUntested }
+func (p *Policy) TestsLevel() bool { return p.Server.levelAtReset.Load() == levelUntested }
 
 // AfterReset returns the settings that a client has after it has asked for a reset.
 func (p *Policy) AfterReset(before statement.Settings) statement.Settings {
-	if p.levelAtReset.Load() == levelCleared {
+	if p.Server.levelAtReset.Load() == levelCleared {
 		return statement.Settings{}
 	}
 	return before.AfterReset()

@@ -87,6 +87,14 @@ type Users struct {
 	keys Habits[backend.Key, statement.LoginValues]
 }
 
+// Group returns the key under which the habits of clients with pool key k are stored. It omits the holder of
+// their credentials, which a reload or a new login may replace.
+func Group(k *backend.Key) backend.Key {
+	group := *k
+	group.Holder = nil
+	return group
+}
+
 var warnings = [...]struct {
 	value statement.LoginValues
 	text  string
@@ -97,12 +105,12 @@ var warnings = [...]struct {
 }
 
 // Of returns the login values that backends must always match for clients with pool key k.
-func (u *Users) Of(k *backend.Key) statement.LoginValues { return u.keys.Of(*k) }
+func (u *Users) Of(k *backend.Key) statement.LoginValues { return u.keys.Of(Group(k)) }
 
 // Add records that a backend did not match these login values of its client. It returns a warning
 // for each value that was not recorded before.
 func (u *Users) Add(k *backend.Key, lacked statement.LoginValues) (warn []string) {
-	added := lacked &^ u.keys.Add(*k, lacked)
+	added := lacked &^ u.keys.Add(Group(k), lacked)
 	for _, w := range warnings {
 		if added&w.value != 0 {
 			warn = append(warn, w.text)

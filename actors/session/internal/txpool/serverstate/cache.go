@@ -32,6 +32,9 @@ func NewCache() *Cache {
 	return &Cache{maphash.MakeSeed(), known}
 }
 
+// Clear removes all entries.
+func (c *Cache) Clear() { c.known.Purge() }
+
 // Lesson holds the cache misses of one Tracker.Check. After the caller has read the settings from
 // the server, Learn stores them under those keys.
 type Lesson struct{ keys []cacheKey }

@@ -1,0 +1,50 @@
+package clientstate
+
+import (
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// Habits is what a node has learned about the applications of a bucket. Learning a habit can cost a client its
+// request, so habits must outlast every reload. Each table is bounded. The zero value is ready for concurrent use.
+type Habits struct {
+	valueUsers      loginvalues.Users
+	columnWarnings  loginvalues.Habits[backend.Key, statement.LoginValues]
+	valuesReadByApp loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
+}
+
+// application identifies clients that probably run the same code.
+type application struct{ user, name string }
+
+// ServerFacts is what clients' requests have shown about a bucket's server. The zero value is ready for
+// concurrent use.
+type ServerFacts struct {
+	readBacks      readBacks
+	levelAtReset   atomic.Int32 // whether resets keep the isolation level; see levelUntested
+	narrowReadBack atomic.Bool  // read back only the needed options; see query.Prober.ReadBack
+}
+
+// Forget discards all facts, also for connected clients. Call it when the bucket gets another server.
+func (f *ServerFacts) Forget() {
+	f.readBacks.get().Clear()
+	f.levelAtReset.Store(levelUntested)
+	f.narrowReadBack.Store(false)
+}
+
+// readBacks is the serverstate.Cache of a bucket, made on first use.
+type readBacks struct {
+	once  sync.Once
+	seed  maphash.Seed
+	cache *serverstate.Cache
+}
+
+func (b *readBacks) get() *serverstate.Cache {
+	b.once.Do(func() { b.seed, b.cache = maphash.MakeSeed(), serverstate.NewCache() })
+	return b.cache
+}
