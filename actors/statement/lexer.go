@@ -69,6 +69,8 @@ type lexer struct {
 	unterminated bool
 	// ambiguous means that servers may read some of the text in different ways.
 	ambiguous bool
+	// skippedCode means that a server may run text that was skipped as a comment. It implies ambiguous.
+	skippedCode bool
 }
 
 // next reads a token. On tokCut, pos is the offset from which to read it again.
@@ -301,6 +303,7 @@ func (l *lexer) skipLineComment() bool {
 			l.cr = true
 		case l.cr && !tds.IsSpace(utf16At(b, i)):
 			l.ambiguous = true
+			l.skippedCode = true
 		}
 	}
 	l.pos = len(b)

@@ -194,8 +194,8 @@ func (r *reader) end() {
 	}
 	r.analyzeIndirect()
 	r.bindPendingLocks(nil)
-	open := r.frameCount > 0 || r.overflowFrames > 0 || r.paren != 0
-	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous || open && !r.inModuleBody && r.v.Effects&Cut == 0) {
+	r.v.mayCall = r.mayCall()
+	if !r.fragment && (r.isInvalid() || r.lex.ambiguous) {
 		r.addEvent(event{kind: pinMade, reason: NotUnderstood})
 	}
 	if r.v.varied.Has(ParseOnly) && r.statements > 1 {

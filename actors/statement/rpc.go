@@ -123,6 +123,7 @@ func (c *rpc) end(complete bool) {
 		r.addEvent(event{kind: pinMade, reason: NotUnderstood})
 	}
 	r.end()
+	r.v.mayCall = c.mayCall()
 	if r.v.Pins() || r.v.varied != 0 {
 		r.v.Digest = truncateDigest(c.call.name)
 		if c.headLen > 0 {

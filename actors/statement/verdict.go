@@ -121,6 +121,7 @@ type Verdict struct {
 	hidesErrors      bool // unread or unreadable code ran inside TRY, which hides its errors
 	setsContextKey   bool // the request sets a session context key, perhaps to its tracked value
 	compacted        bool // events were replaced by their net effect
+	mayCall          bool // the request may run a procedure or dynamic SQL; see Rejected
 	tranControl      transactionControl
 	cursor           cursorUse
 	reads            readAnalysis

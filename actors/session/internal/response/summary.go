@@ -66,9 +66,9 @@ type Summary struct {
 	ReturnStatus       int32  // return status of the last procedure
 	NoDocument         bool   // sp_xml_preparedocument failed
 
-	doneCount   int
-	nested      bool // the error may be from a procedure or dynamic SQL
-	sawDoneProc bool // there was a DONEPROC
+	doneCount    int
+	ranStatement bool // a DONE has ended a statement, or an error has named a procedure
+	sawDoneProc  bool // there was a DONEPROC
 }
 
 // fatalClass is the lowest severity of errors that end the connection.
@@ -98,7 +98,7 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		}
 		s.Fatal = s.Fatal || e.Class >= fatalClass
 		s.UnknownSavepoint = s.UnknownSavepoint || e.Number == errorUnknownSavepoint
-		s.nested = s.nested || e.Proc != ""
+		s.ranStatement = s.ranStatement || e.Proc != ""
 		s.NoDocument = s.NoDocument || strings.HasSuffix(e.Proc, "sp_xml_preparedocument")
 	case tds.TokenInfo:
 		s.Raised = s.Raised || len(body) >= 4 && binary.LittleEndian.Uint32(body) >= minRaiserrorNumber
@@ -120,7 +120,9 @@ func (s *Summary) recordDone(t tds.Token, d tds.Done) {
 	s.doneCount++
 	s.Failed = s.Failed || d.Status&(tds.DoneError|tds.DoneServerError) != 0
 	s.Cancelled = s.Cancelled || d.Status&tds.DoneAttention != 0
-	s.nested, s.sawDoneProc = s.nested || d.Status&tds.DoneError == 0, s.sawDoneProc || t == tds.TokenDoneProc
+	namesStatement := t != tds.TokenDoneProc && d.CurCmd != tds.CurCmdNone && d.CurCmd != 0
+	s.ranStatement = s.ranStatement || namesStatement || d.Status&tds.DoneError == 0
+	s.sawDoneProc = s.sawDoneProc || t == tds.TokenDoneProc
 	s.HidesCount = t != tds.TokenDone || d.CurCmd == tds.CurCmdExecute || d.CurCmd == tds.CurCmdSelect
 	s.Transaction.recordDone(d)
 	counted := d.Status&tds.DoneCount != 0
@@ -164,14 +166,22 @@ func (s *Summary) Number() int32 {
 	return s.Error.Number
 }
 
-// NotCompiled reports whether the response proves that none of the request's statements ran: it
-// consists of a syntax error and a single DONE.
+// NotCompiled reports whether the response is that to a text which the server has rejected: a syntax error and
+// a single DONE, which for an RPC follows a nonzero return status. Called code can cause the same response, so
+// statement.Verdict.Rejected must agree that nothing ran.
 func (s *Summary) NotCompiled(request tds.PacketType) bool {
 	switch s.Number() {
-	case 102, 103, 105, 111, 113, 137, 156, 170, 319:
-		return s.doneCount == 1 && !s.nested && !s.Cancelled && s.sawDoneProc == (request == tds.PacketRPC)
+	case 102, 103, 105, 111, 113, 137, 156, 170, 319, 1038, 4145:
+	default:
+		return false
 	}
-	return false
+	if s.doneCount != 1 || s.ranStatement || s.Cancelled {
+		return false
+	}
+	if request == tds.PacketRPC { // an error that aborts the call while it runs leaves no return status
+		return s.sawDoneProc && s.ReturnStatus != 0
+	}
+	return !s.sawDoneProc
 }
 
 // RefusedReset reports whether the server refused the reset that the request carried, and so

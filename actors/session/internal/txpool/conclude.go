@@ -26,11 +26,13 @@ type conclusion struct {
 
 func (r *request) newConclusion() conclusion {
 	c, a := r.client, &r.analysis
+	rejected := r.discardIfRejected()
 	return conclusion{c: c, r: r, Conclusion: clientstate.Conclusion{
 		Outcome: r.valuesOutcome(), Verdict: &a.verdict, Payload: r.msg.payload(), Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
 		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.run.resetsFirst, Dropped: r.resetWasDiscarded(),
 		OutsideDatabase: r.run.outsideDatabase, Commits: a.commitsInHold, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
 		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil || r.run.marked.HasRollback(),
+		Rejected: rejected,
 	}}
 }
 

@@ -218,8 +218,9 @@ func (s *Shadow) conclude(e ResponseEnd) {
 	if s.current.digest != "" {
 		r.analysis.verdict.Digest = s.current.digest
 	}
+	rejected := r.discardIfRejected()
 	s.server.applyResponse(r, e.TranCount)
-	if r.analysis.hasVerdict && !found.NotCompiled(r.msg.typ) {
+	if r.analysis.hasVerdict && !rejected {
 		s.observer.Ran(&r.analysis.verdict)
 	}
 	c.stepKind(txstate.EvResponseRead)

@@ -51,7 +51,7 @@ func (a *assumedServer) applyResponse(r *request, tranCount int) {
 		a.session = statement.State{Settings: r.analysis.want}
 	}
 	o := statement.Outcome{
-		NotCompiled: found.NotCompiled(r.msg.typ), ReturnStatus: found.ReturnStatus, NoDocument: found.NoDocument,
+		ReturnStatus: found.ReturnStatus, NoDocument: found.NoDocument,
 		WasOpen: c.machine.Open(), IsOpen: a.inTransaction(), RolledBack: found.Transaction.RolledBack || found.Transaction.Aborted,
 		Wire: true, Database: found.Database, Language: found.Language,
 	}

@@ -26,6 +26,7 @@ type Conclusion struct {
 
 	Reset, KeepsTransaction bool // whether the client requested a reset, and whether that reset keeps its transaction
 	NodeReset               bool // the request carried a reset that the node added
+	Rejected                bool // the server has rejected the request for its syntax, so Verdict is empty
 	Dropped                 bool // the server has discarded both the request and the reset that it carried
 	OutsideDatabase         bool // the request is a USE that has run although the client's database is unavailable
 	Commits                 bool // the request is a COMMIT during an identity hold, as after an INSERT
@@ -102,7 +103,7 @@ func (c *Conclusion) outcome() statement.Outcome {
 		Errors: c.Failed(), Wire: !c.Unparsed, Database: found.Database, Language: found.Language,
 		WasOpen: c.state.machine.Open() && (!c.Reset || c.KeepsTransaction), IsOpen: c.Open(),
 		RolledBack: found.Transaction.RolledBack, ReturnStatus: found.ReturnStatus, NoDocument: found.NoDocument,
-		NotCompiled: found.NotCompiled(c.Type) && !c.Unparsed, Now: c.Now,
+		Now: c.Now,
 	}
 	if found.Transaction.Changed {
 		o.IsOpen = found.Transaction.Descriptor != 0

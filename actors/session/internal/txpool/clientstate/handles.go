@@ -32,7 +32,7 @@ func (c *Conclusion) recordHandles() {
 // pinPrepared adds a pin for state that is not tied to a known handle.
 func (c *Conclusion) pinPrepared(pin prepared.Pin) {
 	switch {
-	case !pin.Lasts():
+	case !pin.Lasts(), c.Rejected:
 	case pin == prepared.PinNotUnderstood:
 		c.pin(statement.NotUnderstood, string(pin))
 	case pin == prepared.PinUntracked:
