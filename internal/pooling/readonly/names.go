@@ -26,6 +26,8 @@ var names = [obstacleCount]string{
 	UnrestorableValue:   "last_value",
 	Server:              "server",
 	Disabled:            "raised",
+	NotAnalyzed:         "not_analyzed",
+	MentionsState:       "mentions_state",
 }
 
 // Name returns a short name for metrics.

@@ -34,6 +34,8 @@ const (
 	UnrestorableValue
 	Server
 	Disabled
+	NotAnalyzed   // replaces an inspectable obstacle, because the analysis may have missed a final one
+	MentionsState // replaces an inspectable obstacle; see MentionsSessionState
 	obstacleCount
 )
 
@@ -61,6 +63,8 @@ var explanations = [obstacleCount]string{
 	UnrestorableValue:   "a value such as @@ROWCOUNT could not be restored",
 	Server:              "the server does not behave like SQL Server",
 	Disabled:            "pins.raise lists transaction",
+	NotAnalyzed:         "it may have written, and Sluice has not analyzed all of it",
+	MentionsState:       "it may have written, and a value in it mentions SAVE TRAN or @@SPID",
 }
 
 // String explains the obstacle to an operator, as a clause about the transaction.

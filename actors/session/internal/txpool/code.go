@@ -30,7 +30,8 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 	j.Lasting = c.login.Traits.Lasting
 	j.LastingInside = c.login.Traits.LastingInside
 	j.Version = c.conn.Version()
-	j.FullFootprint = c.settings.Inspector.Enabled() && (c.machine.Open() || c.machine.Deferred() || s.MayBe(statement.ImplicitTransactions, false))
+	// Even while inspection is off, the console must know whether it would help.
+	j.FullFootprint = c.settings.Inspector != nil && (c.machine.Open() || c.machine.Deferred() || s.MayBe(statement.ImplicitTransactions, false))
 	if library == nil || j.Unseen == statement.PinUnseen {
 		return j
 	}

@@ -86,7 +86,7 @@ func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 		s.policy = &clientstate.Policy{
 			Silenced: s.Silenced, Raised: s.Raised, IdentityHold: cmp.Or(s.IdentityHold, s.Linger),
 			AlwaysAsks: s.Transactions == AskAlways, NeverAsks: s.Transactions == AskNever, PinsUnseen: s.Judge.Unseen == statement.PinUnseen,
-			Habits: cmp.Or(s.Habits, new(Habits)), Server: cmp.Or(s.Server, new(ServerFacts)),
+			Inspector: s.Inspector, Habits: cmp.Or(s.Habits, new(Habits)), Server: cmp.Or(s.Server, new(ServerFacts)),
 			Warn: func(text string, k *backend.Key) {
 				log.Warn(text, "user", k.User, "database", k.Database, "app", k.AppName)
 			},

@@ -93,7 +93,7 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 	case idlepolicy.InTransaction:
 		c.Due = s.untilRetry(age)
 		c.Obstacle = cmp.Or(s.obstacle, s.currentObstacle())
-		c.Inspection = s.inspection(c.Obstacle)
+		s.offerInspection(&c)
 		c.LastValue = s.lastValue()
 		c.InDoubt = s.InDoubt()
 		c.AskAfter = s.tranCountDelay()

@@ -37,20 +37,31 @@ func (c *Conclusion) recordUnwatched(wasOpen bool) {
 	}
 }
 
-// inspection returns whether an inspection could remove the obstacle o, without regard to stored code.
-func (s *State) inspection(o readonly.Obstacle) idlepolicy.Inspection {
-	open := &s.server.Open
-	if !o.Inspectable() || !open.Reads.Full() || open.MayHaveState || s.currentObstacle() != readonly.None || s.inspectionResult().State == inspect.NotEmpty {
-		return idlepolicy.NoInspection
+// offerInspection records in c whether an inspection could remove c.Obstacle, without regard to stored code. If
+// something lasting prevents that, it becomes the obstacle. So the console never names an inspectable obstacle for
+// a transaction that cannot be inspected.
+func (s *State) offerInspection(c *idlepolicy.Client) {
+	inspector, open := s.login.Policy.Inspector, &s.server.Open
+	c.Inspection = idlepolicy.NoInspection
+	c.InspectionOff = !inspector.Enabled()
+	switch current := s.currentObstacle(); {
+	case inspector == nil, !c.Obstacle.Inspectable():
+	case current == readonly.Pinned:
+		c.Obstacle = readonly.Pinned
+	case !open.Reads.Full():
+		c.Obstacle = readonly.NotAnalyzed
+	case open.MayHaveState:
+		c.Obstacle = readonly.MentionsState
+	case current == readonly.None && s.inspectionResult().State != inspect.NotEmpty:
+		c.Inspection = idlepolicy.InspectLater
 	}
-	return idlepolicy.InspectLater
 }
 
 // applyInspection applies the state of the inspection to c. c.Obstacle must already cover the transaction's
 // stored code. If the server has found the transaction empty, it returns SQL which confirms that the session
 // still has the same transaction, and that its procedures are unchanged.
 func (s *State) applyInspection(c *idlepolicy.Client) (confirmation string) {
-	c.Inspection = s.inspection(c.Obstacle)
+	s.offerInspection(c)
 	if c.Inspection == idlepolicy.NoInspection || !s.server.Open.Reads.Complete() {
 		return ""
 	}

@@ -7,6 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/inspect"
 )
 
 // Login is a client's identity, and the session properties from the server's login response.
@@ -29,6 +30,8 @@ type Policy struct {
 	// AlwaysAsks and NeverAsks override the detection of servers that do not announce transactions.
 	AlwaysAsks, NeverAsks bool
 	PinsUnseen            bool // the operator wants unreadable code to pin, so no backend is reclaimed
+	// Inspector is nil if transactions are never analyzed for an inspection, as in observe mode.
+	Inspector *inspect.Inspector
 	// Warn logs that a backend did not match one of its client's login values.
 	Warn func(text string, key *backend.Key)
 

@@ -162,6 +162,9 @@ func (s *State) CheckCode(c *idlepolicy.Client) (condition string) {
 	}
 	reads := &s.server.Open.Reads
 	inCode, condition := s.calls.code.CheckReads(reads)
+	if inCode.Final() && s.obstacle.Inspectable() { // so that the console does not show the weaker obstacle again
+		s.KeepTransaction(inCode)
+	}
 	c.Obstacle = c.Obstacle.Or(inCode)
 	c.AwaitsAccess = reads.AwaitsAccess()
 	c.AwaitsLookup = reads.AwaitsLookup()

@@ -7,6 +7,11 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
+func whileOff(c Client) Client {
+	c.InspectionOff = true
+	return c
+}
+
 func TestNext(t *testing.T) {
 	const ms, s = time.Millisecond, time.Second
 	after := func(c Client, step Step) Client {
@@ -52,7 +57,11 @@ func TestNext(t *testing.T) {
 		"a reader in an upgrade":      {reader, Upgrade, Quiet, 0, EndTransaction, 0},
 		"an observed reader":          {reader, Observed, Quiet, 20 * ms, EndTransaction, 0},
 		"a writer":                    {writer, Timer, Urgent, 9 * s, Keep, 0},
-		"a suspect in a quiet pool":   {suspect, Timer, Quiet, 9 * s, Keep, s},
+		"a suspect in a quiet pool":   {suspect, Timer, Quiet, 500 * ms, Keep, 500 * ms},
+		"a check for the console":     {suspect, Timer, Quiet, s, CheckCode, 0},
+		"no inspection if quiet":      {askable, Timer, Quiet, 9 * s, Keep, s},
+		"no early check while off":    {whileOff(suspect), Timer, Scarce, 20 * ms, Keep, 20 * ms},
+		"no inspection while off":     {whileOff(askable), Timer, Urgent, s, Keep, s},
 		"a busy suspect":              {suspect, Timer, Urgent, 5 * ms, Keep, 15 * ms},
 		"a suspect's code is checked": {suspect, Timer, Scarce, 20 * ms, CheckCode, 0},
 		"a suspect's code is unread":  {after(suspect, CheckCode), Timer, Scarce, s, Keep, s},

@@ -96,6 +96,9 @@ type Client struct {
 	AskAfter     Delay
 	ReadPauses   ReadPauses
 
+	// InspectionOff means that Inspection only says whether one would be possible.
+	InspectionOff bool
+
 	// These fields apply outside a transaction.
 	NeedsReadBack bool // a query could remove a pin
 	PinsOutdated  bool
