@@ -253,8 +253,8 @@ leak: ## compare a million pooled responses with those of a private connection
 day: ## compare responses during DAYS schedules of restores, migrations and restarts, starting at SEED
 	$(GO) test -count=1 -timeout 0 -parallel 16 -run '^TestOrdinaryDay$$' -v ./cmd/node/internal/testing/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
 
-atomicity: ## check that commits store whole transactions, for SEEDS programs starting at SEED; BINARY tests another build
-	$(GO) test -count=1 -timeout 0 -v ./scripts/internal/atomicity -atomicity.seeds=$(SEEDS) -atomicity.seed=$(or $(SEED),1) -atomicity.sluice=$(abspath $(BINARY))
+atomicity: ## check that commits store whole transactions, for SEEDS programs starting at SEED; BINARY tests another build, LIMIT=5m with its longest waits
+	$(GO) test -count=1 -timeout 0 -parallel 4 -v ./scripts/internal/atomicity -atomicity.seeds=$(SEEDS) -atomicity.seed=$(or $(SEED),1) -atomicity.sluice=$(abspath $(BINARY)) -atomicity.limit=$(or $(LIMIT),0)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)

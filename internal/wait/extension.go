@@ -59,7 +59,7 @@ func (e *Extension) Deadline(now time.Time, queueTimeout time.Duration) time.Tim
 	if !e.Active() {
 		return time.Time{}
 	}
-	limit := max(cmp.Or(e.Limit, ExtensionLimit), queueTimeout)
+	limit := max(cmp.Or(e.Limit, defaultLimit()), queueTimeout)
 	wasSuspended := e.suspended
 	e.suspended = e.Client != nil && e.Client.IgnoresErrors()
 	if wasSuspended || e.suspended {

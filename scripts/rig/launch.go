@@ -144,6 +144,14 @@ func (l *Launcher) Launch(ctx context.Context) (*Process, error) {
 	return p, nil
 }
 
+// Reload writes the configuration, and reloads the running node.
+func (l *Launcher) Reload(ctx context.Context) error {
+	if err := l.write(); err != nil {
+		return err
+	}
+	return Console(ctx, l.Addr(l.Ports.Health), "", "RELOAD")
+}
+
 // Get returns a page of the node's health or metrics port. Any status but 200 is an error.
 func (l *Launcher) Get(ctx context.Context, port int, path string) ([]byte, error) {
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}

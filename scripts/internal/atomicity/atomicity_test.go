@@ -4,14 +4,15 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"sluice.internal/sluice.git/internal/testing/gobuild"
 	"sluice.internal/sluice.git/internal/testing/testserver"
-	"sluice.internal/sluice.git/scripts/rig"
 )
 
 const (
@@ -27,6 +28,7 @@ var (
 	firstSeed = flag.Uint64("atomicity.seed", 1, "first seed")
 	seeds     = flag.Uint64("atomicity.seeds", defaultSeeds, "number of seeds; fewer than the default need not cover every fault")
 	sluice    = flag.String("atomicity.sluice", "", "absolute path of the binary to test (default: build it)")
+	realLimit = flag.Duration("atomicity.limit", 0, "limit of extended waits in that binary; each site then waits that long once")
 	external  = flag.Bool("atomicity.external", false, "use the server in "+testserver.Variable)
 	keepGoing = flag.Bool("atomicity.keep-going", false, "run the remaining seeds after a failure")
 )
@@ -35,24 +37,39 @@ func TestProgramStoresWholeTransactions(t *testing.T) {
 	if *external {
 		skipUnsuitableServer(t)
 	}
-	binary := *sluice
+	binary, limit := *sluice, *realLimit
 	if binary == "" {
-		var err error
-		binary, err = rig.Build(t.Context(), t.TempDir(), false)
-		must(t, err)
+		binary, limit = buildWithShortLimit(t), shortLimit
+	}
+	if limit == 0 {
+		t.Run("waits past the limit", func(t *testing.T) {
+			t.Skip("not run: set -atomicity.limit to the binary's limit, which is 5m in a release")
+		})
 	}
 	for _, inspects := range []bool{false, true} {
 		for _, ignoresErrors := range []bool{true, false} {
 			t.Run(fmt.Sprintf("ignores_errors=%t,inspect_transactions=%t", ignoresErrors, inspects), func(t *testing.T) {
 				t.Parallel()
-				runSeeds(t, binary, settings{ignoresErrors, inspects})
+				runSeeds(t, binary, settings{ignoresErrors, inspects, limit})
 			})
 		}
 	}
 }
 
+// buildWithShortLimit builds the node. Only a linker flag distinguishes it from a release.
+func buildWithShortLimit(t *testing.T) (path string) {
+	const module = "sluice.internal/sluice.git"
+	path = filepath.Join(t.TempDir(), "sluice")
+	node := gobuild.Program{
+		Package: module + "/cmd/node", Env: []string{"CGO_ENABLED=0"},
+		Flags: []string{"-ldflags", "-w -X " + module + "/internal/wait.linkedLimit=" + shortLimit.String()},
+	}
+	must(t, node.Write(t.Context(), path))
+	return path
+}
+
 func runSeeds(t *testing.T, binary string, with settings) {
-	seen := &coverage{required: required(), counts: map[string]int{}}
+	seen := &coverage{required: append(required(), requiredDelays(with)...), counts: map[string]int{}}
 	planned, extra := *seeds, uint64(extraSeeds)
 	if with.inspects {
 		seen.required = requiredWithInspection()

@@ -3,15 +3,21 @@
 //
 //	program, neighbors ──> node ──> relay ──> server <── auditor
 //
-// A seed chooses a client program's behavior, its transfers of money, and a fault for some of its requests. With
-// ignores_errors, the program ignores every error of Sluice. Without that setting, it abandons the transfer after
-// an error. It always rolls back after its own cancel. Neighbors are other clients, which compete for its
-// connections.
+// A seed chooses a client program's behavior, its transfers of money, and a fault for some of its requests: a full
+// pool, an outage, a pause, an upgrade or a mistaken reload. Neighbors are other clients, which compete for its
+// connections. With ignores_errors, the program ignores every error of Sluice. Half of those programs also ignore
+// their own timeouts, if the request has waited in the node for over half a second. The relay may be holding the
+// request by then. Without the setting, a program rolls back after an error, or checks errors only at the start of
+// a transaction. Every program rolls back after any other cancel.
 //
 // The auditor checks by SQL that every acknowledged transfer is stored, that no abandoned one is, and
 // that none is stored in part. The relay checks that the node never rolls back the write of a client
-// that stays connected. Neither depends on the node's analyzer or on the emulator, so `make external`
+// that stays connected. The program checks that each disconnect has a permitted cause (disconnect_test.go), so waiting
+// alone must not cost it its connection. No check depends on the node's analyzer or on the emulator, so `make external`
 // runs the same checks on any server.
+//
+// Some faults outlast the limit of extended waits. The test links its node with a limit of one second. With
+// another binary, such faults are reported as not run, unless -atomicity.limit states that binary's limit.
 //
 // Further runs set pool.inspect_transactions. Their programs also send requests whose effects only the server
 // knows, and then stay idle in a full pool until the node has inspected the transaction. Some send their next

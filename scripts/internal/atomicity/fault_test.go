@@ -35,6 +35,7 @@ var obstacles = []obstacle{
 		return p.relay.up
 	}},
 	{"a pause", 8, func(p *program) func() { return p.pause(pick(p.faults, "main", "USER "+p.server.user)) }},
+	{"a mistaken reload", 3, (*program).reloadMistake},
 }
 
 // fillPool lets the neighbors take every connection that the node will give them.
@@ -66,6 +67,11 @@ func (p *program) crowd() (_ <-chan struct{}, end func()) {
 func (s *site) pause(what string) (end func()) {
 	s.console("PAUSE " + what + " 0")
 	return func() { s.console("RESUME " + what) }
+}
+
+func (p *program) upgrade() {
+	p.upgrades++
+	p.upgradeNode()
 }
 
 // chooseObstacle injects the faults that precede a request, and returns the one that lasts, if any.
@@ -113,6 +119,8 @@ type result struct {
 	tdstest.Response
 	err      error // of the connection or the response
 	canceled bool
+	timeout  string        // where the program has canceled a request that the node had delayed for blameTime
+	waited   time.Duration // at least as long as the request has waited
 }
 
 func (r result) succeeded() bool { return r.err == nil && !r.canceled }
@@ -120,12 +128,12 @@ func (r result) succeeded() bool { return r.err == nil && !r.canceled }
 // exchange sends a request amid random faults, and reads its response.
 func (p *program) exchange(q request) result {
 	o := p.chooseObstacle()
-	reaction := p.faults.IntN(30)
+	planned := p.chooseReaction()
 	end := func() {}
 	var expired <-chan time.Time
 	if o != nil {
 		p.trace.add("fault: %s", o.name)
-		end = sync.OnceFunc(o.begin(p))
+		end = once(o.begin(p))
 		expired = time.After(faultTime)
 	}
 	defer end()
@@ -138,30 +146,50 @@ func (p *program) exchange(q request) result {
 	}
 	response := make(chan result, 1)
 	go func() { response <- p.receive() }()
+	timeout := "" // what a cancel would be
 	for {
 		select {
 		case r := <-response:
 			return r
 		case s := <-p.relay.stalls:
-			p.cancel("at the node's " + s.name)
+			p.cancel("at the " + s.name)
 			close(s.resume)
 			end()
-			return p.awaitAcknowledgement(<-response)
+			return p.awaitAcknowledgement(<-response, timeout)
 		case <-expired:
-			switch {
-			case reaction < 9:
+			switch planned {
+			case cancels:
 				p.cancel("during " + o.name)
 				end()
-				return p.awaitAcknowledgement(<-response)
-			case reaction < 11:
+				return p.awaitAcknowledgement(<-response, timeout)
+			case upgrades:
 				p.upgrade()
 				p.seen.add("an upgrade during a wait")
+			case outlastsLimit:
+				p.outlastLimit(func() bool { return len(response) > 0 })
+			case timesOutInNode:
+				if p.awaitBlame() {
+					p.cancel("at a timeout during " + o.name)
+					end()
+					return p.awaitAcknowledgement(<-response, timeoutInNode)
+				}
+			case timesOutAtServer, timesOutTooLate:
+				if p.awaitBlame() {
+					timeout = timeoutAtServer
+					p.relay.holdRequest(planned == timesOutAtServer)
+				}
 			}
 			p.trace.add("fault: ends")
 			p.uses("a wait during " + o.name)
 			end()
 		}
 	}
+}
+
+// once is like sync.OnceFunc, which would turn a call of t.Fatal into a panic.
+func once(f func()) func() {
+	var o sync.Once
+	return func() { o.Do(f) }
 }
 
 func (p *program) receive() result {
@@ -180,10 +208,10 @@ func (p *program) cancel(when string) {
 }
 
 // awaitAcknowledgement discards responses, starting with r, as a driver does after a cancel.
-func (p *program) awaitAcknowledgement(r result) result {
+func (p *program) awaitAcknowledgement(r result, timeout string) result {
 	for ; !endsConnection(r.err); r = p.receive() {
 		if done, _ := r.Done(); done.Status&tds.DoneAttention != 0 {
-			return result{canceled: true}
+			return result{canceled: true, timeout: timeout}
 		}
 	}
 	return r

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"time"
 
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/scripts/rig"
@@ -23,10 +24,11 @@ const (
 type policy string
 
 const (
-	ignores     policy = "ignores errors"
-	rollsBack   policy = "rolls back after an error"
-	checksFirst policy = "checks errors until its transaction has used a table"
-	startsOver  policy = "relies on XACT_ABORT to roll back after an error"
+	ignores         policy = "ignores errors"
+	ignoresTimeouts policy = "ignores errors, and the timeouts that the node causes"
+	rollsBack       policy = "rolls back after an error"
+	checksFirst     policy = "checks errors until its transaction has used a table"
+	startsOver      policy = "relies on XACT_ABORT to roll back after an error"
 )
 
 // A program is a client that makes a few transfers, and never reconnects.
@@ -42,6 +44,9 @@ type program struct {
 	client        *tdstest.Client
 	disconnected  bool
 	metOutage     bool
+	upgrades      int
+	skipped       string   // what may have made the transaction incomplete, until the program rolls back
+	survived      []string // such events since the last commit
 	autocommitOff bool
 	prepared      int // the handle of update; 0: none
 	transfer      *transfer
@@ -97,7 +102,7 @@ func (p *program) chooseHabits() {
 	p.policy = pick(p.choices, rollsBack, checksFirst)
 	switch {
 	case p.ignoresErrors:
-		p.policy = ignores
+		p.policy = pick(p.choices, ignores, ignoresTimeouts)
 	case p.xactAbort && p.mode.begin.send != nil:
 		p.policy = startsOver
 	}
@@ -135,7 +140,9 @@ func (p *program) send(q request) result {
 	if p.disconnected {
 		return result{err: os.ErrClosed}
 	}
+	start := time.Now()
 	r := p.exchange(q)
+	r.waited = time.Since(start)
 	number := errorNumber(r.Response)
 	p.disconnected = endsConnection(r.err)
 	if r.err != nil {
@@ -147,16 +154,19 @@ func (p *program) send(q request) result {
 		p.violate("no response to %s", q.name)
 	case number != 0 && number != duplicateKey && number < firstSluiceError:
 		p.violate("error %d, which a direct connection would not get", number)
+	case p.disconnected:
+		p.checkDisconnect(q, r)
 	case r.succeeded() && p.undone != "":
 		p.violate("the program is still connected, although %s rolled back its write", p.undone)
 		p.undone = ""
 	}
+	p.noteSkipped(q, r)
 	return r
 }
 
 // accepts reports whether the program continues as if the request had succeeded.
 func (p *program) accepts(r result) bool {
-	ignoring := p.policy == ignores || p.policy == checksFirst && p.transfer.usedTable
+	ignoring := p.ignoresErrors || p.policy == checksFirst && p.transfer.usedTable
 	return r.succeeded() || ignoring && !p.disconnected && errorNumber(r.Response) >= firstSluiceError
 }
 

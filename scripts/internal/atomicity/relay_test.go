@@ -55,6 +55,7 @@ type relay struct {
 	current request      // the program's request in progress, if any
 	foreign map[int]bool // the connections that a neighbor has used since their last reset
 	trap    trap
+	hold    *trap  // if not nil, the program's request in progress is stalled too
 	writer  int    // the connection with the program's uncommitted writes; 0: none
 	undone  string // what has rolled them back
 }
@@ -64,6 +65,9 @@ type trap struct {
 	names []string // from roundTrips
 	early bool     // a cancel interrupts the request, instead of arriving just after its end
 }
+
+// heldRequest is the name of the stall of the program's own request.
+const heldRequest = "server"
 
 // A stall is a round trip that waits for the program's cancel.
 type stall struct {
@@ -103,9 +107,16 @@ func (r *relay) locked(f func()) {
 func (r *relay) up() {
 	r.locked(func() { r.network, r.cut = context.WithCancel(context.Background()) })
 }
-func (r *relay) down()            { r.locked(func() { r.cut() }) }
-func (r *relay) expect(q request) { r.locked(func() { r.current = q }) }
-func (r *relay) setTrap(t trap)   { r.locked(func() { r.trap = t }) }
+func (r *relay) down()                  { r.locked(func() { r.cut() }) }
+func (r *relay) setTrap(t trap)         { r.locked(func() { r.trap = t }) }
+func (r *relay) holdRequest(early bool) { r.locked(func() { r.hold = &trap{early: early} }) }
+
+func (r *relay) expect(q request) {
+	r.locked(func() {
+		r.current = q
+		r.hold = nil
+	})
+}
 
 // forgetWrites stops observing the program's writes. It returns what has rolled them back, or "".
 func (r *relay) forgetWrites() string {
@@ -167,18 +178,18 @@ func (r *relay) forward(id int, messages <-chan tds.Message, server net.Conn, re
 				r.stall(trip)
 			}
 			// Only an attention can follow an unanswered request. Let it interrupt the first statement.
-			if early && len(messages) > 0 && m.Type == tds.PacketSQLBatch {
+			if early && len(messages) > 0 && (m.Type == tds.PacketSQLBatch || m.Type == tds.PacketRPC && trip == heldRequest) {
 				r.trace.add("    connection %d: interrupted", id)
-				b, _ := tds.DecodeSQLBatch(m.Payload, version)
-				b.Text = "WAITFOR DELAY '01:00:00'"
-				m.Payload = b.Append(nil, version)
+				headers, _ := tds.DecodeAllHeaders(m.Payload, version)
+				b := tds.SQLBatch{Headers: headers, Text: "WAITFOR DELAY '01:00:00'"}
+				m.Type, m.Payload = tds.PacketSQLBatch, b.Append(nil, version)
 			}
 		}
 		_, _ = server.Write(tds.AppendMessage(nil, m.Type, m.Status&^tds.StatusEOM, 0, tds.DefaultPacketSize, m.Payload))
 	}
 }
 
-// observe records a request. If the request matches the trap, observe returns its name in roundTrips.
+// observe records a request. If the request is to be stalled, observe returns the name of the stall.
 func (r *relay) observe(id int, m tds.Message, text string) (trip string, early bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -191,6 +202,9 @@ func (r *relay) observe(id int, m tds.Message, text string) (trip string, early 
 	if r.current.suffix != nil && bytes.HasSuffix(m.Payload, r.current.suffix) {
 		if r.current.writes {
 			r.writer = id
+		}
+		if r.hold != nil {
+			return heldRequest, r.hold.early
 		}
 		return "", false
 	}
@@ -208,7 +222,7 @@ func (r *relay) observe(id int, m tds.Message, text string) (trip string, early 
 		return "", false
 	}
 	r.trap.names = nil
-	return roundTrips[kind].name, r.trap.early
+	return "node's " + roundTrips[kind].name, r.trap.early
 }
 
 func (r *relay) noteRollback(id int, cause string) {

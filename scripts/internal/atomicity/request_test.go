@@ -32,10 +32,12 @@ func manager(name string, m tds.TransMgr) request {
 }
 
 func rpc(proc tds.ProcID, params ...[]byte) request {
-	return request{name: fmt.Sprint("RPC ", proc), suffix: params[len(params)-1], send: func(c *tdstest.Client) error {
+	return request{name: rpcName(proc), suffix: params[len(params)-1], send: func(c *tdstest.Client) error {
 		return c.RPC(tds.RPCHeader{ProcID: proc}, slices.Concat(params...), 0)
 	}}
 }
+
+func rpcName(proc tds.ProcID) string { return fmt.Sprint("RPC ", proc) }
 
 func textParam(s string) []byte { return rig.AppendTextParam(nil, s) }
 func intParam(n int) []byte     { return rig.AppendIntParam(nil, "", n) }

@@ -33,7 +33,10 @@ var schema = []string{
 }
 
 // settings are the node's settings that differ between runs.
-type settings struct{ ignoresErrors, inspects bool }
+type settings struct {
+	ignoresErrors, inspects bool
+	limit                   time.Duration // of extended waits; 0: no fault is meant to reach it
+}
 
 // A site is a node with its own relay and database. It runs one program at a time.
 type site struct {
@@ -48,6 +51,9 @@ type site struct {
 	seen     *coverage
 	trace    trace
 	releases atomic.Int64 // transactions that the server has rolled back for a release
+
+	mistakes       []mistake
+	outlastedLimit bool
 }
 
 func startSite(t *testing.T, binary string, with settings, seen *coverage) *site {
@@ -65,6 +71,7 @@ func startSite(t *testing.T, binary string, with settings, seen *coverage) *site
 		s.direct(text)
 	}
 	s.relay = startRelay(t, s.server.address, &s.trace)
+	s.mistakes = s.prepareMistakes()
 	s.startNode(binary)
 	return s
 }
@@ -109,14 +116,19 @@ func (s *site) connect(v tds.Version) (*tdstest.Client, error) {
 
 func (s *site) console(command string) {
 	s.trace.add("operator: %s", command)
-	err := rig.Console(s.t.Context(), s.node.Addr(s.node.Ports.Health), "", command)
+	var err error
+	// If a previous process exits during a command, the node changes nothing and asks the operator to try again.
+	rig.Eventually(s.t.Context(), testwait.Timeout, func() bool {
+		err = rig.Console(s.t.Context(), s.node.Addr(s.node.Ports.Health), "", command)
+		return err == nil || !strings.Contains(err.Error(), "the other process has ended")
+	})
 	// A pause is in force even if the program's transaction keeps it from completing.
 	if err != nil && !strings.Contains(err.Error(), "the pause is not complete") {
 		s.t.Fatalf("%s: %v", command, err)
 	}
 }
 
-func (s *site) upgrade() {
+func (s *site) upgradeNode() {
 	s.trace.add("operator: sluice upgrade")
 	n := s.node
 	args := []string{n.Binary, "upgrade", "--address", n.Addr(n.Ports.Health)}

@@ -12,6 +12,7 @@ const (
 	update       = "UPDATE entries SET amount = amount + @amount WHERE account = @account"
 	updateParams = "@amount int, @account int"
 	updateText   = "UPDATE entries SET amount = amount + %d WHERE account = %d"
+	errorCheck   = "SELECT @@ERROR"
 
 	// A transfer has its own accounts: for the debit, the credit, and a fee that it takes back.
 	accountsPerTransfer = 3
@@ -36,10 +37,12 @@ type transfer struct {
 	outcome  outcome
 	features []string
 
+	begun     bool // the program is past the requests that begin the transaction
 	usedTable bool // a read or write has succeeded
 	wrote     bool // it has an acknowledged write, and the program has not asked to end it
 	failed    bool // the program skips the remaining statements
 	ended     bool // the program believes that it needs no rollback
+	aborted   bool // the program has ignored a timeout under XACT_ABORT
 
 	calm           bool   // its only faults are inspections; the others would end most transfers before one
 	opaque         string // the last request form whose effects only the server knows, until the program waits for an inspection
@@ -73,6 +76,7 @@ func (p *program) runTransfer() {
 	}
 	dropOldTable := p.createOldTable()
 	p.begin()
+	t.begun = true
 	dropOldTable()
 	p.moveMoney(cursor)
 	p.permitRollback()
@@ -98,12 +102,26 @@ func (p *program) step(q request) result {
 	}
 	r := p.send(q)
 	t.failed = !p.accepts(r)
+	if r.timeout != "" && p.policy == ignoresTimeouts {
+		p.ignoreTimeout()
+	}
 	if q.writes && r.succeeded() {
 		t.wrote = true
 		t.usedTable = true
 	}
 	t.ended = p.policy == startsOver && errorNumber(r.Response) >= firstSluiceError
 	return r
+}
+
+// ignoreTimeout continues the transfer as if its last statement had succeeded.
+func (p *program) ignoreTimeout() {
+	p.transfer.failed = false
+	p.transfer.aborted = p.xactAbort
+	p.uses("an ignored timeout")
+	if p.faults.IntN(12) == 0 {
+		p.upgrade()
+		p.seen.add("an upgrade after an ignored timeout")
+	}
 }
 
 func (p *program) begin() {
@@ -139,6 +157,10 @@ func (p *program) commit(q request) {
 	for _, feature := range append(p.habits(), t.features...) {
 		p.seen.add("a commit with " + feature)
 	}
+	for _, event := range p.survived {
+		p.seen.add("a commit after " + event)
+	}
+	p.survived = nil
 }
 
 // moveMoney runs the statements of the transaction. cursor is 0, or positioned on the debited account.
@@ -152,8 +174,9 @@ func (p *program) moveMoney(cursor int) {
 			p.readOpaquely()
 		}
 		// Before an implicit transaction has begun, BEGIN would count twice and SAVE would fail.
-		open := !p.mode.implicit || t.usedTable
-		nested := p.oneIn(6) && open
+		// After XACT_ABORT has rolled back, a BEGIN would be the start of the program's next transaction.
+		open := func() bool { return (!p.mode.implicit || t.usedTable) && !t.aborted }
+		nested := p.oneIn(6) && open()
 		if nested {
 			p.uses("nesting")
 			p.step(batch(pick(p.choices, "BEGIN TRAN", "BEGIN TRAN Part")))
@@ -161,7 +184,7 @@ func (p *program) moveMoney(cursor int) {
 				p.read()
 			}
 		}
-		if p.oneIn(10) && open {
+		if p.oneIn(10) && open() {
 			p.uses("a savepoint")
 			p.step(batch("SAVE TRAN Fee"))
 			p.write(t.account+2, 1)
@@ -247,7 +270,7 @@ func (p *program) provokeError() {
 	if p.inspects && !p.xactAbort {
 		p.noteOpaque("an error")
 	}
-	if r := p.step(batch("SELECT @@ERROR")); r.succeeded() {
+	if r := p.step(batch(errorCheck)); r.succeeded() {
 		p.seen.add(fmt.Sprint("@@ERROR in TDS ", p.client.Version))
 		if value, _ := tds.ScalarText(r.Message.Payload, p.client.Version, false); value != fmt.Sprint(duplicateKey) {
 			p.violate("@@ERROR is %q after a duplicate key", value)
