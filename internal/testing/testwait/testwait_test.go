@@ -32,23 +32,6 @@ func TestWaits(t *testing.T) {
 		"condition stays false": {func(t testing.TB) { Until(t, "", func() bool { return false }) }, Timeout, true},
 		"function returns":      {func(t testing.TB) { Returns(t, "", func() { Pause(t.Context(), time.Second) }) }, time.Second, false},
 		"function hangs":        {func(t testing.TB) { Returns(t, "", func() { <-t.Context().Done() }) }, Timeout, true},
-		"timeout is lengthened": {func(t testing.TB) {
-			Lengthen(t, time.Second, func(timeout time.Duration) error {
-				ctx, cancel := context.WithTimeout(t.Context(), timeout)
-				defer cancel()
-				Pause(ctx, 3*time.Second)
-				return ctx.Err()
-			})
-		}, (1 + 2 + 3) * time.Second, false},
-		"attempt fails before its timeout": {func(t testing.TB) {
-			Lengthen(t, time.Second, func(time.Duration) error { return context.Canceled })
-		}, 0, true},
-		"no timeout is long enough": {func(t testing.TB) {
-			Lengthen(t, 10*time.Second, func(timeout time.Duration) error {
-				Pause(t.Context(), timeout)
-				return context.DeadlineExceeded
-			})
-		}, (10 + 20) * time.Second, true},
 		"pause is cancelled": {func(t testing.TB) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()

@@ -1,15 +1,20 @@
 package node
 
 import (
-	"log/slog"
+	"runtime"
 
-	"sluice.internal/sluice.git/cmd/node/internal/platform/memlimit"
 	"sluice.internal/sluice.git/internal/admission"
 )
 
 // newAdmission starts the node's admission queue, which logs when a shortage begins and ends.
-func newAdmission(log *slog.Logger, memory *memlimit.Monitor) (*admission.Queue, error) {
+func newAdmission(o Options) (*admission.Queue, error) {
+	log, memory := o.Log.Logger, o.Memory
+	var pass func()
+	if o.Network != nil {
+		pass = runtime.Gosched // the default waits for a pipe, which would stop a virtual clock
+	}
 	return admission.New(admission.Options{
+		Pass:        pass,
 		MemoryLimit: memory.GoLimit(),
 		MemoryInUse: memory.Reader(),
 		Changed: func(r admission.Resource, short bool) {

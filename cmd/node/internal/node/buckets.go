@@ -47,7 +47,7 @@ func (rb *runningBucket) setPauseFields(b configs.EffectiveBucket) {
 
 // addBucket starts a bucket's governor. It is called before Start or with mu held.
 func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
-	t, err := newBackendTarget(cfg, b)
+	t, err := n.newTarget(cfg, b)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 // changeBucket applies a configuration change to a running bucket. mu must be held.
 func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	rb := n.buckets[ch.Old.ID]
-	t, err := newBackendTarget(now, ch.New)
+	t, err := n.newTarget(now, ch.New)
 	if rb == nil || err != nil {
 		n.log.Error("failed to update bucket", "bucket", ch.New.ID, "err", err)
 		return

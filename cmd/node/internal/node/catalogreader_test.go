@@ -55,7 +55,10 @@ func executeAll(t *testing.T, c *sql.Conn, texts ...string) {
 
 // The bucket's own login reads definitions for other logins, even if the bucket has only one connection.
 func TestBucketLoginReadsDefinitions(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testBucketLoginReadsDefinitions)
+}
+
+func testBucketLoginReadsDefinitions(t *testing.T) {
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, readerConfig(s, 1, nodetest.Password))
 	for _, c := range [][2]string{{"EXEC usp_1", ""}, {"EXEC opens", "open_key"}, {"INSERT orders VALUES (1)", "open_key"}, {"EXEC no_such", ""}} {
@@ -114,8 +117,9 @@ func TestIdleClientsAreReleasedAfterTheLookup(t *testing.T) {
 	nodetest.Eventually(t, "only the open key pins", func() bool { return pinsOf(t, n) == "open_key" && n.InUse() == 1 })
 }
 
-func TestRejectedBucketLogin(t *testing.T) {
-	t.Parallel()
+func TestRejectedBucketLogin(t *testing.T) { nodetest.InVirtualTime(t, testRejectedBucketLogin) }
+
+func testRejectedBucketLogin(t *testing.T) {
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, readerConfig(s, 2, "wrong"))
 	for i := range 5 {
@@ -157,7 +161,10 @@ func TestRejectedBucketLoginIsExplained(t *testing.T) {
 }
 
 func TestStatelessProceduresAreReloaded(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testStatelessProceduresAreReloaded)
+}
+
+func testStatelessProceduresAreReloaded(t *testing.T) {
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, readerConfig(s, 2, ""))
 	if got := pinsAfter(t, n, "EXEC usp_1"); got != "unseen_code" || !strings.Contains(n.Log.String(), "pool.stateless_procedures") {
@@ -174,7 +181,10 @@ func TestStatelessProceduresAreReloaded(t *testing.T) {
 // Calling a procedure that is not in the catalog does not pin the client, unless that client may have created
 // the procedure.
 func TestProceduresThatDoNotExist(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testProceduresThatDoNotExist)
+}
+
+func testProceduresThatDoNotExist(t *testing.T) {
 	n, _ := codeNode(t, 3)
 	for _, text := range []string{"EXEC no_such", "EXEC nowhere.dbo.p", "EXEC app2..no_such EXEC sp_no_such", "DELETE nowhere.dbo.t"} {
 		if got := pinsAfter(t, n, text); got != "" {

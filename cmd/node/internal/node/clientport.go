@@ -66,7 +66,7 @@ func openClientPort(n *Node, cfg *configs.Config) (*clientPort, error) {
 	if n.sessions.KeepAlive.Enable {
 		p.listenConfig.KeepAlive = -1 // each session sets the keep-alive on its own socket
 	}
-	l, err := n.sockets.Listen(&p.listenConfig, p.address)
+	l, err := n.listen(&p.listenConfig, p.address)
 	if err != nil {
 		return nil, listenError("clients", "proxy.listen_port", err)
 	}
@@ -153,7 +153,7 @@ func (p *clientPort) setAvailability(why string) {
 		p.node.log.Warn("client port closed until the node is ready", "why", why)
 	case why != "" || p.accepting:
 	case p.listener == nil:
-		l, err := p.node.sockets.Listen(&p.listenConfig, p.address)
+		l, err := p.node.listen(&p.listenConfig, p.address)
 		if err != nil {
 			p.node.log.Error("failed to reopen client port", "err", err)
 			return

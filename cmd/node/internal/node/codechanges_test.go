@@ -325,7 +325,10 @@ func TestFailedQueriesAreVisible(t *testing.T) {
 }
 
 func TestBucketLoginWithoutPermissionIsLoggedOnce(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testBucketLoginWithoutPermissionIsLoggedOnce)
+}
+
+func testBucketLoginWithoutPermissionIsLoggedOnce(t *testing.T) {
 	s := executeOnlyServer(t)
 	c := withoutChecks(readerConfig(s, 4, nodetest.Password))
 	c.Buckets[0].Username = nodetest.User

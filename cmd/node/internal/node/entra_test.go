@@ -19,7 +19,6 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testdriver"
-	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/smp"
@@ -274,24 +273,19 @@ func TestUsersApplyToIdentities(t *testing.T) {
 	}
 }
 
-// loginWithShortLivedToken logs in with a token that expires within seconds. It tries longer lifetimes if the
-// machine is too slow for that.
+// loginWithShortLivedToken logs in with a token that expires within seconds. It needs virtual time.
 func (w *entraFixture) loginWithShortLivedToken(g nodetest.Grant) (*tdstest.Client, string) {
 	w.t.Helper()
-	for lifetime := 2 * time.Second; ; lifetime *= 2 {
-		g.Expires = time.Now().Add(lifetime)
-		token := w.Issue(g)
-		c, err := w.connect(token)
-		if err == nil {
-			return c, token
-		} else if time.Now().Unix() < g.Expires.Unix() {
-			w.t.Fatal(err)
-		}
-	}
+	g.Expires = time.Now().Add(2 * time.Second)
+	token := w.Issue(g)
+	return w.client(token), token
 }
 
 func TestClientIsDisconnectedWhenNoTokenRemains(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testClientIsDisconnectedWhenNoTokenRemains)
+}
+
+func testClientIsDisconnectedWhenNoTokenRemains(t *testing.T) {
 	w := startEntra(t, configs.PoolingTransaction)
 	c, token := w.loginWithShortLivedToken(nodetest.Grant{User: alice})
 	wantRefusal(t, c, refusal.CredentialExpired, "has expired")
@@ -306,31 +300,27 @@ func TestClientIsDisconnectedWhenNoTokenRemains(t *testing.T) {
 }
 
 func TestTransactionOutlivesItsToken(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testTransactionOutlivesItsToken)
+}
+
+func testTransactionOutlivesItsToken(t *testing.T) {
 	w := startEntra(t, configs.PoolingTransaction)
-	testwait.Lengthen(t, 2*time.Second, func(lifetime time.Duration) error {
-		// A token's expiry is rounded down to a second.
-		token := w.Issue(nodetest.Grant{User: alice, Expires: time.Now().Add(lifetime + time.Second)})
-		c, err := w.connect(token)
-		if err != nil {
-			return err
-		}
-		if r, err := c.Query("BEGIN TRAN SELECT COUNT(*) FROM sys.objects"); errors.Join(err, r.Err()) != nil {
-			return errors.Join(err, r.Err())
-		}
-		// Wait until a second, idle client is disconnected for its expired token. The same
-		// sweep has then examined the first client too.
-		idle, _ := w.loginWithShortLivedToken(nodetest.Grant{User: alice})
-		wantRefusal(t, idle, refusal.CredentialExpired, "has expired")
-		wantUser(t, c, alice)
-		run(t, c, "COMMIT")
-		wantRefusal(t, c, refusal.CredentialExpired, "has expired")
-		return nil
-	})
+	c, _ := w.loginWithShortLivedToken(nodetest.Grant{User: alice})
+	run(t, c, "BEGIN TRAN SELECT COUNT(*) FROM sys.objects")
+	// Wait until a second, idle client is disconnected for its expired token. The same
+	// sweep has then examined the first client too.
+	idle, _ := w.loginWithShortLivedToken(nodetest.Grant{User: alice})
+	wantRefusal(t, idle, refusal.CredentialExpired, "has expired")
+	wantUser(t, c, alice)
+	run(t, c, "COMMIT")
+	wantRefusal(t, c, refusal.CredentialExpired, "has expired")
 }
 
 func TestClientOutlivesItsTokenWithANewerOne(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testClientOutlivesItsTokenWithANewerOne)
+}
+
+func testClientOutlivesItsTokenWithANewerOne(t *testing.T) {
 	w := startEntra(t, configs.PoolingTransaction)
 	w.client(w.Issue(nodetest.Grant{User: alice, Shown: "newer"}))
 	c, token := w.loginWithShortLivedToken(nodetest.Grant{User: alice, Shown: "older"})

@@ -1,20 +1,17 @@
 package node_test
 
 import (
-	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -63,8 +60,7 @@ func TestIdleReadersFillAColdPool(t *testing.T) {
 		"trust":                {first: "SELECT n FROM stock", trust: true},
 	} {
 		for _, pool := range []int{1, 3} {
-			t.Run(fmt.Sprint(name, " ", pool), func(t *testing.T) {
-				t.Parallel()
+			t.Run(fmt.Sprint(name, " ", pool), nodetest.Virtual(func(t *testing.T) {
 				s, _ := hiddenReadsServer(t, c.restricted)
 				config := readerConfig(s, pool, map[bool]string{true: nodetest.Password}[c.restricted])
 				if c.trust {
@@ -74,68 +70,33 @@ func TestIdleReadersFillAColdPool(t *testing.T) {
 				if c.then != "" {
 					texts = append(texts, c.then)
 				}
-				for range maxColdStarts {
-					n := nodetest.Start(t, config)
-					if c.restricted && pool == 1 {
-						readUntilReleased(t, n, c.first)
-					}
-					if fillWithReaders(t, n, pool, texts, c.restricted) {
-						return
-					}
-					n.End(n.Close)
+				n := nodetest.Start(t, config)
+				if c.restricted && pool == 1 {
+					readUntilReleased(t, n, c.first)
 				}
-				t.Error("no lookup finished in time")
-			})
+				fillWithReaders(t, n, pool, texts)
+			}))
 		}
 	}
 }
 
-// maxColdStarts is how many new nodes a test tries, if their lookups take longer than requests wait.
-const maxColdStarts = 5
-
 // fillWithReaders runs the texts on two clients per connection, and checks that all have an open transaction.
-//
-// A request waits only MaxWait for its lookup. If the clients cannot read the code themselves, their
-// transactions then keep the bucket's login from finishing it. The result is false in that case.
-func fillWithReaders(t *testing.T, n *nodetest.Node, pool int, texts []string, restricted bool) (inTime bool) {
+func fillWithReaders(t *testing.T, n *nodetest.Node, pool int, texts []string) {
 	t.Helper()
 	var clients []*sql.Conn
 	for range 2 * pool {
 		clients = append(clients, n.Conn(t, "app1"))
 	}
 	var all sync.WaitGroup
-	defer all.Wait()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var late atomic.Bool
-	var finished atomic.Int64
-	begun := time.Now()
 	for _, client := range clients {
-		all.Go(func() {
-			for _, text := range texts {
-				if _, err := client.ExecContext(ctx, text); err != nil && ctx.Err() == nil {
-					t.Error(text, err)
-				}
-			}
-			if time.Since(begun) >= storedcode.MaxWait {
-				late.Store(true)
-			}
-			finished.Add(1)
-		})
+		all.Go(func() { executeAll(t, client, texts...) })
 	}
-	nodetest.Eventually(t, "all clients have read", func() bool {
-		inTime = finished.Load() == int64(len(clients))
-		return inTime || restricted && late.Load() && strings.Count(explanations(t, n), readonly.CodeNotYetRead.String()) >= pool
-	})
-	if !inTime {
-		return false
-	}
+	all.Wait()
 	for _, client := range clients {
 		if got := nodetest.One[string](t, client, "SELECT CONCAT(@@ROWCOUNT, ' ', @@TRANCOUNT)"); got != "2 1" {
 			t.Errorf("row count and transaction count: %s", got)
 		}
 	}
-	return true
 }
 
 // readUntilReleased repeats a read in new transactions until one is released. Each has a new client,

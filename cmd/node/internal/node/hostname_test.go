@@ -295,8 +295,7 @@ func TestHostNameInUnreadCodeOfAFullPool(t *testing.T) {
 		"not audited, by three": {3, "EXEC app2.dbo.harmless", false},
 		"missing database":      {1, "IF 1 = 0 EXEC nowhere.dbo.p", false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
 			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
 			direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app2"))
 			mustExec(t, direct, "CREATE TABLE audited (a int, host sysname DEFAULT HOST_NAME())", "CREATE TABLE plain (a int)",
@@ -326,7 +325,7 @@ func TestHostNameInUnreadCodeOfAFullPool(t *testing.T) {
 			if got := nodetest.One[int](t, direct, "SELECT COUNT(*) FROM app2.dbo.audited"); got != 0 {
 				t.Errorf("%d rows have the node's host name", got)
 			}
-		})
+		}))
 	}
 }
 
@@ -340,8 +339,7 @@ func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
 		"after a new procedure": {"CREATE PROCEDURE added AS RETURN", call},
 		"in a long request":     {"SELECT 1", "--" + strings.Repeat("x", 40_000) + "\n" + call},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
 			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
 			mustExec(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "app2")), "CREATE PROCEDURE audit AS SELECT HOST_NAME()")
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 4, "app1", "app2"))
@@ -358,13 +356,16 @@ func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
 			client := beginOnSharedBackend(t, n)
 			mustRun(t, client, requests[0])
 			wantWrongHostName(t, client, requests[1])
-		})
+		}))
 	}
 }
 
 // If no connection is available to read stored code, the code runs unanalyzed, as in earlier releases.
 func TestTransactionRunsIfNoLookupIsPossible(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testTransactionRunsIfNoLookupIsPossible)
+}
+
+func testTransactionRunsIfNoLookupIsPossible(t *testing.T) {
 	s := executeOnlyServer(t)
 	executeAll(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "master")), "CREATE DATABASE archive", "USE archive",
 		"CREATE PROCEDURE harmless AS RETURN", "DENY VIEW DEFINITION TO "+nodetest.User)
@@ -374,16 +375,13 @@ func TestTransactionRunsIfNoLookupIsPossible(t *testing.T) {
 }
 
 // beginOnSharedBackend returns a client with a transaction, on a backend that lacks its host name.
-func beginOnSharedBackend(t *testing.T, n *nodetest.Node) (client *sql.Conn) {
+// It needs virtual time, in which the search for HOST_NAME() ends before the request stops waiting for it.
+func beginOnSharedBackend(t *testing.T, n *nodetest.Node) *sql.Conn {
 	t.Helper()
-	nodetest.Eventually(t, "a transaction begins on a shared backend", func() bool {
-		host := "till-" + rand.Text()
-		client = n.Conn(t, "app1", "workstation id", host)
-		shares := nodetest.One[string](t, client, "SET XACT_ABORT ON BEGIN TRAN "+backendHost) != host
-		if !shares { // the search of app1 for HOST_NAME() finished too late
-			mustRun(t, client, "ROLLBACK")
-		}
-		return shares
-	})
+	host := "till-" + rand.Text()
+	client := n.Conn(t, "app1", "workstation id", host)
+	if nodetest.One[string](t, client, "SET XACT_ABORT ON BEGIN TRAN "+backendHost) == host {
+		t.Fatal("the transaction has a backend with its own host name")
+	}
 	return client
 }

@@ -46,7 +46,7 @@ func (n *Node) operatorLogins() web.Users {
 }
 
 func (n *Node) listenHTTP(name, setting, address string, h http.Handler) error {
-	l, err := n.sockets.Listen(&net.ListenConfig{}, address)
+	l, err := n.listen(&net.ListenConfig{}, address)
 	if err != nil {
 		return listenError(name, setting, err)
 	}

@@ -17,24 +17,26 @@ import (
 )
 
 // expiredClients returns clients of alice that share one connection, after their ticket has expired.
+// It needs virtual time.
 func (w *windowsSite) expiredClients(n int) (clients []*tdstest.Client) {
-	for lifetime := 2 * time.Second; len(clients) < n; lifetime *= 2 { // a slow machine needs longer
-		end := time.Now().Add(lifetime).Truncate(time.Second).UTC()
-		for len(clients) < n && time.Now().Before(end) {
-			token, _ := w.domain.Token(kerberostest.Login{User: "alice", SPN: nodetest.NodeSPN, Ticket: func(p *messages.EncTicketPart) { p.EndTime = end }})
-			if c, failure := w.connect(token, tds.EncryptOn); failure == "" {
-				clients = append(clients, c)
-			} else if time.Now().Before(end) {
-				w.t.Fatal(failure)
-			}
+	end := time.Now().Add(2 * time.Second).Truncate(time.Second).UTC()
+	for range n {
+		token, _ := w.domain.Token(kerberostest.Login{User: "alice", SPN: nodetest.NodeSPN, Ticket: func(p *messages.EncTicketPart) { p.EndTime = end }})
+		c, failure := w.connect(token, tds.EncryptOn)
+		if failure != "" {
+			w.t.Fatal(failure)
 		}
-		testwait.Pause(w.t.Context(), time.Until(end))
+		clients = append(clients, c)
 	}
+	testwait.Pause(w.t.Context(), time.Until(end))
 	return clients
 }
 
 func TestConnectionsOutliveTheirTicket(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testConnectionsOutliveTheirTicket)
+}
+
+func testConnectionsOutliveTheirTicket(t *testing.T) {
 	w := newWindowsSite(t)
 	config := func(lifetime time.Duration) *configs.Config {
 		c := w.config(configs.PoolingTransaction)
@@ -72,10 +74,7 @@ func TestConnectionsOutliveTheirTicket(t *testing.T) {
 	hurried := config(time.Hour)
 	hurried.Buckets[0].QueueTimeout = new(3 * time.Second)
 	w.ReloadWith(t, hurried)
-	nodetest.Eventually(t, "error 50042", func() bool { // a slow machine can reach the queue timeout first
-		err := run(waiter, "SELECT 1")
-		return err != nil && strings.Contains(err.Error(), "50042")
-	})
+	want(run(waiter, "SELECT 1"), "50042")
 	_, err := waiter.Read()
 	want(err, "EOF")
 	want(run(holder, "COMMIT"), "")

@@ -3,15 +3,15 @@ package node_test
 import (
 	"database/sql"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/internal/trace"
 	"sluice.internal/sluice.git/sandbox"
 )
@@ -110,7 +110,10 @@ func TestLastCallerRunsWithoutTheBucketsLogin(t *testing.T) {
 // RECONNECT makes the node check its code again. If the server rejects the bucket's login by then, the
 // last analysis applies until DDL passes through a node.
 func TestKnownCodeStaysKnownWhileTheBucketsLoginIsRejected(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testKnownCodeStaysKnownWhileTheBucketsLoginIsRejected)
+}
+
+func testKnownCodeStaysKnownWhileTheBucketsLoginIsRejected(t *testing.T) {
 	s := executeOnlyServer(t)
 	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1", "user", "reader"))
 	executeAll(t, direct, "CREATE LOGIN sluice WITH PASSWORD = 'first-Pw1'")
@@ -142,7 +145,10 @@ func TestKnownCodeStaysKnownWhileTheBucketsLoginIsRejected(t *testing.T) {
 // Callers that are pinned between a change of the bucket's password and the reload leave a connection
 // for the lookups that release them.
 func TestReloadReleasesCallersPinnedAfterAPasswordChange(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testReloadReleasesCallersPinnedAfterAPasswordChange)
+}
+
+func testReloadReleasesCallersPinnedAfterAPasswordChange(t *testing.T) {
 	s := executeOnlyServer(t)
 	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1", "user", "reader"))
 	executeAll(t, direct, "CREATE LOGIN sluice WITH PASSWORD = 'first-Pw1'")
@@ -189,51 +195,51 @@ func TestClientThatSeesAllCodeGetsTheLastConnection(t *testing.T) {
 }
 
 func TestWaitForALookupIsVisible(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testWaitForALookupIsVisible)
+}
+
+func testWaitForALookupIsVisible(t *testing.T) {
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, withoutChecks(readerConfig(s, 8, nodetest.Password)))
 	c, console, waits := n.Conn(t, "app1"), n.Console(t, "admin"), traceWaits(t, n)
 	const reason, label = "a lookup of stored code is in progress", `{bucket_id="bucket-001"}`
-	inView := func(view string) func() bool {
-		return func() bool { return strings.Contains(fmt.Sprint(nodetest.Rows(t, console, "SHOW "+view)), reason) }
+	blocked := s.SetCatalogFault(sandbox.CatalogFault{Block: true})
+	var call sync.WaitGroup
+	call.Go(func() { executeAll(t, c, "IF 1 = 0 EXEC absent") })
+	synctest.Wait()
+	for _, command := range []string{"SHOW QUEUE", "SHOW CLIENTS"} {
+		if got := fmt.Sprint(nodetest.Rows(t, console, command)); !strings.Contains(got, reason) {
+			t.Errorf("%s: %s", command, got)
+		}
 	}
-	unseen := []func() bool{inView("QUEUE"), inView("CLIENTS"), func() bool { return n.Metrics(t)["proxy_queue_length"+label] == 1 }}
-	calls := 0
-	traced := false
-	// A request waits only briefly, so a slow machine may need several, each with a name that is not read yet.
-	nodetest.Eventually(t, "the wait is in the console, the metrics and the trace", func() bool {
-		calls++
-		blocked := s.SetCatalogFault(sandbox.CatalogFault{Block: true})
-		var call sync.WaitGroup
-		var ended atomic.Bool
-		call.Go(func() {
-			executeAll(t, c, fmt.Sprint("IF 1 = 0 EXEC absent_", calls))
-			ended.Store(true)
-		})
-		nodetest.Eventually(t, "the wait was seen, or has ended", func() bool {
-			unseen = slices.DeleteFunc(unseen, func(shows func() bool) bool { return shows() })
-			return len(unseen) == 0 || ended.Load()
-		})
-		blocked.Release()
-		call.Wait()
-		nodetest.Eventually(t, "no client is pinned", func() bool { return pinsOf(t, n) == "" })
-		traced = traced || strings.Contains(waits(), reason) // a later wait for a connection replaces the reason
-		return len(unseen) == 0 && traced
-	})
+	if got := n.Metrics(t)["proxy_queue_length"+label]; got != 1 {
+		t.Errorf("queue length %v during the lookup", got)
+	}
+	testwait.Pause(t.Context(), time.Millisecond) // the length of the lookup
+	blocked.Release()
+	call.Wait()
+	nodetest.Eventually(t, "no client is pinned", func() bool { return pinsOf(t, n) == "" })
+	synctest.Wait()
+	if got := waits(); !strings.Contains(got, reason) {
+		t.Errorf("the trace has the wait reasons %q", got)
+	}
 	if m := n.Metrics(t); m["proxy_queue_length"+label] != 0 || m["proxy_queue_wait_seconds_sum"+label] == 0 {
 		t.Errorf("queue length %v, time in the queue %v", m["proxy_queue_length"+label], m["proxy_queue_wait_seconds_sum"+label])
 	}
 }
 
 func TestUnreadCodeTimesOutInTheQueue(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testUnreadCodeTimesOutInTheQueue)
+}
+
+func testUnreadCodeTimesOutInTheQueue(t *testing.T) {
 	s := executeOnlyServer(t)
 	c := readerConfig(s, 2, nodetest.Password)
 	c.Proxy.QueueTimeout = time.Second
 	n := nodetest.Start(t, c)
 	first, second := n.Conn(t, "app1"), n.Conn(t, "app1")
 	locked := s.SetCatalogFault(sandbox.CatalogFault{LockTimeout: true})
-	nodetest.Eventually(t, "the first call runs unread", func() bool { return execute(t, first, "EXEC usp_1") == nil })
+	executeAll(t, first, "EXEC usp_1") // runs unread
 	if err := execute(t, second, "EXEC usp_2"); !strings.Contains(fmt.Sprint(err), "could not be read within queue_timeout") {
 		t.Errorf("the second call got %v", err)
 	}

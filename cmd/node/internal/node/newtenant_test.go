@@ -23,21 +23,16 @@ func newTenantConfig(t *testing.T, text string) *configs.Config {
 func TestNewTenantIsFoundByItsLogin(t *testing.T) {
 	t.Parallel()
 	for _, fallback := range []string{"", "b1"} {
-		t.Run("default_bucket="+fallback, func(t *testing.T) {
-			t.Parallel()
+		t.Run("default_bucket="+fallback, nodetest.Virtual(func(t *testing.T) {
 			c := newTenantConfig(t, "other,b1\n")
 			c.DefaultBucket = fallback
 			n := nodetest.Start(t, c)
 			replaceDirectory(t, c, "other,b1\napp1,b2\n")
-			began := time.Now()
-			err := n.Open(t, "app1").PingContext(t.Context())
-			// On a busy machine, the login may time out while it waits for the directory to be read.
-			gaveUp := time.Since(began) >= 3*time.Second
-			if !gaveUp && (err != nil || len(n.Sessions(t, "b2")) != 1) {
+			if err := n.Open(t, "app1").PingContext(t.Context()); err != nil || len(n.Sessions(t, "b2")) != 1 {
 				t.Errorf("the client is not in bucket b2: %v", err)
 			}
 			nodetest.Eventually(t, "the directory has been read", func() bool { return routedTo(n, "app1") == "b2" })
-		})
+		}))
 	}
 }
 

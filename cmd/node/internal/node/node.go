@@ -89,6 +89,7 @@ type Node struct {
 	background    sync.WaitGroup    // the node's background goroutines
 	http          httpServers
 	sockets       *sockets.Sockets
+	network       Network             // nil means the system's network
 	addrs         map[string]net.Addr // listening addresses by port name; see Addr
 	life          lifecycle.Process
 	crashes       *crashes.Record
@@ -117,6 +118,8 @@ type Options struct {
 	Crashes *crashes.Record
 	// BlindAnalyzer makes the analyzer treat every request as an empty batch (statement.Judge.Blind). It is for tests.
 	BlindAnalyzer bool
+	// Network is nil, except in tests in virtual time.
+	Network Network
 
 	origin upgrade.Origin // set by TakeOver
 }
@@ -126,14 +129,14 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	for _, w := range cfg.Warnings {
 		o.Log.Warn(w)
 	}
-	poller, err := idle.NewPoller()
+	poller, err := newPoller(o)
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets, tls: new(clientTLS),
-		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer,
+		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer, network: o.Network,
 		ledgerRecoveryTime: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
 	n.metrics.RegisterPanics(o.Log.Logger)
@@ -154,7 +157,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
 		return nil, err
 	}
-	if n.sessions.Admission, err = newAdmission(o.Log.Logger, o.Memory); err != nil {
+	if n.sessions.Admission, err = newAdmission(o); err != nil {
 		n.Close()
 		return nil, err
 	}
@@ -192,7 +195,7 @@ func (n *Node) assemble(o Options) error {
 	if t != nil {
 		n.sessions.SetTLS(t)
 	}
-	if n.keytabs, err = keytabs.Load(n.cfg, nil); err != nil {
+	if n.keytabs, err = keytabs.Load(n.cfg, keytabs.Empty(n.network)); err != nil {
 		return err
 	}
 	n.fleet, err = fleet.New(n.cfg, fleet.Options{

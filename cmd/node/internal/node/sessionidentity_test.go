@@ -99,7 +99,10 @@ func TestRaisedSPIDPinsAFetch(t *testing.T) {
 }
 
 func TestHostColumnIsTheClients(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testHostColumnIsTheClients)
+}
+
+func testHostColumnIsTheClients(t *testing.T) {
 	n, from := hostNode(t, 1,
 		"CREATE TABLE seen (host nvarchar(128)) CREATE TABLE audited (a int)",
 		"CREATE VIEW me AS SELECT hostname"+ownProcessRow,
@@ -134,7 +137,10 @@ func TestHostColumnIsTheClients(t *testing.T) {
 }
 
 func TestShowPoolingNamesTheCallerOfHostName(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testShowPoolingNamesTheCallerOfHostName)
+}
+
+func testShowPoolingNamesTheCallerOfHostName(t *testing.T) {
 	n := nodetest.Start(t, withoutChecks(nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))))
 	mustExec(t, n.Conn(t, "app1"), "CREATE PROC quiet AS -- HOST_NAME()\nRETURN")
 	mustExec(t, beginOnSharedBackend(t, n), "COMMIT", "CREATE PROC unused AS SELECT HOST_NAME()")

@@ -10,7 +10,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
@@ -49,19 +49,9 @@ func pinsOf(t *testing.T, n *nodetest.Node) string {
 // pinsAfter returns the pin reasons of a new client after a batch. The batch may fail, because the
 // emulator does not support every statement.
 //
-// A request waits only MaxWait for its lookup, and then runs with a temporary unseen_code pin. If
-// the machine was that slow, another client repeats the batch.
-func pinsAfter(t *testing.T, n *nodetest.Node, text string) (pins string) {
-	t.Helper()
-	nodetest.Eventually(t, "a lookup finishes in time", func() bool {
-		start := time.Now()
-		pins = pinsOfNewClient(t, n, text)
-		return time.Since(start) < storedcode.MaxWait || !strings.Contains(pins, "unseen_code")
-	})
-	return pins
-}
-
-func pinsOfNewClient(t *testing.T, n *nodetest.Node, text string) string {
+// A request waits only storedcode.MaxWait for its lookup, and then runs with a temporary unseen_code pin. So
+// run the test in virtual time, or wait for another result.
+func pinsAfter(t *testing.T, n *nodetest.Node, text string) string {
 	t.Helper()
 	db := n.Open(t, "app1")
 	c, err := db.Conn(t.Context())
@@ -109,8 +99,9 @@ func TestKeysOpenedByProcedures(t *testing.T) {
 }
 
 // Code that leaves no session state never pins. Other code pins with the matching reason.
-func TestStoredCodeThatBinds(t *testing.T) {
-	t.Parallel()
+func TestStoredCodeThatBinds(t *testing.T) { nodetest.InVirtualTime(t, testStoredCodeThatBinds) }
+
+func testStoredCodeThatBinds(t *testing.T) {
 	n, _ := codeNode(t, 4,
 		"CREATE TABLE t (a int PRIMARY KEY)", "CREATE TABLE parent (a int PRIMARY KEY)",
 		"CREATE TABLE child (a int REFERENCES parent (a) ON DELETE CASCADE)", "CREATE TABLE quiet (a int)",
@@ -228,8 +219,9 @@ func TestContextSetByProcedures(t *testing.T) {
 }
 
 // A definition that is changed directly on the server takes effect at the next check.
-func TestChangedDefinitions(t *testing.T) {
-	t.Parallel()
+func TestChangedDefinitions(t *testing.T) { nodetest.InVirtualTime(t, testChangedDefinitions) }
+
+func testChangedDefinitions(t *testing.T) {
 	n, direct := codeNode(t, 2, "CREATE PROCEDURE p AS SELECT 1", "CREATE TABLE t (a int)")
 	after := func(text string) string { return pinsAfter(t, n, text) }
 	if got := after("EXEC p"); got != "" {
@@ -246,7 +238,10 @@ func TestChangedDefinitions(t *testing.T) {
 		if err := execute(t, direct, c.change); err != nil {
 			t.Fatal(err)
 		}
-		nodetest.Eventually(t, c.change, func() bool { return after(c.text) == c.pins })
+		nodetest.Eventually(t, c.change, func() bool {
+			testwait.Pause(t.Context(), time.Second) // each call needs a new client, and checks are seconds apart
+			return after(c.text) == c.pins
+		})
 	}
 }
 

@@ -40,12 +40,8 @@ func (r *Realm) Requests() int {
 	return r.requests
 }
 
-// Listen serves the KDC on loopback until the test ends, and returns its address.
-func (r *Realm) Listen() string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		r.tb.Fatal(err)
-	}
+// Serve runs the KDC on a listener until the test ends, and returns its address.
+func (r *Realm) Serve(l net.Listener) string {
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {

@@ -21,6 +21,7 @@ type Set struct {
 	settings configs.Kerberos
 	mapped   bool
 	acceptor *kerberos.Acceptor
+	network  kerberos.Network
 	bySource map[source]*account
 	byName   map[string]*account // by principal in lower case
 }
@@ -34,18 +35,24 @@ type account struct {
 	options kerberos.Options
 }
 
+// Empty returns a Set without accounts. The Sets that are loaded from it reach KDCs through the given
+// network; nil means the system's.
+func Empty(network kerberos.Network) *Set {
+	return &Set{acceptor: kerberos.NewAcceptor(), network: network}
+}
+
 // Load reads every keytab that c names, without contacting a KDC. On a reload, previous is the Set in
-// use; otherwise it is nil. Accounts that are in both sets are reused, so they keep their tickets and
+// use; otherwise it is nil or Empty. Accounts that are in both sets are reused, so they keep their tickets and
 // pooled connections. They switch to the newly read keys only at Commit.
 func Load(c *configs.Config, previous *Set) (*Set, error) {
 	if previous == nil {
-		previous = &Set{acceptor: kerberos.NewAcceptor()}
+		previous = Empty(nil)
 	}
 	s := &Set{
-		settings: c.Kerberos, mapped: c.Auth.Mode == configs.AuthMapped, acceptor: previous.acceptor,
+		settings: c.Kerberos, mapped: c.Auth.Mode == configs.AuthMapped, acceptor: previous.acceptor, network: previous.network,
 		bySource: map[source]*account{}, byName: map[string]*account{},
 	}
-	options := kerberos.Options{KDCs: c.Kerberos.KDCs, ReverifyAfter: c.Auth.ReverifyAfter}
+	options := kerberos.Options{KDCs: c.Kerberos.KDCs, ReverifyAfter: c.Auth.ReverifyAfter, Network: s.network}
 	if err := s.load(source{c.Kerberos.KeytabFile, c.Kerberos.Principal}, options, previous); err != nil {
 		return nil, fmt.Errorf("kerberos.keytab_file: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 
 	"sluice.internal/sluice.git/internal/testing/testdriver"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
@@ -39,10 +40,14 @@ func DSN(addr net.Addr, database string, options ...string) string {
 // Open returns a database handle that is closed with the test.
 func Open(t *testing.T, dsn string) *sql.DB {
 	t.Helper()
-	db, err := testdriver.Open(dsn)
+	connector, err := mssql.NewConnector(dsn)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if testnet.IsVirtual(t) {
+		connector.Dialer = virtualNetwork{t}
+	}
+	db := testdriver.OpenDB(connector)
 	t.Cleanup(func() { _ = db.Close() })
 	return db
 }

@@ -2,13 +2,12 @@ package nodetest
 
 import (
 	"crypto/tls"
-	"fmt"
-	"net"
 	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/kerberos/kerberostest"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -26,12 +25,12 @@ type Domain struct {
 	Kerberos configs.Kerberos
 }
 
-// NewDomain starts a KDC on loopback that ends with the test.
+// NewDomain starts a KDC that ends with the test.
 func NewDomain(t *testing.T) *Domain {
 	type account = kerberostest.Account
 	r := kerberostest.New(t, account{Name: "node", SPNs: []string{NodeSPN}}, account{Name: "sql"},
 		account{Name: "alice", RID: 1001, Groups: []uint32{Sales}}, account{Name: "bob", RID: 1002}, account{Name: "admin", RID: 500, Sensitive: true})
-	return &Domain{r, configs.Kerberos{KeytabFile: r.KeytabFile("node"), KDCs: []string{r.Listen()}}}
+	return &Domain{r, configs.Kerberos{KeytabFile: r.KeytabFile("node"), KDCs: []string{r.Serve(testnet.Listen(t))}}}
 }
 
 // Server starts a server that requires channel binding, and to which the node may delegate. It
@@ -46,7 +45,7 @@ func (d *Domain) Server(t *testing.T, o sandbox.Options) *sandbox.Server {
 		return `SLUICE\` + strings.TrimSuffix(user, "@"+kerberostest.Name), reply, err
 	}}
 	s := Server(t, o)
-	spn := fmt.Sprint("MSSQLSvc/127.0.0.1:", s.Addr().(*net.TCPAddr).Port)
+	spn := "MSSQLSvc/" + s.Addr().String()
 	d.Change("sql", func(a *kerberostest.Account) { a.SPNs = append(a.SPNs, spn) })
 	d.Change("node", func(a *kerberostest.Account) { a.DelegatesTo = append(a.DelegatesTo, spn) })
 	return s

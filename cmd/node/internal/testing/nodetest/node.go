@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
@@ -39,6 +41,9 @@ func Server(t *testing.T, o sandbox.Options) *sandbox.Server {
 	}
 	if o.Databases == nil {
 		o.Databases = []string{"app1"}
+	}
+	if testnet.IsVirtual(t) {
+		o.NewListener = testnet.ListenHook(t)
 	}
 	s, err := sandbox.Start(o)
 	if err != nil {
@@ -93,6 +98,9 @@ func BlindAnalyzer(o *node.Options) { o.BlindAnalyzer = true }
 func New(t *testing.T, c *configs.Config, options ...Option) *Node {
 	t.Helper()
 	n := &Node{Config: c, Log: NewLog(t)}
+	if testnet.IsVirtual(t) {
+		options = append(slices.Clip(options), func(o *node.Options) { o.Network = virtualNetwork{t} })
+	}
 	var err error
 	if n.Node, err = n.make(c, options...); err != nil {
 		t.Fatal(err)
@@ -166,8 +174,15 @@ func (n *Node) Gauges() *bucket.Gauges { return n.Status().Buckets()[0].Gauges }
 // Get fetches a page of one of the node's HTTP ports.
 func (n *Node) Get(t *testing.T, port, path string) (int, string) {
 	t.Helper()
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testwait.Timeout}
-	r, err := client.Get(fmt.Sprintf("http://%s%s", n.Addr(port), path))
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: testnet.DialHook(t)}, Timeout: testwait.Timeout}
+	request, err := http.NewRequest(http.MethodGet, fmt.Sprintf("http://%s%s", n.Addr(port), path), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if testnet.IsVirtual(t) {
+		request.Host = "localhost" // some pages need a loopback name, and an address in memory is not one
+	}
+	r, err := client.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

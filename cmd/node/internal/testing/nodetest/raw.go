@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -16,10 +17,7 @@ import (
 // A read times out only if no such client of the node receives anything for testwait.Timeout.
 func (n *Node) Dial(t *testing.T) *tdstest.Client {
 	t.Helper()
-	c, err := net.Dial("tcp", n.TDS().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := testnet.Dial(t, n.TDS().String())
 	t.Cleanup(func() { _ = c.Close() })
 	return tdstest.NewClient(progressConn{c, &n.received})
 }

@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
@@ -84,6 +85,9 @@ func PoolEntraID(t *testing.T, c *configs.Config, servers ...*sandbox.Server) {
 		certificates = append(certificates, s.CertificatePEM()...)
 	}
 	c.Auth.PoolEntraID, c.BackendTLS.Mode, c.BackendTLS.CAFile = true, configs.BackendTLSVerifyFull, filepath.Join(t.TempDir(), "ca.pem")
+	if testnet.IsVirtual(t) {
+		c.BackendTLS.ServerName = "localhost" // the certificates do not list addresses in memory
+	}
 	if err := os.WriteFile(c.BackendTLS.CAFile, certificates, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+	"net"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/idle"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/auth/kerberos"
+)
+
+// Network replaces the sockets of a node's ports, and of its connections to servers and KDCs, for tests in
+// virtual time. It does not cover Redis, other nodes or a directory in a database.
+type Network interface {
+	Listen(ctx context.Context, network, address string) (net.Listener, error)
+	kerberos.Network
+}
+
+// newPoller returns nil if the node has no sockets to watch.
+func newPoller(o Options) (*idle.Poller, error) {
+	if o.Network != nil {
+		return nil, nil
+	}
+	return idle.NewPoller()
+}
+
+// listen opens one of the node's ports.
+func (n *Node) listen(lc *net.ListenConfig, address string) (net.Listener, error) {
+	if n.network != nil {
+		return n.network.Listen(n.runCtx, "tcp", address)
+	}
+	return n.sockets.Listen(lc, address)
+}
+
+// newTarget returns the settings with which a running bucket connects to its server.
+func (n *Node) newTarget(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
+	t, err := newBackendTarget(c, b)
+	if err == nil && n.network != nil {
+		t.DialContext = n.network.DialContext
+	}
+	return t, err
+}
