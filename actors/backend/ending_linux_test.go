@@ -76,12 +76,12 @@ func TestResetAfterTheSystemsLimitProvesNothing(t *testing.T) {
 	resetSocket(theirs)
 	testwait.Until(t, "the reset arrives", func() bool { return infoOf(ours).State == unix.BPF_TCP_CLOSE })
 	const left = 300 * time.Millisecond
-	e := &Ending{tcp: ours, since: time.Now().Add(-2 * time.Minute), systemLimit: time.Minute}
-	for !e.unreachable { // a busy machine can miss the deadline before the first read
-		if e.wait(left) {
-			t.Fatal("the reset counts as the server's answer")
-		}
+	e := &Ending{tcp: ours, since: time.Now().Add(-2 * time.Minute), systemLimit: time.Minute, gaveUp: make(chan struct{})}
+	close(e.gaveUp) // skips the wait after the read, so that the read can have a long timeout
+	if answered := e.wait(testwait.Timeout); answered || !e.unreachable {
+		t.Fatalf("the reset counts as the server's answer: %v, as a network error: %v", answered, e.unreachable)
 	}
+	e.gaveUp = nil
 	start := time.Now()
 	e.since, e.keepAlive = start.Add(left-MaxUnanswered), time.Second
 	e.Wait()

@@ -34,7 +34,12 @@ const slowCall = 300 * time.Millisecond
 // apply and, in a cluster, the same node serves it. idle is how long a node may leave
 // its connection unused.
 func Probe(ctx context.Context, c Config, idle time.Duration) []Finding {
-	p := prober{ctx: ctx, idleTime: idle}
+	return probe(ctx, c, idle, time.After)
+}
+
+// probe is Probe with a replacement for the timer of the idle time.
+func probe(ctx context.Context, c Config, idle time.Duration, after func(time.Duration) <-chan time.Time) []Finding {
+	p := prober{ctx: ctx, idleTime: idle, after: after}
 	c.Key = strings.TrimSuffix(c.Key, "ledger") + fmt.Sprintf("check-%d", time.Now().UnixNano())
 	var err error
 	if p.l, err = Open(c); err != nil {
@@ -70,6 +75,7 @@ type prober struct {
 	ctx      context.Context
 	l        *Ledger
 	idleTime time.Duration
+	after    func(time.Duration) <-chan time.Time
 	findings []Finding
 	replicas int
 }
@@ -199,10 +205,8 @@ func field(info, name string) string {
 // checkIdleConnection checks whether the client has to reconnect after being idle.
 func (p *prober) checkIdleConnection() (string, error) {
 	before := p.l.client.PoolStats().Misses
-	t := time.NewTimer(p.idleTime)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-p.after(p.idleTime):
 	case <-p.ctx.Done():
 		return "", p.ctx.Err()
 	}

@@ -57,16 +57,21 @@ func TestProbe(t *testing.T) {
 		}
 	})
 	t.Run("idle connections are ended", func(t *testing.T) {
-		set(t, "timeout", "1", "0")
-		for idle := 2 * time.Second; ; idle *= 2 { // Redis checks for idle connections only periodically
-			c := Config{Addrs: []string{s.addr}, Key: Key("f")}
-			found := Probe(t.Context(), c, idle)
-			if last := found[len(found)-1]; strings.Contains(last.Warning, "must reconnect") {
-				return
+		c := user(t, rights...)
+		c.Addrs, c.Key = []string{s.addr}, Key("f")
+		found := probe(t.Context(), c, time.Hour, func(idle time.Duration) <-chan time.Time {
+			if idle != time.Hour {
+				t.Errorf("the probe idles for %v", idle)
 			}
-			if idle > 10*time.Second {
-				t.Fatalf("%+v", found)
-			}
+			set(t, "timeout", "1", "0")
+			eventually(t, "Redis has closed the idle connection", func() bool {
+				clients, err := s.client.ClientList(t.Context()).Result()
+				return err == nil && !strings.Contains(clients, "user=ledger")
+			})
+			return time.After(0)
+		})
+		if last := found[len(found)-1]; !strings.Contains(last.Warning, "must reconnect") {
+			t.Fatalf("%+v", found)
 		}
 	})
 	if keys := s.client.Keys(t.Context(), "*").Val(); len(keys) > 0 {
