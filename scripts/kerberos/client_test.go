@@ -38,15 +38,24 @@ func (s *site) withNewTickets(t *testing.T, account string) user {
 	return u
 }
 
-// withShortTicket logs an existing account in, and gets it a short-lived ticket for the site's
-// node. The ticket is still valid at validUntil, and has expired by expiredBy. On a slow machine,
-// it may expire before the test uses it.
-func (s *site) withShortTicket(t *testing.T, account string, lifetime time.Duration) (u user, validUntil, expiredBy time.Time, err error) {
+// shortLifetime is the lifetime of a ticket that a test outlives. The node and the KDC are processes on the real
+// clock, so it must exceed the longest stall of a single login.
+const shortLifetime = 30 * time.Second
+
+// shortTicket is a user whose ticket is still valid at validUntil, and has expired by expiredBy.
+type shortTicket struct {
+	user
+	token                 []byte // an unused token with that ticket
+	validUntil, expiredBy time.Time
+}
+
+// withShortTicket logs an existing account in, and gets it a short-lived ticket for the site's node.
+func (s *site) withShortTicket(t *testing.T, account string) shortTicket {
 	t.Helper()
-	u = user{account, s.Login(t, account)}
-	validUntil = time.Now().Add(lifetime - time.Second) // ticket times are in whole seconds
-	_, err = u.tickets.Token(s.spn, realmtest.TokenOptions{Lifetime: lifetime})
-	return u, validUntil, time.Now().Add(lifetime + time.Second), err
+	u := user{account, s.Login(t, account)}
+	validUntil := time.Now().Add(shortLifetime - time.Second) // ticket times are in whole seconds
+	token := s.token(t, u, realmtest.TokenOptions{Lifetime: shortLifetime})
+	return shortTicket{u, token, validUntil, time.Now().Add(shortLifetime + time.Second)}
 }
 
 func (u user) loginName() string { return realmtest.LoginName(u.account) }
@@ -112,9 +121,6 @@ func (c client) close() {
 	}
 }
 
-// errWrongSession means that a request ran, but as another login or on another server.
-var errWrongSession = errors.New("wrong session")
-
 // checkIdentity sends a request, and checks the login name and the server that it reports.
 func (c client) checkIdentity(login, server string) error {
 	return c.checkIdentityAfter("", login, server)
@@ -129,7 +135,7 @@ func (c client) checkIdentityAfter(statements, login, server string) error {
 	}
 	want := login + " on " + server
 	if infos := r.Infos(); len(infos) != 1 || infos[0].Text != want {
-		return fmt.Errorf("%w: got %v, want %s", errWrongSession, infos, want)
+		return fmt.Errorf("wrong session: got %v, want %s", infos, want)
 	}
 	return nil
 }
@@ -150,19 +156,4 @@ func wantRefusal(t *testing.T, what string, err error, text string) {
 	if e, ok := errors.AsType[*tds.ServerError](err); !ok || !strings.Contains(e.Text, text) {
 		t.Errorf("%s: got %v, want an error message with %q", what, err, text)
 	}
-}
-
-// retryWithLongerTickets retries attempt with increasing ticket lifetimes, until an attempt
-// finishes before its tickets expire.
-func retryWithLongerTickets(t *testing.T, lifetime time.Duration, attempt func(lifetime time.Duration) (validUntil time.Time, err error)) {
-	t.Helper()
-	for ; lifetime < hangTimeout; lifetime *= 2 {
-		validUntil, err := attempt(lifetime)
-		if errors.Is(err, errWrongSession) || time.Now().Before(validUntil) {
-			check(t, err)
-			return
-		}
-		t.Logf("this machine is too slow for tickets of %v: %v", lifetime, err)
-	}
-	t.Fatal("the tickets always expired first")
 }

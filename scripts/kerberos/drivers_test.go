@@ -2,13 +2,11 @@ package kerberos
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // driverLogins is how many times each driver logs in.
@@ -115,24 +113,18 @@ func testBusyPoolAtExpiry(t *testing.T, d *domain) {
 	s := d.poolingSite(t, transaction)
 	s.Settings["recovery.key"] = "MDEyMzQ1Njc4OWFiY2RlZg==" // lets the one idle connection recover its session
 	s.start(t)
-	for lifetime := 12 * time.Second; lifetime < hangTimeout; lifetime *= 2 {
-		u, validUntil, expiredBy, ticketErr := s.withShortTicket(t, s.newUser(t).account, lifetime)
-		// The pool stays busy for longer than a drain would wait.
-		out, err := sqlClient.output(t, nodeHost, s.Ports.TDS, u.tickets.Env(), "--busy-until", fmt.Sprint(expiredBy.Unix()+7))
-		var full, calls, failures int64
-		_, scanErr := fmt.Sscanf(out, "dotnet/%d %d %d", &full, &calls, &failures)
-		if err = errors.Join(ticketErr, err, scanErr); time.Now().Before(validUntil) {
-			check(t, err)
-		}
-		if err != nil || full >= validUntil.Unix() {
-			t.Logf("this machine is too slow for tickets of %v: %v", lifetime, err)
-			continue
-		}
-		t.Log(out)
-		if calls == 0 || failures > 0 {
-			t.Errorf("%d calls succeeded, %d failed", calls, failures)
-		}
-		return
+	short := s.withShortTicket(t, s.newUser(t).account)
+	// The pool stays busy for longer than a drain would wait.
+	out, err := sqlClient.output(t, nodeHost, s.Ports.TDS, short.tickets.Env(), "--busy-until", fmt.Sprint(short.expiredBy.Unix()+7))
+	check(t, err)
+	t.Log(out)
+	var full, calls, failures int64
+	_, err = fmt.Sscanf(out, "dotnet/%d %d %d", &full, &calls, &failures)
+	check(t, err)
+	if full >= short.validUntil.Unix() {
+		t.Fatalf("the pool did not fill within %v", shortLifetime)
 	}
-	t.Fatal("the tickets always expired first")
+	if calls == 0 || failures > 0 {
+		t.Errorf("%d calls succeeded, %d failed", calls, failures)
+	}
 }

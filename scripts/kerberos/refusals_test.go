@@ -37,16 +37,9 @@ func testBadTokens(t *testing.T, d *domain, mode string) {
 	token = s.token(t, u, realmtest.TokenOptions{Binding: []byte("tls-unique:another connection")})
 	wantRefusal(t, "a wrong binding", s.logInWithToken(token), "bound to another TLS connection")
 
-	var expired time.Time
-	retryWithLongerTickets(t, 4*time.Second, func(lifetime time.Duration) (time.Time, error) {
-		short, validUntil, expiredBy, err := s.withShortTicket(t, u.account, lifetime)
-		if expired = expiredBy; err == nil {
-			token, err = short.tickets.Token(s.spn, realmtest.TokenOptions{})
-		}
-		return validUntil, err
-	})
-	testwait.Pause(t.Context(), time.Until(expired))
-	wantRefusal(t, "an expired ticket", s.logInWithToken(token), "expired")
+	short := s.withShortTicket(t, u.account)
+	testwait.Pause(t.Context(), time.Until(short.expiredBy))
+	wantRefusal(t, "an expired ticket", s.logInWithToken(short.token), "expired")
 
 	check(t, s.checkLogin(u, u.loginName()))
 }

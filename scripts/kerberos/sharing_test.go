@@ -71,6 +71,24 @@ func runRound(server string, crowds ...*clientGroup) error {
 	return all
 }
 
+// logInWithShortTickets lets all clients of each group log in to an account and send requests, and returns when
+// their tickets will have expired. It takes one client of each group at a time, and replaces a ticket that is
+// getting old, so the total time does not matter.
+func logInWithShortTickets(t *testing.T, accounts map[*clientGroup]string) (expiredBy time.Time) {
+	t.Helper()
+	validUntil := map[*clientGroup]time.Time{}
+	for i := range clientsPerAccount {
+		for g, account := range accounts {
+			if time.Until(validUntil[g]) < shortLifetime*3/4 {
+				short := g.site.withShortTicket(t, account)
+				g.user, validUntil[g], expiredBy = short.user, short.validUntil, short.expiredBy
+			}
+			check(t, g.request(i, "primary"))
+		}
+	}
+	return expiredBy
+}
+
 // 200 clients of two accounts share 10 connections, and each request runs as its own account.
 func testManyClients(t *testing.T, d *domain, mode string) {
 	s := d.poolingSite(t, mode)
@@ -81,18 +99,10 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 
 	// All clients log in with short-lived tickets. Then one more client of the first
 	// account logs in with a new ticket.
-	var expired time.Time
-	retryWithLongerTickets(t, 15*time.Second, func(lifetime time.Duration) (time.Time, error) {
-		renewing.disconnectAll()
-		lapsing.disconnectAll()
-		renewed, other := s.newUser(t), s.newUser(t) // use new accounts, because the node remembers earlier tickets
-		first, validUntil, _, err1 := s.withShortTicket(t, renewed.account, lifetime)
-		second, _, expiredBy, err2 := s.withShortTicket(t, other.account, lifetime)
-		renewing.user, lapsing.user, expired = first, second, expiredBy
-		err := errors.Join(err1, err2, runRound("primary", renewing, lapsing))
-		renewing.user = renewed
-		return validUntil, errors.Join(err, s.checkLogin(renewed, renewed.loginName()))
-	})
+	renewed := s.newUser(t)
+	expired := logInWithShortTickets(t, map[*clientGroup]string{renewing: renewed.account, lapsing: s.newUser(t).account})
+	renewing.user = renewed
+	check(t, s.checkLogin(renewed, renewed.loginName()))
 	testwait.Pause(t.Context(), time.Until(expired))
 
 	if lapsing.stayConnected {
