@@ -118,6 +118,11 @@ func testSaturatedNodeDelaysOnlyRequestsWithoutAConnection(t *testing.T) {
 
 // A node that is short of CPU may find a repeated attention right behind the first.
 func TestRepeatedAttentionEndsAWaitForAdmissionOnce(t *testing.T) {
+	t.Run("socket", testRepeatedAttention)
+	t.Run("without a descriptor, as on Windows", virtual(testRepeatedAttention))
+}
+
+func testRepeatedAttention(t *testing.T) {
 	for _, encrypted := range []bool{false, true} {
 		s, cpu := &txServer{}, &scheduler{}
 		n, _ := startTransactionPooling(t, s, func(o *setup) {

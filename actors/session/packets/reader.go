@@ -217,6 +217,10 @@ func (c *Conn) wait() error {
 	return err
 }
 
+// headSize is the most that a read without a buffer takes from a net.Conn. It covers several attentions,
+// because those that arrive together get one acknowledgement only if they are buffered together.
+const headSize = 8 * tds.HeaderSize
+
 // readOp is one read into a new buffer. It is separate from Conn to save memory, because few
 // connections are read at any time.
 type readOp struct {
@@ -224,7 +228,7 @@ type readOp struct {
 	n    int
 	err  error
 	read func(fd uintptr) bool
-	head [tds.HeaderSize]byte
+	head [headSize]byte
 
 	ask pendingSend // set if the read is part of Ask
 }
