@@ -2,7 +2,6 @@ package statement
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/tds"
@@ -42,7 +41,7 @@ func isExecuted(before []token) bool {
 	if n > 2 && before[n-1].is('=') && before[n-2].kind == tokVar {
 		n -= 2
 	}
-	return n > 1 && before[n-1].is('(') && before[n-2].kw == kwExec || n > 0 && strings.EqualFold(before[n-1].value(), "sp_executesql")
+	return n > 1 && before[n-2].kw == kwExec && (before[n-1].is('(') || before[n-1].isWord("SP_EXECUTESQL"))
 }
 
 // targetsVariable reports whether the tokens after a write's first word name a table variable, or its alias.
