@@ -119,7 +119,7 @@ var meanings = map[string]string{
 	"pool.stateless_procedures":   "Their callers [silently lose](stored-code.md#code-that-cannot-be-read) any such state. Readable procedures are always analyzed. A pattern is `name`, `schema.name` or `database.schema.name`; `*` matches any text, and case is ignored.",
 	"pool.code_checks_per_second": "They find [changes that bypass Sluice](stored-code.md#when-code-is-read), within 30 seconds if this limit allows. At the default, 2,500 databases take 250 seconds for each node that serves them all.",
 	"pool.code_cache_memory":      "A [memory limit](../sizing.md#memory) changes the default. The least recently used code is evicted.",
-	"pool.identity_hold":          "This [identity hold](pins.md#identities-and-counts-of-the-last-batch) also follows a failed request. With 0, Sluice saves no identity values, so later reads may get error 50035.",
+	"pool.identity_hold":          "See [identity hold](pins.md#identities-and-counts-of-the-last-batch). With 0, Sluice saves neither identity values nor `@@ERROR` outside a transaction, so later reads may get error 50035.",
 	"pool.ask_transactions":       "The query finds unreported transactions. `auto` covers servers unlike SQL Server, such as Babelfish, and those that have omitted a report before. With `never`, such transactions [pin](pins.md#pins) the client.",
 
 	"pool.reserve_connections":      "Like PgBouncer's `reserve_pool_size`, the reserve resolves [pool deadlocks](../pooling.md#pool-deadlock). It opens after a stall of 2 seconds, first for processes that already hold a connection. Each node reserves its share, rounded up.",

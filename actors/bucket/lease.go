@@ -39,6 +39,7 @@ type Lease struct {
 	// The times of the last calls of Rest and Resume, as offsets from restEpoch.
 	restsSince, resumedAt atomic.Int64
 	onScarce              atomic.Pointer[func()] // the callback that was passed to Scarce
+	onNeeded              atomic.Pointer[func()] // the callback that was passed to Needed
 	socket                *dedicatedSocket       // nil unless the lease is dedicated
 	user                  atomic.Value           // holds a User once SetUser has been called
 

@@ -33,6 +33,7 @@ type restSignals struct {
 	crowded        atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
 	clientsWaiting atomic.Bool               // the queue has a request that is not a background request
 	scarce         atomic.Bool               // idle clients should release their connections; see Scarce
+	needAwaited    atomic.Bool               // a lease may have a callback from Needed
 	stopped        atomic.Bool               // the bucket is paused or closed
 	retireBefore   atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
 	lifetime       atomic.Int64              // Settings.MaxLifetime
@@ -252,6 +253,9 @@ func (s *state) updateResting(now time.Time) []effect {
 	s.conns.rests.publish(wanted, s.paused || s.closed, s.retireBefore, s.settings.MaxLifetime)
 	s.publishCrowding(0)
 	s.publishScarcity(now)
+	if wanted {
+		s.announceNeed()
+	}
 	if wanted && !s.conns.rests.wanted.Load() {
 		return s.recallAll(now)
 	}

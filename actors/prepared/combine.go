@@ -97,7 +97,7 @@ func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 		return false, err
 	}
 	if real, ok := rv.Int(); ok && real > 0 {
-		p.cache.put(p.pendingCombinedCalls[i].key, real)
+		p.keepHandle(p.pendingCombinedCalls[i].key, real)
 	}
 	p.pendingCombinedCalls = slices.Delete(p.pendingCombinedCalls, i, i+1)
 	if at < 0 {

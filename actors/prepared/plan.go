@@ -51,6 +51,7 @@ type Plan struct {
 	combined             []byte         // the rewritten request to send instead of the client's, or nil; see Combined
 	pendingCombinedCalls []combinedCall // calls rewritten as sp_prepexec whose handles have not arrived yet
 	omitFrom, omitTo     int
+	runsOtherText        bool // see PrepareReplaced
 
 	// current is the payload being walked, and held is the previous one if it was held back.
 	// gathered is how many bytes of the current token arrived before the current payload.

@@ -111,7 +111,7 @@ func (p *Plan) issueHandle(rv tds.ReturnValue, ranWithoutCursor bool) int32 {
 		}
 		// A statement that ran without a cursor may have got an ordinary statement handle.
 		l.key.cursor = l.key.cursor && (!ranWithoutCursor || real >= firstCursor)
-		p.cache.put(l.key, real)
+		p.keepHandle(l.key, real)
 		l.done = true
 		p.pending--
 		return p.handles.issue(l.key.stmt, real)

@@ -177,6 +177,7 @@ func TestClientKeepsItsErrorNumberBeforeItPasses(t *testing.T) {
 	t.Parallel()
 	p := startProcesses(t)
 	c := p.from.connect(credentials())
+	query(t, c, readsOnServer)
 	if _, err := c.Query("SELECT 1/0"); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/tds"
 )
@@ -39,16 +38,17 @@ func TestTransactionThatAFailedReadEndsIsNotBegunAgain(t *testing.T) {
 	}))
 }
 
-func TestUnreadLastValueGivesWay(t *testing.T) {
+func TestLargeRowCountNeedsNoConnection(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := m.connect(t, n), n.connect(credentials())
+		query(t, c, readStock)
+		pause(time.Second) // the node finds out that the name is a plain table
 		query(t, c, "SELECT 1 FROM stock a, stock b, stock c, stock d, stock e, stock f, stock g, stock h, stock i, stock j, stock k")
-		n.withQueueTimeout(time.Minute, func() { query(t, other, "SELECT 1") })
-		expectServerError(t, c, "SELECT @@ROWCOUNT", int32(refusal.ValueLost))
-		expectTrue(t, c, "@@TRANCOUNT = 1")
+		n.withQueueTimeout(2*idlepolicy.MinIdle, func() { query(t, other, "SELECT 1") })
+		expectTrue(t, c, "@@ROWCOUNT = 177147 AND @@TRANCOUNT = 1")
 	}))
 }
 
@@ -58,9 +58,9 @@ func TestKnownReaderKeepsItsLastValue(t *testing.T) {
 		n, srv, _ := startPrepared(t, 1)
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := m.connect(t, n), n.connect(credentials())
-		expectTrue(t, c, "@@ERROR = 0")
+		query(t, c, readsOnServer)
 		expectServerError(t, c, "SELECT n / 0 FROM stock", 8134)
-		n.timesOutInQueue(other, "SELECT 1", idlepolicy.LastValueHold+2*idlepolicy.MaxInterval)
+		n.timesOutInQueue(other, "SELECT 1", 30*time.Second)
 		expectTrue(t, c, "@@ERROR = 8134")
 	}))
 }

@@ -212,8 +212,7 @@ func TestWritingProcedureKeepsItsValues(t *testing.T) {
 }
 
 // A script must not continue past a failure because its IF @@ERROR check (the guard) did not run. So
-// the session ends in two cases: the guard times out in the queue after a failed request, or the
-// request before the guard times out there.
+// the session ends if the guard times out in the queue, after a request that has failed or has timed out too.
 func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 	t.Parallel()
 	for _, refused := range []string{"step", "guard", "long guard"} {
@@ -233,10 +232,7 @@ func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 			} else {
 				query(t, other, "BEGIN TRAN SELECT 1 AS a")
 				n.timesOutInQueue(c, "SELECT 1 AS a", time.Millisecond)
-				query(t, other, "COMMIT")
-				if got := mustValueOrLost(t, c, guard); got != ended {
-					t.Errorf("got %s", got)
-				}
+				n.timesOutInQueue(c, guard, time.Millisecond)
 			}
 			expectClosed(t, c)
 		}))

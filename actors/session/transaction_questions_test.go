@@ -46,7 +46,7 @@ func TestSilentTransactions(t *testing.T) {
 	step("COMMIT", "COMMIT"+asked, "")
 	n.awaitGauges(1, 1, 0)
 	step("BEGIN TRAN SELECT 1 COMMIT", "BEGIN TRAN SELECT 1 COMMIT"+asked, "transaction") // the scripted server runs only the BEGIN
-	step("SELECT 1/0", "SELECT 1/0"+asked, "")
+	step("SELECT 1/0", "SELECT 1/0 | SELECT CONCAT(@@ERROR, '|', ROWCOUNT_BIG())"+asked, "")
 	step("EXEC begins", "EXEC begins"+asked, "transaction")
 	step("EXEC ends", "EXEC ends"+asked, "")
 	n.awaitGauges(1, 1, 0)
@@ -291,6 +291,7 @@ func TestOptionsAreReadBack(t *testing.T) {
 			if tt.want != "" {
 				return
 			}
+			query(t, c, "PRINT 'x'") // a quiet pool leaves the backend with a client whose last request has failed
 			n.awaitGauges(1, 1, 0)
 			other := n.connect(credentials())
 			query(t, other, "CREATE TABLE #mine (a int)") // another client occupies the backend

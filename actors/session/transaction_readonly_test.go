@@ -116,14 +116,14 @@ func TestTransactionsThatKeepTheirConnection(t *testing.T) {
 		"hint":            {requests: []string{read + " WITH (UPDLOCK)", read}, want: readonly.LockHint},
 		"savepoint":       {requests: []string{"SAVE TRANSACTION s", read}, want: readonly.Nested},
 		"session ID":      {requests: []string{"SELECT @@SPID", read}, want: readonly.SessionID},
-		"error":           {requests: []string{"SELECT 1 / 0"}, want: readonly.UnrestorableValue, afterwards: " AND @@ERROR = 8134"},
+		"error":           {requests: []string{readsOnServer, "SELECT 1 / 0"}, want: readonly.UnrestorableValue, afterwards: " AND @@ERROR = 8134"},
 		"failed write":    {requests: []string{"UPDATE stock SET n = 1 / 0", read}, want: readonly.Writes},
 		"earlier level":   {requests: []string{read + " SET TRANSACTION ISOLATION LEVEL READ COMMITTED", read}, level: 3, want: readonly.Isolation},
 		"raised":          {requests: []string{read}, raised: statement.SetOf(statement.Transaction), want: readonly.Disabled},
 		"pinned":          {requests: []string{"SELECT RAND(1)", read}, want: readonly.Pinned},
 		"silenced":        {requests: []string{"SELECT RAND(1)", read}, silence: statement.SetOf(statement.RandSeed), want: readonly.SilencedState},
-		"large count":     {requests: []string{many}, want: readonly.UnrestorableValue, afterwards: " AND @@ROWCOUNT = 177147"},
-		"large uncounted": {requests: []string{"SET NOCOUNT ON", many}, want: readonly.UnrestorableValue, afterwards: " AND @@ROWCOUNT = 177147"},
+		"large count":     {requests: []string{readsOnServer, many}, want: readonly.UnrestorableValue, afterwards: " AND @@ROWCOUNT = 177147"},
+		"large uncounted": {requests: []string{readsOnServer, "SET NOCOUNT ON", many}, want: readonly.UnrestorableValue, afterwards: " AND @@ROWCOUNT = 177147"},
 	} {
 		t.Run(name, virtual(func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1, func(o *setup) {

@@ -203,7 +203,10 @@ func testRowCountInLongBatches(t *testing.T) {
 func TestRowCountOfWhatWasNotRun(t *testing.T) {
 	t.Parallel()
 	prepared := 0
-	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
+	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
+		if strings.Contains(text, "@@ERROR") {
+			return c.Reply(textResult(t, "8180|0", c.Version))
+		}
 		if m.Type != tds.PacketRPC {
 			return replyOneRowWithReset(c, m)
 		}
@@ -280,3 +283,13 @@ func testRowCountText(t *testing.T) {
 }
 
 func rowCountBatch(rows uint64) string { return nodequery.CountOf(rows).Batch() }
+
+// textResult returns a response with one value.
+func textResult(t *testing.T, value string, v tds.Version) []byte {
+	columns := []tds.ResultColumn{{}}
+	b, err := tds.AppendResultRow(tds.AppendResultColumns(nil, columns, v), columns, []any{value})
+	if err != nil {
+		t.Error(err)
+	}
+	return tds.Done{}.Append(b, v)
+}

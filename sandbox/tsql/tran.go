@@ -351,6 +351,7 @@ func (s *Session) Begin(isolation byte, name string, sink Sink) error {
 			s.opts.isolation = isolation
 		}
 		s.begin(name, sink)
+		s.rowcount, s.lastErr = 0, 0
 		r.done(Done{CurCmd: cmdBegin})
 		return nil
 	})
@@ -362,6 +363,7 @@ func (s *Session) Commit(_ string, sink Sink) error {
 		if err := s.commit(sink); err != nil {
 			return r.handleError(err, cmdCommit)
 		}
+		s.rowcount, s.lastErr = 0, 0
 		r.done(Done{CurCmd: cmdCommit})
 		return nil
 	})
@@ -373,6 +375,7 @@ func (s *Session) Rollback(name string, sink Sink) error {
 		if err := s.rollbackTo(name, sink); err != nil {
 			return r.handleError(err, cmdRollback)
 		}
+		s.rowcount, s.lastErr = 0, 0
 		r.done(Done{CurCmd: cmdRollback})
 		return nil
 	})

@@ -148,6 +148,7 @@ type Values struct {
 	PastEffects                          uint32 // statement.Effects
 	RowCount                             uint16 // a query.RowCount: @@ROWCOUNT plus one, or 0 if it is unknown
 	TooManyRows, Failed, Raised, Refused bool   `json:",omitzero"`
+	Saved                                uint32 `json:",omitzero"` // @@ERROR if Failed is set, and otherwise a row count that cannot be restored
 }
 
 // IdentityValue is SCOPE_IDENTITY() or @@IDENTITY.

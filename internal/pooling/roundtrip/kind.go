@@ -40,6 +40,7 @@ const (
 	SaveIdentity
 	RestoreIdentity
 	SaveRowCount
+	SaveLast
 	PeekRowCount
 	RestoreRowCount
 
@@ -112,6 +113,7 @@ var kindTable = [kindLimit]struct {
 	SaveIdentity:        {"save-identity", "Saving identity values", BySession, SaveValues},
 	RestoreIdentity:     {"restore-identity", "Restoring identity values", BySession, RestoreValues},
 	SaveRowCount:        {"save-rowcount", "Saving @@ROWCOUNT", BySession, SaveValues},
+	SaveLast:            {"save-error", "Saving @@ERROR and a large row count, and putting them in a request", BySession, SaveValues},
 	PeekRowCount:        {"release-rowcount", "Saving @@ROWCOUNT inside a transaction", BySession, SaveValues},
 	RestoreRowCount:     {"restore-rowcount", "Restoring @@ROWCOUNT", BySession, RestoreValues},
 

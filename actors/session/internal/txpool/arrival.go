@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
@@ -66,9 +67,23 @@ func (r *request) needsOtherBackend() bool {
 	}
 }
 
+// leavesValuesOnBackend reports whether to end the identity hold without saving @@ERROR. Unread code can read only the
+// server's own value, and in a quiet pool the request will probably get the same backend again.
+func (r *request) leavesValuesOnBackend() bool {
+	c := r.client
+	return c.state.Reason() == idlepolicy.AwaitsNextRead && r.verdictSoFar().RunsUnknownCode() && !r.substitutable() &&
+		c.state.Values().OnlyLastAtRisk(&c.session().Values)
+}
+
 // releaseForOtherBackend releases the client's backend if it can. It returns false if the session has ended.
 func (r *request) releaseForOtherBackend() bool {
 	c := r.client
+	if r.leavesValuesOnBackend() {
+		if d := c.stepKind(txstate.EvHoldOver); d.Release {
+			c.release(d.How, c.conn.Now())
+		}
+		return true
+	}
 	named := c.machine.Transaction() != 0
 	alive := c.survivesReview(idlepolicy.NeedsOther)
 	if named && c.machine.Deferred() { // the request's header has the descriptor of the server transaction that has just ended

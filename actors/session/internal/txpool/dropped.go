@@ -21,6 +21,7 @@ func (r *request) cancelUnsent() []byte {
 	if r.mayHaveTimedOut() {
 		r.markIfTimedOut()
 	}
+	c.state.Values().Answered()
 	tokens := c.resets.appendRollback(nil)
 	s := c.state.Settings()
 	aborts := s.MayBe(statement.XactAbort, false) && !s.Unknown().Has(statement.XactAbort) && !r.msg.reset

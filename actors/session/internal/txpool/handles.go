@@ -112,6 +112,10 @@ func (w preparation) serverHandle(number int32) (real int32, ok bool, err error)
 // parsing the response, so a client with unparsable responses gets a separate prepare request.
 func (w preparation) planHandles() {
 	c, r := w.c, w.r
+	if text := r.substitutedText(); text != nil {
+		r.plan.PrepareReplaced(r.msg.payload(), &r.rpc, &c.handles, w.s.Prepared, r.scope(), text)
+		return
+	}
 	prepare := r.plan.PrepareCombined
 	if c.state.OutOfStep() {
 		prepare = r.plan.Prepare

@@ -76,7 +76,7 @@ func (r *request) checkRest() {
 		return
 	}
 	r.refuseRest(r.lostValueError(lost, &v), &v)
-	c.state.Values().Refused()
+	c.state.Values().Refused(numberOf(r.err))
 	r.markDiscarded()
 }
 

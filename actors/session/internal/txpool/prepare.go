@@ -54,6 +54,7 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		// because other backends would refuse the same settings.
 		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.backendIsStale() && !query.IsServerError(err)})
 	case answer != nil:
+		c.state.Values().Failed()
 		return w.answerEarly(answer, rolledBack)
 	}
 	r.run.resetsFirst = w.s.NeedsReset()
@@ -78,6 +79,7 @@ type preparation struct {
 // and rolledBack means that the client's transaction has ended with it.
 func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	r := w.r
+	r.run.substituted, r.run.otherPayload = 0, nil
 	if err = w.updateAnalysis(); err == nil {
 		err = w.restoreSession()
 	}
@@ -113,6 +115,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 		answer, rolledBack, err = w.prepareStatements()
 	}
 	if err == nil && answer == nil && r.needs.Any(clientstate.NeedsEarlierValues) {
+		if r.msg.typ == tds.PacketSQLBatch {
+			r.substituteBatch()
+		}
 		err = w.restoreRowCount() // last, because the steps above may change @@ROWCOUNT
 	}
 	return answer, rolledBack, err
@@ -257,7 +262,6 @@ func (r *request) backendIsStale() bool { return r.client.lease.Conn.Born.Before
 // answerEarly answers a request that has failed while its backend was being prepared.
 func (w preparation) answerEarly(answer []byte, rolledBack bool) txstate.Decision {
 	c, r := w.c, w.r
-	c.state.Values().Failed()
 	c.state.DoubtTransaction()
 	if rolledBack {
 		c.state.RolledBack(c.conn.Now())

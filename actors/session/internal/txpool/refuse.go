@@ -3,6 +3,7 @@ package txpool
 import (
 	"errors"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
@@ -88,13 +89,29 @@ func (r *request) leavesInOutage() bool {
 func (r *request) skip(err error) (response []byte) {
 	switch r.outcome(err) {
 	case unserved.Fail:
-		return r.errorResponse(err)
 	case unserved.FailAndMark:
 		r.markTransaction(unserved.Refused(err), r.unservedRequest(r.verdictSoFar()))
-		return r.errorResponse(unserved.Marking(err))
+		err = unserved.Marking(err)
+	default:
+		r.client.closeWithError(r, bucket.Broken, unserved.Closing(err))
+		return nil
 	}
-	r.client.closeWithError(r, bucket.Broken, unserved.Closing(err))
-	return nil
+	r.client.state.Values().Refused(numberOf(err))
+	return r.errorResponse(err)
+}
+
+// numberOf returns the number of the last error that a client gets for err.
+func numberOf(err error) int32 {
+	if refused, ok := errors.AsType[*backend.LoginError](err); ok && len(refused.Errors) > 0 {
+		return refused.Errors[len(refused.Errors)-1].Number
+	}
+	if own, ok := errors.AsType[*refusal.Error](err); ok {
+		return int32(own.Cause)
+	}
+	if rejected, ok := errors.AsType[*tds.ServerError](err); ok {
+		return rejected.Number
+	}
+	return int32(refusal.Internal)
 }
 
 // refuse answers a request with an error instead of running it. It returns false if that has ended
@@ -104,7 +121,6 @@ func (c *Client) refuse(r *request, err error) bool {
 	if response == nil {
 		return false
 	}
-	c.state.Values().Refused()
 	c.respond(r, response)
 	return true
 }

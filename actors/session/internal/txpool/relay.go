@@ -61,6 +61,9 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	if m.ignored && m.complete {
 		return nil, r.sendBuffered(withIgnore(tds.AppendMessage(nil, m.typ, status&^tds.StatusIgnore, m.spid, size, r.msg.payload())))
 	}
+	if b := r.run.otherPayload; b != nil {
+		return nil, r.sendBuffered(tds.AppendMessage(nil, m.typ, status, m.spid, size, b))
+	}
 	if b := r.plan.Combined(); b != nil {
 		return nil, r.sendBuffered(tds.AppendMessage(nil, m.typ, status, m.spid, size, b))
 	}

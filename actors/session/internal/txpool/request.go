@@ -69,13 +69,15 @@ type backendRun struct {
 	rolledBack         bool         // the server has announced a rollback during a query of the node
 	fatal              bool         // a long request was refused with an error that ends the session
 	clientText         []byte       // the batch with the client's handles, for a retry on another backend
+	otherPayload       []byte       // the payload to send instead of the batch; see substitute.go
 	refusal            []byte       // error tokens for a long request that the server was told to ignore
 	sent               time.Time    // when the request was completely sent
 	prober             query.Prober // storage for the result of request.prober
 
-	marked       markedStep     // valid if the transaction is incomplete
-	admissionErr error          // why the request may not get a backend; see awaitAdmission
-	extension    wait.Extension // see request.extension
+	marked       markedStep        // valid if the transaction is incomplete
+	substituted  statement.Effects // the value whose saved number is in the text
+	admissionErr error             // why the request may not get a backend; see awaitAdmission
+	extension    wait.Extension    // see request.extension
 
 	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed

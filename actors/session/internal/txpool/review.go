@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"cmp"
+	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
@@ -55,7 +56,7 @@ func (v *review) next() idlepolicy.Decision {
 	state.Done = v.done
 	state.LookupDue = c.code.SessionQueryDue() && c.mayRunLookup(nil, c.machine.Open())
 	state.CanSave = state.CanSave && c.resets.pending == 0 && v.err == nil
-	if state.Reason != idlepolicy.InTransaction {
+	if state.Reason != idlepolicy.InTransaction && state.LastValue == idlepolicy.NoLastValue {
 		return idlepolicy.Next(&state, v.cause, idlepolicy.Quiet, age-since)
 	}
 	if v.done.Has(idlepolicy.CheckCode) {
@@ -70,7 +71,7 @@ func (v *review) next() idlepolicy.Decision {
 	return idlepolicy.Next(&state, v.cause, c.demand(v.cause), age-since)
 }
 
-// demand returns how much the backend of the client's transaction is needed.
+// demand returns how much the client's backend is needed.
 func (c *Client) demand(cause idlepolicy.Cause) idlepolicy.Demand {
 	if cause == idlepolicy.Observed {
 		return idlepolicy.Scarce
@@ -81,9 +82,24 @@ func (c *Client) demand(cause idlepolicy.Cause) idlepolicy.Demand {
 	switch {
 	case claim == bucket.Revoking, claim == bucket.Wanted && now.Sub(since) > idlepolicy.MaxInterval, c.conn.Pass.Check() != nil:
 		return idlepolicy.Urgent
-	case cause != idlepolicy.Timer, c.conn.Age()-c.state.IdleSince() < c.state.ReadPauses().MinIdle() && !c.state.InDoubt(): // a busy client avoids the cost of Lease.Scarce
+	case cause != idlepolicy.Timer:
+	case c.state.Values().AtRisk(&c.session().Values):
+		return c.demandForValue(now)
+	case c.conn.Age()-c.state.IdleSince() < c.state.ReadPauses().MinIdle() && !c.state.InDoubt(): // a busy client avoids the cost of Lease.Scarce
 	case c.lease.Scarce(now, c.waker()):
 		return idlepolicy.Scarce
+	case c.conn.Draining():
+		return idlepolicy.Draining
+	}
+	return idlepolicy.Quiet
+}
+
+// demandForValue is demand for a backend that has the only copy of a value such as @@ERROR. Such a backend is not
+// released ahead of demand, because not every read can use the saved number.
+func (c *Client) demandForValue(now time.Time) idlepolicy.Demand {
+	switch {
+	case c.lease.Needed(now, c.waker()):
+		return idlepolicy.Urgent
 	case c.conn.Draining():
 		return idlepolicy.Draining
 	}
@@ -100,10 +116,6 @@ func (v *review) perform(d idlepolicy.Decision) {
 		v.err = c.runIdleLookup(v.cause)
 	case idlepolicy.Inspect:
 		c.state.Inspect(c.settings.Inspector, c.lease.Conn.SPID, c.waker())
-	case idlepolicy.GiveUpValue:
-		link := c.untimedLink()
-		defer link.close()
-		v.err = c.state.GiveUpValue(&link.prober)
 	case idlepolicy.EndTransaction:
 		v.err = c.endTransaction(v.condition)
 	case idlepolicy.DropTransaction:

@@ -92,7 +92,7 @@ func (c *Client) answerLocally(r *request) (answer []byte, allowed bool) {
 	if answer = c.answerTransaction(r); answer == nil {
 		return nil, true
 	}
-	c.state.Values().TransactionAnswered()
+	c.state.Values().Answered()
 	if r.run.marked.HasRollback() { // the node answers only the rollback of a whole transaction
 		c.setIncomplete(0)
 	}

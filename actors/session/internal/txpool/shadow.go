@@ -130,7 +130,7 @@ func (s *Shadow) Review() IdleState {
 	s.server.queries = 0
 	switch {
 	case d.Reason == idlepolicy.Pinned, d.Reason == idlepolicy.UnreadCode: // observe mode makes one attempt to read code
-	case d.Obstacle.Temporary(), d.Obstacle == readonly.UnrestorableValue && d.After > 0:
+	case d.Obstacle.Temporary():
 		h.Due = d.After
 	case idleFor < longIdle:
 		h.Due = longIdle - idleFor

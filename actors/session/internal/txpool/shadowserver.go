@@ -99,6 +99,8 @@ func (a *assumedServer) Value(kind roundtrip.Kind) (string, error) {
 		return "0", nil
 	case roundtrip.SaveRowCount, roundtrip.PeekRowCount, roundtrip.EndReadOnly:
 		return "1", nil
+	case roundtrip.SaveLast:
+		return "0|1", nil
 	case roundtrip.SaveIdentity:
 		return "1|1|1", nil
 	}

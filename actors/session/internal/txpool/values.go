@@ -24,7 +24,7 @@ func (r *request) valuesRequest(v *statement.Verdict) lastvalues.Request {
 	c := r.client
 	silenced := c.settings.Silenced.Has(statement.UnseenCode)
 	return lastvalues.Request{
-		Settings: &r.analysis.want, Transaction: c.machine.Transaction(), Effects: v.Effects,
+		Settings: &r.analysis.want, Transaction: c.machine.Transaction(), Effects: v.Effects &^ r.run.substituted,
 		Blind:   r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
 		Unknown: !r.msg.complete || !silenced && v.RunsUnknownCode(),
 		Trusted: v.Effects&statement.Unseen != 0 && (silenced || c.settings.library() == nil),
@@ -34,11 +34,18 @@ func (r *request) valuesRequest(v *statement.Verdict) lastvalues.Request {
 
 // valuesOutcome describes the finished request for package lastvalues.
 func (r *request) valuesOutcome() lastvalues.Outcome {
-	return lastvalues.Outcome{
+	o := lastvalues.Outcome{
 		Response: &r.response.summary, Effects: r.effects(), Type: r.msg.typ,
 		Analyzed: r.analysis.hasVerdict, Ignored: r.msg.ignored, Unparsed: r.response.unparsable, OneCall: r.rpc.Len() == 1,
-		NoCount: r.analysis.want.MayBe(statement.NoCount, false) || r.analysis.verdict.Changes().Has(statement.NoCount),
+		NoCount:       r.analysis.want.MayBe(statement.NoCount, false) || r.analysis.verdict.Changes().Has(statement.NoCount),
+		Substitutable: r.substitutable(),
 	}
+	o.OnlyPrepares = o.Effects&statement.LeavesLast != 0 && r.executesNothing()
+	if o.Effects&statement.LeavesLast != 0 && r.client.state.Values().HasSaved() {
+		first := r.firstStatement()
+		o.SetsValues = first.SetsLastValues()
+	}
+	return o
 }
 
 // queryWouldInterfere reports whether a query of the node would destroy a value that the request reads.
@@ -90,7 +97,7 @@ func (r *request) lostValueInRemainder(v *statement.Verdict) lastvalues.Lost {
 // that the value is available next time.
 func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) *refusal.Error {
 	c, e := r.client, verdict.Effects
-	c.state.MissedValue(e)
+	c.state.MissedValue(e, r.substitutable())
 	var why *refusal.Error
 	switch v {
 	case lostHostName:

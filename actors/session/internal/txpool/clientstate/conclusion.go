@@ -58,8 +58,7 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	c.recordReset()
 	e.Unannounced = s.machine.Unannounced() && (!found.Reset || c.KeepsTransaction)
 	o := c.outcome()
-	inWrongDatabase := c.OutsideDatabase && found.Database == "" // the request's USE has failed
-	if inWrongDatabase {
+	if c.inWrongDatabase() {
 		c.diverged |= 1 << statement.Database
 		e.OutOfSync = e.OutOfSync || o.IsOpen
 	}
@@ -69,7 +68,7 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	}
 	c.recordResponsePins(o)
 	wrote = s.values.Record(&s.server.Values, &c.Outcome)
-	s.shareReads(c.Effects)
+	s.shareReads(lastvalues.Reads(c.Effects, c.Substitutable))
 	c.recordChanges(o.IsOpen)
 	if found.Reset && level != 0 && level == s.session.Settings.Level() {
 		c.diverged |= 1 << statement.Isolation // some servers also reset the isolation level
@@ -79,10 +78,14 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	if !o.IsOpen {
 		c.checkReports()
 	}
-	leavesValue := found.Failed && !c.Branch || !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
-	e.AwaitsNext = !inWrongDatabase && (c.Dropped || s.login.Policy.IdentityHold > 0 && s.values.Holds(leavesValue || c.Holds))
+	leavesValue := s.values.Unsaved(&s.server.Values) && !c.Branch || !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
+	e.AwaitsNext = !c.inWrongDatabase() && (c.Dropped || s.login.Policy.IdentityHold > 0 && s.values.Holds(leavesValue || c.Holds))
 	return wrote
 }
+
+// inWrongDatabase reports whether the request's USE has failed outside the client's database. The client must not keep
+// that backend.
+func (c *Conclusion) inWrongDatabase() bool { return c.OutsideDatabase && c.Response.Database == "" }
 
 // Failed reports whether a part of the request may not have run.
 func (c *Conclusion) Failed() bool {
@@ -226,7 +229,7 @@ func (c *Conclusion) Decide() {
 	switch {
 	case e.AwaitsNext:
 		s.grantIdentityHold(s.values.HoldTime(policy.IdentityHold))
-	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && s.ShouldSave():
+	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && !c.inWrongDatabase() && s.ShouldSave():
 		e.AwaitsNext = true
 		s.grantIdentityHold(0) // a hold of length 0: save the values right after the response is sent
 	}

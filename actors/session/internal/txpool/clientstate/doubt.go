@@ -162,21 +162,30 @@ func (c *Conclusion) assumeOpen() {
 }
 
 // tranCountDelay returns how long to postpone the query for @@TRANCOUNT. That query would delay the transaction's
-// next statement, and it destroys a nonzero @@ERROR.
+// next statement, and it removes a nonzero @@ERROR from the server.
 func (s *State) tranCountDelay() idlepolicy.Delay {
+	const (
+		noTransactionDelay = 2 * time.Second // a failover before the query disconnects the client
+		keptDelay          = 5 * time.Second // the query frees the backend only if the error has ended the transaction
+	)
 	open, destroysValue := s.doubt&probablyOpen != 0, !s.values.SurvivesQuery()
+	keptIfOpen := !s.obstacle.Temporary() && (!s.obstacle.Inspectable() || !s.server.Open.Reads.Full())
 	switch {
-	case s.doubt&constraintViolated != 0, open && s.values.ReadsUnsavable():
+	case s.doubt&constraintViolated != 0 && keptIfOpen, open && s.values.NeedsServer():
 		return idlepolicy.Delay{InDemand: time.Hour, Quiet: time.Hour}
-	case destroysValue && (open || s.hasLastingPin()):
-		return idlepolicy.Delay{InDemand: 5 * time.Second, Quiet: time.Minute}
+	case destroysValue && (open && keptIfOpen || s.hasLastingPin()):
+		return idlepolicy.Delay{InDemand: keptDelay, Quiet: idlepolicy.QuietHold}
+	case open && destroysValue:
+		return idlepolicy.Delay{InDemand: idlepolicy.MinIdle, Quiet: idlepolicy.QuietHold}
 	case open:
-		return idlepolicy.Delay{InDemand: 20 * time.Millisecond, Quiet: time.Second}
-	case destroysValue && s.login.Policy.IdentityHold > 0:
+		return idlepolicy.Delay{InDemand: idlepolicy.MinIdle, Quiet: time.Second}
+	case !destroysValue || s.login.Policy.IdentityHold == 0:
+		return idlepolicy.Delay{}
+	case s.values.NeedsServer():
 		hold := s.values.HoldTime(s.login.Policy.IdentityHold)
-		return idlepolicy.Delay{InDemand: hold, Quiet: max(hold, 2*time.Second)}
+		return idlepolicy.Delay{InDemand: hold, Quiet: max(hold, noTransactionDelay)}
 	}
-	return idlepolicy.Delay{}
+	return idlepolicy.Delay{Quiet: noTransactionDelay}
 }
 
 // InDoubt reports whether the transaction is only assumed to be open, and AskTransaction can check that.

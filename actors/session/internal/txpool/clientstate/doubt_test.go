@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -22,6 +24,8 @@ func TestDelayOfTheQuestionAfterAnError(t *testing.T) {
 		"missing table in a transaction": {208, true, time.Minute},
 	} {
 		s := newShell()
+		s.server = new(serversession.Session)
+		s.obstacle = readonly.Writes
 		s.values.Failed()
 		c := Conclusion{state: &s.State}
 		c.Effects = statement.Implicit | statement.Writes

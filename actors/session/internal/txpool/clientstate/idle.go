@@ -89,7 +89,10 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 	case idlepolicy.NotKept:
 	case idlepolicy.AwaitsNextRead:
 		c.Due = s.identityHoldLeft(age)
-		c.CanSave = s.session.Settings.Executes() && s.values.SurvivesQuery()
+		c.CanSave = s.session.Settings.Executes() && !s.values.NeedsServer()
+		if s.ShouldSave() && s.machine.Healthy() {
+			c.LastValue = s.lastValue()
+		}
 	case idlepolicy.InTransaction:
 		c.Due = s.untilRetry(age)
 		c.Obstacle = cmp.Or(s.obstacle, s.currentObstacle())
@@ -99,7 +102,7 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		c.AskAfter = s.tranCountDelay()
 	default:
 		c.Due = s.untilRetry(age)
-		mayQuery := !s.PinnedBy(statement.BulkLoad) && (!s.values.IsReader() || s.values.SurvivesQuery())
+		mayQuery := !s.PinnedBy(statement.BulkLoad) && !s.values.NeedsServer()
 		c.NeedsReadBack = s.revision == pinsRevised && mayQuery && s.needsReadBack()
 		c.PinsOutdated = s.revision != pinsUpToDate
 		c.Reclaimable = s.Reclaimable()
@@ -134,13 +137,13 @@ func (s *State) Reclaimable() bool {
 // no locks.
 func (s *State) MayRunLookup(open bool, age time.Duration) bool {
 	if open {
-		return s.obstacle == readonly.None && s.RunsCatalogQueries() && s.lastValue() == idlepolicy.NoLastValue
+		return s.obstacle == readonly.None && s.RunsCatalogQueries() && s.lastValue() != idlepolicy.ExpectedLastValue
 	}
-	// A catalog query would overwrite @@ERROR. That is acceptable if the client only waits for a
+	// A catalog query would remove @@ERROR from the server. Even if the client needs it there, that is acceptable if the client only waits for a
 	// code lookup, and has been idle for the length of an identity hold. An unpinned client would
 	// have released its backend by then.
 	waitsOnly := s.calls.anyUnread() && age-s.idleSince >= s.values.HoldTime(s.login.Policy.IdentityHold)
-	return s.RunsCatalogQueries() && (s.values.SurvivesQuery() || waitsOnly)
+	return s.RunsCatalogQueries() && (!s.values.NeedsServer() || waitsOnly)
 }
 
 // RunsCatalogQueries reports whether the client's backend is fit for a catalog query. The query

@@ -1,6 +1,7 @@
 package clientstate
 
 import (
+	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
@@ -88,16 +89,16 @@ func (s *State) UsedLoginValues(used statement.LoginValues) {
 
 // MissedValue is called when a request is refused because it reads a lost value, such as
 // @@IDENTITY. It records that the client and its application read that value.
-func (s *State) MissedValue(e statement.Effects) {
+func (s *State) MissedValue(e statement.Effects, substitutable bool) {
 	s.values.Missed(e)
-	s.shareReads(e)
+	s.shareReads(lastvalues.Reads(e, substitutable))
 }
 
 // shareReads records that the client's application reads values left by earlier requests, such as
 // @@ROWCOUNT. This client is then expected to read every value that any client of the application
 // has read. A record per client would not help an application that reconnects for each page.
-func (s *State) shareReads(e statement.Effects) {
-	l, reads := s.login, e&statement.NeedsEarlier
+func (s *State) shareReads(reads statement.Effects) {
+	l := s.login
 	s.values.Expect(reads | l.Policy.Habits.valuesReadByApp.Add(application{l.Key.User, l.Key.AppName}, reads))
 }
 

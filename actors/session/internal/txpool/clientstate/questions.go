@@ -106,8 +106,8 @@ func (c *Conclusion) Settle(server *query.Prober) (err error) {
 }
 
 func (c *Conclusion) needsReadBack() bool {
-	if found := c.Response; c.state.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
-		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that cannot be restored
+	if c.state.values.NeedsServer() {
+		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that the client may read on the server
 	}
 	return c.state.needsReadBack()
 }

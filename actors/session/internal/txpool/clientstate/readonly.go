@@ -122,7 +122,7 @@ func (s *State) currentObstacle() readonly.Obstacle {
 		return readonly.CodeNotYetRead
 	case s.hasLastingPin(), s.parseFailed, !s.session.Settings.Executes():
 		return readonly.Pinned
-	case s.doubt != 0 && s.lastValue() != idlepolicy.NoLastValue:
+	case s.doubt != 0 && s.lastValue() == idlepolicy.ExpectedLastValue:
 		return readonly.UnrestorableValue
 	case s.doubt != 0:
 		return readonly.Failed
@@ -132,18 +132,12 @@ func (s *State) currentObstacle() readonly.Obstacle {
 
 func (s *State) lastValue() idlepolicy.LastValue {
 	switch {
-	case !s.values.HasUnsavable(&s.server.Values):
+	case !s.values.AtRisk(&s.server.Values):
 		return idlepolicy.NoLastValue
-	case s.values.ReadsUnsavable():
+	case s.values.NeedsServer():
 		return idlepolicy.ExpectedLastValue
 	}
-	return idlepolicy.UnreadLastValue
-}
-
-// GiveUpValue discards an @@ERROR or @@ROWCOUNT that cannot be restored on another backend, so that the
-// transaction can be released (the step idlepolicy.GiveUpValue).
-func (s *State) GiveUpValue(server *query.Prober) error {
-	return s.values.GiveUp(&s.server.Values, server, s.machine.Transaction())
+	return idlepolicy.UnsavedLastValue
 }
 
 // hasLastingPin reports whether the client has a pin that the end of its transaction would not remove.

@@ -267,6 +267,7 @@ func TestLendsOnlyASessionThatStaysAsItIs(t *testing.T) {
 	for text, want := range map[string]bool{"SELECT 1": true, "BEGIN TRAN": false, "SET NOEXEC ON": false, "EXECUTE AS USER = 'u'": false, "INSERT BULK t (a int)": false} {
 		for _, failed := range []bool{false, true} {
 			s := newShell()
+			s.values.Expect(lastvalues.Reads(statement.NeedsError, false))
 			s.run("EXEC p", false)
 			s.run(text, failed)
 			if got := s.MayRunLookup(s.fsm.Open(), s.age); got != (want && !failed) {

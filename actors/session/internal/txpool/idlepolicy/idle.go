@@ -19,9 +19,9 @@ const (
 	// bounds the delay in noticing a move, a failover or the end of a lookup. It is also how long a reader
 	// that never pauses may keep others waiting.
 	MaxInterval = time.Second
-	// LastValueHold is how long a reader keeps its backend, while others wait, for an @@ERROR or @@ROWCOUNT
-	// that cannot be restored and that its application has never read (UnreadLastValue).
-	LastValueHold = 5 * time.Second
+	// QuietHold is how long an unsaved @@ERROR or @@ROWCOUNT stays on a backend that no other client needs. It is
+	// then saved, so that the backend can be closed and the value survives a failover.
+	QuietHold = time.Minute
 )
 
 // Step is an action on an idle client.
@@ -34,7 +34,6 @@ const (
 	CheckCode                   // include the transaction's stored code in Client.Obstacle
 	RunLookup                   // run a catalog query in the client's session
 	Inspect                     // ask the server whether the transaction has written or holds locks
-	GiveUpValue                 // discard Client.LastValue
 	EndTransaction              // roll back a transaction that has only read, and defer it again
 	DropTransaction             // the backend of such a transaction has failed: close it, and defer the transaction again
 	ReadBack                    // read uncertain session state
@@ -73,7 +72,7 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	case c.Reason == InTransaction:
 		return decideInTransaction(c, cause, demand, idle)
 	case c.Reason == AwaitsNextRead:
-		return decideInIdentityHold(c, cause)
+		return decideInIdentityHold(c, cause, demand, idle)
 	case c.NeedsReadBack:
 		d.Step = ReadBack
 	case c.PinsOutdated:
@@ -130,8 +129,11 @@ func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Durati
 		d.Obstacle = cmp.Or(c.Obstacle, readonly.NotIdleLongEnough)
 	case inspects && c.Inspection == InspectNow && !c.Done.Has(Inspect):
 		d.Step = Inspect
-	case c.LastValue != NoLastValue && c.Obstacle.Temporary():
-		return decideWithLastValue(c, cause, demand, idle)
+	case c.LastValue == ExpectedLastValue && c.Obstacle.Temporary():
+		d.Obstacle = readonly.UnrestorableValue
+		d.After = c.Due
+	case c.LastValue == UnsavedLastValue && c.Obstacle.Temporary() && !savesLastValue(cause, demand, idle):
+		d.After = untilNextReview(c, idle)
 	case (needsLookup || cause == Timer && c.LookupDue) && !c.Done.Has(RunLookup):
 		d.Step = RunLookup
 	case c.Obstacle == readonly.None && wanted && !c.Done.Has(EndTransaction):
@@ -160,20 +162,10 @@ func untilNextReview(c *Client, idle time.Duration) time.Duration {
 	return min(idle, MaxInterval, cmp.Or(c.Due, MaxInterval))
 }
 
-// decideWithLastValue decides for a transaction whose only known obstacle is an @@ERROR or @@ROWCOUNT that
-// cannot be restored on another backend.
-func decideWithLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
-	d := Decision{Reason: InTransaction, Obstacle: readonly.UnrestorableValue}
-	othersWait := cause == Timer && demand == Urgent || cause == Observed
-	switch {
-	case c.LastValue == ExpectedLastValue:
-		d.After = c.Due
-	case othersWait && idle >= LastValueHold && !c.Done.Has(GiveUpValue):
-		d.Step = GiveUpValue
-	default:
-		d.After = untilNextReview(c, idle)
-	}
-	return d
+// savesLastValue reports whether to save an @@ERROR or @@ROWCOUNT, which removes it from the server. Not every read can
+// use the saved number, so that happens only if the backend is needed, and never before a request that has arrived.
+func savesLastValue(cause Cause, demand Demand, idle time.Duration) bool {
+	return cause == Upgrade || cause == Observed || cause == Timer && (demand != Quiet || idle >= QuietHold)
 }
 
 // wantsRelease reports whether releasing a transaction that has only read is worth its round trips.
@@ -193,15 +185,20 @@ func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) boo
 	}
 }
 
-func decideInIdentityHold(c *Client, cause Cause) Decision {
+func decideInIdentityHold(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	release := Decision{Step: Release, Reason: HoldEnded}
 	switch {
 	case cause == Request, cause == Dependent: // the request's analysis shows whether it needs the values
 	case cause == Upgrade && c.CanSave && !c.Done.Has(SaveValues):
 		return Decision{Step: SaveValues, Reason: AwaitsNextRead}
-	case cause == Upgrade && c.CanSave, cause == NeedsOther, c.Due == 0:
+	case cause == Upgrade && c.CanSave, cause == NeedsOther:
 		return release
 	case c.Done.Has(AskTransaction): // the delay before the @@TRANCOUNT query has served as the identity hold
+		return release
+	case c.LastValue == ExpectedLastValue && c.Due > 0:
+	case c.LastValue != NoLastValue && !savesLastValue(cause, demand, idle):
+		return Decision{Reason: AwaitsNextRead, After: cmp.Or(c.Due, MaxInterval)}
+	case c.LastValue != NoLastValue, c.Due == 0:
 		return release
 	}
 	return Decision{Reason: AwaitsNextRead, After: c.Due}

@@ -28,7 +28,7 @@ func TestNext(t *testing.T) {
 		denied    = Client{Reason: InTransaction, Obstacle: readonly.UnreadableCode, AwaitsAccess: true}
 		suspect   = Client{Reason: InTransaction, Obstacle: readonly.Writes, Inspection: InspectLater}
 		askable   = after(Client{Reason: InTransaction, Obstacle: readonly.Writes, Inspection: InspectNow}, CheckCode)
-		failed    = after(Client{Reason: InTransaction, LastValue: UnreadLastValue}, CheckCode)
+		failed    = after(Client{Reason: InTransaction, LastValue: UnsavedLastValue}, CheckCode)
 		checker   = after(Client{Reason: InTransaction, LastValue: ExpectedLastValue}, CheckCode)
 		doubted   = Client{Reason: InTransaction, InDoubt: true, AskAfter: Delay{5 * s, 60 * s}}
 		holder    = Client{Reason: AwaitsNextRead, Due: 9 * ms, CanSave: true}
@@ -67,11 +67,12 @@ func TestNext(t *testing.T) {
 		"a suspect's code is unread":  {after(suspect, CheckCode), Timer, Scarce, s, Keep, s},
 		"an inspection":               {askable, Timer, Scarce, 20 * ms, Inspect, 0},
 		"no inspection for a request": {askable, Request, Urgent, s, Keep, s},
-		"a recent error":              {failed, Timer, Urgent, 4 * s, Keep, s},
-		"an error and no waiter":      {failed, Timer, Scarce, 9 * s, Keep, s},
-		"an error and waiters":        {failed, Timer, Urgent, 5 * s, GiveUpValue, 0},
+		"a recent error":              {failed, Timer, Urgent, 5 * ms, Keep, 15 * ms},
+		"an error in a quiet pool":    {failed, Timer, Quiet, 9 * s, Keep, s},
+		"an old error":                {failed, Timer, Quiet, 60 * s, EndTransaction, 0},
+		"an error in a scarce pool":   {failed, Timer, Scarce, 20 * ms, EndTransaction, 0},
 		"an error and a request":      {failed, Request, Urgent, 9 * s, Keep, s},
-		"an error in an upgrade":      {failed, Upgrade, Urgent, 9 * s, Keep, s},
+		"an error in an upgrade":      {failed, Upgrade, Quiet, 0, EndTransaction, 0},
 		"an error that will be read":  {checker, Timer, Urgent, 9 * s, Keep, 0},
 		"unread code":                 {unread, Timer, Scarce, s, RunLookup, 0},
 		"code that stays unread":      {after(unread, RunLookup), Timer, Scarce, s, Keep, s},
@@ -90,6 +91,9 @@ func TestNext(t *testing.T) {
 		"a dependent request":         {doubted, Dependent, Quiet, 0, AskTransaction, 0},
 		"a hold":                      {holder, Timer, Urgent, 0, Keep, 9 * ms},
 		"an expired hold":             {Client{Reason: AwaitsNextRead}, Timer, Quiet, 0, Release, 0},
+		"an error needs no hold":      {Client{Reason: AwaitsNextRead, Due: 9 * ms, LastValue: UnsavedLastValue}, Timer, Scarce, 0, Release, 0},
+		"a hold that costs nothing":   {Client{Reason: AwaitsNextRead, LastValue: UnsavedLastValue}, Timer, Quiet, 59 * s, Keep, s},
+		"a hold for a procedure":      {Client{Reason: AwaitsNextRead, Due: 9 * ms, LastValue: ExpectedLastValue}, Timer, Urgent, 0, Keep, 9 * ms},
 		"a hold after a doubt":        {after(holder, AskTransaction), Timer, Quiet, s, Release, 0},
 		"a request after a doubt":     {after(holder, AskTransaction), Dependent, Quiet, s, Keep, 9 * ms},
 		"a hold that cannot serve":    {holder, NeedsOther, Quiet, 0, Release, 0},

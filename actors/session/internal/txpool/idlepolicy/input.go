@@ -65,14 +65,14 @@ const (
 	InspectNow
 )
 
-// LastValue describes an @@ERROR or @@ROWCOUNT that only the client's backend can have.
+// LastValue describes an @@ERROR or @@ROWCOUNT that cannot be restored, and is not saved yet.
 type LastValue uint8
 
 // The kinds of such values.
 const (
 	NoLastValue       LastValue = iota
-	UnreadLastValue             // the application has never read such a value
-	ExpectedLastValue           // the application has read such a value before
+	UnsavedLastValue            // a saved number would serve all reads that the application has made
+	ExpectedLastValue           // the application has read such a value where only the server's own will do
 )
 
 // Client is the state of a client between two requests.
@@ -84,11 +84,11 @@ type Client struct {
 	// means never.
 	Due       time.Duration
 	LookupDue bool // a catalog query needs the backend, and would not disturb the session
+	LastValue LastValue
 
 	// These fields apply in a transaction.
 	Obstacle     readonly.Obstacle // includes stored code once CheckCode is done
 	Inspection   Inspection
-	LastValue    LastValue
 	AwaitsAccess bool // the obstacle is unreadable code, which a later GRANT may make readable
 	AwaitsLookup bool // a lookup is pending, although the server could confirm a release without it
 	SurvivesLoss bool // the client could continue if its backend failed; set once CheckCode is done

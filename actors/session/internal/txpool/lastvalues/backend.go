@@ -5,7 +5,7 @@ package lastvalues
 type Backend struct {
 	// requestSeq equals Client.requestSeq if nothing has run on this backend since the client's last
 	// request. Otherwise it is 0 or an older number.
-	requestSeq    uint64
+	requestSeq    uint32
 	identity      identityVersions
 	writes        uint32 // the value of Client.writes that this backend's identity values reflect
 	wrongRowCount bool   // @@ROWCOUNT and @@ERROR are not those of the client's last request
@@ -41,9 +41,9 @@ func (c *Client) Outdated(b *Backend) bool { return b.writes != c.writes }
 // unchanged. In that case Probe undoes the effect of Backend.Queried, so that @@ROWCOUNT need not
 // be restored. The exception is a client whose @@ERROR may be nonzero.
 func (c *Client) Probe(b *Backend, query func() (preserved bool)) {
-	turn := b.requestSeq
+	before := *b
 	if query() && !c.last.hasError() { // any query clears @@ERROR
-		b.requestSeq, b.wrongRowCount = turn, false
+		b.requestSeq, b.wrongRowCount = before.requestSeq, before.wrongRowCount
 	}
 }
 

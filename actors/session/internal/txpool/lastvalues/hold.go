@@ -11,10 +11,10 @@ import (
 // reads a value such as @@IDENTITY. Outside a transaction or pin, Serves alone decides whether that
 // request may use the backend without asking the bucket.
 
-// unsavableHoldFactor lengthens the identity hold when the client is expected to read a value that
-// cannot be saved, such as a nonzero @@ERROR. With this factor, the default hold outlasts an
+// serverHoldFactor lengthens the identity hold when the client is expected to read a value that
+// must stay on the server; see NeedsServer. With this factor, the default hold outlasts an
 // intercontinental round trip.
-const unsavableHoldFactor = 25
+const serverHoldFactor = 25
 
 // maxQueueSkips is how many requests an identity hold can serve ahead of waiting clients, before its
 // client must queue again.
@@ -26,8 +26,8 @@ func (c *Client) Holds(leftValue bool) bool { return leftValue || c.IsReader() }
 
 // HoldTime returns the duration of the identity hold, given pool.identity_hold.
 func (c *Client) HoldTime(configured time.Duration) time.Duration {
-	if c.ReadsUnsavable() {
-		return configured * unsavableHoldFactor
+	if c.NeedsServer() {
+		return configured * serverHoldFactor
 	}
 	return configured
 }

@@ -3,7 +3,8 @@
 //
 // A Client records the correct values, and a Backend records which of them a server session has.
 // The package decides how long a backend is held for the next request and which request may use it
-// (hold.go), and when values are saved and restored (restore.go). A request that is seen to read a
+// (hold.go), when values are saved and restored (restore.go), and which are put in a
+// request's text instead (saved.go). A request that is seen to read a
 // value gets the right one, or is refused. Queries go through a Server; there is no other I/O.
 package lastvalues
 
@@ -30,8 +31,11 @@ func (v Lost) Error() string { return string(v) + " cannot be restored" }
 // Client is the state of one client. Use New to create it.
 type Client struct {
 	identity   *identities // nil until a request may have changed the identity values
-	requestSeq uint64      // number of the last request
-	writes     uint32      // counts the requests that may have written
+	requestSeq uint32      // number of the last request; never 0 after one
+	// saved is the value that cannot be restored: @@ERROR if last.failed is set, and otherwise the row count. It is 0
+	// if there is none, or if it is not known.
+	saved  uint32
+	writes uint32 // counts the requests that may have written
 	// pastEffects predicts which values are worth keeping. It records the values that this client
 	// or its application has read. It also records whether this client has inserted rows
 	// (statement.Inserts), and whether it has read a value itself (ownReads).
@@ -48,21 +52,32 @@ const ownReads = statement.ReadsLast
 func New() Client { return Client{last: noRows} }
 
 // Reset applies a reset that the client has asked for.
-func (c *Client) Reset() { c.last, c.identity = noRows, nil }
+func (c *Client) Reset() {
+	c.setLast(noRows)
+	c.identity = nil
+}
 
-// TransactionAnswered records that the node has answered a begin, commit or rollback by itself.
-func (c *Client) TransactionAnswered() {
+func (c *Client) countRequest() { c.requestSeq = max(c.requestSeq+1, 1) }
+
+// Answered records that the node has answered a begin, commit or rollback by itself, or has dropped a canceled request.
+func (c *Client) Answered() {
 	if c.last != noRows {
-		c.requestSeq++ // the last backend still has the earlier values
+		c.countRequest() // the last backend still has the earlier values
 	}
-	c.last = noRows
+	c.setLast(noRows)
 }
 
 // Refused records that a request got an error instead of being run. No backend has that @@ERROR.
-func (c *Client) Refused() { c.last.refused = true }
+func (c *Client) Refused(number int32) {
+	c.countRequest()
+	c.setKnown(query.Last{Error: number})
+}
 
-// Failed records that a request has failed while its backend was prepared.
-func (c *Client) Failed() { c.last = lastStatement{failed: true, refused: true} }
+// Failed records that a request has failed while its backend was prepared. No backend has that @@ERROR.
+func (c *Client) Failed() {
+	c.countRequest()
+	c.setLast(lastStatement{failed: true, failure: refused})
+}
 
 // Missed records the effects of a request that was refused because it reads a lost value, so that
 // the value is kept next time.
@@ -74,21 +89,24 @@ func (c *Client) noteReads(e statement.Effects) {
 	}
 }
 
-// Expect tells c which values other clients of the same application have read. From then on, those
-// values are saved for this client too. If one cannot be saved, the client gets an identity hold.
+// Expect tells c which values the clients of the same application have read; see Reads. From then on, those
+// values are saved for this client too. If one must stay on the server, the client gets a longer hold.
 // Only a read by the client itself causes a hold after every request.
-func (c *Client) Expect(reads statement.Effects) { c.pastEffects |= reads & statement.NeedsEarlier }
+func (c *Client) Expect(reads statement.Effects) {
+	c.pastEffects |= reads & (statement.NeedsEarlier | errorOnServer | rowCountOnServer)
+}
 
 // RanElsewhere records requests that have run on a backend which the client cannot use again.
 func (c *Client) RanElsewhere(wrote bool) {
-	if c.requestSeq++; wrote {
+	c.countRequest()
+	if wrote {
 		c.writes++
-		c.identity = lostIdentities(c.requestSeq)
+		c.identity = lostIdentities(uint64(c.requestSeq))
 	}
 }
 
 // CountedElsewhere records the @@ROWCOUNT of the last request that RanElsewhere recorded.
-func (c *Client) CountedElsewhere(rows query.RowCount) { c.last = lastStatement{rows: rows} }
+func (c *Client) CountedElsewhere(rows query.RowCount) { c.setLast(lastStatement{rows: rows}) }
 
 // Outcome describes a request that a backend has answered.
 type Outcome struct {
@@ -100,6 +118,10 @@ type Outcome struct {
 	Unparsed bool // the response could not be parsed, so Response is incomplete
 	OneCall  bool // the request is an RPC with a single call
 	NoCount  bool // NOCOUNT may have been ON
+
+	Substitutable bool // numbers could take the place of all earlier values that the request reads
+	SetsValues    bool // the request is known to set @@ROWCOUNT and @@ERROR, whatever its Effects say
+	OnlyPrepares  bool // the request only prepares or frees statements
 }
 
 // Record notes which values a request has left on a backend. It reports whether the request may
@@ -110,7 +132,7 @@ func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 	} else if b.requestSeq != c.requestSeq {
 		b.wrongRowCount = true
 	}
-	c.requestSeq++
+	c.countRequest()
 	b.requestSeq = c.requestSeq
 	if b.wrongRowCount {
 		b.requestSeq = 0
@@ -119,7 +141,10 @@ func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 		c.writes++
 		b.writes = c.writes
 	}
-	c.last, c.holdEndedEarly = c.last.afterRequest(o), false
+	if !o.keepsValues() {
+		c.setLast(c.last.afterRequest(o))
+	}
+	c.holdEndedEarly = false
 	c.noteReads(o.Effects)
 	c.pastEffects |= o.Effects & (ownReads | statement.MayNeedIdentity | statement.Inserts)
 	c.recordIdentity(b, o)
@@ -143,31 +168,39 @@ func (c *Client) recordIdentity(b *Backend, o *Outcome) {
 	if c.identity == nil {
 		c.identity = new(identities)
 	}
-	c.identity.record(e, c.requestSeq, &b.identity)
+	c.identity.record(e, uint64(c.requestSeq), &b.identity)
 }
 
 // RowCount returns the client's @@ROWCOUNT, as far as it is known.
 func (c *Client) RowCount() query.RowCount { return c.last.rows }
 
 // IsReader reports whether the client has ever read a value of an earlier request, or is expected to
-// read a value that cannot be restored on another backend.
+// read a value that only its backend has.
 func (c *Client) IsReader() bool {
-	return c.pastEffects&ownReads != 0 || c.ReadsUnsavable()
+	return c.pastEffects&ownReads != 0 || c.NeedsServer()
 }
 
 // Blank reports whether @@ROWCOUNT and @@ERROR are both 0, as after a BEGIN.
 func (c *Client) Blank() bool { return c.last == noRows }
 
-// SurvivesQuery reports whether @@ROWCOUNT and @@ERROR can be restored after an internal query,
+// SurvivesQuery reports whether @@ROWCOUNT and @@ERROR are saved, or can be restored after an internal query
 // provided that SaveRowCount comes first.
-func (c *Client) SurvivesQuery() bool { return !c.last.hasError() && !c.last.tooManyRows }
+func (c *Client) SurvivesQuery() bool {
+	return c.saved != 0 || !c.last.hasError() && !c.last.tooManyRows
+}
+
+// HasSaved reports whether the client has a saved value that cannot be restored.
+func (c *Client) HasSaved() bool { return c.saved != 0 }
+
+// known reports whether the node knows both @@ROWCOUNT and @@ERROR.
+func (c *Client) known() bool { return c.saved != 0 || c.SurvivesQuery() && c.last.rows != 0 }
 
 // SurvivesReset reports whether the client would lose no value if the backend were reset.
 func (c *Client) SurvivesReset(b *Backend) bool {
-	return !c.last.hasError() && c.last.rows != 0 && !c.identity.unsavedIn(&b.identity)
+	return c.known() && !c.identity.unsavedIn(&b.identity)
 }
 
 // ReadsFailure reports whether a request with effects e reads an @@ERROR that may not be 0.
 func (c *Client) ReadsFailure(e statement.Effects) bool {
-	return e&statement.NeedsError != 0 && (c.last.hasError() || c.last.refused)
+	return e&statement.NeedsError != 0 && c.last.hasError()
 }

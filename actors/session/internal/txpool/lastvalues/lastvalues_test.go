@@ -43,6 +43,12 @@ func (s *server) Values(uint64) (query.Identities, query.RowCount, error) {
 	return s.ids, rows, nil
 }
 
+// Last loses the values, as under FMTONLY, so these tests cover the reads that need the server's own. Package session tests the others.
+func (s *server) Last(uint64) (query.Last, error) {
+	s.query(true)
+	return query.Last{}, tds.ErrNotScalar
+}
+
 func (s *server) RowCount() (query.RowCount, error) {
 	_, rows, err := s.Values(0)
 	return rows, err
@@ -261,7 +267,8 @@ func TestUnsavableValueCannotRenewTheHoldForever(t *testing.T) {
 	g, s, st := newRig(t), new(server), step{reads: statement.NeedsError, fails: true}
 	g.acquire(s)
 	g.mustRun(s, st)
-	if got := g.c.HoldTime(time.Millisecond); got != unsavableHoldFactor*time.Millisecond {
+	g.c.Expect(Reads(st.reads, false))
+	if got := g.c.HoldTime(time.Millisecond); got != serverHoldFactor*time.Millisecond {
 		t.Errorf("the hold is %v", got)
 	}
 	for i := range maxQueueSkips + 1 {
@@ -312,11 +319,15 @@ func TestErrorAfterARefusalIsLost(t *testing.T) {
 	g, s := newRig(t), new(server)
 	g.acquire(s)
 	g.mustRun(s, step{rows: 3})
-	g.c.Refused()
+	g.c.Refused(50004)
+	g.dedicated.rows = 0
 	if lost := g.run(s, step{reads: statement.NeedsRowCount, rows: 1}); lost != "" {
 		t.Errorf("a retry is refused: %v", lost)
 	}
-	g.c.Refused()
+	g.c.Refused(50004)
+	if which, number := g.c.Substitute((&step{reads: needsRowCountOrError}).request()); which != statement.NeedsError || number != 50004 {
+		t.Errorf("the text gets %d for %b", number, which)
+	}
 	if lost := g.run(s, step{reads: statement.NeedsError}); lost != LostError {
 		t.Errorf("got %q", lost)
 	}

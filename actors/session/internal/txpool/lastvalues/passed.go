@@ -8,16 +8,16 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/passed"
 )
 
-// Restorable reports whether every value can be restored on any backend.
+// Restorable reports whether every value is available on any backend.
 func (c *Client) Restorable() bool {
-	return c.SurvivesQuery() && c.last.rows != 0 && (c.identity == nil || !c.identity[0].unsaved && !c.identity[1].unsaved)
+	return c.known() && (c.identity == nil || !c.identity[0].unsaved && !c.identity[1].unsaved)
 }
 
 // Export returns the values for another process of the node.
 func (c *Client) Export() passed.Values {
 	p := passed.Values{
-		Requests: c.requestSeq, Writes: c.writes, PastEffects: uint32(c.pastEffects), RowCount: uint16(c.last.rows),
-		TooManyRows: c.last.tooManyRows, Failed: c.last.failed, Raised: c.last.raised, Refused: c.last.refused,
+		Requests: uint64(c.requestSeq), Saved: c.saved, Writes: c.writes, PastEffects: uint32(c.pastEffects), RowCount: uint16(c.last.rows),
+		TooManyRows: c.last.tooManyRows, Failed: c.last.failed, Raised: c.last.raised, Refused: c.last.failure == refused,
 	}
 	if c.identity != nil {
 		p.Identities = new([2]passed.IdentityValue)
@@ -31,8 +31,11 @@ func (c *Client) Export() passed.Values {
 // Import is the reverse of Export.
 func (c *Client) Import(p *passed.Values) error {
 	*c = Client{
-		requestSeq: p.Requests, writes: p.Writes, pastEffects: statement.Effects(p.PastEffects),
-		last: lastStatement{rows: query.RowCount(p.RowCount), tooManyRows: p.TooManyRows, failed: p.Failed, raised: p.Raised, refused: p.Refused},
+		requestSeq: uint32(p.Requests), saved: p.Saved, writes: p.Writes, pastEffects: statement.Effects(p.PastEffects),
+		last: lastStatement{rows: query.RowCount(p.RowCount), tooManyRows: p.TooManyRows, failed: p.Failed, raised: p.Raised},
+	}
+	if p.Refused {
+		c.last.failure = refused
 	}
 	if p.Identities == nil {
 		return nil

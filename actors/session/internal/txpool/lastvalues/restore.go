@@ -11,6 +11,7 @@ import (
 // queries calls Backend.Queried.
 type Server interface {
 	Values(transaction uint64) (query.Identities, query.RowCount, error)
+	Last(transaction uint64) (query.Last, error)
 	RowCount() (query.RowCount, error)
 	SetIdentities(ids query.Identities, s *statement.Settings, transaction uint64) (query.Identities, error)
 	SetRowCount(n query.RowCount, s *statement.Settings, transaction uint64) (ok bool, err error)
@@ -93,7 +94,7 @@ func (c *Client) Missing(b *Backend, r *Request, hasRowCount bool) Lost {
 
 // lacksError reports whether needs includes an @@ERROR that may not be 0, and the backend lacks it.
 func (c *Client) lacksError(b *Backend, needs statement.Effects) bool {
-	return c.ReadsFailure(needs) && (c.last.refused || !c.isCurrent(b))
+	return c.ReadsFailure(needs) && !c.isCurrent(b)
 }
 
 // RestoreIdentity gives the backend the client's identity values, if the request may read them. It
@@ -175,11 +176,8 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 // a value that the client may need.
 func (c *Client) ShouldSave(b *Backend) bool {
 	unsaved := c.identity.unsavedIn(&b.identity)
-	switch {
-	case c.pastEffects&ownReads != 0 && c.ReadsUnsavable():
-		return false
-	case c.last.failed || c.last.tooManyRows: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
-		return unsaved && c.pastEffects&readsIdentities != 0
+	if c.Unsaved(b) {
+		return true
 	}
 	// Saving costs a query, and few clients read the identity values that triggers and procedures
 	// generate. So save identity values only if the client has run an INSERT itself, is expected to
@@ -188,14 +186,13 @@ func (c *Client) ShouldSave(b *Backend) bool {
 		c.pastEffects&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.isCurrent(b)
 }
 
-// ReadsUnsavable reports whether the client has an @@ERROR or @@ROWCOUNT that cannot be restored,
-// and its application has read that value before.
-func (c *Client) ReadsUnsavable() bool {
-	return c.last.hasError() && c.pastEffects&statement.NeedsError != 0 || c.last.tooManyRows && c.pastEffects&statement.NeedsRowCount != 0
-}
-
 // Save reads the client's values from its backend.
 func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
+	if c.Unsaved(b) {
+		if err := c.SaveLast(b, server, transaction); err != nil || !c.identity.unsavedIn(&b.identity) {
+			return err
+		}
+	}
 	current := c.isCurrent(b)
 	read, rows, err := server.Values(transaction)
 	if err != nil {
@@ -212,7 +209,7 @@ func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
 
 // SaveRowCount reads @@ROWCOUNT if only the backend has it. Call it only outside a transaction.
 func (c *Client) SaveRowCount(b *Backend, server Server) (err error) {
-	if c.last.rows == 0 && c.isCurrent(b) {
+	if err = c.SaveLast(b, server, 0); err == nil && c.last.rows == 0 && c.isCurrent(b) {
 		c.last.rows, err = server.RowCount()
 	}
 	return err

@@ -12,11 +12,20 @@ type lastStatement struct {
 	tooManyRows bool // @@ROWCOUNT may be too large to restore
 	failed      bool // the request had an error or was cancelled
 	raised      bool // a RAISERROR message may have set @@ERROR; see response.Summary.Raised
-	refused     bool // the node has answered a later request with an error, which no backend has seen
+	failure     failure
 }
 
-// hasError reports whether the server's @@ERROR may be nonzero. Only 0 can be restored.
-func (l lastStatement) hasError() bool { return l.failed || l.raised }
+// failure is the way in which a request has failed.
+type failure uint8
+
+const (
+	serverError failure = iota
+	canceled            // without an error, so both values can probably be restored
+	refused             // the node has answered the request, and does not know its @@ERROR
+)
+
+// hasError reports whether the server's @@ERROR may be nonzero. Only 0 can be restored on a server.
+func (l lastStatement) hasError() bool { return l.failed || l.raised || l.failure == refused }
 
 // noRows is the state of a new session, and after a transaction has begun or ended.
 var noRows = lastStatement{rows: query.CountOf(0)}
@@ -25,14 +34,14 @@ var noRows = lastStatement{rows: query.CountOf(0)}
 func (l lastStatement) afterRequest(o *Outcome) lastStatement {
 	a, e, sets := o.Response, o.Effects, o.setsRowCountAndError()
 	switch {
-	case o.Ignored:
-		return l
+	case a.Cancelled && a.Error == nil && !a.Raised && a.Rows <= query.MaxRows:
+		return lastStatement{failed: true, failure: canceled}
 	case a.Failed || a.Cancelled || o.Unparsed:
 		return lastStatement{failed: true}
 	case o.Type == tds.PacketTransMgr, e&statement.Resets != 0 && o.OneCall:
 		return noRows
 	}
-	next := lastStatement{tooManyRows: a.Rows > query.MaxRows, failed: l.failed && !sets, raised: a.Raised || l.raised && !sets, refused: l.refused && !sets}
+	next := lastStatement{tooManyRows: a.Rows > query.MaxRows, failed: (l.failed || l.failure == refused) && !sets, raised: a.Raised || l.raised && !sets}
 	switch {
 	case !o.Analyzed || e&statement.Unseen != 0:
 	case a.Counted && e&statement.Uncounted == 0:
@@ -49,9 +58,19 @@ func (l lastStatement) afterRequest(o *Outcome) lastStatement {
 // setsRowCountAndError reports whether the request has run any statement that sets @@ROWCOUNT and @@ERROR.
 func (o *Outcome) setsRowCountAndError() bool {
 	a := o.Response
-	if o.Ignored || a.Cancelled || o.Type == tds.PacketTransMgr {
+	switch {
+	case o.Ignored:
+		return false
+	case a.Failed, a.Cancelled, o.SetsValues:
+		return true
+	case o.Type == tds.PacketTransMgr:
 		return false
 	}
 	reported := o.Type == tds.PacketSQLBatch && (a.Counted && a.LastCount <= query.MaxRows || a.Transaction.Ended)
 	return reported || !o.Analyzed || o.Effects&statement.LeavesLast == 0
+}
+
+// keepsValues reports whether the request has certainly run no statement.
+func (o *Outcome) keepsValues() bool {
+	return o.Ignored || o.OnlyPrepares && !o.Response.Failed && !o.Response.Cancelled && !o.Unparsed
 }

@@ -80,7 +80,8 @@ func (l *Link) Prober() query.Prober {
 	return p
 }
 
-// Run implements query.Runner. The query carries the reset if one is due.
+// Run implements query.Runner. The query carries the reset if one is due. If it would destroy a value of
+// the client, such as @@ERROR, Run saves that value first.
 func (l *Link) Run(q query.Request) (query.Result, error) {
 	s := l.Session
 	if q.Kind == 0 {
@@ -88,6 +89,9 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	}
 	if s.Assumed != nil {
 		return s.Assumed.Run(q)
+	}
+	if err := l.saveLastBefore(&q); err != nil {
+		return query.Result{}, err
 	}
 	if err := l.ReadAhead(nil); err != nil {
 		return query.Result{}, err
@@ -125,6 +129,19 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	}
 	l.Supervisor.End(q.Kind, &l.in.Result, resets, err)
 	return l.in.Result, err
+}
+
+// saveLastBefore saves the owner's @@ERROR and row count, if only this session has them, in the transaction of q.
+func (l *Link) saveLastBefore(q *query.Request) error {
+	s := l.Session
+	if q.Kind == roundtrip.SaveLast || q.Reset != 0 || s.owner.Values == nil || !s.owner.Values.Unsaved(&s.Values) {
+		return nil
+	}
+	headers, err := tds.DecodeAllHeaders(q.Body, l.version())
+	if err != nil {
+		return err
+	}
+	return s.owner.Values.SaveLast(&s.Values, l.Prober(), headers.Transaction)
 }
 
 // packets returns the packets of q. They are valid until the session's next query.

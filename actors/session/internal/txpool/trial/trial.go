@@ -70,6 +70,7 @@ func trialOf(kind roundtrip.Kind) func(*trial) {
 		roundtrip.SaveIdentity:        (*trial).saveIdentity,
 		roundtrip.RestoreIdentity:     (*trial).restoreIdentity,
 		roundtrip.SaveRowCount:        (*trial).saveRowCount,
+		roundtrip.SaveLast:            (*trial).saveLast,
 		roundtrip.RestoreRowCount:     (*trial).restoreRowCount,
 	}[kind]
 }

@@ -5,6 +5,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
 )
 
 const (
@@ -35,6 +36,24 @@ func (t *trial) saveRowCount() {
 	rows, err := t.link.Prober().RowCount()
 	t.must(err)
 	t.require(rows == query.CountOf(2), "@@ROWCOUNT is %d, expected 2", int(rows)-1)
+}
+
+// saveLast compares a client's reads of @@ERROR and the row count with the same reads of the saved numbers.
+func (t *trial) saveLast() {
+	const read = "SELECT CONCAT(@@ERROR, '|', @@ROWCOUNT, '|', ROWCOUNT_BIG())"
+	for _, sql := range []string{"SELECT 1 / 0", "SELECT n FROM sluice_verify_missing", "RAISERROR('sluice verify', 10, 1) WITH SETERROR", selectTwoRows} {
+		t.batch(sql)
+		want, err := t.scalar(t.batch(read))
+		t.must(err)
+		t.batch(sql)
+		saved, err := t.link.Prober().Last(0)
+		t.must(err)
+		first := statement.ReadFirstStatement(tds.AppendUTF16(nil, read))
+		first = statement.ReadFirstStatement(first.Substitute(statement.NeedsError, int64(saved.Error)))
+		t.expect("after "+sql, tds.DecodeUTF16(first.Substitute(statement.NeedsRowCount, saved.Rows)), want)
+	}
+	t.batch("SELECT 1 / 0")
+	t.expect("after an error", "IF @@ERROR <> 0 SELECT CONCAT(@@ERROR, '|', @@ROWCOUNT)", "0|0")
 }
 
 func (t *trial) restoreRowCount() {

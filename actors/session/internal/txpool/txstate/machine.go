@@ -58,6 +58,9 @@ func (m *Machine) Pinned() bool { return m.pinned }
 // AwaitsNext reports whether the backend is kept for the client's next request (identity hold).
 func (m *Machine) AwaitsNext() bool { return m.inIdentityHold }
 
+// Healthy reports whether the last response gave no reason to clean or close the backend.
+func (m *Machine) Healthy() bool { return !m.suspect && !m.failing }
+
 // Free reports whether the client could release its backend without losing a pin or a transaction. A
 // transaction in which nothing has run yet can be begun on another backend.
 func (m *Machine) Free() bool { return !m.pinned && (m.begun || !m.Open()) }

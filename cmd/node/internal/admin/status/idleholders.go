@@ -72,7 +72,7 @@ func holdsDespiteWaiters(d *session.Doing) bool {
 	case len(d.Pins) > 0: // an unread-code pin ends with a lookup, or its connection is reclaimed
 		return d.Pins[0].Reason != unseenCode
 	}
-	return !d.Obstacle.Temporary() && d.Obstacle != readonly.UnrestorableValue
+	return !d.Obstacle.Temporary()
 }
 
 // IdleHolders counts the clients that keep a connection of one bucket without using it, on one node or several. Its
@@ -148,7 +148,7 @@ func transactionRemedy(o readonly.Obstacle, inspection inspect.Status) string {
 	case o == readonly.Disabled:
 		return help + " To release those that have only read, remove transaction from pins.raise."
 	case o == readonly.UnrestorableValue:
-		return help + " No action is needed unless the application reads such values: when others wait, Sluice releases these after 5 idle seconds."
+		return help + " The application reads @@ERROR or @@ROWCOUNT of an earlier batch where Sluice cannot supply it, as in a procedure. Read the value in the batch that sets it."
 	case !o.Inspectable():
 	case inspection.Mode == inspect.Off:
 		return help + " " + remedy.Inspect

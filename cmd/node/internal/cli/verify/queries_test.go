@@ -92,6 +92,7 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 		roundtrip.SaveIdentity:        both("SCOPE_IDENTITY()"),
 		roundtrip.RestoreIdentity:     append(both("IDENTITY(9"), rewrite("IDENTITY(8", "IDENTITY(1")),
 		roundtrip.SaveRowCount:        both("SELECT @@ROWCOUNT"),
+		roundtrip.SaveLast:            append(both("'|', ROWCOUNT_BIG())"), rewrite("0 * @@TRANCOUNT", "1 + @@TRANCOUNT")),
 		roundtrip.RestoreRowCount:     both("TOP (123)"),
 
 		roundtrip.CatalogStamp:       slices.Concat(both("HASHBYTES"), both("MIN(schema_id)")),

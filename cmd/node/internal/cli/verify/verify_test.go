@@ -126,6 +126,7 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		"read-transaction": lastingReads, "read-transaction-table": lastingReads,
 		"read-transaction-tds71": lastingReads,
 		"read-transaction-count": wrongCounts, "read-transaction-count-tds71": wrongCounts,
+		"transaction-last-values": {{violation{request: rewrite("CONCAT(@@ERROR", "CONCAT(1 + @@ERROR")}, `got "1, 0"`}},
 		"transaction-count-tds71": {
 			{violation{request: replaceBatch(setImplicitTranOn, "SET NOCOUNT ON")}, "after an RPC with autocommit off"},
 			{violation{request: replaceBatch(setImplicitTranOn, "BEGIN TRAN")}, "after SET IMPLICIT_TRANSACTIONS ON"},

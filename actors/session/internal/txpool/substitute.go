@@ -1,0 +1,54 @@
+package txpool
+
+import (
+	"slices"
+
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// This file puts a saved @@ERROR or row count in the text of a request that reads it; see package lastvalues. The
+// buffered request stays as the client has sent it.
+
+// firstStatement returns the first statement of a request that consists of one text.
+func (r *request) firstStatement() statement.FirstStatement {
+	switch {
+	case !r.fullyAnalyzed() || r.run.long || r.client.state.OutOfStep():
+	case r.msg.typ == tds.PacketSQLBatch:
+		return statement.ReadFirstStatement(r.msg.body())
+	case r.analysis.needsHandlePlan:
+		return statement.ReadFirstStatement(r.rpc.ReplaceableText())
+	}
+	return statement.FirstStatement{}
+}
+
+// substitutable reports whether the request reads an earlier @@ERROR or row count, and only where a number can take its place.
+func (r *request) substitutable() bool {
+	if r.effects()&(statement.NeedsError|statement.NeedsRowCount) == 0 {
+		return false
+	}
+	first := r.firstStatement()
+	return first.Substitutable()
+}
+
+// substitutedText returns the request's text with the saved number, or nil if it needs none or cannot have it.
+func (r *request) substitutedText() []byte {
+	reads := r.valuesRequest(r.verdictSoFar())
+	which, number := r.client.state.Values().Substitute(&reads)
+	if which == 0 {
+		return nil
+	}
+	first := r.firstStatement()
+	if !first.Substitutable() {
+		return nil
+	}
+	r.run.substituted = which
+	return first.Substitute(which, number)
+}
+
+// substituteBatch sets the payload to send instead of a batch that reads a saved value.
+func (r *request) substituteBatch() {
+	if text := r.substitutedText(); text != nil {
+		r.run.otherPayload = slices.Concat(r.msg.payload()[:r.msg.headers.Size], text)
+	}
+}

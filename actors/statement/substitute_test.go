@@ -1,0 +1,70 @@
+package statement
+
+import (
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/tds"
+)
+
+func TestSubstitute(t *testing.T) {
+	short := strings.NewReplacer(
+		" ISNULL(CAST(208 + 0 * @@TRANCOUNT AS int), @@ERROR)", "<error>", " ISNULL(CAST(70000 + 0 * @@TRANCOUNT AS int), @@ROWCOUNT)", "<rows>",
+		" ISNULL(CAST(70000 + 0 * @@TRANCOUNT AS bigint), rowcount_big( ))", "<big rows>",
+	)
+	for text, want := range map[string]string{
+		"SELECT @@ERROR": "SELECT <error>",
+		"select @@ERROR AS e, @@ROWCOUNT, rowcount_big( ), '@@ERROR' -- @@ERROR":       "select <error> AS e, <rows>, <big rows>, '@@ERROR' -- @@ERROR",
+		"IF @@ERROR <> 0 PRINT @@ERROR":                                                "IF <error> <> 0 PRINT @@ERROR",
+		"SELECT @@ERROR SELECT @@ERROR":                                                "SELECT <error> SELECT @@ERROR",
+		"DECLARE @e int, @t decimal(5, 2);\nBEGIN SET @e = @@ERROR END":                "DECLARE @e int, @t decimal(5, 2);\nBEGIN SET @e = <error> END",
+		"DECLARE @e int = @@ERROR, @r int = @@ROWCOUNT again: SET @e = @@ERROR":        "",
+		"DECLARE @e int = @@ERROR; again: SET @e = @@ERROR":                            "DECLARE @e int = <error>; again: SET @e = @@ERROR",
+		"SELECT CASE WHEN @@ERROR = 0 THEN 1 ELSE @@ERROR END, @@IDENTITY WHERE 1 = 1": "SELECT CASE WHEN <error> = 0 THEN 1 ELSE <error> END, @@IDENTITY WHERE 1 = 1",
+		"PRINT CAST(@@ERROR AS varchar(9))":                                            "PRINT CAST(<error> AS varchar(9))",
+		"WHILE @@ERROR <> 0 PRINT 1":                                                   "",
+		"again: SELECT @@ERROR":                                                        "",
+		"DECLARE @e int again: SET @e = @@ERROR":                                       "",
+		"IF 1 = 1 SELECT @@ERROR":                                                      "",
+		"BEGIN TRY SELECT @@ERROR END TRY BEGIN CATCH END CATCH":                       "",
+		"CREATE PROCEDURE p AS SELECT @@ERROR":                                         "",
+		"EXEC ('SELECT @@ERROR')":                                                      "",
+		"SELECT @@ERROR, dbo.f()":                                                      "",
+		"SELECT @@ERROR FROM t":                                                        "",
+		"SELECT 1 ORDER BY @@ERROR":                                                    "",
+		"SELECT @@ERROR UNION SELECT @@ERROR":                                          "",
+		"SELECT @@ERROR, (SELECT @@ERROR)":                                             "",
+		"DECLARE c CURSOR FOR SELECT @@ERROR":                                          "",
+		"DECLARE @t TABLE (e int DEFAULT @@ERROR) SELECT @@ERROR":                      "",
+		"SELECT ROWCOUNT_BIG(\n)":                                                      "",
+		"SET":                                                                          "",
+		"BEGIN":                                                                        "",
+	} {
+		got := ""
+		if f := ReadFirstStatement(toUTF16(text)); f.Substitutable() {
+			f = ReadFirstStatement(f.Substitute(NeedsError, 208))
+			got = short.Replace(tds.DecodeUTF16(f.Substitute(NeedsRowCount, 70000)))
+		}
+		if got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+	f := ReadFirstStatement(toUTF16("SELECT @@ERROR, @@ROWCOUNT"))
+	if got := short.Replace(tds.DecodeUTF16(f.Substitute(NeedsError, 208))); got != "SELECT <error>, @@ROWCOUNT" {
+		t.Errorf("only @@ERROR: got %q", got)
+	}
+}
+
+func FuzzSubstituteKeepsLines(f *testing.F) {
+	f.Add("DECLARE @e int\nSELECT @e = @@ERROR,\nROWCOUNT_BIG() IF @@ERROR > 0 PRINT 1")
+	f.Fuzz(func(t *testing.T, text string) {
+		first := ReadFirstStatement(toUTF16(text))
+		if !first.Substitutable() {
+			return
+		}
+		got := first.Substitute(NeedsError, 1)
+		if again := ReadFirstStatement(got); len(again.reads) != len(first.reads) || strings.Count(tds.DecodeUTF16(got), "\n") != strings.Count(text, "\n") {
+			t.Errorf("%q became %q", text, tds.DecodeUTF16(got))
+		}
+	})
+}
