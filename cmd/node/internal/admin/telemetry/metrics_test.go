@@ -110,9 +110,9 @@ func TestMetricsAreThoseOfTheReference(t *testing.T) {
 		}
 	}
 	for name, f := range known {
-		// TestRevokedCertificatesAreRefused covers the CRL metrics, and TestDirectoryOutage the
-		// directory's.
-		if !shown[name] && f.When != "system" && f.When != "crl" && f.When != "directory" {
+		// TestRevokedCertificatesAreRefused covers the CRL metrics, TestDirectoryOutage the
+		// directory's, and metricsorder_test.go the holders.
+		if !shown[name] && !slices.Contains([]string{"system", "crl", "directory", "holders"}, f.When) {
 			t.Errorf("%s is not shown", name)
 		}
 	}

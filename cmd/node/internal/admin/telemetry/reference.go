@@ -25,6 +25,7 @@ var conditions = map[string]string{
 	"tls":         "with TLS for clients",
 	"crl":         "with `tls.client_crl_file`",
 	"directory":   "with a tenant directory",
+	"holders":     "during an extended wait",
 	"event":       "after the first occurrence",
 	"system":      "if the operating system provides it",
 }
@@ -67,7 +68,7 @@ var reference = []section{
 		{"proxy_bucket_paused", "gauge", "bucket_id", "1 while the bucket is paused on this node.", ""},
 		{"proxy_queue_max", "gauge", "bucket_id", "The configured max_queue_size; 0 means unlimited.", ""},
 		{"proxy_extended_waits", "gauge", "bucket_id", "Requests that keep waiting beyond queue_timeout, because skipping them could commit half a transaction.", ""},
-		{"proxy_extended_wait_holder_seconds", "gauge", "bucket_id spid app", "How long a client has kept a connection without using it. Only the three longest idle holders of a bucket have a series, and only while that bucket has extended waits.", ""},
+		{"proxy_extended_wait_holder_seconds", "gauge", "bucket_id spid app", "How long a client has kept a connection without using it. Only the three longest idle holders of a bucket have a series.", "holders"},
 		{"proxy_queue_newest_first", "gauge", "bucket_id", "1 while queued requests keep timing out, so that newer requests may pass those that cannot finish; otherwise 0.", ""},
 		{"proxy_queue_oldest_wait_seconds", "gauge", "bucket_id", "Wait time of the oldest queued request; 0 if the queue is empty.", ""},
 		{"proxy_queue_wait_seconds", "histogram", "bucket_id", "Time in the queue, including waits of 0, timeouts, and waits for a lookup of stored code.", ""},
