@@ -10,6 +10,7 @@ func (r *runner) ifElse(x *ifStmt) (flow, error) {
 	if err != nil {
 		return flowNext, err
 	}
+	r.s.rowcount, r.s.lastErr = 0, 0 // like any statement, the test resets both
 	if v == true {
 		return r.statement(x.then)
 	}
