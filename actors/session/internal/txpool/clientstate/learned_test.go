@@ -3,6 +3,7 @@ package clientstate
 import (
 	"testing"
 
+	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/auth/credential"
 )
@@ -30,7 +31,7 @@ func TestHabitsOutlastThePolicyAndTheServer(t *testing.T) {
 	if later.OwnValues() != statement.LoginHostName {
 		t.Errorf("the backend must match %v", later.OwnValues())
 	}
-	if reads := later.login.Policy.Habits.valuesReadByApp.Of(application{}); reads != statement.NeedsError {
+	if reads := later.login.Policy.Habits.valuesReadByApp.Of(application{}); reads != lastvalues.Reads(statement.NeedsError, false) {
 		t.Errorf("the application reads %b", reads)
 	}
 }

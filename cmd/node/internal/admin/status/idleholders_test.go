@@ -45,7 +45,7 @@ func TestTransactionRemedy(t *testing.T) {
 		{readonly.Writes, inactive, "Restore pool.inspect_transactions, which is inactive: no grant. Otherwise, commit sooner."},
 		{readonly.Writes, inspect.Status{Mode: inspect.Active}, "Commit sooner."},
 		{readonly.Isolation, inspect.Status{Mode: inspect.Off}, "Commit sooner."},
-		{readonly.UnrestorableValue, inspect.Status{Mode: inspect.Off}, "No action is needed"},
+		{readonly.UnrestorableValue, inspect.Status{Mode: inspect.Off}, "The application reads @@ERROR or @@ROWCOUNT of an earlier batch"},
 		{readonly.Disabled, inactive, "To release those that have only read, remove transaction from pins.raise."},
 	} {
 		var h IdleHolders
@@ -66,7 +66,7 @@ func TestOneSlotIsAdviceOnlyIfItMatters(t *testing.T) {
 }
 
 func TestHoldersThatGiveWayWithholdNothing(t *testing.T) {
-	for o, want := range map[readonly.Obstacle]bool{readonly.Writes: true, readonly.Nested: true, readonly.UnrestorableValue: false, readonly.CodeNotYetRead: false} {
+	for o, want := range map[readonly.Obstacle]bool{readonly.Writes: true, readonly.Nested: true, readonly.UnrestorableValue: true, readonly.CodeNotYetRead: false} {
 		if got := holdsDespiteWaiters(&session.Doing{Idle: true, IdleHold: "transaction", Obstacle: o}); got != want {
 			t.Errorf("%s: %v", o, got)
 		}
