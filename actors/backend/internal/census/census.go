@@ -36,6 +36,7 @@ type Census struct {
 	declared        atomic.Bool  // the servers must be counted separately; see Declared
 	anyStuck        atomic.Bool  // some IP address that is stuck (hostIP.stuck) may have connections
 	distinctCount   atomic.Int32 // number of servers that an operator has declared distinct from others
+	abandonedCount  atomic.Int32 // number of entries that are abandoned
 
 	mu                 sync.Mutex
 	limit              int
@@ -238,6 +239,9 @@ func (c *Census) remove(e *Entry) {
 	delete(c.entries, e)
 	s := e.server
 	s.entryCount--
+	if e.abandoned() {
+		c.abandonedCount.Add(-1)
+	}
 	if e.hostIP != nil {
 		e.hostIP.entryCount--
 	}
@@ -283,7 +287,14 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 
 // Unanswered records that the connection was closed locally, but not by its
 // server.
-func (e *Entry) Unanswered(now time.Time) { e.update(func() { e.closeTimedOutAt = now }) }
+func (e *Entry) Unanswered(now time.Time) {
+	e.update(func() {
+		if !e.closed() && !e.preLoginDone {
+			e.census.abandonedCount.Add(1)
+		}
+		e.closeTimedOutAt = now
+	})
+}
 
 // Answered records that the server has closed the connection.
 func (e *Entry) Answered(now time.Time) { e.update(func() { e.recordResponse(now) }) }

@@ -136,3 +136,32 @@ func TestReloadOfManySilentServers(t *testing.T) {
 		return true
 	})
 }
+
+// The attempts at the wrong port are never closed by their peer, and have all slots.
+func TestReloadToASilentPortCanBeUndone(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{})
+	config := func() *configs.Config {
+		c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
+		c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, 3*time.Minute
+		return c
+	}
+	n := nodetest.Start(t, config())
+	client, wrong := n.Conn(t, "app1"), config()
+	wrong.Buckets[0].Port, wrong.Buckets[0].ConnectionTimeout = silentPort(t), new(time.Second)
+	n.ReloadWith(t, wrong)
+	var request sync.WaitGroup
+	defer request.Wait()
+	request.Go(func() {
+		if _, err := client.ExecContext(t.Context(), "SELECT 1"); err != nil {
+			t.Error(err)
+		}
+	})
+	nodetest.Eventually(t, "an attempt is abandoned", func() bool {
+		abandoned, _ := n.Gauges().Census.Load().Excused([]string{"another address"})
+		return abandoned > 0
+	})
+	if w := serverWarnings(t, n, config()); len(w) > 0 {
+		t.Errorf("the correction warns of %q", w)
+	}
+}
