@@ -145,7 +145,11 @@ func (r *reader) startsStatement(k keyword) bool {
 // start begins the analysis of a statement whose first keyword is k.
 func (r *reader) start(k keyword) {
 	inherit := k == kwExec && r.stmt == kwInsert && r.cond
+	rowCountWasSet := r.maySetRowCount
 	r.endStatement()
+	if r.continues {
+		r.maySetRowCount = rowCountWasSet
+	}
 	r.stmt = k
 	r.hiddenCount = false
 	r.mayKeepRowCount = false

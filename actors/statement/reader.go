@@ -124,6 +124,7 @@ type controlFlow struct {
 type statementEffects struct {
 	statements          int     // number of completed statements
 	maySetRowCount      bool    // a statement may have set @@ROWCOUNT
+	continues           bool    // the last token joins two parts of one statement; see followContinuation
 	didSetRowCount      bool    // a statement has certainly set @@ROWCOUNT
 	mayKeepRowCount     bool    // the current EXEC runs a text that may leave @@ROWCOUNT unchanged
 	lastReportsRowCount bool    // the last statement reports a row count, and certainly ran
@@ -170,6 +171,7 @@ func (r *reader) run() {
 		r.followReads(&t)
 		r.followLoginValues(&t)
 		r.followSetConfig(&t)
+		r.followContinuation(&t)
 		r.prev = t.kw
 	}
 	r.followModuleBody()

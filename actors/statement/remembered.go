@@ -67,6 +67,15 @@ func (r *reader) noteLastValueRead(k keyword) {
 	}
 }
 
+// continuingWords precede a SELECT, or an action of a MERGE, that the reader takes for a new statement.
+var continuingWords = []string{"UNION", "EXCEPT", "INTERSECT", "THEN"}
+
+// followContinuation notes whether the next keyword continues the statement. Such a part still sees the
+// @@ERROR and @@ROWCOUNT that the statement started with.
+func (r *reader) followContinuation(t *token) {
+	r.continues = t.kind == tokWord && (t.isOneOf(continuingWords) || r.continues && t.isWord("ALL"))
+}
+
 // noteNeedsEarlier records that the request reads a value, such as @@ROWCOUNT, that an earlier request
 // left. It does nothing if this request may have set the value itself.
 func (r *reader) noteNeedsEarlier(value Effects, set bool) {

@@ -68,3 +68,21 @@ func FuzzSubstituteKeepsLines(f *testing.F) {
 		}
 	})
 }
+
+func TestLaterPartOfAStatementReadsTheEarlierValue(t *testing.T) {
+	for text, want := range map[string]bool{
+		"SELECT 1 UNION ALL SELECT @@ERROR":                                 true,
+		"SELECT 1 EXCEPT SELECT 2 INTERSECT SELECT @@ERROR":                 true,
+		"SELECT 1 UNION (SELECT @@ERROR)":                                   true,
+		"INSERT t SELECT 1 union SELECT @@ERROR":                            true,
+		"WITH c AS (SELECT 1 n) SELECT @@ERROR FROM c":                      true,
+		"MERGE t USING u ON 1 = 1 WHEN MATCHED THEN UPDATE SET e = @@ERROR": true,
+		"SELECT 1 UNION SELECT 2 SELECT @@ERROR":                            false,
+		"SELECT 1 SELECT 2 UNION SELECT @@ERROR":                            false,
+		"ALTER TABLE t CHECK CONSTRAINT ALL SELECT @@ERROR":                 false,
+	} {
+		if v := (Judge{}).Batch(toUTF16(text), true, Settings{}); (v.Effects&NeedsError != 0) != want {
+			t.Errorf("%s: %b", text, v.Effects)
+		}
+	}
+}
