@@ -121,7 +121,9 @@ func Marking(err error) error {
 	if !ok {
 		return err
 	}
-	return withDetail(*own, "the transaction is incomplete, and must be rolled back")
+	marking := withDetail(*own, "the transaction is incomplete, and must be rolled back")
+	marking.Remedy = "Roll back, and then repeat the whole transaction."
+	return marking
 }
 
 // Set reports whether the transaction is incomplete.
