@@ -90,7 +90,7 @@ func (r *runner) raise(x *raiseStmt) error {
 		if class == 10 {
 			e.msg.Class = 0
 		}
-		r.s.lastErr = 0
+		r.s.rowcount, r.s.lastErr = 0, 0
 		if x.setError {
 			r.s.lastErr = number
 		}
