@@ -82,7 +82,8 @@ func (l *eventLog) noteResetCheck(c *backend.Conn) {
 }
 
 func (l *eventLog) logDialFailure(m dialed, now time.Time) {
-	level, what := slog.LevelWarn, "cannot connect to server"
+	var level slog.Level
+	what := "cannot connect to server"
 	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
 		// A client's wrong password is logged by its session.
 		level, what = slog.LevelDebug, "server rejected a login"

@@ -99,8 +99,11 @@ func TestLastValuesAreThoseOfADirectConnection(t *testing.T) {
 		steps = 40
 	}
 	for seed, m := range []manualCommit{
-		{version: tds.V71, begin: "SELECT 1"}, {version: tds.V74, begin: "SELECT 1"}, {version: tds.V71, begin: "BEGIN TRANSACTION"},
-		{version: tds.V74, begin: "SET IMPLICIT_TRANSACTIONS ON"}, {version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"},
+		{version: tds.V71, begin: "SELECT 1"},
+		{version: tds.V74, begin: "SELECT 1"},
+		{version: tds.V71, begin: "BEGIN TRANSACTION"},
+		{version: tds.V74, begin: "SET IMPLICIT_TRANSACTIONS ON"},
+		{version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"},
 	} {
 		t.Run(fmt.Sprint("seed ", seed), virtual(func(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(seed), 1))
