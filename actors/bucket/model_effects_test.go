@@ -248,7 +248,7 @@ func (m *model) dial(e doDial) {
 	if m.outageDetected && m.dials-m.st.reach.slowLogins > 1 {
 		m.fail("%d logins at once to a server that is away, %d of them slow", m.dials, m.st.reach.slowLogins)
 	}
-	failsFast := !m.reached && e.dial.req != nil && (!e.dial.req.Trusted || e.dial.req.Background)
+	failsFast := !m.st.reach.hasResponded && e.dial.req != nil && (!e.dial.req.Trusted || e.dial.req.Background)
 	if b := m.st.reach.unavailable[e.dial.to]; b != nil && !failsFast && m.dialsTo[e.dial.to] > b.maxProbes() {
 		m.fail("%d logins at once to a database that is away", m.dialsTo[e.dial.to])
 	}

@@ -28,6 +28,7 @@ func TestRareSchedules(t *testing.T) {
 	for _, seed := range []uint64{
 		2246,                    // a waiter with a revoked password loses the last connection with its key
 		572, 8603, 10662, 11187, // a waiter with a revoked password cannot use other slots while its key's connection is leased
+		1471, 2407, // a login that bypasses a breaker must not pass waiters that the outage does not affect
 		7847,       // a usage report is due while a lease is resting
 		5675, 5987, // a connection is idle while the queue is being replaced
 	} {

@@ -51,8 +51,8 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	yielded = yielded || r.Code.Level != coderisk.Unread && s.queue.waiting == s.room.overShare
 	// A background request may pass waiting clients to use the background slot, which they cannot use.
 	yielded = yielded || s.mayUseBackgroundSlot(r) && len(s.queue.background) == 0
-	// A login may pass connected clients that wait for a misconfigured server.
-	yielded = yielded || s.reach.bypassesBreaker(r)
+	// A login may pass connected clients if they all wait for a misconfigured server.
+	yielded = yielded || s.reach.bypassesBreaker(r) && !s.queue.anyWaiter(func(w *Request) bool { return s.reach.outageFor(w) == nil })
 	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.hasConnectionLimit() && r.tenant.queued > 0) || s.paused && s.servedDuringPause(r) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
