@@ -63,6 +63,7 @@ func (r legacyResult) dayCost() []figure {
 		{"p50 (ms)", fmt.Sprintf("%.1f", milliseconds(all, 0.5))},
 		{"p99 (ms)", fmt.Sprintf("%.0f", milliseconds(all, 0.99))},
 		{"Max (ms)", fmt.Sprintf("%.0f", milliseconds(all, 1))},
+		{"Calls over 1 s", strconv.Itoa(countSlowCalls(all))},
 		{"Transactions found empty", strconv.Itoa(r.inspectedEmpty())},
 	}, r.overhead()...)
 }

@@ -13,11 +13,15 @@ import (
 // slowCall is the latency above which a call counts as slow.
 const slowCall = time.Second
 
+func countSlowCalls(sorted []time.Duration) int {
+	quick, _ := slices.BinarySearch(sorted, slowCall+1)
+	return len(sorted) - quick
+}
+
 func (r legacyResult) thinWaits() []figure {
 	m := r.total()
 	all := m.latencies(r.measured())
-	quick, _ := slices.BinarySearch(all, slowCall+1)
-	slow := len(all) - quick
+	slow := countSlowCalls(all)
 	logins := figure{name: "Server logins per 1,000 calls"}
 	if !r.direct {
 		n := 1000 * m.perCall(float64(r.last.logins-r.first.logins))
