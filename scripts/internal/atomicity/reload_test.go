@@ -1,9 +1,12 @@
 package atomicity
 
 import (
+	"context"
+	"io"
 	"maps"
 	"net"
 	"net/netip"
+	"sync"
 	"testing"
 
 	"sluice.internal/sluice.git/internal/testing/testport"
@@ -26,11 +29,29 @@ func (s *site) prepareMistakes() []mistake {
 	}
 }
 
-// startSilentService returns the port of a service that never answers or closes a connection.
+// startSilentService returns the port of a service that never answers. It closes a connection when the node does,
+// because the process would otherwise keep that slot from its successor for five minutes.
 func startSilentService(t *testing.T) (port int) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	t.Cleanup(func() { listener.Close() })
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			node, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() {
+				defer node.Close()
+				defer context.AfterFunc(t.Context(), func() { node.Close() })()
+				_, _ = io.Copy(io.Discard, node)
+			})
+		}
+	})
+	t.Cleanup(func() {
+		listener.Close()
+		running.Wait()
+	})
 	return listener.Addr().(*net.TCPAddr).Port
 }
 
