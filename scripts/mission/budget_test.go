@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,7 +39,7 @@ func startBudgetBed(t *testing.T, sluice string, tenants, connections int) budge
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = server.Close() })
-	if b.fleet, err = startFleet(t.Context(), v.options, b.layout, t.TempDir(), server.Addr().(*net.TCPAddr).Port); err != nil {
+	if b.fleet, err = startFleet(t.Context(), v.options, b.layout, t.TempDir(), server); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.fleet.stop() })

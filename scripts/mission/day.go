@@ -14,16 +14,19 @@ import (
 type dayPlan struct {
 	inspect        bool          // pool.inspect_transactions
 	habitEvery     int           // one call in this many is replaced by a habit
+	builtEvery     int           // one call in this many runs built SQL; 0: only habits do
 	deployEvery    time.Duration // the first deployment begins after half of this interval
 	viewGap        time.Duration // how long a deployment leaves the view missing
 	acquireTimeout time.Duration // how long new transactions wait for the pool after the load
 }
 
+func workingDay(inspect bool) *dayPlan {
+	return &dayPlan{inspect: inspect, habitEvery: 500, deployEvery: 30 * time.Second, viewGap: time.Second, acquireTimeout: 15 * time.Second}
+}
+
 func dayVariants() []legacyVariant {
 	variant := func(name string, inspect bool) legacyVariant {
-		return legacyVariant{name: name, flags: "--duration 5m --grace 10s", drivers: mixedLegacyDrivers(), day: &dayPlan{
-			inspect: inspect, habitEvery: 500, deployEvery: 30 * time.Second, viewGap: time.Second, acquireTimeout: 15 * time.Second,
-		}}
+		return legacyVariant{name: name, flags: "--duration 5m --grace 10s", drivers: mixedLegacyDrivers(), day: workingDay(inspect)}
 	}
 	return []legacyVariant{variant("legacy-day", true), variant("legacy-day-no-inspect", false)}
 }

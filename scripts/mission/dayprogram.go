@@ -46,6 +46,9 @@ func (p *program) report(procedure int) error {
 	return p.callReader(fmt.Sprintf(reportProcedure, procedure), pageRows)
 }
 
+// search calls a procedure that builds its SQL.
+func (p *program) search() error { return p.callReader("dbo.search", 1) }
+
 // callReader calls a procedure that returns n consecutive accounts.
 func (p *program) callReader(name string, n int) error {
 	first := p.randomAccount()
@@ -62,7 +65,7 @@ func habits() []habit {
 		(*program).cancelQuery,
 		(*program).readLongResult,
 		(*program).beginBrowse,
-		func(p *program) error { return p.callReader("dbo.search", 1) },
+		(*program).search,
 		func(p *program) error { return p.callReader("dbo.find_or_add", 1) },
 		(*program).listSessions,
 	}

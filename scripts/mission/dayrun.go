@@ -26,9 +26,10 @@ type dayCounts struct {
 
 // A dayLoad chooses and counts the calls of a working day. It is safe for concurrent use.
 type dayLoad struct {
-	programs []*program
-	habitOf  map[call]habit
-	deployer *deployer
+	programs   []*program
+	habitOf    map[call]habit
+	builtEvery int
+	deployer   *deployer
 
 	reports, habits, missedView atomic.Int64
 }
@@ -36,9 +37,10 @@ type dayLoad struct {
 // measureDay starts the programs, runs the load and the deployments, and checks the final state.
 func (r *legacyRun) measureDay(ctx context.Context) error {
 	d := &dayLoad{
-		programs: r.programs,
-		habitOf:  habitCalls(schedule(r.loadOptions()), r.day.habitEvery),
-		deployer: &deployer{engine: r.engine.Engine},
+		programs:   r.programs,
+		habitOf:    habitCalls(schedule(r.loadOptions()), r.day.habitEvery),
+		builtEvery: r.day.builtEvery,
+		deployer:   &deployer{engine: r.engine.Engine},
 	}
 	if err := d.deployer.install(ctx); err != nil {
 		return err
@@ -54,6 +56,9 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	}
 	r.dayCounts = dayCounts{
 		reports: int(d.reports.Load()), habits: int(d.habits.Load()), missedView: int(d.missedView.Load()), deployments: d.deployer.version,
+	}
+	if r.direct {
+		return r.checkEnd(ctx)
 	}
 	if err := r.acquireAllConnections(ctx); err != nil || len(r.faults()) > 0 {
 		return err // in an exhausted pool, the remaining checks would only wait for their timeouts
@@ -95,6 +100,9 @@ func (d *dayLoad) perform(ctx context.Context, p *program, c call) error {
 	}
 	if h, ok := d.habitOf[c]; ok {
 		return count(&d.habits, h(p))
+	}
+	if d.builtEvery > 0 && p.random.IntN(d.builtEvery) == 0 {
+		return p.search()
 	}
 	if p.random.IntN(reportEvery) == 0 {
 		return count(&d.reports, p.report(c.procedure%reportProcedures))

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 
+	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/redisd"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
@@ -18,11 +19,17 @@ type fleet struct {
 	redis     *redisd.Server // nil for a single node, and with realRedis
 	realRedis *rig.Redis     // nil unless the layout is thin
 	standby   *standby       // nil without failover_hosts
+	shipped   rig.Settings   // nil unless the layout follows the AWS guide
 	nodes     []*node
 }
 
-func startFleet(ctx context.Context, o options, l layout, dir string, serverPort int) (f *fleet, err error) {
+func startFleet(ctx context.Context, o options, l layout, dir string, server *sandbox.Server) (f *fleet, err error) {
 	f = &fleet{dir: dir, ports: rig.NewPortPicker()}
+	if l.guide {
+		if f.shipped, err = loadGuide(dir, server); err != nil {
+			return nil, err
+		}
+	}
 	redisAddress, err := f.startRedis(ctx, l)
 	if err != nil {
 		return nil, errors.Join(err, f.stop())
@@ -33,7 +40,7 @@ func startFleet(ctx context.Context, o options, l layout, dir string, serverPort
 		}
 	}
 	for range min(max(l.nodes, 1), o.connections) {
-		if err := f.addNode(o, l, redisAddress, serverPort); err != nil {
+		if err := f.addNode(o, l, redisAddress, server.Addr().(*net.TCPAddr).Port); err != nil {
 			return nil, errors.Join(err, f.stop())
 		}
 	}
@@ -54,6 +61,9 @@ func (f *fleet) startRedis(ctx context.Context, l layout) (address string, err e
 			return "", err
 		}
 		f.realRedis = rig.NewRedis(f.dir, port)
+		if l.guide {
+			return f.startSecureRedis(ctx)
+		}
 		return f.realRedis.Address(), f.realRedis.Start(ctx)
 	}
 	if f.redis, err = redisd.Start("127.0.0.1:0"); err != nil {
@@ -108,7 +118,11 @@ func (f *fleet) metrics(ctx context.Context) (rig.Metrics, error) {
 }
 
 func (f *fleet) stop() error {
-	err := loop.All(f.nodes, func(_ int, n *node) error { return n.stop() })
+	stop := (*node).stop
+	if f.shipped != nil { // a graceful stop would wait for shutdown_delay
+		stop = (*node).kill
+	}
+	err := loop.All(f.nodes, func(_ int, n *node) error { return stop(n) })
 	if f.realRedis != nil {
 		err = errors.Join(err, f.realRedis.Kill())
 	}

@@ -21,8 +21,9 @@ type legacyVariant struct {
 	ownSchema, ownLogin bool // each program has its own
 	noDDL               bool // no scratch tables
 
-	day  *dayPlan  // nil unless the variant is a working day
-	thin *thinPlan // nil unless the variant has few slots per node
+	day   *dayPlan   // nil unless the variant is a working day
+	thin  *thinPlan  // nil unless the variant has few slots per node
+	guide *guidePlan // nil unless the variant follows the AWS guide; it then also has day and thin
 }
 
 // noDDLSuffix ends the name of a variant with noDDL, if the next variant is the same with DDL.
@@ -31,9 +32,9 @@ const noDDLSuffix = "-no-ddl"
 func (v legacyVariant) layout() layout {
 	inspect := v.day != nil && v.day.inspect || v.thin != nil && v.thin.inspect
 	return layout{
-		nodes: v.nodes, console: true, ownSchema: v.ownSchema, ownLogin: v.ownLogin, serverTLS: v.ownLogin,
+		nodes: v.nodes, console: true, ownSchema: v.ownSchema, ownLogin: v.ownLogin, serverTLS: v.ownLogin || v.guide != nil && !v.direct,
 		bucketLogin: v.day != nil || inspect, inspect: inspect,
-		thin: v.thin != nil, editedAccounts: v.longEdits(),
+		thin: v.thin != nil, guide: v.guide != nil, editedAccounts: v.longEdits(),
 	}
 }
 

@@ -71,6 +71,7 @@ func (p *program) connect(deadline time.Time) error {
 func (p *program) logIn() error {
 	login := p.requests.login
 	login.HostName = tenantName(p.id)
+	login.ServerName = p.serverName
 	login.UserName = p.user
 	login.Password = password
 	login.Database = p.database

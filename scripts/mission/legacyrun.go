@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"sync"
 	"time"
@@ -41,7 +40,7 @@ func runLegacy(ctx context.Context, v legacyVariant, dir string) (_ legacyResult
 	r := legacyRun{legacyResult: newLegacyResult(v), server: server, engine: engine, fleet: new(fleet)}
 	addresses := []string{server.Addr().String()}
 	if !v.direct {
-		r.fleet, err = startFleet(ctx, v.options, l, dir, server.Addr().(*net.TCPAddr).Port)
+		r.fleet, err = startFleet(ctx, v.options, l, dir, server)
 		if err != nil {
 			return legacyResult{}, err
 		}
@@ -201,8 +200,12 @@ func (r *legacyRun) countersAt(ctx context.Context, start time.Time, at time.Dur
 	}
 	at = time.Since(start)
 	s := r.server.Stats()
+	bucketLogins := int(r.engine.bucketLogins.Load())
 	nodes, err := r.fleet.metrics(ctx)
-	return counters{at: at, messages: s.Requests, logins: s.TotalLogins, nodes: nodes, tenancy: r.engine.tenancyCounts()}, err
+	return counters{
+		at: at, messages: s.Requests, logins: s.TotalLogins, bucketLogins: bucketLogins,
+		nodes: nodes, cpu: r.fleet.cpuTimes(), tenancy: r.engine.tenancyCounts(),
+	}, err
 }
 
 // lastingPins returns the numbers of pinned clients by reason, after the nodes have had some time

@@ -28,6 +28,7 @@ type legacyEngine struct {
 	workTime  time.Duration // added to each request that returns accounts
 
 	unlocked, autocommitted atomic.Int64 // see updateCheck
+	bucketLogins            atomic.Int64 // with the bucket's login; counted only for the AWS guide's variants
 }
 
 type accountRow struct {
@@ -86,6 +87,13 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 	if l.ownLogin {
 		config.Link.Set(sandbox.Shape{Delay: loginsRoundTrip / 2})
 		config.OnLogin7 = e.waits.record
+	}
+	if l.guide {
+		config.OnLogin7 = func(user string, _ time.Time) {
+			if user == catalogUser {
+				e.bucketLogins.Add(1)
+			}
+		}
 	}
 	s, err := sandbox.Start(config)
 	return s, e, err

@@ -27,6 +27,10 @@ func measure(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	guide, err := selectGuide(o)
+	if err != nil {
+		return err
+	}
 	legacy, err := selectLegacy(o)
 	if err != nil {
 		return err
@@ -44,13 +48,13 @@ func measure(ctx context.Context, args []string) error {
 		return err
 	}
 	defer cleanUp()
-	pooled := len(legacy)+len(days)+len(thin)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct })
+	pooled := len(guide)+len(legacy)+len(days)+len(thin)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct })
 	if o.sluice == "" && pooled {
 		if o.sluice, err = rig.Build(ctx, dir, false); err != nil {
 			return err
 		}
 	}
-	failed := []error{measureLegacy(ctx, o, legacy, dir), measureDays(ctx, o, days, dir), measureThin(ctx, o, thin, dir)}
+	failed := []error{measureGuide(ctx, o, guide, dir), measureLegacy(ctx, o, legacy, dir), measureDays(ctx, o, days, dir), measureThin(ctx, o, thin, dir)}
 	// finish writes a section as soon as it is measured, so that a later error does not lose it.
 	finish := func(heading, text string) {
 		if o.document != "" {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"sync"
 	"syscall"
@@ -63,7 +62,9 @@ type measurement struct {
 type counters struct {
 	at                               time.Duration // time since the start of the load
 	messages, catalogQueries, logins int
+	bucketLogins                     int // those of logins that used the bucket's login
 	nodes                            rig.Metrics
+	cpu                              cpuTimes
 	tenancy                          tenancyCounts
 	locks                            lockWaits // with --lock-times
 }
@@ -139,7 +140,7 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 	defer func() { err = errors.Join(err, b.server.Close()) }()
 	addresses := []string{b.server.Addr().String()}
 	if !v.direct {
-		if b.fleet, err = startFleet(ctx, v.options, w.layout, dir, b.server.Addr().(*net.TCPAddr).Port); err != nil {
+		if b.fleet, err = startFleet(ctx, v.options, w.layout, dir, b.server); err != nil {
 			return m, err
 		}
 		defer func() { err = errors.Join(err, b.fleet.stop()) }()

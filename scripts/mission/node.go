@@ -34,9 +34,14 @@ func (f *fleet) addNode(o options, l layout, redisAddress string, serverPort int
 	if err != nil {
 		return err
 	}
-	n.Settings.Add(rig.Settings{"proxy.pooling": "transaction", "backend_tls.mode": "off", "limits.state_dir": f.dir})
-	if l.serverTLS {
-		n.Settings["backend_tls.mode"] = "required"
+	n.Settings["limits.state_dir"] = f.dir
+	switch {
+	case l.guide:
+		n.Settings.Add(f.shipped)
+	case l.serverTLS:
+		n.Settings.Add(rig.Settings{"proxy.pooling": "transaction", "backend_tls.mode": "required"})
+	default:
+		n.Settings.Add(rig.Settings{"proxy.pooling": "transaction", "backend_tls.mode": "off"})
 	}
 	if l.console {
 		n.Settings["admin.token"] = adminToken
@@ -51,7 +56,7 @@ func (f *fleet) addNode(o options, l layout, redisAddress string, serverPort int
 		}
 		n.JoinFleet(redisAddress, first)
 	}
-	if witnesses := []string{nodeName(0), nodeName(1), nodeName(2)}; l.thin && l.nodes >= len(witnesses) {
+	if witnesses := []string{nodeName(0), nodeName(1), nodeName(2)}; l.thin && !l.guide && l.nodes >= len(witnesses) {
 		n.Settings["limits.witnesses"] = witnesses
 	}
 	if l.inspect {
@@ -89,6 +94,14 @@ func (n *node) stop() error {
 		return nil
 	}
 	return n.process.End(syscall.SIGTERM, nodeStopTimeout)
+}
+
+// kill ends all processes of the node at once.
+func (n *node) kill() error {
+	if n.process == nil {
+		return nil
+	}
+	return n.process.KillFamily()
 }
 
 // heldDespitePause pauses the node, and returns how many server connections clients cannot give up.

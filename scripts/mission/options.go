@@ -24,6 +24,7 @@ type options struct {
 	loginTime, queryTime time.Duration
 	seed                 uint64
 	document, keep       string
+	skipDirect           bool
 
 	// Options of the realistic workload:
 	compare                    string
@@ -50,7 +51,7 @@ func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("mission", flag.ContinueOnError)
 	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
 	f.StringVar(&o.nodeFlags, "node-flags", "", "additional flags for the node")
-	f.StringVar(&o.only, "only", "", "comma-separated workloads of docs/results/mission.md, "+allLegacy+", "+allDay+", "+allThin+", "+allRealistic+" or "+allSimple+" (default: all)")
+	f.StringVar(&o.only, "only", "", "comma-separated workloads of docs/results/mission.md, "+allGuide+", "+allLegacy+", "+allDay+", "+allThin+", "+allRealistic+" or "+allSimple+" (default: all)")
 	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
 	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
 	f.Float64Var(&o.rate, "rate", 417, "calls offered per second")
@@ -62,6 +63,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.document, "document", "", "Markdown file to write the results to; rows that were not run are kept")
 	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
 
+	f.BoolVar(&o.skipDirect, "skip-direct", false, "guide: omit the direct runs, and the targets that need them")
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "legacy, realistic and fleet-half-load: how long calls are made before they are measured")
 	f.BoolVar(&o.bucketLogin, "bucket-login", false, "realistic: tenants cannot read definitions; the bucket's login can")
 	f.DurationVar(&o.catalogTime, "catalog-time", 0, "realistic: additional time of a catalog query")
@@ -108,6 +110,7 @@ func (o options) validate() error {
 
 // Names that select a whole group of workloads.
 const (
+	allGuide     = "all-guide"
 	allLegacy    = "all-legacy"
 	allDay       = "all-day"
 	allThin      = "all-thin"
@@ -117,7 +120,7 @@ const (
 
 // selectWorkloads returns the workloads that --only names, or all of them if that flag is empty. If
 // any realistic variant is selected, the list of variants starts with the baseline run. The list
-// also includes the repeated runs for --trust and --compare. For the legacy workload, see selectLegacy,
+// also includes the repeated runs for --trust and --compare. For the legacy workload, see selectGuide, selectLegacy,
 // selectDays and selectThin.
 func selectWorkloads(o options) (realistic []variant, simple []workload, err error) {
 	for name := range strings.SplitSeq(cmp.Or(o.only, allRealistic+","+allSimple), ",") {
@@ -140,7 +143,7 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 				simple = append(simple, w)
 			}
 		}
-		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isThinName(name) {
+		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isThinName(name) && !isGuideName(name) {
 			return nil, nil, fmt.Errorf("unknown workload %q", name)
 		}
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -38,7 +37,7 @@ func run(ctx context.Context, o options, w workload, dir string) (r result, err 
 		return r, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	f, err := startFleet(ctx, o, w.layout, dir, s.Addr().(*net.TCPAddr).Port)
+	f, err := startFleet(ctx, o, w.layout, dir, s.Server)
 	if err != nil {
 		return r, err
 	}

@@ -43,6 +43,7 @@ type layout struct {
 	inspect       bool // pool.inspect_transactions
 	console       bool // the nodes accept console commands with adminToken
 	thin          bool // the fleet has a real Redis, and its first three nodes are witnesses
+	guide         bool // the nodes have the configuration of docs/aws.md
 
 	editedAccounts int // additional accounts of the legacy workload, for long edits
 }
@@ -113,6 +114,7 @@ func procedureName(i int) string { return fmt.Sprintf("order_step_%03d", i) }
 // account holds a tenant's login, database, schema and driver.
 type account struct {
 	user, database, schema string
+	serverName             string // in the login
 	driver                 *driver
 }
 
@@ -120,6 +122,9 @@ func (l layout) account(id int) account {
 	a := account{user: appUser, database: database, schema: "dbo", driver: &driver{appName: "mission"}}
 	if l.mixedDrivers {
 		a.driver = driverOf(id)
+	}
+	if l.guide {
+		a.serverName = guideAlias
 	}
 	if l.ownSchema {
 		a.schema = tenantName(id)

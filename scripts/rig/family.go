@@ -104,3 +104,13 @@ func (k Kin) Kill() {
 		_ = syscall.Kill(k.PID, syscall.SIGKILL) // it may have ended just now
 	}
 }
+
+// KillFamily kills a node's process, the processes that its upgrades have started, and their guards.
+func (p *Process) KillFamily() error {
+	members, guards := nodeProcesses(p.PID())
+	p.exitRequested.Store(true)
+	for _, k := range slices.Concat(guards, members) {
+		k.Kill()
+	}
+	return p.End(syscall.SIGKILL, nodeStopTimeout)
+}

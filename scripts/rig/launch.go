@@ -25,6 +25,25 @@ type Settings map[string]any
 // Add sets several keys.
 func (s Settings) Add(more Settings) { maps.Copy(s, more) }
 
+// ParseSettings returns the settings of a configuration file.
+func ParseSettings(text []byte) (Settings, error) {
+	var file map[string]any
+	if err := yaml.Unmarshal(text, &file); err != nil {
+		return nil, err
+	}
+	s := Settings{}
+	for name, value := range file {
+		group, isGroup := value.(map[string]any)
+		if !isGroup {
+			s[name] = value
+		}
+		for member, value := range group {
+			s[name+"."+member] = value
+		}
+	}
+	return s, nil
+}
+
 // grouped returns the settings in the structure of the configuration file.
 func (s Settings) grouped() map[string]any {
 	file := map[string]any{}

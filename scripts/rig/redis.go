@@ -35,6 +35,7 @@ type Redis struct {
 	replicaOf   *Redis   // its master at startup; nil: it is the master
 	bus         int      // Redis Cluster bus port
 	config      string   // Sentinel configuration file; empty: not a Sentinel
+	password    string   // of the default user; empty: none
 	proc        *Process
 }
 
@@ -50,6 +51,14 @@ const (
 // NewRedis returns a server without persistence on a port of 127.0.0.1. Start runs it.
 func NewRedis(dir string, port int) *Redis {
 	return &Redis{path: "redis-server", host: "127.0.0.1", port: port, dir: dir, persistence: PersistNone}
+}
+
+// Secure makes the next start require a password, and also accept TLS on another port. pemFile has the
+// certificate and its key.
+func (r *Redis) Secure(password string, tlsPort int, pemFile string) {
+	r.password = password
+	r.extra = append(r.extra, "--requirepass", password,
+		"--tls-port", strconv.Itoa(tlsPort), "--tls-cert-file", pemFile, "--tls-key-file", pemFile, "--tls-auth-clients", "no")
 }
 
 // Address is host:port.
@@ -101,6 +110,16 @@ func (r *Redis) Command(line string) error {
 	if err := c.SetDeadline(time.Now().Add(redisStopTimeout)); err != nil {
 		return err
 	}
+	if r.password != "" {
+		if err := exchangeLine(c, "AUTH "+r.password); err != nil {
+			return err
+		}
+	}
+	return exchangeLine(c, line)
+}
+
+// exchangeLine sends a command, and reads the first line of its reply.
+func exchangeLine(c net.Conn, line string) error {
 	words := strings.Fields(line)
 	text := fmt.Sprintf("*%d\r\n", len(words))
 	for _, w := range words {

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A guidePlan runs a working day with long edits on the configuration of docs/aws.md.
+type guidePlan struct {
+	targets guideTargets
+}
+
+// guideTargets are upper limits. A missed target is reported, and does not fail the run.
+type guideTargets struct {
+	latency   float64 // median, relative to the direct run
+	slowCalls float64 // per 1,000 calls, beyond those of the direct run
+	logins    float64 // per 1,000 calls
+}
+
+const guideFlags = "--nodes 3 --warm-up 10s --duration 90s --grace 10s "
+
+func guideVariants() []legacyVariant {
+	variant := func(name, flags string, builtEvery int, plan guidePlan) legacyVariant {
+		day := workingDay(true)
+		day.builtEvery = builtEvery
+		return legacyVariant{
+			name: name, flags: guideFlags + flags, drivers: []*legacyDriver{freeTDS(), jTDS()},
+			day: day, thin: &thinPlan{editTime: 30 * time.Second}, guide: &plan,
+		}
+	}
+	return []legacyVariant{
+		variant("guide", "", 0, guidePlan{targets: guideTargets{latency: 1.5, slowCalls: 0, logins: 3}}),
+		variant("guide-third", thirdFlags, 0, guidePlan{targets: guideTargets{latency: 3, slowCalls: 1, logins: 10}}),
+		variant("guide-built", "", 5, guidePlan{targets: guideTargets{latency: 3, slowCalls: noTarget, logins: noTarget}}),
+	}
+}
+
+func isGuideName(name string) bool {
+	return name == allGuide || slices.ContainsFunc(guideVariants(), func(v legacyVariant) bool { return v.name == name })
+}
+
+// selectGuide returns the variants that --only names.
+func selectGuide(o options) ([]legacyVariant, error) {
+	names := strings.Split(o.only, ",")
+	return withOptions(o, slices.DeleteFunc(guideVariants(), func(v legacyVariant) bool {
+		return o.only != "" && !slices.Contains(names, allGuide) && !slices.Contains(names, v.name)
+	}))
+}
+
+// measureGuide runs the variants, prints their results and writes their section of the page.
+func measureGuide(ctx context.Context, o options, selected []legacyVariant, dir string) error {
+	if _, err := exec.LookPath("redis-server"); err != nil && len(selected) > 0 {
+		fmt.Printf("%s: skipped: %v\n\n", allGuide, err)
+		return nil
+	}
+	var failed []error
+	for _, v := range selected {
+		v.sluice = o.sluice
+		r, err := runGuide(ctx, v, dir)
+		if err != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", v.name, err))
+			continue
+		}
+		fmt.Println(r.text())
+		if len(r.faults()) > 0 {
+			failed = append(failed, fmt.Errorf("workload %s failed", v.name))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// runGuide makes the variant's calls without Sluice, and then through it.
+func runGuide(ctx context.Context, v legacyVariant, dir string) (r guideResult, err error) {
+	if !v.skipDirect {
+		direct := v
+		direct.name += "-direct"
+		direct.direct = true
+		baseline, err := runLegacy(ctx, direct, dir)
+		if err != nil {
+			return r, fmt.Errorf("direct run: %w", err)
+		}
+		if f := baseline.faults(); len(f) > 0 {
+			return r, fmt.Errorf("direct run: %s", f.verdict())
+		}
+		r.baseline = &baseline
+	}
+	r.legacyResult, err = runLegacy(ctx, v, dir)
+	return r, err
+}

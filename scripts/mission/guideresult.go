@@ -1,0 +1,84 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A guideResult is a run of the AWS guide's configuration, with the direct run of the same calls.
+type guideResult struct {
+	legacyResult
+	baseline *legacyResult // nil with --skip-direct
+}
+
+func (r legacyResult) measuredLatencies() []time.Duration { return r.total().latencies(r.measured()) }
+
+// compared formats a figure of the run, followed by that of the direct run.
+func (r guideResult) compared(format string, of func(sorted []time.Duration) float64) string {
+	text := fmt.Sprintf(format, of(r.measuredLatencies()))
+	if r.baseline != nil {
+		text += " / " + fmt.Sprintf(format, of(r.baseline.measuredLatencies()))
+	}
+	return text
+}
+
+func (r guideResult) speed() []figure {
+	median := func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.5) }
+	p99 := func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.99) }
+	slow := func(sorted []time.Duration) float64 { return float64(countSlowCalls(sorted)) }
+	all, targets := r.measuredLatencies(), r.guide.targets
+	var relative, slowVerdict string
+	if r.baseline != nil {
+		direct := r.baseline.measuredLatencies()
+		relative = r.againstTarget(median(all)/median(direct), targets.latency, true)
+		slowVerdict = r.verdict(1000*(slow(all)-slow(direct))/float64(max(len(all), 1)), targets.slowCalls)
+	}
+	logins := r.perThousandCalls(r.last.logins - r.first.logins)
+	return []figure{
+		{"Calls", strconv.Itoa(len(all))},
+		{"Median (ms): Sluice / direct", r.compared("%.1f", median)},
+		{"Median relative to direct", relative},
+		{"p99 (ms): Sluice / direct", r.compared("%.0f", p99)},
+		{"Calls over 1 s: Sluice / direct", r.compared("%.0f", slow) + slowVerdict},
+		{"Server logins per 1,000 calls", fmt.Sprintf("%.1f", logins) + r.verdict(logins, targets.logins)},
+		{"Disconnects", strconv.Itoa(sumContaining(r.total().out.errors, "connection error"))},
+		{"Result", r.faults().verdict()},
+	}
+}
+
+func (r legacyResult) perThousandCalls(n int) float64 { return 1000 * r.total().perCall(float64(n)) }
+
+// details are figures for finding causes.
+func (r guideResult) details() []figure {
+	bucket := r.last.bucketLogins - r.first.bucketLogins
+	figures := []figure{
+		{"Logins: clients' user / bucket's", fmt.Sprintf("%.1f / %.1f", r.perThousandCalls(r.last.logins-r.first.logins-bucket), r.perThousandCalls(bucket))},
+		{"Closed server connections", r.increases("proxy_backend_closes_total", "reason")},
+		{"Sluice's own round trips", r.increases("proxy_node_round_trips_total", "purpose")},
+		{"Inspected transactions", r.increases("proxy_inspected_transactions_total", "result")},
+		{"p90 (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.9) })},
+		{"Max (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 1) })},
+		{"Cores used", r.cpuUse()},
+	}
+	if r.baseline != nil {
+		figures = append(figures, figure{"Cores used by the direct run", r.baseline.cpuUse()})
+	}
+	return figures
+}
+
+// increases lists by how much a counter of the nodes rose in the measured period, by the value of a label.
+func (r legacyResult) increases(metric, label string) string {
+	counts := sumByLabel(r.last.nodes, metric, label, "")
+	for value, n := range sumByLabel(r.first.nodes, metric, label, "") {
+		counts[value] -= n
+	}
+	var list faults
+	list.addErrors(counts)
+	return strings.Join(list, ", ")
+}
+
+// text returns a result for the terminal.
+func (r guideResult) text() string { return figureText(r.name, slices.Concat(r.speed(), r.details())) }
