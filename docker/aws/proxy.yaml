@@ -1,4 +1,4 @@
-# Settings for nodes on EC2, behind a Network Load Balancer. docs/aws.md explains them.
+# Settings for one fleet of three nodes on EC2, behind a Network Load Balancer. docs/aws.md explains them.
 # Replace the names that end in example.internal. `sluice init` writes buckets.yaml.
 proxy:
   pooling: transaction
@@ -24,6 +24,7 @@ redis:
   password_file: /etc/sluice/redis.password
 
 gossip:
+  cluster_name: sluice    # give each fleet its own, and each server only one fleet
   join: [node-1.example.internal, node-2.example.internal, node-3.example.internal]
   secret_key_file: /etc/sluice/gossip.key
 

@@ -87,8 +87,10 @@ func concludeUpgrades(p resultsPage) string {
 
 func concludePooling(p resultsPage) string {
 	const latency = "p50 relative to HAProxy"
-	return fmt.Sprintf("In transaction pooling, the median call took %s times as long as through HAProxy, or %s times with 20 databases.",
-		p.span("%.1f", `\w+, half load`, latency), p.span("%.1f", `\w+, 20 databases`, latency))
+	return fmt.Sprintf("In transaction pooling, the median call took %s times as long as through HAProxy, or %s times with 20 databases. "+
+		"At full load with trivial queries, throughput was %s times HAProxy's.",
+		p.span("%.1f", `\w+, half load`, latency), p.span("%.1f", `\w+, 20 databases`, latency),
+		p.span("%.2f", `Throughput, .*|The same, with prepared statements`, "Sluice"))
 }
 
 func concludeFailover(p resultsPage) string {

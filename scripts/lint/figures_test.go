@@ -116,12 +116,11 @@ func readmeFigures(t *testing.T) string {
 	}
 	mission := readResults(t, "mission.md")
 	return "| Test | Result | Version |\n|---|---|---|\n" +
-		row("Desktop programs", mission.section("Legacy workload"), concludeLegacy) +
 		row("Many clients", readResults(t, "tenants-full.md"), concludeTenants) +
 		row("Overload", readResults(t, "overload.md"), concludeOverload) +
 		row("Upgrades", readResults(t, "upgrades.md"), concludeUpgrades) +
 		row("A database per tenant", mission.section("Realistic workload"), concludeRealistic) +
-		row("Real drivers", readResults(t, "pooling.md").section("Round trips with real drivers"), concludePooling)
+		row("Compared with HAProxy", readResults(t, "pooling.md"), concludePooling)
 }
 
 func TestReadmeQuotesTheResults(t *testing.T) {

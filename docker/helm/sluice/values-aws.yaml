@@ -5,8 +5,9 @@ existingSecret: sluice-secret
 secretMounts: [rds-ca]
 manualReload: true      # a restart disconnects clients, and a reload does not
 
-# These sizes are for 300,000 clients on 120 servers.
-replicas: 9
+# These sizes are for one fleet: 100,000 clients on 40 servers. Give each further fleet its own
+# namespace, and list each server in only one.
+replicas: 3
 resources:
   requests: { cpu: "15", memory: 12Gi }   # a machine with 16 cores keeps some for itself
   limits: { memory: 12Gi }
