@@ -39,7 +39,7 @@ func (r *report) pageTables(part string) []pageTable {
 	case "roundtrip":
 		return []pageTable{r.roundTripTable()}
 	case "trips":
-		return []pageTable{r.tripsTable("How many round trips and how much time does Sluice add?"), r.ownTripsTable()}
+		return []pageTable{r.tripsTable("How many round trips and how much time does Sluice add?")}
 	case "trips-half":
 		return []pageTable{r.tripsTable("What does Sluice add on a slower link, where two cores can keep the pool half busy?")}
 	case "walk":
@@ -103,19 +103,6 @@ func (r *report) tripsTable(question string) pageTable {
 		{"Node CPU per operation (µs)", measureLoad, "proxy's"},
 		{"Errors", "", "errors"},
 	}}
-}
-
-func (r *report) ownTripsTable() pageTable {
-	t := pageTable{
-		"What are Sluice's own round trips for, per 100 client requests?", "Driver and load", r.rowsOf(measureOwnTrips),
-		[]pageColumn{{"Saved by a local answer", "", columnSaved}},
-	}
-	for _, name := range slices.Sorted(slices.Values(r.tableOf(measureOwnTrips).columns)) {
-		if name != columnSaved && name != columnUnexplained {
-			t.columns = append(t.columns, pageColumn{name, "", name})
-		}
-	}
-	return t
 }
 
 func (r *report) walkTable() pageTable {

@@ -11,5 +11,5 @@ for part in peer roundtrip walk tls storm many; do
   scripts/bench/run.sh "$part" --document "$doc" "$@"
 done
 scripts/bench/run.sh trips --document "$doc" --cpu-budget 0.2 "$@"
-scripts/bench/run.sh storm --document "$doc" --part storm-echo --backend echo "$@"
+scripts/bench/run.sh storm --document scripts/bench/results.md --part storm-echo --backend echo "$@"
 scripts/bench/run.sh trips --document "$doc" --part trips-half --rtt 5ms --scenarios half "$@"

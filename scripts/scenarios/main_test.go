@@ -109,9 +109,13 @@ func TestReport(t *testing.T) {
 	if err := writeReport(o, rows); err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(filepath.Join(o.out, reportFile))
-	if err != nil {
-		t.Fatal(err)
+	summary, err := os.ReadFile(filepath.Join(o.out, reportFile))
+	if err != nil || !strings.Contains(string(summary), "| redis | FAIL |") {
+		t.Errorf("the summary omits the failure (%v):\n%s", err, summary)
+	}
+	text, err := os.ReadFile(filepath.Join(o.out, detailsFile))
+	if err != nil || !strings.Contains(string(text), "](scenarios/") {
+		t.Fatalf("the details have no charts (%v):\n%s", err, text)
 	}
 	for _, link := range strings.Split(string(text), "](scenarios/")[1:] {
 		name, _, _ := strings.Cut(link, ")")

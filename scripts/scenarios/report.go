@@ -14,15 +14,20 @@ import (
 
 // File names of a report, other than its charts.
 const (
-	reportFile = "scenarios.md"
-	dataFile   = "scenarios.json"
-	chartsDir  = "scenarios"
+	reportFile  = "scenarios.md"
+	detailsFile = "details.md"
+	dataFile    = "scenarios.json"
+	chartsDir   = "scenarios"
 )
 
-// writeReport writes the report, its charts and its data.
+// writeReport writes the summary and the details.
 func writeReport(o *options, rows []row) error {
-	charts := filepath.Join(o.out, chartsDir)
-	if err := os.MkdirAll(charts, 0o755); err != nil {
+	return errors.Join(writeSummary(o, rows), writeDetails(o, rows))
+}
+
+// writeSummary writes the page for users.
+func writeSummary(o *options, rows []row) error {
+	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return err
 	}
 	var b strings.Builder
@@ -30,20 +35,43 @@ func writeReport(o *options, rows []row) error {
 	if o.short {
 		form = " This is the short form."
 	}
-	fmt.Fprintf(&b, "# Scenarios\n\n%s%s The columns and conditions are explained in [scripts/scenarios](../../scripts/scenarios/README.md); all figures are in [%s](%s).\n\n",
-		o.stamp.Sentence(), form, dataFile, dataFile)
+	fmt.Fprintf(&b, "# Scenarios\n\n%s%s [scripts/scenarios](../../scripts/scenarios/README.md) explains the columns, and links to the conditions and charts of each scenario.\n\n",
+		o.stamp.Sentence(), form)
 	fmt.Fprintf(&b, "Clients, servers, nodes, Redis and HAProxy share these cores, so the throughput figures are comparable only within one run and do not show a node's capacity. The database is %s.\n\n", o.database())
 	heads := columnTitles().cells()
 	fmt.Fprintf(&b, "| %s |\n|%s\n", strings.Join(heads, " | "), strings.Repeat("---|", len(heads)))
 	for _, r := range rows {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.figures().cells(), " | "))
 	}
+	b.WriteString("\n| scenario | what happens |\n|---|---|\n")
+	for _, r := range rows {
+		fmt.Fprintf(&b, "| %s | %s |\n", r.scenario.name, capitalize(r.scenario.title))
+	}
+	return o.stamp.WritePage(filepath.Join(o.out, reportFile), b.String())
+}
+
+// writeDetails writes each scenario's conditions, charts and data.
+func writeDetails(o *options, rows []row) error {
+	charts := filepath.Join(o.detailsDir(), chartsDir)
+	if err := os.MkdirAll(charts, 0o755); err != nil {
+		return err
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Scenarios in detail\n\n%s All figures are in [%s](%s).\n", o.stamp.Sentence(), dataFile, dataFile)
 	for _, r := range rows {
 		if err := writeSection(&b, charts, r); err != nil {
 			return err
 		}
 	}
-	return errors.Join(o.stamp.WritePage(filepath.Join(o.out, reportFile), b.String()), writeData(o, rows))
+	return errors.Join(o.stamp.WritePage(filepath.Join(o.detailsDir(), detailsFile), b.String()), writeData(o, rows))
+}
+
+// detailsDir returns the folder of the details. They stay out of the manual.
+func (o *options) detailsDir() string {
+	if filepath.Clean(o.out) == filepath.Join("docs", "results") {
+		return filepath.Join("scripts", "scenarios", "results")
+	}
+	return o.out
 }
 
 func (o *options) database() string {
@@ -171,7 +199,7 @@ func writeData(o *options, rows []row) error {
 		}
 		all = append(all, e)
 	}
-	return publish.WriteJSON(filepath.Join(o.out, dataFile), all)
+	return publish.WriteJSON(filepath.Join(o.detailsDir(), dataFile), all)
 }
 
 func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

@@ -49,6 +49,7 @@ func measure(ctx context.Context, args []string) error {
 	var page bytes.Buffer
 	writeDocument(&page, o, stamp, r)
 	fmt.Print(page.String())
+	r.writePhases(os.Stdout)
 	if len(r.phases) > 0 && o.document != "" {
 		err = errors.Join(err, stamp.WritePage(o.document, page.String()))
 	}

@@ -30,12 +30,12 @@ func writeDocument(w io.Writer, o options, stamp publish.Stamp, r result) {
 	if !r.complete {
 		fmt.Fprintf(w, "\n## Result: FAILED\n\nThe run ended early, after %d of %d clients had connected: %v\n", r.connected, o.clients, r.failure)
 		r.writeCosts(w, o)
-		r.writePhases(w)
+		r.writeLoad(w)
 		return
 	}
 	r.writeVerdict(w)
 	r.writeCosts(w, o)
-	r.writePhases(w)
+	r.writeLoad(w)
 	r.writeNodes(w, o)
 	r.writeMoves(w, o)
 	r.writeSignUps(w)
@@ -92,24 +92,44 @@ func (r result) writeCosts(w io.Writer, o options) {
 	fmt.Fprintf(w, "| Loans that expired while in use | %d |\n| Fences | %d |\n", r.expiredLoans, r.fences)
 }
 
+// writeLoad writes the phases in which clients wrote or got errors.
+func (r result) writeLoad(w io.Writer) {
+	fmt.Fprint(w, "\n## Writes\n\n| Phase | Writes per second | p50 (ms) | p99 (ms) | Client errors |\n|---|--:|--:|--:|---|\n")
+	for _, p := range r.phases {
+		if len(p.Latencies) > 0 || len(p.Errors) > 0 {
+			fmt.Fprintf(w, "| %s | %.0f | %s | %s |\n", p.name, float64(p.Writes)/p.duration.Seconds(), p.latencyCells(), p.errorCell())
+		}
+	}
+}
+
+// writePhases writes the details that only the terminal shows.
 func (r result) writePhases(w io.Writer) {
 	fmt.Fprint(w, "\n## Phases\n\n| Phase | Seconds | Writes per second | p50 (ms) | p99 (ms) | Server logins | CPU of all nodes (s) | Of Redis | Of clients and servers | Load average | Client errors |\n"+
 		"|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|\n")
 	for _, p := range r.phases {
-		latency, errs := " | ", []string{}
-		if len(p.Latencies) > 0 {
-			latency = fmt.Sprintf("%.1f | %.1f", stats.Quantile(p.Latencies, 0.5).Seconds()*1000, stats.Quantile(p.Latencies, 0.99).Seconds()*1000)
-		}
-		for _, kind := range slices.Sorted(maps.Keys(p.Errors)) {
-			errs = append(errs, fmt.Sprintf("%d × %s", p.Errors[kind], kind))
-		}
-		if len(errs) == 0 {
-			errs = append(errs, "none")
-		}
 		fmt.Fprintf(w, "| %s | %.1f | %.0f | %s | %d | %.1f | %.1f | %.1f | %s | %s |\n",
-			p.name, p.duration.Seconds(), float64(p.Writes)/p.duration.Seconds(), latency, p.logins,
-			p.nodeCPU(), (p.after.redis - p.before.redis).Seconds(), (p.after.ownCPU - p.before.ownCPU).Seconds(), p.load, strings.Join(errs, "; "))
+			p.name, p.duration.Seconds(), float64(p.Writes)/p.duration.Seconds(), p.latencyCells(), p.logins,
+			p.nodeCPU(), (p.after.redis - p.before.redis).Seconds(), (p.after.ownCPU - p.before.ownCPU).Seconds(), p.load, p.errorCell())
 	}
+}
+
+// latencyCells returns the table cells for the p50 and the p99.
+func (p phase) latencyCells() string {
+	if len(p.Latencies) == 0 {
+		return " | "
+	}
+	return fmt.Sprintf("%.1f | %.1f", stats.Quantile(p.Latencies, 0.5).Seconds()*1000, stats.Quantile(p.Latencies, 0.99).Seconds()*1000)
+}
+
+func (p phase) errorCell() string {
+	if len(p.Errors) == 0 {
+		return "none"
+	}
+	var errs []string
+	for _, kind := range slices.Sorted(maps.Keys(p.Errors)) {
+		errs = append(errs, fmt.Sprintf("%d × %s", p.Errors[kind], kind))
+	}
+	return strings.Join(errs, "; ")
 }
 
 func (r result) phase(name string) (phase, bool) {

@@ -125,6 +125,17 @@ func TestIncompleteRunReportsHowFarItGot(t *testing.T) {
 	}
 }
 
+func TestPageOmitsOnlyPhasesWithoutWritesOrErrors(t *testing.T) {
+	idle, failing, busy := phase{name: "Idle"}, phase{name: "Failing", duration: time.Second}, phase{name: "Busy", duration: time.Second}
+	failing.Errors = map[string]int{"refused": 2}
+	busy.Writes, busy.Latencies = 1, []time.Duration{time.Millisecond}
+	var page strings.Builder
+	result{phases: []phase{idle, failing, busy}}.writeLoad(&page)
+	if want := "---|\n| Failing | 0 |  |  | 2 × refused |\n| Busy | 1 | 1.0 | 1.0 | none |\n"; !strings.HasSuffix(page.String(), want) {
+		t.Errorf("got:\n%s\nwant it to end with:\n%s", page.String(), want)
+	}
+}
+
 // The judge depends on the servers to record where a write ran, and whether it was committed.
 func TestServerRecordsDatabaseAndOutcome(t *testing.T) {
 	servers, err := startServers(0)

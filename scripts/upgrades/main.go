@@ -65,7 +65,7 @@ func measure(ctx context.Context, args []string) error {
 		return fmt.Errorf("%w\nlogs are in %s", err, dir)
 	}
 	page := r.page(o, stamp)
-	fmt.Print(page)
+	fmt.Print(page, r.processTable())
 	if o.document != "" {
 		if err := stamp.WritePage(o.document, page); err != nil {
 			return err

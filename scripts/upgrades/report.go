@@ -100,8 +100,14 @@ The added wait is the longest call from the first upgrade on, minus the median b
 			fmt.Fprintf(&b, "\n%s: %v\n", p.name, p.firstFailure)
 		}
 	}
+	return b.String()
+}
+
+// processTable returns the details that only the terminal shows.
+func (r result) processTable() string {
+	var b strings.Builder
 	b.WriteString("\n## Processes afterwards\n\nWatchdogs come last.\n\n| Descriptors | PSS (MB) | RSS (MB) | Peak RSS (MB) |\n|--:|--:|--:|--:|\n")
-	for _, u := range last.processes {
+	for _, u := range r.phases[len(r.phases)-1].processes {
 		fmt.Fprintf(&b, "| %d | %.0f | %.0f | %.0f |\n", u.Descriptors, float64(u.proportional)/mb, float64(u.Resident)/mb, float64(u.Peak)/mb)
 	}
 	return b.String()
