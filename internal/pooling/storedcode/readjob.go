@@ -298,6 +298,7 @@ func (s source) refresh(needed bool) error {
 		c.used.Store(false)
 	}
 	c.turn.recordCheck(begun, s.worker.queryTime-spent)
+	c.lib.chargeCheck(begun, c.turn.took)
 	if before[""] == nil || c.overdue.Load() {
 		c.discountUse()
 	}

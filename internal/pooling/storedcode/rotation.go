@@ -7,7 +7,7 @@ import (
 
 // Routine checks find code changes that did not go through Sluice. The databases in use take turns. The
 // library aims to check each database once per targetDelay. It raises the total rate to at least one
-// check per second, and then caps it at Library.Budget.
+// check per second, and then caps it at Library.Budget. Slow checks skip turns, as far as targetDelay allows (share.go).
 
 const (
 	// DefaultBudget is the number of routine checks per second if Library.Budget is nil.
@@ -52,6 +52,7 @@ func (t *turn) recordCheck(begun time.Time, took time.Duration) {
 // first. The library's lock guards it.
 type rotation struct {
 	catalogs, views list.List
+	pausedUntil     time.Time   // when the time that checks have taken is within the share again
 	timer           *time.Timer // nil while both lists are empty
 }
 
@@ -90,6 +91,9 @@ func (l *Library) checkDelay() time.Duration {
 		return 0
 	}
 	round := time.Duration(float64(l.rotation.catalogs.Len()) / rate * float64(time.Second))
+	if round < targetDelay {
+		round = max(round, l.sharedRound())
+	}
 	if c := first.Value.(*catalog); !l.paused(c.key.Database) {
 		return max(round, time.Since(c.turn.confirmed))
 	}
@@ -150,7 +154,7 @@ func (l *Library) rotate() {
 	defer l.lock()()
 	r, rate := &l.rotation, l.checkRate()
 	if rate > 0 {
-		for skips := r.catalogs.Len() + r.views.Len(); skips > 0 && !l.takeTurn(time.Now()); skips-- {
+		for skips := r.catalogs.Len() + r.views.Len(); skips > 0 && !l.takeTurn(time.Now(), rate); skips-- {
 		}
 	}
 	switch {
@@ -166,7 +170,7 @@ func (l *Library) rotate() {
 // takeTurn tries to start a routine check of the first catalog in the queue. A view goes first if
 // it has waited schemaIntervalFactor times as long. The result is false if the candidate was
 // skipped, and the caller should try the next one.
-func (l *Library) takeTurn(now time.Time) bool {
+func (l *Library) takeTurn(now time.Time, rate float64) bool {
 	var c *catalog
 	var waited time.Duration
 	if first := l.rotation.catalogs.Front(); first != nil {
@@ -178,7 +182,7 @@ func (l *Library) takeTurn(now time.Time) bool {
 			return l.runViewTurn(v, now)
 		}
 	}
-	return c == nil || l.runCatalogTurn(c, now)
+	return c == nil || l.exceedsShare(now, rate) || l.runCatalogTurn(c, now)
 }
 
 // runCatalogTurn moves c to the back of the queue, tries to submit a check, and reports whether it
