@@ -31,7 +31,10 @@ const logRecordsSelect = "SELECT transaction_id, " +
 	"FROM sys.dm_tran_database_transactions GROUP BY transaction_id"
 
 const (
-	ownedLockCondition = "request_owner_type IN (N'TRANSACTION', N'CURSOR')"
+	// ownedLockCondition omits a transaction's schema stability locks on metadata. A plain read can leave them, as that
+	// of a typed xml column does, and they protect no row.
+	ownedLockCondition = "request_owner_type IN (N'TRANSACTION', N'CURSOR') " +
+		"AND NOT (request_owner_type = N'TRANSACTION' AND resource_type = N'METADATA' AND request_mode = N'Sch-S')"
 	// sharedResourceCondition is true for a lock in tempdb on anything but a #table, which has a negative ID, or a
 	// system base table, which has an ID below 100. Every lock on a row or page comes with one on its
 	// object. Schemas, types, users and permissions are not objects.
