@@ -157,7 +157,7 @@ func (g *Governor) publish() {
 	setGauge(&m.Cleaning, len(s.conns.cleanings))
 	setGauge(&m.Closing, s.conns.closing+len(s.conns.slotRecipients))
 	setGauge(&m.Unanswered, s.conns.unacknowledgedCloses)
-	setGauge(&m.Waiting, s.queue.waiting-len(s.queue.background))
+	g.publishWaiting()
 	oldest := int64(0)
 	if r := s.queue.head; r != nil {
 		oldest = r.arrived.UnixNano()
@@ -167,6 +167,16 @@ func (g *Governor) publish() {
 	setGauge(&m.NewestFirst, min(s.queue.overloadedWaiters(s.now), 1))
 	if paused := m.Paused.Load() != 0; paused != s.paused {
 		m.Paused.Store(1 - m.Paused.Load())
+	}
+}
+
+// publishWaiting updates Gauges.Waiting, and calls Config.OnWaiting.
+func (g *Governor) publishWaiting() {
+	gauge, waiting := &g.cfg.Metrics.Gauges.Waiting, g.state.queue.waiting-len(g.state.queue.background)
+	changed := (gauge.Load() > 0) != (waiting > 0)
+	setGauge(gauge, waiting)
+	if changed && g.cfg.OnWaiting != nil {
+		g.cfg.OnWaiting(waiting > 0)
 	}
 }
 

@@ -19,6 +19,8 @@ type Options struct {
 	// Pool returns the number of the bucket's connections that this node may use. If that is 1, the
 	// Inspector is inactive. Status also calls it, so it must not block.
 	Pool func() (size int)
+	// Sharers is like storedcode.Library.Sharers.
+	Sharers func() int
 
 	// OnStatus is called after a round that has changed Status.Reason.
 	OnStatus func(Status)
@@ -45,10 +47,10 @@ type Inspector struct {
 	timer          *time.Timer // starts the next round; nil if none is scheduled
 	timerAt        time.Time
 	running        bool
-	notBefore      time.Time // the earliest start of the next round
-	failures       int       // consecutive rounds that have failed
-	problem        error     // the error of the last round
-	reportedReason Reason    // the last Reason that was passed to OnStatus
+	pace           pace
+	failures       int    // consecutive rounds that have failed
+	problem        error  // the error of the last round
+	reportedReason Reason // the last Reason that was passed to OnStatus
 	emptyCount     uint64
 	notEmptyCount  uint64
 }
@@ -83,14 +85,25 @@ func (in *Inspector) SetEnabled(on bool) {
 	in.schedule()
 }
 
-// Ask registers the transaction of an idle session, whose last response must be complete. Set
+// SetClientsWait reports whether clients wait for a connection. While they do, rounds are urgent. It does not block.
+func (in *Inspector) SetClientsWait(wait bool) {
+	if in == nil {
+		return
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.pace.clientsWait = wait
+	in.schedule()
+}
+
+// Ask registers the transaction of a session whose last response has been complete for the time idle. Set
 // ignoreTempdb if the client cannot notice the loss of its work on #tables. wake is called once, when the
 // answer is Empty or NotEmpty, and must not block. The caller must withdraw the question in any case.
-func (in *Inspector) Ask(spid uint16, ignoreTempdb bool, wake func()) *Question {
+func (in *Inspector) Ask(spid uint16, ignoreTempdb bool, idle time.Duration, wake func()) *Question {
 	if in == nil {
 		return nil
 	}
-	q := &Question{inspector: in, spid: spid, ignoreTempdb: ignoreTempdb, wake: wake}
+	q := &Question{inspector: in, spid: spid, ignoreTempdb: ignoreTempdb, idleSince: time.Now().Add(-idle), wake: wake}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.pending[q] = struct{}{}
@@ -104,12 +117,8 @@ func (in *Inspector) nextRound() (at time.Time, needed bool) {
 		return at, false
 	}
 	for q := range in.pending {
-		switch {
-		case q.misses >= maxMisses:
-		case !q.due.After(in.notBefore):
-			return in.notBefore, true
-		case !needed || q.due.Before(at):
-			at, needed = q.due, true
+		if start := in.pace.startFor(q); q.misses < maxMisses && (!needed || start.Before(at)) {
+			at, needed = start, true
 		}
 	}
 	return at, needed

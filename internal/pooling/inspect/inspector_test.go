@@ -34,6 +34,7 @@ type script struct {
 	err        error
 	connectErr error
 	pool       int
+	sharers    int
 }
 
 // fakeServer is a server and its only connection.
@@ -58,6 +59,10 @@ func inBubble(t *testing.T, test func(*testing.T, *fakeServer)) {
 			Pool: func() (size int) {
 				f.with(func() { size = f.script.pool })
 				return size
+			},
+			Sharers: func() (n int) {
+				f.with(func() { n = f.script.sharers })
+				return n
 			},
 			OnStatus: func(s Status) { f.with(func() { f.reasons = append(f.reasons, s.Reason) }) },
 		})
@@ -131,9 +136,9 @@ func TestOneQueryAnswersAllQuestions(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		var woken atomic.Int32
 		wake := func() { woken.Add(1) }
-		f.Ask(51, false, wake)
+		f.Ask(51, false, routineIdle, wake)
 		advance(time.Millisecond)
-		reader, writer, withdrawn := f.Ask(51, false, wake), f.Ask(52, false, wake), f.Ask(51, false, wake)
+		reader, writer, withdrawn := f.Ask(51, false, routineIdle, wake), f.Ask(52, false, routineIdle, wake), f.Ask(51, false, routineIdle, wake)
 		withdrawn.Withdraw()
 		advance(time.Hour)
 		f.wantQueriesAt(t, 0, 1)
@@ -154,11 +159,12 @@ func TestOneQueryAnswersAllQuestions(t *testing.T) {
 func TestRunningQueryAnswersOnlyEarlierQuestions(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		f.script.delay = time.Second
-		early, withdrawn := f.Ask(51, false, nil), f.Ask(51, false, nil)
+		f.SetClientsWait(true)
+		early, withdrawn := f.Ask(51, false, routineIdle, nil), f.Ask(51, false, routineIdle, nil)
 		advance(time.Millisecond)
 		f.with(func() { f.script.rows = []string{"t51 7 1 0 1 0 0 0 0 0 0", ".a"} })
 		withdrawn.Withdraw()
-		late := f.Ask(51, false, nil)
+		late := f.Ask(51, false, routineIdle, nil)
 		advance(time.Minute)
 		wantState(t, early, Empty)
 		wantState(t, withdrawn, Pending)
@@ -169,12 +175,12 @@ func TestRunningQueryAnswersOnlyEarlierQuestions(t *testing.T) {
 
 func TestMissingRowIsAskedAboutAFewTimes(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
-		q := f.Ask(53, false, nil)
+		q := f.Ask(53, false, routineIdle, nil)
 		advance(time.Hour)
 		wantState(t, q, Pending)
 		f.wantQueriesAt(t, 0, 1, 3, 7, 15, 31)
 		f.with(func() { f.script.rows = []string{emptyRow, "t53 9 0 0 0 0 0 0 0 0 0", ".a"} })
-		f.Ask(51, false, nil)
+		f.Ask(51, false, routineIdle, nil)
 		advance(time.Millisecond)
 		wantState(t, q, Empty)
 	})
@@ -183,7 +189,7 @@ func TestMissingRowIsAskedAboutAFewTimes(t *testing.T) {
 func TestFailuresBackOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		f.script.err = errors.New("connection lost")
-		q := f.Ask(51, false, nil)
+		q := f.Ask(51, false, routineIdle, nil)
 		advance(100 * time.Second)
 		q.Withdraw()
 		advance(time.Hour)
@@ -218,7 +224,7 @@ func TestObstacles(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fakeServer) {
 				healthy := f.script
 				c.change(&f.script)
-				q := f.Ask(51, false, nil)
+				q := f.Ask(51, false, routineIdle, nil)
 				advance(time.Minute)
 				wantState(t, q, Pending)
 				if s := f.Status(); s.Mode != Inactive || s.Reason != c.reason || !strings.Contains(s.Detail, c.detail) {
@@ -237,10 +243,10 @@ func TestObstacles(t *testing.T) {
 
 func TestNewServerIsTestedBeforeItsAnswersCount(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
-		f.Ask(51, false, nil)
+		f.Ask(51, false, routineIdle, nil)
 		advance(time.Minute)
 		f.with(func() { f.script.rows, f.script.identity = []string{emptyRow, ".b"}, ".b" })
-		q := f.Ask(51, false, nil)
+		q := f.Ask(51, false, routineIdle, nil)
 		advance(time.Millisecond)
 		wantState(t, q, Pending)
 		advance(time.Second)
@@ -254,7 +260,7 @@ func TestNewServerIsTestedBeforeItsAnswersCount(t *testing.T) {
 func TestDisabledInspectorGivesNoAnswers(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		f.script.delay = time.Second
-		q := f.Ask(51, false, nil)
+		q := f.Ask(51, false, routineIdle, nil)
 		advance(time.Millisecond)
 		f.SetEnabled(false)
 		advance(time.Minute - time.Millisecond)
@@ -264,7 +270,7 @@ func TestDisabledInspectorGivesNoAnswers(t *testing.T) {
 		wantState(t, q, Empty)
 		f.Close()
 		f.SetEnabled(true)
-		f.Ask(51, false, nil)
+		f.Ask(51, false, routineIdle, nil)
 		advance(time.Minute)
 		f.wantQueriesAt(t, 0, 60)
 		if f.Enabled() || f.Status().Mode != Off {
@@ -276,7 +282,8 @@ func TestDisabledInspectorGivesNoAnswers(t *testing.T) {
 func TestNilInspector(t *testing.T) {
 	var in *Inspector
 	in.SetEnabled(true)
-	q := in.Ask(51, false, nil)
+	in.SetClientsWait(true)
+	q := in.Ask(51, false, routineIdle, nil)
 	q.Withdraw()
 	in.Close()
 	if in.Enabled() || in.Status().Mode != Off || q.Answer().State != Pending || q.Answer().Condition().Text != "1 = 0" {

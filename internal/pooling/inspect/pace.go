@@ -1,14 +1,22 @@
 package inspect
 
-import "time"
+import (
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+)
+
+// A round is urgent while clients wait for a connection, and otherwise routine.
 
 const (
-	// minPause is the shortest pause between two rounds.
+	// pauseFactor is the pause before an urgent round, as a multiple of the duration of the last query.
+	pauseFactor = 4
+	// minPause is the shortest pause before a routine round, and after a failure.
 	minPause = time.Second
+	// routineIdle is how long a transaction must be idle to cause a routine round. Most writers commit sooner.
+	routineIdle = time.Second
 	// queryTimeout limits the wait for a connection, and each query.
 	queryTimeout = 5 * time.Second
-	// pauseFactor is the shortest pause after a query, as a multiple of its duration.
-	pauseFactor = 4
 	// maxBackoff is the longest pause after failures.
 	maxBackoff = 30 * time.Second
 	// maxMisses is how many query results may fail to answer a question before that question stops triggering rounds.
@@ -21,8 +29,34 @@ func backoff(n int) time.Duration {
 	return min(minPause<<min(max(n-1, 0), maxDoublings), maxBackoff)
 }
 
-// pauseAfter returns the time from the end of a round to the next one. slowest is the duration of the round's
-// slowest query, and failures the number of consecutive rounds that have failed.
-func pauseAfter(slowest time.Duration, failures int) time.Duration {
-	return max(pauseFactor*slowest, backoff(failures))
+// pace decides when a round may start.
+type pace struct {
+	clientsWait bool
+	nextUrgent  time.Time // the earliest start of an urgent round
+	nextRoutine time.Time // the earliest start of a routine round, if nextUrgent allows it
+}
+
+// recordQuery starts the pauses after a round whose slowest query took the given time.
+func (p *pace) recordQuery(now time.Time, took time.Duration, sharers int) {
+	p.holdUntil(now.Add(pauseFactor * took))
+	p.nextRoutine = later(p.nextRoutine, now.Add(max(storedcode.RoutinePause(took, sharers), minPause)))
+}
+
+// holdUntil prevents all rounds before the given time.
+func (p *pace) holdUntil(at time.Time) { p.nextUrgent = later(p.nextUrgent, at) }
+
+// startFor returns when a question may cause a round.
+func (p *pace) startFor(q *Question) time.Time {
+	at := later(p.nextUrgent, q.retryAt)
+	if p.clientsWait {
+		return at
+	}
+	return later(at, later(p.nextRoutine, q.idleSince.Add(routineIdle)))
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

@@ -45,12 +45,13 @@ type Question struct {
 	inspector    *Inspector
 	spid         uint16
 	ignoreTempdb bool
+	idleSince    time.Time
 	wake         func()
 
 	// The inspector's mutex guards these fields.
-	answer Answer
-	misses int       // how many results had no row, or several, for the session
-	due    time.Time // the question causes no query before this time
+	answer  Answer
+	misses  int       // how many results had no row, or several, for the session
+	retryAt time.Time // the question causes no query before this time
 }
 
 // Answer returns the current answer.

@@ -18,6 +18,7 @@ type outcome struct {
 	asked   []*Question // the questions that were pending before the query was sent
 	report  report
 	slowest time.Duration
+	sharers int
 	err     error
 }
 
@@ -30,6 +31,9 @@ func (in *Inspector) runRound() {
 	}
 	if o.err != nil {
 		in.testedServer = ""
+	}
+	if in.options.Sharers != nil {
+		o.sharers = in.options.Sharers()
 	}
 	answered, changed := in.endRound(o)
 	for q, state := range answered {
@@ -104,7 +108,7 @@ func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed 
 	now := time.Now()
 	in.problem = nil
 	switch {
-	case errors.Is(o.err, errOneSlot): // no backoff: no query was sent, and Status tests the pool size itself
+	case errors.Is(o.err, errOneSlot): // the pause does not grow: no query was sent, and Status tests the pool size itself
 		in.failures = 0
 	case o.err != nil:
 		in.failures++
@@ -116,7 +120,12 @@ func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed 
 		}
 		answered = in.answerQuestions(o, now)
 	}
-	in.notBefore = now.Add(pauseAfter(o.slowest, in.failures))
+	if len(o.asked) > 0 || o.slowest > 0 {
+		in.pace.recordQuery(now, o.slowest, o.sharers)
+	}
+	if o.err != nil {
+		in.pace.holdUntil(now.Add(backoff(in.failures)))
+	}
 	in.running = false
 	in.schedule()
 
@@ -139,7 +148,7 @@ func (in *Inspector) answerQuestions(o outcome, now time.Time) map[*Question]Sta
 		switch q.answer.State {
 		case Pending:
 			q.misses++
-			q.due = now.Add(backoff(q.misses))
+			q.retryAt = now.Add(backoff(q.misses))
 			continue
 		case Empty:
 			in.emptyCount++

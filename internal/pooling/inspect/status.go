@@ -60,7 +60,7 @@ func (in *Inspector) Status() Status {
 		problem = in.problem
 	}
 	reason, detail := reasonFor(problem)
-	idle := !in.running && !time.Now().Before(in.notBefore) && len(in.pending) == 0
+	idle := !in.running && !time.Now().Before(in.pace.nextUrgent) && len(in.pending) == 0
 	switch {
 	case !in.Enabled():
 		s.Mode = Off

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// inspectionTime is an input of the test, like faultTime. The node inspects at most once per second.
+// inspectionTime is an input of the test, like faultTime. Unless clients wait, the node inspects after a second.
 const inspectionTime = 1200 * time.Millisecond
 
 var opaqueProcedures = []string{

@@ -115,7 +115,7 @@ func (v *review) perform(d idlepolicy.Decision) {
 	case idlepolicy.RunLookup:
 		v.err = c.runIdleLookup(v.cause)
 	case idlepolicy.Inspect:
-		c.state.Inspect(c.settings.Inspector, c.lease.Conn.SPID, c.waker())
+		c.state.Inspect(c.settings.Inspector, c.lease.Conn.SPID, c.conn.Age(), c.waker())
 	case idlepolicy.EndTransaction:
 		v.err = c.endTransaction(v.condition)
 	case idlepolicy.DropTransaction:

@@ -25,6 +25,7 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	p.checks.bucket = bucketID
 	p.checks.gauges = gauges
 	code.Budget, code.Paused = p.checks.budget, p.checks.paused
+	code.Sharers = p.sharers
 	code.Announce = func(change storedcode.Change) { n.changes.Announce(bucketID, change) }
 	code.AwaitAnnounced = func() { n.changes.AwaitDelivery() }
 	p.changes.ChangedObject = code.ChangedByClient

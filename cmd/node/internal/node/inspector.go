@@ -22,9 +22,20 @@ func (p *pool) newInspector(log *slog.Logger) *inspect.Inspector {
 			return conn, err
 		},
 		Pool:     func() int { return int(p.metrics.Governor.Gauges.Slots.Load()) },
+		Sharers:  p.sharers,
 		OnQuery:  func(roundtrip.Kind) { p.metrics.Session.RoundTrips.Count(roundtrip.Inspect, false) },
 		OnStatus: func(s inspect.Status) { logInspection(log, s) },
 	})
+}
+
+// sharers returns how many senders divide the server's time for routine queries. Each node checks stored code, and may
+// inspect transactions.
+func (p *pool) sharers() int {
+	nodes := max(p.checks.node.fleet.Members(), 1)
+	if p.inspector.Enabled() {
+		return 2 * nodes
+	}
+	return nodes
 }
 
 func logInspection(log *slog.Logger, s inspect.Status) {

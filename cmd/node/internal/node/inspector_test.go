@@ -35,7 +35,7 @@ func TestInspectorIsWired(t *testing.T) {
 	executeAll(t, client, "CREATE TABLE orders (a int)")
 	n.ReloadWith(t, inspectingConfig(s, 2, true))
 	spid := nodetest.One[uint16](t, client, "BEGIN TRAN INSERT orders VALUES (1) SELECT @@SPID")
-	question := inspector.Ask(spid, false, nil)
+	question := inspector.Ask(spid, false, time.Hour, nil)
 	defer question.Withdraw()
 	nodetest.Eventually(t, "the server has answered", func() bool { return question.Answer().State == inspect.NotEmpty })
 	for _, name := range []string{

@@ -1,6 +1,8 @@
 package clientstate
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/inspect"
@@ -97,10 +99,10 @@ func (s *State) MayHideSavepoint() bool {
 // Inspect starts an inspection of the open transaction (the step idlepolicy.Inspect). The client has no pin at this
 // point. If it also had none when the transaction began, it has dropped every #table that the transaction
 // used. Rolling back that work changes nothing, so the inspection ignores tempdb.
-func (s *State) Inspect(by *inspect.Inspector, spid uint16, wake func()) {
+func (s *State) Inspect(by *inspect.Inspector, spid uint16, age time.Duration, wake func()) {
 	open := &s.server.Open
 	mayHaveCommittedTable := open.UnwatchedTable && open.Reads.Hazards()&(readonly.Unbalanced|readonly.UnknownCode) != 0
-	open.Question = by.Ask(spid, !open.BeganPinned && !mayHaveCommittedTable, wake)
+	open.Question = by.Ask(spid, !open.BeganPinned && !mayHaveCommittedTable, age-s.idleSince, wake)
 }
 
 // EndInspection discards the inspection of the transaction, because the next request will invalidate its result.
