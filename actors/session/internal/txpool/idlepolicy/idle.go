@@ -120,8 +120,8 @@ func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Durati
 	d := Decision{Reason: InTransaction, Obstacle: c.Obstacle}
 	wanted := wantsRelease(c, cause, demand, idle)
 	idleLongEnough := cause == Timer && idle >= MinIdle
-	inspects := c.Inspection != NoInspection && idleLongEnough && demand >= Scarce && !c.InspectionOff
-	explains := c.Inspection != NoInspection && cause == Timer && idle >= MaxInterval // the console shows whether an inspection would help
+	inspects := c.Inspection != NoInspection && cause == Timer && demand >= Scarce && !c.InspectionOff // the inspector times the query
+	explains := c.Inspection != NoInspection && cause == Timer && idle >= MaxInterval                  // the console shows whether an inspection would help
 	needsLookup := wanted && c.Obstacle == readonly.CodeNotYetRead && cause != Observed
 	switch {
 	case (c.Obstacle == readonly.None && (wanted || idleLongEnough) || inspects || explains) && !c.Done.Has(CheckCode):
