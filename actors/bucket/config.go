@@ -39,8 +39,9 @@ type Config struct {
 	//
 	// A grant that finds a free slot causes no immediate report.
 	Report func(Usage)
-	// OnWaiting is called when the first client begins to wait, and when none is left. Background requests
-	// do not count. It runs in the governor's turn and must not block. It may be nil.
+	// OnWaiting is called in the first turn, and then when waiting begins or ends. That is a client's wait for a
+	// connection, or the fleet's for a slot that is still in use. It runs in the governor's turn and must not
+	// block. It may be nil.
 	OnWaiting func(waiting bool)
 	// FileCeiling returns how many connections the process's file descriptors allow, given how many the
 	// bucket has open; 0 means unlimited. The governor calls it for each message. It may be nil.

@@ -34,7 +34,8 @@ type Governor struct {
 	spares    map[*spare]*backend.Spare  // connections opened in advance that are not yet being used or closed
 	shutCause error                      // why the bucket was shut
 
-	events eventLog
+	events           eventLog
+	announcedWaiting *bool // the last argument of Config.OnWaiting; nil before the first turn
 
 	queueFailures int // consecutive queue failures, each within a minute of the previous one
 	queueFailedAt time.Time

@@ -157,7 +157,7 @@ func (g *Governor) publish() {
 	setGauge(&m.Cleaning, len(s.conns.cleanings))
 	setGauge(&m.Closing, s.conns.closing+len(s.conns.slotRecipients))
 	setGauge(&m.Unanswered, s.conns.unacknowledgedCloses)
-	g.publishWaiting()
+	setGauge(&m.Waiting, s.queue.waiting-len(s.queue.background))
 	oldest := int64(0)
 	if r := s.queue.head; r != nil {
 		oldest = r.arrived.UnixNano()
@@ -170,13 +170,13 @@ func (g *Governor) publish() {
 	}
 }
 
-// publishWaiting updates Gauges.Waiting, and calls Config.OnWaiting.
-func (g *Governor) publishWaiting() {
-	gauge, waiting := &g.cfg.Metrics.Gauges.Waiting, g.state.queue.waiting-len(g.state.queue.background)
-	changed := (gauge.Load() > 0) != (waiting > 0)
-	setGauge(gauge, waiting)
-	if changed && g.cfg.OnWaiting != nil {
-		g.cfg.OnWaiting(waiting > 0)
+// announceWaiting calls Config.OnWaiting if that is due.
+func (g *Governor) announceWaiting() {
+	s := g.state
+	waiting := s.queue.waiting > len(s.queue.background) || s.conns.surplus(s.limit()) > 0
+	if g.cfg.OnWaiting != nil && (g.announcedWaiting == nil || *g.announcedWaiting != waiting) {
+		g.announcedWaiting = new(waiting)
+		g.cfg.OnWaiting(waiting)
 	}
 }
 

@@ -75,6 +75,7 @@ func (s *state) report() Usage {
 func (g *Governor) endTurn(ticked bool) {
 	g.updateCensusLimit() // must come first: the report may let another node take a slot
 	g.publish()
+	g.announceWaiting()
 	if g.cfg.Report != nil && g.state.reportDue(ticked) {
 		u := g.state.report()
 		u.Bucket = g.cfg.ID

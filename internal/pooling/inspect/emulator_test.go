@@ -134,6 +134,10 @@ func TestQueryRefusesSpecialTransactions(t *testing.T) {
 	clerk := func(database string) string {
 		return "(SELECT N'MEMORYCLERK_XTP' AS type, CONCAT(N'DB_ID_', DB_ID('" + database + "')) AS name) c"
 	}
+	lock := func(values string) string {
+		return "(SELECT session_id AS request_session_id, 5 AS resource_database_id, N'' AS resource_subtype, 0 AS resource_associated_entity_id, f.* FROM " +
+			sessions + ", (VALUES (" + values + ")) f (request_owner_type, resource_type, request_mode)) c"
+	}
 	for _, c := range []struct {
 		view, rows string
 		want       Counts
@@ -145,6 +149,10 @@ func TestQueryRefusesSpecialTransactions(t *testing.T) {
 		{sessions, flags("1, 1, 0, 1"), Counts{Foreign: 1}},
 		{"sys.dm_tran_active_transactions", "(SELECT transaction_id, 4 AS transaction_type FROM " + sessions + ") c", Counts{Foreign: 1}},
 		{"sys.dm_tran_active_snapshot_database_transactions", "(SELECT transaction_id, 0 AS is_snapshot FROM " + sessions + ") c", Counts{}},
+		{"sys.dm_tran_locks", lock("N'TRANSACTION', N'METADATA', N'Sch-S'"), Counts{}},
+		{"sys.dm_tran_locks", lock("N'CURSOR', N'METADATA', N'Sch-S'"), Counts{Locks: 1}},
+		{"sys.dm_tran_locks", lock("N'TRANSACTION', N'OBJECT', N'Sch-S'"), Counts{Locks: 1}},
+		{"sys.dm_tran_locks", lock("N'TRANSACTION', N'METADATA', N'Sch-M'"), Counts{Locks: 1}},
 		{"sys.dm_db_xtp_transactions", sessions, Counts{MemoryOptimized: 1}},
 		{"sys.dm_os_memory_clerks", clerk("db"), Counts{MemoryOptimized: 1}},
 		{"sys.dm_os_memory_clerks", clerk("other"), Counts{}},

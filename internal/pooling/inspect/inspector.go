@@ -85,14 +85,14 @@ func (in *Inspector) SetEnabled(on bool) {
 	in.schedule()
 }
 
-// SetClientsWait reports whether clients wait for a connection. While they do, rounds are urgent. It does not block.
-func (in *Inspector) SetClientsWait(wait bool) {
+// SetOthersWait reports whether a client or another node waits for a connection. Rounds are then urgent.
+func (in *Inspector) SetOthersWait(wait bool) {
 	if in == nil {
 		return
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.pace.clientsWait = wait
+	in.pace.othersWait = wait
 	in.schedule()
 }
 

@@ -159,7 +159,7 @@ func TestOneQueryAnswersAllQuestions(t *testing.T) {
 func TestRunningQueryAnswersOnlyEarlierQuestions(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		f.script.delay = time.Second
-		f.SetClientsWait(true)
+		f.SetOthersWait(true)
 		early, withdrawn := f.Ask(51, false, routineIdle, nil), f.Ask(51, false, routineIdle, nil)
 		advance(time.Millisecond)
 		f.with(func() { f.script.rows = []string{"t51 7 1 0 1 0 0 0 0 0 0", ".a"} })
@@ -282,7 +282,7 @@ func TestDisabledInspectorGivesNoAnswers(t *testing.T) {
 func TestNilInspector(t *testing.T) {
 	var in *Inspector
 	in.SetEnabled(true)
-	in.SetClientsWait(true)
+	in.SetOthersWait(true)
 	q := in.Ask(51, false, routineIdle, nil)
 	q.Withdraw()
 	in.Close()

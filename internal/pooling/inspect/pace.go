@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// A round is urgent while clients wait for a connection, and otherwise routine.
+// A round is urgent while a client or another node waits for a connection, and otherwise routine.
 
 const (
 	// pauseFactor is the pause before an urgent round, as a multiple of the duration of the last query.
@@ -31,7 +31,7 @@ func backoff(n int) time.Duration {
 
 // pace decides when a round may start.
 type pace struct {
-	clientsWait bool
+	othersWait  bool
 	nextUrgent  time.Time // the earliest start of an urgent round
 	nextRoutine time.Time // the earliest start of a routine round, if nextUrgent allows it
 }
@@ -48,7 +48,7 @@ func (p *pace) holdUntil(at time.Time) { p.nextUrgent = later(p.nextUrgent, at) 
 // startFor returns when a question may cause a round.
 func (p *pace) startFor(q *Question) time.Time {
 	at := later(p.nextUrgent, q.retryAt)
-	if p.clientsWait {
+	if p.othersWait {
 		return at
 	}
 	return later(at, later(p.nextRoutine, q.idleSince.Add(routineIdle)))

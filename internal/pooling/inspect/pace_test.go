@@ -23,7 +23,7 @@ func TestBriefPausesCauseNoQuery(t *testing.T) {
 func TestWaiterStartsOneRoundForAllQuestions(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		reader, writer := f.Ask(51, false, 0, nil), f.Ask(52, false, 0, nil)
-		f.SetClientsWait(true)
+		f.SetOthersWait(true)
 		advance(0)
 		wantState(t, reader, Empty)
 		wantState(t, writer, NotEmpty)
@@ -34,7 +34,7 @@ func TestWaiterStartsOneRoundForAllQuestions(t *testing.T) {
 func TestPauseAfterAQuery(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
-		clientsWait bool
+		othersWait  bool
 		sharers     int
 		took, pause time.Duration
 	}{
@@ -48,10 +48,10 @@ func TestPauseAfterAQuery(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fakeServer) {
 				f.script.delay = c.took
 				f.script.sharers = c.sharers
-				f.SetClientsWait(true)
+				f.SetOthersWait(true)
 				f.Ask(51, false, 0, nil)
 				advance(c.took)
-				f.SetClientsWait(c.clientsWait)
+				f.SetOthersWait(c.othersWait)
 				q := f.Ask(51, false, time.Hour, nil)
 				advance(c.pause + c.took - 1)
 				wantState(t, q, Pending)
@@ -65,7 +65,7 @@ func TestPauseAfterAQuery(t *testing.T) {
 func TestWaitersDoNotShortenABackoff(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		f.script.err = errors.New("connection lost")
-		f.SetClientsWait(true)
+		f.SetOthersWait(true)
 		f.Ask(51, false, 0, nil)
 		advance(10 * time.Second)
 		f.wantQueriesAt(t, 0, 1, 3, 7)

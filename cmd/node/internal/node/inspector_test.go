@@ -48,6 +48,24 @@ func TestInspectorIsWired(t *testing.T) {
 	}
 }
 
+// The transaction seems to be idle only from tomorrow on, so nothing but a waiter can start the query.
+func TestWaiterStartsAnInspection(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, inspectingConfig(nodetest.Server(t, sandbox.Options{}), 2, true))
+	holder, waiter := n.Conn(t, "app1"), n.Conn(t, "app1")
+	executeAll(t, holder, "CREATE TABLE orders (a int)")
+	spid := nodetest.One[uint16](t, holder, "BEGIN TRAN INSERT orders VALUES (1) SAVE TRAN edit SELECT @@SPID")
+	question := n.Status().Buckets()[0].Inspector.Ask(spid, false, -24*time.Hour, nil)
+	defer question.Withdraw()
+	served := make(chan error, 1)
+	go func() { served <- execute(t, waiter, "SELECT 1") }()
+	nodetest.Eventually(t, "the server has answered", func() bool { return question.Answer().State == inspect.NotEmpty })
+	executeAll(t, holder, "COMMIT")
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+}
+
 func TestInactiveInspectionIsShown(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Start(t, inspectingConfig(nodetest.Server(t, sandbox.Options{}), 1, true))
