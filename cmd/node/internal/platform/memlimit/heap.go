@@ -84,7 +84,7 @@ func (h *heapTuner) step(shortOfCPU bool) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(samples)
 	live, allocated := samples[0].Value.Uint64(), samples[1].Value.Uint64()
-	if percent := gcPercent(live, shortOfCPU); percent != h.percent { // each change stops all goroutines
+	if percent := gcPercent(live, shortOfCPU); percent != h.percent {
 		h.percent = percent
 		debug.SetGCPercent(percent)
 	}

@@ -27,8 +27,7 @@ type Monitor struct {
 	adjustsGoLimit bool  // the cgroup has a limit, and GOMEMLIMIT is not set
 	sends          sendbudget.Budget
 
-	inUse     atomic.Int64 // the latest plan.inUse: the memory use that the admission queue sees
-	reduction atomic.Int64 // by how much the collector's limit is below goLimit
+	inUse atomic.Int64 // the latest plan.inUse: the memory use that the admission queue sees
 }
 
 // New sets the garbage collector's limit from that of the cgroup, unless GOMEMLIMIT is set.
@@ -115,13 +114,10 @@ func (m *Monitor) watchCgroup(ctx context.Context) {
 	}
 }
 
-// setGoLimit sets the collector's limit. It rounds the reduction down to steps of 1% of goLimit, because each
-// change stops all goroutines.
+// setGoLimit sets the collector's limit, unless GOMEMLIMIT has set it.
 func (m *Monitor) setGoLimit(limit int64) {
-	unit := max(m.goLimit/100, 1)
-	reduction := (m.goLimit - limit) / unit * unit
-	if m.adjustsGoLimit && m.reduction.Swap(reduction) != reduction {
-		debug.SetMemoryLimit(m.goLimit - reduction)
+	if m.adjustsGoLimit {
+		debug.SetMemoryLimit(limit)
 	}
 }
 
