@@ -25,7 +25,7 @@ func inspectionChecks() []check {
 		inspectionCheck("inspect-global-table", "detects a write to a ##table", riskOfLostWork, onGlobalTable(func(o inspectionProbe, table object) {
 			o.expectStateAfter("INSERT "+table.name+" (n) VALUES (2)", inspect.NotEmpty)
 		})),
-		inspectionCheck("inspect-temp-table", "recognizes a #table in sp_executesql", riskOfHeldConnection, func(o inspectionProbe) {
+		inspectionCheck("inspect-temp-table", "recognizes a #table in sp_executesql", riskOfLostWork, func(o inspectionProbe) {
 			checkInspectedReport(o, "EXEC sp_executesql N'"+tempTableReportSQL+"'")
 		}),
 		inspectionCheck("inspect-app-lock", "detects application locks", riskOfLostWork, func(o inspectionProbe) {
@@ -54,7 +54,7 @@ func scratchInspectionChecks() []check {
 			o.setup(o.batch("SET TRANSACTION ISOLATION LEVEL SNAPSHOT")) // the read is rejected unless the database allows this
 			o.expectStateAfter("SELECT n FROM "+table.name, inspect.NotEmpty)
 		}),
-		inspectionCheck("inspect-procedure-temp-table", "recognizes a #table in a procedure", riskOfHeldConnection, func(o inspectionProbe) {
+		inspectionCheck("inspect-procedure-temp-table", "recognizes a #table in a procedure", riskOfLostWork, func(o inspectionProbe) {
 			checkInspectedReport(o, "EXEC "+report.name)
 		}).needs(report),
 	}
@@ -114,6 +114,9 @@ func (o inspectionProbe) runInspection(ignoreTempdb bool) (a inspect.Answer, cou
 // expectState fails the check unless inspection finds the probe's transaction in the wanted state.
 func (o inspectionProbe) expectState(after string, ignoreTempdb bool, want inspect.State) (inspect.Answer, inspect.Counts) {
 	a, counts := o.runInspection(ignoreTempdb)
+	if !o.hasOutcome() && want == inspect.Empty && a.State == inspect.NotEmpty {
+		o.onlyHoldsConnection = true
+	}
 	o.require(a.State == want, "after %q, the answer is %q, expected %q: %+v", after, a.State, want, counts)
 	return a, counts
 }
@@ -158,8 +161,8 @@ func checkInspectedWrites(o inspectionProbe, table object) {
 func checkInspectedReport(o inspectionProbe, call string) {
 	o.setup(o.batch("BEGIN TRAN"))
 	o.setup(o.batch(call))
+	o.expectState(call, false, inspect.NotEmpty) // first, because a harmless failure also ends the check
 	o.expectState(call, true, inspect.Empty)
-	o.expectState(call, false, inspect.NotEmpty)
 	o.batch("IF @@TRANCOUNT > 0 ROLLBACK")
 }
 

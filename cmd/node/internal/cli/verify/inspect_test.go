@@ -35,3 +35,27 @@ func TestInspectionChecksNeedTheGrant(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAMissedWriteMakesInspectionUnsafe(t *testing.T) {
+	t.Parallel()
+	_, s := embedded(t, sandbox.Options{})
+	extraLock := rewrite("entity_id >= 100", "entity_id <> 0")
+	noWrites := chain(rewrite("request_owner_type", "request_type"), rewrite("database_transaction_log_record_count", "0"))
+	for _, c := range []struct {
+		id          string
+		request     func(*tds.Message, tds.Version)
+		want        Safety
+		consequence string
+	}{
+		{"inspect-temp-table", extraLock, Limited, riskOfHeldConnection},
+		{"inspect-procedure-temp-table", extraLock, Limited, riskOfHeldConnection},
+		{"inspect-read", rewrite("request_owner_type IN", "1 = 1 OR request_owner_type IN"), Limited, riskOfHeldConnection},
+		{"inspect-temp-table", noWrites, Unsafe, riskOfLostWork},
+	} {
+		r, err := find(t, c.id).execute(t.Context(), relay(t, s, violation{request: c.request}), options())
+		v := verdictOn([]Result{r})
+		if err != nil || v.Inspection.Safety != c.want || r.Consequence != c.consequence || (len(v.Settings) == 0) != (c.want == Limited) {
+			t.Errorf("%s: want %s, got %+v, %+v, %v", c.id, c.want, v, r, err)
+		}
+	}
+}

@@ -33,6 +33,8 @@ type probe struct {
 	*client
 	status Status
 	detail string
+	// onlyHoldsConnection means that an inspection check has failed on the safe side.
+	onlyHoldsConnection bool
 	// The following fields are copied to the Result of a query check.
 	millis        float64
 	warning       string
@@ -125,6 +127,10 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 		return r.incomplete("the check", p.err), nil
 	}
 	r.Millis = p.millis
+	if p.onlyHoldsConnection {
+		r.Consequence = riskOfHeldConnection
+		r.remedy = limitedInspection
+	}
 	if p.status == Passed {
 		if p.warningRemedy == grantDefinitions && (rds.IsEndpoint(s.Host) || p.batch(rds.Query).String() == "1") {
 			p.warningRemedy = grantDefinitionsOnRDS

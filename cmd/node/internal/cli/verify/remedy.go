@@ -29,6 +29,7 @@ const (
 	grantDefinitionsOnRDS
 	setUpKerberos
 	noInspection
+	limitedInspection
 )
 
 // advice describes a remedy.
@@ -68,6 +69,7 @@ func (r remedy) advice() advice {
 		pauseForFailovers:  {"Pause the bucket during a planned failover or restart.", Safe, Safe, "", ""},
 		setUpKerberos:      {"Correct the setup as the finding says. SQL logins are not affected.", Safe, Safe, "", ""},
 		noInspection:       {"Leave pool.inspect_transactions off.", Safe, Safe, "pool.inspect_transactions", "false"},
+		limitedInspection:  {"You can set pool.inspect_transactions. Allow a connection for each such transaction that stays open.", Safe, Safe, "", ""},
 		listProcedures: {
 			"List procedures that leave no session state in pool.stateless_procedures. Use session pooling if triggers set session state.",
 			Safe, Limited, "", "",

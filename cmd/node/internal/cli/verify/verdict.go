@@ -20,6 +20,7 @@ type Verdict struct {
 	Session     ModeVerdict `json:"session_pooling"`
 	Transaction ModeVerdict `json:"transaction_pooling"`
 	// Inspection is about pool.inspect_transactions. It is Safe only if all of its checks have passed.
+	// It is Limited if the failures only keep connections.
 	Inspection ModeVerdict `json:"transaction_inspection"`
 	Settings   []Setting   `json:"settings"`
 	// Kerberos lists the IDs of the Kerberos checks that failed or were inconclusive. Sluice relies on
@@ -65,8 +66,12 @@ func verdictOn(results []Result) *Verdict {
 	safe := ModeVerdict{Safety: Safe}
 	v := &Verdict{Session: safe, Transaction: safe, Inspection: safe, Settings: []Setting{}}
 	for _, r := range results {
-		if r.remedy == noInspection && r.Status != Passed {
+		switch {
+		case r.Status == Passed:
+		case r.remedy == noInspection:
 			v.Inspection.lower(Unsafe, r)
+		case r.remedy == limitedInspection:
+			v.Inspection.lower(Limited, r)
 		}
 		a := r.remedy.advice()
 		if r.Status == Failed || r.Status == Inconclusive {
