@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"sluice.internal/sluice.git/internal/testing/gobuild"
 	"sluice.internal/sluice.git/internal/testing/testserver"
@@ -25,12 +26,13 @@ const (
 )
 
 var (
-	firstSeed = flag.Uint64("atomicity.seed", 1, "first seed")
-	seeds     = flag.Uint64("atomicity.seeds", defaultSeeds, "number of seeds; fewer than the default need not cover every fault")
-	sluice    = flag.String("atomicity.sluice", "", "absolute path of the binary to test (default: build it)")
-	realLimit = flag.Duration("atomicity.limit", 0, "limit of extended waits in that binary; each site then waits that long once")
-	external  = flag.Bool("atomicity.external", false, "use the server in "+testserver.Variable)
-	keepGoing = flag.Bool("atomicity.keep-going", false, "run the remaining seeds after a failure")
+	firstSeed  = flag.Uint64("atomicity.seed", 1, "first seed")
+	seeds      = flag.Uint64("atomicity.seeds", defaultSeeds, "number of seeds; fewer than the default need not cover every fault")
+	sluice     = flag.String("atomicity.sluice", "", "absolute path of the binary to test (default: build it)")
+	realLimit  = flag.Duration("atomicity.limit", 0, "limit of extended waits in that binary; each site then waits that long once")
+	external   = flag.Bool("atomicity.external", false, "use the server in "+testserver.Variable)
+	searchTime = flag.Duration("atomicity.search", 8*time.Minute, "on an external server, the limit of each search for situations that have not occurred")
+	keepGoing  = flag.Bool("atomicity.keep-going", false, "run the remaining seeds after a failure")
 )
 
 func TestProgramStoresWholeTransactions(t *testing.T) {
@@ -77,13 +79,14 @@ func runSeeds(t *testing.T, binary string, with settings) {
 		extra /= inspectionCost
 	}
 	incomplete := func() bool { return *seeds >= defaultSeeds && !t.Failed() && len(seen.missing()) > 0 }
+	searchEnd := sync.OnceValue(func() time.Time { return time.Now().Add(*searchTime) })
 	var taken atomic.Uint64
 	next := func() (seed uint64, ok bool) {
 		n := taken.Add(1) - 1
 		if n < planned {
 			return *firstSeed + n, *keepGoing || !t.Failed()
 		}
-		return *firstSeed + n, n < planned+extra && incomplete()
+		return *firstSeed + n, n < planned+extra && incomplete() && (!*external || time.Now().Before(searchEnd()))
 	}
 	var running sync.WaitGroup
 	count := uint64(sites)

@@ -25,5 +25,6 @@
 // write. The server must see the release of some of the transactions without a write.
 //
 // These properties hold for any timing. Timing decides only whether a fault takes effect, so the test
-// runs further seeds until each has. A failure prints the messages on both sides of the node.
+// runs further seeds until each has, on an external server for a limited time. It then names those that have not.
+// A failure prints the messages on both sides of the node.
 package atomicity

@@ -3,6 +3,7 @@ package atomicity
 import (
 	"crypto/rand"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -54,13 +55,22 @@ func externalServer(t *testing.T, releases *atomic.Int64) server {
 	master := externalMaster(t)
 	s := master
 	s.database = "sluice_bank_" + strings.ToLower(rand.Text()[:12])
-	master.run(t, "CREATE DATABASE "+s.database)
+	master.createDatabase(t, s.database)
 	t.Log("created the database", s.database)
 	t.Cleanup(func() {
 		master.run(t, "ALTER DATABASE "+s.database+" SET SINGLE_USER WITH ROLLBACK IMMEDIATE DROP DATABASE "+s.database)
 	})
 	s.address = testserver.CountReleases(t, master.address, releases)
 	return s
+}
+
+// creatingDatabase makes the sites take turns. CREATE DATABASE locks model, and fails with error 1807 if it cannot.
+var creatingDatabase sync.Mutex
+
+func (s server) createDatabase(t *testing.T, name string) {
+	creatingDatabase.Lock()
+	defer creatingDatabase.Unlock()
+	s.run(t, "CREATE DATABASE "+name)
 }
 
 // run runs a batch on a new connection, and returns the number of rows.
