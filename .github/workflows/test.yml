@@ -25,6 +25,15 @@ jobs:
         with: { go-version: "1.26", check-latest: true }
       - run: make test
 
+  vuln:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: { go-version: "1.26", check-latest: true }
+      - run: make vuln
+
   windows:
     runs-on: windows-2025
     timeout-minutes: 20
@@ -56,8 +65,8 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with: { go-version: "1.26", check-latest: true }
-      - run: sudo apt-get update && sudo apt-get install -y freetds-bin python3-pyodbc python3-tds tdsodbc
-      - run: make sqlserver ACCEPT_EULA=Y
+      - run: sudo apt-get update && xargs sudo apt-get install -y python3-venv <scripts/drivers/packages.txt
+      - run: make sqlserver ACCEPT_EULA=Y REQUIRED_SUITES='freetds odbc jdbc' # they have the TDS 7.1 cases
       - if: always()
         uses: actions/upload-artifact@v6
         with: { name: sqlserver-report, path: bin/sqlserver-*.md }

@@ -71,6 +71,12 @@ func (r *runner) prepare(ctx context.Context, reportPath string) (err error) {
 	if r.suites, err = selectSuites(ctx, strings.Fields(os.Getenv("SUITES"))); err != nil {
 		return err
 	}
+	r.requiredSuites = strings.Fields(os.Getenv("REQUIRED_SUITES"))
+	for _, name := range r.requiredSuites {
+		if !slices.Contains(r.suites, name) {
+			return fmt.Errorf("REQUIRED_SUITES has %q, which is not among the suites to run: %s", name, strings.Join(r.suites, " "))
+		}
+	}
 	if r.report.Docker, err = checkDocker(ctx); err != nil {
 		return err
 	}
@@ -79,7 +85,7 @@ func (r *runner) prepare(ctx context.Context, reportPath string) (err error) {
 		return err
 	}
 	r.report.Started, r.report.Host = time.Now(), runtime.GOOS+"/"+runtime.GOARCH+", "+runtime.Version()
-	for _, name := range []string{"SUITES", "CASES", "STATEMENTS", "SEED", "SEEDS", "SKIP"} {
+	for _, name := range []string{"SUITES", "REQUIRED_SUITES", "CASES", "STATEMENTS", "SEED", "SEEDS", "SKIP"} {
 		if value := os.Getenv(name); value != "" {
 			r.report.Settings = append(r.report.Settings, fmt.Sprintf("%s=%q", name, value))
 		}

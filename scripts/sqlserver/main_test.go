@@ -74,7 +74,7 @@ func newTrial(t *testing.T, env ...string) *trial {
 	x.cmd = exec.Command(filepath.Join(dir, "sqlserver"), "--version", "1.2.3", "--report", filepath.Join(dir, "report.md"))
 	x.cmd.Dir, x.cmd.Stdout, x.cmd.Stderr = root, &x.output, &x.output
 	x.cmd.Env = append(append(x.cmd.Environ(),
-		"PATH="+dir+":"+os.Getenv("PATH"), "STANDIN_DIR="+dir, "GO=go", "ACCEPT_EULA=Y", "MSSQL_IMAGE=example/sql:2025", "SUITES=gomssql",
+		"PATH="+dir+":"+os.Getenv("PATH"), "STANDIN_DIR="+dir, "GO=go", "ACCEPT_EULA=Y", "MSSQL_IMAGE=example/sql:2025", "SUITES=gomssql", "REQUIRED_SUITES=",
 	), env...)
 	t.Cleanup(func() {
 		if x.cmd.Process != nil && x.cmd.ProcessState == nil {
@@ -142,14 +142,15 @@ func contains(t *testing.T, text string, parts ...string) {
 
 func TestRefusalsStartNothing(t *testing.T) {
 	for name, c := range map[string]struct{ env, message string }{
-		"no license":       {"ACCEPT_EULA=", "make sqlserver ACCEPT_EULA=Y"},
-		"license declined": {"ACCEPT_EULA=N", "has not been accepted"},
-		"unknown suite":    {"SUITES=gomssql typo", `unknown suite "typo"`},
-		"no engine":        {"STANDIN_SCENARIO=fail info", "needs a running Docker engine"},
-		"no engine, 0":     {`STANDIN_SCENARIO={"ServerErrors":["cannot connect"]}`, "cannot connect"},
-		"Windows":          {`STANDIN_SCENARIO={"ServerVersion":"1","OSType":"windows"}`, "needs Linux containers"},
-		"little memory":    {`STANDIN_SCENARIO={"ServerVersion":"1","OSType":"linux","MemTotal":1000000000}`, "Docker has 1000 MB"},
-		"no Compose":       {"STANDIN_SCENARIO=fail compose", "needs Docker Compose"},
+		"no license":        {"ACCEPT_EULA=", "make sqlserver ACCEPT_EULA=Y"},
+		"license declined":  {"ACCEPT_EULA=N", "has not been accepted"},
+		"unknown suite":     {"SUITES=gomssql typo", `unknown suite "typo"`},
+		"required, not run": {"REQUIRED_SUITES=odbc", `REQUIRED_SUITES has "odbc"`},
+		"no engine":         {"STANDIN_SCENARIO=fail info", "needs a running Docker engine"},
+		"no engine, 0":      {`STANDIN_SCENARIO={"ServerErrors":["cannot connect"]}`, "cannot connect"},
+		"Windows":           {`STANDIN_SCENARIO={"ServerVersion":"1","OSType":"windows"}`, "needs Linux containers"},
+		"little memory":     {`STANDIN_SCENARIO={"ServerVersion":"1","OSType":"linux","MemTotal":1000000000}`, "Docker has 1000 MB"},
+		"no Compose":        {"STANDIN_SCENARIO=fail compose", "needs Docker Compose"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newTrial(t, c.env)
@@ -236,7 +237,8 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 		x := newTrial(t, emulator, "STATEMENTS=50", "SEEDS=1", "CASES=login/second tran/api-isolation-snapshot",
 			"GOFLAGS="+os.Getenv("GOFLAGS")+" -skip=LeakOracle.|LeakCancelled|ScarcePool|AccentInsensitive|WholeTransactions/=false,|WholeTransactions/=true$")
 		x.start()
-		x.finish(0, "**PASSED. Steps: 7 passed.**", "| sluice verify as app | passed |", "never succeeded: CREATE", "| Sluice | 1.2.3 |", "| Server | Microsoft SQL Server 2022",
+		x.finish(0, "**PASSED. Steps: 8 passed.**", "| sluice verify with the AWS guide's grants | passed |", "inspection: safe",
+			"| sluice verify as app | passed |", "never succeeded: CREATE", "| Sluice | 1.2.3 |", "| Server | Microsoft SQL Server 2022",
 			"| Image | example/sql:2025 |", "sha256:1234", `STATEMENTS="50"`,
 			"session pooling: safe; transaction pooling: safe", "pass    transaction-trigger", "responses compared, no difference", "1 programs, no lost or partial",
 			"session pooling: 2 passed, 0 failed, 0 skipped; transaction pooling: 2 passed, 0 failed, 0 skipped")
@@ -248,6 +250,13 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 		x.start()
 		x.finish(exitFailed, "| sluice verify | FAILED |", "scripted compiler error", "| Leak oracle | FAILED |", "cannot use tds://sa:[password]@127.0.0.1:",
 			"| Driver suite gomssql | FAILED |", "SQL Server exited with status 134", "server log with", "| Driver suite tedious | not run |")
+	})
+
+	t.Run("a required suite is skipped", func(t *testing.T) {
+		x := newTrial(t, emulator, "SUITES=freetds tedious", "REQUIRED_SUITES=freetds")
+		x.scriptGo(`echo '{"Action":"skip","Test":"TestDriversOnExternalServer"}'`)
+		x.start()
+		x.finish(exitFailed, "| Driver suite freetds | FAILED |", "listed in REQUIRED_SUITES", "| Driver suite tedious | skipped |")
 	})
 
 	t.Run("SIGTERM during a test", func(t *testing.T) {

@@ -97,6 +97,12 @@ func TestTransactionsFailWithoutPrograms(t *testing.T) {
 	}
 }
 
+func TestTransactionsNameTheMissingSituations(t *testing.T) {
+	const name = "TestProgramStoresWholeTransactions"
+	res := transactionsResult(events(t, &exec.ExitError{}, name+" output these situations never occurred: [\"a pin\"]\n", name+" fail"))
+	contains(t, fmt.Sprint(res.Status, " ", res.Summary), "FAILED", `never occurred: ["a pin"]`)
+}
+
 func TestVerifyFailures(t *testing.T) {
 	const unsafe = `{"passed":1,"failed":2,"verdict":{"session_pooling":{"safety":"limited"},"transaction_pooling":{"safety":"unsafe"}}}`
 	for _, c := range []struct {
@@ -107,8 +113,9 @@ func TestVerifyFailures(t *testing.T) {
 		{unsafe, errors.New("exit status 2"), "session pooling: safe with limits; transaction pooling: not safe; checks: 1 passed, 2 failed"},
 		{`{"passed":1,"error":"login failed"}`, errors.New("exit status 1"), "no verdict: exit status 1"},
 		{"", nil, "no verdict"},
+		{`{"passed":1,"skipped":1,"verdict":{"transaction_inspection":{"safety":"unknown"}}}`, nil, "inspection: not established"},
 	} {
-		res := verifyResult([]byte(c.document), "the findings", c.err)
+		res := verifyResult([]byte(c.document), "the findings", c.err, true)
 		if res.Status != failed {
 			t.Errorf("%s: got %+v", c.document, res)
 		}

@@ -45,13 +45,14 @@ func failure(err error) result {
 }
 
 // verifyResult interprets the JSON report, the text and the error of sluice verify.
-func verifyResult(document []byte, text string, err error) result {
+func verifyResult(document []byte, text string, err error, inspects bool) result {
 	type mode struct{ Safety string }
 	var v struct {
 		Passed, Failed, Skipped, Inconclusive int
 		Verdict                               *struct {
 			Session     mode `json:"session_pooling"`
 			Transaction mode `json:"transaction_pooling"`
+			Inspection  mode `json:"transaction_inspection"`
 		}
 		Checks []struct{ ID, Status, Detail string }
 	}
@@ -68,7 +69,10 @@ func verifyResult(document []byte, text string, err error) result {
 		}
 		res.Summary = fmt.Sprintf("session pooling: %s; transaction pooling: %s; checks: %d passed, %d failed, %d skipped, %d inconclusive",
 			verdict(v.Verdict.Session), verdict(v.Verdict.Transaction), v.Passed, v.Failed, v.Skipped, v.Inconclusive)
-		if err == nil {
+		if inspects {
+			res.Summary += "; inspection: " + verdict(v.Verdict.Inspection)
+		}
+		if err == nil && (!inspects || v.Verdict.Inspection.Safety == "safe") {
 			res.Status = passed
 		}
 	}
@@ -115,12 +119,17 @@ func oracleResult(run *testRun) result {
 
 var finishedPrograms = regexp.MustCompile(`(?m)(\d+)  programs$`)
 
+var missingSituations = regexp.MustCompile(`these situations never occurred: (.*)`)
+
 func transactionsResult(run *testRun) result {
 	res := run.resultFor("TestProgramStoresWholeTransactions")
 	total := 0
 	for _, t := range run.tests {
 		if n, err := strconv.Atoi(t.match(finishedPrograms)); err == nil {
 			total += n
+		}
+		if missing := t.match(missingSituations); missing != "" {
+			res.Summary += "; never occurred: " + missing
 		}
 	}
 	switch {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -20,12 +21,13 @@ const (
 
 // runner runs the steps in order, and collects their results.
 type runner struct {
-	goCommand    string
-	startTimeout time.Duration
-	suites       []string
-	container    *container
-	server       server
-	report       report
+	goCommand      string
+	startTimeout   time.Duration
+	suites         []string
+	requiredSuites []string // these fail if they are skipped
+	container      *container
+	server         server
+	report         report
 }
 
 type step struct {
@@ -38,7 +40,13 @@ func (r *runner) run(ctx context.Context) {
 	fmt.Printf("Image: %s\nDocker: %s\nCompose project: %s\n\n", r.report.Image, r.report.Docker, r.container.project)
 	defer r.do(ctx, step{"Remove the container", r.remove})
 
-	tests := []step{{"sluice verify", r.verifyAsAdmin}, {"sluice verify as app", r.verifyAsApp}, {"Leak oracle", r.oracle}, {"Whole transactions", r.transactions}}
+	tests := []step{
+		{"sluice verify", r.verifyAsAdmin},
+		{"sluice verify as app", r.verifyAsApp},
+		{"sluice verify with the AWS guide's grants", r.verifyAsBucket},
+		{"Leak oracle", r.oracle},
+		{"Whole transactions", r.transactions},
+	}
 	for _, name := range r.suites {
 		tests = append(tests, step{suitePrefix + name, func(ctx context.Context) result { return r.suite(ctx, name) }})
 	}
@@ -119,15 +127,16 @@ func (r *runner) remove(ctx context.Context) result {
 }
 
 func (r *runner) verifyAsAdmin(ctx context.Context) result {
-	return r.verify(ctx, r.server.connectionString("sa", testDatabase), "--scratch-database", testDatabase)
+	return r.verify(ctx, true, r.server.connectionString("sa", testDatabase), "--scratch-database", testDatabase)
 }
 
 // verifyAsApp tests Sluice's queries with an application's permissions, which exclude DDL.
 func (r *runner) verifyAsApp(ctx context.Context) result {
-	return r.verify(ctx, r.server.connectionString("app", secondDatabase))
+	return r.verify(ctx, false, r.server.connectionString("app", secondDatabase))
 }
 
-func (r *runner) verify(ctx context.Context, args ...string) result {
+// verify runs sluice verify. If inspects is true, the step also fails if the checks of inspection were skipped.
+func (r *runner) verify(ctx context.Context, inspects bool, args ...string) result {
 	dir, err := os.MkdirTemp("", "sluice-sqlserver-")
 	if err != nil {
 		return failure(err)
@@ -146,7 +155,7 @@ func (r *runner) verify(ctx context.Context, args ...string) result {
 		env:     []string{"SQLCMDPASSWORD=" + r.server.password},
 		timeout: verifyTimeout,
 	}.run(ctx, &document, &text)
-	return verifyResult(document.Bytes(), text.String(), err)
+	return verifyResult(document.Bytes(), text.String(), err, inspects)
 }
 
 func (r *runner) oracle(ctx context.Context) result {
@@ -158,7 +167,12 @@ func (r *runner) transactions(ctx context.Context) result {
 }
 
 func (r *runner) suite(ctx context.Context, name string) result {
-	return suiteResult(name, r.external(ctx, "drivers", suiteTimeout, "SUITES="+name))
+	res := suiteResult(name, r.external(ctx, "drivers", suiteTimeout, "SUITES="+name))
+	if res.Status == skipped && slices.Contains(r.requiredSuites, name) {
+		res.Status = failed
+		res.Summary = "skipped, but listed in REQUIRED_SUITES: " + res.Summary
+	}
+	return res
 }
 
 // external runs one part of `make external`.

@@ -19,7 +19,7 @@ const (
 
 var batchSeparator = regexp.MustCompile(`(?mi)^GO\s*$`)
 
-// server is a running SQL Server. The logins sa and app have the same password.
+// server is a running SQL Server. All of its logins have the same password.
 type server struct{ address, password string }
 
 // setUp creates the databases and the second login, and returns @@VERSION. It connects
