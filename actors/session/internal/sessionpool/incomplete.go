@@ -21,7 +21,7 @@ func (p *Pool) markIfTimedOut(m client.Message, packet []byte) {
 	}
 	step := p.stepOf(m.Header, packet)
 	t := unserved.Timeout{Request: p.conn.UnanalyzedRequest(), Loss: unserved.Work, Opens: step == unserved.Begins}
-	if step == unserved.Reads {
+	if step == unserved.Reads && !p.preparesWork(m.Header, packet) {
 		t.Loss = unserved.Nothing
 	}
 	p.mu.Lock()
@@ -60,17 +60,16 @@ func (p *Pool) stepOf(h tds.Header, packet []byte) unserved.Step {
 		return unserved.Continues
 	}
 	judge, text := statement.Judge{Version: version}, payload[headers.Size:]
-	onlyReads := func(utf16 []byte) bool { return isPlainRead(judge.Batch(utf16, true, statement.Settings{})) }
 	switch h.Type {
 	case tds.PacketTransMgr:
 		if m, err := tds.DecodeTransMgr(payload, version); err == nil {
 			return unserved.StepOfManager(&m)
 		}
 	case tds.PacketSQLBatch:
-		if onlyReads(text) {
+		if p.onlyReads(text) {
 			return unserved.Reads
 		}
-		return unserved.StepOfText(statement.ReadRestart(text), onlyReads)
+		return unserved.StepOfText(statement.ReadRestart(text), p.onlyReads)
 	case tds.PacketRPC:
 		rpc, err := prepared.Inspect(payload, true, version)
 		if err != nil {
@@ -79,9 +78,22 @@ func (p *Pool) stepOf(h tds.Header, packet []byte) unserved.Step {
 		if unserved.ExecutesNothing(&rpc) || isPlainRead(judge.RPC(text, true, statement.Settings{})) {
 			return unserved.Reads
 		}
-		return unserved.StepOfText(statement.ReadRestart(unserved.OnlyText(&rpc)), onlyReads)
+		return unserved.StepOfText(statement.ReadRestart(unserved.OnlyText(&rpc)), p.onlyReads)
 	}
 	return unserved.Continues
+}
+
+// preparesWork is unserved.PreparesWork for a request of one packet.
+func (p *Pool) preparesWork(h tds.Header, packet []byte) bool {
+	if h.Type != tds.PacketRPC {
+		return false
+	}
+	rpc, err := prepared.Inspect(packet[tds.HeaderSize:h.Length], true, p.format.Version)
+	return err != nil || unserved.PreparesWork(&rpc, p.onlyReads)
+}
+
+func (p *Pool) onlyReads(utf16 []byte) bool {
+	return isPlainRead(statement.Judge{Version: p.format.Version}.Batch(utf16, true, statement.Settings{}))
 }
 
 func isPlainRead(v statement.Verdict) bool { return v.Obstacle() == readonly.None }

@@ -75,9 +75,7 @@ func (r *request) markedStep(onlyReads func(*statement.Verdict) bool) markedStep
 		return markedStep{Step: unserved.RollsBack}
 	}
 	text := statement.ReadRestart(r.onlyText())
-	step := unserved.StepOfText(text, func(rest []byte) bool {
-		return onlyReads(new(r.client.analyzer(&a.want).Batch(rest, true, a.want)))
-	})
+	step := unserved.StepOfText(text, func(rest []byte) bool { return onlyReads(r.verdictOf(rest)) })
 	return markedStep{step, text.AnyNamed}
 }
 

@@ -25,6 +25,9 @@ func (r *request) loss() unserved.Loss {
 	case !r.fullyAnalyzed(), v.TransactionControl()&statement.Begins != 0:
 		return unserved.State
 	case r.onlyReads(v) && (!v.ChangesKnownState() || r.onlyUsesCursor()):
+		if unserved.PreparesWork(&r.rpc, func(text []byte) bool { return r.onlyReads(r.verdictOf(text)) }) {
+			return unserved.Work
+		}
 		return unserved.Nothing
 	case v.ChangesKnownState():
 		return unserved.State
@@ -49,6 +52,12 @@ func (r *request) fullyAnalyzed() bool {
 func (r *request) onlyReads(v *statement.Verdict) bool {
 	o := v.Obstacle()
 	return (o == readonly.None || o == readonly.CodeNotYetRead) && r.client.code.OnlyReads(v)
+}
+
+// verdictOf analyzes a text as if it were the request.
+func (r *request) verdictOf(text []byte) *statement.Verdict {
+	want := &r.analysis.want
+	return new(r.client.analyzer(want).Batch(text, true, *want))
 }
 
 // mayBeInTransaction reports whether the client has a transaction, or may have one that the node cannot see.

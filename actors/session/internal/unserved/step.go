@@ -62,6 +62,18 @@ func ExecutesNothing(rpc *prepared.Request) bool {
 	return true
 }
 
+// PreparesWork reports whether an RPC prepares a statement that is not a plain read. If that call fails, the driver never
+// executes the statement. So skipping the call skips the statement.
+func PreparesWork(rpc *prepared.Request, onlyReads func(utf16 []byte) bool) bool {
+	for i := range rpc.Len() {
+		call := rpc.At(i)
+		if (call.Proc == tds.ProcPrepare || call.Proc == tds.ProcCursorPrepare) && (!call.HasText() || !onlyReads(call.Stmt.UTF16)) {
+			return true
+		}
+	}
+	return false
+}
+
 // OnlyText returns the SQL text of an RPC that does nothing but execute one, or else nil.
 func OnlyText(rpc *prepared.Request) []byte {
 	switch call := &rpc.First; {

@@ -1,0 +1,52 @@
+package session
+
+import (
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
+	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// eachPooling runs a test in both pooling modes, with ignores_errors.
+func eachPooling(t *testing.T, run func(t *testing.T, s skipping)) {
+	t.Helper()
+	for name, mode := range map[string]func(*setup){"transaction": func(*setup) {}, "session": func(o *setup) { o.transaction = nil }} {
+		t.Run(name, virtual(func(t *testing.T) {
+			n, srv, _ := startPrepared(t, 1, mode)
+			s := skipping{n, t, connectDirectly(t, srv)}
+			query(t, s.direct, createStock)
+			n.setIgnoresErrors(true)
+			run(t, s)
+		}))
+	}
+}
+
+// timeOutInPause cancels a request after it has waited for a pause.
+func (s skipping) timeOutInPause(c *tdstest.Client, send func() error) {
+	s.t.Helper()
+	s.srv.SetPauses([]Pause{{Kind: PauseUser, Name: credentials().Login.UserName}})
+	defer s.srv.SetPauses(nil)
+	if err := send(); err != nil {
+		s.t.Fatal(err)
+	}
+	testwait.Pause(s.t.Context(), unserved.BlameAfter+time.Millisecond)
+	s.cancel(c)
+}
+
+func TestSkippedPrepareSkipsItsStatement(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		c := manualCommit{version: tds.V74}.connect(t, s.node)
+		for marks, text := range []string{readStock, addStock} {
+			withMetadata := intParam(prepareParams("", text), 1)
+			s.timeOutInPause(c, func() error { return c.RPC(tds.RPCHeader{ProcID: tds.ProcPrepare}, withMetadata, 0) })
+			s.expectMarks(marks)
+		}
+		sendBatch(t, c, addStock+" COMMIT")
+		expectIncomplete(t, c, "canceled")
+		s.expectStored(0)
+	})
+}
