@@ -50,3 +50,22 @@ func TestSkippedPrepareSkipsItsStatement(t *testing.T) {
 		s.expectStored(0)
 	})
 }
+
+func TestSkippedBatchMarksIfItsLastBeginLacksACommit(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		c := s.connect(credentials())
+		for text, marks := range map[string]int{
+			"IF @@TRANCOUNT > 0 COMMIT BEGIN TRAN " + addStock:                1,
+			addStock + " BEGIN TRAN " + addStock:                              1,
+			"BEGIN TRAN EXEC ('BEGIN TRAN " + addStock + " COMMIT')":          1,
+			"BEGIN TRAN " + addStock + " COMMIT":                              0,
+			"BEGIN TRAN " + addStock + " IF @@ERROR = 0 COMMIT ELSE ROLLBACK": 0,
+		} {
+			t.Log(text)
+			s.timeOutInPause(c, func() error { return c.Batch(text, 0) })
+			s.expectMarks(marks)
+			query(t, c, "IF @@TRANCOUNT > 0 ROLLBACK")
+		}
+	})
+}

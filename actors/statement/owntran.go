@@ -10,6 +10,12 @@ type transactionControl struct {
 // those of stored code that ends every transaction that it begins.
 func (v *Verdict) TransactionControl() Effects { return v.tranControl.own | v.tranControl.inner }
 
+// BeginsWithoutCommit reports whether the request begins a transaction that a later request is to commit. A COMMIT
+// in called code does not end a transaction of the request's own text.
+func (v *Verdict) BeginsWithoutCommit() bool {
+	return v.lacksCommit || v.TransactionControl()&(Begins|Commits) == Begins
+}
+
 // transactionBalance finds out whether a text is self-contained: each BEGIN TRANSACTION reaches its
 // COMMIT, unless an error or a ROLLBACK comes first. Any other control flow counts as unbalanced.
 type transactionBalance struct {
@@ -35,9 +41,11 @@ func (r *reader) noteTransactionControl(k keyword) {
 	switch k {
 	case kwBegin:
 		r.v.tranControl.own |= Begins
+		r.v.lacksCommit = true
 		*t = transactionBalance{open: true, depth: r.branchDepth(), unbalanced: t.unbalanced || t.open || r.guarded || r.statementMayRepeat}
 	case kwCommit:
 		r.v.tranControl.own |= Commits
+		r.v.lacksCommit = false
 		t.unbalanced = t.unbalanced || !t.open || r.guarded || r.branchDepth() != t.depth
 		t.open = false
 	case kwRollback:

@@ -116,6 +116,7 @@ type Verdict struct {
 	dropsDatabase    bool // the request may drop a database; see DropsDatabase
 	rollsBackToName  bool // a ROLLBACK names a savepoint or a transaction
 	leavesOpen       bool // the request begins a transaction and runs no query in it; see LeavesTransactionOpen
+	lacksCommit      bool // no COMMIT follows the last BEGIN TRANSACTION
 	namesObjects     bool
 	sessionInfo      sessionInfoReads
 	hidesErrors      bool // unread or unreadable code ran inside TRY, which hides its errors

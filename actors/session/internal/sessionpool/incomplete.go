@@ -20,7 +20,7 @@ func (p *Pool) markIfTimedOut(m client.Message, packet []byte) {
 		return
 	}
 	step := p.stepOf(m.Header, packet)
-	t := unserved.Timeout{Request: p.conn.UnanalyzedRequest(), Loss: unserved.Work, Opens: step == unserved.Begins}
+	t := unserved.Timeout{Request: p.conn.UnanalyzedRequest(), Loss: unserved.Work, Opens: p.opens(m.Header, packet, step)}
 	if step == unserved.Reads && !p.preparesWork(m.Header, packet) {
 		t.Loss = unserved.Nothing
 	}
@@ -81,6 +81,17 @@ func (p *Pool) stepOf(h tds.Header, packet []byte) unserved.Step {
 		return unserved.StepOfText(statement.ReadRestart(unserved.OnlyText(&rpc)), p.onlyReads)
 	}
 	return unserved.Continues
+}
+
+// opens reports whether the request that begins with the packet would leave a transaction open.
+func (p *Pool) opens(h tds.Header, packet []byte, step unserved.Step) bool {
+	payload := packet[tds.HeaderSize:h.Length]
+	headers, err := tds.DecodeAllHeaders(payload, p.format.Version)
+	if err != nil || h.Type != tds.PacketSQLBatch {
+		return step == unserved.Begins
+	}
+	v := statement.Judge{Version: p.format.Version}.Batch(payload[headers.Size:], h.EOM(), statement.Settings{})
+	return v.BeginsWithoutCommit()
 }
 
 // preparesWork is unserved.PreparesWork for a request of one packet.

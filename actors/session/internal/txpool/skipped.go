@@ -70,10 +70,9 @@ func (c *Client) mayBeInTransaction() bool {
 func (r *request) markIfTimedOut() {
 	c, v := r.client, r.verdictSoFar()
 	m, onlyControl := r.transactionRequest()
-	control := v.TransactionControl() & (statement.Begins | statement.Commits)
 	t := unserved.Timeout{
 		Request: r.unservedRequest(v), Loss: r.loss(),
-		Opens:   onlyControl && (m.Type == tds.TMBegin || m.BeginNext) || control == statement.Begins || v.LeavesTransactionOpen(),
+		Opens:   onlyControl && (m.Type == tds.TMBegin || m.BeginNext) || v.BeginsWithoutCommit(),
 		Resumes: r.analysis.want.MayBe(statement.ImplicitTransactions, false) && c.machine.Free(),
 	}
 	if t.Marks() {
