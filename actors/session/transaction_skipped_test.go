@@ -69,3 +69,14 @@ func TestSkippedBatchMarksIfItsLastBeginLacksACommit(t *testing.T) {
 		}
 	})
 }
+
+func TestSkippedRequestsOwnResetKeepsTheMark(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		c := s.connect(credentials())
+		s.timeOutInPause(c, func() error { return c.Batch("BEGIN TRAN "+addStock, tds.StatusReset) })
+		sendBatch(t, c, addStock)
+		expectIncomplete(t, c, "canceled")
+		s.expectStored(0)
+	})
+}

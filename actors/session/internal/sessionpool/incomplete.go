@@ -36,15 +36,16 @@ func (p *Pool) markIfTimedOut(m client.Message, packet []byte) {
 	p.conn.LogIncomplete(unserved.Canceled)
 }
 
-// checkMark returns the error for a request that would continue an incomplete transaction, or nil.
-func (p *Pool) checkMark(m client.Message) *refusal.Error {
+// checkMark returns the error for a request that would continue an incomplete transaction, or nil. resets means that the
+// client has sent a reset with this request. A reset that is left over from the skipped request precedes the transaction.
+func (p *Pool) checkMark(m client.Message, resets bool) *refusal.Error {
 	if !p.incomplete.Set() {
 		return nil
 	}
 	step := p.stepOf(m.Header, m.Packet)
 	runs, clears := p.incomplete.Admits(step, step == unserved.Begins && p.conn.Transaction() != client.NoTransaction)
 	switch {
-	case clears, m.Header.Status&tds.StatusReset != 0:
+	case clears, resets:
 		p.setIncomplete(0)
 	case !runs:
 		return p.conn.IncompleteError(p.incomplete)

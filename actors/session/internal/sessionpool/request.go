@@ -25,7 +25,7 @@ func (p *Pool) Receive(m client.Message) bool {
 	}
 	v, err := p.checkGate(&m)
 	if err == nil {
-		err = p.checkMark(m)
+		err = p.checkMark(m, h.Status&tds.StatusReset != 0)
 	}
 	switch {
 	case err != nil && !m.Begins: // another goroutine is relaying a response, so no error can be sent
