@@ -80,3 +80,19 @@ func TestSkippedRequestsOwnResetKeepsTheMark(t *testing.T) {
 		s.expectStored(0)
 	})
 }
+
+// The skipped statement was to begin the transaction, so @@TRANCOUNT is 0 although the client must roll back.
+func TestRollbackInABranchBeforeTheTransactionHasBegun(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		c := manualCommit{version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"}.connect(t, s.node)
+		s.timeOutInPause(c, func() error { return c.Batch(addStock, 0) })
+		s.expectMarks(1)
+		query(t, c, "IF @@TRANCOUNT > 0 BEGIN ROLLBACK TRAN PRINT 'undone' END")
+		s.expectMarks(0)
+		s.timeOutInPause(c, func() error { return c.Batch(addStock, 0) })
+		sendBatch(t, c, "IF @@TRANCOUNT > 0 ROLLBACK ELSE BEGIN "+addStock+" COMMIT END")
+		expectIncomplete(t, c, "canceled")
+		s.expectStored(0)
+	})
+}

@@ -15,6 +15,7 @@ type Restart struct {
 	RollsBack bool // the first statement is a ROLLBACK that runs whenever a transaction is open
 	Named     bool // that ROLLBACK names a transaction or a savepoint
 	AnyNamed  bool // any ROLLBACK of the text does
+	Branches  bool // the test for an open transaction also decides whether other statements run
 	// Rest is the text with a PRINT in place of each ROLLBACK, so that its analysis shows what else the text
 	// does. It is nil if the text has no ROLLBACK.
 	Rest []byte
@@ -25,7 +26,7 @@ func ReadRestart(utf16 []byte) (r Restart) {
 	toks, ends := allTokens(utf16)
 	first := skipSetOptions(toks)
 	r.Begins = toks.kw(first) == kwBegin && toks.kw(first+1) == kwTransaction
-	r.RollsBack, r.Named = toks.certainRollback(first)
+	r.RollsBack, r.Named, r.Branches = toks.certainRollback(first)
 	for i := range toks {
 		if toks[i].kw != kwRollback {
 			continue
@@ -109,13 +110,14 @@ func (toks tokenList) afterRollback(i int) (next int, named bool) {
 
 // certainRollback reports whether the statement at i is a ROLLBACK without a condition, or with one that only
 // tests for an open transaction.
-func (toks tokenList) certainRollback(i int) (certain, named bool) {
-	if toks.kw(i) == kwIf || toks.kw(i) == kwWhile {
+func (toks tokenList) certainRollback(i int) (certain, named, branches bool) {
+	guarded := toks.kw(i) == kwIf || toks.kw(i) == kwWhile
+	if guarded {
 		condition := i + 1
 		for i++; !toks.startsStatement(i); i++ {
 		}
 		if !toks[condition:i].testsForTransaction() {
-			return false, false
+			return false, false, false
 		}
 	}
 	inBlock := toks.kw(i) == kwBegin
@@ -123,10 +125,16 @@ func (toks tokenList) certainRollback(i int) (certain, named bool) {
 		i++
 	}
 	if toks.kw(i) != kwRollback {
-		return false, false
+		return false, false, false
 	}
 	i, named = toks.afterRollback(i)
-	return !inBlock || toks.kw(toks.skipSemicolons(i)) == kwEnd, named
+	if i = toks.skipSemicolons(i); inBlock {
+		if toks.kw(i) != kwEnd {
+			return true, named, guarded
+		}
+		i = toks.skipSemicolons(i + 1)
+	}
+	return true, named, toks.kw(i) == kwElse
 }
 
 // testsForTransaction reports whether a condition is true exactly if a transaction is open.

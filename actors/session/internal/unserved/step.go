@@ -14,7 +14,7 @@ const (
 	Continues     Step = iota // it may write or commit
 	Reads                     // it is a plain read, or a driver's call that executes no statement
 	MayRollBack               // it has a ROLLBACK that may not run, and otherwise only reads
-	NamedRollback             // it starts with a ROLLBACK to a name, and otherwise only reads
+	NamedRollback             // it starts with a ROLLBACK that has a name or is part of a branch, and otherwise only reads
 	RollsBack                 // it starts by rolling back any open transaction
 	Begins                    // it starts with BEGIN TRANSACTION
 )
@@ -40,7 +40,7 @@ func StepOfText(text statement.Restart, onlyReads func(utf16 []byte) bool) Step 
 	switch {
 	case text.Begins:
 		return Begins
-	case text.RollsBack && !text.Named:
+	case text.RollsBack && !text.Named && !text.Branches:
 		return RollsBack
 	case text.Rest == nil || !onlyReads(text.Rest):
 		return Continues
