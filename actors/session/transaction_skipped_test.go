@@ -96,3 +96,30 @@ func TestRollbackInABranchBeforeTheTransactionHasBegun(t *testing.T) {
 		s.expectStored(0)
 	})
 }
+
+func TestTimeoutKeepsTheCommitModeThatTheClientHasSet(t *testing.T) {
+	t.Parallel()
+	const on, off, rollback = "SET IMPLICIT_TRANSACTIONS ON", "SET IMPLICIT_TRANSACTIONS OFF", "IF @@TRANCOUNT > 0 ROLLBACK"
+	for name, tc := range map[string]struct {
+		before, canceled string
+		marks, stored    int
+	}{
+		"on":           {off, on, 0, 0},
+		"with a write": {off, on + " " + addStock, 1, 0},
+		"off":          {on, off, 1, 1},
+		"on and off":   {off, on + " " + off, 0, 1},
+		"conditional":  {off, "IF 1 = 0 " + on, 0, 1},
+	} {
+		t.Run(name, virtual(func(t *testing.T) {
+			s := startSkipping(t)
+			s.setIgnoresErrors(true)
+			c := manualCommit{version: tds.V71, begin: tc.before}.connect(t, s.node)
+			s.timeOut(c, tc.canceled)
+			s.expectMarks(tc.marks)
+			query(t, c, rollback)
+			query(t, c, addStock)
+			query(t, c, rollback)
+			s.expectStored(tc.stored)
+		}))
+	}
+}

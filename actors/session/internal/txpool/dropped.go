@@ -20,6 +20,7 @@ func (r *request) cancelUnsent() []byte {
 	c := r.client
 	if r.mayHaveTimedOut() {
 		r.markIfTimedOut()
+		r.keepCommitMode()
 	}
 	c.state.Values().Answered()
 	tokens := c.resets.appendRollback(nil)
@@ -40,6 +41,14 @@ func (r *request) cancelUnsent() []byte {
 func (r *request) mayHaveTimedOut() bool {
 	conn := r.client.conn
 	return conn.IgnoresErrors() && conn.Now().Sub(r.msg.start) > unserved.BlameAfter
+}
+
+// keepCommitMode applies the SET IMPLICIT_TRANSACTIONS of a request that has timed out. On a direct connection a SET
+// never waits, and a client that ignores errors relies on it. A mark would not do, because no rollback makes up for it.
+func (r *request) keepCommitMode() {
+	if c := r.client; r.fullyAnalyzed() && !r.msg.reset && !c.machine.Held() {
+		c.state.AdoptOption(statement.ImplicitTransactions, &r.analysis.verdict, c.conn.Now())
+	}
 }
 
 // abortTransaction rolls back the transaction on the server, and appends the token that reports it. If

@@ -122,6 +122,17 @@ func (s *State) Detach(abandoned bool) (reusable bool) {
 	return !abandoned || !s.parseFailed && !s.session.Lasting()
 }
 
+// AdoptOption sets an option to the value that a request with verdict v would certainly have given it. The client
+// must have no backend.
+func (s *State) AdoptOption(o statement.Option, v *statement.Verdict, now time.Time) {
+	if !v.Changes().Has(o) || v.Settings.Unknown().Has(o) {
+		return
+	}
+	after := s.session.Settings.Adopt(v.Settings, 1<<o)
+	s.inferred.Changed(&s.session.Settings, &after)
+	s.session.Settle(after, now)
+}
+
 // SetIsolation records the isolation level that the client's BEGIN asks for; 0 means unchanged. The
 // level stays in force after the transaction, even an empty one that never reaches a server. So if
 // the client holds a backend, SetIsolation notes that the level must still be set there.
