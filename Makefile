@@ -269,8 +269,8 @@ sqlserver: ## test against SQL Server in Docker and write a report to bin (ACCEP
 
 ##@ Benchmarks
 
-mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY=all-legacy, all-day, all-thin, all-realistic or all-simple rewrites that part
-	$(GO) run ./scripts/mission --document docs/results/mission.md$(if $(ONLY), --only $(ONLY))
+mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY=all-guide, all-legacy, all-day, all-thin, all-realistic or all-simple rewrites that part
+	$(GO) run ./scripts/mission --document docs/results/mission.md --details scripts/mission/results.md$(if $(ONLY), --only $(ONLY))
 
 bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant with a call to Redis, and count those calls
 	scripts/bench/run.sh

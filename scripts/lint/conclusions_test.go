@@ -16,7 +16,7 @@ import (
 var conclusions = map[string]func(resultsPage) string{
 	"failover.md":     concludeFailover,
 	"fleet.md":        concludeFleet,
-	"mission.md":      func(p resultsPage) string { return concludeLegacy(p) + " " + concludeRealistic(p) },
+	"mission.md":      concludeMission,
 	"overload.md":     concludeOverload,
 	"pins.md":         concludePins,
 	"pooling.md":      concludePooling,
@@ -46,6 +46,24 @@ func (p resultsPage) countOf(noun string) string {
 		p.t.Fatalf("%s does not give the number of %s", p.name, noun)
 	}
 	return regexp.MustCompile(`\B\d{3}$`).ReplaceAllString(m[1], ",$0")
+}
+
+// concludeMission describes the page's first and last sections.
+func concludeMission(p resultsPage) string {
+	if strings.Contains(p.text, "\n## The recommended setup\n") {
+		return concludeGuide(p) + " " + concludeRealistic(p)
+	}
+	return concludeLegacy(p) + " " + concludeRealistic(p)
+}
+
+func concludeGuide(p resultsPage) string {
+	if p.cells("guide", "Result")[0] != "passed" {
+		return "The run of the recommended setup failed."
+	}
+	median, directMedian, _ := strings.Cut(p.cells("guide", "Median (ms): Sluice / direct")[0], " / ")
+	p99, directP99, _ := strings.Cut(p.cells("guide", "p99 (ms): Sluice / direct")[0], " / ")
+	return fmt.Sprintf("With the recommended setup, 2,500 simulated desktop programs shared 50 connections, and none was disconnected. "+
+		"The median call took %s ms instead of %s ms directly, and the 99th percentile was %s ms instead of %s ms.", median, directMedian, p99, directP99)
 }
 
 func concludeLegacy(p resultsPage) string {
@@ -153,8 +171,8 @@ func TestResultsBeginWithTheirConclusion(t *testing.T) {
 }
 
 func TestFailedRunClaimsNoSuccess(t *testing.T) {
-	const failed = "| Variant | Result |\n|---|---|\n| `legacy` | FAILED |\n| `realistic` | FAILED |\n"
-	for _, conclude := range []func(resultsPage) string{concludeLegacy, concludeRealistic, concludeTenants, concludeUpgrades} {
+	const failed = "| Variant | Result |\n|---|---|\n| `guide` | FAILED |\n| `legacy` | FAILED |\n| `realistic` | FAILED |\n"
+	for _, conclude := range []func(resultsPage) string{concludeGuide, concludeLegacy, concludeRealistic, concludeTenants, concludeUpgrades} {
 		if got := conclude(resultsPage{t, "page.md", failed}); !strings.HasSuffix(got, " failed.") {
 			t.Errorf("a failed run concludes %q", got)
 		}

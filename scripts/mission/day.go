@@ -60,7 +60,7 @@ func measureDays(ctx context.Context, o options, selected []legacyVariant, dir s
 			failed = append(failed, fmt.Errorf("workload %s failed", v.name))
 		}
 	}
-	if len(results) > 0 && o.document != "" {
+	if len(results) > 0 {
 		failed = append(failed, writeSection(o, dayHeading, daySection(o, results)))
 	}
 	return errors.Join(failed...)

@@ -14,6 +14,9 @@ const (
 	idleHolders  = "idle programs that kept a connection"
 )
 
+// notReleasable begins the column why of SHOW CLIENTS for a transaction that needs its connection.
+const notReleasable = "its transaction cannot be released: "
+
 // failsUnexpectedly reports whether a working day has failed. Without pool.inspect_transactions, an exhausted pool
 // is expected, but damage to data is not.
 func (r legacyResult) failsUnexpectedly() bool {
@@ -43,7 +46,7 @@ func (r legacyResult) dayEnd() []figure {
 	c := r.dayCounts
 	var reasons []string
 	for _, why := range slices.Sorted(maps.Keys(c.holders)) {
-		reasons = append(reasons, fmt.Sprintf("%s (%d)", strings.TrimPrefix(why, "its transaction cannot be released: "), c.holders[why]))
+		reasons = append(reasons, fmt.Sprintf("%s (%d)", strings.TrimPrefix(why, notReleasable), c.holders[why]))
 	}
 	return []figure{
 		{"Connections taken", fmt.Sprintf("%d of %d", c.taken, c.wanted)},

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/scripts/internal/loop"
-	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -50,7 +49,10 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	}
 	deployed := make(chan error, 1)
 	go func() { deployed <- d.deployer.run(ctx, *r.day, r.measured()) }()
-	err := r.offer(ctx, workload{call: func(t *tenant, c call) error { return d.call(ctx, d.programs[t.id], c) }})
+	err := r.offer(ctx, workload{dropsOverdueCalls: r.hasFaults(), call: func(t *tenant, c call) error {
+		p := d.programs[t.id]
+		return r.watch.call(p, func() error { return d.call(ctx, p, c) })
+	}})
 	if err := errors.Join(err, <-deployed); err != nil {
 		return err
 	}
@@ -146,13 +148,9 @@ func (r *legacyRun) acquireAllConnections(ctx context.Context) (err error) {
 
 // idleHolders counts the programs that SHOW CLIENTS lists as idle in a transaction on the server, by reason.
 func (r *legacyRun) idleHolders(ctx context.Context) (map[string]int, error) {
-	type client struct {
-		Host, Phase, Why string
-		InTransaction    bool `json:"in_transaction"`
-	}
 	holders := map[string]int{}
 	for _, n := range r.fleet.nodes {
-		clients, err := rig.ConsoleRows[client](ctx, n.Addr(n.Ports.Health), adminToken, "SHOW CLIENTS LIMIT 10000")
+		clients, err := n.clients(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("SHOW CLIENTS: %w", err)
 		}

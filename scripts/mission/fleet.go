@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"time"
 
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/redisd"
@@ -70,6 +71,18 @@ func (f *fleet) startRedis(ctx context.Context, l layout) (address string, err e
 		return "", err
 	}
 	return f.redis.Addr(), nil
+}
+
+// interruptRedis stops Redis for d, and then starts it with its data.
+func (f *fleet) interruptRedis(ctx context.Context, d time.Duration) error {
+	if f.realRedis == nil {
+		return errors.New("an outage of Redis needs several nodes")
+	}
+	if err := errors.Join(f.realRedis.Save(), f.realRedis.Kill()); err != nil {
+		return err
+	}
+	rig.Sleep(ctx, d)
+	return f.realRedis.Start(ctx)
 }
 
 // launch starts the nodes, and waits until they are ready. The first one creates the ledger.

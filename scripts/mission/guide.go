@@ -13,6 +13,7 @@ import (
 // A guidePlan runs a working day with long edits on the configuration of docs/aws.md.
 type guidePlan struct {
 	targets guideTargets
+	faults  bool // see injectFaults
 }
 
 // guideTargets are upper limits. A missed target is reported, and does not fail the run.
@@ -37,8 +38,11 @@ func guideVariants() []legacyVariant {
 		variant("guide", "", 0, guidePlan{targets: guideTargets{latency: 1.5, slowCalls: 0, logins: 3}}),
 		variant("guide-third", thirdFlags, 0, guidePlan{targets: guideTargets{latency: 3, slowCalls: 1, logins: 10}}),
 		variant("guide-built", "", 5, guidePlan{targets: guideTargets{latency: 3, slowCalls: noTarget, logins: noTarget}}),
+		variant("guide-faults", "--grace 1m", 0, guidePlan{faults: true}),
 	}
 }
+
+func (v legacyVariant) hasFaults() bool { return v.guide != nil && v.guide.faults }
 
 func isGuideName(name string) bool {
 	return name == allGuide || slices.ContainsFunc(guideVariants(), func(v legacyVariant) bool { return v.name == name })
@@ -47,9 +51,15 @@ func isGuideName(name string) bool {
 // selectGuide returns the variants that --only names.
 func selectGuide(o options) ([]legacyVariant, error) {
 	names := strings.Split(o.only, ",")
-	return withOptions(o, slices.DeleteFunc(guideVariants(), func(v legacyVariant) bool {
+	selected, err := withOptions(o, slices.DeleteFunc(guideVariants(), func(v legacyVariant) bool {
 		return o.only != "" && !slices.Contains(names, allGuide) && !slices.Contains(names, v.name)
 	}))
+	for i, v := range selected {
+		if v.hasFaults() {
+			selected[i].duration = v.faultStep() * faultSteps
+		}
+	}
+	return selected, err
 }
 
 // measureGuide runs the variants, prints their results and writes their section of the page.
@@ -58,6 +68,7 @@ func measureGuide(ctx context.Context, o options, selected []legacyVariant, dir 
 		fmt.Printf("%s: skipped: %v\n\n", allGuide, err)
 		return nil
 	}
+	var results []guideResult
 	var failed []error
 	for _, v := range selected {
 		v.sluice = o.sluice
@@ -66,17 +77,22 @@ func measureGuide(ctx context.Context, o options, selected []legacyVariant, dir 
 			failed = append(failed, fmt.Errorf("%s: %w", v.name, err))
 			continue
 		}
+		results = append(results, r)
 		fmt.Println(r.text())
 		if len(r.faults()) > 0 {
 			failed = append(failed, fmt.Errorf("workload %s failed", v.name))
 		}
 	}
+	if len(results) > 0 && o.document != "" {
+		failed = append(failed, updatePage(o, o.document, pageHeading, guideHeading, guideSection(o, results), o.replacesSection(guideHeading)))
+	}
 	return errors.Join(failed...)
 }
 
-// runGuide makes the variant's calls without Sluice, and then through it.
+// runGuide makes the variant's calls without Sluice, and then through it. Faults have no direct run, because a
+// failover disconnects every direct client.
 func runGuide(ctx context.Context, v legacyVariant, dir string) (r guideResult, err error) {
-	if !v.skipDirect {
+	if !v.skipDirect && !v.hasFaults() {
 		direct := v
 		direct.name += "-direct"
 		direct.direct = true

@@ -11,7 +11,7 @@ import (
 // A guideResult is a run of the AWS guide's configuration, with the direct run of the same calls.
 type guideResult struct {
 	legacyResult
-	baseline *legacyResult // nil with --skip-direct
+	baseline *legacyResult // nil with --skip-direct or faults
 }
 
 func (r legacyResult) measuredLatencies() []time.Duration { return r.total().latencies(r.measured()) }
@@ -44,7 +44,7 @@ func (r guideResult) speed() []figure {
 		{"p99 (ms): Sluice / direct", r.compared("%.0f", p99)},
 		{"Calls over 1 s: Sluice / direct", r.compared("%.0f", slow) + slowVerdict},
 		{"Server logins per 1,000 calls", fmt.Sprintf("%.1f", logins) + r.verdict(logins, targets.logins)},
-		{"Disconnects", strconv.Itoa(sumContaining(r.total().out.errors, "connection error"))},
+		{"Disconnects", strconv.Itoa(r.disconnects.total())},
 		{"Result", r.faults().verdict()},
 	}
 }
@@ -81,4 +81,23 @@ func (r legacyResult) increases(metric, label string) string {
 }
 
 // text returns a result for the terminal.
-func (r guideResult) text() string { return figureText(r.name, slices.Concat(r.speed(), r.details())) }
+func (r guideResult) text() string {
+	if r.hasFaults() {
+		return figureText(r.name, r.survival())
+	}
+	return figureText(r.name, slices.Concat(r.speed(), r.details())) +
+		figureText("  Connections on average (of those, while a request waits on their node)", r.connectionTime.figures())
+}
+
+// survival returns the figures of the variant with faults.
+func (r guideResult) survival() []figure {
+	all := r.measuredLatencies()
+	return []figure{
+		{"Calls served", fmt.Sprintf("%d of %d", len(r.total().out.samples)-r.total().out.notServed(), len(r.total().out.samples))},
+		{"Longest call (s)", fmt.Sprintf("%.0f", milliseconds(all, 1)/1000)},
+		{"Programs disconnected with work on the failed server", strconv.Itoa(r.disconnects.unavoidable)},
+		{"Other programs disconnected", strconv.Itoa(r.disconnects.total() - r.disconnects.unavoidable)},
+		{"Lost updates", strconv.Itoa(r.updates.lost)},
+		{"Result", r.faults().verdict()},
+	}
+}

@@ -130,7 +130,7 @@ func measureLegacy(ctx context.Context, o options, selected []legacyVariant, dir
 			failed = append(failed, fmt.Errorf("workload %s failed", v.name))
 		}
 	}
-	if len(results) > 0 && o.document != "" {
+	if len(results) > 0 {
 		failed = append(failed, writeSection(o, legacyHeading, legacySection(o, results)))
 	}
 	return errors.Join(failed...)

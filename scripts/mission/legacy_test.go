@@ -151,14 +151,14 @@ func TestOneScratchTablePerSecond(t *testing.T) {
 
 func TestLegacySectionKeepsTheOthers(t *testing.T) {
 	o := testOptions(t, "--only "+allLegacy)
-	o.document = filepath.Join(t.TempDir(), "page.md")
+	o.details = filepath.Join(t.TempDir(), "page.md")
 	const others = realisticHeading + "realistic\n" + simpleHeading + "simple\n"
 	text := o.stamp.Sentence() + "\n"
-	err := errors.Join(os.WriteFile(o.document, []byte(pageHeading+legacyHeading+"old\n"+others), 0o600), writeSection(o, legacyHeading, text))
+	err := errors.Join(os.WriteFile(o.details, []byte(detailsHeading+legacyHeading+"old\n"+others), 0o600), writeSection(o, legacyHeading, text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if page, err := os.ReadFile(o.document); string(page) != pageHeading+legacyHeading+text+others {
+	if page, err := os.ReadFile(o.details); string(page) != detailsHeading+legacyHeading+text+others {
 		t.Errorf("%q, %v", page, err)
 	}
 }

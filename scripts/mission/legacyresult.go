@@ -36,6 +36,10 @@ type legacyResult struct {
 	p99WithoutDDL         float64       // othersP99 of the same variant without DDL; 0 if there is none
 
 	dayCounts dayCounts
+
+	// In the variants of the AWS guide:
+	connectionTime connectionTime
+	disconnects    disconnectCounts
 }
 
 func newLegacyResult(v legacyVariant) legacyResult {
@@ -69,6 +73,7 @@ func (r legacyResult) faults() (f faults) {
 		f.add(r.pins[reason], "clients pinned as "+reason)
 	}
 	f.add(r.held, stillHeld)
+	f.addErrors(r.disconnects.unexpected)
 	f.add(r.dayCounts.wanted-r.dayCounts.taken, notAvailable)
 	f.add(sumContaining(r.dayCounts.holders, ""), idleHolders)
 	return append(f, r.updateFaults()...)
@@ -203,7 +208,9 @@ func figureText(name string, figures []figure) string {
 	return w.String()
 }
 
-func legacyTable(results []legacyResult, row func(legacyResult) []figure) string {
+func (v legacyVariant) variantName() string { return v.name }
+
+func legacyTable[R interface{ variantName() string }](results []R, row func(R) []figure) string {
 	w := new(strings.Builder)
 	columns := row(results[0])
 	fmt.Fprint(w, "| Variant |")
@@ -212,7 +219,7 @@ func legacyTable(results []legacyResult, row func(legacyResult) []figure) string
 	}
 	fmt.Fprintf(w, "\n|---|%s", strings.Repeat("--:|", len(columns)))
 	for _, r := range results {
-		fmt.Fprintf(w, "\n| `%s` |", r.name)
+		fmt.Fprintf(w, "\n| `%s` |", r.variantName())
 		for _, f := range row(r) {
 			fmt.Fprintf(w, " %s |", f.value)
 		}

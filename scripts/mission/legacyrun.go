@@ -22,6 +22,7 @@ type legacyRun struct {
 	fleet    *fleet     // has no nodes if programs connect directly
 	programs []*program // includes those of the editors
 	editors  []editor
+	watch    *disconnectWatch // nil unless the variant follows the AWS guide
 }
 
 // runLegacy measures a variant on a new server and new nodes, whose files are below dir.
@@ -54,11 +55,15 @@ func runLegacy(ctx context.Context, v legacyVariant, dir string) (_ legacyResult
 		r.programs = append(r.programs, e.programs...)
 	}
 	defer r.closePrograms()
+	if v.guide != nil {
+		r.watch = newDisconnectWatch()
+	}
 	if v.day != nil {
 		err = r.measureDay(ctx)
 	} else {
 		err = r.measure(ctx)
 	}
+	r.disconnects = r.watch.counts()
 	r.updates = expected.verify(engine)
 	r.tenancy = engine.tenancyCounts()
 	stats := server.Stats()
@@ -105,7 +110,12 @@ func (r *legacyRun) measure(ctx context.Context) error {
 func (r *legacyRun) checkEnd(ctx context.Context) (err error) {
 	if len(r.faults()) == 0 {
 		// A last read finds the programs that were disconnected while they were idle.
-		r.forEach(ctx, "end: ", lastRead)
+		r.forEach(ctx, "end: ", func(p *program) error {
+			if err := r.watch.call(p, func() error { return lastRead(p) }); !errors.Is(err, errDisconnected) {
+				return err
+			}
+			return nil
+		})
 	}
 	r.pins, err = r.lastingPins(ctx)
 	if err != nil {
@@ -183,9 +193,11 @@ func (r *legacyRun) offer(ctx context.Context, w workload) (err error) {
 		l := load{o, w, tenants, r.byVersion[version], start}
 		wg.Go(func() { l.offer(ctx) })
 	}
-	disturbed := make(chan error, 1)
-	go func() { disturbed <- r.runEditsAndOutage(ctx, start) }()
-	defer func() { err = errors.Join(err, <-disturbed) }()
+	for _, task := range []func(context.Context, time.Time) error{r.runEditsAndOutage, r.injectFaults, r.sampleConnections} {
+		ended := make(chan error, 1)
+		go func() { ended <- task(ctx, start) }()
+		defer func() { err = errors.Join(err, <-ended) }()
+	}
 	r.first, err = r.countersAt(ctx, start, r.measured().from)
 	if err != nil {
 		return err

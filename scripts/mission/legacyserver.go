@@ -23,6 +23,7 @@ type legacyEngine struct {
 	schema   string         // of the objects in the embedded engine
 	schemas  *tenantSchemas // nil unless each tenant has its own
 	waits    loginWaits
+	requests *requestLog // nil unless the layout follows the AWS guide
 	// inspected means that pool.inspect_transactions is on, so a node may query the embedded engine's locks.
 	inspected bool
 	workTime  time.Duration // added to each request that returns accounts
@@ -89,6 +90,7 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 		config.OnLogin7 = e.waits.record
 	}
 	if l.guide {
+		e.requests = &requestLog{bySPID: map[int][]serverRequest{}}
 		config.OnLogin7 = func(user string, _ time.Time) {
 			if user == catalogUser {
 				e.bucketLogins.Add(1)
@@ -109,6 +111,9 @@ func (e *legacyEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.Engine
 	if e.schemas != nil {
 		return schemaSession{session, e.schemas}, nil
 	}
+	if e.requests != nil {
+		return loggedSession{session, spid}, nil
+	}
 	return session, nil
 }
 
@@ -118,15 +123,14 @@ type legacySession struct {
 	engine *legacyEngine
 	locked map[int64]int64 // the transaction's accounts, with their uncommitted balances
 
-	returnedAccounts bool // in the current request
+	accountRows int // returned so far
 }
 
-// work delays the end of a request that has returned accounts.
-func (s *legacySession) work(ctx context.Context) {
-	if s.returnedAccounts && s.engine.workTime > 0 {
+// work delays the end of a request that has returned accounts. rowsBefore is accountRows at its beginning.
+func (s *legacySession) work(ctx context.Context, rowsBefore int) {
+	if s.accountRows > rowsBefore && s.engine.workTime > 0 {
 		rig.Sleep(ctx, s.engine.workTime)
 	}
-	s.returnedAccounts = false
 }
 
 // matches reports whether text has the given format, and stores its numbers.
@@ -137,7 +141,7 @@ func (s *legacySession) matches(text, format string, numbers ...any) bool {
 
 func (s *legacySession) Run(ctx context.Context, sql string, sink tsql.Sink) error {
 	sink = s.wrap(sink)
-	defer s.work(ctx)
+	defer s.work(ctx, s.accountRows)
 	var id, balance int64
 	switch {
 	case s.matches(sql, lockAccount, &id):
@@ -166,7 +170,7 @@ func (s *legacySession) update(ctx context.Context, id, balance int64, sink tsql
 
 func (s *legacySession) Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error {
 	sink = s.wrap(sink)
-	defer s.work(ctx)
+	defer s.work(ctx, s.accountRows)
 	if !s.matches(proc, postProcedure, new(int)) || len(params) != 1 {
 		return s.Session.Execute(ctx, proc, params, sink)
 	}
@@ -277,7 +281,7 @@ func (k *balanceSink) Row(row []tsql.Value) error {
 	if id, ok := row[0].(int64); ok && k.column > 0 {
 		row = slices.Clone(row)
 		row[k.column] = k.session.balance(id)
-		k.session.returnedAccounts = true
+		k.session.accountRows++
 	}
 	return k.Sink.Row(row)
 }

@@ -186,7 +186,14 @@ func (l load) offer(ctx context.Context) {
 		left := calls[t.id]
 		return loop.Client{
 			Wait: func(context.Context) bool { return len(left) > 0 },
-			Do:   func(context.Context) error { l.call(ctx, t, left[0]); left = left[1:]; return nil },
+			Do: func(context.Context) error {
+				l.call(ctx, t, left[0])
+				left = left[1:]
+				for l.workload.dropsOverdueCalls && len(left) > 0 && left[0].due < time.Since(l.start) {
+					left = left[1:]
+				}
+				return nil
+			},
 		}
 	}).Wait()
 }
@@ -241,6 +248,8 @@ func (l load) call(ctx context.Context, t *tenant, c call) bool {
 		switch err := l.run(t, c); {
 		case err == nil:
 			s.end, s.served = time.Since(l.start), true
+		case errors.Is(err, errDisconnected):
+			return false
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			l.out.forTenant(t).recordFailure("", err)
 		}

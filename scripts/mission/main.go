@@ -56,11 +56,7 @@ func measure(ctx context.Context, args []string) error {
 	}
 	failed := []error{measureGuide(ctx, o, guide, dir), measureLegacy(ctx, o, legacy, dir), measureDays(ctx, o, days, dir), measureThin(ctx, o, thin, dir)}
 	// finish writes a section as soon as it is measured, so that a later error does not lose it.
-	finish := func(heading, text string) {
-		if o.document != "" {
-			failed = append(failed, writeSection(o, heading, text))
-		}
-	}
+	finish := func(heading, text string) { failed = append(failed, writeSection(o, heading, text)) }
 	check := func(name string, f faults) {
 		if len(f) > 0 {
 			failed = append(failed, fmt.Errorf("workload %s failed", name))

@@ -24,6 +24,8 @@ type options struct {
 	loginTime, queryTime time.Duration
 	seed                 uint64
 	document, keep       string
+	details              string
+	failoverTime         time.Duration
 	skipDirect           bool
 
 	// Options of the realistic workload:
@@ -51,7 +53,7 @@ func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("mission", flag.ContinueOnError)
 	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
 	f.StringVar(&o.nodeFlags, "node-flags", "", "additional flags for the node")
-	f.StringVar(&o.only, "only", "", "comma-separated workloads of docs/results/mission.md, "+allGuide+", "+allLegacy+", "+allDay+", "+allThin+", "+allRealistic+" or "+allSimple+" (default: all)")
+	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allLegacy+", "+allDay+", "+allThin+", "+allRealistic+" or "+allSimple+" (default: all)")
 	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
 	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
 	f.Float64Var(&o.rate, "rate", 417, "calls offered per second")
@@ -60,9 +62,11 @@ func parseOptions(args []string) (o options, err error) {
 	f.DurationVar(&o.loginTime, "login-time", 20*time.Millisecond, "time of a login at the server")
 	f.DurationVar(&o.queryTime, "query-time", 2*time.Millisecond, "simple: minimum time of a query or commit at the server")
 	f.Uint64Var(&o.seed, "seed", 1, "seed of the arrival times, tenants and calls")
-	f.StringVar(&o.document, "document", "", "Markdown file to write the results to; rows that were not run are kept")
+	f.StringVar(&o.document, "document", "", "Markdown file for the results that users need; sections that were not run are kept")
+	f.StringVar(&o.details, "details", "", "Markdown file for all results apart from the guide's; rows that were not run are kept")
 	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
 
+	f.DurationVar(&o.failoverTime, "failover-time", time.Minute, "guide-faults: how long the server is unreachable; the other faults and the duration are in proportion")
 	f.BoolVar(&o.skipDirect, "skip-direct", false, "guide: omit the direct runs, and the targets that need them")
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "legacy, realistic and fleet-half-load: how long calls are made before they are measured")
 	f.BoolVar(&o.bucketLogin, "bucket-login", false, "realistic: tenants cannot read definitions; the bucket's login can")
@@ -94,8 +98,8 @@ func parseOptions(args []string) (o options, err error) {
 
 func (o options) validate() error {
 	switch {
-	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.buckets < 1 || o.duration <= 0 || o.calls() < 1:
-		return errors.New("--tenants, --connections, --nodes, --buckets, --rate and --duration must be positive")
+	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.buckets < 1 || o.duration <= 0 || o.failoverTime <= 0 || o.calls() < 1:
+		return errors.New("--tenants, --connections, --nodes, --buckets, --rate, --duration and --failover-time must be positive")
 	case min(o.warmUp, o.catalogTime, o.compileTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0 || o.deployers < 0:
 		return errors.New("times, --migrations, --deployers and --queue must not be negative")
 	case o.queue > 0 && o.connections+o.queue > o.tenants:

@@ -152,7 +152,7 @@ func TestCommandLineOverridesVariant(t *testing.T) {
 
 func TestWritingOneSectionKeepsTheOther(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "page.md")
-	o := options{document: path}
+	o := options{details: path}
 	stamp := o.stamp.Sentence()
 	for _, s := range [][2]string{{simpleHeading, "simple\n"}, {realisticHeading, "old\n"}, {realisticHeading, "new\n"}} {
 		if err := writeSection(o, s[0], stamp+s[1]); err != nil {
@@ -160,7 +160,7 @@ func TestWritingOneSectionKeepsTheOther(t *testing.T) {
 		}
 	}
 	page, err := os.ReadFile(path)
-	if want := pageHeading + realisticHeading + stamp + "new\n" + simpleHeading + stamp + "simple\n"; err != nil || string(page) != want {
+	if want := detailsHeading + realisticHeading + stamp + "new\n" + simpleHeading + stamp + "simple\n"; err != nil || string(page) != want {
 		t.Errorf("%q, %v; want %q", page, err, want)
 	}
 }

@@ -32,7 +32,7 @@ const (
 	thinDirect = "thin-direct"
 	thinThird  = "thin-third"
 
-	// thirdFlags are a third of the nodes, connections and load that docs/sizing.md plans for one bucket.
+	// thirdFlags are a third of the nodes, connections and load of one bucket in a nine-node fleet.
 	thirdFlags = "--nodes 3 --connections 17 --tenants 833 --rate 139 "
 	// editFlags leave about a third of the pool unused.
 	editFlags = "--nodes 9 --tenants 600 --rate 100 --work-time 50ms --warm-up 15s --duration 1m --grace 10s"
@@ -92,7 +92,7 @@ func measureThin(ctx context.Context, o options, selected []legacyVariant, dir s
 			failed = append(failed, fmt.Errorf("workload %s failed", v.name))
 		}
 	}
-	if len(results) > 0 && o.document != "" {
+	if len(results) > 0 {
 		failed = append(failed, writeSection(o, thinHeading, thinSection(o, results)))
 	}
 	return errors.Join(failed...)

@@ -58,7 +58,7 @@ func thinSection(o options, results []legacyResult) string {
 	return strings.Join([]string{
 		"These variants run the [legacy workload](#legacy-workload) on fleets with five or six slots per node, three witnesses and a real Redis. " +
 			"The emulated server is not Microsoft SQL Server. [scripts/mission](../../scripts/mission/README.md#few-slots-per-node) explains the method.",
-		"`thin-third` has a third of the [sizing plan](../sizing.md#300000-connected-clients) for one bucket, with mixed drivers. `thin-direct` is its load without Sluice. " +
+		"`thin-third` has a third of the nodes, connections and load of a nine-node fleet, with mixed drivers. `thin-direct` is its load without Sluice. " +
 			"In `thin-edits`, all programs use TDS 7.1, and edits of 30 s hold half of the pool. " +
 			"`thin-edits-no-redis` stops Redis for the measured time, and `thin-edits-inspect` adds a bucket login and `pool.inspect_transactions`.",
 		provenance(o),

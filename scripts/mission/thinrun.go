@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -56,45 +57,56 @@ func (r *legacyRun) runEditsAndOutage(ctx context.Context, start time.Time) erro
 	if r.thin == nil || !r.thin.redisOutage {
 		return nil
 	}
-	redis := r.fleet.realRedis
-	if redis == nil {
-		return errors.New("an outage of Redis needs several nodes")
-	}
 	rig.Sleep(ctx, r.measured().from-time.Since(start))
-	if err := errors.Join(redis.Save(), redis.Kill()); err != nil {
-		return err
-	}
-	rig.Sleep(ctx, r.measured().to-time.Since(start))
-	return redis.Start(ctx)
+	return r.fleet.interruptRedis(ctx, r.duration)
 }
 
-// keepEditing makes long edits until the load ends or one fails. Opening and saving a record each
-// count as a call.
+// keepEditing makes long edits until the load ends or one fails. After a disconnect that the run's watch records,
+// the editor's other programs continue.
 func (r *legacyRun) keepEditing(ctx context.Context, e editor, start time.Time, firstSave time.Duration) {
-	o := r.loadOptions()
-	for save := firstSave; ; save += r.thin.editTime {
-		p := e.programs[e.programs[0].random.IntN(len(e.programs))]
-		call := func(requests func() error) bool {
-			out := r.byVersion[p.requests.login.Version]
-			s := sample{due: time.Since(start), end: o.duration + o.grace}
-			err := errors.Join(p.conn.SetDeadline(start.Add(s.end)), requests())
-			if err == nil {
-				s.end, s.served = time.Since(start), true
-			} else {
-				out.recordFailure("long edit: ", err)
-			}
-			out.add(s)
-			return s.served
+	end := r.loadOptions().duration
+	programs := slices.Clone(e.programs)
+	for save := firstSave; len(programs) > 0; save += r.thin.editTime {
+		i := e.programs[0].random.IntN(len(programs))
+		err := r.editUntil(ctx, programs[i], e.account, start, min(save, end))
+		if errors.Is(err, errDisconnected) {
+			programs = slices.Delete(programs, i, i+1)
+		} else if err != nil {
+			return
 		}
-		var update message
-		opened := call(func() (err error) {
-			update, err = p.lock(e.account)
-			return err
-		})
-		saved := opened && rig.Sleep(ctx, min(save, o.duration)-time.Since(start)) &&
-			call(func() error { return p.save(e.account, update) })
-		if !saved || save >= o.duration {
+		if save >= end {
 			return
 		}
 	}
+}
+
+// editUntil makes one long edit. Opening and saving the record each count as a call.
+func (r *legacyRun) editUntil(ctx context.Context, p *program, account int, start time.Time, save time.Duration) error {
+	o := r.loadOptions()
+	call := func(requests func() error) error {
+		out := r.byVersion[p.requests.login.Version]
+		s := sample{due: time.Since(start), end: o.duration + o.grace}
+		err := errors.Join(p.conn.SetDeadline(start.Add(s.end)), r.watch.call(p, requests))
+		switch {
+		case err == nil:
+			s.end, s.served = time.Since(start), true
+		case errors.Is(err, errDisconnected):
+			return err
+		default:
+			out.recordFailure("long edit: ", err)
+		}
+		out.add(s)
+		return err
+	}
+	var update message
+	if err := call(func() (err error) {
+		update, err = p.lock(account)
+		return err
+	}); err != nil {
+		return err
+	}
+	if !rig.Sleep(ctx, save-time.Since(start)) {
+		return ctx.Err()
+	}
+	return call(func() error { return p.save(account, update) })
 }

@@ -16,6 +16,8 @@ type workload struct {
 	// manualCommit is autocommit off: the tenant begins a transaction when it
 	// connects, and every commit begins the next.
 	manualCommit bool
+	// dropsOverdueCalls omits the calls that become due while the tenant waits for an earlier one.
+	dropsOverdueCalls bool
 	// call sends the requests of one call, apart from the commit.
 	call   func(t *tenant, c call) error
 	layout layout

@@ -168,7 +168,12 @@ func (l *Launcher) Reload(ctx context.Context) error {
 	if err := l.write(); err != nil {
 		return err
 	}
-	return Console(ctx, l.Addr(l.Ports.Health), "", "RELOAD")
+	return Console(ctx, l.Addr(l.Ports.Health), l.adminToken(), "RELOAD")
+}
+
+func (l *Launcher) adminToken() string {
+	token, _ := l.Settings["admin.token"].(string)
+	return token
 }
 
 // Get returns a page of the node's health or metrics port. Any status but 200 is an error.

@@ -58,13 +58,18 @@ func Console(ctx context.Context, address, token, command string) error {
 
 // ConsoleRows runs a console command that returns one table, and decodes its rows.
 func ConsoleRows[Row any](ctx context.Context, address, token, command string) ([]Row, error) {
-	body, err := postCommand(ctx, "http://"+address+"/debug/console?format=json", token, command)
+	var rows []Row
+	err := ConsoleTables(ctx, address, token, command, &rows)
+	return rows, err
+}
+
+// ConsoleTables runs a batch of console commands, and decodes each table into a pointer to a slice of rows.
+func ConsoleTables(ctx context.Context, address, token, batch string, tables ...any) error {
+	body, err := postCommand(ctx, "http://"+address+"/debug/console?format=json", token, batch)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var tables [1][]Row
-	err = json.Unmarshal(body, &tables)
-	return tables[0], err
+	return json.Unmarshal(body, &tables)
 }
 
 func postCommand(ctx context.Context, url, token, command string) ([]byte, error) {

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// guideSection returns the part of the page about the AWS guide's configuration. Only its tables have results, so
+// that a run of one variant can update its rows.
+func guideSection(o options, results []guideResult) string {
+	steady := slices.DeleteFunc(slices.Clone(results), guideResult.hasFaults)
+	faulty := slices.DeleteFunc(slices.Clone(results), func(r guideResult) bool { return !r.hasFaults() })
+	text := []string{
+		"Three nodes run the configuration of the [AWS guide](../aws.md), with inspection, a bucket login, server TLS and a real Redis. " +
+			"TDS 7.1 programs have the habits of [a working day](#a-working-day), and edits of 30 s hold half of the pool. " +
+			"The emulated server is not Microsoft SQL Server. [scripts/mission](../../scripts/mission/README.md#the-recommended-setup) explains the method.",
+		provenance(o),
+	}
+	if len(steady) > 0 {
+		text = append(text,
+			"Each row has its own direct run of the same calls. `guide-third` is a third of a nine-node fleet. In `guide-built`, a fifth of the calls run built SQL.",
+			legacyTable(steady, func(r guideResult) []figure { return append(r.size(), r.speed()...) }),
+			guideTargetsText(),
+			"The next table shows what the connections were used for, as average numbers of connections. The part in parentheses occurred while a request waited on the same node.",
+			legacyTable(steady, func(r guideResult) []figure {
+				return append(r.connectionTime.figures(), figure{"Cores used", r.cpuUse()})
+			}))
+	}
+	if len(faulty) > 0 {
+		r := faulty[0]
+		text = append(text,
+			fmt.Sprintf("`guide-faults` adds a failover of %g s, upgrades of all nodes, a Redis outage of %g s and a reload with a wrong port to the load of `guide`. "+
+				"It may disconnect only programs that had a running request, a pin or a transaction not yet proved empty on the failed server. Without Sluice, the failover disconnects all.",
+				r.failoverTime.Seconds(), (redisSteps*r.faultStep()).Seconds()),
+			legacyTable(faulty, func(r guideResult) []figure { return append(r.size(), r.survival()...) }))
+	}
+	return strings.Join(text, "\n\n") + "\n"
+}
+
+func (r guideResult) size() []figure {
+	return []figure{{"Programs / connections / open edits", fmt.Sprintf("%d / %d / %d", r.tenants, r.connections, r.longEdits())}}
+}
+
+func guideTargetsText() string {
+	var all []string
+	for _, v := range slices.DeleteFunc(guideVariants(), legacyVariant.hasFaults) {
+		t := v.guide.targets
+		text := fmt.Sprintf("`%s` should have at most %g times the direct median", v.name, t.latency)
+		if t.slowCalls != noTarget {
+			text += fmt.Sprintf(", and per 1,000 calls at most %g logins and %g more calls over 1 s than the direct run", t.logins, t.slowCalls)
+		}
+		all = append(all, text+".")
+	}
+	return strings.Join(all, " ")
+}
