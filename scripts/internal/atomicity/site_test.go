@@ -116,12 +116,7 @@ func (s *site) connect(v tds.Version) (*tdstest.Client, error) {
 
 func (s *site) console(command string) {
 	s.trace.add("operator: %s", command)
-	var err error
-	// If a previous process exits during a command, the node changes nothing and asks the operator to try again.
-	rig.Eventually(s.t.Context(), testwait.Timeout, func() bool {
-		err = rig.Console(s.t.Context(), s.node.Addr(s.node.Ports.Health), "", command)
-		return err == nil || !strings.Contains(err.Error(), "the other process has ended")
-	})
+	err := rig.Console(s.t.Context(), s.node.Addr(s.node.Ports.Health), "", command)
 	// A pause is in force even if the program's transaction keeps it from completing.
 	if err != nil && !strings.Contains(err.Error(), "the pause is not complete") {
 		s.t.Fatalf("%s: %v", command, err)

@@ -2,11 +2,13 @@ package fleet
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,6 +70,17 @@ type Result struct {
 	via limits.Process // if set, another process of the callee's node, which forwards the call
 }
 
+// compareResults orders results by name, with the placeholder for UnknownNodes last.
+func compareResults(a, b Result) int {
+	switch {
+	case a.Node == UnknownNodes:
+		return 1
+	case b.Node == UnknownNodes:
+		return -1
+	}
+	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Process, b.Process))
+}
+
 // Calls sends calls to the fleet's processes, and handles incoming calls.
 type Calls struct {
 	self    limits.Process
@@ -89,20 +102,12 @@ func (c *Calls) Handle(topic string, h Handler) { c.handlers.Store(topic, h) }
 // sorted by name. The callees are the gossip members and all nodes that may still hold slots. Nothing is
 // retried. ctx bounds the wait, up to gossip.MaxCallTime; the payload may have up to gossip.MaxRequest bytes.
 func (c *Calls) CallAll(ctx context.Context, topic string, payload []byte) []Result {
-	var results []Result
-	c.callEach(ctx, topic, payload, func(i int, r Result) bool {
-		results = append(results, make([]Result, max(i+1-len(results), 0))...)
-		results[i] = r
-		return true
-	})
-	return results
+	return slices.SortedFunc(c.CallEach(ctx, topic, payload), compareResults)
 }
 
 // CallEach is like CallAll, but yields each result as it arrives. Ending the loop cancels the other calls.
 func (c *Calls) CallEach(ctx context.Context, topic string, payload []byte) iter.Seq[Result] {
-	return func(yield func(Result) bool) {
-		c.callEach(ctx, topic, payload, func(_ int, r Result) bool { return yield(r) })
-	}
+	return func(yield func(Result) bool) { c.callEach(ctx, topic, payload, yield) }
 }
 
 // CallAgain calls the one node from which an earlier result has come.
@@ -112,8 +117,7 @@ func (c *Calls) CallAgain(ctx context.Context, node Result, topic string, payloa
 	return node.Reply, node.Err
 }
 
-// callEach yields each result with its index among the callees.
-func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yield func(int, Result) bool) {
+func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yield func(Result) bool) {
 	deadline, bounded := ctx.Deadline()
 	if !bounded {
 		deadline = time.Now().Add(DefaultCallTimeout)
@@ -129,22 +133,38 @@ func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yiel
 	case <-ctx.Done():
 	}
 	results := c.callees(ctx) // never empty: it includes this node
-	done := make(chan int, len(results))
+	done := make(chan *Result, len(results)) // nil for a process that has left
 	var ended atomic.Int64
 	for i := range results {
 		calls.Go(func() {
-			c.callOne(ctx, &results[i], topic, payload)
+			r := &results[i]
+			c.callOne(ctx, r, topic, payload)
+			if c.hasLeft(ctx, r) {
+				r = nil
+			}
 			if ended.Add(1) == int64(len(results)) {
 				release() // release the semaphore here, so that a slow consumer does not delay other calls
 			}
-			done <- i
+			done <- r
 		})
 	}
 	for range results {
-		if i := <-done; !yield(i, results[i]) {
+		if r := <-done; r != nil && !yield(*r) {
 			return
 		}
 	}
+}
+
+// hasLeft reports whether a call has failed because the previous process of an upgrade has ended meanwhile. That
+// happens whenever its last client leaves, so the call must have the result that it would have had a moment later.
+func (c *Calls) hasLeft(ctx context.Context, r *Result) bool {
+	sharesNode := r.via != "" || !r.Self && r.Node == c.self.Name()
+	if r.Err == nil || !sharesNode || ctx.Err() != nil {
+		return false
+	}
+	return !slices.ContainsFunc(c.callees(ctx), func(callee Result) bool {
+		return callee.Process == r.Process || callee.Node == UnknownNodes
+	})
 }
 
 func (c *Calls) callOne(ctx context.Context, r *Result, topic string, payload []byte) {

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,10 +33,10 @@ type roster struct {
 // is returned as a Result without a reply. Err is already set if the process cannot be called.
 func (f *Fleet) callees(ctx context.Context) []Result {
 	if f.standalone {
-		return roster{self: f.self, siblings: f.overlap.processes(), current: true}.callees()
+		return roster{self: f.self, siblings: f.overlap.linked(), current: true}.callees()
 	}
 	v := f.slots.View()
-	r := roster{self: f.self, siblings: f.overlap.processes(), sessions: v.Sessions, joined: v.Phase == "inside" && len(v.Sessions) > 0}
+	r := roster{self: f.self, siblings: f.overlap.linked(), sessions: v.Sessions, joined: v.Phase == "inside" && len(v.Sessions) > 0}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	if reply, err := f.ledger.Do(ctx, limits.List{Brief: true}); err == nil && reply.Status == limits.OK && v.Ledger == "open" {
@@ -80,7 +79,7 @@ func (r roster) callees() []Result {
 		}
 		results = append(results, result)
 	}
-	slices.SortFunc(results, func(a, b Result) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Process, b.Process)) })
+	slices.SortFunc(results, compareResults)
 	if !r.current && !r.joined {
 		results = append(results, Result{Node: UnknownNodes, Err: ErrNodesUnknown})
 	}

@@ -71,6 +71,16 @@ func (o *overlap) processes() (all []limits.Process) {
 	return all
 }
 
+// linked returns the siblings whose links have not ended. SiblingEnded removes the others a moment later.
+func (o *overlap) linked() (all []limits.Process) {
+	for _, s := range o.all() {
+		if !s.Link.Ended() {
+			all = append(all, s.Process)
+		}
+	}
+	return all
+}
+
 func (o *overlap) add(s *sibling) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
