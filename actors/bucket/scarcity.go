@@ -22,7 +22,7 @@ func (l *Lease) Scarce(now time.Time, wake func()) bool {
 // Needed reports whether the bucket has a Claim on the connection. If not, the bucket calls wake when a request, a
 // lookup, a pause or another node needs a connection. wake must not block.
 func (l *Lease) Needed(now time.Time, wake func()) bool {
-	if l.rests != nil {
+	if l.Claim(now) == Unclaimed { // a callback that stayed would be called in every turn of a busy bucket
 		l.onNeeded.Store(&wake)
 		l.rests.needAwaited.Store(true)
 	}

@@ -25,7 +25,7 @@ func (r *request) dependsOnTransaction() bool {
 		return true
 	}
 	m, _ := r.transactionRequest()
-	return m.BeginNext || c.demand(idlepolicy.Request) == idlepolicy.Urgent
+	return m.BeginNext || c.demand(idlepolicy.Request, false) == idlepolicy.Urgent
 }
 
 // mayReadUnsavedValue reports whether a query would destroy a value that the request may read, such as

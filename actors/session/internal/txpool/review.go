@@ -68,11 +68,11 @@ func (v *review) next() idlepolicy.Decision {
 	// Query @@TRANCOUNT well before a transaction timeout, so that the timeout does not disconnect a client
 	// whose transaction has already ended.
 	state.AskAfter.Quiet = min(state.AskAfter.Quiet, c.conn.IdleTimeAllowed(since)/2)
-	return idlepolicy.Next(&state, v.cause, c.demand(v.cause), age-since)
+	return idlepolicy.Next(&state, v.cause, c.demand(v.cause, state.MayRelease()), age-since)
 }
 
-// demand returns how much the client's backend is needed.
-func (c *Client) demand(cause idlepolicy.Cause) idlepolicy.Demand {
+// demand returns how much the client's backend is needed. If mayRelease is true, the next waiter starts a review.
+func (c *Client) demand(cause idlepolicy.Cause, mayRelease bool) idlepolicy.Demand {
 	if cause == idlepolicy.Observed {
 		return idlepolicy.Scarce
 	}
@@ -85,13 +85,22 @@ func (c *Client) demand(cause idlepolicy.Cause) idlepolicy.Demand {
 	case cause != idlepolicy.Timer:
 	case c.state.Values().AtRisk(&c.session().Values):
 		return c.demandForValue(now)
-	case c.conn.Age()-c.state.IdleSince() < c.state.ReadPauses().MinIdle() && !c.state.InDoubt(): // a busy client avoids the cost of Lease.Scarce
+	case c.mayStillBeBusy(mayRelease): // a busy client avoids the cost of Lease.Scarce
 	case c.lease.Scarce(now, c.waker()):
+		if mayRelease && c.lease.Needed(now, c.waker()) {
+			return idlepolicy.Awaited
+		}
 		return idlepolicy.Scarce
 	case c.conn.Draining():
 		return idlepolicy.Draining
 	}
 	return idlepolicy.Quiet
+}
+
+// mayStillBeBusy reports whether the client has been idle so briefly that no demand would make a difference.
+func (c *Client) mayStillBeBusy(mayRelease bool) bool {
+	idle, pauses := c.conn.Age()-c.state.IdleSince(), c.state.ReadPauses()
+	return idle < pauses.MinIdle() && (!mayRelease || idle < pauses.Grace()) && !c.state.InDoubt()
 }
 
 // demandForValue is demand for a backend that has the only copy of a value such as @@ERROR. Such a backend is not

@@ -140,11 +140,13 @@ func (c *Conclusion) probablyEnded() bool {
 	return aborted || found.Transaction.Ended || response.EndsTransaction(found.Number())
 }
 
-// postponesTranCount reports whether the query for @@TRANCOUNT can wait until the client is idle.
+// postponesTranCount reports whether the query for @@TRANCOUNT can wait until the client is idle. After a read, the
+// release of the transaction may then replace it.
 func (c *Conclusion) postponesTranCount() bool {
 	s := c.state
 	healthy := !c.Event.Suspect && !c.Event.Failing && c.Response.RoleError == 0
-	return !c.AsksAtOnce && healthy && s.probesKeepRowCount() && s.tranCountDelay() != idlepolicy.Delay{}
+	mayBeReleased := s.doubt == inDoubt && s.readPauses.Usual() && c.Verdict.Obstacle() == readonly.None && !s.values.IsReader()
+	return !c.AsksAtOnce && healthy && s.probesKeepRowCount() && (mayBeReleased || s.tranCountDelay() != idlepolicy.Delay{})
 }
 
 // probesKeepRowCount reports whether the query for @@TRANCOUNT also restores @@ROWCOUNT. It does so for TDS

@@ -100,6 +100,9 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		c.LastValue = s.lastValue()
 		c.InDoubt = s.InDoubt()
 		c.AskAfter = s.tranCountDelay()
+		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && c.LastValue == idlepolicy.NoLastValue {
+			c.Obstacle = readonly.None
+		}
 	default:
 		c.Due = s.untilRetry(age)
 		mayQuery := !s.PinnedBy(statement.BulkLoad) && !s.values.NeedsServer()

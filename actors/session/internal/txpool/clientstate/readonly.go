@@ -179,6 +179,7 @@ func (s *State) EndTransaction(server *query.Prober, condition string) (ended bo
 	ended, err = server.EndReadOnly(s.machine.Transaction(), condition)
 	switch {
 	case ended || err != nil: // after an error, the caller tries again or has lost the backend
+	case s.doubt != 0: // there may be no transaction
 	case condition != "" && !s.foundEmpty():
 		s.Reads().Refuted()
 	case s.foundEmpty() && len(s.Reads().CallConditions()) > 0: // the next attempt omits them

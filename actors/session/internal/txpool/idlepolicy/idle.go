@@ -106,8 +106,15 @@ func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	if demand != Quiet || idle < c.AskAfter.InDemand {
 		limit = min(limit, c.AskAfter.InDemand)
 	}
+	// A release tests @@TRANCOUNT itself, so it can replace the query. It must need no confirmation, because that
+	// could begin an implicit transaction.
+	releases := cause == Timer && demand >= Scarce && c.Obstacle == readonly.None && c.ReadPauses.Usual()
 	switch {
 	case cause == Request, cause == NeedsOther: // the request may read a value that the query would destroy
+	case releases && !c.Done.Has(CheckCode):
+		d.Step = CheckCode
+	case releases && c.SurvivesLoss && !c.Done.Has(EndTransaction):
+		d.Step = EndTransaction
 	case cause == Dependent, idle >= limit:
 		d.Step = AskTransaction
 	default:
@@ -153,8 +160,10 @@ func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Durati
 
 // untilNextReview returns the time until a transaction that may yet be released is reviewed. The intervals double.
 func untilNextReview(c *Client, idle time.Duration) time.Duration {
-	if first := c.ReadPauses.MinIdle(); idle < first && c.Obstacle == readonly.None {
-		return first - idle
+	for _, at := range [...]time.Duration{c.ReadPauses.Grace(), c.ReadPauses.MinIdle()} {
+		if idle < at && c.Obstacle == readonly.None {
+			return at - idle
+		}
 	}
 	if idle < MinIdle {
 		return MinIdle - idle
@@ -179,10 +188,19 @@ func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) boo
 		return idle >= MinIdle
 	case Timer:
 		// Even in a quiet pool, a release ends a pin, or lets the client survive a failover.
-		return idle >= c.ReadPauses.MinIdle() && demand >= Scarce || idle >= MaxInterval && (c.Pinned || !c.SurvivesLoss)
+		return leavesIdle(c, demand, idle) || idle >= MaxInterval && (c.Pinned || !c.SurvivesLoss)
 	default:
 		return false
 	}
+}
+
+// leavesIdle reports whether a reader has left its backend idle for longer than the demand allows. An unsaved @@ERROR
+// gets the full time, because a program reads it at once or never, and not every read can use the saved number.
+func leavesIdle(c *Client, demand Demand, idle time.Duration) bool {
+	if demand >= Awaited && c.LastValue == NoLastValue {
+		return idle >= c.ReadPauses.Grace()
+	}
+	return demand >= Scarce && idle >= c.ReadPauses.MinIdle()
 }
 
 func decideInIdentityHold(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {

@@ -45,6 +45,7 @@ const (
 	Quiet    Demand = iota
 	Draining        // a drain waits for the end of the transaction
 	Scarce          // few connections are free, so an idle client should release its backend
+	Awaited         // a request or another node waits for a connection
 	Urgent          // even a client that sends requests without a pause should release its backend
 )
 
@@ -92,7 +93,7 @@ type Client struct {
 	AwaitsAccess bool // the obstacle is unreadable code, which a later GRANT may make readable
 	AwaitsLookup bool // a lookup is pending, although the server could confirm a release without it
 	SurvivesLoss bool // the client could continue if its backend failed; set once CheckCode is done
-	InDoubt      bool // the transaction may not be open
+	InDoubt      bool // the transaction may not be open; Obstacle is None if it has otherwise only read
 	AskAfter     Delay
 	ReadPauses   ReadPauses
 
@@ -104,4 +105,9 @@ type Client struct {
 	PinsOutdated  bool
 	Reclaimable   bool // all pins are for unreadable code, and the server has reported no state
 	CanSave       bool // a query can save the values for which the identity hold keeps the backend
+}
+
+// MayRelease reports whether demand could lead to the release of the client's transaction.
+func (c *Client) MayRelease() bool {
+	return c.Obstacle == readonly.None || c.Inspection != NoInspection && !c.InspectionOff
 }
