@@ -33,10 +33,10 @@ func (r *legacyRun) injectFaults(ctx context.Context, start time.Time) error {
 		earliest time.Duration
 		run      func(context.Context) error
 	}{
-		{"failover", 2 * step, r.failOver},
+		{"failover", step, r.failOver},
+		{"mistaken reload", 15 * step, func(ctx context.Context) error { return r.fleet.reloadWrongPort(ctx, mistakeSteps*step) }},
 		{"upgrade", 17 * step, r.fleet.upgrade},
-		{"outage of Redis", 23 * step, func(ctx context.Context) error { return r.fleet.interruptRedis(ctx, redisSteps*step) }},
-		{"mistaken reload", 27 * step, func(ctx context.Context) error { return r.fleet.reloadWrongPort(ctx, mistakeSteps*step) }},
+		{"outage of Redis", 25 * step, func(ctx context.Context) error { return r.fleet.interruptRedis(ctx, redisSteps*step) }},
 	} {
 		rig.Sleep(ctx, r.warmUp+fault.earliest-time.Since(start))
 		if err := fault.run(ctx); err != nil {
