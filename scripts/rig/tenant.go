@@ -69,7 +69,16 @@ func ConsoleTables(ctx context.Context, address, token, batch string, tables ...
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(body, &tables)
+	var results []json.RawMessage
+	if err := json.Unmarshal(body, &results); err != nil {
+		return err
+	}
+	for i := range min(len(results), len(tables)) {
+		if err := json.Unmarshal(results[i], tables[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func postCommand(ctx context.Context, url, token, command string) ([]byte, error) {
