@@ -27,6 +27,7 @@ type inputLine struct {
 	text             string
 	underline        string // the dashes below a column title, as in sqlcmd's output
 	indent           string // the white space before text
+	trailingTabs     int    // the tabs after text, each of which begins an empty cell
 	hasOtherProvider bool   // the value's XML element names another product's provider
 	isConnection     bool   // the context shows that the value is meant as a connection string for SQL Server
 	user, password   string // from neighboring settings, for a connection string without a login
@@ -114,7 +115,8 @@ func readValues(file string) (lines []inputLine) {
 			}
 		case !strings.Contains(text, "=") && directory.IsToolMessage(text):
 		default:
-			lines = append(lines, inputLine{number: number, text: text, indent: line[:strings.Index(line, text)]})
+			indent, after, _ := strings.Cut(line, text)
+			lines = append(lines, inputLine{number: number, text: text, indent: indent, trailingTabs: strings.Count(after, "\t")})
 		}
 	}
 	return lines

@@ -100,10 +100,13 @@ func FuzzReadFile(f *testing.F) {
 
 func TestIgnoredColumnsAreNoted(t *testing.T) {
 	for text, want := range map[string]string{
-		"tenant,server\nt1,sql1":               `The column "tenant" is ignored. If it holds database names, change its title to Database`,
-		"id,tenant,server\n1,t1,sql1":          `The columns "id", "tenant" are ignored.`,
-		"tenant,server,database\nt1,sql1,d":    "",
-		"tenant,connectionstring\nt1,Server=s": "",
+		"tenant,server\nt1,sql1":                           `The column "tenant" is ignored. To use a column, change its title to Database or User or Password,`,
+		"id,tenant,server\n1,t1,sql1":                      `The columns "id", "tenant" are ignored.`,
+		"tenant,server,database\nt1,sql1,d":                `The column "tenant" is ignored. To use a column, change its title to User or Password,`,
+		"Server;Alias;Database;Usuário;Senha\ns;a;d;u;p":   `The columns "Usuário", "Senha" are ignored.`,
+		"Server,Address,Application Name\ns,a,n":           `The columns "Address", "Application Name" are ignored.`,
+		"Server,Alias,Database,User,Password,\ns,a,d,u,p,": "",
+		"tenant,connectionstring\nt1,Server=s":             `The column "tenant" is ignored.`,
 	} {
 		entries, err := ReadFile(strings.NewReader(text))
 		if err != nil {
@@ -117,7 +120,8 @@ func TestIgnoredColumnsAreNoted(t *testing.T) {
 
 func TestShortRowsAreNoted(t *testing.T) {
 	for text, short := range map[string]bool{
-		"Server,User,Password,Database\nsql1,secret,app":     true,
+		"Server,User,Database\nsql1,app":                     true,
+		"Server\tDatabase\tUser\nsql1\tapp\t":                false,
 		"Server\tDatabase\tUser\nsql1\tapp":                  true,
 		"Server,Database,User\nsql1,app,":                    false,
 		"Server,Database,\nsql1,app":                         false,
@@ -134,5 +138,26 @@ func TestShortRowsAreNoted(t *testing.T) {
 		if got := entries[0].Skipped; got != readAsHeader {
 			t.Errorf("the header of %q has the note %q", text, got)
 		}
+	}
+}
+
+func TestShortRowsWithPasswordsAreRefused(t *testing.T) {
+	refused := "line 2: " + errShortRow.Error()
+	for text, want := range map[string]string{
+		"Server,Alias,User,Password,Notes\nsql1,erp1,secret,main": refused,
+		"Server,Alias,User,Password\nsql1,u,secret":               refused,
+		"Server;Pwd;Port\nsql1;secret":                            refused,
+		"Server,Port,Password\nsql1,secret":                       refused,
+		"Server,User,Password,Database,\nsql1,secret,app,":        refused,
+		"Server\tUser\tPassword\nsql1\tsecret":                    refused,
+		"Server\tUser\tPassword\nsql1\t":                          refused,
+
+		"Server,User,Password\nsql1,,":                         "1 skipped, 2 sql1:1433",
+		"Server,User,Password,\nsql1,u,":                       refused,
+		"Server,Password,User,\nsql1,,u":                       "1 skipped, 2 sql1:1433||u",
+		"Server\tUser\tPassword\nsql1\t\t\n":                   "1 skipped, 2 sql1:1433",
+		"Server User Password\n------ ---- --------\nsql1   u": "1 skipped, 3 sql1:1433||u",
+	} {
+		expectEntries(t, text, want)
 	}
 }

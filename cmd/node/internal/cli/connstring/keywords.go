@@ -24,6 +24,9 @@ func (s settings) text() string {
 	return b.String()
 }
 
+// ignoredKeyword is the canonical keyword of those that have no effect.
+const ignoredKeyword = "metadata"
+
 // synonyms lists the keywords that Sluice recognizes, in normalized form.
 var synonyms = [][]string{
 	{"server", "datasource", "address", "addr", "networkaddress", "servername", "host"},
@@ -62,7 +65,7 @@ var synonyms = [][]string{
 	{"network", "networklibrary", "net", "protocol"},
 	{"provider", "driver"},
 	// These keywords are ignored, but often begin a connection string.
-	{"metadata", "persistsecurityinfo", "applicationname"},
+	{ignoredKeyword, "persistsecurityinfo", "applicationname"},
 }
 
 var keywords = func() map[string]string {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -158,6 +157,7 @@ func separateAligned(lines []inputLine) []inputLine {
 			row[at] = '\t'
 		}
 		separated[i].indent, separated[i].text = "", string(row)
+		separated[i].trailingTabs = strings.Count(dashes, " -") // aligned values cannot shift, so no row is short
 	}
 	return separated
 }
@@ -183,12 +183,18 @@ func (t table) entries() (entries []Entry, _ error) {
 		}
 		e := Entry{Line: line.number}
 		cells := t.cellsOf(line)
+		short := t.isShort(line, cells)
 		text, err := read(cells)
 		if err == nil && text == "" {
 			e.Skipped = "Skipped, because the row has no connection string or server."
+		} else if err == nil && short && t.hasColumn("password") {
+			err = errShortRow
 		} else if err == nil {
 			e.Connection, err = Parse(text)
-			e.Notes = slices.Concat(e.Notes, notes, t.shortRowNotes(cells))
+			e.Notes = append(e.Notes, notes...)
+			if short {
+				e.Notes = append(e.Notes, shortRowNote)
+			}
 			e.Aliases = t.aliasesOf(cells)
 		}
 		if err != nil {
@@ -197,36 +203,6 @@ func (t table) entries() (entries []Entry, _ error) {
 		entries = append(entries, e)
 	}
 	return entries, nil
-}
-
-// notes returns a note that names the ignored columns, if the table has a column of servers but none of databases.
-func (t table) notes() []string {
-	var ignored []string
-	for _, title := range t.titles {
-		switch keyword := title.keyword(); {
-		case !t.byKeyword || keyword == "database":
-			return nil
-		case keyword == "" && title.text != "" && !title.isAliasTitle():
-			ignored = append(ignored, strconv.Quote(title.text))
-		}
-	}
-	switch len(ignored) {
-	case 0:
-		return nil
-	case 1:
-		return []string{"The column " + ignored[0] + " is ignored. If it holds database names, change its title to Database and run init again."}
-	}
-	return []string{"The columns " + strings.Join(ignored, ", ") + " are ignored. If one holds database names, change its title to Database and run init again."}
-}
-
-// shortRowNotes returns a note if a row lacks its last columns. Some tools omit empty values there. But if
-// another value is missing, the later ones are in the wrong columns, and a password can become a login name.
-func (t table) shortRowNotes(cells []cell) []string {
-	if !t.byKeyword || !slices.ContainsFunc(t.titles[min(len(cells), len(t.titles)):], func(c cell) bool { return c.text != "" }) {
-		return nil
-	}
-	return []string{"The row has fewer columns than the header, so its last values are taken as empty. If another value is missing, " +
-		"the later ones are in the wrong columns: delete the files that init has written, correct the row, and run init again."}
 }
 
 var (
@@ -251,6 +227,7 @@ func (t table) row(i int) (_ inputLine, last int) {
 	}
 	for last = i + 1; last < min(len(t.rows), i+maxCellLines); last++ {
 		row.text += "\n" + t.rows[last].text
+		row.trailingTabs = t.rows[last].trailingTabs
 		if strings.Count(t.rows[last].text, `"`)%2 == 1 {
 			if slices.ContainsFunc(splitRow(row, t.separator), func(c cell) bool { return c.quoted && strings.Contains(c.raw, "\n") }) {
 				return row, last
