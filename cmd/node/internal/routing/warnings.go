@@ -51,10 +51,15 @@ func DeadEntries(r *configs.Router, m *directory.Mapping) (warnings []string) {
 // colonPort matches a port in the notation of URLs. An IPv6 address has more colons.
 var colonPort = regexp.MustCompile(`^[^:]+:\d+$`)
 
+// severalNames matches a list of aliases, as init accepts it. A comma before a digit begins a port instead.
+var severalNames = regexp.MustCompile(`[^\s,][\s;|]+\S|,\s*\pL`)
+
 // serverNameProblem returns why normal logins cannot match a server name or pattern, or "".
 func serverNameProblem(name string) string {
 	name = strings.TrimRight(name, " ")
 	switch {
+	case severalNames.MatchString(name):
+		return "looks like several names, but is compared as one; give each name its own row or route"
 	case ServerHost(name) != name, colonPort.MatchString(name):
 		return "never matches, because logins are compared without tcp:, an instance name or a port; give only the host name"
 	case len(name) > 1 && strings.HasSuffix(name, "."):

@@ -64,6 +64,13 @@ func TestDeadEntries(t *testing.T) {
 	expectWarnings(t, DeadEntries(table.Router, table.Mapping()))
 }
 
+func TestSeveralAliasesInOneCell(t *testing.T) {
+	table := start(t, "name,bucket\na1 a2,sql1\nb1;b2,sql1\n\"c1, c2\",sql1\n\"d1, 1433\",sql1\n", nil, func(c *configs.Config) {
+		c.Directory.Key = configs.DirectoryByServerName
+	})
+	expectWarnings(t, DeadEntries(table.Router, table.Mapping()), `"a1 a2" looks like several`, `"b1;b2" looks like several`, `"c1, c2" looks like several`, `"d1, 1433" never`)
+}
+
 func TestAliasFallbacks(t *testing.T) {
 	byAlias := configs.Directory{File: "tenants.csv", Key: configs.DirectoryByServerName}
 	plain := []configs.Bucket{{ID: "b1"}, {ID: "b2"}}
