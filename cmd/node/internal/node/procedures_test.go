@@ -129,8 +129,14 @@ func TestChangePasswordAndRevokeAccess(t *testing.T) {
 		s := nodetest.Server(t, sandbox.Options{})
 		dba := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
 		executeAll(t, dba, "CREATE LOGIN shop WITH PASSWORD = 'first'")
-		n := nodetest.Start(t, procedureConfig(s, mode, 5))
+		// Another server has a login of the same name, whose clients must stay connected.
+		other := nodetest.Server(t, sandbox.Options{Databases: []string{"app2"}, Logins: map[string]sandbox.Login{"shop": {Password: "other"}}})
+		c := procedureConfig(s, mode, 5)
+		c.Buckets = append(c.Buckets, nodetest.Bucket("bucket-002", other, 5, "app2"))
+		c.Buckets[1].Pooling = mode
+		n := nodetest.Start(t, c)
 		console := n.Console(t, configs.RoleOperator)
+		bystander := n.Conn(t, "app2", "user", "shop", "password", "other")
 
 		before := n.Open(t, "app1", "user", "shop", "password", "first")
 		nodetest.One[int](t, before, "SELECT 1")
@@ -140,8 +146,9 @@ func TestChangePasswordAndRevokeAccess(t *testing.T) {
 		nodetest.One[int](t, after, "SELECT 1")
 
 		executeAll(t, dba, "ALTER LOGIN shop DISABLE")
-		nodetest.Rows(t, console, "RECONNECT")
-		nodetest.Rows(t, console, "FLEET KILL WHERE user = 'shop'")
+		nodetest.Rows(t, console, "RECONNECT bucket-001")
+		nodetest.Rows(t, console, "FLEET KILL WHERE bucket = 'bucket-001' AND user = 'shop'")
+		nodetest.One[int](t, bystander, "SELECT 1")
 		nodetest.Eventually(t, "only the administrator is connected", func() bool { return s.Sessions() == 1 })
 		if err := execute(t, after, "SELECT 1"); err == nil {
 			t.Error("a connected client still runs requests")

@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/configs"
 )
 
 func (o *operator) kill(st parsedStatement) (status.Table, *refusal.Error) {
@@ -57,7 +58,7 @@ func (o *operator) restrictToOneServer(f status.Filter) (_ status.Filter, ok boo
 	database, named := f.Value("database")
 	var listing status.Filter
 	for _, b := range o.status.Config().EffectiveBuckets() {
-		if slices.ContainsFunc(b.Databases, func(name string) bool { return strings.EqualFold(name, database) }) {
+		if slices.ContainsFunc(b.Databases, func(name string) bool { return configs.FoldName(name) == configs.FoldName(database) }) {
 			listing = append(listing, status.Term{Key: "bucket", Value: b.ID})
 		}
 	}

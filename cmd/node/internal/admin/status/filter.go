@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/configs"
 )
 
 // Filter selects the rows, or clients, that meet all of its terms.
 type Filter []Term
 
-// Term is one comparison of a Filter. Names are compared without regard to case.
+// Term is one comparison of a Filter. As in routes and pauses, names are compared without regard to case and trailing spaces.
 type Term struct {
 	Key   string `json:"key"` // one of FilterKeys
 	Value string `json:"value"`
@@ -27,6 +28,8 @@ func NewTerm(key, value string) (Term, error) {
 	switch key = strings.ToLower(key); key {
 	case "application":
 		key = "app"
+	case "bucket", "node": // commands also look these up
+		value = strings.TrimRight(value, " ")
 	case "spid", "client":
 		n, err := strconv.ParseUint(value, 10, 63)
 		if err != nil || n == 0 {
@@ -75,7 +78,8 @@ func parseAddress(s string) (network netip.Prefix, port uint16, ok bool) {
 
 func (t Term) matches(value string) bool {
 	if t.Key != "address" {
-		return strings.EqualFold(value, t.Value) || strings.EqualFold(Printable(value), t.Value) // also match the escaped form that lists show
+		want := configs.FoldName(t.Value)
+		return configs.FoldName(value) == want || configs.FoldName(Printable(value)) == want // also match the escaped form that lists show
 	}
 	network, port, _ := parseAddress(t.Value)
 	host, from, ok := parseAddress(value)

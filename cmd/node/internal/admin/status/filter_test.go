@@ -28,6 +28,24 @@ func TestAddressFilter(t *testing.T) {
 	}
 }
 
+func TestFiltersIgnoreCaseAndPadding(t *testing.T) {
+	for _, key := range []string{"database", "user", "app", "host", "bucket"} {
+		for _, c := range []struct {
+			filter, client string
+			want           bool
+		}{{"shop", "SHOP    ", true}, {"Shop  ", "shop", true}, {"ação", "AÇÃO ", true}, {"shop", " shop", false}, {"shop", "shop 2", false}} {
+			term, err := NewTerm(key, c.filter)
+			client := session.Info{Database: c.client, User: c.client, App: c.client, Host: c.client, Bucket: c.client}
+			list := NewTable(key)
+			list.Add(c.client)
+			list.keep(Filter{term})
+			if got := (Filter{term}).MatchesClient(client); err != nil || got != c.want || (len(list.Rows) == 1) != c.want {
+				t.Errorf("%s = %q for %q: %t, %d rows, %v", key, c.filter, c.client, got, len(list.Rows), err)
+			}
+		}
+	}
+}
+
 func TestNamesStayText(t *testing.T) {
 	for name, want := range map[any]string{
 		`CORP\müller`: `CORP\müller`, "a\r\n\tb\x00": `a\r\n\tb\x00`, "\u009b31m\u202e\u2028": `\u009b31m\u202e\u2028`,

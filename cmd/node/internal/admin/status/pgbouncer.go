@@ -70,7 +70,7 @@ func showUsers(_ context.Context, n *Node, q Query) Table {
 		if q.Bucket != "" && s.Tenant.Bucket != q.Bucket || one && !(Term{"user", wanted}).matches(s.Tenant.Login) {
 			return
 		}
-		key := strings.ToLower(s.Tenant.Login)
+		key := configs.FoldName(s.Tenant.Login)
 		if known[key] == nil && len(known) >= maxUsers {
 			key = othersLabel
 		}
