@@ -103,7 +103,7 @@ var meanings = map[string]string{
 	"fairness.tenants[].weight":          "Relative share of connection time, from 1 to 1000.",
 	"fairness.tenants[].max_connections": "Limit for each matching tenant (0: unlimited).",
 
-	"clients.failed_logins":  "A repeated wrong password is [always throttled](guarantees.md#credentials).",
+	"clients.failed_logins":  "It also covers mapped users and console users. A password that the server keeps rejecting is [always throttled](guarantees.md#credentials).",
 	"clients.max_handshakes": "Further handshakes wait. A client that has sent nothing yet is not counted.",
 
 	"pool.login_rate":             "Further logins wait.",
@@ -125,7 +125,7 @@ var meanings = map[string]string{
 	"pool.reserve_connections":      "Like PgBouncer's `reserve_pool_size`, the reserve resolves [pool deadlocks](../pooling.md#pool-deadlock). It opens after a stall of 2 seconds, first for processes that already hold a connection. Each node reserves its share, rounded up.",
 	"buckets[].reserve_connections": "Number of reserved connections, which must be less than `max_connections`.",
 
-	"pool.inspect_transactions":      "See [Idle transactions](idle-transactions.md). The bucket's `username` needs `VIEW SERVER STATE`, or `VIEW SERVER PERFORMANCE STATE` from SQL Server 2022. Each node with two or more slots reserves one of them for these queries. Run [`sluice verify`](verify.md) first.",
+	"pool.inspect_transactions":      "See [Idle transactions](idle-transactions.md). The bucket's `username` needs `VIEW SERVER STATE`, or `VIEW SERVER PERFORMANCE STATE` from SQL Server 2022, so it must not be an application's login. Each node with two or more slots reserves one of them for these queries. Run [`sluice verify`](verify.md) first.",
 	"buckets[].inspect_transactions": "Whether the server is asked about idle transactions.",
 
 	"shutdown_patience": "See [Patient drain](../operations.md#patient-drain).",

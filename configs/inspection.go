@@ -1,6 +1,11 @@
 package configs
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Inspects reports whether nodes ask the server of bucket b about idle transactions. That requires
 // inspect_transactions, a login, and clients in transaction pooling.
@@ -18,7 +23,31 @@ func (c *Config) poolsTransactions(b EffectiveBucket) bool {
 	return b.Pooling == PoolingTransaction
 }
 
-// inspectionWarnings warns of buckets in which inspect_transactions cannot work.
+// MappedToBucketLogin returns the name of the first entry of auth.users whose clients run as b's own login.
+func (c *Config) MappedToBucketLogin(b EffectiveBucket) (user string, ok bool) {
+	if c.Auth.Mode != AuthMapped {
+		return "", false
+	}
+	for _, u := range c.Auth.Users {
+		allowed := len(u.Buckets) == 0 || slices.ContainsFunc(u.Buckets, func(id string) bool { return strings.EqualFold(id, b.ID) })
+		if allowed && u.runsAsLoginOf(b) {
+			return cmp.Or(u.User, u.Principal, u.Group), true
+		}
+	}
+	return "", false
+}
+
+func (u User) runsAsLoginOf(b EffectiveBucket) bool {
+	if u.BackendUser != "" && b.Username != "" {
+		return FoldName(u.BackendUser) == FoldName(b.Username)
+	}
+	if u.BackendKeytabFile != "" { // without a name, the keytab determines the account
+		return u.BackendKeytabFile == b.KeytabFile
+	}
+	return u.BackendUser == ""
+}
+
+// inspectionWarnings warns of buckets in which inspect_transactions cannot work, or gives its permission to clients.
 func (c *Config) inspectionWarnings() []string {
 	var w []string
 	for _, b := range c.EffectiveBuckets() {
@@ -28,6 +57,13 @@ func (c *Config) inspectionWarnings() []string {
 			w = append(w, fmt.Sprintf("bucket %s: inspect_transactions has no effect without a username and password; set both in the bucket", b.ID))
 		case b.MaxConnections == 1:
 			w = append(w, fmt.Sprintf("bucket %s: inspect_transactions has no effect with max_connections 1, because it needs a connection of its own; raise the limit", b.ID))
+		}
+		if !c.Inspects(b) {
+			continue
+		}
+		if user, ok := c.MappedToBucketLogin(b); ok {
+			w = append(w, fmt.Sprintf("bucket %s: the mapped user %q runs as the bucket's login, so the permission that inspection needs lets it read every session's SQL; "+
+				"give that user a backend_user other than the bucket's username", b.ID, user))
 		}
 	}
 	return abridge(w)

@@ -30,3 +30,20 @@ func TestInspects(t *testing.T) {
 		})
 	}
 }
+
+func TestMappedUsersOfTheInspectingLogin(t *testing.T) {
+	const buckets = "buckets: [{id: main, host: db, max_connections: 5, pooling: transaction, username: u, password: p, inspect_transactions: true},\n" +
+		"  {id: other, host: db2, max_connections: 5, pooling: transaction, username: u, password: p}]\n"
+	for user, warns := range map[string]bool{
+		"":                   true,
+		", buckets: [main]":  true,
+		", buckets: [other]": false,
+		", backend_user: 'U ', backend_password: p": true,
+		", backend_user: app, backend_password: p":  false,
+	} {
+		cfg := mustParse(t, buckets+"auth: {mode: mapped, users: [{user: shop, password: p"+user+"}]}\n")
+		if hasWarning(cfg, `bucket main: the mapped user "shop" runs as`) != warns || hasWarning(cfg, "bucket other: the mapped user") {
+			t.Errorf("%q: %q", user, cfg.findWarnings())
+		}
+	}
+}

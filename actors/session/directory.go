@@ -38,8 +38,12 @@ func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
 }
 
 func (s *Session) noteAccepted() {
-	if d := s.srv.Routing.Load().Directory; d != nil {
-		d.Accepted(routedLogin(s.conn.Client()))
+	r := s.srv.Routing.Load()
+	if r.Directory != nil {
+		r.Directory.Accepted(routedLogin(s.conn.Client()))
+	}
+	if r.Accepted != nil {
+		r.Accepted(s.conn.Client())
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/auth/throttle"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -71,14 +72,47 @@ func (s *Session) refuse(c *actor.Context[Msg], err *refusal.Error) {
 }
 
 func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
-	op := con.Open(l, s.id, s.conn.Address().String())
-	if op == nil {
-		return &refusal.Error{Cause: refusal.LoginRejected, Detail: "user " + strconv.Quote(l.UserName)}
+	var op console.Operator
+	err := s.checkPassword(throttle.Console, l.UserName, func() *refusal.Error {
+		if op = con.Open(l, s.id, s.conn.Address().String()); op == nil {
+			return &refusal.Error{Cause: refusal.LoginRejected, Detail: "user " + strconv.Quote(l.UserName)}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	s.state.enterConsole()
 	s.srv.countClient(-1) // console clients are not counted
 	s.conn.Go(func() { console.Serve(s.conn, op, l, s.srv.Product) })
 	return nil
+}
+
+// checkPassword runs verify, which checks a password on this node, subject to clients.failed_logins.
+func (s *Session) checkPassword(realm throttle.Realm, user string, verify func() *refusal.Error) (err *refusal.Error) {
+	throttled := s.srv.Passwords.Check(throttle.Source{Realm: realm, User: user, Address: s.conn.IP()}, time.Now(), func() bool {
+		err = verify()
+		return err == nil
+	})
+	if throttled {
+		return &refusal.Error{Cause: refusal.TooManyFailedLogins, Detail: "user " + strconv.Quote(user)}
+	}
+	return err
+}
+
+// mapLogin applies login.Map to the pending login.
+func (s *Session) mapLogin(m *Mapping, b *Bucket) (configured *credential.Holder, err *refusal.Error) {
+	p := s.pending
+	apply := func() (refused *refusal.Error) {
+		configured, refused = login.Map(m, s.srv.Credentials, p.login7, p.identified, b.target(), p.certificate)
+		return refused
+	}
+	if m.On && p.identified == nil {
+		err = s.checkPassword(throttle.Mapped, p.login7.UserName, apply)
+	} else {
+		err = apply()
+	}
+	return configured, err
 }
 
 // route finds the login's bucket, assigns the bucket and the timeouts to the client, and runs the
@@ -142,7 +176,7 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	default:
 		p.recoveryKeys = s.srv.Recovery.Bind(recovery.Login{Bucket: b.ID, User: l.UserName, Password: l.Password, Database: l.Database})
 	}
-	configured, err := login.Map(&r.Mapping, s.srv.Credentials, l, p.identified, b.target(), p.certificate)
+	configured, err := s.mapLogin(&r.Mapping, b)
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,9 @@ type Routing struct {
 	// upgrade, if Pooling would give its login session pooling; nil: such a client is declined.
 	Unconverted func(*tds.Login7, *Bucket) *TransactionSettings
 	Buckets     map[string]*Bucket
+	// Accepted is called with each client that has logged in or arrived from another process. It may be nil, and must
+	// not block.
+	Accepted func(Client)
 	// Directory is the tenant directory, which changes Route's results without a reload; nil: there is
 	// none.
 	Directory Directory

@@ -18,6 +18,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/auth/throttle"
 	"sluice.internal/sluice.git/internal/sendbudget"
 	"sluice.internal/sluice.git/tds"
 )
@@ -73,6 +74,8 @@ type Server struct {
 	Poller *idle.Poller
 	// Admission delays logins and requests while the node is short of CPU; nil admits everything.
 	Admission *admission.Queue
+	// Passwords throttles failed logins of mapped users and of the console; nil throttles none.
+	Passwords *throttle.Passwords
 	// Sends bounds the results that wait in sockets for slow clients; nil means unlimited.
 	Sends *sendbudget.Budget
 	// KeepAlive, if enabled, is set on a client's socket only after its handshake. Until then LoginTimeout

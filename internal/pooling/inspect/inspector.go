@@ -36,6 +36,7 @@ type Inspector struct {
 	options Options
 	enabled atomic.Bool // written with mu held
 	queries atomic.Uint64
+	login   atomic.Pointer[string]
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	rounds  sync.WaitGroup
@@ -58,7 +59,9 @@ type Inspector struct {
 // New returns an Inspector that is not yet enabled.
 func New(o Options) *Inspector {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Inspector{options: o, ctx: ctx, cancel: cancel, pending: map[*Question]struct{}{}}
+	in := &Inspector{options: o, ctx: ctx, cancel: cancel, pending: map[*Question]struct{}{}}
+	in.SetLogin("")
+	return in
 }
 
 // Close disables the Inspector permanently, and waits for a running round.

@@ -129,7 +129,7 @@ func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed 
 	in.running = false
 	in.schedule()
 
-	reason, _ := reasonFor(errors.Join(o.err, in.problem))
+	reason, _ := in.reasonFor(errors.Join(o.err, in.problem))
 	changed = reason != in.reportedReason && in.Enabled()
 	if changed {
 		in.reportedReason = reason

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -46,6 +47,19 @@ type Status struct {
 	NotEmpty uint64
 }
 
+// PermissionAdvice explains NoPermission for the bucket's login of the given name.
+func PermissionAdvice(login string) string {
+	return fmt.Sprintf("the bucket's login %q lacks a permission; in master, GRANT VIEW SERVER STATE to it. "+
+		"It must not be an application's login, because that permission shows every session's SQL", login)
+}
+
+// SetLogin sets the name of the bucket's login, for Status.Detail.
+func (in *Inspector) SetLogin(name string) {
+	if in != nil {
+		in.login.Store(&name)
+	}
+}
+
 // Status returns the current status. A problem that a round has found is reported until the next round.
 // BackingOff also ends once the pause is over and no question is pending.
 func (in *Inspector) Status() Status {
@@ -59,7 +73,7 @@ func (in *Inspector) Status() Status {
 	if problem == nil {
 		problem = in.problem
 	}
-	reason, detail := reasonFor(problem)
+	reason, detail := in.reasonFor(problem)
 	idle := !in.running && !time.Now().Before(in.pace.nextUrgent) && len(in.pending) == 0
 	switch {
 	case !in.Enabled():
@@ -84,7 +98,7 @@ func (in *Inspector) checkPreconditions() error {
 }
 
 // reasonFor returns the reason for an error, which may be nil.
-func reasonFor(err error) (r Reason, detail string) {
+func (in *Inspector) reasonFor(err error) (r Reason, detail string) {
 	switch {
 	case err == nil:
 		return "", ""
@@ -93,7 +107,7 @@ func reasonFor(err error) (r Reason, detail string) {
 	case errors.Is(err, errOneSlot):
 		return OneSlot, errOneSlot.Error() + ", and inspection needs a second one; raise max_connections"
 	case errors.Is(err, ErrPermission):
-		return NoPermission, "the bucket's login lacks a permission; GRANT VIEW SERVER STATE to it"
+		return NoPermission, PermissionAdvice(*in.login.Load())
 	case errors.Is(err, errSelfTest), errors.Is(err, ErrUnsupported):
 		return SelfTestFailed, err.Error() + "; run sluice verify"
 	}

@@ -4,6 +4,8 @@ import (
 	"iter"
 	"maps"
 	"time"
+
+	"sluice.internal/sluice.git/internal/auth/throttle"
 )
 
 // Attempt is a client's login with a password that the server has to verify.
@@ -19,7 +21,7 @@ type Attempt struct {
 type Throttle struct {
 	maxPerSource   int
 	exemptDuration time.Duration
-	failures       map[group]*failures
+	failures       map[group]*throttle.Failures
 	acceptedAt     map[group]time.Time // time of the last successful login, by passwordGroup
 	sweptAt        time.Time           // when Expire last looked at acceptedAt
 }
@@ -34,20 +36,9 @@ type group struct {
 
 func (a *Attempt) passwordGroup() group { return group{database: a.Key.Database, digest: a.Digest} }
 
-type failures struct {
-	count   int
-	retryAt time.Time // once count has reached the limit, no attempt is allowed before this time
-	backoff time.Duration
-}
-
 const (
 	// maxPerPassword is how often the same password may fail before it is throttled.
 	maxPerPassword = 10
-
-	minBackoff = time.Second
-	maxBackoff = 16 * time.Second
-	// failureCountTTL is the time after the end of a back-off at which a group's failure count is reset.
-	failureCountTTL = time.Minute
 	// maxGroups limits the size of each map in Throttle. A group that does not fit is not throttled.
 	maxGroups = 16 << 10
 )
@@ -55,7 +46,7 @@ const (
 // NewThrottle returns a throttle that counts failures only by password until
 // Configure is called.
 func NewThrottle() *Throttle {
-	return &Throttle{failures: map[group]*failures{}, acceptedAt: map[group]time.Time{}}
+	return &Throttle{failures: map[group]*throttle.Failures{}, acceptedAt: map[group]time.Time{}}
 }
 
 // Configure sets how many logins of one user from one address may fail before
@@ -79,7 +70,7 @@ func (t *Throttle) Throttled(a Attempt, now time.Time) bool {
 		return false
 	}
 	for g, limit := range t.groups(&a) {
-		if f := t.failures[g]; f != nil && f.count >= limit && now.Before(f.retryAt) {
+		if f := t.failures[g]; f != nil && f.Blocks(limit, now) {
 			_, exempt := t.acceptedAt[a.passwordGroup()]
 			return !exempt
 		}
@@ -94,9 +85,8 @@ func (t *Throttle) Started(a Attempt, now time.Time) {
 		return
 	}
 	for g, limit := range t.groups(&a) {
-		if f := t.failures[g]; f != nil && f.count >= limit {
-			f.retryAt = now.Add(f.backoff)
-			f.backoff = min(2*f.backoff, maxBackoff)
+		if f := t.failures[g]; f != nil {
+			f.Start(limit, now)
 		}
 	}
 }
@@ -110,13 +100,10 @@ func (t *Throttle) Refused(a Attempt, now time.Time) {
 			if len(t.failures) >= maxGroups {
 				return
 			}
-			f = &failures{backoff: minBackoff}
+			f = new(throttle.Failures)
 			t.failures[g] = f
 		}
-		f.count++
-		if retryAt := now.Add(f.backoff); retryAt.After(f.retryAt) {
-			f.retryAt = retryAt
-		}
+		f.Add(now)
 	}
 }
 
@@ -132,7 +119,7 @@ func (t *Throttle) Accepted(a Attempt, now time.Time) {
 
 // Expire drops old failures and exemptions. Call it periodically.
 func (t *Throttle) Expire(now time.Time) {
-	maps.DeleteFunc(t.failures, func(_ group, f *failures) bool { return now.Sub(f.retryAt) > failureCountTTL })
+	maps.DeleteFunc(t.failures, func(_ group, f *throttle.Failures) bool { return f.Expired(now) })
 	if len(t.failures) == 0 && now.Sub(t.sweptAt) < t.exemptDuration/sweepsPerMaxAge { // no login is throttled, so acceptedAt is not consulted
 		return
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"sluice.internal/sluice.git/internal/auth/throttle"
 )
 
 func attempt(user, password, from string) Attempt {
@@ -34,7 +36,7 @@ func TestSamePasswordBacksOff(t *testing.T) {
 		}
 		th.Refused(a, now)
 	}
-	now = now.Add(maxBackoff + failureCountTTL + 1)
+	now = now.Add(throttle.MaxBackoff + throttle.CountTTL + 1)
 	th.Expire(now)
 	th.Refused(a, now)
 	if th.Throttled(a, now) {

@@ -42,6 +42,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/auth/throttle"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
@@ -179,7 +180,7 @@ func newServer(cfg *configs.Config, log *telemetry.Logger, m *telemetry.Metrics,
 			log.Error("actor panicked", "kind", i.Kind, "id", i.ID, "err", p.Error(), "stack", string(p.Stack))
 		})),
 		Node: cfg.Proxy.InstanceID, Log: log.Logger, Metrics: m.Sessions,
-		Credentials: session.NewCredentials(), Encryption: encryptionOffer(cfg.TLS.Mode), Strict: cfg.TLS.Strict,
+		Credentials: session.NewCredentials(), Passwords: throttle.NewPasswords(), Encryption: encryptionOffer(cfg.TLS.Mode), Strict: cfg.TLS.Strict,
 		CleanTimeout: cfg.Pool.CleanTimeout, KeepAlive: clientKeepAlive(cfg),
 		ErrorStyle: errorStyle(cfg), Match: backendMatch(cfg), Product: preloginVersion, Poller: p, LoopMark: loopMark(cfg),
 		Balancers: cfg.Proxy.Balancers(), AddressAsHost: cfg.Proxy.AddressAsHost,

@@ -103,7 +103,7 @@ func (n *Node) selectPooling(r *session.Routing, c *configs.Config) {
 			continue
 		}
 		rb.pool.checks.configure(c)
-		rb.pool.configureInspector(c, b)
+		rb.pool.configureInspector(c, b, n.keytabs.LoginName(b))
 		rb.pool.isMeasured.Store(new(reportSettings(c, b)).Measures())
 		rb.pool.code.SetStateless(c.Pool.StatelessProcedures.Names())
 		rb.pool.code.Retry()

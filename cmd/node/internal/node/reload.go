@@ -95,6 +95,7 @@ func (n *Node) reloadProcess(fallbacks int) (r console.Reloaded, _ error) {
 	previous := n.cfg
 	r = n.apply(cfg, accounts)
 	n.applyLimits(n.cfg)
+	n.status.FindSharedLogins()
 	r.Warnings = append(r.Warnings, warnOfOldConnections(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
 	r.Warnings = append(r.Warnings, dir.WarningsSince(old.Directory)...)
 	for _, k := range replaced {
@@ -224,5 +225,8 @@ func (n *Node) publishRouting() {
 	r.Authenticators = n.authenticators()
 	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""
 	r.Terms = clientTermsFunc(router, len(r.Authenticators) > 0)
+	n.sessions.Passwords.Configure(n.cfg.Clients.FailedLogins, n.cfg.Auth.ReverifyAfter)
+	n.status.SharedLogins.Configure(n.cfg, n.keytabs.LoginName, n.log.Logger)
+	r.Accepted = func(who session.Client) { n.status.SharedLogins.Observe(who.Bucket, who.User) }
 	n.routing.Publish(r)
 }

@@ -27,6 +27,7 @@ const (
 	idleSessions        Diagnosis = "idle_sessions"
 	bucketLoginRejected Diagnosis = "bucket_login_rejected"
 	bucketLoginDenied   Diagnosis = "bucket_login_denied"
+	bucketLoginShared   Diagnosis = "bucket_login_shared"
 
 	idleHolders        Diagnosis = "idle_holders"
 	inspectionInactive Diagnosis = "inspection_inactive"
@@ -63,6 +64,7 @@ var headings = map[Diagnosis]string{
 	idleSessions:        "idle sessions: ",
 	bucketLoginRejected: "bucket login rejected: ",
 	bucketLoginDenied:   "bucket login denied: ",
+	bucketLoginShared:   "bucket login shared: ",
 
 	idleHolders:        "idle holders: ",
 	inspectionInactive: "inspection is inactive: ",
@@ -87,7 +89,7 @@ func (d Diagnosis) Remedy() string { return remedies[d] }
 
 // IsIndependent reports whether the advice for d applies even if the bucket has a likely blocker.
 func (d Diagnosis) IsIndependent() bool {
-	return d == idleSessions || d == bucketLoginRejected || d == bucketLoginDenied || d == inspectionInactive || d == unconverted || d == limitLowered
+	return d == idleSessions || d == bucketLoginRejected || d == bucketLoginDenied || d == bucketLoginShared || d == inspectionInactive || d == unconverted || d == limitLowered
 }
 
 // IsIdleHolders reports whether d says that clients keep a node's connections without using them.

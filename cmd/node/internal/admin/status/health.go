@@ -2,7 +2,9 @@ package status
 
 import (
 	"os"
+	"strings"
 	"time"
+	"unicode"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
@@ -114,6 +116,27 @@ func (n *Node) Health() Health {
 		h.Diagnosis = diagnoseLedger(h.Fleet, outside)
 	}
 	return h
+}
+
+// Public returns h for a caller without credentials: it quotes nothing from the tenant directory or the lists of databases.
+func (h Health) Public() Health {
+	h.RemovedDatabases = cutQuotations(h.RemovedDatabases)
+	if h.Directory != nil {
+		d := *h.Directory
+		d.Error = cutQuotations(d.Error)
+		d.Warning = cutQuotations(d.Warning)
+		h.Directory = &d
+	}
+	return h
+}
+
+// cutQuotations ends a message at its first quotation mark. Both Sluice and SQL Server quote the data in their messages.
+func cutQuotations(message string) string {
+	at := strings.IndexFunc(message, func(r rune) bool { return unicode.Is(unicode.Quotation_Mark, r) })
+	if at < 0 {
+		return message
+	}
+	return message[:at] + "... (sluice status shows the rest)"
 }
 
 // Health returns the bucket's health.

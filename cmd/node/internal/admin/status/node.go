@@ -65,6 +65,8 @@ type Node struct {
 	ReloadRefused atomic.Bool
 	// Mismatches has the buckets whose configuration conflicts with their connected clients; it may be nil.
 	Mismatches atomic.Pointer[map[string]Mismatch]
+	// SharedLogins finds clients that use the login of a bucket that inspects transactions.
+	SharedLogins SharedLogins
 	// FailedUpgrade is nil unless the last upgrade has failed.
 	FailedUpgrade atomic.Pointer[FailedUpgrade]
 

@@ -123,6 +123,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		}
 	})
 	t := NewTable("bucket", "backends:i", "why", "longest_ms:i", "apps", "what_helps", "diagnosis", "idle_holders:i", "statement", "withheld:i")
+	n.FindSharedLogins()
 	tenants := sync.OnceValue(n.tenantsByBucket)
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if idle := b.Gauges.Unused(); idle > 0 {
@@ -139,6 +140,9 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 			all[key{b.ID, finding{r.diagnosis, r.why}}] = &group{longest: r.delay, help: r.help}
 		}
 		if why, help := explainInspection(inspections[b.ID], b.Health()); why.text != "" {
+			all[key{b.ID, why}] = &group{help: help}
+		}
+		if why, help := n.SharedLogins.explain(b.ID); why.text != "" {
 			all[key{b.ID, why}] = &group{help: help}
 		}
 		if l := loads[b.ID]; l != nil && l.idleHolders.total > 0 && b.Inspector.Enabled() && b.Health().Slots > 1 {

@@ -115,7 +115,7 @@ func explainRoute(r *routing.Table, d configs.Decision, name string) string {
 			text += "; the source no longer has the name, see SHOW REMOVALS"
 		}
 		if r.Directory.Err != nil {
-			text += "; the latest read failed, see /health"
+			text += "; the latest read failed, see SHOW HEALTH"
 		}
 		return text
 	case configs.ByDatabaseList:

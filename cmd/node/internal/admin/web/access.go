@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/auth/throttle"
 )
 
 // Roles that only HTTP has.
@@ -29,8 +31,9 @@ type Users interface {
 
 // caller is the sender of a request.
 type caller struct {
-	name string // a user of admin.users, or status.HTTPUser
-	role string
+	name      string // a user of admin.users, or status.HTTPUser
+	role      string
+	throttled bool // the login was rejected after too many failures
 }
 
 func (c caller) has(role string) bool {
@@ -74,17 +77,27 @@ func (c credentials) containToken(token configs.Secret) bool {
 // loopback request without credentials gets the admin role, unless admin.token is set.
 func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin) caller {
 	if given.containToken(a.Token) || !given.any() && a.Token == "" && isLoopback(r) {
-		return caller{status.HTTPUser, configs.RoleAdmin}
+		return caller{name: status.HTTPUser, role: configs.RoleAdmin}
 	}
 	if users := p.Users(); given.basic && users != nil && !given.containToken(a.MetricsToken) {
-		if role := users.Role(given.user, given.password, r.RemoteAddr); role != roleNone {
-			return caller{given.user, role}
-		}
+		return p.logIn(users, given, r.RemoteAddr)
 	}
 	if given.containToken(a.MetricsToken) {
-		return caller{status.HTTPUser, roleMetrics}
+		return caller{name: status.HTTPUser, role: roleMetrics}
 	}
 	return caller{}
+}
+
+// logIn checks a user's password, subject to clients.failed_logins. Tokens and loopback access are never throttled, so
+// guesses cannot lock out a node's local commands.
+func (p *Pages) logIn(users Users, given credentials, from string) (c caller) {
+	address, _, _ := net.SplitHostPort(from)
+	c.name = given.user
+	c.throttled = p.Passwords.Check(throttle.Source{Realm: throttle.HTTP, User: given.user, Address: address}, time.Now(), func() bool {
+		c.role = users.Role(given.user, given.password, from)
+		return c.role != roleNone
+	})
+	return c
 }
 
 type callerKey struct{}
@@ -95,8 +108,8 @@ func callerOf(r *http.Request) caller {
 	return c
 }
 
-// requireRole wraps a route's handler, so that a caller without the required role gets status 401 or
-// 403. It also rejects cross-origin requests that change state, which another site could send through
+// requireRole wraps a route's handler, so that a caller without the required role gets status 401, 403 or
+// 429. It also rejects cross-origin requests that change state, which another site could send through
 // an operator's browser.
 func (p *Pages) requireRole(to route) http.Handler {
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -113,6 +126,10 @@ func (p *Pages) requireRole(to route) http.Handler {
 		// If admin.metrics_token is set, even local callers need credentials to read the metrics.
 		if c.has(to.role) && (given.any() || to.role != roleMetrics) {
 			to.handler(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
+			return
+		}
+		if c.throttled {
+			http.Error(w, "access denied: login throttled after too many failed attempts; check the password, wait a few seconds, and retry (clients.failed_logins)", http.StatusTooManyRequests)
 			return
 		}
 		code, hasUsers := http.StatusForbidden, p.Users() != nil

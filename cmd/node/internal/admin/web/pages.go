@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/auth/throttle"
 )
 
 // Pages serves a node's HTTP routes.
@@ -29,6 +30,8 @@ type Pages struct {
 	Admin func() configs.Admin
 	// Users are the logins of the console, nil if it has none.
 	Users func() Users
+	// Passwords throttles the failed logins of Users; nil throttles none.
+	Passwords *throttle.Passwords
 	// Command runs console commands for a user with a role. Canceling ctx interrupts them.
 	Command func(ctx context.Context, who, role, from, text string) session.ConsoleAnswer
 	// Report collects the readiness report for a user with a role.
@@ -59,7 +62,7 @@ func (p *Pages) health(w http.ResponseWriter, _ *http.Request) {
 	if p.Node.Condition() != status.OK && !p.Node.Life.Phase().Replaced() {
 		code = http.StatusServiceUnavailable
 	}
-	writeJSON(w, code, p.Node.Health())
+	writeJSON(w, code, p.Node.Health().Public())
 }
 
 func (p *Pages) ready(w http.ResponseWriter, _ *http.Request) {

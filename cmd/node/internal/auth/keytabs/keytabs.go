@@ -152,6 +152,14 @@ func (s *Set) Bucket(b configs.EffectiveBucket) *credential.Holder {
 	return s.holder(source{b.KeytabFile, b.Username})
 }
 
+// LoginName returns the name of a bucket's own login, which its keytab determines if it has one.
+func (s *Set) LoginName(b configs.EffectiveBucket) string {
+	if keytab := s.Bucket(b); keytab != nil {
+		return keytab.String()
+	}
+	return b.Username
+}
+
 // Backend returns the server login of a mapped user, or nil if the user has no keytab.
 func (s *Set) Backend(u configs.User) *credential.Holder {
 	return s.holder(source{u.BackendKeytabFile, u.BackendUser})

@@ -43,17 +43,17 @@ sluice.env beside the first file, as the service does.`,
 			return err
 		}
 		if *connect && cfg.Proxy.HealthCheckPort != 0 {
-			cfg.Warnings = append(cfg.Warnings, askRunningNode(c.Context(), src)...)
+			cfg.Warnings = append(cfg.Warnings, askRunningNode(c.Context(), src, cfg)...)
 		}
 		return check(c.Context(), cfg, *connect, *verbose, c.OutOrStdout())
 	}
 	return c
 }
 
-// askRunningNode asks the running node whether a reload would succeed, and returns a warning if not.
+// askRunningNode asks the running node whether a reload would succeed, and whether clients use a bucket's login.
 // It returns nothing if no node answers. A refusal is not an error, because a restarted node may have
 // another version and environment, and accept the files.
-func askRunningNode(ctx context.Context, src configs.Sources) (warnings []string) {
+func askRunningNode(ctx context.Context, src configs.Sources, cfg *configs.Config) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	src.EnvFile = adminclient.EnvFile(src.Files)
@@ -63,9 +63,9 @@ func askRunningNode(ctx context.Context, src configs.Sources) (warnings []string
 	}
 	_, err = client.Debug(ctx, http.MethodPost, "/debug/check", nil, "")
 	if why, refused := adminclient.HasStatus(err, http.StatusUnprocessableEntity); refused {
-		return []string{fmt.Sprintf("the node that runs at %s would fail to reload its files, and may fail to restart: %s", client.Address(), why)}
+		warnings = append(warnings, fmt.Sprintf("the node that runs at %s would fail to reload its files, and may fail to restart: %s", client.Address(), why))
 	}
-	return nil
+	return append(warnings, sharedLoginWarnings(ctx, client, cfg)...)
 }
 
 // check prints the findings on a valid configuration, and optionally tests its connections.
@@ -173,6 +173,7 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accoun
 	var passed []string
 	logins := 0
 	for i, b := range buckets {
+		b.Username = accounts.LoginName(b)
 		f.warnings = append(f.warnings, platformWarnings(cfg, b, tried[i], errs[i])...)
 		result := "connected; the login was not tested, nor the reset, because the bucket has no username and password"
 		switch {
@@ -181,9 +182,6 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accoun
 			continue
 		case tried[i].LoggedIn:
 			logins++
-			if keytab := accounts.Bucket(b); keytab != nil {
-				b.Username = keytab.String()
-			}
 			if result = "logged in as " + b.Username; len(b.Databases) > node.MaxTriedDatabases {
 				result += fmt.Sprintf(" to the first %d of %d databases", node.MaxTriedDatabases, len(b.Databases))
 			}

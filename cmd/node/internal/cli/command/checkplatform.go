@@ -31,7 +31,7 @@ func platformWarnings(cfg *configs.Config, b configs.EffectiveBucket, tried node
 	}
 	switch err := tried.InspectionFailure; {
 	case errors.Is(err, inspect.ErrPermission):
-		warn("inspect_transactions has no effect, because the bucket's login lacks a permission; in master, GRANT VIEW SERVER STATE to that login")
+		warn("inspect_transactions has no effect, because %s", inspect.PermissionAdvice(b.Username))
 	case err != nil:
 		warn("inspect_transactions has no effect: %v; run sluice verify", err)
 	}

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -90,6 +92,27 @@ func TestCheckTestsTheGrantForInspection(t *testing.T) {
 		err := check(t.Context(), cfg, true, false, &out)
 		if err != nil || strings.Contains(out.String(), "has no effect") != c.warn || strings.Contains(out.String(), "GRANT VIEW SERVER STATE") != c.warn {
 			t.Errorf("%+v: %v\n%s", c, err, &out)
+		}
+		if c.warn {
+			expectText(t, "the advice", out.String(), `login "plain" lacks`)
+			expectText(t, "the advice", out.String(), "must not be an application's")
+		}
+	}
+}
+
+func TestCheckFindsClientsOfTheInspectingLogin(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{"app": {Password: nodetest.Password}, "sluice": {Password: nodetest.Password}}})
+	b := nodetest.Bucket("b1", s, 2, "app1")
+	n := nodetest.Start(t, nodetest.Config(b)) // it does not inspect yet
+	n.Conn(t, "app1", "user", "app")
+	o := operator{t, t.TempDir()}
+	for login, warns := range map[string]bool{"app": true, "sluice": false} {
+		o.write("buckets.yaml", fmt.Sprintf("proxy: {health_check_port: %d, pooling: transaction}\npool: {inspect_transactions: true}\n"+
+			"buckets: [{id: b1, host: %s, port: %d, max_connections: 2, connection_timeout: 2m, username: %s, password: %q}]",
+			n.Addr("health").(*net.TCPAddr).Port, b.Host, b.Port, login, nodetest.Password))
+		if out, exit := o.try("check", "--connect"); exit != 0 || strings.Contains(out, "bucket b1: clients use the bucket's login") != warns {
+			t.Errorf("with the login %s, check exits with %d:\n%s", login, exit, out)
 		}
 	}
 }
