@@ -20,7 +20,7 @@ func loadEC2(t *testing.T) *configs.Config {
 	writeCertificate(t, dir)
 	file := filepath.Join(dir, "proxy.yaml")
 	write(t, file, strings.ReplaceAll(string(read(t, "aws/proxy.yaml")), "/etc/sluice", dir))
-	for _, name := range []string{"redis.password", "gossip.key", "admin.token"} {
+	for _, name := range []string{"redis.password", "gossip.key", "recovery.key", "admin.token"} {
 		write(t, filepath.Join(dir, name), "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=\n")
 	}
 	buckets := tempFile(t, "buckets.yaml", fmt.Sprintf(`

@@ -28,6 +28,9 @@ gossip:
   join: [node-1.example.internal, node-2.example.internal, node-3.example.internal]
   secret_key_file: /etc/sluice/gossip.key
 
+recovery:
+  key_file: /etc/sluice/recovery.key   # not the gossip key, so that each can be rotated alone
+
 limits:
   witnesses: [node-1, node-2, node-3]   # one in each Availability Zone
   failover_lag: 12s       # min-replicas-max-lag plus 2s

@@ -54,6 +54,7 @@ func loadGuide(dir string, server *sandbox.Server) (rig.Settings, error) {
 		directoryFile:    "server_name,bucket\n" + guideAlias + "," + bucketName(0) + "\n",
 		"redis.password": password,
 		"gossip.key":     base64.StdEncoding.EncodeToString([]byte(adminToken[:32])),
+		"recovery.key":   base64.StdEncoding.EncodeToString(bytes.Repeat([]byte("r"), 32)),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			return nil, err

@@ -119,10 +119,11 @@ proxy: {instance_id: node-1, listen_addr: 127.0.0.1, admin_addr: 127.0.0.1, list
 backend_tls: {mode: verify-full, ca_file: %q}
 redis: {addr: %q}
 gossip: {bind_addr: 127.0.0.1, bind_port: 0, peer_port: 0, preset: local}
+recovery: {key_file: %q}
 limits: {state_dir: %q, bootstrap: true}
 shutdown_delay: 0s
 shutdown_patience: 0s
-`, port, health, caFile, r.Addr(), o.dir), &local); err != nil {
+`, port, health, caFile, r.Addr(), o.write("recovery.key", strings.Repeat("k", 43)+"=\n"), o.dir), &local); err != nil {
 		t.Fatal(err)
 	}
 	maps.Copy(local["proxy"].(map[string]any), settings["proxy"].(map[string]any))
