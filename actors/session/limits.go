@@ -7,6 +7,7 @@ type serverLimits struct {
 	loginTimeout  time.Duration
 	maxHandshakes int
 	offerMARS     bool
+	marsBytes     int
 }
 
 // SetLimits overrides LoginTimeout, MaxHandshakes and MARS.Limit on a running Server. If marsBytes
@@ -17,12 +18,12 @@ func (s *Server) SetLimits(loginTimeout time.Duration, maxHandshakes, marsBytes 
 		s.MARS.SetLimit(marsBytes)
 	}
 	s.tls.LimitHandshakes(maxHandshakes)
-	s.reloadedLimits.Store(&serverLimits{loginTimeout, maxHandshakes, marsBytes > 0})
+	s.reloadedLimits.Store(&serverLimits{loginTimeout, maxHandshakes, marsBytes > 0, marsBytes})
 }
 
 func (s *Server) limits() serverLimits {
 	if l := s.reloadedLimits.Load(); l != nil {
 		return *l
 	}
-	return serverLimits{s.LoginTimeout, s.MaxHandshakes, s.MARS.Limit > 0}
+	return serverLimits{s.LoginTimeout, s.MaxHandshakes, s.MARS.Limit > 0, s.MARS.Limit}
 }

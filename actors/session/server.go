@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
+	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/internal/admission"
@@ -49,7 +50,7 @@ type Server struct {
 	// AddressAsHost replaces the host name in a client's login with the client's address.
 	AddressAsHost bool
 	// MARS limits the memory for results that clients leave unread while they send other requests,
-	// or while other clients wait for their backends.
+	// or while other clients wait for their backends. Large requests use a part of it.
 	MARS mars.Memory
 
 	// LetGo closes the idle connections to a database on all nodes, and waits a limited time until
@@ -103,6 +104,7 @@ type Server struct {
 
 	departures atomic.Pointer[Departures] // the latest, even if it is closed
 
+	uploads  upload.Budget
 	parker   client.Parker
 	hostOnce sync.Once
 	host     client.Host
@@ -154,10 +156,11 @@ func vacateHook(s *Server) func(bucket, database, login string, ended <-chan str
 // clientHost returns the part of the Server that connections use.
 func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
+		s.uploads.Memory = uploadMemory{(*backlogBudget)(s)}
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
 			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*backlogBudget)(s), Serving: &s.Serving,
-			Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
+			Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s), Uploads: &s.uploads,
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

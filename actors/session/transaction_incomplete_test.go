@@ -25,9 +25,9 @@ type skipping struct {
 }
 
 // startSkipping starts a node whose extended waits end with queue_timeout.
-func startSkipping(t *testing.T) skipping {
+func startSkipping(t *testing.T, change ...func(*setup)) skipping {
 	t.Helper()
-	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.ExtensionLimit = time.Nanosecond })
+	n, srv, _ := startPrepared(t, 1, append(change, func(o *setup) { o.transaction.ExtensionLimit = time.Nanosecond })...)
 	s := skipping{n, t, connectDirectly(t, srv)}
 	query(t, s.direct, createStock)
 	query(t, s.direct, "CREATE PROCEDURE browse_stock AS "+readStock)

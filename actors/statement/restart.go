@@ -44,11 +44,18 @@ func ReadRestart(utf16 []byte) (r Restart) {
 // tokenList is all the tokens of a text.
 type tokenList []token
 
-// allTokens returns a text's tokens and the offsets of their ends, or none if the text is malformed or ambiguous.
+// maxListedTokens bounds the memory of a tokenList. No text of up to 64 KiB has more tokens.
+const maxListedTokens = 32 << 10
+
+// allTokens returns a text's tokens and the offsets of their ends, or none if the text is malformed or ambiguous, or has
+// more than maxListedTokens.
 func allTokens(utf16 []byte) (toks tokenList, ends []int) {
 	l := lexer{b: utf16[:len(utf16)&^1], final: true}
 	var t token
 	for l.next(&t); t.kind > tokCut; l.next(&t) {
+		if len(toks) == maxListedTokens {
+			return nil, nil
+		}
 		toks = append(toks, t)
 		ends = append(ends, l.pos)
 	}

@@ -46,6 +46,9 @@ func (m *memory) onlyReserveLeft() bool {
 	return m.near.Load() && m.waiters.Load() >= m.unreservedPlaces()
 }
 
+// NearMemoryLimit reports whether the last reading of the node's memory was near its limit.
+func (q *Queue) NearMemoryLimit() bool { return q != nil && q.memory.near.Load() }
+
 // Full reports whether the node has no memory for another waiting request of o.
 func (q *Queue) Full(o Owner) bool {
 	if q == nil || !q.memory.onlyReserveLeft() {

@@ -43,17 +43,17 @@ func (w *Wire) Input() Input { return input{w} }
 
 // SkipMessage reads the rest of a request that will not be served, so that the client is ready to
 // read the reason. It returns true if the client cancels the request with an attention.
-func (w *Wire) SkipMessage() (attention bool) { return w.ScanMessage(func([]byte) {}) }
+func (w *Wire) SkipMessage() (attention bool) { return ScanMessage(w.Input(), func([]byte) {}) }
 
 // ScanMessage is SkipMessage for a caller that needs to see the payload of each packet.
-func (w *Wire) ScanMessage(see func(payload []byte)) (attention bool) {
+func ScanMessage(in Input, see func(payload []byte)) (attention bool) {
 	for {
-		h, packet, err := w.Input().Next()
+		h, packet, err := in.Next()
 		if err != nil {
 			return false
 		}
 		see(packet[tds.HeaderSize:])
-		w.stream.Take(h.Length)
+		in.Take(h.Length)
 		if h.EOM() {
 			return h.Type == tds.PacketAttention
 		}

@@ -27,10 +27,11 @@ type Status struct {
 	UserAlias string
 	Host      string // the client's host name
 
-	Phase    phase.Phase
-	PhaseFor time.Duration
-	Times    phase.Times   // time spent in earlier phases
-	Unread   time.Duration // how long a write of the response has waited for the client
+	Phase     phase.Phase
+	PhaseFor  time.Duration
+	Receiving bool          // the client is sending a request that has yet to pass the pause gate
+	Times     phase.Times   // time spent in earlier phases
+	Unread    time.Duration // how long a write of the response has waited for the client
 
 	Transaction      time.Duration // age of the open transaction; 0 if there is none, or nothing has run in it
 	EmptyTransaction bool
@@ -89,6 +90,9 @@ func (s Status) Wait() Wait {
 		w = Wait{For: WaitBackend, Time: s.Usage.WaitingFor, Reason: s.Usage.Reason, Why: s.Usage.Reason.Text()}
 	case s.Unread >= blockedWriteThreshold:
 		w.For, w.Time = WaitReader, s.Unread
+	case s.Receiving:
+		w.For = WaitClient
+		w.Why = "it is sending a request"
 	case s.Phase == phase.Idle:
 		w.For = WaitClient
 		w.Why = s.describeIdleTransaction()
@@ -181,7 +185,7 @@ func (s Status) Activity() Activity {
 		return Activity{}
 	}
 	return Activity{
-		Active:  s.Phase == phase.Busy && s.Usage.Reason != wait.ClientPaused || s.Transaction > 0 || s.Branches > 0,
+		Active:  s.Phase == phase.Busy && !s.Receiving && s.Usage.Reason != wait.ClientPaused || s.Transaction > 0 || s.Branches > 0,
 		Waiting: s.Usage.Reason == wait.ClientPaused,
 		Holds:   s.Usage.Attached && s.Phase != phase.Done,
 	}

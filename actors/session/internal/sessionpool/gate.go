@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
+	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
@@ -60,59 +61,20 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	return nil, p.conn.Pass.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
 }
 
-// pausedRequest is the client.Input of a request that has waited at the pause gate. It returns the
-// buffered packets first, and then reads from the client.
+// pausedRequest is the client.Input of a request that has waited at the pause gate.
 type pausedRequest struct {
-	client.Input
-	packets []byte
-	whole   bool // packets holds the whole request
+	*upload.Request
+	// The effects of a cancel that is found only when the request has nearly been sent.
+	markIfCanceled unserved.Mark
+	reset          tds.Status
 
 	cancelled atomic.Bool
 	wake      chan struct{} // closed when cancelled is set
 	done      chan struct{} // closed when the request was sent or dropped
 }
 
-// maxPausedBytes bounds the packets of a pausedRequest, in bytes. It is the most that Pool.forwardingBytes can count.
-const maxPausedBytes = 1<<16 - 1
-
-// Next implements client.Input.
-func (r *pausedRequest) Next() (tds.Header, []byte, error) {
-	if len(r.packets) == 0 {
-		return r.Input.Next()
-	}
-	h, err := tds.ParseHeader(r.packets)
-	return h, r.packets[:h.Length], err
-}
-
-// Buffered implements client.Input.
-func (r *pausedRequest) Buffered() []byte {
-	if len(r.packets) == 0 {
-		return r.Input.Buffered()
-	}
-	return r.packets
-}
-
-// Take implements client.Input.
-func (r *pausedRequest) Take(n int) {
-	if len(r.packets) == 0 {
-		r.Input.Take(n)
-	} else {
-		r.packets = r.packets[n:]
-	}
-}
-
-// read buffers the packets of a request of type typ, up to maxPausedBytes bytes.
-func (r *pausedRequest) read(typ tds.PacketType) error {
-	for !r.whole {
-		h, packet, err := r.Input.Next()
-		if err != nil || h.Type != typ || len(r.packets)+h.Length > maxPausedBytes {
-			return err
-		}
-		r.packets, r.whole = append(r.packets, packet[:h.Length]...), h.EOM()
-		r.Input.Take(h.Length)
-	}
-	return nil
-}
+// freePausedBytes is how much of a pausedRequest is read even without memory from the upload.Budget.
+const freePausedBytes = 64 << 10
 
 // input returns the packets of the request that is being forwarded.
 func (p *Pool) input() client.Input {
@@ -144,7 +106,8 @@ func (p *Pool) releasePausedRequest() {
 // stopAtGate delays or refuses a request that the pause gate has stopped. It returns true if this
 // goroutine must resume reading from the client.
 func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Error) (again bool) {
-	r := &pausedRequest{Input: p.conn.Wire.Input(), wake: make(chan struct{}), done: make(chan struct{})}
+	r := &pausedRequest{Request: p.conn.Upload(m.Header.Type), wake: make(chan struct{}), done: make(chan struct{})}
+	defer r.Close()
 	p.mu.Lock()
 	p.recordMessage(m)
 	p.mu.Unlock()
@@ -154,15 +117,25 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 			p.releasePausedRequest()
 		}
 	}()
-	if err := r.read(m.Header.Type); err != nil {
+	waits := why == nil && v.Pause != ""
+	p.conn.SetReceiving(waits && m.Header.Type != tds.PacketBulkLoad) // AwaitResume checks the gate again
+	err := r.ReadAhead(freePausedBytes)
+	p.conn.SetReceiving(false)
+	if err != nil {
 		p.conn.Close(bucket.Used, client.ClientLost(err))
 		return false
 	}
-	if why == nil && v.Pause != "" {
-		if r.whole {
+	m.Packet = r.Buffered()
+	if !m.Header.EOM() { // the time of the upload is no part of the wait
+		m.At = p.conn.Now()
+	}
+	if waits {
+		switch {
+		case r.Whole():
 			p.conn.Watch(m.At)
+		case r.Abandoned() && m.Header.Type != tds.PacketBulkLoad:
+			return p.dropPausedRequest(m, r, nil)
 		}
-		var err error
 		if v, err = p.conn.AwaitResume(v, m.At, p.trackExtension(m.At), r.wake); err != nil && !errors.As(err, &why) {
 			return p.dropPausedRequest(m, r, nil)
 		}
@@ -176,8 +149,21 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 	if why != nil {
 		return p.dropPausedRequest(m, r, why)
 	}
-	m.Packet = r.packets[:m.Header.Length]
+	if waits && !r.Whole() {
+		r.CheckForCancel()
+		r.markIfCanceled = p.timeoutMark(m)
+		r.reset = m.Header.Status & resetBits
+	}
 	return p.forwardRequest(m)
+}
+
+// recordCancelAtEnd is called before the last packet of a message is sent. If that ends a paused request with an
+// attention behind it, the server discards the request, and then acknowledges the attention.
+func (p *Pool) recordCancelAtEnd() {
+	if r := p.paused.Load(); r != nil && r.Canceled() {
+		p.pendingReset = r.reset
+		p.markCanceled(r.markIfCanceled)
+	}
 }
 
 // trackExtension returns a function that returns the current state of a paused request's extended wait.
@@ -200,10 +186,10 @@ func (p *Pool) dropPausedRequest(m client.Message, r *pausedRequest, why error) 
 		return false
 	}
 	if why == nil {
-		p.markIfTimedOut(m, r.packets)
+		p.markCanceled(p.timeoutMark(m))
 	}
 	attention := false
-	if !r.whole {
+	if !r.Whole() {
 		attention = c.Wire.SkipMessage()
 	}
 	tokens, fatal := []byte(nil), false

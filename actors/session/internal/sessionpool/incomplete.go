@@ -14,14 +14,14 @@ import (
 // transaction never waits, so an incomplete one has written nothing, and any rollback that the client sends clears the mark.
 // Requests are judged by their first packet, and without stored code.
 
-// markIfTimedOut marks the transaction if the cancel of a paused request leaves it incomplete.
-func (p *Pool) markIfTimedOut(m client.Message, packet []byte) {
+// timeoutMark returns the mark that the cancel of a paused request would now leave on its transaction, or 0.
+func (p *Pool) timeoutMark(m client.Message) unserved.Mark {
 	if p.incomplete.Set() || p.conn.Now().Sub(m.At) <= unserved.BlameAfter {
-		return
+		return 0
 	}
-	step := p.stepOf(m.Header, packet)
-	t := unserved.Timeout{Request: p.conn.UnanalyzedRequest(), Loss: unserved.Work, Opens: p.opens(m.Header, packet, step)}
-	if step == unserved.Reads && !p.preparesWork(m.Header, packet) {
+	step := p.stepOf(m.Header, m.Packet)
+	t := unserved.Timeout{Request: p.conn.UnanalyzedRequest(), Loss: unserved.Work, Opens: p.opens(m.Header, m.Packet, step)}
+	if step == unserved.Reads && !p.preparesWork(m.Header, m.Packet) {
 		t.Loss = unserved.Nothing
 	}
 	p.mu.Lock()
@@ -30,10 +30,17 @@ func (p *Pool) markIfTimedOut(m client.Message, packet []byte) {
 	}
 	p.mu.Unlock()
 	if !t.Marks() {
-		return
+		return 0
 	}
-	p.setIncomplete(unserved.Canceled.With(unserved.Restartable, t.Transaction != unserved.Implicit))
-	p.conn.LogIncomplete(unserved.Canceled)
+	return unserved.Canceled.With(unserved.Restartable, t.Transaction != unserved.Implicit)
+}
+
+// markCanceled applies the result of timeoutMark.
+func (p *Pool) markCanceled(m unserved.Mark) {
+	if m.Set() {
+		p.setIncomplete(m)
+		p.conn.LogIncomplete(unserved.Canceled)
+	}
 }
 
 // checkMark returns the error for a request that would continue an incomplete transaction, or nil. resets means that the

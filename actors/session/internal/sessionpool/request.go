@@ -225,6 +225,7 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 		}
 		var err error
 		if eom && awaits {
+			p.recordCancelAtEnd()
 			p.forwardingBytes = uint16(len(b))
 			err = p.server.Ask(b, false, p)
 		} else if err = p.server.Send(b); err == nil {

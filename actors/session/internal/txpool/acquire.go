@@ -151,7 +151,7 @@ func (c *Client) askBucket(r *request, req *bucket.Request) bucket.Grant {
 // awaitGrant waits for the bucket's reply. It returns false if the session's actor has stopped.
 func (c *Client) awaitGrant(r *request, a *acquisition) bool {
 	if r != nil {
-		if r.msg.complete {
+		if r.msg.received() {
 			c.conn.WatchIfPending(r.msg.start)
 		}
 		c.conn.Host().Waits.Begin(&a.wait, a.signal, a.request, c.settings.Idle)
@@ -186,7 +186,7 @@ func (c *Client) awaitGrant(r *request, a *acquisition) bool {
 // awaitSignal waits for a.signal. No goroutine reads a client that has sent only a part of its request,
 // so awaitSignal polls that client for a disconnect: the request must not run minutes after the client has given up.
 func (c *Client) awaitSignal(r *request, a *acquisition) {
-	if r == nil || r.msg.complete {
+	if r == nil || r.msg.received() {
 		<-a.signal
 		return
 	}
@@ -202,7 +202,7 @@ func (c *Client) awaitSignal(r *request, a *acquisition) {
 // watchClient lets a second goroutine read from the client, so that an attention or a disconnect is
 // noticed. It does nothing while a part of the request is still unread.
 func (r *request) watchClient(since time.Time) {
-	if r.msg.complete {
+	if r.msg.received() {
 		r.client.conn.Watch(since)
 	}
 }

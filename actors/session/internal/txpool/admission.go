@@ -69,7 +69,7 @@ func (r *request) waitForCPU(deadline time.Time) error {
 	key := &c.login.Key
 	waiter := &admission.Waiter{Kind: admission.Request, Source: patience.Source{User: key.User, Database: key.Database}, Since: r.msg.start, Deadline: deadline}
 	c.control.admissionWait.Store(waiter)
-	if !r.msg.complete { // do not read: an attention could arrive only after the rest of the request
+	if !r.msg.received() { // do not read: an attention could arrive only after the rest of the request
 		return host.Admission.Wait(waiter, nil)
 	}
 	return host.AdmitRequest(conn, waiter)

@@ -25,7 +25,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 	body := r.msg.body()
 	switch r.msg.typ {
 	case tds.PacketSQLBatch:
-		if r.msg.complete {
+		if r.msg.short() {
 			d := prepared.DecideText(body, &c.handles, pinned, c.conn.Version())
 			if d.Answer != nil && r.msg.answerable(c.machine.Transaction()) {
 				return d.Answer

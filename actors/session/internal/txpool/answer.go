@@ -29,7 +29,8 @@ func (c *Client) checkWriteError(err error) {
 
 // skipRest reads the rest of a request that will not be served.
 func (c *Client) skipRest(r *request) {
-	if !r.msg.complete {
-		r.msg.ackPending, r.msg.complete = c.conn.Wire.SkipMessage(), true
+	if !r.msg.received() {
+		r.msg.ackPending = c.conn.Wire.SkipMessage()
 	}
+	r.msg.complete = true
 }

@@ -17,7 +17,7 @@ import (
 // request does anything else.
 func (r *request) transactionRequest() (m statement.TransactionText, ok bool) {
 	switch {
-	case !r.msg.complete || r.msg.ignored || r.analysis.pin != "":
+	case !r.msg.short() || r.msg.ignored || r.analysis.pin != "":
 	case r.msg.typ == tds.PacketTransMgr:
 		return statement.TransactionText{TransMgr: r.manager}, true
 	case r.msg.typ != tds.PacketSQLBatch || r.msg.headers.Notifications || !r.client.state.Settings().Executes():

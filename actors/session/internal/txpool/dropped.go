@@ -22,8 +22,26 @@ func (r *request) cancelUnsent() []byte {
 		r.markIfTimedOut()
 		r.keepCommitMode()
 	}
+	return tds.Done{Status: tds.DoneError}.Append(r.applyCancel(), c.conn.Version())
+}
+
+// answerAttention acknowledges an attention that no server has received. If the request was canceled at its last
+// packet, its response came from the server, so the acknowledgement reports the effect of the cancel.
+func (r *request) answerAttention() {
+	c := r.client
+	if !r.run.canceledAtEnd || c.state.PinnedBy(statement.BulkLoad) {
+		c.answerAttention()
+		return
+	}
+	r.run.canceledAtEnd = false
+	c.respond(r, append(r.applyCancel(), attentionAcknowledgement(c.conn.Version())...))
+}
+
+// applyCancel does to the client's transaction what a server does at a cancel, and returns the tokens that report it.
+func (r *request) applyCancel() (tokens []byte) {
+	c := r.client
 	c.state.Values().Answered()
-	tokens := c.resets.appendRollback(nil)
+	tokens = c.resets.appendRollback(nil)
 	s := c.state.Settings()
 	aborts := s.MayBe(statement.XactAbort, false) && !s.Unknown().Has(statement.XactAbort) && !r.msg.reset
 	switch {
@@ -34,7 +52,7 @@ func (r *request) cancelUnsent() []byte {
 	default:
 		c.state.DoubtTransaction()
 	}
-	return tds.Done{Status: tds.DoneError}.Append(tokens, c.conn.Version())
+	return tokens
 }
 
 // mayHaveTimedOut reports whether the cancel of an unsent request may make its transaction incomplete.

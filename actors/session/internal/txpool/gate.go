@@ -49,12 +49,20 @@ func (r *request) withTotalWait(err error) error {
 	return wait.Total(err, time.Since(r.msg.start), r.trace.wait != "")
 }
 
+// maxUsedDatabases is how many USE statements a batch may have for those beyond maxBuffered to count. The work
+// of tracking databases is quadratic in their number.
+const maxUsedDatabases = 1000
+
 // usedDatabases returns the databases that the request switches to.
 func (r *request) usedDatabases() []string {
 	if r.msg.typ != tds.PacketSQLBatch || r.msg.ignored {
 		return nil
 	}
-	return statement.UsedDatabases(r.msg.body(), r.msg.complete)
+	names := statement.UsedDatabases(r.msg.body(), r.msg.complete)
+	if len(names) > maxUsedDatabases && r.msg.n > maxBuffered {
+		return statement.UsedDatabases(r.msg.beginning()[r.msg.headers.Size:], false)
+	}
+	return names
 }
 
 // passGate waits for the end of a pause and changes buckets if the database has moved. The client

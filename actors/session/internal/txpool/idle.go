@@ -96,7 +96,7 @@ func (c *Client) endIdle() {
 // GiveWay implements reclaim.Client.
 func (c *Client) GiveWay(since time.Time) {
 	c.submit(func() {
-		if c.listedAsReclaimable && c.state.IdleSince() == since.Sub(c.conn.Born()) {
+		if c.listedAsReclaimable && c.state.IdleSince() == since.Sub(c.conn.Born()) && !c.conn.Receiving() {
 			c.reviewAndSchedule(idlepolicy.Pressure)
 		}
 	})

@@ -77,7 +77,7 @@ func (s *requestSupervisor) Begin(sends bool) error {
 // pollAt returns when to check that the client is still connected. That is needed only while its
 // request is incomplete, because no goroutine can read from the client then.
 func (s *requestSupervisor) pollAt() time.Time {
-	if s.msg.complete {
+	if s.msg.received() {
 		return time.Time{}
 	}
 	return time.Now().Add(s.client.conn.Host().Grace)
@@ -86,7 +86,7 @@ func (s *requestSupervisor) pollAt() time.Time {
 // Overdue implements serversession.Supervisor.
 func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 	c := s.client
-	if !s.msg.complete && c.conn.Left() {
+	if !s.msg.received() && c.conn.Left() {
 		c.stepKind(txstate.EvLeft)
 	}
 	cancel, ok := c.control.queryOverdue(cancelled, s.pollAt())

@@ -2,14 +2,19 @@ package txpool
 
 import (
 	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/tds"
 )
 
-// transmitLong sends a request of which only the beginning is buffered, and streams the rest from the
-// client.
+// transmitLong sends a request of which only the beginning is buffered, and streams the rest from memory
+// or from the client.
 func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 	c := r.client
 	out := longRequest{r: r, status: st}
+	if r.trace.wait != "" || r.run.sent.Sub(r.msg.start) > watch.After {
+		r.msg.rest.CheckForCancel()
+	}
 	changes := r.analysis.needsHandlePlan && r.plan.Long()
 	beginning := r.msg.payload()
 	if changes {
@@ -18,7 +23,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 	}
 	serverErr = out.send(beginning, false)
 	for serverErr == nil && !r.msg.complete {
-		h, packet, err := c.conn.Wire.Input().Next()
+		h, packet, err := r.msg.rest.Next()
 		switch {
 		case err != nil:
 			return err, nil
@@ -42,9 +47,30 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		default:
 			serverErr = c.serverWire().Send(packet)
 		}
-		c.conn.Wire.Input().Take(h.Length)
+		r.msg.rest.Take(h.Length)
+	}
+	if r.msg.rest.Canceled() {
+		r.recordCancelAtEnd()
 	}
 	return nil, serverErr
+}
+
+// recordCancelAtEnd handles the attention behind a long request whose last packet was sent with the IGNORE bit. The
+// server has nothing to cancel, so the node acknowledges the attention after the server's response.
+func (r *request) recordCancelAtEnd() {
+	c := r.client
+	c.takeAttention(tds.HeaderSize)
+	r.msg.ignored = false // the client has sent the whole request, so its analysis shows what the client loses
+	if r.analysis.streamed {
+		r.finishCallScan()
+	}
+	if r.mayHaveTimedOut() {
+		r.markIfTimedOut()
+	}
+	r.markDiscarded()
+	r.run.delayed = false
+	r.run.canceledAtEnd = true
+	c.stepKind(txstate.EvDiscarded)
 }
 
 // readRest analyzes a part of the request that was not buffered, and replaces the handles

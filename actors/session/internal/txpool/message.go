@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/tds"
 )
 
 const (
-	// maxBuffered is how many bytes of a request's payload are read before it gets a backend. Longer
-	// requests are analyzed to their end while they are forwarded.
+	// maxBuffered is how many bytes of payload every request may keep in memory. See upload.go for longer
+	// requests.
 	maxBuffered = 64 << 10
 	// smallPayload is how many bytes of payload fit in the message itself.
 	smallPayload = 2 << 10
@@ -35,9 +36,9 @@ func newLargeBuffer(payload int) *largeBuffer {
 	return &largeBuffer{make([]byte, tds.HeaderSize+2*smallPayload<<class)}
 }
 
-// free returns the buffer to its pool. b may be nil.
+// free returns the buffer to its pool, unless it holds a joined request. b may be nil.
 func (b *largeBuffer) free() {
-	if b != nil {
+	if b != nil && len(b.bytes) <= tds.HeaderSize+maxBuffered {
 		largeBuffers[sizeClass(len(b.bytes)-tds.HeaderSize)].Put(b)
 	}
 }
@@ -57,7 +58,7 @@ type envelope struct {
 	headers           tds.AllHeaders
 	packets           int           // number of buffered packets
 	n                 int           // bytes of payload in the buffer
-	complete          bool          // the client has sent its last packet
+	complete          bool          // the last packet is in the buffer, or has been forwarded or skipped
 	ignored           bool          // the last packet has the IGNORE bit
 	abandoned         bool          // an attention arrived before the end of the message
 	ackPending        bool          // the interrupting attention must be acknowledged after the node's response
@@ -65,6 +66,8 @@ type envelope struct {
 	hasNodeDescriptor bool          // the message has a transaction descriptor that the node issued
 	start             time.Time     // when the message arrived
 	idleBefore        time.Duration // how long the client was idle before the message
+
+	rest *upload.Request // the packets beyond maxBuffered; nil if there are none
 }
 
 func (m *message) buffer() []byte {
@@ -151,6 +154,7 @@ func (m *envelope) recordEnd(h tds.Header) {
 // free makes the message empty.
 func (m *message) free() {
 	m.large.free()
+	m.rest.Close()
 	m.envelope, m.large = envelope{}, nil
 }
 

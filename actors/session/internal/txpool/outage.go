@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
@@ -39,7 +40,7 @@ func (r *request) analyzeAndDiscard(j statement.Judge) {
 			r.scan.Take(&r.calls)
 		}
 	}
-	r.msg.ackPending = r.client.conn.Wire.ScanMessage(func(payload []byte) { add(payload, false) })
+	r.msg.ackPending = client.ScanMessage(r.msg.rest, func(payload []byte) { add(payload, false) })
 	r.msg.complete = true
 	add(nil, true)
 	r.analysis.verdict = r.scan.End()

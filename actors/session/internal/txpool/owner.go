@@ -2,8 +2,8 @@ package txpool
 
 import "sync"
 
-// ownership gives a Client's state to one goroutine at a time. A request owns it from its first
-// packet to its end. Timers and other goroutines do not wait for ownership: they submit a task,
+// ownership gives a Client's state to one goroutine at a time. A request owns it from the time it has
+// been read to its end. Timers and other goroutines do not wait for ownership: they submit a task,
 // which runs at once if the client is idle, and otherwise when the request is over.
 type ownership struct {
 	mu    sync.Mutex

@@ -65,6 +65,7 @@ type backendRun struct {
 	resetAhead         bool         // the client's reset was sent before the request; see finishReset
 	outsideDatabase    bool         // the request is a USE that runs although the client's database is unavailable
 	long               bool         // the request was longer than the buffer when it was sent
+	canceledAtEnd      bool         // a long request was discarded, because an attention followed its last packet
 	hasRowCount        bool         // the backend has the @@ROWCOUNT of the client's last request
 	rolledBack         bool         // the server has announced a rollback during a query of the node
 	fatal              bool         // a long request was refused with an error that ends the session

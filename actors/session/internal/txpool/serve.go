@@ -24,15 +24,20 @@ func (c *Client) Receive(m client.Message) (again bool) {
 		return true
 	}
 	stack.ForRequest()
+	r := newRequest(c, m.At)
+	err := r.msg.receive(c.conn, m.Header)
 	c.owner.acquire()
 	defer c.owner.release()
+	defer r.free()
 	c.adoptOffer()
 	if c.machine.Stage() == txstate.Over || c.machine.Open() && !c.survivesReview(idlepolicy.Request) {
 		return false
 	}
-	r := newRequest(c, m.At)
-	defer r.free()
-	if err := c.readRequest(r, m); err != nil {
+	c.beginRequest(r, m)
+	if err == nil {
+		err = c.readHeaders(r)
+	}
+	if err != nil {
 		c.conn.Close(bucket.Used, client.ClientLost(err))
 		return false
 	}
@@ -74,7 +79,7 @@ func (c *Client) serve(r *request) bool {
 		return false
 	}
 	c.conn.Running(r.describe(), r.msg.start)
-	c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.payload(), r.msg.complete, false)
+	c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.beginning(), r.msg.short(), false)
 	return c.carryOut(r, c.step(txstate.Event{
 		Kind: txstate.EvRequest, Transaction: r.msg.headers.Transaction, Bulk: r.msg.typ == tds.PacketBulkLoad, Ignored: r.msg.ignored,
 	}))
@@ -132,7 +137,7 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 			c.respond(r, r.cancelUnsent())
 			fallthrough
 		case txstate.ActAck:
-			c.answerAttention()
+			r.answerAttention()
 			d = c.stepKind(txstate.EvWritten)
 		case txstate.ActProtocol:
 			e := c.conn.Error(refusal.Protocol, nil, "bulk load data without a preceding INSERT BULK")
@@ -208,15 +213,6 @@ func (c *Client) endRequest(r *request) bool {
 	}
 	r.yieldAfterHandoff()
 	return true
-}
-
-// readRequest reads a request from the client, up to maxBuffered bytes.
-func (c *Client) readRequest(r *request, m client.Message) error {
-	c.beginRequest(r, m)
-	if err := r.msg.read(c.conn); err != nil {
-		return err
-	}
-	return c.readHeaders(r)
 }
 
 // beginRequest ends the client's idle time, and records the type and the reset of its request.

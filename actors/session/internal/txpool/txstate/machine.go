@@ -119,6 +119,7 @@ const (
 	EvFoundEnded                // between requests, the node has found that the transaction has ended
 	EvClosed                    // the session was ended for a reason outside this machine
 	EvMarked                    // the transaction has become incomplete, or the client has given it up
+	EvDiscarded                 // the client's attention has made the node tell the server to discard the request
 )
 
 // Event is an input to the state machine.

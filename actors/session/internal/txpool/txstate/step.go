@@ -47,6 +47,8 @@ func (m *Machine) Step(e Event) Decision {
 		return m.onWritten()
 	case EvAttention:
 		return m.onAttention()
+	case EvDiscarded:
+		m.attentionPending = m.attentionPending || m.stage == Running
 	case EvLeft:
 		return m.onLeft()
 	case EvDied:
@@ -252,7 +254,9 @@ func (m *Machine) onAttention() Decision {
 	case Idle:
 		return Decision{Act: ActAck}
 	case Running:
-		return Decision{Act: ActForward}
+		if !m.attentionPending { // otherwise it repeats the attention of EvDiscarded
+			return Decision{Act: ActForward}
+		}
 	case Waiting:
 		if !m.attentionPending && !m.clientGone {
 			m.attentionPending = true

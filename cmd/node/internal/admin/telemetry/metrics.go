@@ -90,7 +90,8 @@ func (m *Metrics) Watch(n *status.Node) {
 	gauge := func(name string, f func() float64) { m.set.NewGauge(name, f) }
 	gauge("proxy_clients_connected", func() float64 { return float64(m.Sessions.Clients.Load()) })
 	gauge("proxy_clients_max", func() float64 { return float64(m.MaxClients.Load()) })
-	gauge("proxy_unread_result_bytes", func() float64 { return float64(n.Sessions.MARS.Used()) })
+	gauge("proxy_unread_result_bytes", func() float64 { return float64(max(n.Sessions.MARS.Used()-n.Sessions.BufferedRequestBytes(), 0)) })
+	gauge("proxy_buffered_request_bytes", func() float64 { return float64(n.Sessions.BufferedRequestBytes()) })
 	gauge("proxy_uptime_seconds", func() float64 { return time.Since(n.Started).Seconds() })
 	gauge(fmt.Sprintf("proxy_build_info{version=%q,instance_id=%q}", n.Version, n.Name()), func() float64 { return 1 })
 	gauge("proxy_node_draining", func() float64 { return bit(n.Condition() == status.Draining) })

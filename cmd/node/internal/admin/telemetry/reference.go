@@ -93,6 +93,7 @@ var reference = []section{
 		{"proxy_clients_dropped_total", "counter", "reason", "Clients disconnected before their login completed, by reason: login_timeout, hung_up, protocol, tls, encryption, strict_disabled, network, no_route, max_client_connections, out_of_files.", ""},
 		{"proxy_clients_mars_total", "counter", "", "Clients that requested MARS (MultipleActiveResultSets).", ""},
 		{"proxy_unread_result_bytes", "gauge", "", "Memory for results that stalled or MARS clients have not read, out of mars_memory.", ""},
+		{"proxy_buffered_request_bytes", "gauge", "", "Memory for the parts of requests beyond 64 KiB, out of a quarter of mars_memory.", ""},
 		{"proxy_login_seconds", "histogram", "", "Time from accepting a client connection to the login response.", ""},
 		{"proxy_sessions", "gauge", "bucket_id state", "Client sessions, by state: login, idle, idle_in_transaction, waiting (for a backend connection), busy (running a request), closing.", ""},
 		{"proxy_transactions_open", "gauge", "bucket_id", "Client sessions with an open transaction.", ""},
