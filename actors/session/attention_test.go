@@ -238,7 +238,12 @@ func TestAttentionAmidAMessage(t *testing.T) {
 	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)
 	forEachPoolingMode(t, func(t *testing.T, change func(*setup)) {
 		s := newServer(t, sqlServer(answerAll))
-		n := startNode(t, s.Addr(), change)
+		n := startNode(t, s.Addr(), func(o *setup) {
+			if change != nil {
+				change(o)
+			}
+			streamingRequests(o)
+		})
 		c := n.connect(credentials())
 		for _, tt := range []struct {
 			name string
@@ -276,10 +281,13 @@ func TestAttentionAmidAMessage(t *testing.T) {
 	})
 }
 
-// An attention also cancels a long message that is refused before its end has arrived.
+// An attention also cancels a streamed message that is refused before its end has arrived.
 func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), transactionPooled(1))
+	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), func(o *setup) {
+		transactionPooled(1)(o)
+		streamingRequests(o)
+	})
 	c, other := n.connect(credentials()), n.connect(credentials())
 	query(t, other, "CREATE TABLE #t (a int)")
 	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)

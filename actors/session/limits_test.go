@@ -10,7 +10,7 @@ import (
 const (
 	maxLogin         = 20 << 10 // maximum bytes of a LOGIN7
 	maxLoginLegs     = 16       // maximum messages of a relayed login
-	maxReadAhead     = 64 << 10 // bytes of a request that are read before it gets a backend
+	maxReadAhead     = 64 << 10 // bytes of a request that are always read before it gets a backend
 	maxProbeResponse = 16 << 10 // maximum bytes of the response to a probe
 	emptyResetBatch  = "IF 1 = 0 SELECT 1"
 	whyEmpty         = "no statement has run in its transaction yet"

@@ -130,7 +130,10 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"INSERT t VALUES (1)", longText("INSERT t VALUES (1)")} {
 		k := &killingServer{}
-		n := startNode(t, newServer(t, k.script()).Addr(), transactionPooled(1))
+		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
+			transactionPooled(1)(o)
+			streamingRequests(o)
+		})
 		a := n.connect(credentials())
 		query(t, a, "CREATE TABLE #t (a int)")
 		mustBegin(t, a)
@@ -200,10 +203,12 @@ func TestTransactionDocumentNotPrepared(t *testing.T) {
 }
 
 // A procedure that is called late in a long batch is analyzed as soon as the batch has run.
-func TestProcedureLateInALongBatch(t *testing.T) { inVirtualTime(t, testProcedureLateInALongBatch) }
+func TestProcedureLateInALongBatch(t *testing.T) {
+	bufferedAndStreamed(t, testProcedureLateInALongBatch)
+}
 
-func testProcedureLateInALongBatch(t *testing.T) {
-	n, srv, _ := startPrepared(t, 1)
+func testProcedureLateInALongBatch(t *testing.T, memory func(*setup)) {
+	n, srv, _ := startPrepared(t, 1, memory)
 	query(t, connectDirectly(t, srv), "CREATE PROCEDURE p AS SELECT 1 AS a")
 	c := n.connect(credentials())
 	late := longText("SELECT 1 AS a") + "EXEC p"
@@ -216,10 +221,10 @@ func testProcedureLateInALongBatch(t *testing.T) {
 }
 
 // The triggers that a long batch fires are unknown until the tables with triggers have been read.
-func TestTriggerLateInALongBatch(t *testing.T) { inVirtualTime(t, testTriggerLateInALongBatch) }
+func TestTriggerLateInALongBatch(t *testing.T) { bufferedAndStreamed(t, testTriggerLateInALongBatch) }
 
-func testTriggerLateInALongBatch(t *testing.T) {
-	n, srv, _ := startPrepared(t, 2)
+func testTriggerLateInALongBatch(t *testing.T, memory func(*setup)) {
+	n, srv, _ := startPrepared(t, 2, memory)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int)")
 	query(t, direct, "CREATE TRIGGER sets ON t AFTER INSERT AS EXEC sp_set_session_context N'k', N'v'")

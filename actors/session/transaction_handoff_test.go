@@ -64,7 +64,7 @@ func TestHandoffResets(t *testing.T) {
 			[]step{{0, "SET NOCOUNT ON"}, {1, "SET NOCOUNT ON"}, {0, "SELECT 1"}},
 			[]string{"SET NOCOUNT ON", "!SET NOCOUNT ON", "!SET NOCOUNT ON", "SELECT 1"},
 		},
-		"a long request": {
+		"a streamed request": {
 			[]step{{0, "SELECT 1"}, {1, longText("SELECT 2")}},
 			[]string{"SELECT 1", "!" + emptyResetBatch, longText("SELECT 2")},
 		},
@@ -73,6 +73,7 @@ func TestHandoffResets(t *testing.T) {
 			srv := newServer(t, (&txServer{}).script())
 			n := startNode(t, srv.Addr(), func(o *setup) {
 				transactionPooled(1)(o)
+				streamingRequests(o)
 				o.transaction.IdentityHold = 0 // an identity hold adds queries that save the identity, depending on timing
 			})
 			clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}

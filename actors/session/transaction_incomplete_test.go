@@ -256,11 +256,11 @@ func testRefusalsThatStillClose(t *testing.T) {
 }
 
 func TestLongWriteIsSkippedLikeAShortOne(t *testing.T) {
-	inVirtualTime(t, testLongWriteIsSkippedLikeAShortOne)
+	bufferedAndStreamed(t, testLongWriteIsSkippedLikeAShortOne)
 }
 
-func testLongWriteIsSkippedLikeAShortOne(t *testing.T) {
-	s := startSkipping(t)
+func testLongWriteIsSkippedLikeAShortOne(t *testing.T, memory func(*setup)) {
+	s := startSkipping(t, memory)
 	c := s.reader(manualCommit{version: tds.V71, begin: "BEGIN TRANSACTION"})
 	s.refuse(c, readStock+strings.Repeat(" ", 1<<16)+addStock)
 	s.expectMarks(1)

@@ -159,6 +159,7 @@ func TestLeavingWhilePreparing(t *testing.T) {
 		}))
 		n := startNode(t, srv.Addr(), func(o *setup) {
 			transactionPooled(2)(o)
+			streamingRequests(o)
 			// cleanTimeout is also the interval of the disconnect check during an unfinished request.
 			if len(text) > maxReadAhead/2 {
 				o.cleanTimeout = 20 * time.Millisecond

@@ -116,10 +116,10 @@ func testClientIsServedAfterALongOutage(t *testing.T) {
 	}
 }
 
-func TestLongCallInAnOutage(t *testing.T) { inVirtualTime(t, testLongCallInAnOutage) }
+func TestLongCallInAnOutage(t *testing.T) { bufferedAndStreamed(t, testLongCallInAnOutage) }
 
-func testLongCallInAnOutage(t *testing.T) {
-	n, srv, c := startForOutage(t)
+func testLongCallInAnOutage(t *testing.T, memory func(*setup)) {
+	n, srv, c := startForOutage(t, memory)
 	n.crash(srv)
 	n.failsInOutage(c, "SELECT 1", int32(refusal.BackendUnavailable), false)
 	n.withQueueTimeout(time.Millisecond, func() {

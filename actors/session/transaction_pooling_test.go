@@ -132,10 +132,14 @@ func longText(s string) string {
 }
 
 // Requests that exceed the read-ahead limit are relayed too.
-func TestTransactionLongRequest(t *testing.T) {
-	t.Parallel()
+func TestTransactionLongRequest(t *testing.T) { bufferedAndStreamed(t, testTransactionLongRequest) }
+
+func testTransactionLongRequest(t *testing.T, memory func(*setup)) {
 	s := &txServer{}
-	n, _ := startTransactionPooling(t, s, transactionPooled(1))
+	n, _ := startTransactionPooling(t, s, func(o *setup) {
+		transactionPooled(1)(o)
+		memory(o)
+	})
 	c := n.connect(credentials())
 	long := longText("SELECT 2")
 	for range 3 {

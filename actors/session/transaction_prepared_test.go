@@ -288,11 +288,11 @@ func testTransactionLongBatchOfStatements(t *testing.T) {
 // A request that is too long to buffer calls sp_cursorexecute once or several times. The node must
 // translate the prepared handle in every call. Closing the cursors must unpin the client.
 func TestTransactionLongCursorRequests(t *testing.T) {
-	inVirtualTime(t, testTransactionLongCursorRequests)
+	bufferedAndStreamed(t, testTransactionLongCursorRequests)
 }
 
-func testTransactionLongCursorRequests(t *testing.T) {
-	n, _, _ := startPrepared(t, 1)
+func testTransactionLongCursorRequests(t *testing.T, memory func(*setup)) {
+	n, _, _ := startPrepared(t, 1, memory)
 	c := n.connect(credentials())
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
 	prepare := textParam(textParam(output[:len(output):len(output)], "", "@a nvarchar(max)"), "", "SELECT LEN(@a) AS n")

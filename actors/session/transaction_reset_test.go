@@ -120,7 +120,10 @@ func TestResetThatReachesNoServer(t *testing.T) {
 	} {
 		t.Run(way.name, virtual(func(t *testing.T) {
 			_, srv, _ := startPrepared(t, 1)
-			n := startNode(t, srv.Addr().String(), transactionPooled(2))
+			n := startNode(t, srv.Addr().String(), func(o *setup) {
+				transactionPooled(2)(o)
+				streamingRequests(o)
+			})
 			c := n.connect(credentials())
 			query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
 			query(t, c, "CREATE PROCEDURE p_context AS EXEC sp_set_session_context N'tenant', N'first'")

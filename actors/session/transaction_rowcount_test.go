@@ -183,11 +183,11 @@ func testRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 	}
 }
 
-// A streamed batch reads the same @@ROWCOUNT as a short one.
-func TestRowCountInLongBatches(t *testing.T) { inVirtualTime(t, testRowCountInLongBatches) }
+// A long batch reads the same @@ROWCOUNT as a short one.
+func TestRowCountInLongBatches(t *testing.T) { bufferedAndStreamed(t, testRowCountInLongBatches) }
 
-func testRowCountInLongBatches(t *testing.T) {
-	n, srv, _ := startPrepared(t, 1)
+func testRowCountInLongBatches(t *testing.T, memory func(*setup)) {
+	n, srv, _ := startPrepared(t, 1, memory)
 	query(t, connectDirectly(t, srv), "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
 	c, other := n.connect(credentials()), n.connect(credentials())
 	for range 2 {

@@ -58,9 +58,9 @@ const (
 
 // afterSteps starts a node with one backend, and returns a client that has run the steps. Another
 // client takes the backend after each one.
-func afterSteps(t *testing.T, steps []string) *tdstest.Client {
+func afterSteps(t *testing.T, steps []string, change ...func(*setup)) *tdstest.Client {
 	t.Helper()
-	n, srv, _ := startPrepared(t, 1, withHold(time.Microsecond))
+	n, srv, _ := startPrepared(t, 1, append(change, withHold(time.Microsecond))...)
 	direct := connectDirectly(t, srv)
 	runSteps(t, direct, identityTables+" CREATE TABLE texts (s nvarchar(99)) INSERT texts VALUES ('SELECT STR(@@IDENTITY, 2) AS v')",
 		"CREATE PROCEDURE p AS INSERT u (a) VALUES (1)",
@@ -136,7 +136,7 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 		"SETERROR and identity":   {[]string{insert + " RAISERROR('x', 1, 1) WITH SETERROR"}, readIdentities, "41/41"},
 	} {
 		t.Run(name, virtual(func(t *testing.T) {
-			c := afterSteps(t, tt.steps)
+			c := afterSteps(t, tt.steps, streamingRequests)
 			if got := mustValueOrLost(t, c, tt.read); got != tt.want {
 				t.Fatalf("got %s, want %s", got, tt.want)
 			}

@@ -51,6 +51,7 @@ func eachUploader(t *testing.T, memory func(*setup), run func(skipping, *tdstest
 						o.transaction = nil
 					}
 				})
+				n.srv.Routing.Load().Buckets["b1"].PauseWait = generousTimeout
 				s := skipping{n, t, connectDirectly(t, srv)}
 				query(t, s.direct, createStock)
 				run(s, connect(n))
@@ -232,11 +233,17 @@ func TestCanceledLargeRequestKeepsItsReset(t *testing.T) {
 // Neither an identity hold nor a transaction that has only read keeps its connection for the upload.
 func TestSlowUploadHoldsNoConnection(t *testing.T) {
 	t.Parallel()
-	for _, before := range []string{readStock, "INSERT stock SELECT * FROM stock WHERE 1 = 0", "BEGIN TRAN " + readStock} {
-		t.Run(before, virtual(func(t *testing.T) {
+	for name, before := range map[string][]string{
+		"no connection": {readStock},
+		"identity hold": {"INSERT stock VALUES (4)"},
+		"transaction":   {"SET IMPLICIT_TRANSACTIONS ON", readStock},
+	} {
+		t.Run(name, virtual(func(t *testing.T) {
 			s := startSkipping(t)
 			c, other := connectPlainly(s.node), connectPlainly(s.node)
-			query(t, c, before)
+			for _, text := range before {
+				query(t, c, text)
+			}
 			finish := s.beginUpload(c, padding+addStock+" IF @@TRANCOUNT > 0 COMMIT")
 			query(t, other, readStock)
 			finish()

@@ -55,7 +55,6 @@ type Conn struct {
 	phase             phase.Phase
 	movable           bool  // the client can recover its session on another node
 	gone              bool  // the client cannot be read or written any more
-	receiving         bool  // see SetReceiving
 	timeoutEnforced   bool  // a timeout has expired the session, or interrupted it during a request
 	messagesDelivered uint8 // messages passed to the service since the last request began, modulo 256
 	obstacle          readonly.Obstacle

@@ -16,7 +16,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	}
 	c.mu.Lock()
 	s.Phase = c.phase
-	s.Receiving = c.receiving
+	s.Receiving = c.watch.Receiving
 	s.PhaseFor = age - c.phaseStart
 	s.Times = c.times
 	s.Transaction, s.EmptyTransaction = c.tran.duration(age), c.tran.state() == EmptyTransaction

@@ -20,14 +20,14 @@ func (c *Conn) Upload(typ tds.PacketType) *upload.Request {
 func (c *Conn) SetReceiving(receiving bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.receiving = receiving
+	c.watch.Receiving = receiving
 }
 
 // Receiving returns what SetReceiving has recorded.
 func (c *Conn) Receiving() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.receiving
+	return c.watch.Receiving
 }
 
 const (

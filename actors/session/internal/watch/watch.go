@@ -19,6 +19,9 @@ type State struct {
 	awaiting  bool   // a response is awaited and no goroutine reads the client
 	running   bool   // the watcher reads the client
 	scheduled bool   // the client is registered with the Timer
+
+	// Receiving means that the serving goroutine is still reading a request, which has not begun to run.
+	Receiving bool
 }
 
 // micros returns a time as 32-bit microseconds, which take half the memory of a Duration. The value wraps around

@@ -114,20 +114,25 @@ func wantWrongHostName(t *testing.T, c *sql.Conn, query string, args ...any) {
 	}
 }
 
-// A HOST_NAME() call beyond the buffered part of a request is refused, and the retry succeeds.
+// A HOST_NAME() call late in a long request gets the client's name. If the request is analyzed in parts, it is
+// refused, and the retry succeeds.
 func TestHostNameLateInALongRequest(t *testing.T) {
 	t.Parallel()
-	query := "/*" + strings.Repeat(" ", 40000) + "*/ INSERT seen VALUES (HOST_NAME())"
-	for _, args := range [][]any{nil, {1}} { // a batch and an RPC
-		n, from := hostNode(t, 1, "CREATE TABLE seen (host nvarchar(128))")
-		awaitSearch(t, n, "app1")
-		c := from("till-1")
-		wantWrongHostName(t, c, query, args...)
-		if _, err := c.ExecContext(t.Context(), query, args...); err != nil {
-			t.Fatal(err)
-		}
-		if got := nodetest.One[string](t, c, "SELECT CONCAT(COUNT(*), MIN(host)) FROM seen"); got != "1till-1" {
-			t.Errorf("stored %q", got)
+	for characters, inParts := range map[int]bool{40_000: false, 2_100_000: true} {
+		query := "/*" + strings.Repeat(" ", characters) + "*/ INSERT seen VALUES (HOST_NAME())"
+		for _, args := range [][]any{nil, {1}} { // a batch and an RPC
+			n, from := hostNode(t, 1, "CREATE TABLE seen (host nvarchar(128))")
+			awaitSearch(t, n, "app1")
+			c := from("till-1")
+			if inParts {
+				wantWrongHostName(t, c, query, args...)
+			}
+			if _, err := c.ExecContext(t.Context(), query, args...); err != nil {
+				t.Fatal(err)
+			}
+			if got := nodetest.One[string](t, c, "SELECT CONCAT(COUNT(*), MIN(host)) FROM seen"); got != "1till-1" {
+				t.Errorf("stored %q", got)
+			}
 		}
 	}
 }
@@ -344,6 +349,7 @@ func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
 			mustExec(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "app2")), "CREATE PROCEDURE audit AS SELECT HOST_NAME()")
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 4, "app1", "app2"))
 			c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, time.Hour
+			c.Proxy.MARSMemory = 0 // the long request is streamed
 			n := nodetest.Start(t, c)
 			// Wait until app2 has been searched, so that the result does not depend on the lookup's speed.
 			var search storedcode.Client

@@ -117,6 +117,7 @@ func bucketLogin(c *configs.Config) {
 func codePins() []problem {
 	restricted := attempt{login: func(l *tds.Login7) { l.UserName = executeOnly }, batches: []string{"EXEC p"}}
 	long := "SELECT 1 /*" + strings.Repeat(" ", 100_000) + "*/"
+	streamed := func(c *configs.Config) { c.Proxy.MARSMemory = 0 }
 	nested := long
 	for range 4 {
 		nested = "EXEC ('" + strings.ReplaceAll(nested, "'", "''") + "')"
@@ -127,7 +128,7 @@ func codePins() []problem {
 			"List an encrypted or CLR procedure in pool.stateless_procedures, if it leaves no session state.": batches("EXEC p").with(func(c *configs.Config) { c.Pool.StatelessProcedures = "dbo.p" }),
 			"Add unseen_code to pins.silence, if no unreadable code or dynamic SQL leaves session state.":     batches("EXEC p").with(silence("unseen_code")),
 		}},
-		{reason: "too_long", cause: batches(nested), fixes: fixes{"Send long SQL text as a batch, not as a string in EXEC.": batches(long)}},
+		{reason: "too_long", cause: batches(nested).with(streamed), fixes: fixes{"Send long SQL text as a batch, not as a string in EXEC.": batches(long).with(streamed)}},
 	}
 }
 
