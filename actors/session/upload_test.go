@@ -377,3 +377,41 @@ func TestSavedErrorIsPutInALargeRequest(t *testing.T) {
 		s.expectStored(1)
 	})
 }
+
+// The tokens of a text are kept to find its first statement, so their number is limited.
+func TestSavedErrorIsNotPutInATextWithTooManyTokens(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := afterSteps(t, []string{"SELECT 1 / 0 AS a"})
+		if got := mustValueOrLost(t, c, "SELECT @@ERROR AS v"+strings.Repeat(";", 40_000)); got != ended {
+			t.Errorf("got %s", got)
+		}
+	})
+}
+
+func TestIgnoredTimeoutOfAStreamedRequestMarksItsTransaction(t *testing.T) {
+	eachUploader(t, streamingRequests, func(s skipping, c *tdstest.Client) {
+		s.setIgnoresErrors(true)
+		resume := s.pauseAll()
+		sent := sendAndCancel(c, "BEGIN TRAN "+addStock+padding)
+		s.awaitPausedRequest()
+		pause(time.Second)
+		resume()
+		mustSucceed(s.t, <-sent)
+		expectCanceled(s.t, c)
+		s.expectMarks(1)
+		s.expectStored(0)
+	})
+}
+
+func TestClientPassesAfterItsUpload(t *testing.T) {
+	t.Parallel()
+	p := startProcesses(t)
+	c := connectPlainly(p.from)
+	finish := p.from.beginUpload(c, padding+"INSERT items VALUES (1)")
+	departures := p.from.srv.BeginDepartures(4)
+	defer departures.Close()
+	finish()
+	readSuccess(t, c)
+	p.deliver(nextDeparture(t, departures))
+	expectTrue(t, c, "(SELECT COUNT(*) FROM items) = 1")
+}
