@@ -146,7 +146,8 @@ var unchangedMetrics = map[string]string{
 	"proxy_tls_client_crl_expiry_timestamp_seconds": "TestRevokedCertificatesAreRefused does",
 	"proxy_backend_reset_check_failed":              "TestFailedResetCheckStopsSharing does",
 
-	"proxy_unread_result_bytes": "TestBrowseIsBufferedOnceOthersWait of actors/session moves what it shows",
+	"proxy_unread_result_bytes":    "TestBrowseIsBufferedOnceOthersWait of actors/session moves what it shows",
+	"proxy_buffered_request_bytes": "TestSlowUploadHoldsNoConnection of actors/session moves what it shows",
 
 	"proxy_clients_relayed":       "TestProgramPassesItsClientsThroughUpgrades does",
 	"proxy_upgrade_clients_total": "TestProgramPassesItsClientsThroughUpgrades does",
