@@ -2,6 +2,7 @@ package limits
 
 import (
 	"fmt"
+	"maps"
 	"time"
 )
 
@@ -83,7 +84,8 @@ func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 		}
 		x.until = max(x.until, l.loanEnd(sent, m.For, at.now))
 		x.recalled = m.Recall
-		clear(x.sent)
+		// Later requests stay: if the lender is slow, their replies are still to come.
+		maps.DeleteFunc(x.sent, func(try int, _ time.Duration) bool { return try <= m.Try })
 		return
 	}
 	if w := l.borrowing; w != nil && w.loanID == m.Loan {
@@ -97,8 +99,8 @@ func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 	}
 }
 
-// acceptLoan starts using the loan that w requested. It gives the loan back to the lender if
-// the reply is too late or the session has changed.
+// acceptLoan starts using the loan that w requested. It gives the loan back to the lender if the session has
+// changed, or if the loan would expire before an extension that takes as long as this reply did.
 func (l *loans) acceptLoan(w *pendingBorrow, from Process, m Lend, at sessionState) {
 	until := l.loanEnd(w.sent, m.For, at.now)
 	switch {
@@ -108,7 +110,7 @@ func (l *loans) acceptLoan(w *pendingBorrow, from Process, m Lend, at sessionSta
 	case m.N <= 0:
 		l.recordRefusal(from, at.now)
 		return
-	case until-l.p.Guard() <= at.now, w.session != at.owner() && l.disabledRules.loanEndsWithSession(w.session):
+	case until-l.p.Guard() <= at.now+(at.now-w.sent), w.session != at.owner() && l.disabledRules.loanEndsWithSession(w.session):
 		l.emit(Send{from, Return{m.Loan, 0}})
 		return
 	}
