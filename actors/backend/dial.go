@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,6 +88,7 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		return nil, &DialError{StageConnect, address, err}
 	}
 	defer entry.Release() // each socket holds its own reference to the entry
+	entry.Via(cmp.Or(t.origin, t.Address))
 	c, err := t.connect(ctx, address, entry)
 	if err != nil {
 		if t.Learnt != nil && !errors.Is(ctx.Err(), context.Canceled) {

@@ -52,6 +52,7 @@ type Ending struct {
 	keepAlive   time.Duration
 	entry       *census.Entry // the connection's census entry; set if the server did not close in time
 	releaseOnce sync.Once
+	giveUpOnce  sync.Once
 }
 
 // sendFIN sends the FIN, without waiting for anything.
@@ -140,9 +141,27 @@ func resetSocket(tcp socket) {
 // Wait return. The operating system keeps retransmitting the FIN, and the node's watchdog process
 // sees whether the server answers.
 func (e *Ending) GiveUp() {
-	close(e.gaveUp)
+	e.giveUpOnce.Do(func() { close(e.gaveUp) })
 	_ = e.tcp.Close()
 	e.releaseOnce.Do(e.entry.Release)
+}
+
+// ResetIfObsolete is like GiveUp, but only for a connection on which no login was sent, and whose server is at none of
+// the given addresses. It resets the connection, so that the server's operating system drops it.
+func (e *Ending) ResetIfObsolete(addresses []string) {
+	if e.entry.Obsolete(addresses) {
+		_ = e.tcp.SetLinger(0)
+		e.GiveUp()
+	}
+}
+
+func (e *Ending) isGivenUp() bool {
+	select {
+	case <-e.gaveUp:
+		return true
+	default:
+		return false
+	}
 }
 
 // interrupt makes pending reads and writes fail immediately, and starts closing
@@ -214,7 +233,7 @@ func (e *Ending) Wait() {
 	if e.expired {
 		e.wait(time.Until(e.since.Add(MaxUnanswered)))
 	}
-	if answered {
+	if answered && !e.isGivenUp() {
 		e.entry.Answered(time.Now())
 	} else {
 		resetSocket(e.tcp)

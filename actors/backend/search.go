@@ -86,6 +86,9 @@ func (s *Search) targetAt(address string) *Target {
 		t.Address = address
 		t.ServerName = ""
 		t.alternate = true
+		if !slices.Contains(t.FailoverAddresses, address) {
+			t.origin = s.target.Address
+		}
 	}
 	t.untriedServers = len(s.plan.addresses) - s.attempts
 	t.searching = len(s.plan.addresses) > 1

@@ -99,7 +99,9 @@ type Target struct {
 	socket   *dialSocket // set by Dial and NewSpare
 
 	// The remaining fields are set by Search for one attempt.
-	alternate      bool // this attempt uses another server than the configured Address
+	alternate bool // this attempt uses another server than the configured Address
+	// origin is the configured address that has led to Address, or "" if Address is configured itself.
+	origin         string
 	searching      bool // the search covers more than one server
 	untriedServers int  // number of servers that have not been tried yet
 }

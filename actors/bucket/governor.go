@@ -193,6 +193,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case unanswered:
 		g.awaitUnansweredClose(m)
 	case unacknowledgedCloseEnded:
+		delete(g.counts.endings, m.ending)
 		g.run(c, g.state.finishUnansweredClose())
 	case cleaned:
 		g.events.noteCleaned(m)

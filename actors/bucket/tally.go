@@ -20,6 +20,8 @@ type serverCounts struct {
 	addresses  []string  // the target's addresses
 	granted    uint64    // number of leases granted as of the last call of detectUnresponsiveServers
 	progressAt time.Time // when detectUnresponsiveServers last found the bucket idle or making progress
+
+	endings map[*backend.Ending]struct{} // the closes that servers have not acknowledged
 }
 
 // exemptConns counts the connections to unresponsive or replaced servers that do not count toward

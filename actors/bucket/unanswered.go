@@ -9,14 +9,14 @@ import (
 // After the node closes a connection, the session may still exist on the server. The connection
 // therefore keeps its slot, and counts as closing, until the server acknowledges the close or must
 // have dropped the session. Meanwhile the slot can be used for a connection to another server; see
-// tally.go.
+// tally.go. An attempt that sent no login is reset instead once a reload has removed its address.
 
 type (
 	// unanswered reports a close that the server has not acknowledged. It arrives before
 	// the "closed" message of the same connection, so the slot is never free in between.
 	unanswered struct{ ending *backend.Ending }
 	// unacknowledgedCloseEnded frees the slot once the connection can no longer be open at the server.
-	unacknowledgedCloseEnded struct{}
+	unacknowledgedCloseEnded struct{ ending *backend.Ending }
 )
 
 func (unanswered) bucketMsg()               {}
@@ -33,6 +33,9 @@ func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)
 	own.Census = g.retargetCensus(t)
+	for e := range g.counts.endings {
+		e.ResetIfObsolete(g.counts.addresses)
+	}
 	g.state.reach.neutralServer = own.NeutralServer
 	own.Unanswered = func(e *backend.Ending) {
 		if g.self.Send(g.ctx, unanswered{e}) != nil {
@@ -47,10 +50,15 @@ func (g *Governor) awaitUnansweredClose(m unanswered) {
 		g.cfg.Log.Warn("server has not acknowledged closed connections; their slots stay reserved until it does", "bucket", g.cfg.ID)
 	}
 	g.state.conns.addUnansweredClose()
+	if g.counts.endings == nil {
+		g.counts.endings = map[*backend.Ending]struct{}{}
+	}
+	g.counts.endings[m.ending] = struct{}{}
+	m.ending.ResetIfObsolete(g.counts.addresses)
 	g.goAndReport(func() Msg {
 		defer context.AfterFunc(g.ctx, m.ending.GiveUp)()
 		m.ending.Wait()
-		return unacknowledgedCloseEnded{}
+		return unacknowledgedCloseEnded(m)
 	})
 }
 

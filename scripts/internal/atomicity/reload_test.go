@@ -1,12 +1,9 @@
 package atomicity
 
 import (
-	"context"
-	"io"
 	"maps"
 	"net"
 	"net/netip"
-	"sync"
 	"testing"
 
 	"sluice.internal/sluice.git/internal/testing/testport"
@@ -29,29 +26,11 @@ func (s *site) prepareMistakes() []mistake {
 	}
 }
 
-// startSilentService returns the port of a service that never answers. It closes a connection when the node does,
-// because the process would otherwise keep that slot from its successor for five minutes.
+// startSilentService returns the port of a service that never answers or closes a connection.
 func startSilentService(t *testing.T) (port int) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			node, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() {
-				defer node.Close()
-				defer context.AfterFunc(t.Context(), func() { node.Close() })()
-				_, _ = io.Copy(io.Discard, node)
-			})
-		}
-	})
-	t.Cleanup(func() {
-		listener.Close()
-		running.Wait()
-	})
+	t.Cleanup(func() { listener.Close() })
 	return listener.Addr().(*net.TCPAddr).Port
 }
 

@@ -36,7 +36,6 @@ type Census struct {
 	declared        atomic.Bool  // the servers must be counted separately; see Declared
 	anyStuck        atomic.Bool  // some IP address that is stuck (hostIP.stuck) may have connections
 	distinctCount   atomic.Int32 // number of servers that an operator has declared distinct from others
-	abandonedCount  atomic.Int32 // number of entries that are abandoned
 
 	mu                 sync.Mutex
 	limit              int
@@ -70,6 +69,7 @@ type Entry struct {
 	refs            int
 	hostIP          *hostIP // the IP address; nil before Connected, or if the address has no host name
 	name            string  // the server name from the login response
+	origin          string  // see Via
 	admittedAt      time.Time
 	preLoginDone    bool                 // PRELOGIN was answered, so a login may have been sent
 	loggedIn        bool                 // the login response has arrived
@@ -239,9 +239,6 @@ func (c *Census) remove(e *Entry) {
 	delete(c.entries, e)
 	s := e.server
 	s.entryCount--
-	if e.abandoned() {
-		c.abandonedCount.Add(-1)
-	}
 	if e.hostIP != nil {
 		e.hostIP.entryCount--
 	}
@@ -287,14 +284,7 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 
 // Unanswered records that the connection was closed locally, but not by its
 // server.
-func (e *Entry) Unanswered(now time.Time) {
-	e.update(func() {
-		if !e.closed() && !e.preLoginDone {
-			e.census.abandonedCount.Add(1)
-		}
-		e.closeTimedOutAt = now
-	})
-}
+func (e *Entry) Unanswered(now time.Time) { e.update(func() { e.closeTimedOutAt = now }) }
 
 // Answered records that the server has closed the connection.
 func (e *Entry) Answered(now time.Time) { e.update(func() { e.recordResponse(now) }) }

@@ -243,24 +243,3 @@ func TestDeclarationLastsAsLongAsTheOldConnections(t *testing.T) {
 	old.Release()
 	refuses(t, c, "hung", epoch, ErrFull) // the hung server's address may now lead to the standby
 }
-
-func TestAbandonedAttemptsAtAFormerAddressAreExcused(t *testing.T) {
-	t.Parallel()
-	c := &Census{limit: 2}
-	attempt, greeted := c.Add("wrong", epoch), c.Add("wrong", epoch)
-	greeted.Greeted(epoch)
-	attempt.Unanswered(epoch)
-	greeted.Unanswered(epoch)
-	if n, _ := c.Excused([]string{"wrong"}); n != 0 || c.Declared() {
-		t.Errorf("%d connections are excused at their own address", n)
-	}
-	if all, closed := c.Excused([]string{"right"}); all != 1 || closed != 1 || !c.Declared() {
-		t.Errorf("excused %d and %d", all, closed)
-	}
-	loggedIn(t, c, "right", "A", epoch)
-	refuses(t, c, "right", epoch, ErrFull) // the greeted connection may be a session of the same server
-	attempt.Release()
-	if n := c.abandonedCount.Load(); n != 0 {
-		t.Errorf("%d connections remain abandoned", n)
-	}
-}

@@ -38,9 +38,8 @@ func (c *Census) Declare(address string) (connections int) {
 	return connections
 }
 
-// Declared reports whether Declare has ever taken effect, an IP address has ever been stuck (hostIP.stuck), or a former
-// address has had an abandoned connection. From then on, the bucket's total does not enforce each server's limit, so
-// connections need Admit instead of Add.
+// Declared reports whether Declare has ever taken effect, or an IP address has ever been stuck (hostIP.stuck). From
+// then on, the bucket's total does not enforce each server's limit, so connections need Admit instead of Add.
 func (c *Census) Declared() bool { return c.declared.Load() }
 
 // Elsewhere counts the connections to all other addresses that were admitted before the given time, and may be sessions.

@@ -95,13 +95,13 @@ func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, n
 }
 
 // Excused returns how many connections the bucket may leave out of its total, because they are
-// stuck at an unresponsive or replaced server, or were abandoned at an address that the bucket no longer
-// has. The second result is how many of those are closed locally.
+// stuck at an unresponsive or replaced server. The second result is how many of those are closed
+// locally.
 //
 // Each responsive server in addresses is considered separately. A stuck connection is excused if it
 // does not count toward that server's limit. Excused returns the largest of these counts.
 func (c *Census) Excused(addresses []string) (all, closed int) {
-	if !c.anyUnresponsive.Load() && !c.anyStuck.Load() && c.distinctCount.Load() == 0 && c.abandonedCount.Load() == 0 {
+	if !c.anyUnresponsive.Load() && !c.anyStuck.Load() && c.distinctCount.Load() == 0 {
 		return 0, 0
 	}
 	c.mu.Lock()
@@ -109,11 +109,6 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 	listed := make([]*server, len(addresses))
 	for i, address := range addresses {
 		listed[i] = c.server(address)
-	}
-	for e := range c.entries {
-		if e.abandoned() && !slices.Contains(listed, e.server) {
-			c.declared.Store(true)
-		}
 	}
 	var most exemption
 	for _, s := range listed {
@@ -123,7 +118,7 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 		}
 		if s.is(Responsive) {
 			most = most.orLarger(c.exemptionOf(func(e *Entry) bool {
-				replaced := (e.abandoned() || slices.Contains(e.server.distinctFrom, s)) && !slices.Contains(listed, e.server)
+				replaced := slices.Contains(e.server.distinctFrom, s) && !slices.Contains(listed, e.server)
 				return (replaced || !e.server.is(Responsive)) && !e.countsAt(s, s.name)
 			}))
 		}
