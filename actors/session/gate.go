@@ -28,6 +28,7 @@ type gateState struct {
 	pauses    gate.Set
 	homes     Homes                   // the recorded buckets of moved tenants; nil if no move is recorded
 	misrouted map[resident.Names]bool // login names whose clients wait as if paused; see Server.HoldResidents
+	former    resident.FormerServers  // see Server.CloseFormerServers
 	// lapsed reports whether the node may have been excluded from its fleet. It is
 	// nil without a fleet; see Server.WatchMembership.
 	lapsed func() bool
@@ -124,7 +125,7 @@ const defaultPauseWait = 30 * time.Second
 
 // Check implements client.Gate. A client whose login has no route any more stays
 // on its current bucket.
-func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bool) client.Verdict {
+func (g *serverGate) Check(c *client.Profile, subject gate.Client, leased time.Time) client.Verdict {
 	st, lapsed := g.checkedState()
 	who := c.Client()
 	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.waitReason(&subject), Lapsed: lapsed}
@@ -133,7 +134,7 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bo
 	}
 	switch {
 	case v.Pause != "", st.serving == nil:
-	case st.serving() || hasBackend:
+	case st.serving() || !leased.IsZero():
 		v.Pause = pausesUnknown
 		v.Presumed = true
 	default: // the node has no slots, so the request will queue; epoch 0 forces another check afterwards
@@ -146,6 +147,10 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bo
 		}
 	}
 	if who.Bucket == "" { // the login has not been routed yet
+		return v
+	}
+	if st.former.MayHave(who.Bucket, leased) {
+		v.Moved = "an upgrade has changed the server of bucket " + who.Bucket
 		return v
 	}
 	at, server := who.Bucket, c.Bucket().Server.Value()
@@ -267,7 +272,7 @@ func (s *Session) delayPausedLogin(m *loginReceived) bool {
 	if st.pauses.Empty() && st.homes == nil && st.serving == nil {
 		return false
 	}
-	v := g.Check(&s.conn.Profile, s.conn.Pass.Subject(), false)
+	v := g.Check(&s.conn.Profile, s.conn.Pass.Subject(), time.Time{})
 	if v.Pause == "" {
 		return false
 	}

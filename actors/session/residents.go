@@ -26,11 +26,7 @@ func (s *Server) Residents() (all []resident.Client) {
 			return
 		}
 		c.Pooled = m.conn.Service().Traits().LeasesPerRequest
-		if m.conn.Usage.Attached() {
-			if st := m.conn.Status(m.conn.Now()); st.Usage.Attached {
-				c.Leased = st.At.Add(-st.Usage.Backend.Held - st.Usage.Backend.Waited)
-			}
-		}
+		c.Leased = m.conn.Usage.Leased()
 		for _, place := range m.conn.Pass.Subject().Others {
 			if !place.System() {
 				c.Entered = append(c.Entered, place.Name)
@@ -99,6 +95,12 @@ func (s *Server) DrainResident(c resident.Client, deadline time.Time) {
 // earlier call named. The map must not change afterwards.
 func (s *Server) HoldResidents(misrouted map[resident.Names]bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.misrouted = misrouted })
+}
+
+// CloseFormerServers lets no connection to a former server start work, apart from finishing its open transaction.
+// Clients that cannot give up such a connection are treated as after a move. The map must not change afterwards.
+func (s *Server) CloseFormerServers(former resident.FormerServers) {
+	(*serverGate)(s).advance(func(st *gateState) { st.former = former })
 }
 
 // misroutedReason returns why HoldResidents holds a client that has entered the given databases, or "".

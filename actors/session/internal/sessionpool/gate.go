@@ -58,7 +58,7 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	if h.Type == tds.PacketBulkLoad { // bulk load data has no transaction header
 		return nil, nil
 	}
-	return nil, p.conn.Pass.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
+	return nil, p.conn.Pass.CheckTransaction(p.transactionID(&headers), h.Status&tds.StatusReset != 0)
 }
 
 // pausedRequest is the client.Input of a request that has waited at the pause gate.

@@ -24,6 +24,7 @@ type legacyTransaction struct {
 	mayWrite         bool   // the request calls code that may write; NOCOUNT would hide such writes
 	rollsBackToName  bool   // the request may roll back to a savepoint or a named transaction
 	endsIfOpen       bool   // the request's IF @@TRANCOUNT > 0 COMMIT or ROLLBACK has not run yet
+	serial           uint8  // counts the transactions that have begun; see Pool.transactionID
 }
 
 // Commands in DONE tokens.
@@ -136,6 +137,9 @@ func (p *Pool) updateLegacy(change func(*legacyTransaction)) {
 	was := p.legacy.depth > 0
 	change(&p.legacy)
 	open := p.legacy.depth > 0
+	if open && !was {
+		p.legacy.serial++
+	}
 	p.mu.Unlock()
 	switch {
 	case open && !was:
@@ -143,4 +147,15 @@ func (p *Pool) updateLegacy(change func(*legacyTransaction)) {
 	case was && !open:
 		p.conn.SetTransaction(client.NoTransaction)
 	}
+}
+
+// transactionID returns a number that distinguishes the open transaction from the next one. That is the descriptor in
+// the request's headers, which TDS 7.1 lacks.
+func (p *Pool) transactionID(headers *tds.AllHeaders) uint64 {
+	if p.format.Version.AtLeast(tds.V72) {
+		return headers.Transaction
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return 1 + uint64(p.legacy.serial)
 }

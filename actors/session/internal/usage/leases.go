@@ -64,6 +64,16 @@ func (m *Meter) Attached() bool {
 	return m.backend.attached
 }
 
+// Leased returns when the client asked for the backend that it has, or zero if it has none.
+func (m *Meter) Leased() time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.backend.attached {
+		return time.Time{}
+	}
+	return m.account.Born().Add(m.backend.since - m.backend.waited)
+}
+
 // Detach records that the client has no backend any more.
 func (m *Meter) Detach(at time.Time) {
 	now := max(m.age(at), 1)

@@ -158,10 +158,42 @@ func TestReloadToASilentPortCanBeUndone(t *testing.T) {
 		}
 	})
 	nodetest.Eventually(t, "an attempt is abandoned", func() bool {
-		abandoned, _ := n.Gauges().Census.Load().Excused([]string{"another address"})
-		return abandoned > 0
+		return strings.Contains(n.Log.String(), "server has not acknowledged closed connections")
 	})
 	if w := serverWarnings(t, n, config()); len(w) > 0 {
 		t.Errorf("the correction warns of %q", w)
 	}
+	request.Wait()
+	nodetest.Eventually(t, "the attempt has no slot, which another process could not get", func() bool { return n.Gauges().Open.Load() <= 1 })
+}
+
+func TestClientsAtAFormerServerAreAProblem(t *testing.T) {
+	t.Parallel()
+	config := func() *configs.Config {
+		c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 3, "app1"))
+		c.Proxy.Pooling = configs.PoolingTransaction
+		return c
+	}
+	first, second := config(), config()
+	n := nodetest.Start(t, first)
+	reported := func() bool {
+		return strings.Contains(fmt.Sprint(n.Status().Symptoms().Problems), "still use its former server")
+	}
+	pinned := n.Conn(t, "app1")
+	run := func(text string) {
+		if _, err := pinned.ExecContext(t.Context(), text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run("CREATE TABLE #cart (n int)")
+	if reported() {
+		t.Error("the problem is reported before the reload")
+	}
+	n.ReloadWith(t, second)
+	run("INSERT #cart VALUES (1)")
+	if !reported() {
+		t.Error("the pinned client is not reported")
+	}
+	run("DROP TABLE #cart")
+	nodetest.Eventually(t, "the problem ends with the pin", func() bool { return !reported() })
 }

@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/neterr"
+	"sluice.internal/sluice.git/internal/resident"
 )
 
 // TakeOver returns a node that serves in place of the process that started this one. configure
@@ -136,11 +137,11 @@ func (h upgradeHost) ReloadReplaced(fallbacks int) (warnings []string, err error
 	return slices.DeleteFunc(r.Warnings, func(w string) bool { return !strings.Contains(w, oldConnectionsText) }), err
 }
 
-func (h upgradeHost) FormerServers() upgrade.FormerServers {
+func (h upgradeHost) FormerServers() resident.FormerServers {
 	n := h.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	all := upgrade.FormerServers{}
+	all := resident.FormerServers{}
 	for id, b := range n.buckets {
 		if !b.addressChangedAt.IsZero() && b.metrics.Governor.Gauges.Census.Load().Elsewhere(b.target.Address, time.Now()) > 0 {
 			all[id] = b.addressChangedAt

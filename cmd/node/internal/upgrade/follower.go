@@ -38,7 +38,7 @@ type follower struct {
 	log               *slog.Logger
 	config            func() *configs.Config
 	reloadFiles       func(fallbacks int) (warnings []string, err error)
-	findFormerServers func() FormerServers
+	findFormerServers func() resident.FormerServers
 	publishedLag      *atomic.Pointer[status.Lag]
 
 	mu              sync.Mutex     // held during a reload or a review
@@ -95,6 +95,7 @@ func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, er
 	if !f.reloadSucceeded {
 		f.reloadSucceeded = err == nil
 		f.eviction = eviction{f.findFormerServers(), time.Now().Add(f.config().ShutdownTimeout)}
+		f.sessions.CloseFormerServers(f.eviction.from)
 		for id := range f.eviction.from {
 			f.log.Warn("draining clients that hold connections to a former server", "bucket", id)
 		}
@@ -225,7 +226,7 @@ func (f *follower) clientsToDrain(ctx context.Context, next *handover.Link) (gro
 		case v.Refusal != "":
 			refused++
 			why = v.Refusal
-		case former.mayBeUsedBy(c), !c.Leased.IsZero() && v.Server != f.sessions.Judge(c.Login).Server:
+		case former.MayHave(c.Login.Bucket, c.Leased), !c.Leased.IsZero() && v.Server != f.sessions.Judge(c.Login).Server:
 			moved++
 		}
 	}

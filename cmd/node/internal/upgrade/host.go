@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
+	"sluice.internal/sluice.git/internal/resident"
 )
 
 // Host is what an upgrade needs from its node, beyond the components that status.Node provides.
@@ -21,7 +22,7 @@ type Host interface {
 	// returns only the warnings about this process's own connections.
 	ReloadReplaced(fallbacks int) (warnings []string, err error)
 	// FormerServers returns the buckets that still have connections to a former address.
-	FormerServers() FormerServers
+	FormerServers() resident.FormerServers
 
 	// DrainPatiently disconnects only the clients that support session recovery, for up to shutdown_patience. It
 	// returns early when busy returns false and no slot is lent.

@@ -29,7 +29,7 @@ func TestDrainTimesOfAPreviousProcess(t *testing.T) {
 
 func TestEvictionFromAFormerServer(t *testing.T) {
 	before, changed, after := time.Unix(1, 0), time.Unix(2, 0), time.Unix(3, 0)
-	e, b := eviction{FormerServers{"b": changed}, changed.Add(time.Minute)}, resident.Login{Bucket: "b"}
+	e, b := eviction{resident.FormerServers{"b": changed}, changed.Add(time.Minute)}, resident.Login{Bucket: "b"}
 	for name, tc := range map[string]struct {
 		client      resident.Client
 		first, last bool

@@ -99,7 +99,8 @@ type Bucket struct {
 	Code     *storedcode.Library
 	Sessions *session.BucketMetrics
 
-	Inspector *inspect.Inspector // may be nil
+	Inspector  *inspect.Inspector // may be nil
+	Configured []string           // the addresses of host and failover_hosts
 }
 
 // Name returns the node's proxy.instance_id.

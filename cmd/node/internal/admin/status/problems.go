@@ -77,7 +77,7 @@ var shortages = map[admission.Resource]string{
 }
 
 // problems returns the problems in h, the node's CPU and memory shortages, rejected bucket logins that affect
-// clients, and each kind of error that clients have often received in the last minute.
+// clients, connections to former servers, and each kind of error that clients have often received in the last minute.
 //
 // /health has only the problems in h. Anyone who can reach the client port can cause the others, and could thereby
 // change the status that a load balancer reads.
@@ -94,10 +94,24 @@ func (n *Node) problems(h Health) []Problem {
 		if b.suffersFromRejectedLogin() {
 			all = append(all, Problem{Kind: "bucket_login", Text: "clients of bucket " + b.ID + " are pinned or delayed, because the server rejects the bucket's own login. " + correctBucketLogin})
 		}
+		all = append(all, b.formerServerProblems()...)
 	}
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {
 		who := strings.TrimSuffix("clients of bucket "+s.Bucket, " of bucket ")
 		all = append(all, Problem{Kind: "client_errors", Text: fmt.Sprintf("%s failed with %s at least %d times in the last minute; see FLEET SHOW ERRORS", who, s.Cause, clienterrors.Threshold)})
+	}
+	return all
+}
+
+// formerServerProblems reports the connections that a reload has left at addresses that the bucket no longer has.
+func (b Bucket) formerServerProblems() (all []Problem) {
+	census := b.Gauges.Census.Load()
+	if census == nil {
+		return nil
+	}
+	for _, address := range census.FormerAddresses(b.Configured) {
+		all = append(all, Problem{Kind: "reload", Text: fmt.Sprintf(
+			"clients of bucket %s still use its former server %s, and can write there. In FLEET SHOW BACKENDS, KILL those that have held a connection since before the reload", b.ID, address)})
 	}
 	return all
 }

@@ -114,6 +114,28 @@ func TestProgramUpgradeDrainsOnlyWhomItMust(t *testing.T) {
 	p.stop()
 }
 
+func TestProgramUpgradeLetsAFormerServerOnlyFinishTransactions(t *testing.T) {
+	t.Parallel()
+	p, port := newLongDrainProgram(t, true)
+	p.start()
+	idle, working := pinnedClient(t, port), pinnedClient(t, port)
+	tx := nodetest.Begin(t, working)
+	write := func() {
+		if _, err := tx.ExecContext(t.Context(), "INSERT #cart VALUES (1)"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write()
+	edit(t, p.config, portOf(p.server), portOf(nodetest.Server(t, sandbox.Options{})))
+	wantMatch(t, p.output("upgrade"), "drains up to 2 clients.*error: <nil>")
+	wantMatch(t, nodetest.SQLErrors(useCart(t, idle)), "50036")
+	write()
+	wantMatch(t, tx.Commit(), "<nil>")
+	wantMatch(t, nodetest.SQLErrors(useCart(t, working)), "50036")
+	p.awaitEndOfOverlap()
+	p.stop()
+}
+
 func TestProgramUpgradeEndsConnectionsToAFormerServer(t *testing.T) {
 	t.Parallel()
 	p, port := newLongDrainProgram(t, true)
@@ -134,6 +156,7 @@ func TestProgramUpgradeEndsConnectionsToAFormerServer(t *testing.T) {
 	p.upgrade()
 	edit(t, p.config, there, here)
 	wantMatch(t, p.mustCommand("RELOAD"), "connections to the previous server")
+	wantMatch(t, p.output("status"), "still use its former server")
 	edit(t, p.config, "metrics_port: 0", fmt.Sprint("metrics_port: ", nodetest.Bucket("", p.server, 1).Port))
 	wantMatch(t, p.output("upgrade"), "another program uses the port")
 	wantMatch(t, useCart(t, pinned), "<nil>")

@@ -1,0 +1,59 @@
+package session
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/resident"
+	"sluice.internal/sluice.git/internal/testing/testwait"
+)
+
+// closeFormerServer declares that every connection that the node's clients hold leads to a former server.
+func (n *node) closeFormerServer() {
+	testwait.Pause(n.t.Context(), time.Millisecond)
+	n.srv.CloseFormerServers(resident.FormerServers{n.srv.Residents()[0].Login.Bucket: time.Now()})
+	testwait.Pause(n.t.Context(), time.Millisecond)
+}
+
+func TestFormerServerOnlyFinishesTransactions(t *testing.T) {
+	t.Parallel()
+	const write = "INSERT k VALUES (1)"
+	for name, tc := range map[string]struct{ before, after []string }{
+		"no transaction":   {},
+		"open transaction": {[]string{"BEGIN TRAN", write}, []string{write, "BEGIN TRAN", "COMMIT", write, "COMMIT"}},
+		"implicit":         {[]string{"SET IMPLICIT_TRANSACTIONS ON", write}, []string{write, "IF @@TRANCOUNT > 0 COMMIT TRAN"}},
+		"chained":          {[]string{"BEGIN TRAN", write}, []string{write, "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
+				n, direct := startLegacy(t, pooled, Timeouts{})
+				c := n.connect71()
+				runSteps(t, c, "CREATE TABLE #cart (n int)")
+				runSteps(t, c, tc.before...)
+				n.closeFormerServer()
+				runSteps(t, c, tc.after...)
+				if err := c.Batch(write, 0); err != nil {
+					t.Fatal(err)
+				}
+				expectFatalError(t, c, refusal.Moved)
+				want := strings.Count(strings.Join(slices.Concat(tc.before, tc.after), "\n"), write)
+				if r := query(t, direct, "SELECT n FROM k"); r.Rows != want {
+					t.Errorf("the server has %d rows, want %d", r.Rows, want)
+				}
+			}))
+		})
+	}
+}
+
+func TestUnpinnedClientOutlivesItsFormerServer(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n, _ := startLegacy(t, true, Timeouts{})
+		c := n.connect71()
+		runSteps(t, c, "BEGIN TRAN", "INSERT k VALUES (1)")
+		n.closeFormerServer()
+		runSteps(t, c, "INSERT k VALUES (2)", "COMMIT", "CREATE TABLE #cart (n int)", "INSERT #cart VALUES (3)")
+	})
+}
