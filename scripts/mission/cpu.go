@@ -15,10 +15,11 @@ type cpuTimes struct {
 	redis time.Duration
 }
 
-func (f *fleet) cpuTimes() cpuTimes {
+// cpuTimes omits Redis in the variants that may restart it meanwhile.
+func (r *legacyRun) cpuTimes() cpuTimes {
 	t := cpuTimes{rig: rig.UsageOf(os.Getpid()).CPU}
-	if f.realRedis != nil {
-		t.redis = f.realRedis.Usage().CPU
+	if r.fleet.realRedis != nil && r.guide != nil && !r.hasFaults() {
+		t.redis = r.fleet.realRedis.Usage().CPU
 	}
 	return t
 }

@@ -216,7 +216,7 @@ func (r *legacyRun) countersAt(ctx context.Context, start time.Time, at time.Dur
 	nodes, err := r.fleet.metrics(ctx)
 	return counters{
 		at: at, messages: s.Requests, logins: s.TotalLogins, bucketLogins: bucketLogins,
-		nodes: nodes, cpu: r.fleet.cpuTimes(), tenancy: r.engine.tenancyCounts(),
+		nodes: nodes, cpu: r.cpuTimes(), tenancy: r.engine.tenancyCounts(),
 	}, err
 }
 
