@@ -26,7 +26,8 @@ var meanings = map[string]string{
 	"proxy.pooling":    "A changed [mode](../concepts.md#pooling-modes) applies to new logins. Leaving `transaction` can also [convert connected clients](../pooling.md#return-to-session-pooling).",
 	"proxy.admin_addr": "See [Ports](../security.md#ports).",
 
-	"proxy.mars_memory": "One client can use [a quarter](guarantees.md#mars) of this total, and [stalled clients](guarantees.md#unread-results) together half. [Large requests](guarantees.md#large-requests) can use half of that half. A [memory limit](../sizing.md#memory) changes the default.",
+	"proxy.client_keep_alive": "It also sets how soon a [vanished client](guarantees.md#vanished-clients) is detected.",
+	"proxy.mars_memory":       "One client can use [a quarter](guarantees.md#mars) of this total, and [stalled clients](guarantees.md#unread-results) together half. [Large requests](guarantees.md#large-requests) can use half of that half. A [memory limit](../sizing.md#memory) changes the default.",
 
 	"proxy.address_as_host": "A shared backend keeps its first client's address, unless `pool.match_host_name` separates the addresses.",
 

@@ -11,6 +11,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend/internal/census"
 	"sluice.internal/sluice.git/actors/backend/internal/revocable"
+	"sluice.internal/sluice.git/internal/liveness"
 	"sluice.internal/sluice.git/internal/neterr"
 )
 
@@ -243,6 +244,6 @@ func (e *Ending) Wait() {
 // serverVanished reports whether the server has ignored probes for the length of
 // its own keep-alive timeout.
 func (e *Ending) serverVanished() bool {
-	s, _ := silenceOf(e.tcp)
-	return s.unanswered && s.length >= e.keepAlive
+	s, _ := liveness.Of(e.tcp)
+	return unanswered(s) && s.Length >= e.keepAlive
 }

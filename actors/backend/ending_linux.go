@@ -10,6 +10,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend/internal/revocable"
 	"sluice.internal/sluice.git/actors/rawio"
+	"sluice.internal/sluice.git/internal/liveness"
 )
 
 // lend returns the connection that sessions use.
@@ -63,7 +64,7 @@ func connOf(fd int) (*net.TCPConn, error) {
 // acknowledged reports whether the peer has acknowledged all sent data,
 // including the FIN.
 func acknowledged(tcp socket) bool {
-	info := infoOf(tcp)
+	info := liveness.Info(tcp)
 	return info != nil && info.Unacked == 0
 }
 
@@ -71,25 +72,14 @@ func acknowledged(tcp socket) bool {
 // Unlike acknowledged, it is false while the peer's receive window is closed.
 func peerReceivedFIN(tcp socket) bool {
 	const finWait2 = 5
-	info := infoOf(tcp)
+	info := liveness.Info(tcp)
 	return info != nil && info.State == finWait2
 }
 
 // lastData returns how long ago the peer last sent data, or -1 if that is unknown.
 func lastData(tcp socket, _ net.Conn) time.Duration {
-	if info := infoOf(tcp); info != nil {
+	if info := liveness.Info(tcp); info != nil {
 		return time.Duration(info.Last_data_recv) * time.Millisecond
 	}
 	return -1
-}
-
-func infoOf(tcp socket) (info *unix.TCPInfo) {
-	raw, err := descriptorOf(tcp)
-	if err != nil {
-		return nil
-	}
-	if raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }) != nil || err != nil {
-		return nil
-	}
-	return info
 }

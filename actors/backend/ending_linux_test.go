@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"sluice.internal/sluice.git/internal/liveness"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -74,7 +75,7 @@ func TestResetAfterTheSystemsLimitProvesNothing(t *testing.T) {
 	t.Parallel()
 	ours, theirs := tdstest.Pair(t)
 	resetSocket(theirs)
-	testwait.Until(t, "the reset arrives", func() bool { return infoOf(ours).State == unix.BPF_TCP_CLOSE })
+	testwait.Until(t, "the reset arrives", func() bool { return liveness.Info(ours).State == unix.BPF_TCP_CLOSE })
 	const left = 300 * time.Millisecond
 	e := &Ending{tcp: ours, since: time.Now().Add(-2 * time.Minute), systemLimit: time.Minute, gaveUp: make(chan struct{})}
 	close(e.gaveUp) // skips the wait after the read, so that the read can have a long timeout

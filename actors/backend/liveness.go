@@ -4,15 +4,12 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/internal/liveness"
 )
 
-// A server whose host has vanished sends neither a FIN nor an RST. It is recognized by its TCP
-// stack, which acknowledges data and probes however slow a query is, and whether or not SQL Server
-// reads its socket.
-//
-// TCP_USER_TIMEOUT is not used for this. Linux also applies it to a peer that answers every probe
-// with a zero window, so it would abort a bulk load that waits for a lock. It also destroys the
-// socket, after which nothing shows that the server may still have the connection (see Ending).
+// A server whose host has vanished is recognized by its TCP stack (package liveness). TCP_USER_TIMEOUT would also
+// destroy the socket, after which nothing shows that the server may still have the connection (see Ending).
 
 const minKeepAliveProbes = 10
 
@@ -38,13 +35,8 @@ func (t *Target) keepAliveConfig() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: t.probeAfter(), Interval: time.Duration(interval) * time.Second, Count: (probing + interval - 1) / interval}
 }
 
-// silence describes how long a peer has been unresponsive, according to the operating system.
-type silence struct {
-	length time.Duration // time since the peer's last packet
-	// unanswered means that several packets in a row got no acknowledgement. Silence alone proves
-	// nothing: probes of a zero window can be minutes apart.
-	unanswered bool
-}
+// unanswered reports whether several packets in a row got no acknowledgement.
+func unanswered(s liveness.Silence) bool { return s.Unanswered >= 2 }
 
 // watchdog aborts a connection whose peer has stopped acknowledging packets.
 type watchdog struct {
@@ -75,13 +67,13 @@ func (c *closer) startWatchdog(t *Target) {
 }
 
 func (w *watchdog) check() {
-	s, ok := silenceOf(w.tcp)
+	s, ok := liveness.Of(w.tcp)
 	if !ok || w.onDead.Load() == nil {
 		return
 	}
-	w.suspect.Store(s.unanswered)
-	if !s.unanswered || s.length < w.timeout {
-		w.timer.Reset(max(w.maxHealthySilence-s.length, time.Second/2))
+	w.suspect.Store(unanswered(s))
+	if !unanswered(s) || s.Length < w.timeout {
+		w.timer.Reset(max(w.maxHealthySilence-s.Length, time.Second/2))
 	} else if onDead := w.onDead.Swap(nil); onDead != nil {
 		(*onDead)()
 	}
@@ -112,6 +104,6 @@ func (w *watchdog) missedProbes() bool {
 	if w == nil || !w.suspect.Load() {
 		return false
 	}
-	s, _ := silenceOf(w.tcp)
-	return s.unanswered
+	s, _ := liveness.Of(w.tcp)
+	return unanswered(s)
 }

@@ -13,6 +13,4 @@ func tuneTimeouts(tcp socket, t *Target) bool {
 	return false
 }
 
-func silenceOf(socket) (silence, bool) { return silence{}, false }
-
 func peerReceivedFIN(socket) bool { return false }

@@ -5,6 +5,4 @@ package backend
 // tuneTimeouts reports that no watchdog runs here: only keep-alive detects a dead peer.
 func tuneTimeouts(socket, *Target) bool { return false }
 
-func silenceOf(socket) (silence, bool) { return silence{}, false }
-
 func peerReceivedFIN(socket) bool { return false }

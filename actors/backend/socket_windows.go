@@ -30,8 +30,6 @@ func tuneTimeouts(tcp socket, t *Target) bool {
 	return false
 }
 
-func silenceOf(socket) (silence, bool) { return silence{}, false }
-
 // peerReceivedFIN reports whether the peer has received the FIN and not sent its own.
 func peerReceivedFIN(tcp socket) bool {
 	c, ok := tcp.(*net.TCPConn)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -16,6 +17,10 @@ import (
 type Conn struct {
 	*net.TCPConn
 	raw syscall.RawConn
+
+	writeMu     sync.Mutex
+	nonblocking bool                   // WithoutBlocking is running
+	unsent      atomic.Pointer[[]byte] // nil if there are no such bytes; changed only with writeMu held
 }
 
 // Wrap returns a Conn, or c itself if it is not a TCP connection.
@@ -28,7 +33,7 @@ func Wrap(c net.Conn) net.Conn {
 	if err != nil {
 		return c
 	}
-	return &Conn{t, raw}
+	return &Conn{TCPConn: t, raw: raw}
 }
 
 // Unwrap returns the connection that was passed to Wrap.
@@ -44,6 +49,7 @@ func Unwrap(c net.Conn) net.Conn {
 type call struct {
 	b           []byte // the data to write, or the buffer to read into
 	n           int
+	nonblocking bool // a write ends when the socket is full
 	no          syscall.Errno
 	read, write func(fd uintptr) bool
 }
@@ -62,6 +68,9 @@ func (c *call) readRaw(fd uintptr) bool {
 func (c *call) writeRaw(fd uintptr) bool {
 	for c.n < len(c.b) {
 		n, no := WriteFD(fd, c.b[c.n:])
+		if no == syscall.EAGAIN && c.nonblocking {
+			break
+		}
 		if no != 0 {
 			c.no = no
 			return no != syscall.EAGAIN
@@ -100,8 +109,24 @@ func (c *Conn) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *Conn) Write(b []byte) (int, error) {
+func (c *Conn) Write(b []byte) (n int, err error) {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	inTurn, err := c.sendUnsent()
+	if inTurn && len(b) > 0 {
+		n, err = c.send(b)
+	}
+	if err != nil || n == len(b) {
+		return n, err
+	}
+	c.keep(b[n:])
+	return len(b), nil
+}
+
+// send writes b to the socket. It writes less without an error only during WithoutBlocking. writeMu must be held.
+func (c *Conn) send(b []byte) (int, error) {
 	w := calls.Get().(*call)
 	w.b = b
+	w.nonblocking = c.nonblocking
 	return w.end("write", "sendto", c.TCPConn, c.raw.Write(w.write))
 }

@@ -112,6 +112,7 @@ func (a *Arrival) Commit() {
 	s, srv := a.session, a.session.srv
 	s.state = state{stage: stageServing, transactionPooling: true, identified: a.identity != nil}
 	s.ticket = srv.admission.Count(s.conn.IP(), s.conn.Terms())
+	s.conn.Host().Links.Prepare(a.socket)
 	s.conn.Serve(a.service)
 	s.started.Lock() // the actor cannot stop before the session is listed
 	defer s.started.Unlock()

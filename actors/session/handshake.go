@@ -47,6 +47,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 	if tcp, ok := socket.(*net.TCPConn); ok && srv.KeepAlive.Enable {
 		_ = tcp.SetKeepAliveConfig(srv.KeepAlive) // the next read reports a broken connection
 	}
+	conn.Host().Links.Prepare(socket)
 	var identified *credential.Login
 	refused, err := admitUnencrypted(conn, &hello, socket, srv.limits().loginTimeout)
 	if refused == nil && err == nil {

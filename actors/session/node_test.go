@@ -133,6 +133,7 @@ type setup struct {
 	admission    admission.Options
 	releasing    func() *refusal.Error
 	recovery     *recovery.Keys
+	keepAlive    net.KeepAliveConfig
 }
 
 // abortsSilentServers makes the node free a slot after one second if the server ignores the
@@ -218,6 +219,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 	n.srv.Sends = o.sends
 	n.srv.Releasing = o.releasing
 	n.srv.Recovery = o.recovery
+	n.srv.KeepAlive = o.keepAlive
 	n.srv.Metrics = &Metrics{LoginSeconds: &count{}, Dropped: n.dropped.of, Statements: workload.NewTable(d.Admin.Statements)}
 	if o.tls {
 		n.cert = tdstest.Certificate(t, 0)

@@ -26,7 +26,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"client.Profile":          {"acceptedAt packetSize hello", "host owner socket bucket terms greeted", ""},
 	"client.handshake":        {"from lane user database app host names process version quirks readOnly security", "hasLogin", "asksMARS"},
 	"client.sharedNames":      {"server userAlias", "", ""},
-	"client.Wire":             {"stream requests bytesOut", "profile", "backlog stalledAt timeoutError errorSent writingAt"},
+	"client.Wire":             {"stream requests bytesOut", "profile link", "backlog stalledAt timeoutError errorSent served writingAt"},
 	"client.Pass":             {"places", "profile usage passedEpoch", ""},
 	"client.places":           {"all hasHome current finishingTransaction", "", ""},
 	"client.transactionClock": {"began", "", ""},
@@ -36,7 +36,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"phase.Times":             {"Idle Busy InTransaction Pinned", "", ""},
 	"drain.State":             {"stateful lastStep", "bytesBefore", "active identityHoldEnd"},
 
-	"mars.Lane": {"mars", "Conn writeMu", "lease branch writes answered blocked closed turn stream since unreadPacket writeDeadline"},
+	"mars.Lane": {"mars", "Conn writeMu", "lease branch writes answered blocked closed served turn stream since unreadPacket writeDeadline"},
 	"mars.Conn": {
 		"main framed branchRan branchWrote rowCount lost state", "client memory frames sendMu mu changed",
 		"head receiving parkingCanceled paused contended flushing allowsBranches branchLeases streams waiting branches control advancedAt buffered err",

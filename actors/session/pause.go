@@ -43,17 +43,22 @@ func (s *Server) DoubtPauses(serving func() bool) {
 
 // PausedClients counts the clients to which a pause applies.
 type PausedClients struct {
-	// Active counts the clients that run a request or have an open transaction. Once it is 0, no
+	// Active counts the clients that run a request on a server or have an open transaction. Once it is 0, no
 	// paused client starts a request until the pause ends.
 	Active  int      `json:"active"`
 	Example actor.ID `json:"example,omitempty"` // one of the Active clients
 	Waiting int      `json:"waiting"`           // clients that wait for the end of the pause
 	Holding int      `json:"holding"`           // clients that are not Active but keep a server connection
+	// Unbuffered counts the Active clients whose unread result does not fit in Server.MARS.
+	Unbuffered int `json:"unbuffered,omitempty"`
 }
 
 func (n *PausedClients) add(id actor.ID, a report.Activity) {
 	if a.Waiting {
 		n.Waiting++
+	}
+	if a.Unbuffered {
+		n.Unbuffered++
 	}
 	if a.Active {
 		n.Active, n.Example = n.Active+1, id

@@ -20,6 +20,7 @@ import (
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/auth/throttle"
+	"sluice.internal/sluice.git/internal/liveness"
 	"sluice.internal/sluice.git/internal/sendbudget"
 	"sluice.internal/sluice.git/tds"
 )
@@ -81,6 +82,7 @@ type Server struct {
 	Sends *sendbudget.Budget
 	// KeepAlive, if enabled, is set on a client's socket only after its handshake. Until then LoginTimeout
 	// limits the connection, and in a login storm most connections never complete the handshake.
+	// A client that does not acknowledge a response gets as long as these probes take.
 	KeepAlive net.KeepAliveConfig
 
 	Serving        sync.WaitGroup // goroutines that serve clients
@@ -161,6 +163,7 @@ func (s *Server) clientHost() *client.Host {
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
 			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*backlogBudget)(s), Serving: &s.Serving,
 			Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s), Uploads: &s.uploads,
+			Links: liveness.NewWatchdog(s.KeepAlive),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

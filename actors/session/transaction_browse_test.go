@@ -43,14 +43,20 @@ func startBrowse(t *testing.T, connect func(*node) *tdstest.Client, change ...fu
 
 func connectPlainly(n *node) *tdstest.Client { return n.connect(credentials()) }
 
-// browseOn sends browseQuery from a new client, and returns when that client has stalled.
-func browseOn(t *testing.T, n *node, srv *sandbox.Server, connect func(*node) *tdstest.Client) *browse {
+// createDigits creates the table of browseQuery.
+func createDigits(t *testing.T, srv *sandbox.Server) {
 	t.Helper()
 	var values []string
 	for i := range 20 {
 		values = append(values, fmt.Sprintf("(%d)", i))
 	}
 	query(t, connectDirectly(t, srv), "CREATE TABLE digits (n int) INSERT digits VALUES "+strings.Join(values, ", "))
+}
+
+// browseOn sends browseQuery from a new client, and returns when that client has stalled.
+func browseOn(t *testing.T, n *node, srv *sandbox.Server, connect func(*node) *tdstest.Client) *browse {
+	t.Helper()
+	createDigits(t, srv)
 	b := &browse{Client: connect(n), t: t, n: n, server: srv}
 	eventually(t, "the client is listed", func() bool {
 		for _, c := range n.srv.sessions.conns() {

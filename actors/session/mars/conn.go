@@ -148,6 +148,33 @@ func (l *Lane) Branches() int {
 	return len(l.mars.branches)
 }
 
+// Served records that a branch's request has ended on the server. The branch then gets no further request. It
+// does nothing on other lanes, or if the branch has already read another message.
+func (l *Lane) Served() {
+	if !l.IsBranch() {
+		return
+	}
+	l.mars.mu.Lock()
+	defer l.mars.mu.Unlock()
+	l.served = l.turn.unanswered.Requests() == 1 && !l.turn.unanswered.Attention()
+}
+
+// UnservedBranches returns the number of branches whose request runs on a server, or is about to.
+func (l *Lane) UnservedBranches() int {
+	if l == nil {
+		return 0
+	}
+	l.mars.mu.Lock()
+	defer l.mars.mu.Unlock()
+	n := int(l.mars.branchLeases)
+	for _, b := range l.mars.branches {
+		if b.served {
+			n--
+		}
+	}
+	return n
+}
+
 // OthersIdleFor returns how long the client's concurrent requests have made no progress. It is 0
 // while another lane waits for the server. Otherwise it is the time since a response packet was
 // last sent or buffered while a branch existed. If that has never happened, it is the maximum

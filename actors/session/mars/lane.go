@@ -32,6 +32,7 @@ type Lane struct {
 	answered      bool // part of a response has been written in this turn
 	blocked       bool // a response packet is waiting for the client to read
 	closed        bool // branch only: Close has been called
+	served        bool // branch only: its request has ended on the server
 	turn          turn
 	stream        *stream   // the stream whose turn it is, or nil
 	since         time.Time // when the turn began
@@ -103,7 +104,7 @@ func (l *Lane) Read(b []byte) (int, error) {
 // isFinishedBranch reports whether l is a branch that has finished its request. The packet then starts
 // a new request, which must be queued like any other.
 func (l *Lane) isFinishedBranch(packet []byte) bool {
-	return l.branch && l.answered && l.turn.isOver() && tds.PacketType(packet[0]) != tds.PacketAttention
+	return l.branch && (l.served || l.answered && l.turn.isOver()) && tds.PacketType(packet[0]) != tds.PacketAttention
 }
 
 // readLogin reads the next login packet into m.main.unreadPacket. If an SMP frame arrives instead,

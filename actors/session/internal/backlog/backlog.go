@@ -41,7 +41,7 @@ type Client interface {
 	Go(f func())
 }
 
-// Demand says whether other clients wait for the sender's backend.
+// Demand says whether other clients or a pause wait for the sender's backend.
 type Demand uint8
 
 // The values of Demand.
@@ -67,6 +67,7 @@ type Queue struct {
 	parts      [][]byte      // the parts after the one that is being written
 	size       int           // total capacity of all unwritten parts, in bytes
 	reserved   int           // bytes taken from the budget
+	refused    bool          // the budget has refused the last reservation, and Send waits
 	writeStart time.Time     // when the current write began
 	err        error         // why a write has failed
 }
@@ -80,6 +81,7 @@ var firstParts = sync.Pool{New: func() any { return new(make([]byte, 0, firstPar
 // budget covers it and the client has stalled. Calls must not overlap.
 func (q *Queue) Send(b []byte) error {
 	drained := q.add(b)
+	defer q.clearRefused()
 	for drained != nil {
 		demand := q.sender.Demand()
 		if q.reserve(demand) {
@@ -130,15 +132,30 @@ func (q *Queue) add(b []byte) <-chan struct{} {
 func (q *Queue) reserve(d Demand) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.refused = false
 	if q.drained == nil || d != Needed && q.reserved == 0 || time.Since(q.writeStart) < stallAfter {
 		return false
 	}
 	n := q.size + requestOverhead - q.reserved
 	if !q.budget.Reserve(q.reserved, n) {
+		q.refused = true
 		return false
 	}
 	q.reserved += n
 	return true
+}
+
+func (q *Queue) clearRefused() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.refused = false
+}
+
+// LacksMemory reports whether Send waits only because the budget does not cover the queued parts.
+func (q *Queue) LacksMemory() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.refused
 }
 
 var errPanicked = errors.New("session: a write to the client has panicked")

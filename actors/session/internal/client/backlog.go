@@ -1,17 +1,19 @@
 package client
 
 import (
+	"crypto/tls"
 	"time"
 
+	"sluice.internal/sluice.git/actors/rawio"
 	"sluice.internal/sluice.git/actors/session/internal/backlog"
 )
 
 // The server may finish a request while a part of the response is still buffered for the client (package
 // backlog). The connection stays busy until the response is written, so drains, upgrades and timeouts see
-// only a client that reads slowly.
+// only a client that reads slowly. A pause does not wait for it (Conn.Served).
 
 // maxNonblockingResponse is the size up to which a response is assumed to fit the socket's buffers. It
-// applies to connections that have no nonblocking write, as with TLS.
+// applies to connections that have no nonblocking write, as on systems other than Linux.
 const maxNonblockingResponse = 64 << 10
 
 // responseBacklog is the backlog of the current response.
@@ -27,16 +29,16 @@ type responseBacklog struct {
 // A MARS client has no backlog, because its streams have their own flow control.
 func (c *Conn) Relay(packets []byte, eom bool, size int, from backlog.Sender) error {
 	w := &c.Wire
-	if c.host.Unread == nil || c.Lane() != nil || size <= maxNonblockingResponse && !w.stream.CanTrySend() && !w.Backlogged() {
+	if c.host.Unread == nil || c.Lane() != nil || size <= maxNonblockingResponse && !w.canTrySend() && !w.Backlogged() {
 		return w.Forward(packets, eom)
 	}
 	packets, ok := w.outgoing(packets, eom)
 	if !ok {
 		return nil
 	}
-	if w.stream.CanTrySend() && !w.Backlogged() {
+	if w.canTrySend() && !w.Backlogged() {
 		var err error
-		if packets, err = w.stream.TrySend(packets); err != nil || len(packets) == 0 {
+		if packets, err = w.trySend(packets); err != nil || len(packets) == 0 && w.withUnsent() == nil {
 			return err
 		}
 	}
@@ -46,6 +48,39 @@ func (c *Conn) Relay(packets []byte, eom bool, size int, from backlog.Sender) er
 		w.backlog.Store(b)
 	}
 	return b.Send(packets)
+}
+
+func (w *Wire) canTrySend() bool { return w.stream.CanTrySend() || w.belowTLS() != nil }
+
+// trySend writes packets without blocking, and returns the rest. Over TLS, the rest is already encrypted, and
+// stays in the socket of withUnsent until the next write, which may be empty.
+func (w *Wire) trySend(packets []byte) (rest []byte, err error) {
+	if w.stream.CanTrySend() {
+		return w.stream.TrySend(packets)
+	}
+	return nil, w.belowTLS().WithoutBlocking(func() error { return w.stream.Send(packets) })
+}
+
+// belowTLS returns the socket of a client with TLS and without MARS, if it allows nonblocking writes.
+func (w *Wire) belowTLS() *rawio.Conn {
+	if secure, ok := w.stream.Attached().(*tls.Conn); ok {
+		return rawio.Below(secure)
+	}
+	return nil
+}
+
+// withUnsent returns the socket in which trySend has left bytes, or nil.
+func (w *Wire) withUnsent() *rawio.Conn {
+	if below := w.belowTLS(); below != nil && below.Unsent() {
+		return below
+	}
+	return nil
+}
+
+// lacksMemory reports whether the response would be buffered if the budget allowed it.
+func (w *Wire) lacksMemory() bool {
+	b := w.backlog.Load()
+	return b != nil && b.LacksMemory()
 }
 
 // Backlogged reports whether the client has yet to accept packets that were passed to Relay.

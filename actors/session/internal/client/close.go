@@ -38,7 +38,9 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 	how = service.Close(how)
 	c.Pins.Close()
 	if c.claimSocket() {
-		if moves { // no TLS close_notify: SqlClient assumes that a readable connection is open
+		// No TLS close_notify: SqlClient assumes that a readable connection is open, and a stalled client has no
+		// room for it.
+		if moves || c.Wire.withUnsent() != nil {
 			_ = c.socket.Close()
 		}
 		_ = c.Wire.stream.Close()

@@ -126,6 +126,7 @@ func (c *Conn) Accept(a Acceptance) bool {
 	}
 	c.movable = a.Movable
 	c.setPhase(phase.Idle, c.Age()) // must come first: the client may send as soon as it has the response
+	c.watchLink()
 	console := c.traits.Console
 	c.mu.Unlock()
 	if c.closed.Load() {

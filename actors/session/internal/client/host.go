@@ -20,6 +20,7 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/clienterrors"
+	"sluice.internal/sluice.git/internal/liveness"
 	"sluice.internal/sluice.git/internal/loglimit"
 	"sluice.internal/sluice.git/internal/outcomes"
 	"sluice.internal/sluice.git/internal/panics"
@@ -44,6 +45,7 @@ type Host struct {
 	Sends     *sendbudget.Budget // nil means unlimited
 	Unread    backlog.Budget     // nil buffers no results; see Conn.Relay
 	Uploads   *upload.Budget     // nil streams every large request
+	Links     *liveness.Watchdog // nil leaves vanished clients to keep-alive probes
 	Serving   *sync.WaitGroup    // counts the goroutines that serve clients
 	// Terms returns a function that looks up a client's limits, or nil if no limits
 	// are set. It also returns a generation number that changes with each reload.

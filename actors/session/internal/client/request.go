@@ -124,6 +124,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 		if attention { // count the cancel before the service can acknowledge it
 			c.countInterrupted()
 		}
+		c.Wire.served = c.Wire.served && attention
 		c.messagesDelivered++
 		m.At = c.acceptedAt.Add(c.phaseStart)
 		return deliver
@@ -145,8 +146,19 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 	c.pendingOutcome = pendingOutcomeOf(m.Header.Type)
 	c.parking.noteRequest(m.Pause, c.host.Parker.delay())
 	c.drain.BeginExchange(c.Wire.bytesOut.Load())
+	c.Wire.served = false
 	c.setPhase(phase.Busy, now)
+	c.watchLink()
 	return deliver
+}
+
+// Served records that the request has ended on the server, so that a pause need not wait until the client has
+// read the response. The service must have recorded the state of the transaction. seen is as in Result.
+func (c *Conn) Served(seen uint8) {
+	c.mu.Lock()
+	c.Wire.served = !c.traits.Pipelining || c.messagesDelivered == seen
+	c.mu.Unlock()
+	c.Lane().Served()
 }
 
 // Unexpected closes the connection because the client sent a message that the protocol does

@@ -12,13 +12,15 @@ func (c *Conn) Status(now time.Time) report.Status {
 	age, h := now.Sub(c.acceptedAt), c.loadHandshake()
 	s := report.Status{
 		At: now, Age: age, Tenant: account{&c.Profile}.tenant(), Host: h.host, Unread: c.Wire.writeBlockedFor(age),
-		Requests: c.Wire.requests.Load(), BytesIn: c.Wire.stream.Taken(), BytesOut: c.Wire.bytesOut.Load(),
+		Unbuffered: c.Wire.lacksMemory(),
+		Requests:   c.Wire.requests.Load(), BytesIn: c.Wire.stream.Taken(), BytesOut: c.Wire.bytesOut.Load(),
 	}
 	c.mu.Lock()
 	s.Phase = c.phase
 	s.Receiving = c.watch.Receiving
 	s.PhaseFor = age - c.phaseStart
 	s.Times = c.times
+	s.Served = c.Wire.served
 	s.Transaction, s.EmptyTransaction = c.tran.duration(age), c.tran.state() == EmptyTransaction
 	s.TransactionWrote = c.tran.wrote()
 	s.Usage, s.Pins = c.Usage.Read(age), c.Pins.Snapshot()
@@ -41,6 +43,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	s.IncompleteTransaction = c.Service().Incomplete()
 	// A MARS branch starts only while the client's main request runs, so read the phase first.
 	s.Branches = h.lane.Branches()
+	s.UnservedBranches = h.lane.UnservedBranches()
 	return s
 }
 

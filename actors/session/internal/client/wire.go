@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/driver"
 	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/internal/liveness"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -25,6 +26,8 @@ type Wire struct {
 	stalledAt    atomic.Int64                  // connection age when the wait for more request data began; 0: not waiting
 	timeoutError atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
 	errorSent    bool                          // the timeout error was sent; only the response's reader uses this
+	served       bool                          // see Conn.Served; guarded by Conn.mu, and stored here because it fits the padding
+	link         liveness.Mark                 // the state in Host.Links; guarded and stored like served
 	writingAt    atomic.Uint32                 // when the current write began (see beginWrite); 0: no write is in progress
 }
 
@@ -95,6 +98,11 @@ func (w *Wire) outgoing(packets []byte, eom bool) (_ []byte, ok bool) {
 // write blocks until the client has accepted the bytes, which counts as a stall.
 func (w *Wire) write(packets []byte) error {
 	defer w.endWrite(w.beginWrite())
+	if below := w.withUnsent(); below != nil {
+		if _, err := below.Write(nil); err != nil {
+			return err
+		}
+	}
 	return w.stream.Send(packets)
 }
 

@@ -27,11 +27,13 @@ type Status struct {
 	UserAlias string
 	Host      string // the client's host name
 
-	Phase     phase.Phase
-	PhaseFor  time.Duration
-	Receiving bool          // the client is sending a request that has yet to pass the pause gate
-	Times     phase.Times   // time spent in earlier phases
-	Unread    time.Duration // how long a write of the response has waited for the client
+	Phase      phase.Phase
+	PhaseFor   time.Duration
+	Receiving  bool          // the client is sending a request that has yet to pass the pause gate
+	Times      phase.Times   // time spent in earlier phases
+	Unread     time.Duration // how long a write of the response has waited for the client
+	Served     bool          // the request has ended on the server
+	Unbuffered bool          // the response would be buffered if there were memory for it
 
 	Transaction      time.Duration // age of the open transaction; 0 if there is none, or nothing has run in it
 	EmptyTransaction bool
@@ -46,6 +48,7 @@ type Status struct {
 
 	Requests, BytesIn, BytesOut uint64
 	Branches                    int // number of MARS requests running concurrently with the main request
+	UnservedBranches            int // number of such requests that may yet use a server
 
 	Console          bool // the node itself serves the client
 	LeasesPerRequest bool // the client uses transaction pooling
@@ -164,7 +167,7 @@ func (s Status) Doing() (d Doing, ok bool) {
 	d = Doing{
 		Live: u.Statement, Database: s.Tenant.Database, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.Phase == phase.Idle,
 		Has: u.Attached, Held: u.Backend.Held, SPID: u.Backend.SPID, Pool: s.LeasesPerRequest,
-		IdleHold: s.idleHoldReason(), Obstacle: s.obstacle(), Blamed: u.Blamed,
+		IdleHold: s.idleHoldReason(), Obstacle: s.obstacle(), Blamed: u.Blamed, Unbuffered: s.Unbuffered,
 	}
 	d.Bucket, d.Who = s.Tenant.Bucket, workload.Who{User: s.Tenant.Login, App: s.Tenant.App}
 	if w := s.Wait(); w.For == WaitClient || w.For == WaitReader {
@@ -184,10 +187,12 @@ func (s Status) Activity() Activity {
 	if s.Console {
 		return Activity{}
 	}
+	running := s.Phase == phase.Busy && !s.Receiving && !s.Served && s.Usage.Reason != wait.ClientPaused
 	return Activity{
-		Active:  s.Phase == phase.Busy && !s.Receiving && s.Usage.Reason != wait.ClientPaused || s.Transaction > 0 || s.Branches > 0,
-		Waiting: s.Usage.Reason == wait.ClientPaused,
-		Holds:   s.Usage.Attached && s.Phase != phase.Done,
+		Active:     running || s.Transaction > 0 || s.UnservedBranches > 0,
+		Unbuffered: running && s.Unbuffered,
+		Waiting:    s.Usage.Reason == wait.ClientPaused,
+		Holds:      s.Usage.Attached && s.Phase != phase.Done,
 	}
 }
 

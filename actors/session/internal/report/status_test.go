@@ -20,7 +20,7 @@ func TestViewsAgree(t *testing.T) {
 	}{
 		"idle":        {Status{Phase: phase.Idle}, WaitClient, "idle", Activity{}, false},
 		"transaction": {Status{Phase: phase.Idle, Transaction: 1, Usage: attached}, WaitClient, "idle_in_transaction", Activity{Active: true, Holds: true}, true},
-		"branch":      {Status{Phase: phase.Idle, Branches: 1}, WaitClient, "idle", Activity{Active: true}, false},
+		"branch":      {Status{Phase: phase.Idle, Branches: 1, UnservedBranches: 1}, WaitClient, "idle", Activity{Active: true}, false},
 		"queued":      {Status{Phase: phase.Busy, Usage: usage.Reading{Waiting: true}}, WaitBackend, "waiting", Activity{Active: true}, false},
 		"paused":      {Status{Phase: phase.Busy, Usage: usage.Reading{Waiting: true, Reason: wait.ClientPaused}}, WaitResume, "waiting", Activity{Waiting: true}, false},
 		"not reading": {Status{Phase: phase.Busy, Usage: attached, Unread: blockedWriteThreshold}, WaitReader, "busy", Activity{Active: true, Holds: true}, true},

@@ -110,6 +110,8 @@ type Doing struct {
 	// ClientWait is how long the node has been waiting for the client. An idle client has yet to
 	// send its next request; a busy one has yet to read its result.
 	ClientWait time.Duration
+	// Unbuffered means that the client's unread result would be buffered if there were memory for it.
+	Unbuffered bool
 	// IdleHold names the reason why a client in transaction pooling has kept its backend for a second or
 	// more, and does not use it now. It is "" for all other clients.
 	IdleHold string
@@ -121,7 +123,8 @@ type Doing struct {
 
 // Activity is the part of a client's state that matters to a pause.
 type Activity struct {
-	Active  bool // the client has an open transaction, or a request that is past the pause check
-	Waiting bool // the client waits for a pause to end
-	Holds   bool // the client has a backend
+	Active     bool // the client has an open transaction, or a request that is past the pause check and has not ended on the server
+	Unbuffered bool // the request cannot end, because there is no memory for its unread result
+	Waiting    bool // the client waits for a pause to end
+	Holds      bool // the client has a backend
 }

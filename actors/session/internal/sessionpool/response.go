@@ -124,7 +124,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	// Drivers with autocommit off always have a transaction open.
 	empty := f.began && p.onlyBegins && p.laterMessages == 0
 	prior, unchanged := p.prior, !f.changed && p.laterMessages == 0 && f.walker.Err() == nil
-	last := p.unanswered.None()
+	last, seen := p.unanswered.None(), p.laterMessages
 	tranCount := int(p.legacy.depth)
 	p.mu.Unlock()
 	if empty {
@@ -135,6 +135,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	p.changes.onResponseEnd(p.conn, last, f.changed, f.summary.Transaction.Ended, f.summary.Transaction.RolledBack || f.summary.Transaction.Aborted)
 	if last {
 		client.EndDatabaseChange(p.conn)
+		p.conn.Served(seen)
 	}
 	if p.conn.Transaction() != client.NoTransaction {
 		tranCount = max(tranCount, 1)

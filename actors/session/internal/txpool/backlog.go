@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/backlog"
 )
 
-// While other clients wait, the response of a stalled client is read into memory (package backlog).
+// While other clients or a pause wait, the response of a stalled client is read into memory (package backlog).
 // The request then concludes as usual, and the Client is idle while its connection is still busy.
 
 // forward sends the client packets of the response. They may still be in the backlog afterwards.
@@ -24,7 +24,7 @@ func (s *backlogSender) Demand() backlog.Demand {
 	switch {
 	case s.lease == nil:
 		return backlog.NoBackend
-	case s.lease.Contended(s.conn.Now()):
+	case s.lease.Contended(s.conn.Now()), s.conn.Pass.Check() != nil:
 		return backlog.Needed
 	}
 	return backlog.Quiet

@@ -174,6 +174,7 @@ func (c *Client) finish(r *request) txstate.Decision {
 		r.yieldAfterHandoff()
 	}
 	c.code.AwaitAnnounced()
+	c.conn.Served(0)
 	r.response.sendLast()
 	if d.Act == txstate.ActEnd {
 		_ = c.conn.Wire.AwaitBacklog() // the session ends either way

@@ -48,7 +48,7 @@ func (c *Coordinator) passClients(ctx context.Context, conn *net.UnixConn) {
 
 func (c *Coordinator) runSender(ctx context.Context, conn *net.UnixConn) (passed int, err error) {
 	if c.relay == nil { // one relay serves all successors
-		if c.relay, err = tlsrelay.New(); err != nil {
+		if c.relay, err = tlsrelay.New(c.sessions.KeepAlive); err != nil {
 			return 0, err
 		}
 	}

@@ -48,7 +48,7 @@ var combiningRules = map[string]combiningRule{
 	"databases": groupBy("name bucket", "current_connections waiting", ""),
 	"users":     groupBy("user", "clients waiting busy idle_in_transaction idle login", ""),
 	"stats":     groupBy("bucket", "requests requests_s rows errors served_ms waited_ms", "avg_served_ms avg_waited_ms"),
-	"pauses":    groupBy("kind name", "active waiting holding", ""),
+	"pauses":    groupBy("kind name", "active waiting holding unbuffered", ""),
 	"REREAD":    groupBy("bucket", "catalogs", ""),
 	"CONFIRM":   groupBy("", "", ""),
 

@@ -133,6 +133,14 @@ func TestPausedBucketNamesTheCommandThatEndsIt(t *testing.T) {
 	}
 }
 
+func TestPauseThatLacksMemoryNamesTheSetting(t *testing.T) {
+	s := Summarize(Responses{Pauses: []row{{"node": "node-1", "kind": "database", "name": "acme", "unbuffered": "2"}}}, time.Time{})
+	want := "the pause of database acme waits for 2 clients, because the memory for unread results is full. Raise proxy.mars_memory"
+	if got := strings.Join(s.ProblemTexts(), "|"); !strings.Contains(got, want) {
+		t.Error(got)
+	}
+}
+
 func TestExtendedWaitsAreAProblem(t *testing.T) {
 	s := Summarize(Responses{Buckets: []status.Row{
 		{"node": "n1", "bucket": "b1", "status": "ok", "extended_waits": "2"},

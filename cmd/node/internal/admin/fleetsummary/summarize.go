@@ -312,5 +312,9 @@ func (s *summary) addPauses(rows []status.Row) {
 			s.addProblem("", Problem{Kind: status.KindPause, Text: text, Remedy: remedy})
 			s.troubled[r["node"]] = true
 		}
+		if n := r.Int("unbuffered"); n > 0 {
+			text := fmt.Sprintf("the pause of %s %s waits for %s, because the memory for unread results is full", p.Kind, p.Name, Count(n, "client"))
+			s.addProblem(r["node"], Problem{Kind: status.KindPause, Text: text, Remedy: status.UnbufferedAdvice})
+		}
 	}
 }

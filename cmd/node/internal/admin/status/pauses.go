@@ -8,7 +8,7 @@ import (
 )
 
 func showPauses(_ context.Context, n *Node, _ Query) Table {
-	t := NewTable("kind", "name", "paused_by", "since", "active:i", "waiting:i", "holding:i", "problem")
+	t := NewTable("kind", "name", "paused_by", "since", "active:i", "waiting:i", "holding:i", "problem", "unbuffered:i")
 	all := n.Pauses.List()
 	pauses := make([]session.Pause, len(all))
 	for i, p := range all {
@@ -16,7 +16,7 @@ func showPauses(_ context.Context, n *Node, _ Query) Table {
 	}
 	for i, clients := range n.Sessions.CountPaused(pauses) {
 		p := all[i]
-		t.Add(string(p.Kind), p.Name, p.By, p.Since.Format(time.RFC3339), clients.Active, clients.Waiting, clients.Holding, p.Problem)
+		t.Add(string(p.Kind), p.Name, p.By, p.Since.Format(time.RFC3339), clients.Active, clients.Waiting, clients.Holding, p.Problem, clients.Unbuffered)
 	}
 	return t
 }

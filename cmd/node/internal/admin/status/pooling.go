@@ -47,6 +47,8 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 // explainBackendUse returns why a client has a connection, and the remedy.
 func explainBackendUse(d session.Doing, mode configs.PoolingMode, inspection inspect.Status) (why finding, help string) {
 	switch {
+	case !d.Idle && d.ClientWait > 0 && d.Unbuffered:
+		return unreadResult.newFinding(", and the memory for unread results is full"), UnbufferedAdvice
 	case !d.Idle && d.ClientWait > 0:
 		return unreadResult.newFinding(""), "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
 	case d.NotPooled != "":

@@ -20,14 +20,18 @@ const stallThreshold = 2 * time.Second
 // fails until it is restarted.
 const idleTimeoutAdvice = "Set idle_transaction_timeout only if the applications can reconnect: it disconnects clients that are idle in a transaction, even if they have only read."
 
+// UnbufferedAdvice is the remedy for clients that keep their connections because their results cannot be buffered.
+const UnbufferedAdvice = "Raise proxy.mars_memory, unless the node is short of memory. Otherwise, KILL the clients that have stopped reading (SHOW CLIENTS)"
+
 // stall counts a bucket's clients by activity, to explain why its connections make no progress.
 type stall struct {
-	holders   int // idle clients that are in a transaction or pinned, and so may hold locks
-	dormant   int // holders that have been idle for a long time
-	readers   int // clients that have stopped reading a result
-	blocked   int // clients with a long-running request
-	listeners int // clients in WAITFOR (RECEIVE)
-	working   int
+	holders    int // idle clients that are in a transaction or pinned, and so may hold locks
+	dormant    int // holders that have been idle for a long time
+	readers    int // clients that have stopped reading a result
+	unbuffered int // readers whose result does not fit in memory
+	blocked    int // clients with a long-running request
+	listeners  int // clients in WAITFOR (RECEIVE)
+	working    int
 
 	holdersIn, blockedIn []string // the case-folded databases of the holders, and of the blocked clients
 
@@ -53,6 +57,9 @@ func (s *stall) add(d *session.Doing) {
 		}
 	case !d.Idle && d.ClientWait >= stallThreshold:
 		s.readers++
+		if d.Unbuffered {
+			s.unbuffered++
+		}
 	case d.Running && d.Shape != nil && outcomes.IsListener(d.Text):
 		s.listeners++
 	case d.Running && d.Served >= stallThreshold, d.Shape == nil && !d.Idle && d.Held >= stallThreshold:
@@ -109,6 +116,9 @@ func (s *stall) explain(c circumstances) (why finding, help string) {
 	}
 	switch {
 	case s.working > 0:
+	case s.unbuffered > 0:
+		return stalledPool.newFinding("%d clients have stopped reading their results while requests are queued, and the memory for unread results is full", s.readers),
+			UnbufferedAdvice
 	case s.readers > 0:
 		return stalledPool.newFinding("%d clients have stopped reading their results while requests are queued", s.readers),
 			"KILL them (SHOW CLIENTS). " + idleTimeoutAdvice

@@ -60,6 +60,7 @@ func TestStallAdviceApplies(t *testing.T) {
 		reserve       int
 		want, without string
 	}{
+		"a full budget":       {[]session.Doing{{Pool: true, ClientWait: time.Minute, Unbuffered: true}}, 0, "proxy.mars_memory", "idle_transaction_timeout"},
 		"no reserve":          {[]session.Doing{inTransaction}, 0, set, raise},
 		"a reserve":           {[]session.Doing{inTransaction}, 2, raise, set},
 		"a reserve and locks": {[]session.Doing{inTransaction, blocked}, 2, raise, set},

@@ -139,7 +139,7 @@ func (u *upgrade) arrive(state []byte, socket net.Conn) (Arrival, error) {
 
 func newUpgrade(t *testing.T, clients ...*stopped) *upgrade {
 	near, far := pair(t)
-	relay, err := tlsrelay.New()
+	relay, err := tlsrelay.New(net.KeepAliveConfig{})
 	must(t, err)
 	u := &upgrade{ready: make(chan *stopped, len(clients))}
 	u.sender = Sender[*stopped]{

@@ -62,6 +62,9 @@ func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, 
 			problems[i] = append(problems[i], node+": "+err.Error())
 		case reply.Active > 0:
 			problems[i] = append(problems[i], fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", node, reply.Active, reply.Example))
+			if reply.Unbuffered > 0 {
+				problems[i] = append(problems[i], fmt.Sprintf("%s: clients whose unread result does not fit in proxy.mars_memory: %d", node, reply.Unbuffered))
+			}
 		}
 	}
 	ask := func(topic string, r pauseRequest) []fleet.Result {

@@ -35,6 +35,7 @@ type pipe struct {
 	inner   *net.UnixConn // carries the plaintext to and from the serving process
 
 	requests, responses direction
+	link                link
 	closed              atomic.Bool
 }
 
@@ -54,6 +55,7 @@ func (p *pipe) forwardRequests(readable bool) {
 		_ = p.socket.SetReadDeadline(deadline) // if the socket is closed, the Read below reports it
 		n, err := p.tlsConn.Read(b[:])
 		if n > 0 {
+			p.heard()
 			if _, err := p.inner.Write(b[:n]); err != nil {
 				// The session has ended. The other direction delivers its last response, and closes the pipe.
 				_ = p.inner.CloseWrite()
@@ -110,6 +112,8 @@ func (p *pipe) send(frames []byte) error {
 	if len(frames) == 0 {
 		return nil
 	}
+	p.setSending(true)
+	defer p.setSending(false)
 	sent := make(chan struct{})
 	defer close(sent)
 	slow := time.AfterFunc(p.relay.grace, func() { p.closeIfAbandoned(sent) })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
+	"sluice.internal/sluice.git/internal/liveness"
 )
 
 // closeGrace is how long a client may take to accept more of its last response after its session has ended.
@@ -19,18 +20,19 @@ const closeGrace = 2 * time.Second
 // Relay forwards the traffic of any number of clients. A nil Relay has none.
 type Relay struct {
 	poller  *idle.Poller
+	links   *liveness.Watchdog
 	grace   time.Duration
 	clients atomic.Int64
 	running sync.WaitGroup // counts both directions of each client, whether parked or not
 }
 
-// New returns a Relay. Its owner must call Wait.
-func New() (*Relay, error) {
+// New returns a Relay for clients whose sockets have the given keep-alive probes. Its owner must call Wait.
+func New(keepAlive net.KeepAliveConfig) (*Relay, error) {
 	poller, err := idle.NewPoller()
 	if err != nil {
 		return nil, err
 	}
-	return &Relay{poller: poller, grace: closeGrace}, nil
+	return &Relay{poller: poller, links: liveness.NewWatchdog(keepAlive), grace: closeGrace}, nil
 }
 
 // Add forwards between tlsConn, which runs over socket, and inner, until either side closes. The Relay
@@ -39,6 +41,7 @@ func (r *Relay) Add(socket net.Conn, tlsConn *tls.Conn, inner *net.UnixConn) {
 	p := &pipe{relay: r, socket: socket, tlsConn: tlsConn, inner: inner}
 	p.requests.run = func() { p.forwardRequests(true) }
 	p.responses.run = p.forwardResponses
+	r.links.Prepare(socket)
 	r.clients.Add(1)
 	r.running.Add(2)
 	go p.forwardRequests(false)

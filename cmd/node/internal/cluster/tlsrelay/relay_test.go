@@ -71,7 +71,7 @@ func expect(t *testing.T, r io.Reader, want []byte) {
 // withAndWithoutPoller also runs a test as on a system that cannot park connections.
 func withAndWithoutPoller(t *testing.T, test func(*testing.T, *rig)) {
 	t.Run("poller", func(t *testing.T) {
-		relay, err := New()
+		relay, err := New(net.KeepAliveConfig{})
 		must(t, err)
 		test(t, newRig(t, relay))
 	})
