@@ -161,7 +161,7 @@ func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Durati
 // untilNextReview returns the time until a transaction that may yet be released is reviewed. The intervals double.
 func untilNextReview(c *Client, idle time.Duration) time.Duration {
 	for _, at := range [...]time.Duration{c.ReadPauses.Grace(), c.ReadPauses.MinIdle()} {
-		if idle < at && c.Obstacle == readonly.None {
+		if idle < at && c.MayRelease() {
 			return at - idle
 		}
 	}
