@@ -66,3 +66,25 @@ func (i *idleSet) protectedConn() *backend.Conn {
 	}
 	return i.catalogConn
 }
+
+// takeSurplus takes the idle connection to close for a lower limit. That is the oldest, but the protected one goes
+// last: the next background request would otherwise replace a client's connection, and so cause a second login.
+func (i *idleSet) takeSurplus() *backend.Conn {
+	kept := i.protectedConn()
+	if kept == nil || i.len() == 1 {
+		return i.takeOldest()
+	}
+	i.remove(kept)
+	defer i.put(kept)
+	return i.takeOldest()
+}
+
+// awaitsCatalogConn reports whether r should wait for the connection that another background request has, or is
+// about to get. In a full pool, r would otherwise replace a client's connection, and that client would then replace
+// r's. A query that hangs delays r for only longLeaseThreshold.
+func (s *state) awaitsCatalogConn(r *Request) bool {
+	if !r.Background || !r.Key.Catalog || s.backgroundSlots() == 0 || s.conns.open < s.limit() || s.now.Sub(r.arrived) >= longLeaseThreshold {
+		return false
+	}
+	return s.conns.hasAtLeast(1, r)
+}

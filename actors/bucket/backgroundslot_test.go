@@ -204,3 +204,34 @@ func TestPauseServesLookupsWhileAClientHasAConnection(t *testing.T) {
 		x.wantLookup("", clients > 0)
 	}
 }
+
+func TestLowerLimitClosesTheCatalogConnectionLast(t *testing.T) {
+	x := backgroundSlotTraffic(t, 30)
+	x.carryOut(x.st.entitle(Entitle{Version: 1, Slots: 3}))
+	x.wantLookup("", true)
+	opened := x.st.conns.idle.catalogConn
+	for range 2 {
+		x.risky(coderisk.None, func(release func()) { x.after(time.Second/4, release) })
+	}
+	x.run(time.Second)
+	if idle := x.st.conns.idle.len(); idle != 3 {
+		t.Fatalf("%d idle connections", idle)
+	}
+	x.carryOut(x.st.entitle(Entitle{Version: 2, Slots: 2}))
+	if !x.st.conns.idle.contains(opened) {
+		t.Error("the connection with the bucket's login was closed")
+	}
+}
+
+func TestSimultaneousLookupsReplaceNoClientConnection(t *testing.T) {
+	x := backgroundSlotTraffic(t, 3)
+	x.wantLookup("", true)
+	for range 2 {
+		x.risky(coderisk.None, func(release func()) { x.after(time.Second/4, release) })
+	}
+	x.run(time.Second)
+	first, second := x.lookUp(""), x.lookUp("")
+	if _, logins := x.run(time.Second); logins != 0 || !*first || !*second {
+		t.Errorf("%d logins; served: %t, %t", logins, *first, *second)
+	}
+}

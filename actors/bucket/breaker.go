@@ -192,7 +192,7 @@ func (s *reachability) mayDial(k *backend.Key, most int) bool {
 func (s *state) mayOpen(r *Request) bool {
 	most := s.settings.MaxParallelLogins
 	mayDial := s.reach.mayDial(&r.Key, most) || !s.reach.atLoginLimit(most) && s.reach.bypassesBreaker(r)
-	return r.Dedicated || mayDial && s.maySendPassword(r)
+	return r.Dedicated || mayDial && s.maySendPassword(r) && !s.awaitsCatalogConn(r)
 }
 
 // maxUnavailable limits the destinations that have their own breaker.

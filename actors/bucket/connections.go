@@ -240,7 +240,7 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 	var out []effect
 	for cs.surplus(limit) > 0 && cs.idle.len() > 0 {
 		cs.closing++
-		out = append(out, doClose{conn: cs.idle.takeOldest(), why: "over the limit", abort: cut})
+		out = append(out, doClose{conn: cs.idle.takeSurplus(), why: "over the limit", abort: cut})
 	}
 	return out
 }
@@ -370,7 +370,7 @@ func (cs *connections) hasAtLeast(n int, r *Request) bool {
 // opensFor reports whether the connection being opened for r could also serve the
 // other request. r may be nil.
 func (r *Request) opensFor(other *Request) bool {
-	return r != nil && !r.Dedicated && equivalent(&r.Key, r.Negotiated, other)
+	return r != nil && !r.Dedicated && equivalent(&r.Key, r.negotiation(), other)
 }
 
 // busySince returns the time since which all connections that can serve r have been busy with their

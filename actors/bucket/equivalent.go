@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 // connection rather than wait or replace one. An equivalent connection may differ in these ways:
 //   - It has another application name, if Key.OtherApps allows that.
 //   - It requested other feature extensions, but the server ignored the difference.
+//   - Its login named no language, or used another name, and got the request's language.
 //   - Its packet size is 4096, and the request asks for 8000.
 //
 // Without this, nearly every request would log in when applications and drivers outnumber the
@@ -24,24 +26,34 @@ const (
 
 func (r *Request) takesOtherApp() bool { return r.Key.OtherApps && !r.OwnAppName }
 
-// negotiatedBy returns Answer.Negotiated of a connection, or "" if that is unknown.
-func negotiatedBy(c *backend.Conn) string {
-	if c.Answer == nil {
-		return ""
+// negotiation is what the server agreed to at a login. A field is "" if it is unknown.
+type negotiation struct{ features, language string }
+
+func (r *Request) negotiation() negotiation { return negotiation{r.Negotiated, r.Language} }
+
+// negotiationOf is empty outside transaction pooling. a may be nil.
+func negotiationOf(a *backend.Answer) negotiation {
+	if a == nil || a.Negotiated == "" {
+		return negotiation{}
 	}
-	return c.Answer.Negotiated
+	return negotiation{a.Negotiated, a.Language}
 }
+
+func negotiatedBy(c *backend.Conn) negotiation { return negotiationOf(c.Answer) }
 
 // serves reports whether c can serve r.
 func serves(c *backend.Conn, r *Request) bool { return equivalent(&c.Key, negotiatedBy(c), r) }
 
-// equivalent reports whether a connection with a key and negotiated features can serve r.
-func equivalent(key *backend.Key, negotiated string, r *Request) bool {
+// equivalent reports whether a connection with a key and a negotiation can serve r.
+func equivalent(key *backend.Key, negotiated negotiation, r *Request) bool {
 	k := *key
 	if r.takesOtherApp() {
 		k.AppName = r.Key.AppName
 	}
-	if negotiated != "" && negotiated == r.Negotiated {
+	if negotiated.language != "" && negotiated.language == r.Language {
+		k.Language = r.Key.Language
+	}
+	if negotiated.features != "" && negotiated.features == r.Negotiated {
 		k.Features = r.Key.Features
 		if k.PacketSize == smallPacket && r.Key.PacketSize == largePacket {
 			k.PacketSize = largePacket
@@ -51,20 +63,19 @@ func equivalent(key *backend.Key, negotiated string, r *Request) bool {
 }
 
 // groupKey reduces k to the fields that all equivalent (interchangeable) connections have in common.
-func groupKey(k backend.Key, negotiated string) backend.Key {
+func groupKey(k backend.Key, negotiated negotiation) backend.Key {
 	if k.OtherApps {
 		k.AppName = ""
 	}
-	if negotiated != "" {
-		k.Features = negotiated
-	}
+	k.Features = cmp.Or(negotiated.features, k.Features)
+	k.Language = cmp.Or(negotiated.language, k.Language)
 	return k
 }
 
 // familyKey is like groupKey, but also treats a packet size of 4096 as 8000. A request for 8000 can
 // use connections of either size.
-func familyKey(k backend.Key, negotiated string) backend.Key {
-	if negotiated != "" && k.PacketSize == smallPacket {
+func familyKey(k backend.Key, negotiated negotiation) backend.Key {
+	if negotiated.features != "" && k.PacketSize == smallPacket {
 		k.PacketSize = largePacket
 	}
 	return groupKey(k, negotiated)
@@ -75,7 +86,9 @@ func familyOf(c *backend.Conn) backend.Key { return familyKey(c.Key, negotiatedB
 // families is a set of results of familyKey.
 type families map[backend.Key]bool
 
-func (f families) has(k backend.Key, negotiated string) bool { return f[familyKey(k, negotiated)] }
+func (f families) has(k backend.Key, a *backend.Answer) bool {
+	return f[familyKey(k, negotiationOf(a))]
+}
 
 // families returns those of the open connections.
 func (cs *connections) families() families {

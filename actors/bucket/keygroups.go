@@ -23,7 +23,7 @@ type keyGroup struct {
 
 // join counts r as waiting.
 func (g *keyGroups) join(r *Request) {
-	k := groupKey(r.Key, r.Negotiated)
+	k := groupKey(r.Key, r.negotiation())
 	r.group = g.byKey[k]
 	if r.group == nil {
 		r.group = &keyGroup{}
@@ -59,8 +59,8 @@ func (g *keyGroups) match(idle *idleSet) bool {
 		if len(stack.conns) == 0 {
 			continue
 		}
-		// groupKey(c.Key, "") matches clients that are logging in, which have not negotiated any features yet.
-		if c := stack.conns[0]; mark(groupKey(c.Key, negotiatedBy(c))) || mark(familyOf(c)) || mark(groupKey(c.Key, "")) {
+		// The last key matches clients that are logging in, which have not negotiated any features yet.
+		if c := stack.conns[0]; mark(groupKey(c.Key, negotiatedBy(c))) || mark(familyOf(c)) || mark(groupKey(c.Key, negotiation{})) {
 			break
 		}
 	}

@@ -49,7 +49,7 @@ type spareDemand struct {
 // eviction describes a connection that was closed to make room.
 type eviction struct {
 	key        backend.Key
-	negotiated string
+	negotiated negotiation
 }
 
 func (d *spareDemand) recordEviction(c *backend.Conn) {

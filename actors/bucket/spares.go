@@ -175,6 +175,7 @@ func (s *state) expireSpares() []effect {
 // shrink closes unused connections above the limit. Spares go last, because the next logins can use
 // them, whereas closing one abandons its handshake.
 func (s *state) shrink(abort bool) []effect {
+	s.updateCatalogProtection(nil)
 	out := s.conns.shrink(s.limit(), abort)
 	return append(out, s.closeSparesIf(abort, func(*spare) bool { return s.conns.surplus(s.limit()) > 0 })...)
 }

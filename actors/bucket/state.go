@@ -46,6 +46,9 @@ type Request struct {
 	// backend.Answer.Negotiated). A connection that got the same result can serve the request, even
 	// if it asked for different features.
 	Negotiated string
+	// Language, if set, is backend.Answer.Language of the session's login. A connection that got the
+	// same language can serve the request, even if it asked for another.
+	Language string
 	// LoginDatabase is the database that the client's login named. It is set if the connection is
 	// to log in to another database, such as master (see backend.Key.Neutral). The bucket needs it
 	// to find the stored login.

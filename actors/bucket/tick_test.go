@@ -27,7 +27,7 @@ func TestLoginResponsesArePrunedAfterEachChange(t *testing.T) {
 	expect("after the connection has closed", open, false)
 
 	s.logins.StoreAnswer(open, &backend.Answer{})
-	s.logins.PruneAnswers(func(backend.Key, string) bool { return true }, func(backend.Key, *backend.Answer) bool { return false })
+	s.logins.PruneAnswers(func(backend.Key, *backend.Answer) bool { return true }, func(backend.Key, *backend.Answer) bool { return false })
 	inherited := s.logins
 	s = newState(Settings{Limit: 2})
 	s.logins = inherited

@@ -64,7 +64,7 @@ func (c *Cache) ForgetLogin(user string) {
 // server checks the database at each USE on that connection.
 //
 // The response to a verified password is also kept while its database is known to exist.
-func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bool, exists func(backend.Key, *backend.Answer) bool) {
+func (c *Cache) PruneAnswers(connected, exists func(backend.Key, *backend.Answer) bool) {
 	c.unpruned = false
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		if a == nil {
@@ -75,6 +75,6 @@ func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bo
 				return false
 			}
 		}
-		return !connected(k, a.Negotiated) && (!a.Shareable || !connected(a.NeutralKey(k), a.Negotiated))
+		return !connected(k, a) && (!a.Shareable || !connected(a.NeutralKey(k), a))
 	})
 }

@@ -105,10 +105,10 @@ func TestInvalidation(t *testing.T) {
 		{"all databases", func(c *Cache, _ ID) { c.ForgetDatabase("") }, [3]bool{true, false, true}},
 		{"another database", func(c *Cache, _ ID) { c.ForgetDatabase("db2") }, [3]bool{true, true, true}},
 		{"connected", func(c *Cache, id ID) {
-			c.PruneAnswers(func(k backend.Key, _ string) bool { return k == id.Key }, exists(false))
+			c.PruneAnswers(func(k backend.Key, _ *backend.Answer) bool { return k == id.Key }, exists(false))
 		}, [3]bool{true, true, true}},
-		{"not connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key, string) bool { return false }, exists(false)) }, [3]bool{true, false, true}},
-		{"another login is connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key, string) bool { return false }, exists(true)) }, [3]bool{true, true, true}},
+		{"not connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key, *backend.Answer) bool { return false }, exists(false)) }, [3]bool{true, false, true}},
+		{"another login is connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key, *backend.Answer) bool { return false }, exists(true)) }, [3]bool{true, true, true}},
 	} {
 		c, id := cacheWith("App")
 		tt.do(c, id)

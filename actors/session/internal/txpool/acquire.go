@@ -113,6 +113,7 @@ func (c *Client) requestBackend(r *request, req *bucket.Request, assumed stateme
 func (c *Client) askBucket(r *request, req *bucket.Request) bucket.Grant {
 	if req.Trusted { // not set for a login to another server, which negotiates features again
 		req.Negotiated = c.login.answer.Value().features
+		req.Language = c.login.Base.Language()
 	}
 	c.conn.Charge(req)
 	if r != nil {
