@@ -3,6 +3,7 @@ package session
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -129,6 +130,33 @@ func TestLargeRequestIsCanceledWhileItIsPaused(t *testing.T) {
 		resume()
 		readSuccess(s.t, c)
 		s.expectStored(1)
+	})
+}
+
+// The node has read the whole request, so it must not wait for more of it before it reports the loss.
+func TestServerIsLostWhileALargeRequestIsPaused(t *testing.T) {
+	bufferedAndStreamed(t, func(t *testing.T, memory func(*setup)) {
+		n, srv, _ := startPrepared(t, 1, memory, func(o *setup) { o.transaction = nil })
+		n.srv.Routing.Load().Buckets["b1"].PauseWait = generousTimeout
+		c := connectPlainly(n)
+		resume := n.pauseAll()
+		sent := make(chan error, 1)
+		go func() { sent <- c.Batch(padding+"SELECT 1", 0) }()
+		n.awaitPausedRequest()
+		srv.KillAll()
+		eventually(t, "the server has closed the connection", func() bool { return srv.Sessions() == 0 })
+		resumed := time.Now()
+		resume()
+		mustSucceed(t, <-sent)
+		r, err := c.Read()
+		if err != nil || !slices.Contains(errorNumbers(r), int32(refusal.BackendLost)) {
+			t.Fatal(r, err)
+		}
+		if waited := time.Since(resumed); waited >= n.srv.CleanTimeout {
+			t.Errorf("the error came after %v", waited)
+		}
+		expectClosed(t, c)
+		eventually(t, "the memory is freed", func() bool { return n.srv.MARS.Used() == 0 })
 	})
 }
 

@@ -84,6 +84,13 @@ func (p *Pool) input() client.Input {
 	return p.conn.Wire.Input()
 }
 
+// pausedRequestIsWhole reports whether a paused request has been read to its end, although its packets may not all
+// have been forwarded. Only the watcher goroutine may read the client then.
+func (p *Pool) pausedRequestIsWhole() bool {
+	r := p.paused.Load()
+	return r != nil && r.Whole()
+}
+
 // awaitPausedRequest blocks the watcher goroutine until the request at the pause gate has been sent or dropped.
 // If cancel is set, that request is canceled.
 func (p *Pool) awaitPausedRequest(cancel bool) {

@@ -232,7 +232,7 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 			in.Take(len(b))
 		}
 		if err != nil {
-			p.sendFailed(eom, overlaps, err)
+			p.sendFailed(eom || p.pausedRequestIsWhole(), overlaps, err)
 			return false
 		}
 		if eom {
