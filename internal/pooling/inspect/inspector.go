@@ -36,7 +36,7 @@ type Inspector struct {
 	options Options
 	enabled atomic.Bool // written with mu held
 	queries atomic.Uint64
-	login   atomic.Pointer[string]
+	login   atomic.Pointer[Login]
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	rounds  sync.WaitGroup
@@ -60,7 +60,7 @@ type Inspector struct {
 func New(o Options) *Inspector {
 	ctx, cancel := context.WithCancel(context.Background())
 	in := &Inspector{options: o, ctx: ctx, cancel: cancel, pending: map[*Question]struct{}{}}
-	in.SetLogin("")
+	in.SetLogin(Login{})
 	return in
 }
 

@@ -53,10 +53,16 @@ func PermissionAdvice(login string) string {
 		"It must not be an application's login, because that permission shows every session's SQL", login)
 }
 
-// SetLogin sets the name of the bucket's login, for Status.Detail.
-func (in *Inspector) SetLogin(name string) {
+// Login describes the bucket's login.
+type Login struct {
+	Name    string
+	Missing bool // the configuration has none
+}
+
+// SetLogin lets Status name the login, or report its absence before any transaction needs it.
+func (in *Inspector) SetLogin(l Login) {
 	if in != nil {
-		in.login.Store(&name)
+		in.login.Store(&l)
 	}
 }
 
@@ -89,7 +95,7 @@ func (in *Inspector) Status() Status {
 // checkPreconditions returns the error that prevents a round from even connecting, or nil.
 func (in *Inspector) checkPreconditions() error {
 	switch {
-	case in.options.Connect == nil:
+	case in.options.Connect == nil, in.login.Load().Missing:
 		return ErrNoLogin
 	case in.options.Pool != nil && in.options.Pool() == 1:
 		return errOneSlot
@@ -107,7 +113,7 @@ func (in *Inspector) reasonFor(err error) (r Reason, detail string) {
 	case errors.Is(err, errOneSlot):
 		return OneSlot, errOneSlot.Error() + ", and inspection needs a second one; raise max_connections"
 	case errors.Is(err, ErrPermission):
-		return NoPermission, PermissionAdvice(*in.login.Load())
+		return NoPermission, PermissionAdvice(in.login.Load().Name)
 	case errors.Is(err, errSelfTest), errors.Is(err, ErrUnsupported):
 		return SelfTestFailed, err.Error() + "; run sluice verify"
 	}

@@ -55,7 +55,7 @@ func logInspection(log *slog.Logger, s inspect.Status) {
 // configureInspector applies inspect_transactions. The inspector is enabled even if the bucket has no login, so
 // that its status reports the missing login.
 func (p *pool) configureInspector(c *configs.Config, b configs.EffectiveBucket, login string) {
-	p.inspector.SetLogin(login)
+	p.inspector.SetLogin(inspect.Login{Name: login, Missing: !b.HasLogin()})
 	p.inspector.SetEnabled(c.Inspects(b) || b.InspectTransactions && !b.HasLogin())
 }
 
