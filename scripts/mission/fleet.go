@@ -51,10 +51,10 @@ func startFleet(ctx context.Context, o options, l layout, dir string, server *sa
 	return f, nil
 }
 
-// startRedis returns the address of the fleet's Redis, or "" for a single node.
+// startRedis returns the address of the fleet's Redis, or "" for a single node that needs none.
 func (f *fleet) startRedis(ctx context.Context, l layout) (address string, err error) {
 	switch {
-	case l.nodes <= 1:
+	case l.nodes <= 1 && !l.guide:
 		return "", nil
 	case l.thin: // slots move often, and the embedded Redis runs scripts far too slowly for that
 		port, err := f.ports.Take()

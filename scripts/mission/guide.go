@@ -23,7 +23,11 @@ type guideTargets struct {
 	logins    float64 // per 1,000 calls
 }
 
-const guideFlags = "--nodes 3 --warm-up 10s --duration 90s --grace 10s "
+const (
+	guideFlags = "--nodes 3 --warm-up 10s --duration 90s --grace 10s "
+	// shareFlags are one node's share of the connections and the load. The whole fleet can saturate two cores.
+	shareFlags = thirdFlags + "--nodes 1 "
+)
 
 func guideVariants() []legacyVariant {
 	variant := func(name, flags string, builtEvery int, plan guidePlan) legacyVariant {
@@ -37,10 +41,12 @@ func guideVariants() []legacyVariant {
 			day: day, thin: &thinPlan{editTime: 30 * time.Second}, guide: &plan,
 		}
 	}
+	recommended := guidePlan{targets: guideTargets{latency: 1.5, slowCalls: 0, logins: 3}}
 	return []legacyVariant{
-		variant("guide", "", 0, guidePlan{targets: guideTargets{latency: 1.5, slowCalls: 0, logins: 3}}),
+		variant("guide", "", 0, recommended),
+		variant("guide-share", shareFlags, 0, recommended),
 		variant("guide-third", thirdFlags, 0, guidePlan{targets: guideTargets{latency: 3, slowCalls: 1, logins: 10}}),
-		variant("guide-built", "", 5, guidePlan{targets: guideTargets{latency: 3, slowCalls: noTarget, logins: noTarget}}),
+		variant("guide-built", shareFlags, 5, guidePlan{targets: guideTargets{latency: 3, slowCalls: noTarget, logins: noTarget}}),
 		variant("guide-faults", "--grace 1m", 0, guidePlan{faults: true}),
 	}
 }

@@ -47,7 +47,8 @@ func TestGuideTargets(t *testing.T) {
 	for name, want := range map[string]string{
 		"guide":       "| 2500 / 50 / 25 | 1000 | 10.0 / 5.0 | 2.00 (target missed) | 10 / 5 | 3 / 2 (target missed) | 5.0 (target missed) | 0 | passed |",
 		"guide-third": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target met) | 10 / 5 | 3 / 2 (target met) | 5.0 (target met) | 0 | passed |",
-		"guide-built": "| 2500 / 50 / 25 | 1000 | 10.0 / 5.0 | 2.00 (target met) | 10 / 5 | 3 / 2 | 5.0 | 0 | passed |",
+		"guide-share": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target missed) | 10 / 5 | 3 / 2 (target missed) | 5.0 (target missed) | 0 | passed |",
+		"guide-built": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target met) | 10 / 5 | 3 / 2 | 5.0 | 0 | passed |",
 	} {
 		r := guideResultOf(t, name)
 		if page := guideSection(r.options, []guideResult{r}); !strings.Contains(page, "| `"+name+"` "+want) {
@@ -163,7 +164,7 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 	}
 	t.Run("guide-built", func(t *testing.T) {
 		t.Parallel()
-		r := run(t, "--duration 3s --only guide-built", func(day *dayPlan) {
+		r := run(t, "--duration 3s --nodes 3 --only guide-built", func(day *dayPlan) {
 			day.habitEvery = 11
 			day.deployEvery = 2 * time.Second
 		})
@@ -173,6 +174,13 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 		}
 		if r.connectionTime == (connectionTime{}) {
 			t.Error("no connection was sampled")
+		}
+	})
+	t.Run("guide-share", func(t *testing.T) {
+		t.Parallel()
+		r := run(t, "--duration 1s --skip-direct --only guide-share", func(*dayPlan) {})
+		if calls := r.loadOptions().calls() + 2*r.longEdits(); r.nodes != 1 || len(r.total().out.samples) != calls {
+			t.Errorf("%d calls on %d nodes; want %d on one", len(r.total().out.samples), r.nodes, calls)
 		}
 	})
 	t.Run("guide-faults", func(t *testing.T) {

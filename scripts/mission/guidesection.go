@@ -19,7 +19,9 @@ func guideSection(o options, results []guideResult) string {
 	}
 	if len(steady) > 0 {
 		text = append(text,
-			"Each row has its own direct run of the same calls. `guide-third` is a third of a nine-node fleet. In `guide-built`, a fifth of the calls run built SQL.",
+			"Each row has its own direct run of the same calls. `guide` nearly saturates two cores, so its calls also wait for CPU time. "+
+				"`guide-share` is one node with its share of the connections and the load, so no slots move between nodes. "+
+				"`guide-built` is that share, with built SQL in a fifth of the calls. `guide-third` is three nodes of a nine-node fleet.",
 			legacyTable(steady, func(r guideResult) []figure { return append(r.size(), r.speed()...) }),
 			guideTargetsText(),
 			"The next table shows what the connections were used for, as average numbers of connections. The part in parentheses occurred while a request waited on the same node.",
