@@ -26,7 +26,7 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 	c.setPhase(phase.Done, now)
 	c.host.changes.end(c)
 	ticket, parked := c.parking.leave()
-	service, moves := c.service, c.drain.Active() && c.movable
+	service := c.service
 	c.mu.Unlock()
 	if parked {
 		c.host.Poller.Remove(ticket)
@@ -38,11 +38,9 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 	how = service.Close(how)
 	c.Pins.Close()
 	if c.claimSocket() {
-		// No TLS close_notify: SqlClient assumes that a readable connection is open, and a stalled client has no
-		// room for it.
-		if moves || c.Wire.withUnsent() != nil {
-			_ = c.socket.Close()
-		}
+		// The socket closes first, so that TLS sends no close_notify. FreeTDS hangs after one, SqlClient assumes that
+		// a readable connection is open, and a stalled client has no room for it. TDS itself shows a truncation.
+		_ = c.socket.Close()
 		_ = c.Wire.stream.Close()
 	}
 	service.Finish(func() { c.owner.Closed(how, err) })
