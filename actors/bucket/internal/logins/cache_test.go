@@ -107,8 +107,12 @@ func TestInvalidation(t *testing.T) {
 		{"connected", func(c *Cache, id ID) {
 			c.PruneAnswers(func(k backend.Key, _ *backend.Answer) bool { return k == id.Key }, exists(false))
 		}, [3]bool{true, true, true}},
-		{"not connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key, *backend.Answer) bool { return false }, exists(false)) }, [3]bool{true, false, true}},
-		{"another login is connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key, *backend.Answer) bool { return false }, exists(true)) }, [3]bool{true, true, true}},
+		{"not connected", func(c *Cache, _ ID) {
+			c.PruneAnswers(func(backend.Key, *backend.Answer) bool { return false }, exists(false))
+		}, [3]bool{true, false, true}},
+		{"another login is connected", func(c *Cache, _ ID) {
+			c.PruneAnswers(func(backend.Key, *backend.Answer) bool { return false }, exists(true))
+		}, [3]bool{true, true, true}},
 	} {
 		c, id := cacheWith("App")
 		tt.do(c, id)

@@ -44,7 +44,7 @@ func TestClientsOfTheInspectingLoginAreReported(t *testing.T) {
 		expect("a client that is already connected", true, 1)
 		nodetest.MustClose(t, connected)
 
-		testwait.Pause(t.Context(), 20 * time.Minute)
+		testwait.Pause(t.Context(), 20*time.Minute)
 		visit("app")
 		if err := n.Open(t, "app1", "password", "wrong").PingContext(t.Context()); err == nil {
 			t.Fatal("a wrong password was accepted")

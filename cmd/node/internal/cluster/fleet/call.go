@@ -132,7 +132,7 @@ func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yiel
 		release = func() { <-c.callSemaphore }
 	case <-ctx.Done():
 	}
-	results := c.callees(ctx) // never empty: it includes this node
+	results := c.callees(ctx)                // never empty: it includes this node
 	done := make(chan *Result, len(results)) // nil for a process that has left
 	var ended atomic.Int64
 	for i := range results {
