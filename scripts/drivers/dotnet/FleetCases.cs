@@ -37,7 +37,8 @@ static class FleetCases
     static async Task Ask(Endpoint e, int client, int number)
     {
         int got;
-        await using var c = new SqlConnection(e.Connection());
+        // By default, the pool repeats the error of one interrupted login for 5 s, without contacting a node.
+        await using var c = new SqlConnection(e.Connection(b => b.PoolBlockingPeriod = PoolBlockingPeriod.NeverBlock));
         if (client % 3 == 0)
         {
             await c.OpenAsync();
