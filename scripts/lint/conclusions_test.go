@@ -50,36 +50,26 @@ func (p resultsPage) countOf(noun string) string {
 
 // concludeMission describes the page's first and last sections.
 func concludeMission(p resultsPage) string {
-	if strings.Contains(p.text, "\n## The recommended setup\n") {
-		return concludeGuide(p) + " " + concludeRealistic(p)
-	}
-	return concludeLegacy(p) + " " + concludeRealistic(p)
+	return concludeGuide(p) + " " + concludeRealistic(p)
 }
 
 func concludeGuide(p resultsPage) string {
 	if p.cells("guide", "Result")[0] != "passed" {
 		return "The run of the recommended setup failed."
 	}
-	median, directMedian, _ := strings.Cut(p.cells("guide", "Median (ms): Sluice / direct")[0], " / ")
-	p99, directP99, _ := strings.Cut(p.cells("guide", "p99 (ms): Sluice / direct")[0], " / ")
+	median, directMedian := p.guideTimes("guide", "Median")
+	p99, directP99 := p.guideTimes("guide", "p99")
 	return fmt.Sprintf("With the recommended setup, 2,500 simulated desktop programs shared 50 connections, and none was disconnected. "+
 		"The median call took %s ms instead of %s ms directly, and the 99th percentile was %s ms instead of %s ms.", median, directMedian, p99, directP99)
 }
 
-func concludeLegacy(p resultsPage) string {
-	return concludeVariant(p, "2,500 simulated desktop programs", "legacy", "legacy-direct")
-}
-
 func concludeRealistic(p resultsPage) string {
-	return concludeVariant(p, "2,500 tenants with a database each", "realistic", "direct")
-}
-
-func concludeVariant(p resultsPage, clients, variant, direct string) string {
-	if p.cells(variant, "Result")[0] != "passed" {
+	const clients = "2,500 tenants with a database each"
+	if p.cells("realistic", "Result")[0] != "passed" {
 		return "The run of " + clients + " failed."
 	}
 	return fmt.Sprintf("%s shared 50 connections without an error, and the median call took %.1f ms instead of %.1f ms directly.",
-		clients, p.first(variant, "p50 (ms)"), p.first(direct, "p50 (ms)"))
+		clients, p.first("realistic", "p50 (ms)"), p.first("direct", "p50 (ms)"))
 }
 
 func concludeTenants(p resultsPage) string {
@@ -171,8 +161,8 @@ func TestResultsBeginWithTheirConclusion(t *testing.T) {
 }
 
 func TestFailedRunClaimsNoSuccess(t *testing.T) {
-	const failed = "| Variant | Result |\n|---|---|\n| `guide` | FAILED |\n| `legacy` | FAILED |\n| `realistic` | FAILED |\n"
-	for _, conclude := range []func(resultsPage) string{concludeGuide, concludeLegacy, concludeRealistic, concludeTenants, concludeUpgrades} {
+	const failed = "| Variant | Result |\n|---|---|\n| `guide` | FAILED |\n| `realistic` | FAILED |\n"
+	for _, conclude := range []func(resultsPage) string{concludeGuide, concludeRealistic, concludeTenants, concludeUpgrades} {
 		if got := conclude(resultsPage{t, "page.md", failed}); !strings.HasSuffix(got, " failed.") {
 			t.Errorf("a failed run concludes %q", got)
 		}

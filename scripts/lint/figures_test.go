@@ -108,14 +108,29 @@ func (p resultsPage) versions() string {
 	return strings.Join(all, " and ")
 }
 
-// readmeFigures returns the README's table of results.
+// guideTimes returns a figure of a variant of the main benchmark in milliseconds, and that of its direct run.
+func (p resultsPage) guideTimes(variant, figure string) (pooled, direct string) {
+	p.t.Helper()
+	pooled, direct, _ = strings.Cut(p.cells(variant, figure+" (ms): Sluice / direct")[0], " / ")
+	return pooled, direct
+}
+
+// readmeFigures returns the README's tables of results.
 func readmeFigures(t *testing.T) string {
 	t.Helper()
 	row := func(title string, p resultsPage, conclude func(resultsPage) string) string {
 		return fmt.Sprintf("| [%s](docs/results/%s) | %s | %s |\n", title, p.name, conclude(p), p.versions())
 	}
 	mission := readResults(t, "mission.md")
-	return "| Test | Result | Version |\n|---|---|---|\n" +
+	times := func(title, variant string) string {
+		median, directMedian := mission.guideTimes(variant, "Median")
+		p99, directP99 := mission.guideTimes(variant, "p99")
+		return fmt.Sprintf("| %s | %s ms | %s ms | %s ms | %s ms |\n", title, median, directMedian, p99, directP99)
+	}
+	return "| Time of a call | Median | Median, directly | p99 | p99, directly |\n|---|--:|--:|--:|--:|\n" +
+		times("Three nodes", "guide") +
+		times("One node's share", "guide-share") +
+		"\n| Other tests | Result | Version |\n|---|---|---|\n" +
 		row("Many clients", readResults(t, "tenants-full.md"), concludeTenants) +
 		row("Overload", readResults(t, "overload.md"), concludeOverload) +
 		row("Upgrades", readResults(t, "upgrades.md"), concludeUpgrades) +
