@@ -64,3 +64,24 @@ func TestKnownReaderKeepsItsLastValue(t *testing.T) {
 		expectTrue(t, c, "@@ERROR = 8134")
 	}))
 }
+
+func TestPinThatAFailedRequestEndsDelaysNoOtherClient(t *testing.T) {
+	t.Parallel()
+	for name, text := range map[string]string{
+		"impersonation":   "EXECUTE AS USER = 'clerk' REVERT",
+		"temporary table": "CREATE TABLE #t (a int) DROP TABLE #t",
+		"cursor":          "DECLARE c CURSOR FOR SELECT n FROM stock DEALLOCATE c",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				n, srv, _ := startPrepared(t, 1)
+				query(t, connectDirectly(t, srv), createStock)
+				autocommit := manualCommit{version: tds.V71, begin: "SET NOCOUNT ON"}
+				c, other := autocommit.connect(t, n), autocommit.connect(t, n)
+				expectServerError(t, c, text+" BEGIN TRAN COMMIT SELECT 1 / 0", 8134)
+				n.withQueueTimeout(2*idlepolicy.MinIdle, func() { query(t, other, "SELECT 1") })
+				expectTrue(t, c, "@@ERROR = 8134")
+			})
+		})
+	}
+}

@@ -113,6 +113,9 @@ func (st *State) probePrelude() (text string) {
 	return text
 }
 
+// MayHaveEnded reports whether a probe query could show that the pin's state has ended.
+func (p Pin) MayHaveEnded() bool { return p.endedCondition() != "" }
+
 // endedCondition returns a T-SQL condition that is true if the pin's state has
 // ended, or "" if a probe is unnecessary or impossible.
 func (p *Pin) endedCondition() string {

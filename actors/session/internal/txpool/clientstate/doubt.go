@@ -175,7 +175,7 @@ func (s *State) tranCountDelay() idlepolicy.Delay {
 	switch {
 	case s.doubt&constraintViolated != 0 && keptIfOpen, open && s.values.NeedsServer():
 		return idlepolicy.Delay{InDemand: time.Hour, Quiet: time.Hour}
-	case destroysValue && (open && keptIfOpen || s.hasLastingPin()):
+	case destroysValue && (open && keptIfOpen || s.staysPinned()):
 		return idlepolicy.Delay{InDemand: keptDelay, Quiet: idlepolicy.QuietHold}
 	case open && destroysValue:
 		return idlepolicy.Delay{InDemand: idlepolicy.MinIdle, Quiet: idlepolicy.QuietHold}

@@ -142,10 +142,15 @@ func (s *State) lastValue() idlepolicy.LastValue {
 
 // hasLastingPin reports whether the client has a pin that the end of its transaction would not remove.
 // Pins for unknown options and context values do not count, because those are read back when the transaction ends.
-func (s *State) hasLastingPin() bool {
-	return slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool {
-		return p.Reason != statement.Transaction && p.Reason != statement.SetOption && !p.OfContext() && (p.Reason != statement.TempTable || !p.Dropped())
-	})
+func (s *State) hasLastingPin() bool { return slices.ContainsFunc(s.Pins(), isLasting) }
+
+// staysPinned reports whether the client has a lasting pin that no probe could remove either.
+func (s *State) staysPinned() bool {
+	return slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool { return isLasting(p) && !p.MayHaveEnded() })
+}
+
+func isLasting(p statement.Pin) bool {
+	return p.Reason != statement.Transaction && p.Reason != statement.SetOption && !p.OfContext() && (p.Reason != statement.TempTable || !p.Dropped())
 }
 
 // CheckCode updates c, the result of Idle, with any obstacle in the stored code that the transaction may have
