@@ -22,10 +22,20 @@ func TestFormerServerOnlyFinishesTransactions(t *testing.T) {
 	t.Parallel()
 	const write = "INSERT k VALUES (1)"
 	for name, tc := range map[string]struct{ before, after []string }{
-		"no transaction":   {},
-		"open transaction": {[]string{"BEGIN TRAN", write}, []string{write, "BEGIN TRAN", "COMMIT", write, "COMMIT"}},
-		"implicit":         {[]string{"SET IMPLICIT_TRANSACTIONS ON", write}, []string{write, "IF @@TRANCOUNT > 0 COMMIT TRAN"}},
-		"chained":          {[]string{"BEGIN TRAN", write}, []string{write, "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"}},
+		"no transaction":        {},
+		"open transaction":      {[]string{"BEGIN TRAN", write}, []string{write, "BEGIN TRAN", "COMMIT", write, "COMMIT"}},
+		"implicit":              {[]string{"SET IMPLICIT_TRANSACTIONS ON", write}, []string{write, "IF @@TRANCOUNT > 0 COMMIT TRAN"}},
+		"chained":               {[]string{"BEGIN TRAN", write}, []string{write, "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"}},
+		"chained after a write": {[]string{"BEGIN TRAN", write}, []string{write + " COMMIT BEGIN TRAN"}},
+		"chained with a read":   {[]string{"BEGIN TRAN", write}, []string{write, "COMMIT BEGIN TRAN SELECT n FROM k"}},
+		"chained by a rollback": {[]string{"BEGIN TRAN", "DELETE k"}, []string{"ROLLBACK BEGIN TRAN DELETE k"}},
+		"chained implicitly":    {[]string{"SET IMPLICIT_TRANSACTIONS ON", write}, []string{"COMMIT DELETE k"}},
+		"chained at an inner level": {
+			[]string{"BEGIN TRAN", write, "BEGIN TRAN"},
+			[]string{write + " COMMIT BEGIN TRAN", "COMMIT BEGIN TRAN", write, "COMMIT", write, "COMMIT"},
+		},
+		"nested in an implicit one": {[]string{"SET IMPLICIT_TRANSACTIONS ON", write, "BEGIN TRAN"}, []string{"COMMIT " + write, write, "COMMIT"}},
+		"savepoint":                 {[]string{"BEGIN TRAN", write}, []string{"BEGIN TRAN SAVE TRAN s DELETE k ROLLBACK TRAN s COMMIT", write, "COMMIT"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
@@ -55,5 +65,17 @@ func TestUnpinnedClientOutlivesItsFormerServer(t *testing.T) {
 		runSteps(t, c, "BEGIN TRAN", "INSERT k VALUES (1)")
 		n.closeFormerServer()
 		runSteps(t, c, "INSERT k VALUES (2)", "COMMIT", "CREATE TABLE #cart (n int)", "INSERT #cart VALUES (3)")
+	})
+}
+
+func TestClientReadsItsLastErrorBeforeItLeavesAFormerServer(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n, _ := startLegacy(t, true, Timeouts{})
+		c := n.connect71()
+		runSteps(t, c, readsOnServer, "BEGIN TRAN", "INSERT k VALUES (1)")
+		n.closeFormerServer()
+		expectServerError(t, c, "COMMIT SELECT 1 / 0", 8134)
+		expectTrue(t, c, "@@ERROR = 8134")
+		runSteps(t, c, "INSERT k VALUES (2)")
 	})
 }

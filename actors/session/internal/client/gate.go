@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -101,7 +102,7 @@ func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 // A client that has moved to another server may finish the transaction that was open when the move
 // was detected. CheckTransaction remembers that descriptor. It refuses any later transaction, such
 // as one begun by "COMMIT; BEGIN TRAN". It also refuses a request whose reset would end the
-// transaction.
+// transaction. A descriptor of 0 means that the transaction is unknown.
 func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	v := g.Check()
 	if v != nil && v.Lapsed {
@@ -111,6 +112,7 @@ func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 		return nil
 	}
 	w := g.loadPlaces()
+	descriptor = cmp.Or(descriptor, w.finishingTransaction)
 	if resets || w.finishingTransaction != 0 && w.finishingTransaction != descriptor {
 		return g.CannotFollow(v, "the client has begun another transaction on the old server")
 	}

@@ -12,9 +12,12 @@ type Transaction struct {
 	Distributed bool
 
 	// These fields come from DONE tokens, which arrive even without announcements, as in TDS 7.1.
-	Depth   int  // number of transactions begun and not yet ended
-	Ended   bool // a COMMIT or ROLLBACK has run
-	Aborted bool // a ROLLBACK has run
+	Depth        int  // number of transactions begun and not yet ended
+	Ended        bool // a COMMIT or ROLLBACK has run
+	Aborted      bool // a ROLLBACK has run
+	BatchAborted bool // a ROLLBACK has run outside any procedure
+	// These are the statements without a counterpart in the same response. They ignore rollbacks, which may be partial.
+	UnmatchedBegins, UnmatchedCommits int
 }
 
 // End records that the transaction ended without an announcement, as by a reset.
@@ -72,11 +75,23 @@ func (t *Transaction) recordDone(d tds.Done) {
 	case d.Status&tds.DoneError != 0:
 	case d.CurCmd == tds.CurCmdBegin:
 		t.Depth++
+		t.UnmatchedBegins++
 	case d.CurCmd == tds.CurCmdCommit:
-		t.Depth, t.Ended = max(t.Depth-1, 0), true
+		t.recordCommit()
 	case d.CurCmd == tds.CurCmdAbort:
 		t.Depth = 0
 		t.Ended = true
 		t.Aborted = true
+		t.BatchAborted = t.BatchAborted || d.Kind == tds.TokenDone
+	}
+}
+
+func (t *Transaction) recordCommit() {
+	t.Depth = max(t.Depth-1, 0)
+	t.Ended = true
+	if t.UnmatchedBegins > 0 {
+		t.UnmatchedBegins--
+	} else {
+		t.UnmatchedCommits++
 	}
 }

@@ -124,7 +124,7 @@ func (w preparation) recheckGate() error {
 		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.usedDatabases()); e != nil {
 			return refusedError{e}
 		}
-		if e := c.conn.Pass.CheckTransaction(c.machine.Transaction(), r.msg.resetsTransaction()); e != nil {
+		if e := c.conn.Pass.CheckTransaction(c.state.TransactionID(), r.msg.resetsTransaction()); e != nil {
 			return refusedError{e}
 		}
 		return nil

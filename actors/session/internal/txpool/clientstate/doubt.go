@@ -75,7 +75,6 @@ func (c *Conclusion) cannotBegin() bool {
 // suggestsHiddenTransaction reports whether the request has probably begun a transaction that must keep its
 // backend, although no DONE token shows that. It applies when the node does not query @@TRANCOUNT.
 func (c *Conclusion) suggestsHiddenTransaction() bool {
-	const tranCountChanged = 266
 	if s := c.state; !s.login.Traits.Silent || s.announces.seen {
 		return false
 	}

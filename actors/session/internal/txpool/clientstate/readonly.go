@@ -29,6 +29,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 		s.ForgetTransaction()
 		return
 	}
+	c.recordNesting(wasOpen, before)
 	reads := &s.server.Open.Reads
 	recordedAll := s.obstacle == readonly.None || reads.Full()
 	s.KeepTransaction(c.obstacle(wasOpen, before))

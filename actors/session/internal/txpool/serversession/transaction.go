@@ -7,7 +7,8 @@ import (
 
 // Transaction is what is known of the open transaction of a session's owner.
 type Transaction struct {
-	Reads storedcode.Reads
+	Reads   storedcode.Reads
+	Nesting Nesting
 	// Question asks the server whether the transaction has written or holds locks (package inspect). It is
 	// nil if no such inspection has started since the last request.
 	Question *inspect.Question
