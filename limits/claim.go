@@ -39,7 +39,7 @@ func (n *Node) updateClaim(b *bucketState) {
 }
 
 // computeClaim returns the values for b.claimed and b.protected. If the ledger cannot grant slots, the nodes
-// can divide only those that they own.
+// can divide only those that they can use. A slot whose transfer is unanswered has an owner, but may have no user.
 func (n *Node) computeClaim(b *bucketState) (claimed, protected int) {
 	if b.need() == 0 && b.use.Keys == 0 {
 		return 0, 0
@@ -56,7 +56,7 @@ func (n *Node) computeClaim(b *bucketState) (claimed, protected int) {
 		d.slots = b.limit.Max - n.slotsOfDeadProcesses(b)
 	} else {
 		for _, p := range d.nodes {
-			d.slots += p.Owned
+			d.slots += p.Usable
 		}
 	}
 	forKeys := d.shareForKeys()

@@ -250,6 +250,22 @@ func TestDrainRecallsLoans(t *testing.T) {
 	}
 }
 
+// No node can use a loan that was returned while the ledger had not answered its transfer.
+func TestProgressBesideAnUnansweredTransfer(t *testing.T) {
+	w := newThinFleet(1, 3, 9)
+	w.setStore(storeHung)
+	w.run(w.now + 5*time.Second)
+	w.hosts[0].proc.node.buckets["b0"].loans.lent["stranded"] = &lentLoan{n: 2, state: lentMoving, returned: true}
+	w.load(1, 3, 0)
+	w.load(2, 0, 20)
+	w.run(w.now + 10*time.Second)
+	w.load(1, 3, 1)
+	w.run(w.now + 5*time.Second)
+	if w.governor(1).inUse != 4 || w.governor(2).inUse != 3 {
+		t.Errorf("a node starves: %s", w.slots())
+	}
+}
+
 // The slots of dead nodes are not divided, and their sessions are not the only ones to be nudged.
 func TestProgressBesideDeadNodes(t *testing.T) {
 	w := newThinFleet(1, 6, 18)
