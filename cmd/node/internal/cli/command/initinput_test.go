@@ -134,6 +134,12 @@ func TestInitWithALoginPerTenant(t *testing.T) {
 	}
 }
 
+func TestInitNotesAUserWithoutAPassword(t *testing.T) {
+	if _, out, _ := initFrom(t, "Server,User,Password\n127.0.0.1,sluice,\n"); !strings.Contains(out, "has no password") {
+		t.Error(out)
+	}
+}
+
 func TestInitWritesNothingAfterBadInput(t *testing.T) {
 	dir := t.TempDir()
 	input, target := filepath.Join(dir, "in.txt"), filepath.Join(dir, "out")

@@ -117,6 +117,8 @@ func (p *plan) planLogin(b *plannedBucket) {
 		p.note(b.id, "The logins belong to tenants, so the bucket has no username. "+advice)
 	} else if !b.chooseLogin() {
 		p.note(b.id, "No login is given for all of its databases, so the bucket has no username. "+advice)
+	} else if b.user == "" && slices.ContainsFunc(b.connections, func(c connstring.Connection) bool { return c.User != "" }) {
+		p.note(b.id, "Its user has no password, so the bucket has no username. "+advice)
 	}
 }
 

@@ -39,16 +39,24 @@ func (t table) reads(i int) bool {
 	return i == t.column || t.titles[i].isAliasTitle() || t.byKeyword && keyword != "" && keyword != "server" && keyword != ignoredKeyword
 }
 
-// notes returns a note that names the ignored columns, and the titles that they may have been meant to have.
-func (t table) notes() []string {
+// notes names the ignored columns, and the titles that they may have been meant to have.
+func (t table) notes() (notes []string) {
 	var ignored, absent []string
 	for i, title := range t.titles {
-		if title.text != "" && !t.reads(i) {
+		later := t.titles[i+1:]
+		switch {
+		case t.reads(i):
+			if t.byKeyword && i != t.column && !title.isAliasTitle() && slices.ContainsFunc(later, func(c cell) bool { return c.keyword() == title.keyword() }) {
+				notes = append(notes, "The column "+strconv.Quote(title.text)+" is ignored wherever a later column with the same meaning has a value.")
+			}
+		case title.text != "":
 			ignored = append(ignored, strconv.Quote(title.text))
+		case slices.ContainsFunc(later, func(c cell) bool { return c.text != "" }):
+			ignored = append(ignored, "number "+strconv.Itoa(i+1))
 		}
 	}
 	if len(ignored) == 0 {
-		return nil
+		return notes
 	}
 	for _, title := range []string{"Database", "User", "Password"} {
 		if t.byKeyword && !t.hasColumn(normalize(title)) {
@@ -62,5 +70,5 @@ func (t table) notes() []string {
 	if len(absent) > 0 {
 		note += " To use a column, change its title to " + strings.Join(absent, " or ") + ", and run init again."
 	}
-	return []string{note}
+	return append(notes, note)
 }

@@ -106,6 +106,8 @@ func TestIgnoredColumnsAreNoted(t *testing.T) {
 		"Server;Alias;Database;Usuário;Senha\ns;a;d;u;p":   `The columns "Usuário", "Senha" are ignored.`,
 		"Server,Address,Application Name\ns,a,n":           `The columns "Address", "Application Name" are ignored.`,
 		"Server,Alias,Database,User,Password,\ns,a,d,u,p,": "",
+		"Server,Password,PWD\ns,p,q":                       `The column "Password" is ignored wherever`,
+		"Server,,Database\ns,x,d":                          `The column number 2 is ignored.`,
 		"tenant,connectionstring\nt1,Server=s":             `The column "tenant" is ignored.`,
 	} {
 		entries, err := ReadFile(strings.NewReader(text))
