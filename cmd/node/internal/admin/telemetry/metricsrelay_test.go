@@ -1,6 +1,7 @@
 package telemetry_test
 
 import (
+	"context"
 	"io"
 	"net"
 	"sync"
@@ -11,11 +12,10 @@ import (
 
 // gate relays connections until it is shut.
 type gate struct {
-	l     net.Listener
-	to    string
-	wg    sync.WaitGroup
-	mu    sync.Mutex
-	conns []net.Conn
+	l   net.Listener
+	to  string
+	wg  sync.WaitGroup
+	cut context.CancelFunc // closes all connections, including one that is still being set up
 }
 
 func newGate(t *testing.T, to string) *gate {
@@ -24,13 +24,14 @@ func newGate(t *testing.T, to string) *gate {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &gate{l: l, to: to}
-	g.wg.Go(g.accept)
+	ctx, cut := context.WithCancel(context.Background())
+	g := &gate{l: l, to: to, cut: cut}
+	g.wg.Go(func() { g.accept(ctx) })
 	t.Cleanup(g.shut)
 	return g
 }
 
-func (g *gate) accept() {
+func (g *gate) accept(ctx context.Context) {
 	for {
 		in, err := g.l.Accept()
 		if err != nil {
@@ -41,10 +42,8 @@ func (g *gate) accept() {
 			_ = in.Close()
 			continue
 		}
-		g.mu.Lock()
-		g.conns = append(g.conns, in, out)
-		g.mu.Unlock()
 		for _, pair := range [][2]net.Conn{{in, out}, {out, in}} {
+			context.AfterFunc(ctx, func() { _ = pair[0].Close() })
 			g.wg.Go(func() {
 				_, _ = io.Copy(pair[0], pair[1])
 				_ = pair[0].Close()
@@ -55,11 +54,7 @@ func (g *gate) accept() {
 
 func (g *gate) shut() {
 	_ = g.l.Close()
-	g.mu.Lock()
-	for _, c := range g.conns {
-		_ = c.Close()
-	}
-	g.mu.Unlock()
+	g.cut()
 	g.wg.Wait()
 }
 
