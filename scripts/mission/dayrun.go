@@ -142,22 +142,8 @@ func (r *legacyRun) acquireAllConnections(ctx context.Context) (err error) {
 	})
 	r.dayCounts.wanted = len(takers)
 	r.dayCounts.taken = int(taken.Load())
-	r.dayCounts.holders, err = r.lastingHolders(ctx, deadline)
+	r.dayCounts.holders, err = r.idleHolders(ctx)
 	return err
-}
-
-// lastingHolders returns the idle holders that remain at the deadline. The new clients do not wait for the connections
-// that they leave, and without a waiter, a node releases an idle transaction only after a delay.
-func (r *legacyRun) lastingHolders(ctx context.Context, deadline time.Time) (map[string]int, error) {
-	poll := time.NewTicker(100 * time.Millisecond)
-	defer poll.Stop()
-	for {
-		holders, err := r.idleHolders(ctx)
-		if err != nil || len(holders) == 0 || time.Now().After(deadline) {
-			return holders, err
-		}
-		<-poll.C
-	}
 }
 
 // idleHolders counts the programs that SHOW CLIENTS lists as idle in a transaction on the server, by reason.
