@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"runtime"
 	"slices"
 	"syscall"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	mssql "github.com/microsoft/go-mssqldb"
 
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -78,9 +78,7 @@ func TestCrashResetsConnections(t *testing.T) {
 }
 
 func TestVanishedHostSendsNothing(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("socket filters need Linux")
-	}
+	testcap.SocketFilter(t)
 	s, _ := startFake(t, Options{})
 	c := connect(t, s, tds.Login7{})
 	if err := s.Vanish(); err != nil || s.Sessions() != 0 {

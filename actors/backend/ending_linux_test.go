@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"sluice.internal/sluice.git/internal/liveness"
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -16,6 +17,7 @@ import (
 // A server that sends data may still not be receiving any. A server that missed the FIN still has
 // the session, and would miss an RST too.
 func TestEndThatTheServerDoesNotHear(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
 	c, theirs, told := connWithUnansweredClose(t, 2*time.Second)
 	tdstest.Deafen(t, theirs, true)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -29,6 +30,7 @@ func watched(t *testing.T, tg *Target) (*Conn, *net.TCPConn, chan struct{}) {
 // acknowledged. The live connections are opened first, so they have been silent
 // for longer than the dead ones when those are detected.
 func TestOnlyDeadServersAreAborted(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
 	told := make(chan *Ending, 1)
 	tg := &Target{DeadServerTimeout: 3 * time.Second, ServerKeepAlive: time.Minute, Unanswered: func(e *Ending) { told <- e }}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/liveness"
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/smp"
@@ -103,6 +104,7 @@ func (k linkKind) start(t *testing.T) (*node, *sandbox.Server) {
 // Each client vanishes in a transaction, while its request waits for a lock. The request then either stays blocked,
 // or runs and gets a response that is never acknowledged.
 func TestClientThatVanishesInARequestLosesItsLocks(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
 	cases := linkCases{}
 	for name, kind := range linkKinds {
@@ -132,6 +134,7 @@ func TestClientThatVanishesInARequestLosesItsLocks(t *testing.T) {
 
 // Each client vanishes while its request is queued. The request then either stays queued, or is served.
 func TestClientThatVanishesInTheQueueIsDisconnected(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
 	cases := linkCases{}
 	for name, served := range map[string]bool{"stays queued": false, "is served": true} {
@@ -205,6 +208,7 @@ func browseWithMARS(t *testing.T, readsFrames bool) (*node, *tdstest.Client, net
 }
 
 func TestClientThatVanishesWithAnUnreadResultIsDisconnected(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
 	cases := linkCases{}
 	for name, start := range stalledBrowses {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/internal/testing/testleak"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -87,6 +88,7 @@ at 3s server-away bucket-1 for 1s
 
 // Every kind of server failover, and an upgrade, with the limit checked at both servers.
 func TestProgramWithFailoversAndAnUpgrade(t *testing.T) {
+	testcap.SocketFilter(t)
 	const schedule = `
 nodes 1
 limit 8

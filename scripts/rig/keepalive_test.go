@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"sluice.internal/sluice.git/internal/testing/testcap"
 )
 
 // inNamespace runs a function in a network namespace. Sockets stay in the namespace in
@@ -46,9 +48,7 @@ func ip(t *testing.T, line string, args ...any) {
 // A server counts a connection until it receives the close or detects a dead peer, even if the
 // client closed it earlier.
 func TestConnectionsThatServersStillHave(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	testcap.Namespaces(t)
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("iproute2 is not installed: ", err)
 	}

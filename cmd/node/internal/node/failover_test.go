@@ -3,7 +3,6 @@ package node_test
 import (
 	"database/sql"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
@@ -261,10 +261,8 @@ func TestDemotedPrimaryIsRetired(t *testing.T) {
 }
 
 func TestRequestsWaitForAHostThatHasVanished(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
-	if runtime.GOOS != "linux" {
-		t.Skip("dead servers are detected quickly only on Linux")
-	}
 	r := newReplicas(t, sandbox.RolePrimary)
 	r.listTwo()
 	r.config.Buckets[0].MaxConnections = 1
@@ -272,7 +270,7 @@ func TestRequestsWaitForAHostThatHasVanished(t *testing.T) {
 	n := nodetest.Start(t, r.config)
 	idle, busy := idleClient(t, n, "one"), idleClient(t, n, "one")
 	if err := r.one.Vanish(); err != nil {
-		t.Skip("sockets cannot be filtered here:", err)
+		t.Fatal(err)
 	}
 	lost := <-writeLater(t, busy)
 	writesTo(t, idle, "two")

@@ -10,43 +10,66 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testcap"
 )
 
-func TestCheckAsThePackagedService(t *testing.T) {
+// packagedService is the configuration directory of a service that runs as the user daemon.
+type packagedService struct{ operator }
+
+func newPackagedService(t *testing.T) packagedService {
 	if _, err := user.Lookup("daemon"); err != nil {
 		t.Skip("there is no account to stand for the service:", err)
 	}
-	o := operator{t, t.TempDir()}
-	share := func(path string) string {
-		if err := os.Chmod(path, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		return path
+	s := packagedService{operator{t, t.TempDir()}}
+	s.share(filepath.Dir(s.share(s.dir)))
+	return s
+}
+
+// share lets every user read a path, and returns it.
+func (s packagedService) share(path string) string {
+	if err := os.Chmod(path, 0o755); err != nil {
+		s.t.Fatal(err)
 	}
-	share(filepath.Dir(share(o.dir)))
-	load := func(tenants string) (*configs.Config, error) {
-		t.Chdir(o.dir)
-		share(o.write("buckets.yaml", "buckets: [{id: b1, host: h, max_connections: 5}]\ndirectory: {file: "+tenants+"}"))
-		return unit{"daemon", o.dir, "/state"}.load(t.Context(), configs.Sources{Files: []string{"buckets.yaml"}, EnvFile: "sluice.env"})
-	}
-	tenants := o.write("tenants.csv", "t1,b1\n")
-	if _, err := load("tenants.csv"); err == nil || !strings.Contains(err.Error(), "absolute path") {
+	return path
+}
+
+func (s packagedService) load(tenants string) (*configs.Config, error) {
+	s.t.Chdir(s.dir)
+	s.share(s.write("buckets.yaml", "buckets: [{id: b1, host: h, max_connections: 5}]\ndirectory: {file: "+tenants+"}"))
+	return unit{"daemon", s.dir, "/state"}.load(s.t.Context(), configs.Sources{Files: []string{"buckets.yaml"}, EnvFile: "sluice.env"})
+}
+
+func TestCheckAsThePackagedService(t *testing.T) {
+	s := newPackagedService(t)
+	tenants := s.share(s.write("tenants.csv", "t1,b1\n"))
+	if _, err := s.load("tenants.csv"); err == nil || !strings.Contains(err.Error(), "absolute path") {
 		t.Errorf("a relative path: %v", err)
 	}
-	if os.Geteuid() == 0 {
-		_, err := load(tenants)
-		if err == nil || !strings.Contains(err.Error(), tenants) {
-			t.Fatalf("a file that only root can read: %v", err)
-		}
-		if strings.Contains(err.Error(), "buckets.yaml") {
-			t.Skip("other accounts cannot enter the temporary directory")
-		}
-	}
-	for variables, want := range map[string]string{"": "/state", "SLUICE_LIMITS_STATE_DIR=" + o.dir: o.dir} {
-		o.write("sluice.env", variables)
-		if cfg, err := load(share(tenants)); err != nil || cfg.Limits.StateDir != want {
+	for variables, want := range map[string]string{"": "/state", "SLUICE_LIMITS_STATE_DIR=" + s.dir: s.dir} {
+		s.write("sluice.env", variables)
+		cfg, err := s.load(tenants)
+		skipIfHidden(t, err)
+		if err != nil || cfg.Limits.StateDir != want {
 			t.Errorf("the state directory is not %s: %v", want, err)
 		}
+	}
+}
+
+func TestCheckFindsAFileThatTheServiceCannotRead(t *testing.T) {
+	testcap.OtherAccounts(t)
+	s := newPackagedService(t)
+	tenants := s.write("tenants.csv", "t1,b1\n")
+	_, err := s.load(tenants)
+	if err == nil || !strings.Contains(err.Error(), tenants) {
+		t.Fatalf("a file that only root can read: %v", err)
+	}
+	skipIfHidden(t, err)
+}
+
+// skipIfHidden skips the test if the service cannot even read a file that the test has shared.
+func skipIfHidden(t *testing.T, err error) {
+	if err != nil && strings.Contains(err.Error(), "cannot read these files") && strings.Contains(err.Error(), "buckets.yaml") {
+		t.Skip("other accounts cannot enter the temporary directory")
 	}
 }
 

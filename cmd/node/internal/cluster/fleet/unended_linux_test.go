@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -104,6 +105,7 @@ func TestDeathIsReportedWhenServersKnow(t *testing.T) {
 // If one close was retransmitted, others may have been lost: a connection with unread data sends
 // its reset only once.
 func TestDeathBehindACutIsReportedLater(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -8,12 +8,14 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/platform/descriptors"
 	"sluice.internal/sluice.git/internal/liveness"
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
 // The live client stalls first, so it has been stalled for longer than the others when those are disconnected.
 func TestOnlyVanishedClientsAreDisconnected(t *testing.T) {
+	testcap.SocketFilter(t)
 	t.Parallel()
 	start := func() *rig {
 		relay, err := New(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2})
