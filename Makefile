@@ -1,4 +1,4 @@
-# `make help` lists the targets.
+# `make help` lists the main targets, and `make targets` all of them.
 
 GO ?= go
 
@@ -37,8 +37,14 @@ RACE_TEST = CGO_ENABLED=1 $(TEST) -race -shuffle=on \
 # `make program` and `make drivers` run these tests.
 SEPARATE := ^Test(Drivers|Program)
 
-# The product, without benchmarks and deployment files.
-PRODUCT := . ./actors/... ./cmd/... ./configs/... ./gossip/... ./internal/... ./limits/... ./sandbox/... ./tds/...
+# except lists the module's packages that its argument does not match. Targets that select packages
+# come in pairs, one of which uses it, so that a new package belongs to one of them.
+except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
+
+# `make test` leaves these to `make test-rest`: packages whose tests start many whole nodes, and what
+# is not the product. Package command stays, and runs the main job through a node.
+REST := $(addprefix ./cmd/node/internal/,node testing/leak cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
+	./docker/... ./scripts/...
 
 # The packages of the sluice binary on a system, as directories.
 PORTED = $(shell GOOS=$(1) $(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/node/sluice)
@@ -55,7 +61,9 @@ BOTH_WAYS := ./actors/bucket ./actors/session ./cmd/node/internal/cluster/pause 
 # long. It still sees the oracle, its faults and restarts, and the ordinary day.
 LONG_ORACLE_TESTS := ^TestLeakOracle(WithIdentities|WithAutocommitOff|WithTDS71|AcrossDatabases|OnOneServer)$$|^TestReadOnlyTransactionsInAScarcePool$$
 
-CONCURRENT = $(filter-out $(shell $(GO) list $(SEQUENTIAL) ./scripts/lint),$(shell $(GO) list ./...))
+# The race detector makes packages CPU-bound, so each gets a processor. More tests at a
+# time would only delay their nodes past the time limits of lookups and logins.
+RACE_LIMITS = -p $$(getconf _NPROCESSORS_ONLN) -parallel 5
 
 # Simulated schedules of five minutes; real schedules, and their time for faults.
 SEEDS     ?= 2000
@@ -68,19 +76,17 @@ LINT_VERSION := v2.15.0
 LINT         := bin/golangci-lint-$(LINT_VERSION)
 VULN_VERSION := v1.11.0
 
-# The releases whose exported Go API must keep working: 0.2.0, 0.3.1, 0.5.0, 0.7.1, 0.9.1, 0.11.3 and, last, the latest.
-API_BASE := 5a2b439df027839a3ad2f2b092953859a708e69a e3a55b9de034f5725cde9fcc030b1c026ba56cd7 04727efe0b5befc1afc30cffd8312d0693a1b2d9 \
-	9ac0cd30db020cf381aef873f062fda5dfe78dd1 1fabe19b572f079a093a2ade32d46740d044b08a 04a395e69987ad6673a0f19ff979d3fd08a36e7f \
-	ae7d5c185da0d66f78fabbc9e7c217aade853048
+# releases lists the commits of the releases whose Go API is in a group.
+releases = $(shell awk '$$3 == "$(1)" { print $$2 }' internal/testing/releasetest/releases.txt)
 
-# The releases between those, for `make releases`.
-API_INTERIM := 16aa93e980386686dd6e3e16b0e408a6fc4c1e54 e641f30f8831bf67a972e934c1cf57ad296bcf57 d8220c5be8455038425572bc2bbc103b80d5941a \
-	09fb40caed05aa489c5072f9a794eab44a442d19 395422e6fcefced226353923c7ba898a036c0526 9843c0045883ed33122258ec3855a5458a3a4e1b \
-	7d4ec8c3b70c49ae2c2a6f70b53a7b569faa6cc0 8e584432ca1a8791868e8ff4dfd907c823e38678 c9476b66b1a04cc85f3a51dda40b0185a9f4120f \
-	5ee5e76531df065aebff5d09baf350885f759ad3
+# The stages of `make release-check`. scripts/lint checks that they run every test at its full length.
+RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race program-rigs program-load releases-older releases-interim lint-ports
 
 .DEFAULT_GOAL := help
-.PHONY: help build generate demo test test-full test-race test-norace program program-race program-rigs program-older program-load prebuild releases race lint linter lint-ports typecheck apidiff apidiff-latest apidiff-older vuln fuzz sim chaos scenarios leak day atomicity bench pooling mission tenants tenants-full overload failover upgrades drivers external sqlserver pins stack-up stack-down dist clean
+.PHONY: help targets build generate demo test lint release-check $(RELEASE_STAGES) \
+	lint-quick linter typecheck test-rest test-privileged test-race-short program-main drivers-main apidiff-latest \
+	test-full test-race program program-older releases apidiff apidiff-older apidiff-interim vuln race fuzz sim chaos leak day atomicity external sqlserver \
+	scenarios bench pooling mission tenants tenants-full overload failover upgrades pins stack-up stack-down dist clean
 
 ##@ Start here
 
@@ -88,28 +94,91 @@ demo: ## pool 1,000 clients in front of an emulated server
 	$(GO) build -ldflags "-w -X main.version=$(VERSION)" -o bin/sluice ./cmd/node
 	bin/sluice demo --pooling transaction --clients 1000
 
-test: ## test every feature, in a few minutes
-	$(TEST) -short -skip '$(SEPARATE)' $(PRODUCT)
+test: ## run the short tests, and the main job through a node
+	@echo go test -short
+	@$(TEST) -short -skip '$(SEPARATE)' $(call except,$(REST))
+
+# ./... does not include nested modules.
+lint: lint-quick ## check formatting, comments and links, and run golangci-lint with go vet
+	$(LINT) run ./...
+	cd scripts/apidiff && $(CURDIR)/$(LINT) run
+	cd scripts/dist && $(CURDIR)/$(LINT) run
+	cd docker/kubernetes/strict && $(CURDIR)/$(LINT) run
 
 build: ## build bin/sluice and bin/loadgen
 	$(GO) build -ldflags "-w -X main.version=$(VERSION)" -o bin/sluice ./cmd/node
 	$(GO) build -o bin/loadgen ./cmd/loadgen
 
-##@ Checks that CI runs
+generate: ## write the generated references, manual page, chart schema and figures; with helm, also docker/kubernetes
+	$(GO) generate ./configs ./cmd/node/internal/cli/command ./docker ./internal/wait
+	$(TEST) -count=1 ./scripts/lint -run 'TestReadmeQuotesTheResults|TestResultsBeginWithTheirConclusion' -update
 
-test-full: test-race test-norace ## run the tests at full length, shuffled, with the race detector (needs a C compiler)
+release-check: $(RELEASE_STAGES) ## run every test at its full length, in about two hours; .ci/run is the check for each change
 
-# The race detector makes packages CPU-bound, so each gets a processor. More tests at a
-# time would only delay their nodes past the time limits of lookups and logins.
-test-race:
-	$(RACE_TEST) -p $$(getconf _NPROCESSORS_ONLN) -parallel 5 -skip '$(SEPARATE)|$(LONG_ORACLE_TESTS)' $(CONCURRENT)
+targets: ## list all targets
+	@$(call list_targets,100)
+
+##@ Stages of .ci/run
+
+lint-quick: $(LINT) ## check formatting, comments, links, and that every test belongs to a level
+	$(LINT) fmt --diff
+	$(TEST) -count=1 ./scripts/lint
+
+test-rest: ## run the short tests that make test leaves out
+	$(TEST) -short -skip '$(SEPARATE)' $(filter-out %/scripts/lint,$(shell $(GO) list $(REST)))
+
+# The tests that call package testcap, as alternatives of a regular expression.
+PRIVILEGED_FILES = $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules 'testcap\.' .)
+PRIVILEGED_TESTS = $(shell awk -F '[ \050]' '/^func / { name = $$2 } /^\t+testcap\./ { printf "%s%s", n++ ? "|" : "", name }' $(PRIVILEGED_FILES))
+
+test-privileged: ## run the short tests that need capabilities, and fail without those (run it as root)
+	SLUICE_TEST_PRIVILEGED=1 $(TEST) -short -count=1 -run '^($(PRIVILEGED_TESTS))$$' -skip '$(SEPARATE)' $(sort $(dir $(PRIVILEGED_FILES)))
+
+test-race-short: ## run the short tests of the concurrent core with the race detector (needs a C compiler)
+	$(RACE_TEST) $(RACE_LIMITS) -short -skip '$(SEPARATE)' ./cmd/node/internal/node \
+		$(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./actors/... ./limits/... ./gossip/...))
+
+MAIN_PROGRAMS := StoresWholeTransactions|KeepsItsBudgets|FollowsTheAWSGuide|ServesRecommendedSetup|KeepsItsLimit|PassesItsClientsThroughUpgrades
+
+program-main: ## test the binary: whole transactions, the AWS guide's setup, the limit, upgrades and the latest release
+	$(TEST) -shuffle=on -p 1 -parallel 3 -run '^TestProgram($(MAIN_PROGRAMS))$$|^TestProgram.*EarlierRelease/^latest_' $(PROGRAM_TESTS)
+
+drivers-main: ## compare FreeTDS, ODBC and jTDS through a node and directly
+	$(TEST) -shuffle=on -parallel 4 -run '^TestDrivers/^(freetds|odbc|jtds)$$' ./cmd/node/internal/cli/command
+
+apidiff-latest: bin/apidiff ## check that the exported Go API is compatible with the latest release
+	@$(MAKE) -s bin/.api-$(call releases,latest)
+	bin/apidiff bin/.api-$(call releases,latest) . scripts/apidiff/added.txt
+
+typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm ci in scripts/drivers/tedious
+	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py odbc/odbcreaders.py odbc/odbccatalog.py pylib/readers.py pylib/lines.py pylib/outage.py
+	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null freetds/ftreaders.py
+	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py scripts/mission/recordings/program.py
+	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
+	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom cmd/node/internal/admin/web/page/*.js
+
+##@ Stages of make release-check
+
+test-race-core: ## run the concurrent packages outside cmd at full length, with the race detector (needs a C compiler)
+	$(RACE_TEST) $(RACE_LIMITS) -skip '$(SEPARATE)' $(call except,./cmd/... ./scripts/lint $(SEQUENTIAL))
+
+test-race-node: ## the same for the packages in cmd
+	$(RACE_TEST) $(RACE_LIMITS) -skip '$(SEPARATE)|$(LONG_ORACLE_TESTS)' $(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./cmd/...))
 
 # Redis failovers take as long without the race detector, so they run only with it.
-test-norace:
+test-norace: ## run sequential packages and long simulations at full length
 	$(TEST) -shuffle=on -skip Failover $(BOTH_WAYS)
 	$(TEST) -shuffle=on -run '$(LONG_ORACLE_TESTS)' ./cmd/node/internal/testing/leak
 	$(TEST) -shuffle=on -skip '$(SEPARATE)' $(SEQUENTIAL)
 	cd scripts/dist && $(TEST) -shuffle=on .
+
+# The longest of these tests use a connection or two at a time, which gives the race
+# detector little to find.
+LONG_DRIVER_TESTS := ^TestDrivers(SeeNoDifference|DoNotPin|InSeparateProcesses)
+
+drivers: ## compare all real SQL Server drivers through a node and directly
+	$(TEST) -shuffle=on -parallel 4 -timeout 60m -run '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
+	$(RACE_TEST) -parallel 3 -run '^TestDrivers' -skip '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
 
 PROGRAM_TESTS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' .)))
 
@@ -122,62 +191,29 @@ FLEET_LOAD_TESTS := $(foreach name,bench chaos drivers failover mission overload
 
 PROGRAM := -parallel 2 -run '^TestProgram' -skip 'EarlierRelease/^older_'
 
-program: program-race program-rigs program-older program-load ## test the binary with Redis, HAProxy and Prometheus, and inject faults
-
-# These two parts mostly wait, so CI runs them side by side. Both include the latest release.
-program-race:
+program-race: ## test upgrades and signals of the binary, with the race detector
 	$(RACE_TEST) -p 1 $(PROGRAM) $(filter-out $(RIG_TESTS) $(NODE_LOAD_TESTS),$(PROGRAM_TESTS))
 
-program-rigs:
+program-rigs: ## test packages, Kubernetes, Kerberos, Wine and a fleet with the latest release
 	$(TEST) -shuffle=on -p 1 $(PROGRAM) $(filter-out $(FLEET_LOAD_TESTS),$(RIG_TESTS))
 
-# With older releases, the race detector would see only the code that the latest one uses too.
-program-older:
-	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
-
-# Load tests run one package at a time.
-program-load:
+program-load: ## run the load tests, with chaos and failovers, one package at a time
 	$(RACE_TEST) -p 1 $(PROGRAM) $(NODE_LOAD_TESTS)
 	$(TEST) -shuffle=on -p 1 $(PROGRAM) $(FLEET_LOAD_TESTS)
 
-# prebuild fills Go's build cache with what the tests of `make program` would build while they run.
-prebuild: $(API_BASE:%=bin/.api-%)
-	$(GO) run -C scripts/dist -exec true .
-	$(GO) build -C docker/kubernetes/strict -o /dev/null .
-	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/node/sluice
-	for release in $^; do $(GO) run -C $$release -exec true ./cmd/node || exit 1; done
+# With earlier releases, the race detector would see only the code that the latest one uses too.
+test_releases = $(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram.*EarlierRelease/^$(1)_' ./cmd/node/internal/cli/command ./scripts/rig
 
-# unchanged-CHECK prints whether CI may skip a check.
-unchanged-%:
-	@$(GO) run ./scripts/unchanged $*
+releases-older: apidiff-older ## test upgrades, mixed fleets and the Go API with a release of each format version
+	$(call test_releases,older)
 
-# The longest of these tests use a connection or two at a time, which gives the race
-# detector little to find.
-LONG_DRIVER_TESTS := ^TestDrivers(SeeNoDifference|DoNotPin|InSeparateProcesses)
-
-drivers: ## compare real SQL Server drivers through a node and directly
-	$(TEST) -shuffle=on -parallel 4 -timeout 60m -run '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
-	$(RACE_TEST) -parallel 3 -run '^TestDrivers' -skip '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
-
-# ./... does not include nested modules.
-lint: $(LINT) ## run golangci-lint with go vet, and check comments and links
-	$(LINT) run ./...
-	cd scripts/apidiff && $(CURDIR)/$(LINT) run
-	cd scripts/dist && $(CURDIR)/$(LINT) run
-	cd docker/kubernetes/strict && $(CURDIR)/$(LINT) run
-	$(TEST) -count=1 ./scripts/lint
+releases-interim: apidiff-interim ## the same with the releases between those
+	SLUICE_TEST_ALL_RELEASES=1 $(call test_releases,interim)
 
 # The tests need Linux, and some declarations are used only there.
 lint-ports: $(LINT) ## run the same linters, with go vet, on the Windows and macOS builds
 	@echo lint windows; GOOS=windows GOARCH=amd64 $(LINT) run --tests=false --disable unused $(call PORTED,windows)
 	@echo lint darwin; GOOS=darwin GOARCH=arm64 $(LINT) run --tests=false --disable unused $(call PORTED,darwin)
-
-typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm ci in scripts/drivers/tedious
-	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py odbc/odbcreaders.py odbc/odbccatalog.py pylib/readers.py pylib/lines.py pylib/outage.py
-	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null freetds/ftreaders.py
-	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py scripts/mission/recordings/program.py
-	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
-	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom cmd/node/internal/admin/web/page/*.js
 
 bin/gotestsum:
 	GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
@@ -188,16 +224,9 @@ $(LINT):
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 	mv bin/golangci-lint $@
 
-apidiff: apidiff-older apidiff-latest ## check that the exported Go API is compatible with each release
-
-API_LATEST := bin/.api-$(lastword $(API_BASE))
-API_OLDER  := $(filter-out $(API_LATEST),$(API_BASE:%=bin/.api-%))
-
-apidiff-latest: bin/apidiff $(API_LATEST)
-	bin/apidiff $(API_LATEST) . scripts/apidiff/added.txt
-
-apidiff-older: bin/apidiff $(API_OLDER)
-	for base in $(API_OLDER); do bin/apidiff $$base . || exit 1; done
+apidiff-older apidiff-interim: apidiff-%: bin/apidiff
+	@$(MAKE) -s $(addprefix bin/.api-,$(call releases,$*))
+	for commit in $(call releases,$*); do bin/apidiff bin/.api-$$commit . || exit 1; done
 
 bin/apidiff: $(wildcard scripts/apidiff/*)
 	$(GO) test -C scripts/apidiff .
@@ -213,14 +242,21 @@ bin/.api-%: | bin
 	rm $@.tar
 	mv $@.part $@
 
+##@ Groups of stages, and longer runs
+
+test-full: test-race test-norace ## the three stages that run package tests at full length
+test-race: test-race-core test-race-node
+program: program-race program-rigs program-load releases-older ## the four stages that test the binary
+program-older: releases-older
+releases: releases-older releases-interim ## the two stages with earlier releases
+apidiff: apidiff-older apidiff-latest ## check the exported Go API against all but the interim releases
+
 # The database is at vuln.go.dev, or at a copy: VULNDB=https://... or file:///...
 vuln: | bin ## look for known vulnerabilities in what the code calls (needs vuln.go.dev)
 	GOBIN=$(CURDIR)/bin $(GO) install golang.org/x/vuln/cmd/govulncheck@$(VULN_VERSION)
 	for module in . scripts/apidiff scripts/dist docker/kubernetes/strict; do \
 		(cd $$module && $(CURDIR)/bin/govulncheck $(if $(VULNDB),-db $(VULNDB)) ./...) || exit 1; \
 	done
-
-##@ Longer tests
 
 race: ## run all tests COUNT times, to find rare races
 	$(RACE_TEST) -count=$(COUNT) -timeout 0 ./...
@@ -242,10 +278,6 @@ bin:
 
 sim: ## simulate SEEDS schedules of faults of the slot protocol
 	$(GO) test -count=1 -timeout 0 -run TestSimulation -v ./limits -sim.seeds=$(SEEDS)
-
-releases: ## test upgrades, mixed fleets and the Go API with the interim releases too
-	SLUICE_TEST_ALL_RELEASES=1 $(TEST) -p 1 -parallel 2 -timeout 60m -run '^TestProgram.*EarlierRelease' ./cmd/node/internal/cli/command ./scripts/rig
-	$(MAKE) apidiff API_BASE='$(API_INTERIM) $(API_BASE)'
 
 leak: ## compare a million pooled responses with those of a private connection
 	scripts/leak/run.sh
@@ -318,13 +350,12 @@ stack-up: ## start 3 nodes, 3 SQL Servers, Redis, HAProxy and Grafana in Docker 
 stack-down: ## stop those containers and keep their data
 	docker/stack.sh down
 
-generate: ## write the references of configuration and waits, the manual page, the chart's schema, the results' conclusions, the README's figures and, with helm, docker/kubernetes
-	$(GO) generate ./configs ./cmd/node/internal/cli/command ./docker ./internal/wait
-	$(TEST) -count=1 ./scripts/lint -run 'TestReadmeQuotesTheResults|TestResultsBeginWithTheirConclusion' -update
-
 clean: ## remove what was built
 	rm -rf bin
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", n++ ? "\n" : "", substr($$0, 5) } \
-		/^[a-z-]+:.*## / { printf "  %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+# list_targets prints the targets of a number of sections.
+list_targets = awk -F ':.*\#\# ' '/^\#\#@ / { if (n == $(1)) exit; printf "%s%s\n", n++ ? "\n" : "", substr($$0, 5) } \
+	/^[a-z-]+:.*\#\# / { printf "  %-16s %s\n", $$1, $$2 }' Makefile
+
+help:
+	@$(call list_targets,1)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"sluice.internal/sluice.git/internal/testing/releasetest"
 )
 
 // cluster is a Kubernetes API server with its etcd. It runs no pods, but validates objects with the
@@ -166,7 +168,7 @@ func testKustomize(t *testing.T, c *cluster) {
 // releasedKustomization prepares docker/kubernetes of version 0.4.0.
 func releasedKustomization(t *testing.T, namespace string) string {
 	t.Helper()
-	const commit = "e641f30f8831bf67a972e934c1cf57ad296bcf57"
+	commit := releasetest.Commit("0.4.0")
 	archive, err := exec.Command(requireProgram(t, "git"), "-C", "..", "archive", commit+":docker/kubernetes").Output()
 	if err != nil {
 		t.Skipf("this checkout lacks commit %s: %v", commit, err)

@@ -25,6 +25,17 @@ jobs:
         with: { go-version: "1.26", check-latest: true }
       - run: make test
 
+  ci:
+    runs-on: ubuntu-24.04
+    container: { image: "golang:1.26-bookworm", options: --privileged --init }
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0 } # tests build the latest release
+      - uses: actions/setup-node@v5
+        with: { node-version: 22 }
+      - run: chown -R root:root . && .ci/run
+
   vuln:
     runs-on: ubuntu-24.04
     timeout-minutes: 20

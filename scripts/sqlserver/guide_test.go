@@ -35,6 +35,6 @@ func TestBucketLoginHasExactlyTheGrantsOfTheGuide(t *testing.T) {
 func TestWorkflowRequiresTheSuitesWithTDS71(t *testing.T) {
 	const packages = "scripts/drivers/packages.txt"
 	contains(t, readFile(t, ".github/workflows/test.yml"), packages, "REQUIRED_SUITES='freetds odbc jdbc'")
-	contains(t, readFile(t, ".ci/run"), packages)
+	contains(t, readFile(t, ".ci/install.sh"), packages)
 	contains(t, readFile(t, packages), "freetds-bin\n", "python3-pymssql\n", "unixodbc\n", "python3-pyodbc\n")
 }

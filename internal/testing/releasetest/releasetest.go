@@ -2,6 +2,7 @@
 package releasetest
 
 import (
+	_ "embed"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,42 +30,66 @@ type Release struct {
 	ClosesByLogin bool
 	// PassesClients means that an upgrade from or to the release keeps clients connected.
 	PassesClients bool
-	// Interim means that a later release in the list has all of its format versions.
-	Interim bool
+	// group is "latest", "older" or "interim": see releases.txt.
+	group string
 }
+
+//go:embed releases.txt
+var list string
 
 // All returns the releases that tests compare with, oldest first. It omits the interim ones unless
 // SLUICE_TEST_ALL_RELEASES is set, because each takes a minute to build.
 func All() []Release {
-	return slices.DeleteFunc(releases(), func(r Release) bool { return r.Interim && os.Getenv("SLUICE_TEST_ALL_RELEASES") == "" })
+	return slices.DeleteFunc(releases(), func(r Release) bool {
+		return r.group == "-" || r.group == "interim" && os.Getenv("SLUICE_TEST_ALL_RELEASES") == ""
+	})
 }
 
-func releases() []Release {
-	return []Release{
-		{Version: "0.1.0", Commit: "991a3cf"},
-		{Version: "0.2.0", Commit: "5a2b439", Handover: 1},
-		{Version: "0.3.1", Commit: "e3a55b9d", Handover: 2, Calls: true},
-		{Version: "0.4.0", Commit: "e641f30f", Handover: 2, Calls: true, SameSlots: true, Interim: true},
-		{Version: "0.5.0", Commit: "04727efe", Handover: 2, Calls: true, SameSlots: true},
-		{Version: "0.6.0", Commit: "d8220c5b", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, Interim: true},
-		{Version: "0.7.1", Commit: "9ac0cd30", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
-		{Version: "0.8.0", Commit: "395422e6", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, Interim: true},
-		{Version: "0.9.0", Commit: "9843c004", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, Interim: true},
-		{Version: "0.9.1", Commit: "1fabe19b", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
-		{Version: "0.10.0", Commit: "7d4ec8c3", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, Interim: true},
-		{Version: "0.11.0", Commit: "8e584432", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, PassesClients: true, Interim: true},
-		{Version: "0.11.3", Commit: "04a395e6", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, PassesClients: true},
-		{Version: "0.12.0", Commit: "ae7d5c18", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, PassesClients: true},
+// Commit returns the commit of a release, or "" if the version is not listed.
+func Commit(version string) string {
+	for _, r := range releases() {
+		if r.Version == version {
+			return r.Commit
+		}
+	}
+	return ""
+}
+
+func releases() (all []Release) {
+	var r Release // a release has the features of the previous one
+	for line := range strings.Lines(list) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		columns := strings.Fields(line)
+		r.Version = columns[0]
+		r.Commit = columns[1]
+		r.group = columns[3]
+		r.addFeatures()
+		all = append(all, r)
+	}
+	return all
+}
+
+// addFeatures sets the features that are new in the release.
+func (r *Release) addFeatures() {
+	switch r.Version {
+	case "0.2.0":
+		r.Handover = 1
+	case "0.3.1":
+		r.Handover = 2
+		r.Calls = true
+	case "0.4.0":
+		r.SameSlots = true
+	case "0.6.0":
+		r.ClosesByLogin = true
+	case "0.11.0":
+		r.PassesClients = true
 	}
 }
 
-// TestName returns the name of the release's subtest. The Makefile selects all but the latest by their prefix.
-func (r Release) TestName() string {
-	if all := All(); r == all[len(all)-1] {
-		return r.Version
-	}
-	return "older_" + r.Version
-}
+// TestName returns the name of the release's subtest. The Makefile selects a group by its prefix.
+func (r Release) TestName() string { return r.group + "_" + r.Version }
 
 // Build returns the path of the release's binary and the directory with its source. It skips the
 // test if the Git history lacks the release.
