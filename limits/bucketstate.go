@@ -13,18 +13,20 @@ type bucketState struct {
 	disputed int // owned slots that another session may own too; they are given back, never used
 	loans    *loans
 
-	// version, target and forced describe the last Entitle. committed is an upper bound
+	// version, target, forced and reserveLent describe the last Entitle. committed is an upper bound
 	// on the connections that the governor has open or may open.
 	version       uint64
 	target        int
 	forced        bool
+	reserveLent   bool
 	committed     int
 	use           Usage
 	useReportedAt time.Duration // when use arrived
 
-	claimed     int // the node's fair share of the slots; see updateClaim
-	protected   int // the part of claimed that the node keeps despite bursts on other nodes; see division.addStandby
-	claimExpiry time.Duration
+	claimed      int  // the node's fair share of the slots; see updateClaim
+	protected    int  // the part of claimed that the node keeps despite bursts on other nodes; see division.addStandby
+	lendsReserve bool // see division.lendsReserve
+	claimExpiry  time.Duration
 
 	recalled        int  // slots that the ledger has recalled
 	surplus         int  // slots to give back to the ledger unasked; see updateSurplus

@@ -15,7 +15,7 @@ type Need struct {
 	// must keep closing one key's connection to open another's.
 	Keys int
 	// Kept is the part of Slots that will not serve another request soon: connections that have been
-	// leased for a long time, and the slot that is reserved for lookups.
+	// leased for a long time, the slot that is reserved for lookups, and the last slot of the reserve.
 	Kept int
 	// Owned is the number of slots that the node owns. Usable is that number without lent slots, and
 	// with borrowed ones.
@@ -23,6 +23,7 @@ type Need struct {
 	// Waited is how long the node's oldest request has waited. Stalled is the part of that time since a
 	// connection was last released there.
 	Waited, Stalled time.Duration
+	Reserve         ReserveState
 }
 
 // claimLifetime is how long the result of updateClaim is reused, unless the node's own usage or slots
@@ -33,21 +34,21 @@ const claimLifetime = 250 * time.Millisecond
 // nodes.
 func (n *Node) updateClaim(b *bucketState) {
 	if n.now >= b.claimExpiry {
-		b.claimed, b.protected = n.computeClaim(b)
+		b.claimed, b.protected, b.lendsReserve = n.computeClaim(b)
 		b.claimExpiry = n.now + claimLifetime
 	}
 }
 
-// computeClaim returns the values for b.claimed and b.protected. If the ledger cannot grant slots, the nodes
-// can divide only those that they can use. A slot whose transfer is unanswered has an owner, but may have no user.
-func (n *Node) computeClaim(b *bucketState) (claimed, protected int) {
+// computeClaim returns the values for b.claimed, b.protected and b.lendsReserve. If the ledger cannot grant slots,
+// the nodes can divide only those that they can use. A slot whose transfer is unanswered has an owner, but may have no user.
+func (n *Node) computeClaim(b *bucketState) (claimed, protected int, lendsReserve bool) {
 	if b.need() == 0 && b.use.Keys == 0 {
-		return 0, 0
+		return 0, 0, false
 	}
 	d := division{nodes: make([]nodeNeed, 0, 32)}
 	d.add(n.self, Need{
 		Slots: b.need(), Tenants: b.use.Tenants, Keys: b.use.Keys, Kept: b.use.Kept, Owned: b.owned, Usable: b.entitled(),
-		Waited: b.oldestWait(n.now), Stalled: b.stalledFor(n.now),
+		Waited: b.oldestWait(n.now), Stalled: b.stalledFor(n.now), Reserve: b.use.Reserve,
 	})
 	for _, p := range n.peers {
 		d.add(p, n.needs[p][b.name])
@@ -61,7 +62,7 @@ func (n *Node) computeClaim(b *bucketState) (claimed, protected int) {
 	}
 	forKeys := d.shareForKeys()
 	protected = d.addStandby()
-	return max(d.shareForRequests(), forKeys), protected
+	return max(d.shareForRequests(), forKeys), protected, d.lendsReserve()
 }
 
 // slotsOfDeadProcesses returns the slots that were last reported by processes that have left gossip and no

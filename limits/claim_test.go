@@ -51,7 +51,7 @@ func TestClaimsGoByTenantsAndKeys(t *testing.T) {
 			inUse := max(mine.Slots/2, mine.Kept)
 			b := &bucketState{name: "b", limit: Limit{Max: 20}, owned: mine.Usable, loans: n.lending.newLoans("b")}
 			b.use = Usage{InUse: inUse, Waiting: mine.Slots - inUse, Tenants: mine.Tenants, Keys: mine.Keys, Kept: mine.Kept, Age: mine.Waited, Stalled: mine.Stalled}
-			claimed, _ := n.computeClaim(b)
+			claimed, _, _ := n.computeClaim(b)
 			got = append(got, claimed)
 		}
 		if fmt.Sprint(got) != c.want {

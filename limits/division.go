@@ -122,9 +122,10 @@ func (d division) divide(slots int) int {
 		}
 		return lead
 	}
-	mine, rest := d.nodes[0], slots-total(level)
+	mine, rest, urgency := d.nodes[0], slots-total(level), d.urgencies()
 	for _, p := range d.nodes[1:] {
-		if at(p, level+1) == at(p, level) || cmp.Or(cmp.Compare(priority(p), priority(mine)), cmp.Compare(mine.process, p.process)) < 0 {
+		order := cmp.Or(cmp.Compare(urgency(p), urgency(mine)), cmp.Compare(priority(p), priority(mine)), cmp.Compare(mine.process, p.process))
+		if at(p, level+1) == at(p, level) || order < 0 {
 			continue
 		}
 		rest--

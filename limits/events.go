@@ -27,7 +27,7 @@ type Received struct {
 
 // Usage is a report from a bucket's governor (its pool manager). Version identifies the last
 // [Entitle] that the governor has applied. The report is also a guarantee: from now on, the
-// governor's connections will not exceed the larger of Open and that Entitle's Slots.
+// governor's connections will not exceed the largest of Open, Slots and that Entitle's Slots.
 type Usage struct {
 	Bucket  string
 	Version uint64
@@ -39,6 +39,8 @@ type Usage struct {
 	Keys    int           // number of pool keys in regular use; see Need.Keys
 	Kept    int           // the part of InUse that will not serve another request soon; see Need.Kept
 	Stalled time.Duration // how long requests have waited without any connection being released
+	Slots   int           // the governor's limit, which is above the Entitle's while it retains its reserve
+	Reserve ReserveState
 }
 
 // Peers lists the other processes that gossip considers alive. Safety does not depend
@@ -129,6 +131,8 @@ type Entitle struct {
 	Version uint64
 	Slots   int
 	Force   bool
+	// LendReserve tells the governor not to retain slots for its reserve, because a peer needs one more urgently.
+	LendReserve bool
 }
 
 // Began means that the process has a new session.

@@ -59,7 +59,7 @@ func (n *Node) serveLoanRequests(b *bucketState, at sessionState) {
 	l.loanRequests = slices.DeleteFunc(l.loanRequests, func(r *loanRequest) bool {
 		r.msg.N = b.slotsToGive(r.msg, setAside)
 		switch k := min(r.msg.N, b.spare()); {
-		case r.msg.N <= 0, !n.mayLend(), l.loanTime(at) <= n.p.Loan/4, k <= 0 && n.now >= r.deadline:
+		case r.msg.N <= 0, !n.mayLend(), n.reserveIsForAnother(b, r.from), l.loanTime(at) <= n.p.Loan/4, k <= 0 && n.now >= r.deadline:
 			l.refuse(r, "")
 		case k > 0:
 			b.give(r, k, at)

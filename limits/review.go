@@ -145,13 +145,14 @@ func (n *Node) updateEntitlement(b *bucketState, retire int) {
 		want = 0
 	}
 	force := b.committed > max(entitled, 0)
-	if want == b.target && (!force || b.forced) {
+	retainsTooMuch := b.lendsReserve && !b.reserveLent && b.use.Slots > want
+	if want == b.target && (!force || b.forced) && !retainsTooMuch {
 		return
 	}
 	b.version++
-	b.target, b.forced = want, force
+	b.target, b.forced, b.reserveLent = want, force, b.lendsReserve
 	b.committed = max(b.committed, want)
-	n.emit(Entitle{b.name, b.version, want, force})
+	n.emit(Entitle{b.name, b.version, want, force, b.lendsReserve})
 }
 
 // applyUsage applies a governor's report of its slot usage.
@@ -164,7 +165,7 @@ func (n *Node) applyUsage(u Usage) {
 	b.claimExpiry = 0
 	n.outdated.add(b)
 	if u.Version == b.version {
-		b.committed = max(b.target, u.Open)
+		b.committed = max(b.target, u.Open, u.Slots)
 		if b.committed <= max(b.entitled(), 0) {
 			b.forced = false
 		}

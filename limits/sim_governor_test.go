@@ -23,6 +23,8 @@ type gov struct {
 	lastReported  Usage
 	reportedAt    time.Duration
 	gone          bool
+	reserve       ReserveState
+	retained      int // with ReserveFree, the limit that includes the unused slot of the reserve
 }
 
 // want is how many connections clients would use.
@@ -33,6 +35,9 @@ func (g *gov) entitle(e Entitle) {
 		return
 	}
 	g.version, g.slots = e.Version, e.Slots
+	if e.Force || e.LendReserve && e.Slots < g.retained {
+		g.reserve, g.retained = ReserveNone, 0
+	}
 	g.shrink(e.Force)
 	g.serve()
 	g.report(true)
@@ -41,7 +46,7 @@ func (g *gov) entitle(e Entitle) {
 // shrink closes idle connections that exceed the governor's slots. If force is set, it
 // also closes connections in use.
 func (g *gov) shrink(force bool) {
-	for g.open-g.closing > g.slots && (g.open-g.closing > g.inUse || force) {
+	for g.open-g.closing > max(g.slots, g.retained) && (g.open-g.closing > g.inUse || force) {
 		if g.open-g.closing == g.inUse {
 			g.inUse--
 			g.p.h.w.aborted++
@@ -131,7 +136,7 @@ func (g *gov) lostLogin(d time.Duration) {
 }
 
 func (g *gov) mayOpen() bool {
-	return !g.gone && g.open < g.slots && g.p.h.clock() < g.p.node.Until(g.bucket) && g.p.h.w.servers[g.bucket].isReachableFrom(g.p.h)
+	return !g.gone && g.open+g.freeReserve() < g.slots && g.p.h.clock() < g.p.node.Until(g.bucket) && g.p.h.w.servers[g.bucket].isReachableFrom(g.p.h)
 }
 
 // serve gives connections to waiting clients, and takes back those that are no longer needed.
@@ -147,7 +152,7 @@ func (g *gov) serve() {
 	}
 	for g.inUse < g.want() {
 		switch {
-		case g.open-g.closing > g.inUse: // reuse an idle connection
+		case g.open-g.closing > g.inUse+g.freeReserve(): // reuse an idle connection
 			g.inUse++
 			g.lastServedAt = g.p.h.clock()
 		case g.mayOpen():
@@ -168,6 +173,9 @@ func (g *gov) serve() {
 // kept is how many of the connections in use are not released.
 func (g *gov) kept() int { return min(g.p.h.kept[g.bucket], g.inUse) }
 
+// freeReserve returns 1 if the governor keeps a slot unused for its reserve, and otherwise 0.
+func (g *gov) freeReserve() int { return min(g.retained, 1) }
+
 // releaseOne releases one connection, which goes to the next client or is closed.
 func (g *gov) releaseOne() {
 	if g.gone || g.inUse == g.kept() {
@@ -183,7 +191,10 @@ func (g *gov) report(always bool) {
 	if g.gone {
 		return
 	}
-	u := Usage{Bucket: g.bucket, Version: g.version, Open: g.open, InUse: g.inUse, Waiting: max(g.want()-g.inUse, 0), Kept: g.kept()}
+	u := Usage{Bucket: g.bucket, Version: g.version, Open: g.open, InUse: g.inUse + g.freeReserve(), Waiting: max(g.want()-g.inUse, 0), Kept: g.kept() + g.freeReserve(), Slots: g.retained}
+	if g.reserve == ReserveFree || u.Waiting > 0 {
+		u.Reserve = g.reserve
+	}
 	if !always && u == g.lastReported && (u.Waiting == 0 || g.lastServedAt-g.reportedAt < time.Second) {
 		return
 	}

@@ -71,9 +71,9 @@ func (p *proc) hintFor(h *host) Hint {
 			hint.Spare[name] = v.Spare
 		}
 		if p.h.older || h.older {
-			v.Kept, v.Stalled = 0, 0
+			v.Kept, v.Stalled, v.Reserve = 0, 0, ReserveNone
 		}
-		hint.Needs[name] = Need{Slots: v.InUse + v.Waiting, Kept: v.Kept, Owned: v.Owned, Usable: v.Entitled, Keys: v.Keys, Waited: v.Oldest, Stalled: v.Stalled}
+		hint.Needs[name] = Need{Slots: v.InUse + v.Waiting, Kept: v.Kept, Owned: v.Owned, Usable: v.Entitled, Keys: v.Keys, Waited: v.Oldest, Stalled: v.Stalled, Reserve: v.Reserve}
 	}
 	return hint
 }

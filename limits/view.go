@@ -46,6 +46,7 @@ type BucketView struct {
 	Conflict bool          `json:"conflict,omitempty"`
 	Kept     int           `json:"kept,omitempty"`       // slots in long use, or reserved for lookups
 	Stalled  time.Duration `json:"stalled_ns,omitempty"` // wait since a connection was last released
+	Reserve  ReserveState  `json:"reserve,omitempty"`
 }
 
 // View returns the node's state at the given time.
@@ -80,7 +81,7 @@ func (n *Node) bucketView(b *bucketState) BucketView {
 		Bucket: b.name, Limit: b.limit.Max, Owned: b.owned, Lent: b.loans.lentSlots(), Borrowed: b.loans.borrowed(), Entitled: max(b.entitled(), 0),
 		Owes: max(b.recalled, b.surplus), Open: b.use.Open, InUse: b.use.InUse, Waiting: b.use.Waiting, Oldest: b.oldestWait(n.now),
 		Spare: n.lendableSlots(b), Tenants: b.use.Tenants, Keys: b.use.Keys, Conflict: b.conflict != "",
-		Kept: b.use.Kept, Stalled: b.stalledFor(n.now),
+		Kept: b.use.Kept, Stalled: b.stalledFor(n.now), Reserve: b.use.Reserve,
 	}
 }
 

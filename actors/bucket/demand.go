@@ -12,6 +12,9 @@ const localWait = 100 * time.Millisecond
 // requests may not use them. A paused bucket wants none, because it could not use them.
 func (s *state) demand() int {
 	kept := s.reserveSize()
+	if s.lastReservedFree() { // reported as in use
+		kept--
+	}
 	if s.pins.full {
 		kept += marginOf(s.limit() + len(s.queue.pinning))
 	}

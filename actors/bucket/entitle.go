@@ -11,10 +11,14 @@ import "errors"
 // disconnected. With Force, connections are aborted until at most Slots
 // remain: first idle ones and spares, then those being cleaned, then logins in progress,
 // then leases, newest first.
+//
+// A governor with a reserve may retain slots above Slots until its clients release
+// connections; see Usage.Slots. With Force or LendReserve, it retains none.
 type Entitle struct {
-	Version uint64
-	Slots   int
-	Force   bool
+	Version     uint64
+	Slots       int
+	Force       bool
+	LendReserve bool
 }
 
 func (Entitle) bucketMsg() {}
@@ -41,6 +45,7 @@ func (doCancelDial) effect()  {}
 type entitlement struct {
 	governed bool // the limit comes from Entitle messages, not from Settings
 	slots    int
+	retained int    // the limit while it is above slots, otherwise 0; see lastreserved.go
 	version  uint64 // version of the latest Entitle
 	acked    bool   // a usage report has acknowledged the latest Entitle
 	reported Usage  // the latest usage report
@@ -49,7 +54,7 @@ type entitlement struct {
 // limit returns how many connections may be open. The argument is Settings.Limit.
 func (e *entitlement) limit(configured int) int {
 	if e.governed {
-		return e.slots
+		return max(e.slots, e.retained)
 	}
 	return configured
 }
@@ -80,7 +85,12 @@ func (s *state) entitle(e Entitle) []effect {
 	if e.Version < s.entitlement.version {
 		return nil
 	}
-	s.entitlement = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), reported: s.entitlement.reported}
+	retained := 0
+	if s.entitlement.governed && s.keepsLastReserved() && !e.Force && !e.LendReserve {
+		retained = s.slots()
+	}
+	s.entitlement = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), retained: retained, reported: s.entitlement.reported}
+	s.trimRetained()
 	// The connections that remain must fit within the slots at every server, so none
 	// is exempt from the limit. The next turn recounts the exempt ones.
 	if e.Force {

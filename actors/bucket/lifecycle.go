@@ -243,6 +243,14 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		s.recordOutcome(l, now)
 	}
 	s.accounts.chargeUntil(l, now)
+	if s.trimRetained() {
+		return append(s.takeBack(l, how, now), s.shrink(false)...)
+	}
+	return s.takeBack(l, how, now)
+}
+
+// takeBack pools, cleans or closes the connection of a lease that has ended.
+func (s *state) takeBack(l *Lease, how GiveBack, now time.Time) []effect {
 	switch {
 	case l.Conn == nil:
 		return s.serveNext()

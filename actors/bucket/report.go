@@ -11,10 +11,10 @@ import "time"
 type Usage struct {
 	Bucket  string
 	Version uint64 // version of the latest Entitle
-	Slots   int    // slots that the bucket may use
+	Slots   int    // slots that the bucket may use: those of the Entitle, or more while it retains its reserve
 	Open    int    // connections at the server that has the most, including those dialing or closing
-	InUse   int    // leases, and slots that are being prepared for a request; includes the background slot if there are any
-	Kept    int    // the part of InUse that will not serve a waiter soon: long leases, and the background slot
+	InUse   int    // leases, and slots that are being prepared for a request; includes the background slot and the last reserved one if there are any
+	Kept    int    // the part of InUse that will not serve a waiter soon: long leases, and those two slots
 	Idle    int
 	Waiting int // additional slots wanted; 0 while paused, or while the node's connections may suffice
 	// Oldest is when the request that has waited longest arrived; zero if none waits.
@@ -23,6 +23,10 @@ type Usage struct {
 	Acquired uint64    // grants so far
 	Tenants  int       // total weight of recently active tenants; 0 without fair queuing
 	Keys     int       // pool keys in regular use, each of which needs a connection; 0 while paused
+	// ReserveFree means that the last reserved connection is unused, and counted in Kept.
+	ReserveFree bool
+	// LacksReserve means that a client process that holds a connection is stalled, and needs a slot for another.
+	LacksReserve bool
 }
 
 // usage returns the current Usage, without the bucket's name.
@@ -33,6 +37,11 @@ func (s *state) usage() Usage {
 		InUse: s.conns.open - idle - len(s.conns.cleanings) - s.conns.closing - s.conns.unclaimedDials,
 	}
 	if u.InUse > 0 && s.backgroundSlotFree() && !s.lacksBackgroundSlot() { // so that the node does not lend the background slot to a peer
+		u.InUse++
+		u.Kept++
+	}
+	u.ReserveFree, u.LacksReserve = u.InUse > 0 && s.lastReservedFree(), s.lacksReserve()
+	if u.ReserveFree {
 		u.InUse++
 		u.Kept++
 	}
@@ -57,7 +66,7 @@ func (s *state) usage() Usage {
 func (s *state) reportDue(tick bool) bool {
 	t, open := &s.entitlement.reported, s.slotsInUse()
 	switch {
-	case !s.entitlement.acked, (s.demand() > 0) != (t.Waiting > 0):
+	case !s.entitlement.acked, s.entitlement.governed && s.slots() < t.Slots, (s.demand() > 0) != (t.Waiting > 0):
 		return true
 	case open != t.Open && (s.queue.waiting > 0 || s.closed || max(open, t.Open) > s.slots()):
 		return true

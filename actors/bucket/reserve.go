@@ -14,6 +14,7 @@ const stallAfter = 2 * time.Second
 // unreserved connection. Only a stalled bucket grants its reserved connections.
 type stall struct {
 	active      bool
+	servedAgain bool      // the reserve has served a process that already held a connection
 	lastLease   uint64    // ID of the newest lease when the stall began
 	completedAt time.Time // when a request on an unreserved connection last completed
 }
@@ -34,9 +35,14 @@ func (s *state) reserveSize() int {
 	return max(min(s.entitlement.share(s.settings.Reserve, s.settings.Limit), s.clientLimit()-1), 0)
 }
 
+// assigned returns how many connections are leased, or are being opened for a request.
+func (cs *connections) assigned() int {
+	return len(cs.leases) + len(cs.dials) - cs.unclaimedDials + len(cs.slotRecipients)
+}
+
 // headroom returns how many more clients can get a connection within the limit.
 func (s *state) headroom() int {
-	free := s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.unclaimedDials) - len(s.conns.slotRecipients)
+	free := s.limit() - s.conns.assigned()
 	if s.backgroundSlotFree() {
 		free--
 	}
@@ -50,13 +56,13 @@ func (s *state) onlyReserveLeft() bool {
 }
 
 // blockedByReserve reports whether r must wait because only reserved connections are left. They are
-// granted only during a stall. If the reserve has several connections, the last one is kept for a
-// client process that already holds a connection. That process may be the head blocker.
+// granted only during a stall, and the last one may be kept for a client process that already
+// holds a connection; see lastreserved.go.
 func (s *state) blockedByReserve(r *Request) bool {
 	if !s.onlyReserveLeft() || s.mayUseBackgroundSlot(r) {
 		return false
 	}
-	return !s.stall.active || s.headroom() == 1 && s.reserveSize() > 1 && s.oldestLeases()[r.Process] == 0
+	return !s.stall.active || s.headroom() == 1 && s.keepsLastReserved() && s.oldestLeases()[r.Process] == 0
 }
 
 // oldestLeases returns the id of the oldest lease of each identified client process.
@@ -88,9 +94,10 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 		}
 	}
 	if first != nil {
+		s.stall.servedAgain = true
 		return s.dequeue(func(r *Request) bool { return r == first })
 	}
-	if s.headroom() == 1 && s.reserveSize() > 1 {
+	if s.headroom() == 1 && s.keepsLastReserved() {
 		return nil
 	}
 	return s.dequeue(servable)
@@ -98,10 +105,16 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 
 // checkStall detects the start or end of a stall. It is called at each tick.
 func (s *state) checkStall(now time.Time) {
-	switch head := s.queue.head; {
+	switch {
 	case !s.onlyReserveLeft():
 		s.stall.active = false
-	case !s.stall.active && head != nil && now.Sub(head.arrived) >= stallAfter && now.Sub(s.stall.completedAt) >= stallAfter:
-		s.stall.active, s.stall.lastLease = true, s.conns.nextID
+	case !s.stall.active && s.stalledAt(now):
+		s.stall = stall{active: true, lastLease: s.conns.nextID, completedAt: s.stall.completedAt}
 	}
+}
+
+// stalledAt reports whether a request has waited for stallAfter, with none completing.
+func (s *state) stalledAt(now time.Time) bool {
+	head := s.queue.head
+	return head != nil && now.Sub(head.arrived) >= stallAfter && now.Sub(s.stall.completedAt) >= stallAfter
 }

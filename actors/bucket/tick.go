@@ -27,6 +27,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.updateExpiries()
 	s.reviewOrder()
 	s.keyUsage.tick(now)
+	s.trimRetained() // a dial may have failed
 	s.reach.expireBreakers(now)
 	out := append(s.recallAll(now), s.refuseOverdueLogins(now)...)
 	out = append(out, s.cancelSlowLogin()...)

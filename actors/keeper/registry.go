@@ -111,8 +111,18 @@ func (s *Registry) report(u bucket.Usage) {
 	}
 	s.intake.put(limits.Usage{
 		Bucket: u.Bucket, Version: u.Version, Open: u.Open, InUse: u.InUse, Waiting: u.Waiting, Age: since(u.Oldest),
-		Tenants: u.Tenants, Keys: u.Keys, Kept: u.Kept, Stalled: since(u.Stalled),
+		Tenants: u.Tenants, Keys: u.Keys, Kept: u.Kept, Stalled: since(u.Stalled), Slots: u.Slots, Reserve: reserveOf(u),
 	})
+}
+
+func reserveOf(u bucket.Usage) limits.ReserveState {
+	switch {
+	case u.ReserveFree:
+		return limits.ReserveFree
+	case u.LacksReserve:
+		return limits.ReserveLacking
+	}
+	return limits.ReserveNone
 }
 
 // Register makes g the governor of a bucket and sends it the current entitlement. If
@@ -161,7 +171,7 @@ func (s *Registry) entitle(e limits.Entitle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(e.Bucket)
-	st.lastEntitle = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
+	st.lastEntitle = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force, LendReserve: e.LendReserve}
 	st.sendEntitlement()
 	if !st.registered { // without a governor, nothing is open
 		s.report(bucket.Usage{Bucket: e.Bucket, Version: e.Version})

@@ -26,6 +26,7 @@ type Status struct {
 	Keys      int `json:"keys,omitempty"`
 	Kept      int `json:"kept,omitempty"`
 	StalledMS int `json:"stalled_ms,omitempty"`
+	Reserve   int `json:"reserve,omitempty"`
 }
 
 // ErrStatus means that bytes from another node are not a Status.
@@ -36,14 +37,14 @@ func StatusOf(b limits.BucketView) Status {
 	return Status{
 		Owned: b.Owned, Open: b.Open, InUse: b.InUse, Waiting: b.Waiting, OldestMS: int(b.Oldest.Milliseconds()),
 		Spare: b.Spare, Borrowed: b.Borrowed, Lent: b.Lent, Tenants: b.Tenants, Keys: b.Keys,
-		Kept: b.Kept, StalledMS: int(b.Stalled.Milliseconds()),
+		Kept: b.Kept, StalledMS: int(b.Stalled.Milliseconds()), Reserve: int(b.Reserve),
 	}
 }
 
 func (s Status) need() limits.Need {
 	return limits.Need{
 		Slots: s.InUse + s.Waiting, Tenants: s.Tenants, Keys: s.Keys, Kept: s.Kept, Owned: s.Owned,
-		Usable: max(s.Owned-s.Lent+s.Borrowed, 0),
+		Usable: max(s.Owned-s.Lent+s.Borrowed, 0), Reserve: limits.ReserveState(s.Reserve),
 		Waited: time.Duration(s.OldestMS) * time.Millisecond, Stalled: time.Duration(s.StalledMS) * time.Millisecond,
 	}
 }
@@ -51,7 +52,7 @@ func (s Status) need() limits.Need {
 // Encode returns s as a compact JSON array.
 func (s Status) Encode() []byte {
 	b := append(make([]byte, 0, 32), '[')
-	for _, n := range [...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys, s.Kept, s.StalledMS} {
+	for _, n := range [...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys, s.Kept, s.StalledMS, s.Reserve} {
 		b = append(strconv.AppendInt(b, int64(n), 10), ',')
 	}
 	b[len(b)-1] = ']'
@@ -67,7 +68,7 @@ func DecodeStatus(b []byte) (Status, error) {
 	if !opened || !closed {
 		return Status{}, fmt.Errorf("%w: not an array", ErrStatus)
 	}
-	var n [12]int // older releases omit up to four numbers
+	var n [13]int // older releases omit up to five numbers
 	count := 0
 	for text := range bytes.SplitSeq(list, []byte(",")) {
 		x, err := strconv.Atoi(string(bytes.TrimSpace(text)))
@@ -82,5 +83,5 @@ func DecodeStatus(b []byte) (Status, error) {
 	if count < 8 {
 		return Status{}, fmt.Errorf("%w: %d numbers", ErrStatus, count)
 	}
-	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11]}, nil
+	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11], n[12]}, nil
 }

@@ -9,18 +9,22 @@ import (
 )
 
 func TestStatus(t *testing.T) {
-	s := StatusOf(limits.BucketView{Owned: 7, Open: 5, InUse: 4, Waiting: 3, Oldest: 1500 * time.Millisecond, Spare: 2, Borrowed: 1, Lent: 6, Tenants: 8, Keys: 9, Kept: 3, Stalled: time.Second})
-	if want := (Status{7, 5, 4, 3, 1500, 2, 1, 6, 8, 9, 3, 1000}); s != want {
+	s := StatusOf(limits.BucketView{Owned: 7, Open: 5, InUse: 4, Waiting: 3, Oldest: 1500 * time.Millisecond, Spare: 2, Borrowed: 1, Lent: 6, Tenants: 8, Keys: 9, Kept: 3, Stalled: time.Second, Reserve: limits.ReserveFree})
+	if want := (Status{7, 5, 4, 3, 1500, 2, 1, 6, 8, 9, 3, 1000, 1}); s != want {
 		t.Errorf("got %+v, want %+v", s, want)
 	}
 	if got, err := DecodeStatus(s.Encode()); err != nil || got != s {
 		t.Errorf("decoded %+v, %v", got, err)
 	}
-	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8,9,3,1000,99]")); err != nil || got != s {
+	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8,9,3,1000,1,99]")); err != nil || got != s {
 		t.Errorf("of a later version: %+v, %v", got, err)
 	}
-	if got, want := s.need(), (limits.Need{Slots: 7, Tenants: 8, Keys: 9, Kept: 3, Owned: 7, Usable: 2, Waited: 1500 * time.Millisecond, Stalled: time.Second}); got != want {
+	if got, want := s.need(), (limits.Need{Slots: 7, Tenants: 8, Keys: 9, Kept: 3, Owned: 7, Usable: 2, Waited: 1500 * time.Millisecond, Stalled: time.Second, Reserve: limits.ReserveFree}); got != want {
 		t.Errorf("the need is %+v, want %+v", got, want)
+	}
+	s.Reserve = 0
+	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8,9,3,1000]")); err != nil || got != s {
+		t.Errorf("of a version without the reserve: %+v, %v", got, err)
 	}
 	s.Kept, s.StalledMS = 0, 0
 	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8,9]")); err != nil || got != s {
@@ -42,7 +46,7 @@ func TestStatus(t *testing.T) {
 }
 
 func FuzzStatus(f *testing.F) {
-	f.Add(Status{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}.Encode())
+	f.Add(Status{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}.Encode())
 	f.Add([]byte("[1,2,3,4,5,6,7,8]"))
 	f.Add([]byte("[99999999999999999999,0,0,0,0,0,0,0]"))
 	f.Add([]byte("null"))

@@ -25,6 +25,11 @@ func startReservingFleet(t *testing.T) *nodetest.Fleet {
 		f.Start(c)
 	}
 	f.AwaitGrants()
+	t.Cleanup(func() {
+		for _, n := range f.Nodes {
+			t.Logf("slots at the end: %+v", n.Slots())
+		}
+	})
 	return f
 }
 
@@ -58,6 +63,36 @@ func TestReserveEndsADeadlockWithoutATimeLimit(t *testing.T) {
 		return inUse >= f.Limit-2*len(f.Nodes) // each node keeps one connection for inspection, and the last of its reserve
 	})
 	nodetest.One[int](t, second, "BEGIN TRAN SELECT 1 COMMIT")
+	mustExecute(t, first, "COMMIT")
+	blocked.Wait()
+	f.CheckPeak(f.Limit)
+}
+
+// Others wait for a program's lock on the other nodes, which have taken every slot that they may. Then the program
+// needs its second connection.
+func TestReserveEndsADeadlockOnAQuietNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for several stalls; the packages bucket and limits test these rules in virtual time")
+	}
+	t.Parallel()
+	const lock = "EXEC sp_getapplock 'job', 'Exclusive', 'Transaction'"
+	f := startReservingFleet(t)
+	first, second := f.Nodes[0].Conn(t, "app1", "workstation id", "blocker"), f.Nodes[0].Conn(t, "app1", "workstation id", "blocker")
+	var others []*sql.Conn
+	for i := range 24 {
+		others = append(others, f.Nodes[1+i%2].Conn(t, "app1", "workstation id", fmt.Sprint("pc", i)))
+	}
+	mustExecute(t, first, "BEGIN TRAN "+lock)
+	var blocked sync.WaitGroup
+	for _, c := range others {
+		blocked.Go(func() { mustExecute(t, c, "BEGIN TRAN; "+lock+"; COMMIT") })
+	}
+	nodetest.Eventually(t, "the other nodes have stalled for longer than any holder of a slot is preferred", func() bool {
+		return min(f.Nodes[1].Slots().Stalled, f.Nodes[2].Slots().Stalled) > 4*time.Second
+	})
+	for range 4 { // more than the nodes have last connections
+		nodetest.One[int](t, second, "BEGIN TRAN SELECT 1 COMMIT")
+	}
 	mustExecute(t, first, "COMMIT")
 	blocked.Wait()
 	f.CheckPeak(f.Limit)
