@@ -234,54 +234,61 @@ func forEachPoolingMode(t *testing.T, f func(t *testing.T, change func(*setup)))
 // attention. One acknowledgement covers both the message and the attention.
 func TestAttentionAmidAMessage(t *testing.T) {
 	t.Parallel()
-	batch := tds.SQLBatch{Text: "INSERT t VALUES ('" + strings.Repeat("x", 1000)}.Append(nil, tds.V74)
-	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)
 	forEachPoolingMode(t, func(t *testing.T, change func(*setup)) {
-		s := newServer(t, sqlServer(answerAll))
-		n := startNode(t, s.Addr(), func(o *setup) {
-			if change != nil {
-				change(o)
-			}
-			streamingRequests(o)
+		bufferedAndStreamed(t, func(t *testing.T, memory func(*setup)) {
+			testAttentionAmidAMessage(t, func(o *setup) {
+				if change != nil {
+					change(o)
+				}
+				memory(o)
+			})
 		})
-		c := n.connect(credentials())
-		for _, tt := range []struct {
-			name string
-			b    []byte
-		}{
-			{"batch", nonFinalPacket(tds.PacketSQLBatch, batch)},
-			{"procedure", nonFinalPacket(tds.PacketRPC, tds.AppendAllHeaders(nil, 0, tds.V74))},
-			{"longer than what is read ahead", withoutEOM(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))},
-		} {
-			if _, err := c.Conn().Write(append(tt.b, tds.AppendAttention(nil)...)); err != nil {
-				t.Fatal(err)
-			}
-			if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
-				t.Errorf("%s: got %v", tt.name, got)
-			}
-			if r := query(t, c, "next"); r.Rows != 1 {
-				t.Errorf("%s: %d rows", tt.name, r.Rows)
-			}
-		}
-		// Cancel a bulk load, whose rows the server expects after INSERT BULK.
-		query(t, c, "INSERT BULK t (a int)")
-		if _, err := c.Conn().Write(append(nonFinalPacket(tds.PacketBulkLoad, make([]byte, 100)), tds.AppendAttention(nil)...)); err != nil {
-			t.Fatal(err)
-		}
-		if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
-			t.Errorf("bulk load: got %v", got)
-		}
-		if k := len(received(s, tds.PacketAttention)); k == 0 {
-			t.Error("the server still waits for the rows")
-		}
-		query(t, c, "next")
-		_ = c.Close()
-		n.awaitNoClients()
-		n.awaitGauges(1, 1, 0)
 	})
 }
 
-// An attention also cancels a streamed message that is refused before its end has arrived.
+func testAttentionAmidAMessage(t *testing.T, change func(*setup)) {
+	batch := tds.SQLBatch{Text: "INSERT t VALUES ('" + strings.Repeat("x", 1000)}.Append(nil, tds.V74)
+	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)
+	s := newServer(t, sqlServer(answerAll))
+	n := startNode(t, s.Addr(), change)
+	c := n.connect(credentials())
+	for _, tt := range []struct {
+		name string
+		b    []byte
+	}{
+		{"batch", nonFinalPacket(tds.PacketSQLBatch, batch)},
+		{"procedure", nonFinalPacket(tds.PacketRPC, tds.AppendAllHeaders(nil, 0, tds.V74))},
+		{"longer than what is read ahead", withoutEOM(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))},
+	} {
+		if _, err := c.Conn().Write(append(tt.b, tds.AppendAttention(nil)...)); err != nil {
+			t.Fatal(err)
+		}
+		if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+			t.Errorf("%s: got %v", tt.name, got)
+		}
+		if r := query(t, c, "next"); r.Rows != 1 {
+			t.Errorf("%s: %d rows", tt.name, r.Rows)
+		}
+	}
+	// Cancel a bulk load, whose rows the server expects after INSERT BULK.
+	query(t, c, "INSERT BULK t (a int)")
+	if _, err := c.Conn().Write(append(nonFinalPacket(tds.PacketBulkLoad, make([]byte, 100)), tds.AppendAttention(nil)...)); err != nil {
+		t.Fatal(err)
+	}
+	if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+		t.Errorf("bulk load: got %v", got)
+	}
+	if k := len(received(s, tds.PacketAttention)); k == 0 {
+		t.Error("the server still waits for the rows")
+	}
+	query(t, c, "next")
+	_ = c.Close()
+	n.awaitNoClients()
+	n.awaitGauges(1, 1, 0)
+}
+
+// An attention also cancels a streamed message that is refused before its end has arrived. A buffered
+// message cannot be refused that early, because it asks for a backend only when it is complete.
 func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), func(o *setup) {

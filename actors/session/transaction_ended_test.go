@@ -127,12 +127,15 @@ func testEndedInACatalogQuery(t *testing.T) {
 
 // A client that loses a backend with its session state gets an error.
 func TestEndedWithStateWhilePreparing(t *testing.T) {
-	t.Parallel()
+	bufferedAndStreamed(t, testEndedWithStateWhilePreparing)
+}
+
+func testEndedWithStateWhilePreparing(t *testing.T, memory func(*setup)) {
 	for _, text := range []string{"INSERT t VALUES (1)", longText("INSERT t VALUES (1)")} {
 		k := &killingServer{}
 		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
 			transactionPooled(1)(o)
-			streamingRequests(o)
+			memory(o)
 		})
 		a := n.connect(credentials())
 		query(t, a, "CREATE TABLE #t (a int)")

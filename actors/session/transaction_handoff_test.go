@@ -40,6 +40,7 @@ func resetTexts(t *testing.T, srv *tdstest.Server) (texts []string) {
 // The first message after a change of clients carries the reset, and no other message does.
 func TestHandoffResets(t *testing.T) {
 	t.Parallel()
+	const streamed = "a streamed request"
 	type step struct {
 		client int
 		text   string
@@ -64,7 +65,11 @@ func TestHandoffResets(t *testing.T) {
 			[]step{{0, "SET NOCOUNT ON"}, {1, "SET NOCOUNT ON"}, {0, "SELECT 1"}},
 			[]string{"SET NOCOUNT ON", "!SET NOCOUNT ON", "!SET NOCOUNT ON", "SELECT 1"},
 		},
-		"a streamed request": {
+		"a buffered long request": {
+			[]step{{0, "SELECT 1"}, {1, longText("SELECT 2")}},
+			[]string{"SELECT 1", "!" + longText("SELECT 2")},
+		},
+		streamed: {
 			[]step{{0, "SELECT 1"}, {1, longText("SELECT 2")}},
 			[]string{"SELECT 1", "!" + emptyResetBatch, longText("SELECT 2")},
 		},
@@ -73,7 +78,9 @@ func TestHandoffResets(t *testing.T) {
 			srv := newServer(t, (&txServer{}).script())
 			n := startNode(t, srv.Addr(), func(o *setup) {
 				transactionPooled(1)(o)
-				streamingRequests(o)
+				if name == streamed {
+					streamingRequests(o)
+				}
 				o.transaction.IdentityHold = 0 // an identity hold adds queries that save the identity, depending on timing
 			})
 			clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}

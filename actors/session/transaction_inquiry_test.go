@@ -144,9 +144,14 @@ func testPreparationWaitsAsTheClientDoes(t *testing.T) {
 }
 
 // A client that disconnects frees the backend that is being prepared for it, even if its request is
-// incomplete.
+// incomplete. The test runs in real time, because only a socket shows a disconnect behind unread data.
 func TestLeavingWhilePreparing(t *testing.T) {
 	t.Parallel()
+	t.Run("buffered", func(t *testing.T) { testLeavingWhilePreparing(t, func(*setup) {}) })
+	t.Run("streamed", func(t *testing.T) { testLeavingWhilePreparing(t, streamingRequests) })
+}
+
+func testLeavingWhilePreparing(t *testing.T, memory func(*setup)) {
 	for _, text := range []string{"SELECT 1", "SELECT 1 --" + strings.Repeat("x", maxReadAhead/2)} {
 		var deaf atomic.Bool
 		reached := make(chan struct{}, 4)
@@ -159,7 +164,7 @@ func TestLeavingWhilePreparing(t *testing.T) {
 		}))
 		n := startNode(t, srv.Addr(), func(o *setup) {
 			transactionPooled(2)(o)
-			streamingRequests(o)
+			memory(o)
 			// cleanTimeout is also the interval of the disconnect check during an unfinished request.
 			if len(text) > maxReadAhead/2 {
 				o.cleanTimeout = 20 * time.Millisecond

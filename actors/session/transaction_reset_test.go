@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice.internal/sluice.git/tds"
@@ -46,7 +47,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// begin starts a long request, whose first part reaches a server.
+	// begin starts a long request. If it is streamed, its first part reaches a server.
 	begin := func(t *testing.T, c *tdstest.Client, n *node) {
 		t.Helper()
 		b := tds.AppendMessage(nil, tds.PacketSQLBatch, tds.StatusReset, 0, 4096, batchOf(longText("SELECT 1"), 0))
@@ -56,7 +57,10 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Transaction = 0
-		eventually(t, "a backend is taken", func() bool { return n.governor.Gauges.InUse() == 1 })
+		synctest.Wait()
+		if n.srv.MARS.Limit == 1 { // streamingRequests
+			eventually(t, "a backend is taken", func() bool { return n.governor.Gauges.InUse() == 1 })
+		}
 	}
 	for _, way := range []struct {
 		name  string
@@ -118,11 +122,11 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback})
 		}},
 	} {
-		t.Run(way.name, virtual(func(t *testing.T) {
+		run := func(t *testing.T, memory func(*setup)) {
 			_, srv, _ := startPrepared(t, 1)
 			n := startNode(t, srv.Addr().String(), func(o *setup) {
 				transactionPooled(2)(o)
-				streamingRequests(o)
+				memory(o)
 			})
 			c := n.connect(credentials())
 			query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
@@ -156,7 +160,8 @@ func TestResetThatReachesNoServer(t *testing.T) {
 					t.Error("the next user sees it")
 				}
 			}
-		}))
+		}
+		t.Run(way.name, func(t *testing.T) { bufferedAndStreamed(t, run) })
 	}
 }
 

@@ -128,24 +128,30 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 		"encrypted procedure":     {[]string{insert + ", (2)"}, "EXEC hidden", "2/42"},
 		"late count":              {[]string{insert + ", (2)"}, late + "SELECT @@ROWCOUNT AS v", "2"},
 		"late, lost count":        {[]string{insert, "SET NOCOUNT ON", "UPDATE t SET a = 2"}, late + "SELECT @@ROWCOUNT AS v", lost},
-		"late error":              {[]string{"SELECT 1 / 0 AS a"}, late + "SELECT @@ERROR AS v", ended},
+		"late error":              {[]string{"SELECT 1 / 0 AS a"}, late + "SELECT @@ERROR AS v", "8134"},
 		"late, lost identity":     {[]string{"EXEC p"}, late + readIdentities, lost},
 		"failed insert, a reader": {[]string{readIdentities, insert + " SELECT 1 / 0 AS a"}, readIdentities, "41/41"},
 		"SETERROR":                {[]string{"RAISERROR('x', 1, 1) WITH SETERROR"}, "SELECT @@ERROR AS v", "50000"},
 		"SETERROR, then rows":     {[]string{"RAISERROR('x', 1, 1) WITH SETERROR " + insert}, "SELECT @@ERROR AS v", "0"},
 		"SETERROR and identity":   {[]string{insert + " RAISERROR('x', 1, 1) WITH SETERROR"}, readIdentities, "41/41"},
 	} {
-		t.Run(name, virtual(func(t *testing.T) {
-			c := afterSteps(t, tt.steps, streamingRequests)
-			if got := mustValueOrLost(t, c, tt.read); got != tt.want {
-				t.Fatalf("got %s, want %s", got, tt.want)
-			}
-			if tt.want == ended {
-				expectClosed(t, c)
-				return
-			}
-			query(t, c, "SELECT 1 AS a") // the session is still usable
-		}))
+		t.Run(name, func(t *testing.T) {
+			bufferedAndStreamed(t, func(t *testing.T, memory func(*setup)) {
+				want := tt.want
+				if name == "late error" && streams(memory) { // the read arrives after the start of the batch was sent
+					want = ended
+				}
+				c := afterSteps(t, tt.steps, memory)
+				if got := mustValueOrLost(t, c, tt.read); got != want {
+					t.Fatalf("got %s, want %s", got, want)
+				}
+				if want == ended {
+					expectClosed(t, c)
+					return
+				}
+				query(t, c, "SELECT 1 AS a") // the session is still usable
+			})
+		})
 	}
 }
 

@@ -21,6 +21,13 @@ var padding = "/*" + strings.Repeat(" ", 60_000) + "*/ "
 // streamingRequests leaves no memory for large requests. MARS is still offered.
 func streamingRequests(o *setup) { o.mars = 1 }
 
+// streams reports whether memory is streamingRequests.
+func streams(memory func(*setup)) bool {
+	var o setup
+	memory(&o)
+	return o.mars == 1
+}
+
 func withTLS(o *setup) { o.tls = true }
 
 // bufferedAndStreamed runs a test with and without memory for large requests.
