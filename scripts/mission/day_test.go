@@ -48,6 +48,13 @@ func TestOnlyAnExhaustedPoolIsExpectedWithoutInspection(t *testing.T) {
 	}
 }
 
+// The loads of the tests last up to 8 s, and a hold may begin with their first call.
+func TestReleaseDelayCannotHideAHoldOfAMinute(t *testing.T) {
+	if d := maxReleaseDelay(); d > 45*time.Second {
+		t.Errorf("idle programs may keep a connection for %v after the load", d)
+	}
+}
+
 // A working day at a small size, with more frequent habits and deployments. Only counts are asserted.
 func TestProgramServesWorkingDay(t *testing.T) {
 	const small = "--tenants 80 --connections 9 --warm-up 0s --login-time 0s --grace 2m "
@@ -61,7 +68,7 @@ func TestProgramServesWorkingDay(t *testing.T) {
 		v.sluice = sluice
 		v.day.habitEvery = v.calls() / (2 * len(habits()))
 		v.day.deployEvery = v.duration / 2
-		v.day.acquireTimeout = 2 * time.Minute
+		v.day.acquireTimeout = maxReleaseDelay()
 		r := runSmallLegacy(t, v)
 		t.Log(daySection(v.options, []legacyResult{r}))
 		if c := r.dayCounts; c.habits != 2*len(habits()) || c.deployments != 2 || c.taken != v.connections-1 {

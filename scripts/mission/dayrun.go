@@ -9,7 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/scripts/internal/loop"
+	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -61,6 +63,9 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	}
 	if r.direct {
 		return r.checkEnd(ctx)
+	}
+	if r.hasFaults() {
+		r.fleet.awaitOpenLedger(ctx)
 	}
 	if err := r.acquireAllConnections(ctx); err != nil || len(r.faults()) > 0 {
 		return err // in an exhausted pool, the remaining checks would only wait for their timeouts
@@ -131,7 +136,8 @@ func (r *legacyRun) acquireAllConnections(ctx context.Context) (err error) {
 		}
 		defer takers[i].close()
 	}
-	deadline := time.Now().Add(r.day.acquireTimeout)
+	start := time.Now()
+	deadline := start.Add(r.day.acquireTimeout)
 	var taken atomic.Int64
 	_ = loop.All(takers, func(_ int, p *program) error {
 		// A transaction with a savepoint is never released.
@@ -142,8 +148,25 @@ func (r *legacyRun) acquireAllConnections(ctx context.Context) (err error) {
 	})
 	r.dayCounts.wanted = len(takers)
 	r.dayCounts.taken = int(taken.Load())
-	r.dayCounts.holders, err = r.idleHolders(ctx)
+	exhausted := r.dayCounts.taken < r.dayCounts.wanted // these holders have not given way to a waiting client
+	rig.Eventually(ctx, maxReleaseDelay()-time.Since(start), func() bool {
+		r.dayCounts.holders, err = r.idleHolders(ctx)
+		return err != nil || exhausted || len(r.dayCounts.holders) == 0
+	})
 	return err
+}
+
+// maxReleaseDelay is the longest time that an idle program keeps a scarce connection for which no client waits: 42 s.
+// Its transaction may need a routine inspection, and the pause between those grows with the time of the last query.
+// The delay must stay well below idlepolicy.QuietHold, a minute, or a program that keeps its connection for that long
+// would pass.
+func maxReleaseDelay() time.Duration {
+	const (
+		round   = 2 * 5 * time.Second // inspect.queryTimeout for a connection, and again for the query
+		reviews = 2 * time.Second     // idlepolicy.MaxInterval before the question, and again after the answer
+	)
+	longestPause := storedcode.RoutinePause(time.Hour, 1)
+	return longestPause + round + reviews
 }
 
 // idleHolders counts the programs that SHOW CLIENTS lists as idle in a transaction on the server, by reason.

@@ -33,9 +33,6 @@ func guideVariants() []legacyVariant {
 	variant := func(name, flags string, builtEvery int, plan guidePlan) legacyVariant {
 		day := workingDay(true)
 		day.builtEvery = builtEvery
-		if plan.faults { // after a restart of Redis, free slots may be unavailable for limits.hold_time
-			day.acquireTimeout += 45 * time.Second
-		}
 		return legacyVariant{
 			name: name, flags: guideFlags + flags, drivers: []*legacyDriver{freeTDS(), jTDS()},
 			day: day, thin: &thinPlan{editTime: 30 * time.Second}, guide: &plan,

@@ -150,7 +150,7 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 	run := func(t *testing.T, args string, adjust func(*dayPlan)) guideResult {
 		v := guideVariant(t, "--tenants 60 --connections 15 --rate 20 --warm-up 1s --login-time 0s --grace 2m "+args)
 		v.sluice = sluice
-		v.day.acquireTimeout = 2 * time.Minute
+		v.day.acquireTimeout = maxReleaseDelay()
 		adjust(v.day)
 		r, err := runGuide(t.Context(), v, t.TempDir())
 		if err != nil {

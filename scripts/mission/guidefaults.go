@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +67,19 @@ func (r *legacyRun) failOver(ctx context.Context) (err error) {
 	err = errors.Join(err, r.server.Restart(address))
 	r.watch.setUnobserved(lastPoll.Add(-transit), time.Now().Add(transit))
 	return err
+}
+
+// awaitOpenLedger waits until no node finds the ledger recovering or unreachable. If a previous process has ended
+// during the outage of Redis, the ledger grants no slots for limits.hold_time and limits.failover_lag. If it stays
+// closed for longer, the check of the pool fails.
+func (f *fleet) awaitOpenLedger(ctx context.Context) {
+	const open = 1
+	rig.Eventually(ctx, time.Minute, func() bool {
+		return !slices.ContainsFunc(f.nodes, func(n *node) bool {
+			page, err := n.Get(ctx, n.Ports.Metrics, "/metrics")
+			return err != nil || rig.ParseMetrics(page)["proxy_ledger_state"] != open
+		})
+	})
 }
 
 // A clientRow is a row of SHOW CLIENTS.
