@@ -23,16 +23,33 @@ type nemesis struct {
 	log         func(format string, args ...any)
 }
 
-// run executes each step on time, and undoes it when it ends or the schedule does.
+// run executes each step on time, and undoes it when it ends or the schedule does. A step waits for its late
+// predecessors, so that a slow machine does not, for example, pause a node that it has not restarted yet.
 func (n *nemesis) run(ctx context.Context) {
 	var steps sync.WaitGroup
-	for _, s := range n.schedule.Steps {
-		steps.Go(func() { n.step(ctx, s) })
+	ended := make([]chan struct{}, len(n.schedule.Steps))
+	for i, s := range n.schedule.Steps {
+		ended[i] = make(chan struct{})
+		steps.Go(func() {
+			defer close(ended[i])
+			for j, earlier := range n.schedule.Steps[:i] {
+				if n.schedule.precedes(earlier, s) {
+					<-ended[j]
+				}
+			}
+			n.step(ctx, s)
+		})
 	}
 	rig.Sleep(ctx, time.Until(n.faultsStart.Add(n.schedule.Duration)))
 	steps.Wait()
 	n.load.hotNode.Store(0)
 	n.marks.endAll(time.Now())
+}
+
+// precedes reports whether a is scheduled to end before b begins, on the same target.
+func (s Schedule) precedes(a, b Step) bool {
+	sameTarget := faults[a.Fault].target == faults[b.Fault].target && a.Node == b.Node && a.Bucket == b.Bucket
+	return sameTarget && max(a.At, a.end(s.Duration)) < b.At
 }
 
 func (n *nemesis) step(ctx context.Context, s Step) {

@@ -51,6 +51,35 @@ func runOf(t *testing.T, sluice, schedule string, args ...string) *result {
 	return res
 }
 
+func TestStepsFollowEarlierOnesOnTheirTarget(t *testing.T) {
+	s, err := ParseSchedule(strings.NewReader(`
+nodes 2
+limit 8
+duration 5s
+at 500ms kill node-1 for 500ms
+at 1s redis-flush
+at 2s pause node-1 for 300ms
+at 2s pause node-2 for 300ms
+at 2s redis-kill for 500ms
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ordered [][2]int
+	for i, a := range s.Steps {
+		for j, b := range s.Steps {
+			if s.precedes(a, b) {
+				ordered = append(ordered, [2]int{i, j})
+			}
+		}
+	}
+	if want := [][2]int{{0, 2}, {1, 4}}; !slices.Equal(ordered, want) {
+		t.Errorf("the ordered steps are %v, want %v", ordered, want)
+	}
+}
+
+// The run waits for a full pool before and after the faults. Sessions are long enough to fill it however slowly
+// clients log in, and to be in progress when the node is killed.
 func TestProgramKeepsItsLimit(t *testing.T) {
 	const schedule = `
 nodes 1
@@ -61,7 +90,7 @@ at 1s redis-flush
 at 2s pause node-1 for 300ms
 at 2s redis-kill for 500ms
 `
-	res := runOf(t, program(t), schedule, "--nodes", "1", "--linger", "50", "--strict")
+	res := runOf(t, program(t), schedule, "--nodes", "1", "--linger", "500", "--warm-up", "2m", "--strict")
 	if len(res.violations) > 0 || len(res.notes) > 0 || res.peaks[0] < requiredUsage(8) || res.ok == 0 || res.failed == 0 {
 		t.Errorf("%+v", res)
 	}
