@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
@@ -24,12 +23,16 @@ type waitFacts struct {
 	serverCounts
 	Impaired  bool // an event has made some code or database inaccessible
 	Refused   bool // the server has refused a login today; a node learns of its recovery only by trying again
-	Slow      bool // a response has taken slowLogin today, so a node may have given up a login to the server
+	Slow      bool // a response has taken slowLogin within unavailableFor, so a node may have given up a login to the server
 	CodeKnown bool // the same request has run before, and no code has changed
 }
 
 // slowLogin is how long a node with a full pool waits for a login, before the database counts as unavailable.
 const slowLogin = time.Second
+
+// unavailableFor is how long that lasts if no login succeeds. The node drops a breaker at the first tick that is ten
+// seconds after the time for its retry, which makes 12 s. A request that saw it may complete a second later.
+const unavailableFor = 13 * time.Second
 
 // serverCounts are counts of the pooled server.
 type serverCounts struct {
@@ -90,9 +93,10 @@ var showsFullPool = regexp.MustCompile(`^all (\d+ )?connections .*in use`).Match
 type activity struct {
 	day                  *day
 	catalog, definitions *sandbox.ActiveCatalogFault
-	slow                 atomic.Bool
 
 	mu       sync.Mutex
+	running  map[*time.Time]bool // when the unanswered logins and requests began
+	lastSlow time.Time           // when the last one that took slowLogin ended
 	held     int
 	clients  map[activeClient]bool // true if the client has sent a request that is not plain
 	impaired [2]bool               // in the previous period and in this one
@@ -108,7 +112,7 @@ type activeClient struct {
 
 func newActivity(d *day) *activity {
 	return &activity{
-		day: d, clients: map[activeClient]bool{}, catalog: d.servers[0].SetCatalogFault(sandbox.CatalogFault{}),
+		day: d, running: map[*time.Time]bool{}, clients: map[activeClient]bool{}, catalog: d.servers[0].SetCatalogFault(sandbox.CatalogFault{}),
 		definitions: d.servers[0].SetCatalogFault(sandbox.CatalogFault{View: "sys.sql_modules"}),
 	}
 }
@@ -139,16 +143,30 @@ func (a *activity) record(c *dayConn, plain bool) {
 	a.clients[key] = a.clients[key] || !plain
 }
 
-// watch notes if a client's login or request lasts for slowLogin, that is, unless end is called before.
+// watch times a client's login or request, until end is called.
 func (a *activity) watch() (end func()) {
 	start := time.Now()
-	timer := time.AfterFunc(slowLogin, func() { a.slow.Store(true) })
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.running[&start] = true
 	return func() {
-		timer.Stop()
-		if time.Since(start) >= slowLogin { // the timer may be late
-			a.slow.Store(true)
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.running, &start)
+		if time.Since(start) >= slowLogin {
+			a.lastSlow = time.Now()
 		}
 	}
+}
+
+// recentlySlow returns waitFacts.Slow. The caller holds mu.
+func (a *activity) recentlySlow() bool {
+	for start := range a.running {
+		if time.Since(*start) >= slowLogin {
+			return true
+		}
+	}
+	return time.Since(a.lastSlow) < unavailableFor
 }
 
 // facts returns the facts for the request that c has just completed.
@@ -159,7 +177,7 @@ func (a *activity) facts(c *dayConn, plain bool) waitFacts {
 	f := waitFacts{Held: a.held, Plain: plain, Impaired: a.impaired[0] || a.impaired[1], CodeKnown: c.codeKnown}
 	f.serverCounts = serverCounts{now.Catalog - a.counts[0].Catalog, now.Definitions - a.counts[0].Definitions, now.Connects - a.counts[1].Connects}
 	f.Refused = a.day.servers[0].Stats().FailedLogins > 0
-	f.Slow = a.slow.Load()
+	f.Slow = a.recentlySlow()
 	if len(a.day.nodes.all) == 1 {
 		f.Pool = a.day.pool
 	}
