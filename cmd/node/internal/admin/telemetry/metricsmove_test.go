@@ -183,14 +183,17 @@ var unchangedMetrics = map[string]string{
 // TestEveryMetricMoves runs all scenarios, and fails for each metric that none has changed.
 func TestEveryMetricMoves(t *testing.T) {
 	seen := &changedFamilies{names: map[string]bool{}}
-	t.Run("all", func(t *testing.T) { // the scenarios mostly wait, so they run in parallel
-		for name, f := range map[string]func(*testing.T, *changedFamilies){
+	type scenarios map[string]func(*testing.T, *changedFamilies)
+	t.Run("all", func(t *testing.T) {
+		for name, f := range (scenarios{
 			"sessions": checkSessionMetrics, "queue": checkQueueMetrics, "backends": checkBackendMetrics, "idle backends": checkIdleBackendMetrics,
 			"transaction pooling": checkTransactionPoolingMetrics, "observing": checkObserveMetrics, "node": checkNodeMetrics,
-			"fleet": checkFleetMetrics, "relaying": checkRelayMetrics, "fence": checkFenceMetrics, "queue timeout": checkQueueTimeoutMetrics,
-			"queue order": checkQueueOrderMetrics,
-			"long waits":  checkExtendedWaitMetrics,
-		} {
+			"queue timeout": checkQueueTimeoutMetrics, "queue order": checkQueueOrderMetrics, "long waits": checkExtendedWaitMetrics,
+		}) {
+			t.Run(name, nodetest.Virtual(func(t *testing.T) { f(t, seen) }))
+		}
+		// Fleets need real time.
+		for name, f := range (scenarios{"fleet": checkFleetMetrics, "relaying": checkRelayMetrics, "fence": checkFenceMetrics}) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				f(t, seen)

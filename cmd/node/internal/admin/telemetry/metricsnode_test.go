@@ -130,8 +130,16 @@ func checkLoweredLimitMetrics(t *testing.T, r *nodetest.Fleet, first metricCheck
 }
 
 func checkFenceMetrics(t *testing.T, seen *changedFamilies) {
+	fenced := metricChanges{
+		"proxy_fences_total": "+1", "proxy_fleet_inside": "=0", "proxy_node_ready": "=0", "proxy_slots_usable": "=0",
+		"proxy_backend_dials_total result=called_off": "+1", "proxy_backend_closes_total reason=slot_lost": "+1",
+		"proxy_connection_errors_total error_type=slot_lost": "+", "proxy_connections_open": "=0",
+	}
+	opening := metricChanges{"proxy_connections_opening": "=1"}
+	seen.note(fenced) // these metrics have a test, also when -short skips it
+	seen.note(opening)
 	r := nodetest.NewFleet(t, 5)
-	r.Hold, r.Loan = 10*time.Second, 3*time.Second // long timeouts, so that a stalled test machine causes no extra fence
+	r.UseShortTimings()
 	c := r.Config("node-1")
 	patient := time.Minute
 	c.Buckets[0].ConnectionTimeout = &patient
@@ -144,12 +152,8 @@ func checkFenceMetrics(t *testing.T, seen *changedFamilies) {
 	db := n.Open(t, "app1", "app name", "late")
 	failed := make(chan error, 1)
 	go func() { failed <- db.PingContext(t.Context()) }()
-	m.awaitChanges("a login is in progress", nil, metricChanges{"proxy_connections_opening": "=1"})
-	m.expect("nobody hears the node", func() { r.Redis.Stop(true) }, metricChanges{
-		"proxy_fences_total": "+1", "proxy_fleet_inside": "=0", "proxy_node_ready": "=0", "proxy_slots_usable": "=0",
-		"proxy_backend_dials_total result=called_off": "+1", "proxy_backend_closes_total reason=slot_lost": "+1",
-		"proxy_connection_errors_total error_type=slot_lost": "+", "proxy_connections_open": "=0",
-	})
+	m.awaitChanges("a login is in progress", nil, opening)
+	m.expect("nobody hears the node", func() { r.Redis.Stop(true) }, fenced)
 	if err := <-failed; err == nil {
 		t.Error("the login succeeded")
 	}

@@ -12,10 +12,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testdriver"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
-	"sluice.internal/sluice.git/tds/tdstest"
 )
 
 func checkSessionMetrics(t *testing.T, seen *changedFamilies) {
@@ -84,11 +84,9 @@ func checkDisconnectMetrics(t *testing.T, s *sandbox.Server, m metricChecker) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Dialer = dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		var d net.Dialer
-		conn, err := d.DialContext(ctx, network, addr)
-		socket = conn
-		return conn, err
+	c.Dialer = dialer(func(_ context.Context, _, addr string) (net.Conn, error) {
+		socket = testnet.Dial(t, addr)
+		return socket, nil
 	})
 	db := testdriver.OpenDB(c)
 	t.Cleanup(func() { _ = db.Close() })
@@ -138,12 +136,10 @@ func (d dialer) DialContext(ctx context.Context, network, addr string) (net.Conn
 // hangUp sends a node a few bytes and waits until the node closes the connection.
 func hangUp(t *testing.T, n *nodetest.Node, text string) {
 	t.Helper()
-	c, err := net.Dial("tcp", n.TDS().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := testnet.Dial(t, n.TDS().String())
 	defer c.Close()
-	if _, err := c.Write([]byte(text)); err != nil {
+	_, err := c.Write([]byte(text))
+	if err != nil {
 		t.Fatal(err)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(testwait.Timeout))
@@ -247,11 +243,7 @@ func checkObserveMetrics(t *testing.T, seen *changedFamilies) {
 // logIn logs in a client that stays connected until the test ends.
 func logIn(t *testing.T, n *nodetest.Node, mars byte, l tds.Login7) {
 	t.Helper()
-	c, err := tdstest.Dial(n.TDS().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
+	c := n.Dial(t)
 	ask := tds.PreLogin{Encryption: tds.EncryptNotSupported, MARS: mars}
 	ask.Set(tds.OptVersion, tds.OptEncryption, tds.OptMARS)
 	if _, err := c.PreLogin(ask); err != nil {

@@ -149,7 +149,8 @@ func TestMistakesOfANewNode(t *testing.T) {
 func TestKeyOfTheLedgerHoldsSomethingElse(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)
-	r.UseShortTimings() // the node waits for the slot timeout before it creates a ledger
+	// The node waits for the slot timeout before it creates a ledger. A fence would only delay the last step.
+	r.Hold, r.Loan = nodetest.ShortHold, nodetest.ShortLoan
 	c := redis.NewClient(&redis.Options{Addr: r.Redis.Addr()})
 	defer nodetest.MustClose(t, c)
 	if err := c.Set(t.Context(), redisledger.Key("test"), "a cache", 0).Err(); err != nil {

@@ -22,7 +22,7 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	t.Parallel()
 	const limit, most = 20, 19 // 19 is 95% of the limit
 	r := nodetest.NewFleet(t, limit, nodetest.Names(3)...)
-	r.UseLongLoans()
+	r.UseShippedLoans()
 	r.StartAll(nodetest.Names(3)...)
 	l := r.Traffic("WAITFOR DELAY '00:00:00.300'")
 	stop := l.Run(30, -1)

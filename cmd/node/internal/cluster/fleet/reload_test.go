@@ -27,7 +27,7 @@ func withLimit(n *nodetest.Node, limit int) *configs.Config {
 func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 6, "node-1")
-	r.UseLongLoans()
+	r.UseShippedLoans()
 	r.StartAll("node-1", "node-2")
 	first, second := r.Nodes[0], r.Nodes[1]
 	fleetPage(t, r)

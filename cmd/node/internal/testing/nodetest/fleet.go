@@ -60,12 +60,26 @@ func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 	return f
 }
 
-// UseShortTimings switches the fleet to the short timings.
-func (f *Fleet) UseShortTimings() { f.Hold, f.Loan, f.Heartbeat = ShortHold, ShortLoan, ShortHeartbeat }
+// UseShortTimings switches the fleet to the short timings, or skips the test under -short. A fleet cannot run
+// in virtual time, so a stall of the machine can fence a node before the test does.
+func (f *Fleet) UseShortTimings() {
+	f.t.Helper()
+	if testing.Short() {
+		f.t.Skip("depends on speed: a stall of the machine can outlast the short slot timeout, or a loan")
+	}
+	f.Hold, f.Loan, f.Heartbeat = ShortHold, ShortLoan, ShortHeartbeat
+}
 
-// UseLongLoans is for tests whose clients wait for slots, and must not fail. A node borrows slots whenever
-// Redis answers slowly, and a machine that stalls for over a third of the usual Loan aborts their connections.
-func (f *Fleet) UseLongLoans() { f.Hold, f.Loan = time.Minute, 20*time.Second }
+// UseShippedLoans is for tests whose clients wait for slots, and must not fail. A node borrows slots whenever
+// Redis answers slowly, and a machine that stalls for over a third of Loan aborts their connections. So under
+// -short, where no test may depend on speed, loans last twice as long.
+func (f *Fleet) UseShippedLoans() {
+	f.Loan = configs.Defaults().Limits.LoanTime
+	if testing.Short() {
+		f.Loan *= 2
+		f.Hold = 3 * f.Loan
+	}
+}
 
 // Config returns the configuration for a node of this fleet.
 func (f *Fleet) Config(name string) *configs.Config {
