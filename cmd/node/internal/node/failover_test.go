@@ -133,7 +133,10 @@ func TestIdleClientSurvivesFailoverAndFailback(t *testing.T) {
 // A client that loses its backend right after an INSERT keeps its session, but never reads a wrong
 // identity value.
 func TestBackendLostDuringIdentityHold(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testBackendLostDuringIdentityHold)
+}
+
+func testBackendLostDuringIdentityHold(t *testing.T) {
 	r := newReplicas(t, sandbox.RoleMirror)
 	r.config.Pool.IdentityHold = time.Second
 	n := nodetest.Start(t, r.config)

@@ -27,7 +27,10 @@ const backendHost = "SELECT RTRIM(hostname) FROM sys.sysprocesses WHERE spid - @
 
 // Without pool.match_host_name, a backend's host name is the address of the client that it was opened for.
 func TestAddressAsHost(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testAddressAsHost)
+}
+
+func testAddressAsHost(t *testing.T) {
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 3, "app1"))
 		c.Proxy.Pooling, c.Proxy.ProxyProtocolFrom, c.Proxy.AddressAsHost = pooling, []string{"127.0.0.1"}, true
@@ -37,7 +40,7 @@ func TestAddressAsHost(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			connector.Dialer = &balancer{header: "PROXY TCP4 " + address + " 192.0.2.1 5000 1433\r\n"}
+			connector.Dialer = &balancer{t: t, header: "PROXY TCP4 " + address + " 192.0.2.1 5000 1433\r\n"}
 			db := testdriver.OpenDB(connector)
 			t.Cleanup(func() { nodetest.MustClose(t, db) })
 			tx := nodetest.BeginHolding(t, db) // occupies the backend, so that the next client needs a new one

@@ -69,6 +69,7 @@ func (r replicas) withinLimit(t *testing.T) {
 // idle clients that hold no connection.
 func fillPool(t *testing.T, n *nodetest.Node, server string) (clients []*sql.Conn) {
 	t.Helper()
+	awaitSearch(t, n, "app1") // a lookup that is still running at the hang would keep one of the connections
 	for range hungLimit {
 		clients = append(clients, n.Conn(t, "app1"))
 	}

@@ -15,17 +15,22 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/internal/testing/testdriver"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/sandbox"
 )
 
 // balancer imitates a load balancer, which begins each connection with a PROXY header.
 type balancer struct {
+	t      *testing.T
 	header string
-	net.Dialer
 }
 
 func (b *balancer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
-	c, err := b.Dialer.DialContext(ctx, network, addr)
+	dial := testnet.DialHook(b.t)
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	c, err := dial(ctx, network, addr)
 	if err == nil {
 		_, err = io.WriteString(c, b.header)
 	}
@@ -69,7 +74,7 @@ func TestAddressesFromBalancers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.Dialer = &balancer{header: header}
+		c.Dialer = &balancer{t: t, header: header}
 		db := testdriver.OpenDB(c)
 		defer nodetest.MustClose(t, db)
 		if err := db.QueryRowContext(t.Context(), "SELECT HOST_NAME()").Scan(&host); err != nil {

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -89,7 +90,7 @@ func (p *problem) try(t *testing.T, a attempt) *trial {
 
 func (p *problem) startServer(t *testing.T) configs.Bucket {
 	if p.server != nil {
-		addr, err := net.ResolveTCPAddr("tcp", tdstest.NewServer(t, p.server).Addr())
+		addr, err := net.ResolveTCPAddr("tcp", tdstest.NewServerOn(t, testnet.Listen(t), p.server).Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -163,9 +164,9 @@ func TestRemedies(t *testing.T) {
 	for _, p := range problems() {
 		t.Run(p.reason, func(t *testing.T) {
 			t.Parallel()
-			t.Run("cause", p.confirm)
+			t.Run("cause", nodetest.Virtual(p.confirm))
 			for text, fix := range p.fixes {
-				t.Run(text, func(t *testing.T) { p.follow(t, fix) })
+				t.Run(text, nodetest.Virtual(func(t *testing.T) { p.follow(t, fix) }))
 			}
 		})
 	}

@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
+	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -64,23 +65,6 @@ func observingNode(t *testing.T, change func(*configs.Config)) (*nodetest.Node, 
 // The report and transaction pooling agree on which idle clients keep a connection.
 func TestReportAgreesWithTransactionPooling(t *testing.T) {
 	t.Parallel()
-	observing, s := observingNode(t, func(c *configs.Config) {
-		c.Buckets[0].Username, c.Buckets[0].Password = nodetest.User, nodetest.Password
-	})
-	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 40, "app1"))
-	c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 0
-	pooling := nodetest.Start(t, c)
-	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
-	for _, text := range []string{
-		"CREATE TABLE audit (spid int, host nvarchar(128))",
-		"CREATE PROCEDURE dbo.quiet AS CREATE TABLE #inner (a int)",
-		"CREATE PROCEDURE dbo.take AS EXEC sp_getapplock @Resource = 'hunter2', @LockMode = 'Shared', @LockOwner = 'Session'",
-		"CREATE PROCEDURE dbo.give AS EXEC sp_releaseapplock @Resource = 'hunter2', @LockOwner = 'Session'",
-		"CREATE PROCEDURE dbo.hidden WITH ENCRYPTION AS SET NOCOUNT ON",
-		"CREATE PROCEDURE dbo.whoami AS SELECT HOST_NAME()",
-	} {
-		mustRun(t, direct, text)
-	}
 	for _, tc := range []struct {
 		app     string
 		batches []string
@@ -103,7 +87,8 @@ func TestReportAgreesWithTransactionPooling(t *testing.T) {
 		{"shows spid", []string{"SELECT '@@SPID'", "SELECT @@spid"}, false, "spid_returned: |SELECT @@spid"},
 		{"row count", []string{"SELECT 1", "SELECT @@ROWCOUNT"}, false, "earlier_batch: |SELECT @@ROWCOUNT"},
 	} {
-		t.Run(tc.app, func(t *testing.T) {
+		t.Run(tc.app, nodetest.Virtual(func(t *testing.T) {
+			observing, pooling := startObservingAndPooling(t)
 			for _, n := range []*nodetest.Node{observing, pooling} {
 				conn := n.Conn(t, "app1", "app name", tc.app)
 				for _, text := range tc.batches {
@@ -123,9 +108,34 @@ func TestReportAgreesWithTransactionPooling(t *testing.T) {
 				b := resetReport(t, observing).Buckets[0]
 				return b.Connections == 1 && (b.Needed == 1) == tc.held && b.NeededAtMost == b.Needed
 			})
-		})
-		nodetest.Eventually(t, "the clients have left", func() bool { return observing.Clients()+pooling.Clients()+pooling.InUse() == 0 })
+		}))
 	}
+}
+
+// startObservingAndPooling starts a node of each mode for one server. At the end of the test, their clients must leave
+// nothing behind.
+func startObservingAndPooling(t *testing.T) (observing, pooling *nodetest.Node) {
+	observing, s := observingNode(t, func(c *configs.Config) {
+		c.Buckets[0].Username, c.Buckets[0].Password = nodetest.User, nodetest.Password
+	})
+	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 40, "app1"))
+	c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 0
+	pooling = nodetest.Start(t, c)
+	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
+	for _, text := range []string{
+		"CREATE TABLE audit (spid int, host nvarchar(128))",
+		"CREATE PROCEDURE dbo.quiet AS CREATE TABLE #inner (a int)",
+		"CREATE PROCEDURE dbo.take AS EXEC sp_getapplock @Resource = 'hunter2', @LockMode = 'Shared', @LockOwner = 'Session'",
+		"CREATE PROCEDURE dbo.give AS EXEC sp_releaseapplock @Resource = 'hunter2', @LockOwner = 'Session'",
+		"CREATE PROCEDURE dbo.hidden WITH ENCRYPTION AS SET NOCOUNT ON",
+		"CREATE PROCEDURE dbo.whoami AS SELECT HOST_NAME()",
+	} {
+		mustRun(t, direct, text)
+	}
+	t.Cleanup(func() {
+		nodetest.Eventually(t, "the clients have left", func() bool { return observing.Clients()+pooling.Clients()+pooling.InUse() == 0 })
+	})
+	return observing, pooling
 }
 
 func resetReport(t *testing.T, n *nodetest.Node) (r report.Report) {
@@ -134,8 +144,9 @@ func resetReport(t *testing.T, n *nodetest.Node) (r report.Report) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	request.Close = true
-	response, err := http.DefaultClient.Do(request)
+	request.Host = "localhost" // the page needs a loopback name, and an address in memory is not one
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: testnet.DialHook(t)}}
+	response, err := client.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -40,8 +40,11 @@ func TestReportMakesTheDecisionsOfTransactionPooling(t *testing.T) {
 	t.Parallel()
 	for _, h := range slices.Concat(stateHabits(), handleHabits(), policyHabits(), transactionHabits()) {
 		for _, mode := range []configs.PoolingMode{configs.PoolingObserve, configs.PoolingTransaction} {
-			t.Run(h.name+"/"+string(mode), func(t *testing.T) {
-				t.Parallel()
+			run := inRealTimeObserving
+			if mode == configs.PoolingTransaction {
+				run = nodetest.InVirtualTime
+			}
+			test := func(t *testing.T) {
 				n := h.start(t, mode)
 				for _, version := range []tds.Version{tds.V74, tds.V71} {
 					if version == tds.V71 && h.modern {
@@ -52,9 +55,21 @@ func TestReportMakesTheDecisionsOfTransactionPooling(t *testing.T) {
 					_ = c.Close()
 					nodetest.Eventually(t, "the client has left", func() bool { return n.Clients()+n.InUse() == 0 })
 				}
-			})
+			}
+			t.Run(h.name+"/"+string(mode), func(t *testing.T) { run(t, test) })
 		}
 	}
+}
+
+// inRealTimeObserving runs a test that calls holds in observe mode. That method waits for the report to show the
+// time of a round trip, which it does not in virtual time.
+func inRealTimeObserving(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("depends on speed: each lookup must end within storedcode.MaxWait")
+	}
+	t.Parallel()
+	test(t)
 }
 
 func (h *habit) start(t *testing.T, mode configs.PoolingMode) *nodetest.Node {

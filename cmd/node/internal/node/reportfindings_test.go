@@ -26,8 +26,7 @@ func TestReportExplainsIdleTransactions(t *testing.T) {
 			c.Buckets[0].MaxConnections = 3
 		}, 3},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
 			n, s := observingNode(t, tc.change)
 			mustExec(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1")), habitSchema...)
 			s.BackdateProcedures(time.Hour)
@@ -45,7 +44,7 @@ func TestReportExplainsIdleTransactions(t *testing.T) {
 				r := resetReport(t, n)
 				return r.Buckets[0].Needed == 1 && r.Buckets[0].NeededAtMost == tc.atMost && slices.Equal(findingsOf(r, "erp"), want)
 			})
-		})
+		}))
 	}
 }
 
@@ -65,7 +64,10 @@ func TestReportNamesUsersOfSessionIdentity(t *testing.T) {
 
 // A client does not wait for observe mode's analysis, which must still process its requests in order.
 func TestReportFollowsPipelinedAndCancelledRequests(t *testing.T) {
-	t.Parallel()
+	inRealTimeObserving(t, testReportFollowsPipelinedAndCancelledRequests)
+}
+
+func testReportFollowsPipelinedAndCancelledRequests(t *testing.T) {
 	n := new(habit).start(t, configs.PoolingObserve)
 	c := &habitClient{dialObserved(t, n, tds.Login7{}), n}
 	for _, sent := range []error{c.Batch("EXEC dbo.take 'a'", 0), c.Batch("CREATE TABLE #t (a int)", 0), c.Batch("EXEC sp_releaseapplock 'a', 'Session'", 0)} {

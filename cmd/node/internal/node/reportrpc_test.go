@@ -19,11 +19,7 @@ type observedClient struct {
 
 func dialObserved(t *testing.T, n *nodetest.Node, l tds.Login7) observedClient {
 	t.Helper()
-	c, err := tdstest.Dial(n.TDS().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
+	c := n.Dial(t)
 	l.UserName, l.Password, l.Database = nodetest.User, nodetest.Password, "app1"
 	if err := c.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: l}); err != nil {
 		t.Fatal(err)

@@ -77,8 +77,7 @@ func TestReserveServesTheSecondConnectionOfOneProcess(t *testing.T) {
 func TestPinLeavesTheLastConnection(t *testing.T) {
 	t.Parallel()
 	for _, before := range []string{"SELECT 1", "INSERT t (a) VALUES (1)"} {
-		t.Run(before, func(t *testing.T) {
-			t.Parallel()
+		t.Run(before, nodetest.Virtual(func(t *testing.T) {
 			c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
 			c.Proxy.Pooling, c.Pool.ReserveConnections = configs.PoolingTransaction, 1
 			n := nodetest.Start(t, c)
@@ -97,6 +96,6 @@ func TestPinLeavesTheLastConnection(t *testing.T) {
 			nodetest.Eventually(t, "the request waits", func() bool { return n.InUse() == 1 && n.Gauges().Waiting.Load() > 0 })
 			run(second, "SELECT 1")
 			run(holder, "DROP TABLE #a")
-		})
+		}))
 	}
 }

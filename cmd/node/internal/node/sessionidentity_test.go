@@ -153,7 +153,10 @@ func testShowPoolingNamesTheCallerOfHostName(t *testing.T) {
 
 // With autocommit off, a write usually follows a read in the same transaction.
 func TestHostColumnAfterARead(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testHostColumnAfterARead)
+}
+
+func testHostColumnAfterARead(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
 	mustExec(t, direct, "CREATE TABLE seen (host nvarchar(128)) CREATE TABLE audited (a int)",

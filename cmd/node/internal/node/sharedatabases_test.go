@@ -28,11 +28,7 @@ func sharingNode(t *testing.T, o sandbox.Options, share bool) (*nodetest.Node, *
 
 func loginTo(t *testing.T, n *nodetest.Node, l tds.Login7) *tdstest.Client {
 	t.Helper()
-	c, err := tdstest.Dial(n.TDS().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
+	c := n.Dial(t)
 	if err := c.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: l}); err != nil {
 		t.Fatal(err)
 	}
