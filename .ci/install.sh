@@ -52,6 +52,13 @@ download_nested_modules() {
   done
 }
 
+# install_from_conda installs programs that Debian does not have. Their tests are skipped without them.
+install_from_conda() {
+  if ! command -v micromamba >/dev/null || ! retry micromamba create -y -q -p "$PWD/bin/.conda" -c conda-forge "$@"; then
+    echo "Not installed, so their tests will be skipped: $*" >&2
+  fi
+}
+
 # install_for_ci installs what the stages of .ci/run need. Drivers are fetched and built
 # before their tests, which have a time limit.
 install_for_ci() {
@@ -65,6 +72,7 @@ install_for_ci() {
     retry mvn -q -B -U compile dependency:copy-dependencies -DoutputDirectory=target/lib
     touch target/built
   )
+  install_from_conda valkey-server kubernetes-helm
   retry make -s bin/gotestsum
   download_nested_modules
   download_release_modules latest
@@ -72,10 +80,9 @@ install_for_ci() {
 
 has_dotnet() { dotnet --list-sdks 2>/dev/null | grep '^10\.' >/dev/null; }
 
-# use_programs puts the programs that do not come from Debian on PATH. Build servers
-# without access to NuGet provide a .NET SDK, with the packages, in ../shared.
-use_programs() {
-  PATH=$PATH:$PWD/bin/.conda/bin # last, because it also contains common utilities
+# use_dotnet puts the .NET SDK on PATH. Build servers without access to NuGet provide
+# one, with the packages, in ../shared.
+use_dotnet() {
   if [[ -r ../shared/dotnet/env.sh ]]; then
     # shellcheck source=/dev/null
     . ../shared/dotnet/env.sh
@@ -97,17 +104,13 @@ install_for_release() {
   install_packages "${packages[@]}"
   download_release_modules 'older|interim'
 
-  # Debian does not have these. Their tests are skipped without them.
-  if command -v micromamba >/dev/null; then
-    retry micromamba create -y -q -p "$PWD/bin/.conda" -c conda-forge valkey-server kubernetes-server kubernetes-client kubernetes-helm etcd docker-compose ||
-      echo "Valkey and Kubernetes are not installed: their tests will be skipped." >&2
-    if [[ ! -r ../shared/dotnet/env.sh ]] && ! has_dotnet &&
-      retry micromamba create -y -q -p "$PWD/bin/.dotnet" -c conda-forge dotnet-sdk=10 &&
-      retry bin/.dotnet/lib/dotnet/dotnet restore -v quiet scripts/drivers/dotnet; then
-      touch bin/.dotnet/restored
-    fi
+  install_from_conda valkey-server kubernetes-helm kubernetes-server kubernetes-client etcd docker-compose
+  if command -v micromamba >/dev/null && [[ ! -r ../shared/dotnet/env.sh ]] && ! has_dotnet &&
+    retry micromamba create -y -q -p "$PWD/bin/.dotnet" -c conda-forge dotnet-sdk=10 &&
+    retry bin/.dotnet/lib/dotnet/dotnet restore -v quiet scripts/drivers/dotnet; then
+    touch bin/.dotnet/restored
   fi
-  use_programs
+  use_dotnet
 
   for manifest in scripts/drivers/*/package.json; do
     retry npm ci --include=dev --no-audit --no-fund --prefix "$(dirname "$manifest")"

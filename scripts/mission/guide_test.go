@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 )
@@ -184,6 +185,7 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 		}
 	})
 	t.Run("guide-faults", func(t *testing.T) {
+		testcap.SocketFilter(t)
 		t.Parallel()
 		r := run(t, "--failover-time 3s --only guide-faults", func(*dayPlan) {})
 		if r.disconnects.total() > r.connections {

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
+
+	"sluice.internal/sluice.git/internal/testing/testcap"
 )
 
 func TestDNSAnswersWithTheLatestAddresses(t *testing.T) {
@@ -35,6 +37,7 @@ func TestDNSAnswersWithTheLatestAddresses(t *testing.T) {
 }
 
 func TestDNSLeavesTheMachinesResolverAlone(t *testing.T) {
+	testcap.Namespaces(t)
 	before, _ := os.ReadFile("/etc/resolv.conf") // without this file, the test is skipped
 	host := LoopbackHost()
 	d, err := StartDNS(host, t.TempDir())
