@@ -190,7 +190,7 @@ func (c Cause) Describe() Info {
 	case CredentialExpired:
 		return Info{"credential_expired", 20, unavailable, "the client's ticket or access token has expired", true}
 	case IncompleteTransaction:
-		return Info{"incomplete_transaction", 20, 0, "the request was not run and the connection is closed, because the transaction is incomplete", true}
+		return Info{"incomplete_transaction", 20, 0, "the request was not run, because the transaction is incomplete", true}
 	case UnreadResults:
 		return Info{"unread_results", 16, 0, "the command was not run, because unread results on this MARS connection exceed the buffer limit", false}
 	}

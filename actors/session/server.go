@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
+	"sluice.internal/sluice.git/actors/session/internal/stall"
 	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
@@ -96,6 +97,8 @@ type Server struct {
 	logThrottle    logThrottle
 	parkingSweeper atomic.Pointer[sweeper]
 	timeoutSweeper atomic.Pointer[sweeper]
+	stallSweeper   atomic.Pointer[sweeper]
+	stalls         stall.Detector
 	endedSessions  atomic.Uint64 // counts ended sessions, for Routing.ClientSample
 	unavailable    atomic.Pointer[string]
 	reloadedLimits atomic.Pointer[serverLimits]
@@ -162,7 +165,7 @@ func (s *Server) clientHost() *client.Host {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
 			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*backlogBudget)(s), Serving: &s.Serving,
-			Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s), Uploads: &s.uploads,
+			Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s), Uploads: &s.uploads, Stalls: &s.stalls,
 			Links: liveness.NewWatchdog(s.KeepAlive),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/stall"
 )
 
 // Timeouts, parking and drains visit sessions periodically, so that an idle client costs
@@ -69,8 +70,13 @@ func (s *Server) StopParking() {
 	s.parker.SetDelay(0)
 }
 
-// KeepTime enforces the clients' Timeouts and the expiry of their credentials until Close.
+// KeepTime enforces the clients' Timeouts and the expiry of their credentials until Close. It also watches for stalls of
+// the process.
 func (s *Server) KeepTime() {
+	startSweeper(&s.stallSweeper, func(now time.Time) time.Duration {
+		s.stalls.Tick(now)
+		return stall.Interval
+	})
 	var last *Routing
 	startSweeper(&s.timeoutSweeper, func(now time.Time) time.Duration {
 		s.identified.drainExpired(now)
@@ -91,8 +97,12 @@ func (s *Server) KeepTime() {
 	})
 }
 
-// StopTime stops enforcing timeouts.
-func (s *Server) StopTime() { stopSweeper(&s.timeoutSweeper) }
+// StopTime undoes KeepTime.
+func (s *Server) StopTime() {
+	stopSweeper(&s.timeoutSweeper)
+	stopSweeper(&s.stallSweeper)
+	s.stalls.Stop()
+}
 
 // setTimeouts gives a routed client the timeouts of the current Routing.
 func (s *Server) setTimeouts(c *client.Conn) {

@@ -15,7 +15,10 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-const readStock = "SELECT n FROM stock"
+const (
+	readStock = "SELECT n FROM stock"
+	lockStock = readStock + " WITH (UPDLOCK)"
+)
 
 // skipping is a pool of one connection, in which requests can be skipped.
 type skipping struct {
@@ -32,6 +35,8 @@ func startSkipping(t *testing.T, change ...func(*setup)) skipping {
 	query(t, s.direct, createStock)
 	query(t, s.direct, "CREATE PROCEDURE browse_stock AS "+readStock)
 	query(t, s.direct, "CREATE PROCEDURE add_stock AS "+addStock)
+	query(t, s.direct, "CREATE PROCEDURE lock_stock AS "+lockStock)
+	query(t, s.direct, "CREATE PROCEDURE lock_and_add_stock AS "+lockStock+" "+addStock)
 	query(t, s.direct, "CREATE VIEW locked_stock AS SELECT n FROM stock WITH (UPDLOCK)")
 	testwait.Pause(t.Context(), 50*time.Millisecond) // the node does not trust the date of code that has only just changed
 	return s
@@ -148,7 +153,8 @@ func TestIncompleteTransactionStoresNothing(t *testing.T) {
 	t.Parallel()
 	eachSkip(t, func(s skipping, m manualCommit, skip func(*tdstest.Client, string), cause string) {
 		for _, next := range []string{
-			addStock, "EXEC add_stock", "IF @@TRANCOUNT > 0 COMMIT" + m.next, "BEGIN TRAN", "IF 1 = 0 ROLLBACK ELSE COMMIT", "IF 1 = 0 ROLLBACK EXEC add_stock", "",
+			addStock, "EXEC add_stock", "IF @@TRANCOUNT > 0 COMMIT " + readStock, "BEGIN TRAN", "IF 1 = 0 ROLLBACK ELSE COMMIT", "IF 1 = 0 ROLLBACK EXEC add_stock",
+			lockStock + " " + addStock, "EXEC lock_and_add_stock", lockStock + " EXEC add_stock", "",
 		} {
 			c := s.reader(m)
 			skip(c, addStock)
@@ -158,7 +164,7 @@ func TestIncompleteTransactionStoresNothing(t *testing.T) {
 			case m.version == tds.V71:
 				sendBatch(s.t, c, addStock+strings.Repeat(" ", 1<<16))
 			default:
-				if err := c.TransMgr(tds.TransMgr{Type: tds.TMCommit}); err != nil {
+				if err := c.TransMgr(tds.TransMgr{Type: tds.TMSave, Name: "s"}); err != nil {
 					s.t.Fatal(err)
 				}
 			}
@@ -168,17 +174,18 @@ func TestIncompleteTransactionStoresNothing(t *testing.T) {
 	})
 }
 
-func TestOnlyAPlainReadIsSkippedWithoutAMark(t *testing.T) {
+func TestOnlyAReadIsSkippedWithoutAMark(t *testing.T) {
 	t.Parallel()
 	eachSkip(t, func(s skipping, m manualCommit, skip func(*tdstest.Client, string), _ string) {
 		c := s.reader(m)
 		query(s.t, c, "EXEC browse_stock")
+		query(s.t, c, "EXEC lock_stock")
 		query(s.t, c, "SELECT n FROM locked_stock")
 		s.awaitExplanation(s.t, "lock from a hint")
 		m.end(s.t, c, tds.TMRollback)
 		for text, marks := range map[string]int{
-			readStock: 0, "EXEC browse_stock": 0, readStock + " WITH (UPDLOCK)": 1, "SELECT n FROM locked_stock": 1, "EXEC add_stock": 1,
-			"EXEC missing": 1, "SAVE TRAN s": 1,
+			readStock: 0, "EXEC browse_stock": 0, lockStock: 0, "SELECT n FROM locked_stock": 0, "EXEC lock_stock": 0,
+			"EXEC add_stock": 1, lockStock + " " + addStock: 1, lockStock + " EXEC add_stock": 1, "EXEC lock_and_add_stock": 1, "EXEC missing": 1, "SAVE TRAN s": 1,
 		} {
 			query(s.t, c, readStock)
 			s.t.Log(text)
@@ -281,11 +288,16 @@ func TestWhichCancelsMark(t *testing.T) {
 		"autocommit":                  {canceled: addStock},
 		"a whole transaction":         {canceled: "BEGIN TRAN " + addStock + " COMMIT"},
 		"a commit of nothing":         {before: []string{implicit}, canceled: "IF @@TRANCOUNT > 0 COMMIT TRAN"},
-		"an option":                   {before: []string{"BEGIN TRAN"}, canceled: "SET DATEFIRST 3", marks: 1, next: "ROLLBACK"},
+		"an option":                   {before: []string{"BEGIN TRAN"}, canceled: "SET DATEFIRST 3"},
+		"an option and a read":        {before: []string{"BEGIN TRAN"}, canceled: "SET DATEFIRST 3 " + readStock, marks: 1, next: "ROLLBACK"},
 		"first statement":             {before: []string{implicit}, canceled: addStock, marks: 1, next: "IF @@TRANCOUNT > 0 ROLLBACK TRAN"},
 		"first statement, then BEGIN": {before: []string{implicit}, canceled: addStock, marks: 1, next: "BEGIN TRAN", closes: true},
 		"BEGIN with a write":          {canceled: "BEGIN TRAN " + addStock, marks: 1, next: addStock, closes: true},
-		"XACT_ABORT, BEGIN":           {before: []string{abort, "BEGIN TRAN"}, canceled: addStock, marks: 1, next: "BEGIN TRAN " + addStock},
+		"XACT_ABORT, BEGIN":           {before: []string{abort, "BEGIN TRAN"}, canceled: addStock, marks: 1, next: "BEGIN TRAN " + addStock, closes: true},
+		"XACT_ABORT, read, BEGIN":     {before: []string{abort, "BEGIN TRAN"}, canceled: readStock, marks: 1, next: "BEGIN TRAN " + addStock},
+		"XACT_ABORT, lone BEGIN":      {before: []string{abort, implicit}, canceled: "BEGIN TRAN", marks: 1, next: "BEGIN TRAN"},
+		"XACT_ABORT, first write":     {before: []string{abort, implicit}, canceled: addStock, marks: 1, next: "BEGIN TRAN", closes: true},
+		"XACT_ABORT, both":            {before: []string{abort}, canceled: "BEGIN TRAN " + addStock, marks: 1, next: "BEGIN TRAN", closes: true},
 		"XACT_ABORT, ROLLBACK":        {before: []string{abort, "BEGIN TRAN t"}, canceled: addStock, marks: 1, next: "IF @@TRANCOUNT > 0 ROLLBACK TRAN t"},
 		"XACT_ABORT, write":           {before: []string{abort, "BEGIN TRAN"}, canceled: addStock, marks: 1, next: addStock, closes: true},
 		"XACT_ABORT, read":            {before: []string{abort, "BEGIN TRAN"}, canceled: readStock, marks: 1, next: addStock, closes: true},
@@ -362,7 +374,8 @@ func TestMarkSurvivesAnUpgrade(t *testing.T) {
 	}
 	p.from.expectMarks(1)
 	sendBatch(t, c, "COMMIT")
-	expectIncomplete(t, c, "error 50004")
+	expectFailedCommit(t, c, "error 50004")
+	p.from.expectMarks(0)
 }
 
 func TestTimeoutDuringAPauseInSessionPooling(t *testing.T) {

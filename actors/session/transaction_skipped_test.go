@@ -106,7 +106,7 @@ func TestTimeoutKeepsTheCommitModeThatTheClientHasSet(t *testing.T) {
 	}{
 		"on":           {off, on, 0, 0},
 		"with a write": {off, on + " " + addStock, 1, 0},
-		"off":          {on, off, 1, 1},
+		"off":          {on, off, 0, 1},
 		"on and off":   {off, on + " " + off, 0, 1},
 		"conditional":  {off, "IF 1 = 0 " + on, 0, 1},
 	} {

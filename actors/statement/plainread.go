@@ -34,6 +34,10 @@ func (v *Verdict) Obstacle() readonly.Obstacle {
 	return readonly.None
 }
 
+// ReadsOrLocks reports whether the request's own text is a plain read, apart from any locks that it takes. The objects
+// of the Footprint remain to be checked.
+func (v *Verdict) ReadsOrLocks() bool { return v.reads.complete && !v.reads.BeyondLocks }
+
 // Footprint returns the objects that the request reads or calls, and whether Judge.Code was set.
 func (v *Verdict) Footprint() (f *readonly.Footprint, withCode bool) {
 	f = &v.reads.Footprint
@@ -82,7 +86,7 @@ func (r *reader) followReads(t *token) {
 	if r.v.reads.Settled() {
 		return
 	}
-	if r.v.reads.Obstacle == readonly.None && !r.followWrites(t) {
+	if !r.v.reads.BeyondLocks && !r.followWrites(t) {
 		r.v.reads.Note(readonly.Writes)
 	}
 	if r.stmt == kwExec && r.reads.clauses.lastPunct == ')' && equalsWord(t.text, "AT") {

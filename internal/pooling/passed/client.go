@@ -196,8 +196,9 @@ type Transaction struct {
 // Incomplete is the serialized form of unserved.Mark: the client must roll back, because a request of its transaction
 // was skipped. The transaction may not have begun, or may have ended already.
 type Incomplete struct {
-	Cause                   int32 // the number of the request's error, or 0 after a cancel
-	Restartable, Savepoints bool
+	Cause                       int32 // the number of the request's error, or 0 after a cancel
+	Restartable, Savepoints     bool
+	UnsentWrite, NothingToStore bool `json:",omitzero"`
 }
 
 // Resets are the resets that the client's driver has asked for.

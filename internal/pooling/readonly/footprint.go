@@ -39,8 +39,10 @@ type Footprint struct {
 	Partial bool
 	// Impersonates means that a module, or a part of it, may run as another user than its caller.
 	Impersonates bool
-	Cursors      Cursors
-	Hazards      Hazards // complete only with Full, and without a final obstacle
+	// BeyondLocks means that there is an obstacle other than LockHint, even if that was the first.
+	BeyondLocks bool
+	Cursors     Cursors
+	Hazards     Hazards // complete only with Full, and without a final obstacle
 
 	// An object is encoded as its Access and three zero-terminated parts.
 	inlineLen uint8
@@ -62,7 +64,7 @@ func (c *Cursors) Add(o Cursors) {
 }
 
 // Settled reports whether the rest of a text can change neither the obstacle nor the objects.
-func (f *Footprint) Settled() bool { return f.Obstacle != None && (!f.Full || f.Obstacle.Final()) }
+func (f *Footprint) Settled() bool { return f.BeyondLocks && (!f.Full || f.Obstacle.Final()) }
 
 // Note records an obstacle.
 func (f *Footprint) Note(o Obstacle) {
@@ -73,9 +75,10 @@ func (f *Footprint) Note(o Obstacle) {
 
 func (f *Footprint) note(o Obstacle) {
 	f.Obstacle = f.Obstacle.Or(o)
+	f.BeyondLocks = f.BeyondLocks || o.BeyondLocks()
 	f.Hazards |= o.Hazards()
 	if f.Settled() {
-		*f = Footprint{Obstacle: f.Obstacle, Full: f.Full, Partial: f.Partial || !f.Full, Impersonates: f.Impersonates}
+		*f = Footprint{Obstacle: f.Obstacle, Full: f.Full, Partial: f.Partial || !f.Full, Impersonates: f.Impersonates, BeyondLocks: true}
 	}
 }
 
@@ -132,6 +135,7 @@ func (f *Footprint) Merge(o *Footprint) {
 	f.Impersonates = f.Impersonates || o.Impersonates
 	f.Hazards |= o.Hazards
 	f.Note(o.Obstacle)
+	f.BeyondLocks = f.BeyondLocks || o.BeyondLocks
 	f.Cursors.Add(o.Cursors)
 	f.add(o.inline[:o.inlineLen])
 	f.addOverflow(o.overflow)

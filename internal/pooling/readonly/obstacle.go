@@ -86,6 +86,9 @@ func (o Obstacle) Inspectable() bool {
 // Final reports whether neither time nor an inspection can remove the obstacle.
 func (o Obstacle) Final() bool { return !o.Temporary() && !o.Inspectable() }
 
+// BeyondLocks reports whether the obstacle may be more than a read that takes locks.
+func (o Obstacle) BeyondLocks() bool { return o != None && o != LockHint }
+
 // Or returns the first of two obstacles, unless only the second is final.
 func (o Obstacle) Or(next Obstacle) Obstacle {
 	if o == None || next.Final() && !o.Final() {

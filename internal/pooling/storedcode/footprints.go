@@ -29,9 +29,10 @@ type footprint struct {
 	// of the lookup, so confirming a call that began after the lookup does not depend on the server's clock.
 	modifiedAfter, modifiedBefore time.Time
 
-	obstacle readonly.Obstacle
-	hazards  readonly.Hazards
-	uses     []readonly.Object
+	obstacle    readonly.Obstacle
+	hazards     readonly.Hazards
+	beyondLocks bool // see readonly.Footprint.BeyondLocks
+	uses        []readonly.Object
 	// impersonates means that the module, or a part of it, may run as another user than its caller.
 	impersonates bool
 }
@@ -128,6 +129,7 @@ func (o *footprint) analyze(text string, called bool) {
 	}
 	o.obstacle = f.Obstacle
 	o.hazards = f.Hazards
+	o.beyondLocks = f.BeyondLocks
 	o.impersonates = f.Impersonates
 	o.uses = slices.Collect(f.Objects())
 	for i, name := range o.uses {

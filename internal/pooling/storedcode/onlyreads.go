@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// OnlyReads reports whether the stored code of a request is a plain read, from the cached footprints. It does not
-// block. A procedure must be known to be one. A table, view or function cannot write, so it counts
-// unless its footprint has an obstacle, such as a lock hint.
+// OnlyReads reports whether the stored code of a request only reads and takes locks, from the cached footprints. It does
+// not block. A procedure must be known to do no more. A table, view or function cannot write, so it counts
+// unless its footprint has an obstacle other than a lock hint.
 func (k *Client) OnlyReads(v *statement.Verdict) bool {
 	footprint, withCode := v.Footprint()
 	if !withCode || k.view == nil {
@@ -18,10 +18,10 @@ func (k *Client) OnlyReads(v *statement.Verdict) bool {
 	read := k.newNameRead(k.event)
 	read.firstUse = time.Now().Add(dateResolution) // the request has not run, so no earlier version of the code has either
 	for read.Object = range footprint.Objects() {
-		if calls := read.walk(requestCalls, false); calls.unknown || calls.obstacle != readonly.None {
+		if calls := read.walk(requestCalls, true); calls.unknown || calls.beyondLocks {
 			return false
 		}
-		if all := read.walk(requestNothing, false); !all.refused && all.obstacle != readonly.None {
+		if all := read.walk(requestNothing, true); !all.refused && all.beyondLocks {
 			return false
 		}
 	}

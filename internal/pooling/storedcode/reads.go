@@ -44,15 +44,17 @@ type readSet struct {
 // firstObstacle keeps the first obstacle that is noted. If full is set, analysis continues after an
 // obstacle that an inspection could refute, because a final one or a hazard may follow.
 type firstObstacle struct {
-	obstacle readonly.Obstacle
-	hazards  readonly.Hazards
-	full     bool
+	obstacle    readonly.Obstacle
+	hazards     readonly.Hazards
+	full        bool
+	beyondLocks bool // see readonly.Footprint.BeyondLocks; complete only with full
 }
 
 func (s *firstObstacle) note(o readonly.Obstacle) {
 	if !s.settled() {
 		s.obstacle = s.obstacle.Or(o)
 		s.hazards |= o.Hazards()
+		s.beyondLocks = s.beyondLocks || o.BeyondLocks()
 	}
 }
 

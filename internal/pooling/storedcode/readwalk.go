@@ -126,6 +126,7 @@ func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 func (w *readWalk) visitUses(o *footprint, from nameUse) {
 	w.note(o.obstacle)
 	w.hazards |= o.hazards
+	w.beyondLocks = w.beyondLocks || o.beyondLocks
 	for _, name := range o.uses {
 		next := nameUse{name, o.schema, from.impersonated || o.impersonates}
 		if name.Schema != statement.AnyName || next.impersonated || o.kind == "SN" && name.Access == readonly.Calls {

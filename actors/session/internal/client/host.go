@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/backlog"
 	"sluice.internal/sluice.git/actors/session/internal/pins"
+	"sluice.internal/sluice.git/actors/session/internal/stall"
 	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/session/internal/waittimer"
 	"sluice.internal/sluice.git/actors/session/internal/watch"
@@ -46,6 +47,7 @@ type Host struct {
 	Unread    backlog.Budget     // nil buffers no results; see Conn.Relay
 	Uploads   *upload.Budget     // nil streams every large request
 	Links     *liveness.Watchdog // nil leaves vanished clients to keep-alive probes
+	Stalls    *stall.Detector    // nil detects no stalls
 	Serving   *sync.WaitGroup    // counts the goroutines that serve clients
 	// Terms returns a function that looks up a client's limits, or nil if no limits
 	// are set. It also returns a generation number that changes with each reload.

@@ -1,8 +1,11 @@
 package client
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
+	"sluice.internal/sluice.git/tds"
 )
 
 // IgnoresErrors returns the client's setting ignores_errors.
@@ -31,9 +34,54 @@ func (p *Profile) LogIncomplete(m unserved.Mark) {
 
 // IncompleteError returns the error for a request that would continue an incomplete transaction.
 func (p *Profile) IncompleteError(m unserved.Mark) *refusal.Error {
-	e := p.Error(refusal.IncompleteTransaction, nil, m.Why())
+	e := p.Error(refusal.IncompleteTransaction, nil, m.Why()+"; the connection is closed")
 	e.Fatal = true // so that the driver does not recover the session
 	return e
+}
+
+// EmptyCommitError returns the error for the commit of an incomplete transaction that has nothing to store.
+func (p *Profile) EmptyCommitError(m unserved.Mark) *refusal.Error {
+	e := p.Error(refusal.IncompleteTransaction, nil, m.Why()+"; the transaction is rolled back")
+	e.Remedy = "Repeat the whole transaction."
+	return e
+}
+
+// LostOptionError returns the error that closes the connection for unserved.Closes.
+func (p *Profile) LostOptionError() error {
+	e := p.Error(refusal.QueueTimeout, nil, "the client canceled a USE or SET, as at a command timeout, after it had waited in Sluice")
+	e.Remedy = "Open a new connection. To prevent this, give the program a longer timeout."
+	return unserved.Closing(e)
+}
+
+// DelayedByStall reports whether the client has ignores_errors, and a stall of the node may have delayed a request
+// that was read at the given time.
+func (p *Profile) DelayedByStall(read time.Time) bool {
+	return p.host.Stalls.Delayed(read) && p.IgnoresErrors()
+}
+
+// ReportSurvivableError is ReportError for a client that stays connected.
+func (w *Wire) ReportSurvivableError(err error) []byte {
+	tokens, _ := w.ReportError(err)
+	lowerSeverity(tokens, w.profile.hello.version)
+	return tokens
+}
+
+// lowerSeverity rewrites the ERROR tokens in place, so that drivers keep their connection.
+func lowerSeverity(tokens []byte, v tds.Version) {
+	const (
+		classOffset    = 5 // after Number and State (MS-TDS 2.2.7.10)
+		userErrorClass = 16
+	)
+	for len(tokens) > 0 {
+		token, body, rest, err := tds.NextToken(tokens, v)
+		if err != nil {
+			return
+		}
+		if token == tds.TokenError && len(body) > classOffset {
+			body[classOffset] = min(body[classOffset], userErrorClass)
+		}
+		tokens = rest
+	}
 }
 
 // CountExtendedWait counts a request that waits beyond queue_timeout outside its bucket's queue.

@@ -38,6 +38,13 @@ const (
 	maxCancelReads = 3
 )
 
+// HasCanceled reports whether an attention follows a request that has been read whole. It consumes nothing, and leaves
+// an error to the next read. No other goroutine may be reading the client.
+func (c *Conn) HasCanceled() bool {
+	canceled, _ := uploadClient{input{&c.Wire}, c}.CancelFollows()
+	return canceled
+}
+
 // uploadClient adapts a Conn to upload.Client.
 type uploadClient struct {
 	input

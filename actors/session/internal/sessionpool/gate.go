@@ -68,6 +68,8 @@ type pausedRequest struct {
 	markIfCanceled unserved.Mark
 	reset          tds.Status
 
+	completes bool // the request is sent despite its cancel, and the attention only after its response
+
 	cancelled atomic.Bool
 	wake      chan struct{} // closed when cancelled is set
 	done      chan struct{} // closed when the request was sent or dropped
@@ -104,14 +106,21 @@ func (p *Pool) awaitPausedRequest(cancel bool) {
 	<-r.done
 }
 
+// holdsAttention reports whether the watcher goroutine must stay blocked until the end of the response.
+func (p *Pool) holdsAttention() bool {
+	r := p.paused.Load()
+	return r != nil && r.completes
+}
+
 func (p *Pool) releasePausedRequest() {
 	if r := p.paused.Load(); r != nil && p.paused.CompareAndSwap(r, nil) {
 		close(r.done)
 	}
 }
 
-// stopAtGate delays or refuses a request that the pause gate has stopped. It returns true if this
-// goroutine must resume reading from the client.
+// stopAtGate delays or refuses a request that the pause gate has stopped. If v and why are nil, the request follows a
+// stall of the node, and is only checked for a cancel. It returns true if this goroutine must resume reading from
+// the client.
 func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Error) (again bool) {
 	r := &pausedRequest{Request: p.conn.Upload(m.Header.Type), wake: make(chan struct{}), done: make(chan struct{})}
 	defer r.Close()
@@ -124,7 +133,7 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 			p.releasePausedRequest()
 		}
 	}()
-	waits := why == nil && v.Pause != ""
+	waits, stalled := why == nil && v != nil && v.Pause != "", why == nil && v == nil
 	p.conn.SetReceiving(waits && m.Header.Type != tds.PacketBulkLoad) // AwaitResume checks the gate again
 	err := r.ReadAhead(freePausedBytes)
 	p.conn.SetReceiving(false)
@@ -144,8 +153,11 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 			return p.dropPausedRequest(m, r, nil)
 		}
 		if v, err = p.conn.AwaitResume(v, m.At, p.trackExtension(m.At), r.wake); err != nil && !errors.As(err, &why) {
-			return p.dropPausedRequest(m, r, nil)
+			return p.answerCanceled(m, r)
 		}
+	}
+	if stalled && (r.Abandoned() || r.Ignored() || r.Whole() && p.conn.HasCanceled()) {
+		return p.answerCanceled(m, r)
 	}
 	if why == nil && v != nil {
 		why = p.conn.Pass.CannotFollow(v, "the client keeps its server connection for the whole session")
@@ -156,12 +168,29 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 	if why != nil {
 		return p.dropPausedRequest(m, r, why)
 	}
-	if waits && !r.Whole() {
+	if (waits || stalled) && !r.Whole() {
 		r.CheckForCancel()
 		r.markIfCanceled = p.timeoutMark(m)
 		r.reset = m.Header.Status & resetBits
 	}
+	r.completes = p.delayed(m) && p.optionChange(m) == unserved.Applies
 	return p.forwardRequest(m)
+}
+
+// answerCanceled ends a request whose client has canceled it or disconnected before it was sent. A batch that only sets
+// options uses no data, so it can run during a pause.
+func (p *Pool) answerCanceled(m client.Message, r *pausedRequest) (again bool) {
+	if !p.delayed(m) || p.conn.Closed() || p.conn.Left() {
+		return p.dropPausedRequest(m, r, nil)
+	}
+	switch p.optionChange(m) {
+	case unserved.Applies:
+		r.completes = true
+		return p.forwardRequest(m)
+	case unserved.Closes:
+		return p.dropPausedRequest(m, r, p.conn.LostOptionError())
+	}
+	return p.dropPausedRequest(m, r, nil)
 }
 
 // recordCancelAtEnd is called before the last packet of a message is sent. If that ends a paused request with an

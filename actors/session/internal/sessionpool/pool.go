@@ -54,6 +54,7 @@ type Pool struct {
 	words           stateWordScanner
 	pendingReset    tds.Status    // reset bits of a dropped request, which the next request must carry
 	incomplete      unserved.Mark // written with mu held, so that other goroutines can read it
+	namedRollback   bool          // the last request has sent a ROLLBACK with a name in an open, incomplete transaction
 	forwardingBytes uint16        // bytes of the client's buffer that are being sent to the server
 
 	changes changeWatch

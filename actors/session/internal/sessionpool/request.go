@@ -31,7 +31,7 @@ func (p *Pool) Receive(m client.Message) bool {
 	case err != nil && !m.Begins: // another goroutine is relaying a response, so no error can be sent
 		p.conn.Close(bucket.Broken, err)
 		return false
-	case v != nil || err != nil:
+	case v != nil || err != nil || m.Begins && p.delayedByStall(m):
 		return p.stopAtGate(m, v, err)
 	}
 	return p.forwardRequest(m)
@@ -39,6 +39,14 @@ func (p *Pool) Receive(m client.Message) bool {
 
 // forwardRequest forwards a request that has passed the pause gate.
 func (p *Pool) forwardRequest(m client.Message) bool {
+	if p.isEmptyCommit(m) {
+		return p.rollBackInstead(m)
+	}
+	return p.beginRequest(m) && p.forward(m.Header, m.Begins, !m.Begins) && (!m.Begins || p.relay())
+}
+
+// beginRequest records a request that is about to be sent. It returns false if the session has ended.
+func (p *Pool) beginRequest(m client.Message) bool {
 	h := m.Header
 	// Some drivers send their next request right after an attention. The protocol allows pipelining in
 	// general: the server queues the requests.
@@ -53,7 +61,7 @@ func (p *Pool) forwardRequest(m client.Message) bool {
 		return false
 	}
 	p.inspect(m)
-	return p.forward(h, m.Begins, !m.Begins) && (!m.Begins || p.relay())
+	return true
 }
 
 // recordMessage records a request or an attention. mu must be held.
@@ -269,7 +277,9 @@ func (p *Pool) Sent() {
 	now := p.conn.Now()
 	p.conn.Usage.RequestSent(now)
 	p.conn.Watch(now)
-	p.releasePausedRequest()
+	if !p.holdsAttention() {
+		p.releasePausedRequest()
+	}
 }
 
 // sendFailed handles a request that could not be sent; whole means that the client has sent all of

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -25,14 +26,20 @@ type follower struct {
 	handle  int32 // the handle that the server returned for a prepared statement; 0: none
 	began   bool  // the current message has begun a transaction
 	changed bool  // the response has begun or ended a transaction
+
+	failedCommit unserved.Mark // set if the request replaces the commit of a transaction with this mark
 }
 
 var followers = sync.Pool{New: func() any { return new(follower) }}
 
 // relay relays responses until the exchange is over. It returns true if this goroutine must
 // resume reading from the client.
-func (p *Pool) relay() (again bool) {
+func (p *Pool) relay() (again bool) { return p.relayFailing(0) }
+
+// relayFailing is like relay. If the mark is set, the first response gets the error for a commit with nothing to store.
+func (p *Pool) relayFailing(commit unserved.Mark) (again bool) {
 	f := followers.Get().(*follower)
+	f.failedCommit = commit
 	f.pool, f.start = p, p.conn.Now()
 	p.format.Begin(&f.walker, f)
 	again = relay.Run(&p.server, f, &f.message, p.conn.Bucket().Metrics.ServerPackets)
@@ -151,7 +158,12 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 // Send implements relay.Follower.
 func (f *follower) Send(c relay.Chunk) bool {
 	p := f.pool
-	packets := f.tail.Pass(p.server.Buffered()[c.From:c.To], !c.EOM && p.conn.Wire.TimedOut())
+	packets := f.tail.Pass(p.server.Buffered()[c.From:c.To], !c.EOM && (p.conn.Wire.TimedOut() || f.failedCommit.Set()))
+	if c.EOM && f.failedCommit.Set() {
+		packets = p.withCommitError(packets, f.failedCommit)
+		f.failedCommit = 0
+		f.summary.Failed = true
+	}
 	if len(packets) > 0 && p.conn.Wire.Forward(packets, c.EOM) != nil {
 		p.abandonResponse()
 		return !p.conn.Closed()
@@ -162,6 +174,9 @@ func (f *follower) Send(c relay.Chunk) bool {
 // Sent implements relay.Follower.
 func (f *follower) Sent() (done, again bool) {
 	p := f.pool
+	if p.holdsAttention() {
+		p.releasePausedRequest()
+	}
 	p.mu.Lock()
 	if !p.unanswered.None() {
 		p.mu.Unlock()

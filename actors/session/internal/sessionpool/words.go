@@ -29,6 +29,8 @@ const (
 	foundSPID
 	// foundStoredSPID means that the client has stored its @@SPID, so its backend must not be reused; see spidWatch.
 	foundStoredSPID
+	// foundXactAbort means that the client may have set XACT_ABORT.
+	foundXactAbort
 )
 
 func (w *stateWordScanner) has(what uint32) bool { return w.found.Load()&what != 0 }
@@ -40,6 +42,7 @@ const (
 	settingName   = "set_config"
 	configureName = "babelfish_conf" // part of sp_babelfish_configure that fits in stateWordScanner.last
 	lockName      = "sp_getapplock"
+	abortName     = "xact_abort"
 )
 
 // begin prepares the scanner for a new request. If the request carries a reset, begin clears
@@ -81,6 +84,8 @@ func (w *stateWordScanner) scan(b []byte) {
 			w.found.Or(foundContext)
 		} else if hasName(b, at, lockName, len("sp")) {
 			w.found.Or(foundState)
+		} else if hasName(b, at, abortName, len("xact")) {
+			w.found.Or(foundXactAbort)
 		}
 	}
 	for at := index(b, '@', 0); at >= 0; at = index(b, '@', at+1) {

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/patience"
 	"sluice.internal/sluice.git/internal/wait"
@@ -140,12 +141,10 @@ func (r *request) answerWithdrawn(err error) bool {
 		c.conn.Close(bucket.Used, client.ClientLost(err))
 		return false
 	}
-	c.takeAttention(tds.HeaderSize)
-	if r.mayHaveTimedOut() {
+	if c.conn.IgnoresErrors() && c.conn.Now().Sub(r.msg.start) > unserved.BlameAfter || c.conn.DelayedByStall(r.msg.start) {
 		r.analyzeWithoutAnswer()
 	}
-	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, r.cancelUnsent()), attentionAcknowledgement(c.conn.Version())))
-	return true
+	return r.answerCanceled()
 }
 
 // await calls wait, and signals its stop channel if the client sends an attention or disconnects. A

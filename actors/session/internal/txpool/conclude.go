@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
@@ -68,7 +69,7 @@ func (w *conclusion) conclude() txstate.Decision {
 	certainlyOpen := wasOpen && !c.state.InDoubt()
 	timedOut := w.timedOut()
 	if timedOut {
-		r.markIfTimedOut()
+		w.recordTimeout()
 	}
 	w.checkSavepoint()
 	w.record()
@@ -111,6 +112,16 @@ func (w *conclusion) timedOut() bool {
 	r := w.r
 	canceled := w.Response.Cancelled || r.msg.ignored && r.err == nil
 	return r.run.delayed && canceled && !w.c.machine.Left()
+}
+
+// recordTimeout marks the transaction of a request that has timed out. If the cancel may have stopped a change of
+// options, it ends the session.
+func (w *conclusion) recordTimeout() {
+	if w.r.optionChange() >= unserved.Unrestorable {
+		w.c.conn.SetCause(w.c.conn.LostOptionError())
+		w.Event.OutOfSync = true
+	}
+	w.r.markIfTimedOut(!w.r.msg.ignored)
 }
 
 // checkSavepoint ends the session if a ROLLBACK has missed a savepoint that a release may have discarded.

@@ -3,6 +3,7 @@ package txpool
 import (
 	"cmp"
 
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
@@ -13,16 +14,40 @@ import (
 
 // A request can be canceled before it reaches a server. Under XACT_ABORT, SQL Server rolls back the
 // transaction of a canceled request, and the client may begin again without a ROLLBACK. That BEGIN
-// must not nest, so the node rolls back too.
+// must not nest, so the node rolls back too. After the timeout of a write, only the server's transaction ends; see
+// unserved.UnsentWrite.
 
-// cancelUnsent handles a request that was canceled before it was sent to a server, and returns the response.
+// cancelUnsent handles a request that was canceled before it was sent to a server. It returns the response, or nil if
+// the session has ended.
 func (r *request) cancelUnsent() []byte {
-	c := r.client
-	if r.mayHaveTimedOut() {
-		r.markIfTimedOut()
-		r.keepCommitMode()
+	c, failed := r.client, tds.Done{Status: tds.DoneError}
+	if !c.conn.IgnoresErrors() || !r.delayedByNode(c.conn.Now()) {
+		return failed.Append(r.applyCancel(), c.conn.Version())
 	}
-	return tds.Done{Status: tds.DoneError}.Append(r.applyCancel(), c.conn.Version())
+	switch change := r.optionChange(); {
+	case change == unserved.NoChange:
+		r.markIfTimedOut(false)
+		r.keepCommitMode()
+		return failed.Append(r.applyCancel(), c.conn.Version())
+	case change == unserved.Applies && r.applyOptions():
+		c.state.Values().Answered()
+		return failed.Append(c.resets.appendRollback(nil), c.conn.Version())
+	}
+	c.closeWithError(r, bucket.Broken, c.conn.LostOptionError())
+	return nil
+}
+
+// answerCanceled answers a request that has not asked for a backend, and the attention behind it. It returns false if
+// the session has ended.
+func (r *request) answerCanceled() bool {
+	c := r.client
+	c.takeAttention(tds.HeaderSize)
+	response := r.cancelUnsent()
+	if response == nil {
+		return false
+	}
+	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, response), attentionAcknowledgement(c.conn.Version())))
+	return true
 }
 
 // answerAttention acknowledges an attention that no server has received. If the request was canceled at its last
@@ -45,6 +70,7 @@ func (r *request) applyCancel() (tokens []byte) {
 	s := c.state.Settings()
 	aborts := s.MayBe(statement.XactAbort, false) && !s.Unknown().Has(statement.XactAbort) && !r.msg.reset
 	switch {
+	case c.machine.Deferred() && c.machine.Incomplete().HidesRollback():
 	case c.machine.Deferred() && aborts:
 		tokens = c.endDeferred(tokens, tds.EnvRollbackTransaction)
 	case c.machine.Open() && !c.state.PinnedBy(statement.BulkLoad, statement.DTC) && (aborts || r.run.rolledBack):
@@ -55,21 +81,7 @@ func (r *request) applyCancel() (tokens []byte) {
 	return tokens
 }
 
-// mayHaveTimedOut reports whether the cancel of an unsent request may make its transaction incomplete.
-func (r *request) mayHaveTimedOut() bool {
-	conn := r.client.conn
-	return conn.IgnoresErrors() && conn.Now().Sub(r.msg.start) > unserved.BlameAfter
-}
-
-// keepCommitMode applies the SET IMPLICIT_TRANSACTIONS of a request that has timed out. On a direct connection a SET
-// never waits, and a client that ignores errors relies on it. A mark would not do, because no rollback makes up for it.
-func (r *request) keepCommitMode() {
-	if c := r.client; r.fullyAnalyzed() && !r.msg.reset && !c.machine.Held() {
-		c.state.AdoptOption(statement.ImplicitTransactions, &r.analysis.verdict, c.conn.Now())
-	}
-}
-
-// abortTransaction rolls back the transaction on the server, and appends the token that reports it. If
+// abortTransaction rolls back the transaction on the server, and appends any token that reports it. If
 // that fails, it ends the session.
 func (r *request) abortTransaction(tokens []byte) []byte {
 	c := r.client
@@ -81,8 +93,13 @@ func (r *request) abortTransaction(tokens []byte) []byte {
 			return tokens
 		}
 	}
-	tokens = c.appendServerRollback(tokens)
-	c.tran = deferred.Transaction{}
+	if c.machine.Incomplete().HidesRollback() && !r.run.rolledBack {
+		c.tran.Release(c.machine.Transaction())
+		c.stepKind(txstate.EvDeferred)
+	} else {
+		tokens = c.appendServerRollback(tokens)
+		c.tran = deferred.Transaction{}
+	}
 	c.state.TransactionEnded(true)
 	c.stepKind(txstate.EvFoundEnded)
 	if err := c.state.SettleEnded(&link.prober, c.conn.Now()); !query.Answered(err) {

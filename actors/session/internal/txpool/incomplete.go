@@ -6,7 +6,6 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
@@ -26,12 +25,13 @@ func (r *request) passesMark() bool {
 	if !c.machine.Incomplete().Set() || r.msg.ignored {
 		return true
 	}
-	r.run.marked = r.markedStep(func(v *statement.Verdict) bool {
-		return v.Obstacle() == readonly.None || v.Obstacle() == readonly.CodeNotYetRead
-	})
+	r.run.marked = r.markedStep((*statement.Verdict).ReadsOrLocks)
 	runs, clears := c.machine.Incomplete().Admits(r.run.marked.Step, c.mayBeInTransaction())
-	if clears {
+	switch {
+	case clears:
 		c.setIncomplete(0)
+	case r.run.marked.Step == unserved.RollsBack: // the rest of the request may write
+		c.setIncomplete(c.machine.Incomplete() &^ unserved.NothingToStore)
 	}
 	return runs
 }

@@ -102,6 +102,7 @@ func (s *requestSupervisor) End(kind roundtrip.Kind, result *query.Result, reset
 	if result.Transaction.RolledBack && s.client.machine.Open() {
 		s.run.rolledBack = true
 	}
+	s.run.queryCanceled = s.run.queryCanceled || errors.Is(err, query.ErrCancelled)
 	(*request)(s).traceBatch(kind.String())
 	s.client.reportQuery(kind.Purpose(), result, resets, err)
 }

@@ -64,8 +64,8 @@ func (r *request) recordCancelAtEnd() {
 	if r.analysis.streamed {
 		r.finishCallScan()
 	}
-	if r.mayHaveTimedOut() {
-		r.markIfTimedOut()
+	if r.delayedByNode(c.conn.Now()) {
+		r.markIfTimedOut(false)
 	}
 	r.markDiscarded()
 	r.run.delayed = false

@@ -52,21 +52,3 @@ func (r *request) analyzeAndDiscard(j statement.Judge) {
 		r.analysis.hasVerdict = r.effects()&statement.Handles == 0
 	}
 }
-
-// lowerSeverity rewrites the ERROR tokens in place, so that drivers keep their connection.
-func lowerSeverity(tokens []byte, v tds.Version) {
-	const (
-		classOffset    = 5 // after Number and State (MS-TDS 2.2.7.10)
-		userErrorClass = 16
-	)
-	for len(tokens) > 0 {
-		token, body, rest, err := tds.NextToken(tokens, v)
-		if err != nil {
-			return
-		}
-		if token == tds.TokenError && len(body) > classOffset {
-			body[classOffset] = min(body[classOffset], userErrorClass)
-		}
-		tokens = rest
-	}
-}

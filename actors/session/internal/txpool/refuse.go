@@ -90,7 +90,7 @@ func (r *request) skip(err error) (response []byte) {
 	switch r.outcome(err) {
 	case unserved.Fail:
 	case unserved.FailAndMark:
-		r.markTransaction(unserved.Refused(err), r.unservedRequest(r.verdictSoFar()))
+		r.markTransaction(unserved.Refused(err), r.unservedRequest(r.verdictSoFar()), false)
 		err = unserved.Marking(err)
 	default:
 		r.client.closeWithError(r, bucket.Broken, unserved.Closing(err))
@@ -153,8 +153,7 @@ func (r *request) errorResponse(err error) (tokens []byte) {
 	if rejected, ok := errors.AsType[*tds.ServerError](err); ok && unserved.CauseOf(err, false) == unserved.Rejected {
 		tokens = rejected.Append(nil, conn.Version())
 	} else {
-		tokens, _ = conn.Wire.ReportError(err)
-		lowerSeverity(tokens, conn.Version())
+		tokens = conn.Wire.ReportSurvivableError(err)
 	}
 	return client.FailedDone(r.msg.typ).Append(tokens, conn.Version())
 }

@@ -11,7 +11,6 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
-	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/tds"
 )
@@ -21,7 +20,7 @@ import (
 func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
 	r.run.sent = c.conn.Now()
-	r.run.delayed = r.run.sent.Sub(r.msg.start) > unserved.BlameAfter
+	r.run.delayed = r.delayedByNode(r.run.sent)
 	f.start = r.run.sent
 	f.forwardedBytes = 0
 	f.refill = relay.NewRefill(c.lease.Conn.Answer.PacketSize, c.conn.PacketSize())

@@ -57,7 +57,7 @@ type backendRun struct {
 	fresh              bool         // the backend was acquired for this request
 	handedOver         bool         // the backend was released while other requests waited
 	lookedUp           bool         // the request has waited for stored code to be read
-	delayed            bool         // the request has waited for unserved.BlameAfter before it was sent, and has no response yet
+	delayed            bool         // the node has delayed the request before it was sent, and it has no response yet
 	queuedForCPU       bool         // the request has waited in the admission queue
 	expiredInOutage    bool         // see bucket.Request.ExpiredInOutage
 	needsLivenessCheck bool         // the backend's liveness check is still due
@@ -68,6 +68,7 @@ type backendRun struct {
 	canceledAtEnd      bool         // a long request was discarded, because an attention followed its last packet
 	hasRowCount        bool         // the backend has the @@ROWCOUNT of the client's last request
 	rolledBack         bool         // the server has announced a rollback during a query of the node
+	queryCanceled      bool         // a query of the node was canceled
 	fatal              bool         // a long request was refused with an error that ends the session
 	clientText         []byte       // the batch with the client's handles, for a retry on another backend
 	otherPayload       []byte       // the payload to send instead of the batch; see substitute.go

@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -53,6 +54,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 // serve analyzes a request, and either answers it without a server or passes it to carryOut. It
 // returns false if the session has ended.
 func (c *Client) serve(r *request) bool {
+	r.markIfGivenUpInStall()
 	// A server that waits for the rows of a bulk load must be told that the client has abandoned the
 	// load.
 	if r.msg.abandoned && (r.msg.typ != tds.PacketBulkLoad || !c.machine.Held()) {
@@ -66,11 +68,13 @@ func (c *Client) serve(r *request) bool {
 	}
 	switch answer, allowed := c.answerLocally(r); {
 	case !allowed:
-		return c.refuse(r, c.conn.IncompleteError(c.machine.Incomplete()))
+		return c.refuseIncomplete(r)
 	case answer != nil:
 		r.traceAnswered()
 		c.respond(r, answer)
 		return true
+	case r.delayedByStall() && r.msg.received() && c.conn.HasCanceled():
+		return r.answerCanceled()
 	case r.readsLostValue(c.conn.Lane().Lost()):
 		return c.refuse(r, c.conn.Error(refusal.UnreadResults, nil, ""))
 	}
@@ -82,6 +86,7 @@ func (c *Client) serve(r *request) bool {
 	c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.beginning(), r.msg.short(), false)
 	return c.carryOut(r, c.step(txstate.Event{
 		Kind: txstate.EvRequest, Transaction: r.msg.headers.Transaction, Bulk: r.msg.typ == tds.PacketBulkLoad, Ignored: r.msg.ignored,
+		Completes: r.optionChange() == unserved.Applies,
 	}))
 }
 
@@ -134,7 +139,11 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 			c.respond(r, tds.Done{Status: tds.DoneError}.Append(nil, c.conn.Version()))
 			return true
 		case txstate.ActDropped:
-			c.respond(r, r.cancelUnsent())
+			response := r.cancelUnsent()
+			if response == nil {
+				return false
+			}
+			c.respond(r, response)
 			fallthrough
 		case txstate.ActAck:
 			r.answerAttention()

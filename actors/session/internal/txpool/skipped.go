@@ -1,10 +1,11 @@
 package txpool
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -25,7 +26,7 @@ func (r *request) loss() unserved.Loss {
 	case !r.fullyAnalyzed(), v.TransactionControl()&statement.Begins != 0:
 		return unserved.State
 	case r.onlyReads(v) && (!v.ChangesKnownState() || r.onlyUsesCursor()):
-		if unserved.PreparesWork(&r.rpc, func(text []byte) bool { return r.onlyReads(r.verdictOf(text)) }) {
+		if r.preparesWork() {
 			return unserved.Work
 		}
 		return unserved.Nothing
@@ -47,11 +48,31 @@ func (r *request) fullyAnalyzed() bool {
 	return r.msg.complete && !r.msg.ignored && a.hasVerdict && a.pin == "" && a.verdict.Effects&statement.Cut == 0
 }
 
-// onlyReads reports whether verdict v, of the request or a part of it, is that of a plain read. It does not wait for
+// onlyReads reports whether verdict v, of the request or a part of it, only reads and takes locks. It does not wait for
 // stored code.
 func (r *request) onlyReads(v *statement.Verdict) bool {
-	o := v.Obstacle()
-	return (o == readonly.None || o == readonly.CodeNotYetRead) && r.client.code.OnlyReads(v)
+	return v.ReadsOrLocks() && r.client.code.OnlyReads(v)
+}
+
+func (r *request) preparesWork() bool {
+	return unserved.PreparesWork(&r.rpc, func(text []byte) bool { return r.onlyReads(r.verdictOf(text)) })
+}
+
+// loneControl is like transactionRequest, but also parses a text that the node would leave to the server.
+func (r *request) loneControl() (m statement.TransactionText, ok bool) {
+	if m, ok = r.transactionRequest(); ok || r.msg.typ != tds.PacketSQLBatch || !r.msg.short() || !r.fullyAnalyzed() {
+		return m, ok
+	}
+	m, ok = statement.ReadTransactionBatch(r.msg.body())
+	return m, ok && r.analysis.want.Executes()
+}
+
+// mayWrite reports whether the request may do more than read, set options, or only begin or end a transaction.
+func (r *request) mayWrite() bool {
+	if _, ok := r.loneControl(); ok {
+		return false
+	}
+	return !r.fullyAnalyzed() || !r.onlyReads(r.verdictSoFar()) || r.preparesWork()
 }
 
 // verdictOf analyzes a text as if it were the request.
@@ -65,9 +86,28 @@ func (c *Client) mayBeInTransaction() bool {
 	return c.machine.Open() || c.machine.Deferred() || c.state.PinnedBy(statement.OutOfStep)
 }
 
-// markIfTimedOut marks the transaction if the cancel of the request leaves it incomplete. The request has waited for
-// unserved.BlameAfter, and its client has none of the response. Call it before the cancel changes the transaction.
-func (r *request) markIfTimedOut() {
+// delayedByNode reports whether the node has delayed the analyzed request until the given time, so that its cancel counts
+// as a timeout.
+func (r *request) delayedByNode(until time.Time) bool {
+	return until.Sub(r.msg.start) > unserved.BlameAfter || r.delayedByStall()
+}
+
+// delayedByStall reports whether the request may write or change options, and may have arrived during a stall of the node.
+func (r *request) delayedByStall() bool {
+	return r.client.conn.DelayedByStall(r.msg.start) && (r.mayWrite() || r.optionChange() != unserved.NoChange)
+}
+
+// markIfGivenUpInStall marks the transaction if the client may have given up sending the request because the node had stalled.
+func (r *request) markIfGivenUpInStall() {
+	if c := r.client; (r.msg.abandoned || r.msg.ignored) && r.msg.typ != tds.PacketBulkLoad && c.conn.DelayedByStall(r.msg.start) {
+		r.analysis.want = *c.state.Settings()
+		r.markIfTimedOut(false)
+	}
+}
+
+// markIfTimedOut marks the transaction if the cancel of the request leaves it incomplete. The node has delayed the
+// request, and its client has none of the response. Call it before the cancel changes the transaction.
+func (r *request) markIfTimedOut(sent bool) {
 	c, v := r.client, r.verdictSoFar()
 	m, onlyControl := r.transactionRequest()
 	t := unserved.Timeout{
@@ -75,22 +115,28 @@ func (r *request) markIfTimedOut() {
 		Opens:   onlyControl && (m.Type == tds.TMBegin || m.BeginNext) || v.BeginsWithoutCommit(),
 		Resumes: r.analysis.want.MayBe(statement.ImplicitTransactions, false) && c.machine.Free(),
 	}
-	if t.Marks() {
-		r.markTransaction(unserved.Canceled, t.Request)
+	if t.Marks() || c.machine.Incomplete().Set() {
+		r.markTransaction(unserved.Canceled, t.Request, sent)
 	}
 }
 
-// markTransaction marks the transaction of a skipped request as incomplete, unless it is marked already.
-func (r *request) markTransaction(m unserved.Mark, skipped unserved.Request) {
+// markTransaction marks the transaction of a skipped request as incomplete, or revises the mark that it has.
+func (r *request) markTransaction(cause unserved.Mark, skipped unserved.Request, sent bool) {
 	c, v := r.client, r.verdictSoFar()
-	if c.machine.Incomplete().Set() {
-		return
-	}
 	lone, onlyControl := r.transactionRequest()
-	restartable := skipped.Transaction >= unserved.Empty || skipped.XactAbort || onlyControl && lone.Type == tds.TMBegin
-	savepoints := c.machine.Open() && !c.machine.Free() || c.tran.MayLackSavepoint() || v.Effects&statement.Saves != 0 || r.manager.Type == tds.TMSave
-	c.setIncomplete(m.With(unserved.Restartable, restartable).With(unserved.Savepoints, savepoints))
-	c.conn.LogIncomplete(m)
+	before := c.machine.Incomplete()
+	c.setIncomplete(before.After(cause, unserved.Skip{
+		Request:    skipped,
+		Sent:       sent,
+		MayWrite:   r.mayWrite(),
+		Controls:   r.manager.Type != tds.TMSave && (!r.fullyAnalyzed() || v.TransactionControl() != 0),
+		Opens:      onlyControl && lone.Type == tds.TMBegin,
+		Savepoints: c.machine.Open() && !c.machine.Free() || c.tran.MayLackSavepoint() || v.Effects&statement.Saves != 0 || r.manager.Type == tds.TMSave,
+		AfterWrite: c.machine.Open() && !c.state.HasOnlyRead(),
+	}))
+	if !before.Set() {
+		c.conn.LogIncomplete(cause)
+	}
 }
 
 func (c *Client) setIncomplete(m unserved.Mark) {

@@ -21,7 +21,7 @@ type Loss uint8
 const (
 	State   Loss = iota // a change of session state or a BEGIN, which a rollback would not make up for
 	Work                // a part of its transaction
-	Nothing             // only the result of a plain read
+	Nothing             // only the result of a read, and its locks
 )
 
 // AfterWait returns what happens to a request for which Decide returns Wait, when the wait has reached its limit.
@@ -68,9 +68,9 @@ func (t Timeout) Marks() bool {
 	return t.XactAbort && t.Transaction >= Empty && !t.Resumes
 }
 
-// Mark records that a client's transaction is incomplete: a cause and two flags, in one byte because every client
+// Mark records that a client's transaction is incomplete: a cause and flags, in two bytes because every client
 // has room for it. The zero value is no mark.
-type Mark uint8
+type Mark uint16
 
 const (
 	// Canceled is the mark for a Timeout.
@@ -83,7 +83,46 @@ const (
 	Restartable Mark = 1 << 6
 	// Savepoints means that a named ROLLBACK may refer to a savepoint.
 	Savepoints Mark = 1 << 7
+	// UnsentWrite means that a skipped request may have been a write, and never reached a server. The node then
+	// reports no rollback of its own. A driver would begin the next transaction by itself, and omit the program's
+	// ROLLBACK.
+	UnsentWrite Mark = 1 << 8
+	// NothingToStore means that the transaction has not written, and that no skipped request would have changed its
+	// nesting. Its outermost COMMIT can fail without closing the connection.
+	NothingToStore Mark = 1 << 9
+
+	causeBits = Restartable - 1
 )
+
+// Skip describes a skipped request, for the flags of its mark.
+type Skip struct {
+	Request
+	Sent       bool // the request has reached a server
+	MayWrite   bool // it does more than read, or only begin or end a transaction
+	Controls   bool // it may have a BEGIN, COMMIT or ROLLBACK of its own
+	Opens      bool // a BEGIN may repeat the request; this does not apply to a write under XACT_ABORT
+	Savepoints bool // the request or its transaction may have a savepoint
+	AfterWrite bool // the transaction may have written before the request
+}
+
+// After returns the mark after a request was skipped for the given cause. If m is set, it keeps its cause.
+func (m Mark) After(cause Mark, s Skip) Mark {
+	unsentWrite := s.MayWrite && !s.Sent
+	if !m.Set() {
+		restartable := s.Transaction >= Empty || s.XactAbort && !unsentWrite || !s.XactAbort && s.Opens
+		m = cause.With(Restartable, restartable).With(Savepoints, s.Savepoints).With(NothingToStore, !s.AfterWrite)
+	}
+	if s.Controls || s.MayWrite && s.Sent {
+		m &^= NothingToStore
+	}
+	return m.With(UnsentWrite, unsentWrite)
+}
+
+// HidesRollback reports whether the client must keep its transaction when the node rolls back for XACT_ABORT.
+func (m Mark) HidesRollback() bool { return m.has(UnsentWrite) }
+
+// SurvivesCommit reports whether a request that is just an outermost COMMIT rolls back and clears the mark.
+func (m Mark) SurvivesCommit() bool { return m.has(NothingToStore) }
 
 // With returns m with a flag, if the condition is true.
 func (m Mark) With(flag Mark, condition bool) Mark {
@@ -107,7 +146,7 @@ func refusedWith(c refusal.Cause) Mark { return refused + Mark(c-refusal.Interna
 
 // refusal returns the error that the skipped request got, or 0 if it was canceled.
 func (m Mark) refusal() refusal.Cause {
-	cause := m &^ (Restartable | Savepoints)
+	cause := m & causeBits
 	if cause == Canceled {
 		return 0
 	}
@@ -160,7 +199,10 @@ func (m Mark) Export() *passed.Incomplete {
 	if !m.Set() {
 		return nil
 	}
-	return &passed.Incomplete{Cause: int32(m.refusal()), Restartable: m.has(Restartable), Savepoints: m.has(Savepoints)}
+	return &passed.Incomplete{
+		Cause: int32(m.refusal()), Restartable: m.has(Restartable), Savepoints: m.has(Savepoints),
+		UnsentWrite: m.has(UnsentWrite), NothingToStore: m.has(NothingToStore),
+	}
 }
 
 // Import is the reverse of Export. A cause that this version does not know still marks the transaction.
@@ -172,5 +214,5 @@ func Import(p *passed.Incomplete) Mark {
 	if cause := refusal.Cause(p.Cause); slices.Contains(refusal.All(), cause) {
 		m = refusedWith(cause)
 	}
-	return m.With(Restartable, p.Restartable).With(Savepoints, p.Savepoints)
+	return m.With(Restartable, p.Restartable).With(Savepoints, p.Savepoints).With(UnsentWrite, p.UnsentWrite).With(NothingToStore, p.NothingToStore)
 }

@@ -12,7 +12,7 @@ type Step uint8
 // The steps.
 const (
 	Continues     Step = iota // it may write or commit
-	Reads                     // it is a plain read, or a driver's call that executes no statement
+	Reads                     // it only reads and takes locks, or is a driver's call that executes no statement
 	MayRollBack               // it has a ROLLBACK that may not run, and otherwise only reads
 	NamedRollback             // it starts with a ROLLBACK that has a name or is part of a branch, and otherwise only reads
 	RollsBack                 // it starts by rolling back any open transaction
@@ -35,7 +35,7 @@ func StepOfManager(m *tds.TransMgr) Step {
 	return RollsBack
 }
 
-// StepOfText classifies a text that is not a plain read. onlyReads judges the text without its ROLLBACK statements.
+// StepOfText classifies a text that does more than read. onlyReads judges the text without its ROLLBACK statements.
 func StepOfText(text statement.Restart, onlyReads func(utf16 []byte) bool) Step {
 	switch {
 	case text.Begins:
@@ -62,7 +62,7 @@ func ExecutesNothing(rpc *prepared.Request) bool {
 	return true
 }
 
-// PreparesWork reports whether an RPC prepares a statement that is not a plain read. If that call fails, the driver never
+// PreparesWork reports whether an RPC prepares a statement that does more than read. If that call fails, the driver never
 // executes the statement. So skipping the call skips the statement.
 func PreparesWork(rpc *prepared.Request, onlyReads func(utf16 []byte) bool) bool {
 	for i := range rpc.Len() {

@@ -108,7 +108,7 @@ func TestEveryMarkIsPassedWithItsCause(t *testing.T) {
 		marks[Refused(&refusal.Error{Cause: cause})] = cause.String()
 	}
 	for m, why := range marks {
-		for _, flags := range []Mark{0, Restartable, Savepoints} {
+		for _, flags := range []Mark{0, Restartable, Savepoints, UnsentWrite, NothingToStore} {
 			if got := Import((m | flags).Export()); got != m|flags || m.has(flags) || !strings.Contains(got.Why(), why) {
 				t.Errorf("%s with flags %b: got %b, %s", why, flags, got, got.Why())
 			}

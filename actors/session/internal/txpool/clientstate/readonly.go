@@ -30,6 +30,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 		return
 	}
 	c.recordNesting(wasOpen, before)
+	c.recordAccess()
 	reads := &s.server.Open.Reads
 	recordedAll := s.obstacle == readonly.None || reads.Full()
 	s.KeepTransaction(c.obstacle(wasOpen, before))
@@ -40,6 +41,24 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 	} else {
 		*reads = storedcode.Reads{}
 	}
+}
+
+// recordAccess records what HasOnlyRead needs. The obstacle does not suffice, because a lock hint hides later writes.
+func (c *Conclusion) recordAccess() {
+	open := &c.state.server.Open
+	footprint, _ := c.Verdict.Footprint()
+	open.BeyondReads = open.BeyondReads || !c.Analyzed || c.Unparsed || !c.Verdict.ReadsOrLocks()
+	open.HasCalls = open.HasCalls || footprint.Has(readonly.Calls)
+}
+
+// HasOnlyRead reports whether the open transaction is known to have only read and taken locks.
+func (s *State) HasOnlyRead() bool {
+	open := &s.server.Open
+	if open.BeyondReads || !open.HasCalls {
+		return !open.BeyondReads
+	}
+	inCode, _ := s.calls.code.CheckReads(&open.Reads)
+	return s.obstacle == readonly.None && inCode == readonly.None
 }
 
 func (c *Conclusion) obstacle(wasOpen bool, before *statement.Settings) readonly.Obstacle {

@@ -122,15 +122,15 @@ func (s *State) Detach(abandoned bool) (reusable bool) {
 	return !abandoned || !s.parseFailed && !s.session.Lasting()
 }
 
-// AdoptOption sets an option to the value that a request with verdict v would certainly have given it. The client
-// must have no backend.
-func (s *State) AdoptOption(o statement.Option, v *statement.Verdict, now time.Time) {
-	if !v.Changes().Has(o) || v.Settings.Unknown().Has(o) {
+// AdoptOptions sets options to the values that a request with verdict v would certainly have given them. The caller must
+// set them on any backend that the client holds.
+func (s *State) AdoptOptions(o statement.Options, v *statement.Verdict, now time.Time) {
+	if o &= v.Changes() &^ v.Settings.Unknown(); o == 0 {
 		return
 	}
-	after := s.session.Settings.Adopt(v.Settings, 1<<o)
+	after := s.session.Settings.Adopt(v.Settings, o)
 	s.inferred.Changed(&s.session.Settings, &after)
-	s.session.Settle(after, now)
+	s.session.Settle(after.Relative(s.login.Base), now)
 }
 
 // SetIsolation records the isolation level that the client's BEGIN asks for; 0 means unchanged. The

@@ -221,3 +221,25 @@ func (l *Link) RestoreLevel(transaction uint64) error {
 	s.settings, s.pendingLevel = s.settings.WithIsolation(s.pendingLevel), 0
 	return nil
 }
+
+// SetOptions gives some options the values that they have in want, and leaves the rest of the session alone. transaction
+// is the descriptor of the open transaction, or 0.
+func (l *Link) SetOptions(o statement.Options, want *statement.Settings, transaction uint64) error {
+	s := l.Session
+	if err := l.RestoreLevel(transaction); err != nil {
+		return err
+	}
+	to := s.settings.Adopt(*want, o)
+	unknown := to.Unknown() // Replay refuses these
+	sql, ok := statement.Replay(s.settings.Adopt(statement.Settings{}, unknown), to.Adopt(statement.Settings{}, unknown), s.owner.Login.Base)
+	if !ok {
+		return ErrSettingsRefused
+	}
+	q := query.Batch(roundtrip.SetupBatch, cmp.Or(sql, EmptyBatch), l.version())
+	if transaction != 0 {
+		tds.SetTransaction(q.Body, transaction)
+	}
+	result, err := l.Run(q)
+	s.settings = to
+	return cmp.Or(err, result.Err())
+}

@@ -19,6 +19,9 @@ type Transaction struct {
 	Unwatched, UnwatchedTable bool
 	// MayHaveState means that a literal or parameter may have run as dynamic SQL, and set a savepoint or read @@SPID.
 	MayHaveState bool
+	// BeyondReads means that the text of a request has done more than read and take locks. HasCalls means that a request
+	// has called a procedure.
+	BeyondReads, HasCalls bool
 }
 
 // WithdrawQuestion discards the inspection, and any answer.

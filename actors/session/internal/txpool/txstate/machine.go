@@ -22,6 +22,7 @@ type Machine struct {
 	suspect          bool  // the last response requires cleaning the backend before another client gets it
 	failing          bool  // the last response requires closing the backend
 	attentionPending bool  // the client's attention has not been acknowledged yet
+	completes        bool  // the current request is not canceled once it has been sent
 	clientGone       bool  // the client is gone
 	failedBackends   uint8 // number of backends that could not be prepared for the current request
 
@@ -130,6 +131,7 @@ type Event struct {
 
 	Bulk        bool // EvRequest: the message has the rows of a bulk load
 	Ignored     bool // EvRequest: the client ended the message with the IGNORE bit
+	Completes   bool // EvRequest: an attention must not reach the server
 	Unannounced bool // EvDone, EvBegan: a transaction is open that the server does not announce
 	Pinned      bool // EvDone, EvAnswered: the backend holds state of the client
 	AwaitsNext  bool // EvDone: the next request may read a value that this one set

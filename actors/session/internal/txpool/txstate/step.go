@@ -107,6 +107,7 @@ func (m *Machine) onRequest(e Event) Decision {
 	}
 	m.failedBackends = 0
 	m.attentionPending = false
+	m.completes = e.Completes
 	m.hadBackend = m.hasBackend
 	if m.hasBackend {
 		m.stage = Preparing
@@ -254,7 +255,8 @@ func (m *Machine) onAttention() Decision {
 	case Idle:
 		return Decision{Act: ActAck}
 	case Running:
-		if !m.attentionPending { // otherwise it repeats the attention of EvDiscarded
+		m.attentionPending = m.attentionPending || m.completes
+		if !m.attentionPending { // otherwise onWritten acknowledges it
 			return Decision{Act: ActForward}
 		}
 	case Waiting:

@@ -1,0 +1,72 @@
+package sessionpool
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/relay"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
+	"sluice.internal/sluice.git/tds"
+)
+
+// The commit of an incomplete transaction must fail. If the transaction has nothing to store, the server gets a rollback
+// instead, and the client gets the response with an error.
+
+// isEmptyCommit reports whether the request is just the commit of an incomplete transaction that has nothing to store.
+// Such a transaction is not nested, because only reads have run in it.
+func (p *Pool) isEmptyCommit(m client.Message) bool {
+	if !p.incomplete.SurvivesCommit() || !m.Begins {
+		return false
+	}
+	t, ok := p.loneControl(m)
+	return ok && t.Type == tds.TMCommit
+}
+
+// rollBackInstead serves a request for which isEmptyCommit is true. It returns true if this goroutine must resume
+// reading from the client.
+func (p *Pool) rollBackInstead(commit client.Message) (again bool) {
+	m, mark := p.rollbackFor(commit), p.incomplete
+	if !p.beginRequest(m) {
+		return false
+	}
+	p.setIncomplete(0)
+	p.conn.Wire.CountPacket(m.Header.Type)
+	p.words.begin(m.Header.Status)
+	p.observer.recordRequest(m.Packet, true)
+	p.forwardingBytes = uint16(commit.Header.Length)
+	if err := p.server.Ask(m.Packet, false, p); err != nil {
+		p.sendFailed(true, false, err)
+		return false
+	}
+	return p.relayFailing(mark)
+}
+
+// rollbackFor returns the rollback that replaces a commit, with any BEGIN that is chained to it. It fits in one packet.
+func (p *Pool) rollbackFor(m client.Message) client.Message {
+	t, _ := p.loneControl(m)
+	var payload []byte
+	if m.Header.Type == tds.PacketTransMgr {
+		t.Type, t.Name = tds.TMRollback, "" // a commit ignores its name
+		payload = t.Append(nil, p.format.Version)
+	} else {
+		text := "IF @@TRANCOUNT > 0 ROLLBACK"
+		if t.BeginNext {
+			text += " BEGIN TRANSACTION"
+		}
+		headers := m.Packet[tds.HeaderSize : m.Header.Length-len(p.bodyOf(m))]
+		payload = tds.AppendUTF16(append(payload, headers...), text)
+	}
+	m.Header.Length = tds.HeaderSize + len(payload)
+	m.Packet = append(m.Header.Append(nil), payload...)
+	return m
+}
+
+// withCommitError returns the last packets of the rollback's response, with the commit's error before the final DONE.
+func (p *Pool) withCommitError(packets []byte, mark unserved.Mark) []byte {
+	v, payload := p.format.Version, relay.Payload(packets)
+	done, ok := tds.FinalDone(payload, v)
+	if ok {
+		payload = payload[:len(payload)-len(done.Append(nil, v))]
+	}
+	payload = append(payload, p.conn.Wire.ReportSurvivableError(p.conn.EmptyCommitError(mark))...)
+	failed := tds.Done{Kind: tds.TokenDone, Status: tds.DoneError | done.Status&tds.DoneAttention}
+	return p.conn.Wire.Packets(failed.Append(payload, v))
+}

@@ -1,0 +1,36 @@
+package statement
+
+import (
+	"cmp"
+	"strings"
+)
+
+// OnlySetsOptions reports whether a whole text has no statements but USE and SET of options.
+func OnlySetsOptions(utf16 []byte) bool {
+	l := lexer{b: utf16[:len(utf16)&^1], final: true}
+	found, inStatement := false, false
+	var t token
+	for l.next(&t); t.kind > tokCut; l.next(&t) {
+		switch {
+		case t.kw == kwSet, t.kw == kwUse:
+			found, inStatement = true, true
+		case t.is(';'):
+			inStatement = false
+		case !inStatement, t.kind == tokVar, t.kw > noKeyword && t.kw < lastStarter:
+			return false
+		case t.kind == tokPunct && !t.is(',') && !t.is('-') && !t.is('.'):
+			return false
+		}
+	}
+	return found && !l.unterminated && !l.ambiguous
+}
+
+// NetChanges returns the options whose values after the request differ from those before it. base holds the settings
+// of a new login.
+func (v *Verdict) NetChanges(base Settings) Options {
+	before, after := v.initial.Relative(base), v.Settings.Relative(base)
+	if strings.EqualFold(cmp.Or(before.database, base.database), cmp.Or(after.database, base.database)) {
+		after.database = before.database
+	}
+	return diff(&before, &after)
+}
