@@ -100,6 +100,7 @@ type reachability struct {
 	serverBreaker   breaker
 	unreachableAt   time.Time // time of the last login that could not reach the server
 	unavailable     map[destination]*breaker
+	refused         refusedKeys
 	pendingLogins   int                 // number of backend logins in progress or about to start
 	pendingLoginsTo map[destination]int // logins in progress by destination; the values sum to the total above
 	slowLogins      int                 // number of logins in progress that are slow; see markSlowLogins
@@ -110,7 +111,7 @@ type reachability struct {
 }
 
 func newReachability() reachability {
-	return reachability{unavailable: map[destination]*breaker{}, pendingLoginsTo: map[destination]int{}}
+	return reachability{unavailable: map[destination]*breaker{}, refused: newRefusedKeys(), pendingLoginsTo: map[destination]int{}}
 }
 
 // addPendingLogin counts a backend login as in progress until removePendingLogin is called. The
@@ -192,7 +193,7 @@ func (s *reachability) mayDial(k *backend.Key, most int) bool {
 func (s *state) mayOpen(r *Request) bool {
 	most := s.settings.MaxParallelLogins
 	mayDial := s.reach.mayDial(&r.Key, most) || !s.reach.atLoginLimit(most) && s.reach.bypassesBreaker(r)
-	return r.Dedicated || mayDial && s.maySendPassword(r) && !s.awaitsCatalogConn(r)
+	return r.Dedicated || mayDial && s.reach.refused.mayDial(r, s.now) && s.maySendPassword(r) && !s.awaitsCatalogConn(r)
 }
 
 // maxUnavailable limits the destinations that have their own breaker.
@@ -208,8 +209,14 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 	if d.slow() {
 		s.slowLogins--
 	}
-	switch s.outcome(d.req, err, now) {
-	case loginDecided:
+	result := s.outcome(d.req, err, now)
+	switch result {
+	case loginDecided, keyRefused:
+		if result == keyRefused {
+			s.refused.recordRefusal(d.req, err, now)
+		} else {
+			s.refused.recordDecision(d.req, err, now)
+		}
 		s.stallThreshold.recordResponse(d)
 		s.hasResponded, s.serverBreaker = true, breaker{}
 		if !s.stillRecovering(d, err) {
@@ -246,6 +253,9 @@ func (s *reachability) outcome(r *Request, err error, now time.Time) outcome {
 	if r != nil && r.Trusted && s.mayBeRecovering(err, now) {
 		return destinationUnavailable
 	}
+	if r.waitsOutRefusals() && isUnknownRefusal(err) {
+		return keyRefused
+	}
 	return outcomeOf(err, s.address)
 }
 
@@ -266,7 +276,7 @@ func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 		return false
 	}
 	switch s.outcome(r, err, now) {
-	case serverUnreachable:
+	case serverUnreachable, keyRefused:
 		return true
 	case destinationUnavailable:
 		return r.Trusted || !isRefusal(err) || isServerFull(err) || isFailingOver(err)
@@ -274,8 +284,8 @@ func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 	return false
 }
 
-// outageFor returns the error of the unavailable server or database that r is
-// waiting for, or nil.
+// outageFor returns the error of the unavailable server or database, or of the refused
+// login, that r is waiting for, or nil.
 func (s *reachability) outageFor(r *Request) error {
 	if r.Dedicated {
 		return nil
@@ -286,12 +296,16 @@ func (s *reachability) outageFor(r *Request) error {
 	if b := s.unavailable[destinationOf(&r.Key)]; b != nil {
 		return b.lastErr
 	}
+	if e := s.refused.of(r); e != nil {
+		return e.lastErr
+	}
 	return nil
 }
 
 // expireBreakers drops the breakers of databases that are no longer requested,
 // and allows a probe where a retry timer was lost.
 func (s *reachability) expireBreakers(now time.Time) {
+	s.refused.expire(now)
 	if s.serverBreaker.open && now.Sub(s.serverBreaker.retryAt) > maxRetryDelay {
 		s.serverBreaker.open = false
 	}

@@ -98,6 +98,10 @@ func (l *eventLog) logDialFailure(m dialed, now time.Time) {
 			l.serverFullAt = now
 			text := refused.Error()
 			l.metrics.Gauges.NoRoom.Store(&text)
+		} else if m.dial.req.waitsOutRefusals() && isUnknownRefusal(m.err) {
+			what = "server refuses logins for connected clients; their requests wait"
+			level = l.throttledWarnLevel(what, now)
+			l.metrics.Gauges.ServerError.Set(refused.Error(), now)
 		}
 	} else if backend.CredentialRefusal(m.err) != nil {
 		what = "cannot use a credential to log in to the server"

@@ -22,6 +22,7 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 	s.updateExpiry(r)
 	if err != nil {
 		out = append(out, s.handleLoginFailure(r, err, now)...)
+		out = append(out, s.endHopelessWaits(r)...)
 		switch {
 		case errors.Is(err, errSlotLost):
 			out = append(out, s.awaitAnotherSlot(r)...)

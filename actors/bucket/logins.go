@@ -50,6 +50,7 @@ func (s *state) throttled(r *Request, now time.Time) bool {
 // reported to the throttle.
 func (s *state) recordLoginStart(r *Request, now time.Time) {
 	s.rate.Take(s.now)
+	s.reach.refused.recordStart(r, s.now)
 	if r.isAttempt() {
 		s.throttle.Started(r.attempt(), now)
 	}

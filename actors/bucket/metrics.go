@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/backend"
+	pacing "sluice.internal/sluice.git/internal/retry"
 )
 
 // Counter and Summary are the interfaces that the governor needs from a metrics library.
@@ -88,6 +89,8 @@ type Gauges struct {
 	DialError atomic.Pointer[backend.DialError]
 	// NoRoom is the server's recent "server full" login error, or nil.
 	NoRoom atomic.Pointer[string]
+	// ServerError is the recent error of a login or setup query after which connected clients wait.
+	ServerError pacing.Report
 	// Fault describes the panic of the previous governor until that governor's
 	// connections have closed. Otherwise it is nil.
 	Fault atomic.Pointer[string]

@@ -17,6 +17,7 @@ const (
 	loginUntried           outcome = iota // no information: the login was canceled, or failed in the node
 	loginDecided                          // the server definitely accepted or refused the login
 	destinationUnavailable                // the server responds, but this database is unavailable
+	keyRefused                            // the server refuses a connected client's login for an unknown reason; see refusedkeys.go
 	serverUnreachable                     // the server does not respond, or the handshake fails
 )
 

@@ -89,6 +89,7 @@ func (s *state) recycle(now time.Time) []effect {
 	s.logins.ForgetServer()
 	s.lockout = logins.NewLockout()
 	clear(s.reach.unavailable)
+	s.reach.refused = newRefusedKeys()
 	s.reach.hasResponded = false
 	s.reach.serverBreaker = breaker{}
 	s.reach.unreachableAt = time.Time{}

@@ -19,7 +19,7 @@ func (r *Request) ExpiredInOutage() bool { return r.expiredInOutage }
 func (s *state) recordOutageExpiry(r *Request, err error, now time.Time) {
 	if r.expired(now) {
 		o := s.reach.outcome(r, err, now)
-		r.expiredInOutage = o == serverUnreachable || o == destinationUnavailable
+		r.expiredInOutage = o == serverUnreachable || o == destinationUnavailable || o == keyRefused
 	}
 }
 
@@ -57,6 +57,8 @@ func (s *state) outageReason(r *Request) wait.Reason {
 		return wait.ServerUnreachable
 	case isServerFull(s.reach.outageFor(r)):
 		return wait.ServerFull
+	case isUnknownRefusal(s.reach.outageFor(r)):
+		return wait.ServerError
 	}
 	return wait.DatabaseUnavailable
 }
@@ -137,6 +139,8 @@ func (g *Governor) explainQueue() wait.Explanation {
 		return wait.Preparing.Explain()
 	case s.outageReason(head) == wait.ServerFull:
 		return wait.ServerFull.Explain(s.reach.outageFor(head))
+	case s.outageReason(head) == wait.ServerError:
+		return wait.ServerError.Explain(s.reach.outageFor(head))
 	}
 	return wait.DatabaseUnavailable.Explain(head.Key.Database, underlyingError(s.reach.outageFor(head)))
 }

@@ -63,7 +63,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"backend.Traits":         {"Silent Uncounted OneLevel Contextless Keyless Seedless Keeps Lasting LastingInside", "", ""},
 	"storedcode.Client":      {"", "view counted", "event version analyzedAt callsUnsearched pending holder hiddenCalls"},
 	"txstate.Machine": {
-		"deferred incomplete", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending completes clientGone failedBackends",
+		"deferred incomplete", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending completes clientGone",
 	},
 
 	"clientstate.State":         {"login machine session values announces doubt inferred ownValues reclaimed raised", "readPauses", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},

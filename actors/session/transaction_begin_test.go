@@ -121,7 +121,7 @@ func (b *beginServer) script() tdstest.Script {
 	})
 }
 
-// If the server refuses a deferred BEGIN, the first request gets that error, and the transaction
+// If the server refuses a deferred BEGIN, the node repeats it on another connection, and the transaction
 // stays open.
 func TestBeginIsRefused(t *testing.T) {
 	t.Parallel()
@@ -135,12 +135,10 @@ func TestBeginIsRefused(t *testing.T) {
 	n := startNode(t, newServer(t, s.script()).Addr(), transactionPooled(1))
 	c := n.connect(credentials())
 	mustBegin(t, c)
-	r, err := c.Query("SELECT 1")
-	if err != nil || !slices.Equal(errorNumbers(r), []int32{40549}) || c.Transaction == 0 {
-		t.Errorf("%v, %v, transaction %x", r, err, c.Transaction)
+	r, err := c.Query(holdingQuery)
+	if err != nil || r.Err() != nil || c.Transaction == 0 || s.count != 2 {
+		t.Errorf("%v, %v, transaction %x, %d begins", r, err, c.Transaction, s.count)
 	}
-	n.awaitGauges(1, 1, 0)
-	query(t, c, holdingQuery)
 	n.awaitGauges(1, 0, 1)
 }
 

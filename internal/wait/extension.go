@@ -33,6 +33,7 @@ type Extension struct {
 	Client interface{ IgnoresErrors() bool }
 
 	suspended bool // the client had ignores_errors at the last call of Deadline
+	ended     bool // see End
 }
 
 // minRenewal is the shortest time by which a wait without a limit is prolonged.
@@ -48,15 +49,18 @@ func (e *Extension) NoteOutage() {
 	}
 }
 
+// End makes the extended wait reach its limit now, even with ignores_errors.
+func (e *Extension) End() { e.ended = true }
+
 // NotePause records a time that does not count toward the limit.
 func (e *Extension) NotePause(d time.Duration) { e.Since = e.Since.Add(d) }
 
-// Deadline returns the end of the extended wait, or the zero time if the wait is not extended.
+// Deadline returns the end of the extended wait, or the zero time if the wait is not extended or has ended.
 //
 // With ignores_errors, each call starts the limit again, so a stage that reaches the deadline must ask for a new
 // one before it gives up. The limit starts for the last time at the first call after a reload has cleared the key.
 func (e *Extension) Deadline(now time.Time, queueTimeout time.Duration) time.Time {
-	if !e.Active() {
+	if !e.Active() || e.ended {
 		return time.Time{}
 	}
 	limit := max(cmp.Or(e.Limit, defaultLimit()), queueTimeout)

@@ -18,6 +18,7 @@ const (
 	ServerUnreachable   Reason = "server_unreachable"
 	ServerFull          Reason = "server_full"
 	DatabaseUnavailable Reason = "database_unavailable"
+	ServerError         Reason = "server_error"
 	NoSlots             Reason = "no_slots"
 	NodeFull            Reason = "node_full"
 	PoolFull            Reason = "pool_full"
@@ -135,6 +136,13 @@ var table = [...]Description{
 		Format: "database %q is unavailable: %v",
 		Limit:  queueWaitLimit,
 		Remedy: "Bring the database online.",
+	},
+	{
+		Reason: ServerError,
+		Text:   "the server fails logins or setup queries",
+		Format: "the server fails logins or setup queries: %v",
+		Limit:  queueWaitLimit,
+		Remedy: "Check the server's error log, its memory and its logon triggers.",
 	},
 	{
 		Reason: NoSlots,

@@ -75,7 +75,7 @@ func (fs *Failures) Report(f Failure) {
 	if f.Cause != "" {
 		fields = append(fields, "cause", f.Cause)
 	}
-	fs.log.Log(context.Background(), level, text, append(fields, "err", f.describe(), "suppressed", suppressed)...)
+	fs.log.Log(context.Background(), level, text, append(fields, "err", f.Describe(), "suppressed", suppressed)...)
 }
 
 // admit reports whether to log a failure, and how many of its kind were not logged before it.
@@ -98,8 +98,8 @@ var quotingErrors = []int32{220, 232, 244, 245, 248, 2628, 15664, 15665, 15666}
 // syntaxClass is the severity of syntax errors, which quote a part of the batch.
 const syntaxClass = 15
 
-// describe returns the error, without the server's text if that may quote a client's statement or value.
-func (f Failure) describe() string {
+// Describe returns the error, without the server's text if that may quote a client's statement or value.
+func (f Failure) Describe() string {
 	e, byServer := errors.AsType[*tds.ServerError](f.Err)
 	if byServer && f.Purpose != Catalog && (f.Purpose == Prepare || e.Class == syntaxClass || slices.Contains(quotingErrors, e.Number)) {
 		return fmt.Sprintf("SQL Server error %d, state %d, class %d (the text is omitted, because it may contain client data)", e.Number, e.State, e.Class)

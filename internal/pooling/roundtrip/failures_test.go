@@ -80,7 +80,7 @@ func TestClientDataIsNotLogged(t *testing.T) {
 		{Setup, 911, 16, true},
 		{Catalog, 102, 15, true},
 	} {
-		got := Failure{Purpose: c.purpose, Err: &tds.ServerError{Number: c.number, Class: c.class, Text: "near 'secret'"}}.describe()
+		got := Failure{Purpose: c.purpose, Err: &tds.ServerError{Number: c.number, Class: c.class, Text: "near 'secret'"}}.Describe()
 		if strings.Contains(got, "secret") != c.shown || !strings.Contains(got, fmt.Sprint(c.number)) {
 			t.Errorf("%v: %s", c, got)
 		}

@@ -26,6 +26,7 @@ import (
 	"sluice.internal/sluice.git/internal/outcomes"
 	"sluice.internal/sluice.git/internal/panics"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/retry"
 	"sluice.internal/sluice.git/internal/sendbudget"
 	"sluice.internal/sluice.git/internal/trace"
 )
@@ -172,6 +173,8 @@ type BucketMetrics struct {
 	ClientPackets [256]Counter // indexed by packet type
 	ServerPackets Counter
 	Errors        func(kind string) Counter
+	// Setups paces the requests that try again after the setup of a backend has failed.
+	Setups retry.Group
 	// Pool is the state of the bucket's governor.
 	Pool *bucket.Gauges
 

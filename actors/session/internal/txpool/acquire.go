@@ -23,7 +23,10 @@ func (r *request) acquire() txstate.Decision {
 	c := r.client
 	c.admissionUnused = false
 	r.run.expiredInOutage = false
-	r.err = r.finishAdmission()
+	r.err = r.awaitNextSetup()
+	if r.err == nil {
+		r.err = r.finishAdmission()
+	}
 	if r.err != nil {
 		return r.handleFailedWait()
 	}

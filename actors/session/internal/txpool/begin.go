@@ -217,7 +217,7 @@ func (w preparation) beginDeferred() (err error) {
 		return serversession.ErrNotReset
 	case refused != nil:
 		s.ForgetLevel()
-		return refusedError{refused}
+		return repeatable{refused}
 	}
 	s.SetSettings(c.tran.ApplyIsolation(s.Settings(), v))
 	_, descriptor := c.tran.Descriptors()

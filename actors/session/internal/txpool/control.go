@@ -186,10 +186,10 @@ func (c *control) messageRead(acknowledges bool) (cancelled, over bool, m txstat
 }
 
 // recordNotRun records that the server has not started the request.
-func (c *control) recordNotRun(stale bool) (txstate.Decision, txstate.Machine) {
+func (c *control) recordNotRun() (txstate.Decision, txstate.Machine) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.machine.Step(txstate.Event{Kind: txstate.EvNotRun, Stale: stale, Cancelled: c.attentionPending}), c.machine
+	return c.machine.Step(txstate.Event{Kind: txstate.EvNotRun, Cancelled: c.attentionPending}), c.machine
 }
 
 // beginQuery records that an internal query is about to start. During the prepare step, it returns

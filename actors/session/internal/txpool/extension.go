@@ -56,10 +56,3 @@ func (r *request) keepsWaitingAfter(err error) bool {
 
 // retryInterval is the delay before a refused request in an extended wait asks again.
 const retryInterval = time.Second
-
-func (r *request) awaitRetry() error {
-	return r.await(func(stop <-chan struct{}) {
-		defer r.client.conn.CountExtendedWait()()
-		signal(nil).await(retryInterval, stop)
-	})
-}

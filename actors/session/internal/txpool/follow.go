@@ -12,6 +12,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/retry"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -73,6 +75,11 @@ func (o moveError) Error() string { return string(o) }
 func (r *request) followMapping(v *client.Verdict) error {
 	c := r.client
 	err := r.moveToBucket(v.To)
+	if _, refused := errors.AsType[*backend.LoginError](err); refused {
+		r.run.queryFailure = roundtrip.Failure{}
+		r.recordFailedSetup(err)
+		return errRequeue
+	}
 	why, cannotMove := errors.AsType[moveError](err)
 	if !cannotMove {
 		return err
@@ -141,7 +148,7 @@ func (r *request) logIn(to *Destination, stored *tds.Login7) (*backendLogin, str
 	c.conn.Usage.BeginWait(nil)
 	g := c.askBucket(r, &bucket.Request{Session: c.conn.Owner().ID(), Key: login.Key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
 	c.conn.Usage.EndWait(g, c.conn.Now())
-	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) {
+	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) && retry.IsFinal(refused.Errors[0].Number) {
 		return nil, "", moveError("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
 	} else if errors.Is(g.Err, backend.ErrEnclaves) {
 		return nil, "", moveError("the new server uses secure enclaves")

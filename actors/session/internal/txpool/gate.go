@@ -34,7 +34,7 @@ func (c *Client) Requeue() {
 func (r *request) handleFailedWait() txstate.Decision {
 	c := r.client
 	if r.keepsWaitingAfter(r.err) {
-		r.err = r.awaitRetry()
+		r.err = r.pause(retryInterval, true)
 	}
 	if r.err == nil || errors.Is(r.err, errRequeue) {
 		r.err = nil

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
@@ -23,6 +24,7 @@ import (
 func (c *Client) prepare(r *request) txstate.Decision {
 	r.run.fresh = !c.machine.Kept()
 	r.run.needsLivenessCheck = r.run.fresh
+	r.run.queryFailure = roundtrip.Failure{}
 	w := preparation{c, r, c.session(), r.link()}
 	answer, rolledBack, err := w.makeReady()
 	if err == nil && answer == nil && w.s.Foreign() && !w.inDatabase() {
@@ -33,26 +35,19 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	}
 	if lost, ok := errors.AsType[lastvalues.Lost](err); ok {
 		r.plan.NotRun()
-		return w.refuse(r.lostValueError(lost, r.verdictSoFar()))
+		if err = w.resourceError(); err == nil {
+			return w.refuse(r.lostValueError(lost, r.verdictSoFar()))
+		}
 	}
 	switch {
-	case errors.Is(err, packets.ErrNotSilent):
-		r.err = c.conn.Loss(c.lease, err)
-		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.backendIsStale()})
 	case errors.Is(err, errPostponed):
 		return c.stepKind(txstate.EvPostponed)
 	case errors.Is(err, query.ErrCancelled):
 		return c.step(txstate.Event{Kind: txstate.EvReady, Interrupted: true})
+	case err != nil && w.keepsStateAfter(err):
+		return w.repeatHere(err)
 	case err != nil:
-		if errors.Is(err, serversession.ErrSpareUnknown) {
-			c.state.NotAnnounced() // from now on, send a separate BEGIN request, which every server announces
-		}
-		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
-		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
-		// Stale exempts a failure from the retry limit. It is set if the backend kept an earlier
-		// client's state, or was opened before the request arrived. A server error still counts,
-		// because other backends would refuse the same settings.
-		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.backendIsStale() && !query.IsServerError(err)})
+		return w.abandonBackend(err)
 	case answer != nil:
 		c.state.Values().Failed()
 		return w.answerEarly(answer, rolledBack)
@@ -62,6 +57,44 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		client.Inc(c.conn.Bucket().Metrics.Resets)
 	}
 	return c.stepKind(txstate.EvReady)
+}
+
+// abandonBackend closes a backend whose preparation has failed. The request gets another, unless the client's state
+// was on this one.
+func (w preparation) abandonBackend(err error) txstate.Decision {
+	c, r := w.c, w.r
+	if errors.Is(err, serversession.ErrSpareUnknown) {
+		c.state.NotAnnounced() // from now on, send a separate BEGIN request, which every server announces
+	}
+	if errors.Is(err, packets.ErrNotSilent) {
+		r.err = c.conn.Loss(c.lease, err)
+	} else {
+		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
+		w.logAbandoned(err)
+	}
+	// The next attempt need not wait if the backend kept an earlier client's state, or may have died in the pool.
+	if !errors.Is(err, backend.ErrKept) && (!r.backendIsStale() || query.IsServerError(err)) {
+		r.recordFailedSetup(err)
+	}
+	return c.stepKind(txstate.EvUnready)
+}
+
+// logAbandoned logs the first backend that a request abandons.
+func (w preparation) logAbandoned(err error) {
+	if c := w.c; w.r.run.failed == nil {
+		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", w.r.describeFailure(err))
+	}
+}
+
+// resourceError returns the server's error if a query has failed for a lack of resources, and the setup can be
+// repeated without a loss. Restoring a value needs features that some servers lack, so other errors are final there.
+func (w preparation) resourceError() error {
+	const resourceClass = 17
+	e, ok := errors.AsType[*tds.ServerError](w.r.run.queryFailure.Err)
+	if !ok || e.Class < resourceClass || w.c.machine.Kept() && !w.keepsStateAfter(repeatable{e}) {
+		return nil
+	}
+	return repeatable{e}
 }
 
 // errPostponed makes a request give its backend back and acquire another.
@@ -143,6 +176,8 @@ func (w preparation) restoreSession() error {
 		}
 	}
 	switch err := w.link.RestoreLevel(w.c.machine.Transaction()); {
+	case errors.Is(err, serversession.ErrSettingsRefused):
+		return repeatable{err}
 	case err != nil:
 		return err
 	case w.s.Foreign():
@@ -255,8 +290,7 @@ func (w preparation) mayChangeBackend() bool {
 }
 
 // backendIsStale reports whether the backend was opened before the request arrived, and so may have
-// died in the pool. Its failure does not count against the retry limit. Retries still end, because
-// there are only so many such backends.
+// died in the pool. Its failure does not delay the next attempt: there are only so many such backends.
 func (r *request) backendIsStale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
 
 // answerEarly answers a request that has failed while its backend was being prepared.

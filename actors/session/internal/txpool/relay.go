@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -116,11 +117,17 @@ func (c *Client) handleNotRun(r *request, err error) (d txstate.Decision) {
 	c.stopBranches()
 	r.err = c.conn.Loss(c.lease, err)
 	r.plan.NotRun()
+	if e := r.response.summary.Error; e != nil {
+		r.run.queryFailure = roundtrip.Failure{Err: e}
+	}
+	if !r.backendIsStale() {
+		r.recordFailedSetup(err)
+	}
 	r.response.summary = response.Summary{}
 	r.run.resetsFirst = false
 	r.response.unparsable = false
 	r.next.response = nil
-	d, c.machine = c.control.recordNotRun(r.backendIsStale())
+	d, c.machine = c.control.recordNotRun()
 	return d
 }
 

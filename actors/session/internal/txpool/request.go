@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
@@ -80,6 +81,8 @@ type backendRun struct {
 	substituted  statement.Effects // the value whose saved number is in the text
 	admissionErr error             // why the request may not get a backend; see awaitAdmission
 	extension    wait.Extension    // see request.extension
+	failed       *failedSetups     // nil unless the setup of a backend has failed
+	queryFailure roundtrip.Failure // the server's last error in the current setup
 
 	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed

@@ -173,6 +173,7 @@ func (c *Client) finish(r *request) txstate.Decision {
 	step := r.newConclusion()
 	step.assessBackend()
 	d := step.conclude()
+	r.recordSetupSuccess(step.Now)
 	// A MARS branch that has answered its request ends without a cause, which would disconnect its client.
 	if step.Event.OutOfSync && !c.machine.Left() && !c.conn.Lane().IsBranch() {
 		c.conn.SetCause(&client.LostError{Side: "backend", Err: cmp.Or(step.probeErr, client.ErrOutOfSync)})

@@ -29,7 +29,7 @@ type Settings struct {
 	//
 	// Deprecated: set StoredCode.
 	Code *modules.Library
-	// QueueTimeout is how long a request waits for the definitions of stored code that must be
+	// QueueTimeout is how long a request waits after a failed setup, and for the definitions of stored code that must be
 	// analyzed before it runs.
 	QueueTimeout time.Duration
 	// ExtensionLimit is the longest wait of a request that may wait beyond queue_timeout (see extension.go);

@@ -12,19 +12,18 @@ import (
 type Machine struct {
 	tran             uint64 // descriptor of the open transaction, 0 if there is none
 	stage            Stage
-	hasBackend       bool  // the session has a backend
-	hadBackend       bool  // the session had the backend before the current request
-	unannounced      bool  // a transaction is open that the server does not announce
-	deferred         bool  // the client has a transaction that no server has begun
-	begun            bool  // the deferred transaction was begun for the current request
-	pinned           bool  // the backend holds state of the client
-	inIdentityHold   bool  // identity hold: the next request may read a value such as @@IDENTITY
-	suspect          bool  // the last response requires cleaning the backend before another client gets it
-	failing          bool  // the last response requires closing the backend
-	attentionPending bool  // the client's attention has not been acknowledged yet
-	completes        bool  // the current request is not canceled once it has been sent
-	clientGone       bool  // the client is gone
-	failedBackends   uint8 // number of backends that could not be prepared for the current request
+	hasBackend       bool // the session has a backend
+	hadBackend       bool // the session had the backend before the current request
+	unannounced      bool // a transaction is open that the server does not announce
+	deferred         bool // the client has a transaction that no server has begun
+	begun            bool // the deferred transaction was begun for the current request
+	pinned           bool // the backend holds state of the client
+	inIdentityHold   bool // identity hold: the next request may read a value such as @@IDENTITY
+	suspect          bool // the last response requires cleaning the backend before another client gets it
+	failing          bool // the last response requires closing the backend
+	attentionPending bool // the client's attention has not been acknowledged yet
+	completes        bool // the current request is not canceled once it has been sent
+	clientGone       bool // the client is gone
 
 	incomplete unserved.Mark
 }
@@ -139,7 +138,6 @@ type Event struct {
 	Suspect     bool // EvDone: the backend must pass a check before another client gets it
 	Failing     bool // EvDone: the backend must be closed
 	Interrupted bool // EvReady: an attention or a disconnect has interrupted the preparation
-	Stale       bool // EvUnready, EvNotRun: the backend was opened before the request arrived
 	Cancelled   bool // EvNotRun: the client has sent an attention
 }
 

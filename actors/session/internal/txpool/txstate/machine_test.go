@@ -116,8 +116,6 @@ func replay(t *testing.T, file []byte) []byte {
 					e.Failing = true
 				case "halfway":
 					e.Interrupted = true
-				case "stale":
-					e.Stale = true
 				case "cancelled":
 					e.Cancelled = true
 				default:
@@ -146,7 +144,7 @@ func TestMachineRandom(t *testing.T) {
 		holds := false
 		for range 60 {
 			e := Event{Kind: Kind(r.IntN(int(EvNotRun) + 1)), Pinned: r.IntN(4) == 0, AwaitsNext: r.IntN(4) == 0, OutOfSync: r.IntN(20) == 0, Unannounced: r.IntN(4) == 0}
-			e.Suspect, e.Interrupted, e.Stale, e.Cancelled = r.IntN(4) == 0, r.IntN(4) == 0, r.IntN(4) == 0, r.IntN(4) == 0
+			e.Suspect, e.Interrupted, e.Cancelled = r.IntN(4) == 0, r.IntN(4) == 0, r.IntN(4) == 0
 			if e.Kind == EvBegan && m.stage != Running && (m.stage != Preparing || !m.deferred) {
 				continue // a transaction begins only in a response, or when the node begins a deferred one
 			}

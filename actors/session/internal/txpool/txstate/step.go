@@ -14,7 +14,7 @@ func (m *Machine) Step(e Event) Decision {
 	case EvReady:
 		return m.onReady(e)
 	case EvUnready:
-		return m.onUnready(e)
+		return m.onUnready()
 	case EvNotRun:
 		return m.onNotRun(e)
 	case EvAnswered, EvDone:
@@ -105,7 +105,6 @@ func (m *Machine) onRequest(e Event) Decision {
 	case e.Bulk && !m.hasBackend:
 		return m.end(bucket.Used, ActProtocol)
 	}
-	m.failedBackends = 0
 	m.attentionPending = false
 	m.completes = e.Completes
 	m.hadBackend = m.hasBackend
@@ -172,10 +171,8 @@ func (m *Machine) onReady(e Event) Decision {
 	return Decision{Act: ActSend}
 }
 
-// maxFailedBackends limits the backends whose preparation may fail for one request.
-const maxFailedBackends = 2
-
-func (m *Machine) onUnready(e Event) Decision {
+// onUnready asks for another backend, unless the failed one held the client's state. The caller limits the attempts.
+func (m *Machine) onUnready() Decision {
 	switch {
 	case m.stage != Preparing:
 		return Decision{}
@@ -188,15 +185,8 @@ func (m *Machine) onUnready(e Event) Decision {
 		return m.drop(bucket.Broken)
 	}
 	m.hadBackend = false
-	if !e.Stale { // stale connections are few, so retrying them is bounded
-		m.failedBackends++
-	}
-	if m.failedBackends < maxFailedBackends {
-		m.stage = Waiting
-		return m.release(bucket.Broken, ActAcquire)
-	}
-	m.stage = Replying
-	return m.release(bucket.Broken, ActRefuse)
+	m.stage = Waiting
+	return m.release(bucket.Broken, ActAcquire)
 }
 
 // onNotRun retries a request on another backend, unless the failed one held the client's state.
@@ -208,7 +198,7 @@ func (m *Machine) onNotRun(e Event) Decision {
 	if m.hadBackend && !m.clientGone {
 		return m.end(bucket.Broken, ActCut)
 	}
-	return m.onUnready(e)
+	return m.onUnready()
 }
 
 // onDone applies the backend's Fate after a response.

@@ -248,8 +248,11 @@ var undoVerbs = map[string]string{"paused": "RESUME", "disabled": "ENABLE"}
 
 // serverRemedy returns the remedy for the error in a row of SHOW BUCKETS, or "" if no setting is involved.
 func serverRemedy(r status.Row) string {
-	if r["status"] == "full" {
+	switch r["status"] {
+	case "full":
 		return wait.ServerFull.Describe().Remedy
+	case "failing":
+		return wait.ServerError.Describe().Remedy
 	}
 	return status.ServerDiagnosis(r).Remedy()
 }

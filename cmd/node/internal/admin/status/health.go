@@ -2,6 +2,7 @@ package status
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -48,7 +49,7 @@ type Health struct {
 // BucketHealth is the health of one of the node's buckets.
 type BucketHealth struct {
 	ID      string `json:"id"`
-	Status  string `json:"status"` // ok, unreachable, full (accepts no logins), paused, disabled, restarting
+	Status  string `json:"status"` // ok, unreachable, full (accepts no logins), failing (logins or setup queries fail), paused, disabled, restarting
 	Address string `json:"address"`
 	Error   string `json:"error,omitempty"`
 	MinIdle string `json:"min_idle_refused,omitempty"` // why logins for min_idle connections are backing off
@@ -121,6 +122,12 @@ func (n *Node) Health() Health {
 // Public returns h for a caller without credentials: it quotes nothing from the tenant directory or the lists of databases.
 func (h Health) Public() Health {
 	h.RemovedDatabases = cutQuotations(h.RemovedDatabases)
+	h.Buckets = slices.Clone(h.Buckets)
+	for i, b := range h.Buckets {
+		if b.Status == "failing" {
+			h.Buckets[i].Error = cutQuotations(b.Error)
+		}
+	}
 	if h.Directory != nil {
 		d := *h.Directory
 		d.Error = cutQuotations(d.Error)
@@ -145,6 +152,9 @@ func (b Bucket) Health() BucketHealth {
 	h := BucketHealth{
 		ID: b.ID, Status: "ok", Address: b.Address, Open: g.Open.Load(), Idle: g.Unused(),
 		InUse: g.InUse(), Waiting: g.Waiting.Load() + b.Sessions.AwaitingCode.Load(), Limit: g.Limit.Load(), Slots: g.Slots.Load(), Paused: g.Paused.Load() != 0,
+	}
+	if e := g.ServerError.Recent(time.Now()); e != "" {
+		h.Status, h.Error = "failing", e
 	}
 	if e := g.NoRoom.Load(); e != nil {
 		h.Status, h.Error = "full", *e
