@@ -11,9 +11,9 @@ import (
 const (
 	// visitInterval is how often a Watchdog visits its clients. Most visits make no system call.
 	visitInterval = 500 * time.Millisecond
-	// minUnanswered is how many packets a vanished client must have missed. With fewer, one lost probe would be
-	// enough on a kernel that sends them minutes apart.
-	minUnanswered = 3
+	// minUnanswered is how many packets a vanished client must have missed. The silence alone proves little, because
+	// it includes the time in which the client had nothing to answer. Six retransmissions take over ten seconds.
+	minUnanswered = 6
 )
 
 // ErrVanished is why a Watchdog ends a connection.

@@ -80,6 +80,8 @@ func TestVerdicts(t *testing.T) {
 		"response acknowledged":     {need: UntilDelivered},
 		"long request":              {need: Ongoing, watched: true},
 		"silence alone":             {need: Ongoing, silence: Silence{Undelivered: true}, watched: true},
+		"a gap of a few seconds":    {need: Ongoing, silence: Silence{Unanswered: 5, Undelivered: true}, watched: true},
+		"six packets lost":          {need: Ongoing, silence: Silence{Unanswered: 6}, vanishes: true},
 		"one probe lost, one going": {need: Ongoing, silence: Silence{Unanswered: 2, Undelivered: true}, watched: true},
 	} {
 		t.Run(name, func(t *testing.T) {
