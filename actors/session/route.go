@@ -73,7 +73,7 @@ func (s *Session) refuse(c *actor.Context[Msg], err *refusal.Error) {
 
 func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 	var op console.Operator
-	err := s.checkPassword(throttle.Console, l.UserName, func() *refusal.Error {
+	err := s.checkPassword(throttle.Console, l, func() *refusal.Error {
 		if op = con.Open(l, s.id, s.conn.Address().String()); op == nil {
 			return &refusal.Error{Cause: refusal.LoginRejected, Detail: "user " + strconv.Quote(l.UserName)}
 		}
@@ -89,13 +89,13 @@ func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 }
 
 // checkPassword runs verify, which checks a password on this node, subject to clients.failed_logins.
-func (s *Session) checkPassword(realm throttle.Realm, user string, verify func() *refusal.Error) (err *refusal.Error) {
-	throttled := s.srv.Passwords.Check(throttle.Source{Realm: realm, User: user, Address: s.conn.IP()}, time.Now(), func() bool {
+func (s *Session) checkPassword(realm throttle.Realm, l *tds.Login7, verify func() *refusal.Error) (err *refusal.Error) {
+	throttled := s.srv.Passwords.Check(throttle.Source{Realm: realm, User: l.UserName, Address: s.conn.IP()}, l.Password, time.Now(), func() bool {
 		err = verify()
 		return err == nil
 	})
 	if throttled {
-		return &refusal.Error{Cause: refusal.TooManyFailedLogins, Detail: "user " + strconv.Quote(user)}
+		return &refusal.Error{Cause: refusal.TooManyFailedLogins, Detail: "user " + strconv.Quote(l.UserName)}
 	}
 	return err
 }
@@ -108,7 +108,7 @@ func (s *Session) mapLogin(m *Mapping, b *Bucket) (configured *credential.Holder
 		return refused
 	}
 	if m.On && p.identified == nil {
-		err = s.checkPassword(throttle.Mapped, p.login7.UserName, apply)
+		err = s.checkPassword(throttle.Mapped, p.login7, apply)
 	} else {
 		err = apply()
 	}

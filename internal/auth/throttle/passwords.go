@@ -28,6 +28,12 @@ type Source struct {
 	Address string // without a port
 }
 
+// attempt is the input of a Fingerprint. The source makes the fingerprints of one password differ.
+type attempt struct {
+	source   uint64
+	password string
+}
+
 // maxSources limits each table of Passwords. The least recently used source gives way.
 const maxSources = 64 << 10
 
@@ -39,14 +45,14 @@ type Passwords struct {
 	mu         sync.Mutex
 	limit      int
 	trustFor   time.Duration
-	failures   *simplelru.LRU[uint64, *Failures]
+	failures   *simplelru.LRU[uint64, *Guesses]
 	acceptedAt *simplelru.LRU[uint64, time.Time]
 }
 
 // NewPasswords returns a throttle that is off until Configure is called.
 func NewPasswords() *Passwords {
 	p := &Passwords{seed: maphash.MakeSeed()}
-	p.failures, _ = simplelru.NewLRU[uint64, *Failures](maxSources, nil) // fails only for sizes below 1
+	p.failures, _ = simplelru.NewLRU[uint64, *Guesses](maxSources, nil) // fails only for sizes below 1
 	p.acceptedAt, _ = simplelru.NewLRU[uint64, time.Time](maxSources, nil)
 	return p
 }
@@ -65,26 +71,27 @@ func (p *Passwords) Configure(limit int, trustFor time.Duration) {
 //
 // While a source is throttled, verify is not called, because otherwise guessing would go on at full speed. A trusted
 // source is the exception: many programs can share an address, and one with a wrong password must not lock out the others.
-func (p *Passwords) Check(s Source, now time.Time, verify func() bool) (throttled bool) {
+func (p *Passwords) Check(s Source, password string, now time.Time, verify func() bool) (throttled bool) {
 	if p == nil {
 		verify()
 		return false
 	}
 	s.User = strings.ToLower(s.User)
 	key := maphash.Comparable(p.seed, s)
-	blocked, trusted := p.start(key, now)
+	tried := Fingerprint(maphash.Comparable(p.seed, attempt{key, password}))
+	blocked, trusted := p.start(key, tried, now)
 	switch {
 	case blocked && !trusted:
 	case verify():
-		p.accept(key, now)
+		p.accept(key, tried, now)
 		return false
 	case !blocked:
-		p.refuse(key, now)
+		p.refuse(key, tried, now)
 	}
 	return blocked
 }
 
-func (p *Passwords) start(key uint64, now time.Time) (blocked, trusted bool) {
+func (p *Passwords) start(key uint64, tried Fingerprint, now time.Time) (blocked, trusted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f, failed := p.failures.Get(key)
@@ -92,25 +99,28 @@ func (p *Passwords) start(key uint64, now time.Time) (blocked, trusted bool) {
 	case !failed:
 	case p.limit == 0, f.Expired(now):
 		p.failures.Remove(key)
-	case f.Blocks(p.limit, now):
+	case f.Blocks(tried, p.limit, now):
 		at, accepted := p.acceptedAt.Peek(key)
 		return true, accepted && now.Sub(at) < p.trustFor
 	default:
-		f.Start(p.limit, now)
+		f.Start(tried, p.limit, now)
 	}
 	return false, false
 }
 
-func (p *Passwords) accept(key uint64, now time.Time) {
+func (p *Passwords) accept(key uint64, tried Fingerprint, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.limit > 0 {
-		p.failures.Remove(key)
-		p.acceptedAt.Add(key, now)
+	if p.limit == 0 {
+		return
 	}
+	if f, failed := p.failures.Peek(key); failed {
+		f.Accept(tried)
+	}
+	p.acceptedAt.Add(key, now)
 }
 
-func (p *Passwords) refuse(key uint64, now time.Time) {
+func (p *Passwords) refuse(key uint64, tried Fingerprint, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.limit == 0 {
@@ -118,8 +128,8 @@ func (p *Passwords) refuse(key uint64, now time.Time) {
 	}
 	f, failed := p.failures.Get(key)
 	if !failed {
-		f = new(Failures)
+		f = new(Guesses)
 		p.failures.Add(key, f)
 	}
-	f.Add(now)
+	f.Add(tried, now)
 }

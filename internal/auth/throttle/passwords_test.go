@@ -1,6 +1,7 @@
 package throttle
 
 import (
+	"crypto/rand"
 	"strconv"
 	"testing"
 	"time"
@@ -16,10 +17,17 @@ var (
 	shop  = Source{Mapped, "shop", "10.0.0.1"}
 )
 
-// try returns the outcome of a login.
+// try returns the outcome of a login with the right password, or with a new wrong one.
 func try(p *Passwords, s Source, now time.Time, right bool) string {
-	accepted := false
-	throttled := p.Check(s, now, func() bool {
+	if right {
+		return tryPassword(p, s, now, "right")
+	}
+	return tryPassword(p, s, now, rand.Text())
+}
+
+func tryPassword(p *Passwords, s Source, now time.Time, password string) string {
+	accepted, right := false, password == "right"
+	throttled := p.Check(s, password, now, func() bool {
 		accepted = right
 		return right
 	})
@@ -90,6 +98,50 @@ func TestRecentLoginExemptsTheRightPassword(t *testing.T) {
 	later := epoch.Add(trustFor)
 	failToLimit(t, p, later)
 	expect(t, p, shop, later, true, "throttled")
+}
+
+func TestRepeatedPasswordIsThrottledAndLocksNobodyOut(t *testing.T) {
+	for _, limit := range []int{1, 2, 5} {
+		for _, others := range []time.Duration{3 * time.Second, 30 * time.Minute} {
+			p, checked := NewPasswords(), 0
+			p.Configure(limit, 0)
+			for d := time.Duration(0); d < time.Hour; d += time.Second / 2 {
+				if tryPassword(p, shop, epoch.Add(d), "stale") == "rejected" {
+					checked++
+				}
+				if d > 0 && d%others == 0 {
+					expect(t, p, shop, epoch.Add(d), true, "accepted")
+				}
+			}
+			if least := int(time.Hour / MaxBackoff); others > time.Minute && (checked < least || checked > least+2*(limit+4)) {
+				t.Errorf("limit %d: the stale password was checked %d times in an hour", limit, checked)
+			}
+		}
+	}
+}
+
+func TestRepetitionsEarnNoGuesses(t *testing.T) {
+	p, checked := configured(), 0
+	for d := time.Duration(0); d < time.Hour; d += time.Second {
+		tryPassword(p, shop, epoch.Add(d), "stale")
+		if try(p, shop, epoch.Add(d), false) == "rejected" {
+			checked++
+		}
+	}
+	if checked > int(time.Hour/MaxBackoff)+2*limit {
+		t.Errorf("%d guesses were checked in an hour", checked)
+	}
+}
+
+func TestRememberedPasswordsAreBounded(t *testing.T) {
+	var g Guesses
+	for i := range Fingerprint(10 * maxRemembered) {
+		g.Add(0, epoch)
+		g.Add(i, epoch)
+	}
+	if len(g.wrong) != maxRemembered || g.distinct.count != 10*maxRemembered {
+		t.Errorf("%d passwords are remembered, and %d counted", len(g.wrong), g.distinct.count)
+	}
 }
 
 func TestNoLimitThrottlesNothing(t *testing.T) {

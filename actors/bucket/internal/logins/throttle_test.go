@@ -60,6 +60,24 @@ func TestSpellingsOfAUserAreOne(t *testing.T) {
 	}
 }
 
+func TestRepeatedPasswordCountsOnceAgainstOthers(t *testing.T) {
+	const limit = 3
+	th, stale := NewThrottle(), attempt("app", "stale", "10.0.0.1")
+	th.Configure(limit, time.Hour)
+	for range limit {
+		th.Started(stale, epoch)
+		th.Refused(stale, epoch)
+	}
+	if !th.Throttled(stale, epoch) || th.Throttled(attempt("app", "right", "10.0.0.1"), epoch) {
+		t.Error("the repetitions do not throttle exactly their own password")
+	}
+	th.Refused(attempt("app", "1", "10.0.0.1"), epoch)
+	th.Refused(attempt("app", "2", "10.0.0.1"), epoch)
+	if !th.Throttled(attempt("app", "3", "10.0.0.1"), epoch) {
+		t.Error("the repeated password does not count at all")
+	}
+}
+
 func TestAcceptedPasswordIsExempt(t *testing.T) {
 	right, wrong := attempt("app", "right", "10.0.0.1"), attempt("app", "wrong", "10.0.0.1")
 	for name, tt := range map[string]struct {
@@ -87,11 +105,12 @@ func TestAcceptedPasswordIsExempt(t *testing.T) {
 
 func TestThrottleIsBounded(t *testing.T) {
 	th := NewThrottle()
+	th.Configure(1, time.Hour)
 	for i := range maxGroups + 3 {
-		th.Refused(attempt("app", fmt.Sprint("wrong", i), ""), epoch)
+		th.Refused(attempt("app", fmt.Sprint("wrong", i), fmt.Sprint(i)), epoch)
 		th.Accepted(attempt("app", fmt.Sprint("right", i), ""), epoch)
 	}
-	if len(th.failures) != maxGroups || len(th.acceptedAt) != maxGroups {
+	if len(th.failures) != maxGroups || len(th.guesses) != maxGroups || len(th.acceptedAt) != maxGroups {
 		t.Errorf("%d groups with failures, %d exempt passwords", len(th.failures), len(th.acceptedAt))
 	}
 }

@@ -121,6 +121,13 @@ func TestOwnPasswordChecksAreThrottled(t *testing.T) {
 				t.Errorf("way %d: after the back-off, the right password is %q", i, got)
 			}
 		}
+		testwait.Pause(t.Context(), c.Auth.ReverifyAfter) // the address is no longer trusted
+		for i, logIn := range ways {
+			got := []string{logIn("old"), logIn("old"), logIn("old"), logIn("old"), logIn(nodetest.Password)}
+			if want := []string{"rejected", "rejected", "rejected", "throttled", "accepted"}; !slices.Equal(got, want) {
+				t.Errorf("way %d, with a repeated password: %q, want %q", i, got, want)
+			}
+		}
 	})
 }
 

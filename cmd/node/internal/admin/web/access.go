@@ -93,7 +93,7 @@ func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin
 func (p *Pages) logIn(users Users, given credentials, from string) (c caller) {
 	address, _, _ := net.SplitHostPort(from)
 	c.name = given.user
-	c.throttled = p.Passwords.Check(throttle.Source{Realm: throttle.HTTP, User: given.user, Address: address}, time.Now(), func() bool {
+	c.throttled = p.Passwords.Check(throttle.Source{Realm: throttle.HTTP, User: given.user, Address: address}, given.password, time.Now(), func() bool {
 		c.role = users.Role(given.user, given.password, from)
 		return c.role != roleNone
 	})
