@@ -191,10 +191,12 @@ func TestDriverDropsALostConnection(t *testing.T) {
 			status  tds.DoneStatus
 			err     error
 		}{
-			{"Core Microsoft SqlClient Data Provider", 0, 0, nil},
-			{"", freeTDS, tds.DoneMore, nil}, // FreeTDS's ODBC driver sends no name
-			{dbLibrary, freeTDS, tds.DoneMore, nil},
-			{"Python TDS Library", 0, tds.DoneMore, nil},
+			{"Core Microsoft SqlClient Data Provider", 0, tds.DoneServerError, nil},
+			{"ODBC", 0, 0, nil},
+			{"ODBC", freeTDS, tds.DoneServerError | tds.DoneMore, nil},
+			{"", freeTDS, tds.DoneServerError | tds.DoneMore, nil}, // FreeTDS's ODBC driver sends no name
+			{dbLibrary, freeTDS, tds.DoneServerError | tds.DoneMore, nil},
+			{"Python TDS Library", 0, tds.DoneServerError | tds.DoneMore, nil},
 			{"jTDS", 0, 0, io.ErrUnexpectedEOF},
 		} {
 			cfg := credentials()
@@ -208,7 +210,7 @@ func TestDriverDropsALostConnection(t *testing.T) {
 				continue
 			}
 			d, _ := r.Done()
-			if err != nil || errorNumbers(r)[0] != int32(refusal.BackendLost) || d.Status != tds.DoneError|tds.DoneServerError|driver.status {
+			if err != nil || errorNumbers(r)[0] != int32(refusal.BackendLost) || d.Status != tds.DoneError|driver.status {
 				t.Errorf("%q, version %x: got %v, %+v, %v", driver.library, driver.version, errorNumbers(r), d, err)
 			}
 			expectClosed(t, c)

@@ -35,7 +35,10 @@ type Connection struct {
 	PacketSize                                   int32
 	Security                                     uint8 // a resident.Security: the TLS version and how the client authenticated
 	ReadOnly, BeginsByText                       bool
-	FatalStyle, DrainStyle                       uint8
+	// NewerFatalStyle is set for a style that 0.13.0 would decline. That release ignores the case of names, so it
+	// reads this field as FatalStyle, and then overwrites it with the next. The order must therefore stay.
+	NewerFatalStyle        uint8 `json:"fatalStyle,omitzero"`
+	FatalStyle, DrainStyle uint8
 
 	Age, IdleSince                    time.Duration
 	Idle, Busy, InTransaction, Pinned time.Duration // totals

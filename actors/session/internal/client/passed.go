@@ -26,6 +26,10 @@ func (c *Conn) Export() passed.Connection {
 		Requests: c.Wire.requests.Load(), BytesIn: c.Wire.stream.Taken(), BytesOut: c.Wire.bytesOut.Load(),
 		Places: c.Pass.export(),
 	}
+	if h.quirks.Fatal > driver.FatalTruncated { // a rollback must not leave these clients behind
+		p.NewerFatalStyle = p.FatalStyle
+		p.FatalStyle = uint8(driver.FatalPlain)
+	}
 	if t := c.Terms(); t != nil {
 		p.CertificateRule = t.Certificate
 	}
@@ -50,10 +54,10 @@ func (c *Conn) Import(state *passed.Client, lane *mars.Lane) error {
 	p := &state.Connection
 	from, err := netip.ParseAddrPort(p.Address)
 	version, versionErr := tds.Version(p.TDSVersion).Normalize()
-	quirks := driver.Quirks{BeginsByText: p.BeginsByText, Fatal: driver.FatalStyle(p.FatalStyle), Drain: driver.DrainStyle(p.DrainStyle)}
+	quirks := driver.Quirks{BeginsByText: p.BeginsByText, Fatal: driver.FatalStyle(max(p.FatalStyle, p.NewerFatalStyle)), Drain: driver.DrainStyle(p.DrainStyle)}
 	switch {
 	case err != nil, versionErr != nil, uint32(version.Tokens()) != p.TDSVersion, p.PacketSize < tds.MinPacketSize, p.PacketSize > tds.MaxPacketSize,
-		quirks.Fatal > driver.FatalTruncated, quirks.Drain > driver.DrainByReset, p.Places.HasHome && len(p.Places.All) == 0,
+		quirks.Fatal > driver.FatalWithoutServerError, quirks.Drain > driver.DrainByReset, p.Places.HasHome && len(p.Places.All) == 0,
 		min(p.IdleSince, p.TransactionSince) < 0, max(p.IdleSince, p.TransactionSince) > p.Age:
 		return passed.NotUnderstood("connection")
 	}

@@ -150,8 +150,11 @@ func (w *Wire) Fatal(e *refusal.Error) { _ = w.ReplyFatal(w.AppendRefusal(nil, e
 
 func (w *Wire) fatalPackets(errors []byte, kind tds.Token) []byte {
 	done := tds.Done{Kind: kind, Status: tds.DoneError | tds.DoneServerError}
-	if w.profile.hello.quirks.Fatal == driver.FatalWithMore {
+	switch w.profile.hello.quirks.Fatal {
+	case driver.FatalWithMore:
 		done.Status |= tds.DoneMore
+	case driver.FatalWithoutServerError:
+		done.Status = tds.DoneError
 	}
 	packets := w.Packets(done.Append(errors, w.profile.hello.version))
 	if w.profile.hello.quirks.Fatal == driver.FatalTruncated {

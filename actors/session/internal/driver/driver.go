@@ -34,6 +34,9 @@ const (
 	// FatalTruncated is for jTDS. Java's pools recognize its connection as closed only if the
 	// input ends in the middle of a response.
 	FatalTruncated
+	// FatalWithoutServerError is for Microsoft's ODBC driver. For the server error bit, it puts "Unspecified error"
+	// before the node's error, and many programs read only one diagnostic record.
+	FatalWithoutServerError
 )
 
 // DrainStyle is when and how an idle client is disconnected, so that its driver or pool
@@ -89,6 +92,8 @@ func For(l *tds.Login7) Quirks {
 		q.Fatal = FatalTruncated
 	case l.ClientProgVer == freeTDS || l.CltIntName == dbLibrary || l.CltIntName == "Python TDS Library":
 		q.Fatal = FatalWithMore
+	case l.CltIntName == "ODBC":
+		q.Fatal = FatalWithoutServerError
 	}
 	switch {
 	case l.CltIntName == "go-mssqldb":
