@@ -75,9 +75,7 @@ func (o moveError) Error() string { return string(o) }
 func (r *request) followMapping(v *client.Verdict) error {
 	c := r.client
 	err := r.moveToBucket(v.To)
-	if _, refused := errors.AsType[*backend.LoginError](err); refused {
-		r.run.queryFailure = roundtrip.Failure{}
-		r.recordFailedSetup(err)
+	if _, refused := errors.AsType[*backend.LoginError](err); refused { // logIn has recorded it as a failed setup
 		return errRequeue
 	}
 	why, cannotMove := errors.AsType[moveError](err)
@@ -148,11 +146,17 @@ func (r *request) logIn(to *Destination, stored *tds.Login7) (*backendLogin, str
 	c.conn.Usage.BeginWait(nil)
 	g := c.askBucket(r, &bucket.Request{Session: c.conn.Owner().ID(), Key: login.Key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
 	c.conn.Usage.EndWait(g, c.conn.Now())
-	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) && retry.IsFinal(refused.Errors[0].Number) {
+	switch refused, isRefusal := errors.AsType[*backend.LoginError](g.Err); {
+	case isRefusal && retry.IsFinal(refused.Errors[0].Number):
 		return nil, "", moveError("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
-	} else if errors.Is(g.Err, backend.ErrEnclaves) {
+	case isRefusal:
+		r.run.queryFailure = roundtrip.Failure{Purpose: roundtrip.Setup, Database: login.Key.Database, User: login.Key.User, Err: refused}
+		to.Bucket.Metrics.Failures.Report(r.run.queryFailure)
+		r.recordFailedSetup(refused)
+		return nil, "", g.Err
+	case errors.Is(g.Err, backend.ErrEnclaves):
 		return nil, "", moveError("the new server uses secure enclaves")
-	} else if g.Err != nil {
+	case g.Err != nil:
 		return nil, "", g.Err
 	}
 	answer, server := g.Answer, ""

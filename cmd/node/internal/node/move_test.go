@@ -5,12 +5,14 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -237,6 +239,23 @@ func TestClientsThatCannotFollowAreDisconnected(t *testing.T) {
 			nodetest.Eventually(t, "the client is disconnected", func() bool { return w.Clients() == 0 })
 		})
 	}
+}
+
+func TestClientWaitsOutALoginErrorOfItsNewServer(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		w := startTwoServers(t, configs.PoolingTransaction, sandbox.Options{}, nil)
+		c := w.client("app1")
+		w.to.SetRole(sandbox.RoleMirror)
+		w.move()
+		sendBatch(t, c, whichServer, 0)
+		nodetest.Eventually(t, "the status names the error", func() bool {
+			return slices.ContainsFunc(w.Status().Health().Buckets, func(b status.BucketHealth) bool {
+				return b.ID == "new" && b.Status == "failing" && strings.Contains(b.Error, "954")
+			})
+		})
+		w.to.SetRole(sandbox.RolePrimary)
+		wantResponseFrom(t, c, "NEW")
+	})
 }
 
 func TestClientsStayIfTheirWritesCannotSplit(t *testing.T) {
