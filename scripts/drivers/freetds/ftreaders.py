@@ -1,4 +1,4 @@
-"""The readers/ and outage/ cases of pymssql, and of pytds, which has no suite of its own."""
+"""The readers/, outage/ and stall/ cases of pymssql, and of pytds, which has no suite of its own."""
 
 from typing import Any
 
@@ -6,6 +6,7 @@ from endpoint import Endpoint
 from ftpatterns import connect
 from outage import outage_case
 from readers import reader_case
+from stall import stall_case
 from suite import Skip
 
 
@@ -21,6 +22,10 @@ def connect_pytds(endpoint: Endpoint, tds71: bool = False, autocommit: bool = Fa
                          tds_version=pytds.tds_base.TDS71 if tds71 else pytds.tds_base.TDS74)
 
 
+def set_pytds_timeout(conn: Any, seconds: int) -> None:
+    conn._conn.sock.settimeout(seconds or None)  # pytds has no public way to change it
+
+
 CASES = [
     reader_case("pymssql-7.4", "%s", connect),
     reader_case("pymssql-7.1", "%s", lambda e: connect(e, tds_version="7.1"), "tds71"),
@@ -28,4 +33,7 @@ CASES = [
     reader_case("pytds-7.1", "%s", lambda e: connect_pytds(e, tds71=True), "tds71"),
     outage_case("pymssql", lambda e: connect(e, autocommit=True)),
     outage_case("pytds", lambda e: connect_pytds(e, autocommit=True)),
+    # pymssql closes its own connection at a timeout.
+    stall_case("pytds-7.4", connect_pytds, set_pytds_timeout),
+    stall_case("pytds-7.1", lambda e: connect_pytds(e, tds71=True), set_pytds_timeout, "tds71"),
 ]

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -27,35 +28,40 @@ func TestDriversStayConnectedInAnOutage(t *testing.T) {
 			t.Parallel()
 			suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == name })].require(t)
 			o := startOutages(t)
-			steps, replies := make(chan string, 1), make(chan string, 1)
-			web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				steps <- r.URL.Path
-				fmt.Fprint(w, <-replies)
-			}))
-			defer web.Close()
-			defer close(replies)
-			cmd := driverCases(t, plainDSN(o.node.TDS()), name, "outage/")
-			cmd.Env = append(cmd.Environ(), "TDS_OUTAGE="+web.URL)
-			var out []byte
-			ended := make(chan error, 1)
-			go func() {
-				var err error
-				out, err = cmd.CombinedOutput()
-				ended <- err
-			}()
-			for {
-				select {
-				case step := <-steps:
-					replies <- o.step(t, step)
-				case err := <-ended:
-					t.Logf("%s", out)
-					if err != nil || !strings.Contains(string(out), "stayed connected") {
-						t.Errorf("a driver did not stay connected: %v", err)
-					}
-					return
-				}
+			out, err := runControlled(t, driverCases(t, plainDSN(o.node.TDS()), name, "outage/"), "TDS_OUTAGE", o.step)
+			if err != nil || !strings.Contains(out, "stayed connected") {
+				t.Errorf("a driver did not stay connected: %v", err)
 			}
 		})
+	}
+}
+
+// runControlled runs a suite, and returns its output. An environment variable gives it a URL. The test's
+// goroutine answers each request to that URL with the result of step for its path.
+func runControlled(t *testing.T, cmd *exec.Cmd, variable string, step func(*testing.T, string) string) (string, error) {
+	steps, replies := make(chan string, 1), make(chan string, 1)
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		steps <- r.URL.Path
+		fmt.Fprint(w, <-replies)
+	}))
+	defer web.Close()
+	defer close(replies)
+	cmd.Env = append(cmd.Environ(), variable+"="+web.URL)
+	var out []byte
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		out, err = cmd.CombinedOutput()
+		ended <- err
+	}()
+	for {
+		select {
+		case path := <-steps:
+			replies <- step(t, path)
+		case err := <-ended:
+			t.Logf("%s", out)
+			return string(out), err
+		}
 	}
 }
 

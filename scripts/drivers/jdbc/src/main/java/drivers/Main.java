@@ -74,6 +74,7 @@ final class Main {
         all.addAll(ReaderCases.all(driver));
         all.addAll(CatalogCases.all(driver));
         all.addAll(OutageCases.all(driver));
+        all.addAll(StallCases.all(driver));
         all.addAll(CursorCases.all(driver));
         all.addAll(LeakCases.all(driver));
         all.addAll(CancelCases.all(driver));
