@@ -25,16 +25,16 @@ const drainingUpgrade = 3
 // These expressions classify the program's requests by their names, independently of the node's analyzer.
 var (
 	changesSession = regexp.MustCompile(`(?i)BEGIN|#|SET (IMPLICIT|ANSI|XACT|DATEFIRST)`)
-	plainRead      = regexp.MustCompile(`^(SELECT @@IDENTITY )?SELECT id FROM rates$`)
+	onlyReads      = regexp.MustCompile(`^(SELECT @@IDENTITY )?SELECT id FROM rates( WITH \(\w+\))?$`)
 )
 
 // noteSkipped records whether the program's transaction may be incomplete after a request.
 func (p *program) noteSkipped(q request, r result) {
 	refused := errorNumber(r.Response) >= firstSluiceError
 	switch {
-	case r.succeeded() && p.restarts(q):
+	case r.succeeded() && p.restarts(q), r.failedCommit():
 		p.skipped = ""
-	case p.mode.commit.send == nil, plainRead.MatchString(q.name) && !p.xactAbort:
+	case p.mode.commit.send == nil, onlyReads.MatchString(q.name) && !p.xactAbort:
 	case r.timeout != "":
 		p.skipped = r.timeout
 	case refused && !p.ignoresErrors && r.waited >= p.limit && p.limit != 0:
@@ -56,7 +56,7 @@ func (p *program) restarts(q request) bool {
 func (p *program) causeOfDisconnect(q request, r result) string {
 	number := errorNumber(r.Response) // 0 for an idle client, which gets no error
 	switch {
-	case number == incompleteTransaction && p.skipped != "" && !p.restarts(q) && !plainRead.MatchString(q.name):
+	case number == incompleteTransaction && p.skipped != "" && !p.restarts(q) && !onlyReads.MatchString(q.name):
 		return "a program that continues after " + p.skipped
 	case (number == backendLost || number == 0) && p.metOutage:
 		return "the loss of a server connection"
@@ -76,6 +76,19 @@ func (p *program) causeOfDisconnect(q request, r result) string {
 		return "a refusal under XACT_ABORT"
 	}
 	return ""
+}
+
+// failedCommit reports whether the node has rolled back an incomplete transaction, and kept the connection.
+func (r result) failedCommit() bool {
+	return errorNumber(r.Response) == incompleteTransaction && !endsConnection(r.err)
+}
+
+func (p *program) checkFailedCommit(q request) {
+	if p.skipped == "" || q.name != p.mode.commit.name {
+		p.violate("error %d without a permitted cause, at %s", incompleteTransaction, q.name)
+		return
+	}
+	p.seen.add("a commit that fails after " + p.skipped)
 }
 
 func (p *program) checkDisconnect(q request, r result) {

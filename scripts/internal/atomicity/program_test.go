@@ -156,6 +156,8 @@ func (p *program) send(q request) result {
 		p.violate("error %d, which a direct connection would not get", number)
 	case p.disconnected:
 		p.checkDisconnect(q, r)
+	case r.failedCommit():
+		p.checkFailedCommit(q)
 	case r.succeeded() && p.undone != "":
 		p.violate("the program is still connected, although %s rolled back its write", p.undone)
 		p.undone = ""

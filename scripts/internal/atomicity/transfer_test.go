@@ -149,6 +149,9 @@ func (p *program) commit(q request) {
 	t.outcome = inDoubt
 	r := p.send(q)
 	t.ended = p.accepts(r)
+	if r.failedCommit() {
+		t.outcome = abandoned
+	}
 	if !r.succeeded() {
 		return
 	}
