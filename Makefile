@@ -43,7 +43,7 @@ except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
 
 # `make test` leaves these to `make test-rest`: packages whose tests start many whole nodes, and what
 # is not the product. Package command stays, and runs the main job through a node.
-REST := $(addprefix ./cmd/node/internal/,node testing/leak cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
+REST := $(addprefix ./cmd/node/internal/,node testing/leak testing/mishap cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
 	./docker/... ./scripts/...
 
 # The packages of the sluice binary on a system, as directories.
@@ -68,6 +68,7 @@ RACE_LIMITS = -p $$(getconf _NPROCESSORS_ONLN) -parallel 5
 # Simulated schedules of five minutes; real schedules, and their time for faults.
 SEEDS     ?= 2000
 DAYS      ?= 200
+ROUNDS    ?= 50
 SCHEDULES ?= 5
 DURATION  ?= 20s
 PARALLEL  ?= 1
@@ -85,7 +86,7 @@ RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race
 .DEFAULT_GOAL := help
 .PHONY: help targets build generate demo test lint release-check $(RELEASE_STAGES) \
 	lint-quick linter typecheck test-rest test-privileged test-race-short program-main drivers-main apidiff-latest \
-	test-full test-race program program-older releases apidiff apidiff-older apidiff-interim vuln race fuzz sim chaos leak day atomicity external sqlserver \
+	test-full test-race program program-older releases apidiff apidiff-older apidiff-interim vuln race fuzz sim chaos leak day atomicity mishaps external sqlserver \
 	scenarios bench pooling mission tenants tenants-full overload failover upgrades pins stack-up stack-down dist clean
 
 ##@ Start here
@@ -151,7 +152,7 @@ apidiff-latest: bin/apidiff ## check that the exported Go API is compatible with
 	bin/apidiff bin/.api-$(call releases,latest) . scripts/apidiff/added.txt
 
 typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm ci in scripts/drivers/tedious
-	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py odbc/odbcreaders.py odbc/odbccatalog.py pylib/readers.py pylib/lines.py pylib/outage.py
+	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py odbc/odbcreaders.py odbc/odbccatalog.py pylib/readers.py pylib/lines.py pylib/outage.py pylib/stall.py
 	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null freetds/ftreaders.py
 	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py scripts/mission/recordings/program.py
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
@@ -287,6 +288,9 @@ day: ## compare responses during DAYS schedules of restores, migrations and rest
 
 atomicity: ## check that commits store whole transactions, for SEEDS programs starting at SEED; BINARY tests another build, LIMIT=5m with its longest waits
 	$(GO) test -count=1 -timeout 0 -parallel 4 -v ./scripts/internal/atomicity -atomicity.seeds=$(SEEDS) -atomicity.seed=$(or $(SEED),1) -atomicity.sluice=$(abspath $(BINARY)) -atomicity.limit=$(or $(LIMIT),0)
+
+mishaps: ## cross mishaps of the server with habits of programs, for ROUNDS seeds starting at SEED
+	$(GO) test -count=1 -timeout 0 -run '^TestMishapsAndHabits$$' ./cmd/node/internal/testing/mishap -mishap.seeds=$(ROUNDS) -mishap.seed=$(or $(SEED),1)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)

@@ -24,6 +24,7 @@ var conclusions = map[string]func(resultsPage) string{
 	"scenarios.md":    concludeScenarios,
 	"tenants.md":      concludeTenants,
 	"tenants-full.md": concludeTenants,
+	"timeouts.md":     concludeTimeouts,
 	"upgrades.md":     concludeUpgrades,
 }
 
@@ -126,6 +127,12 @@ func concludeFleet(p resultsPage) string {
 func concludeResources(p resultsPage) string {
 	return fmt.Sprintf("An idle client in session pooling took %.1f KB of heap and stack, or %.1f KB with TLS.",
 		p.first("Idle client in session pooling", "Memory"), p.first("The same, with TLS to the client", "Memory"))
+}
+
+func concludeTimeouts(p resultsPage) string {
+	const programs = "Write twice, and ignore errors"
+	return fmt.Sprintf("Of programs that have a 30 s command timeout, write twice per transaction and ignore errors, a failover of 90 s disconnected %.0f%%, and a pause of that length %.0f%%.",
+		p.first(programs, "Failover of 90 s"), p.first(programs, "Pause of 90 s"))
 }
 
 // withConclusion returns the page with a new conclusion below its title.

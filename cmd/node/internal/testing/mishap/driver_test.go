@@ -1,0 +1,107 @@
+package mishap
+
+import (
+	"slices"
+
+	"sluice.internal/sluice.git/scripts/rig"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// A kind classifies a request, independently of the node's analyzer.
+type kind string
+
+const (
+	begin    kind = "BEGIN"
+	commit   kind = "COMMIT"
+	rollback kind = "ROLLBACK"
+	nest     kind = "a nested BEGIN"
+	unnest   kind = "a nested COMMIT"
+	read     kind = "a read"
+	lock     kind = "a lock"
+	browse   kind = "a procedure that might write"
+	write    kind = "a write"
+	set      kind = "SET"
+	use      kind = "USE"
+)
+
+// A request is one message of a program.
+type request struct {
+	kind kind
+	text string
+	send func(*tdstest.Client) error
+}
+
+func batch(k kind, text string) request {
+	return request{k, text, func(c *tdstest.Client) error { return c.Batch(text, 0) }}
+}
+
+// programMark ends the statements of programs, so that the relay can distinguish them from the node's.
+const programMark = " /* program */"
+
+func statement(k kind, text string) request { return batch(k, text+programMark) }
+
+func call(k kind, text string) request {
+	params := rig.AppendTextParam(nil, text+programMark)
+	return request{k, "RPC " + text, func(c *tdstest.Client) error { return c.RPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}, params, 0) }}
+}
+
+func manager(k kind, m tds.TransMgr) request {
+	return request{k, "TM " + string(k), func(c *tdstest.Client) error { return c.TransMgr(m) }}
+}
+
+// A driver is a way to control transactions. Requests that it does not need are zero.
+type driver struct {
+	name             string
+	version          tds.Version
+	off              request // turns autocommit off
+	begin            request
+	commit, rollback request
+	managed          bool // it sends a BEGIN only without a transaction descriptor, and the others only with one
+	beginsItself     bool // it sends its BEGIN before any statement that has no transaction
+}
+
+func (d driver) implicit() bool { return d.off.kind == set }
+
+var (
+	implicitOn      = batch(set, "set implicit_transactions on")
+	guardedCommit   = batch(commit, "IF @@TRANCOUNT > 0 COMMIT TRAN")
+	guardedRollback = batch(rollback, "IF @@TRANCOUNT > 0 ROLLBACK TRAN")
+	managerBegin    = manager(begin, tds.TransMgr{Type: tds.TMBegin})
+	chainedCommit   = manager(commit, tds.TransMgr{Type: tds.TMCommit, BeginNext: true})
+	chainedRollback = manager(rollback, tds.TransMgr{Type: tds.TMRollback, BeginNext: true})
+
+	freeTDS = driver{
+		name: "FreeTDS's texts in TDS 7.1", version: tds.V71, off: batch(begin, "BEGIN TRANSACTION"),
+		commit:   batch(commit, "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"),
+		rollback: batch(rollback, "IF @@TRANCOUNT > 0 ROLLBACK BEGIN TRANSACTION"),
+	}
+)
+
+var drivers = []driver{
+	freeTDS,
+	{
+		name: "its own BEGIN TRAN in TDS 7.1", version: tds.V71,
+		begin: batch(begin, "BEGIN TRAN"), commit: batch(commit, "COMMIT"), rollback: guardedRollback,
+	},
+	// jTDS and the drivers built into Windows.
+	{name: "IMPLICIT_TRANSACTIONS in TDS 7.1", version: tds.V71, off: implicitOn, commit: guardedCommit, rollback: guardedRollback},
+	// mssql-jdbc.
+	{name: "IMPLICIT_TRANSACTIONS in TDS 7.4", version: tds.V74, off: implicitOn, commit: guardedCommit, rollback: guardedRollback},
+	// SqlClient and go-mssqldb.
+	{
+		name: "manager requests", version: tds.V74, managed: true, begin: managerBegin,
+		commit: manager(commit, tds.TransMgr{Type: tds.TMCommit}), rollback: manager(rollback, tds.TransMgr{Type: tds.TMRollback}),
+	},
+	// FreeTDS from TDS 7.2.
+	{name: "chained manager requests", version: tds.V74, managed: true, begin: managerBegin, commit: chainedCommit, rollback: chainedRollback},
+	{
+		name: "the BEGIN of Microsoft's ODBC driver", version: tds.V74, managed: true, beginsItself: true,
+		begin: managerBegin, commit: chainedCommit, rollback: chainedRollback,
+	},
+}
+
+// isDriverText reports whether some driver sends the text to end a transaction or to set an option.
+func isDriverText(text string) bool {
+	return slices.ContainsFunc(drivers, func(d driver) bool { return text == d.commit.text || text == d.rollback.text }) || text == implicitOn.text
+}
