@@ -13,6 +13,7 @@ const (
 	draining              = 50006
 	backendLost           = 50007
 	lostValue             = 50035
+	cannotFollow          = 50036
 	incompleteTransaction = 50044
 )
 
@@ -62,6 +63,8 @@ func (p *program) causeOfDisconnect(q request, r result) string {
 		return "the loss of a server connection"
 	case (number == draining || number == 0) && p.upgrades >= drainingUpgrade:
 		return "a drain"
+	case number == cannotFollow && p.formerServer:
+		return "a pin on a former server"
 	case number == lostValue && (q.name == errorCheck || strings.Contains(q.name, "@@IDENTITY") && (p.xactAbort || p.ignoresErrors)):
 		return "a read of a lost value"
 	case !slices.Contains(waitErrors, number):

@@ -71,6 +71,7 @@ func (s *site) pause(what string) (end func()) {
 
 func (p *program) upgrade() {
 	p.upgrades++
+	p.formerServer = p.formerServer || p.node.Buckets[0]["port"] != p.relay.port()
 	p.upgradeNode()
 }
 

@@ -45,6 +45,7 @@ type program struct {
 	disconnected  bool
 	metOutage     bool
 	upgrades      int
+	formerServer  bool     // an upgrade has run while the bucket had a mistaken address
 	skipped       string   // what may have made the transaction incomplete, until the program rolls back
 	survived      []string // such events since the last commit
 	autocommitOff bool

@@ -98,6 +98,8 @@ func startRelay(t *testing.T, server string, trace *trace) *relay {
 	return r
 }
 
+func (r *relay) port() int { return r.listener.Addr().(*net.TCPAddr).Port }
+
 func (r *relay) locked(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

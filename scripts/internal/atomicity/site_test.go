@@ -2,7 +2,6 @@ package atomicity
 
 import (
 	"fmt"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -86,7 +85,7 @@ func (s *site) startNode(binary string) {
 		"tls.mode": "off", "backend_tls.mode": "off", "limits.state_dir": s.node.Dir,
 	})
 	bucket := rig.Settings{
-		"id": "main", "host": "127.0.0.1", "port": s.relay.listener.Addr().(*net.TCPAddr).Port, "database": s.server.database,
+		"id": "main", "host": "127.0.0.1", "port": s.relay.port(), "database": s.server.database,
 		"max_connections": poolSize, "username": s.server.user, "password": s.server.password,
 	}
 	if s.ignoresErrors {
