@@ -93,6 +93,7 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		if s.Error == nil {
 			s.Error = e
 		}
+		s.Transaction.Nesting.Error(e)
 		if e.NotPrimary() {
 			s.RoleError = e.Number
 		}

@@ -12,12 +12,10 @@ type Transaction struct {
 	Distributed bool
 
 	// These fields come from DONE tokens, which arrive even without announcements, as in TDS 7.1.
-	Depth        int  // number of transactions begun and not yet ended
-	Ended        bool // a COMMIT or ROLLBACK has run
-	Aborted      bool // a ROLLBACK has run
-	BatchAborted bool // a ROLLBACK has run outside any procedure
-	// These are the statements without a counterpart in the same response. They ignore rollbacks, which may be partial.
-	UnmatchedBegins, UnmatchedCommits int
+	Ended   bool // a COMMIT or ROLLBACK has run
+	Aborted bool // a ROLLBACK has run
+	// Nesting starts without a transaction, unless the caller has set it before the response.
+	Nesting Nesting
 }
 
 // End records that the transaction ended without an announcement, as by a reset.
@@ -71,27 +69,9 @@ func (t *Transaction) recordEnvChange(e *tds.EnvChange) {
 }
 
 func (t *Transaction) recordDone(d tds.Done) {
-	switch {
-	case d.Status&tds.DoneError != 0:
-	case d.CurCmd == tds.CurCmdBegin:
-		t.Depth++
-		t.UnmatchedBegins++
-	case d.CurCmd == tds.CurCmdCommit:
-		t.recordCommit()
-	case d.CurCmd == tds.CurCmdAbort:
-		t.Depth = 0
-		t.Ended = true
-		t.Aborted = true
-		t.BatchAborted = t.BatchAborted || d.Kind == tds.TokenDone
-	}
-}
-
-func (t *Transaction) recordCommit() {
-	t.Depth = max(t.Depth-1, 0)
-	t.Ended = true
-	if t.UnmatchedBegins > 0 {
-		t.UnmatchedBegins--
-	} else {
-		t.UnmatchedCommits++
+	t.Nesting.Done(d)
+	if d.Status&tds.DoneError == 0 {
+		t.Aborted = t.Aborted || d.CurCmd == tds.CurCmdAbort
+		t.Ended = t.Ended || t.Aborted || d.CurCmd == tds.CurCmdCommit
 	}
 }

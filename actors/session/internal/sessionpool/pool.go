@@ -77,7 +77,7 @@ type Pool struct {
 	failed        bool               // at least one request has failed
 	opening       bool               // a relayed login holds a socket that Close cannot close; implies login != nil
 	closed        bool
-	legacy        legacyTransaction // used only before TDS 7.2
+	legacy        legacyState // used only before TDS 7.2
 	prior         priorState
 }
 

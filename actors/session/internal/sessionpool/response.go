@@ -132,7 +132,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	empty := f.began && p.onlyBegins && p.laterMessages == 0
 	prior, unchanged := p.prior, !f.changed && p.laterMessages == 0 && f.walker.Err() == nil
 	last, seen := p.unanswered.None(), p.laterMessages
-	tranCount := int(p.legacy.depth)
+	tranCount := p.legacy.nesting.Depth()
 	p.mu.Unlock()
 	if empty {
 		p.conn.SetTransaction(client.EmptyTransaction)

@@ -192,7 +192,7 @@ func (w *conclusion) runProbes(questions clientstate.Question, nests bool) (err 
 	}
 	switch {
 	case err == nil && w.Open() && nests:
-		w.Response.Transaction.UnmatchedBegins++ // the client's BEGIN was not part of the response
+		w.RecordNestedBegin()
 		return w.nestNext()
 	case err != nil || w.Open():
 		return err

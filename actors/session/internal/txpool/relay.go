@@ -44,6 +44,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 		c.conn.BackendFailed(c.conn.Loss(c.lease, serverErr), true)
 		return next, true
 	}
+	f.summary.Transaction.Nesting = r.nestingBefore()
 	again := relay.Run(c.serverWire(), f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
 	return f.nextDecision, !again
 }

@@ -41,7 +41,7 @@ func (a *assumedServer) applyResponse(r *request, tranCount int) {
 	if r.mustBeginNext() {
 		found.Transaction.Descriptor = 0
 		found.Transaction.Began = false
-		found.Transaction.Depth = 0
+		found.Transaction.Nesting = response.Nesting{}
 	}
 	if r.mustBeginNext() || c.machine.Deferred() {
 		tranCount = max(tranCount-1, 0)

@@ -204,7 +204,7 @@ func (c *Conclusion) recordResponsePins(o statement.Outcome) {
 // recordChanges then calls CodeRead, in case called code has been analyzed in the meantime.
 func (c *Conclusion) recordChanges(open bool) {
 	s, t := c.state, &c.Response.Transaction
-	open = open || t.Depth > 0 && !t.Changed // the server may not have announced the transaction
+	open = open || t.Nesting.Begun() > 0 && !t.Changed // the server may not have announced the transaction
 	if rolledBack := t.RolledBack || t.Aborted; rolledBack || s.machine.Open() && !open || t.Changed || t.Ended {
 		s.calls.transactionEnded(rolledBack, open)
 	} else {

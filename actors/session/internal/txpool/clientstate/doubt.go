@@ -62,7 +62,7 @@ func (c *Conclusion) cannotBegin() bool {
 	const mayBegin = statement.Begins | statement.Implicit | statement.Unseen | statement.Handles | statement.Cut
 	s := c.state
 	switch {
-	case c.Effects&mayBegin != 0, c.Response.Transaction.Depth > 0:
+	case c.Effects&mayBegin != 0, c.Response.Transaction.Nesting.Begun() > 0:
 		return false
 	case c.usesNoObject(), !s.session.Settings.Executes():
 		return true
@@ -79,7 +79,7 @@ func (c *Conclusion) suggestsHiddenTransaction() bool {
 		return false
 	}
 	implicit := c.Effects&statement.Implicit != 0 && c.Verdict.Obstacle() != readonly.None
-	return implicit || c.certainlyOpen() || c.Response.Number() == tranCountChanged
+	return implicit || c.certainlyOpen() || c.Response.Number() == response.TranCountChanged
 }
 
 // usesNoObject reports whether the request neither writes nor names a table or function.
@@ -107,7 +107,7 @@ func (c *Conclusion) certainlyOpen() bool {
 		return false
 	}
 	const ends = statement.Commits | statement.RollsBack | statement.Unseen
-	return c.Type == tds.PacketSQLBatch && c.Verdict.LeavesTransactionOpen() || c.Response.Transaction.Depth > 0 && c.Effects&ends == 0
+	return c.Type == tds.PacketSQLBatch && c.Verdict.LeavesTransactionOpen() || c.Response.Transaction.Nesting.Begun() > 0 && c.Effects&ends == 0
 }
 
 // nextDoubt returns the doubt that the request leaves.
@@ -118,7 +118,7 @@ func (c *Conclusion) nextDoubt() doubt {
 		d |= mayHaveRolledBack
 	}
 	wasOpen := c.Event.Unannounced && (s.doubt == 0 || s.doubt&probablyOpen != 0)
-	began := t.Depth > 0 || c.Effects&statement.Implicit != 0 && !c.Response.NotCompiled(c.Type) && !response.IsUnknownName(c.Response.Number())
+	began := t.Nesting.Begun() > 0 || c.Effects&statement.Implicit != 0 && !c.Response.NotCompiled(c.Type) && !response.IsUnknownName(c.Response.Number())
 	onlyWrote := c.Effects&(statement.Writes|statement.Commits|statement.RollsBack) == statement.Writes && d&mayHaveRolledBack == 0
 	// After a successful read, probablyOpen is not set, so @@TRANCOUNT is queried immediately. Without that
 	// result, the transaction could not be released, or survive a failover.

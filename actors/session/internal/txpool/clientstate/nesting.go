@@ -1,9 +1,12 @@
 package clientstate
 
-import "sluice.internal/sluice.git/actors/statement"
+import (
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/statement"
+)
 
-// tranCountChanged is the error for a procedure that returns with another @@TRANCOUNT.
-const tranCountChanged = 266
+// Transaction pooling learns from the server whether a transaction is open (doubt.go). It counts levels only to
+// notice that one request has ended a transaction and begun the next. In doubt, it assumes the first one is still open.
 
 // TransactionID returns a number that distinguishes the server's open transaction from the next one. It returns 0
 // if no transaction is known to be open.
@@ -14,18 +17,29 @@ func (s *State) TransactionID() uint64 {
 	return s.machine.Transaction()
 }
 
-// recordNesting follows an unannounced transaction by the DONE tokens of its BEGIN, COMMIT and ROLLBACK statements.
-func (c *Conclusion) recordNesting(wasOpen bool, before *statement.Settings) {
-	s, t := c.state, &c.Response.Transaction
-	nesting := &s.server.Open.Nesting
-	rolledBackAll := t.BatchAborted && c.Analyzed && c.Effects&statement.Cut == 0 && !c.Verdict.RollsBackToName()
-	switch {
-	case c.Response.Number() == tranCountChanged: // NOCOUNT hides the tokens of a procedure
-		nesting.LoseCount()
-	case !wasOpen, rolledBackAll, nesting.EndedBy(t.UnmatchedCommits):
-		implicit := before.MayBe(statement.ImplicitTransactions, false) || s.session.Settings.MayBe(statement.ImplicitTransactions, false)
-		nesting.Restart(t.UnmatchedBegins, implicit)
-	default:
-		nesting.Add(t.UnmatchedBegins - t.UnmatchedCommits)
+// NestingBefore returns the count with which to follow a response. The request starts with the given settings, and
+// v is nil if it was not analyzed. open means that it runs in a transaction.
+func (s *State) NestingBefore(v *statement.Verdict, settings *statement.Settings, open bool) (n response.Nesting) {
+	if open {
+		n = s.server.Open.Nesting
+		n.Open()
 	}
+	implicit := settings.MayBe(statement.ImplicitTransactions, false) || v != nil && v.Settings.MayBe(statement.ImplicitTransactions, false)
+	partial := v == nil || v.Effects&statement.Cut != 0 || v.RollsBackToName()
+	n.Begin(response.Implicit.If(implicit) | response.PartialRollback.If(partial))
+	return n
+}
+
+// RecordNestedBegin records a BEGIN that the node sends for the client, inside the transaction that is still open.
+func (c *Conclusion) RecordNestedBegin() {
+	n := &c.Response.Transaction.Nesting
+	n.Open()
+	n.Set(n.Depth() + 1)
+}
+
+// recordNesting keeps the count of a transaction that is open after the request.
+func (c *Conclusion) recordNesting() {
+	n := &c.state.server.Open.Nesting
+	*n = c.Response.Transaction.Nesting
+	n.Open()
 }

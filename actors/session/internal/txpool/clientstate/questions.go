@@ -38,7 +38,7 @@ func (a *announcements) observe(o *lastvalues.Outcome, was bool) (unannounced bo
 	switch t := &o.Response.Transaction; {
 	case o.Type != tds.PacketTransMgr && t.Changed && t.Descriptor != 0:
 		a.seen = true
-	case t.Depth > 0 && !t.Changed && !was:
+	case t.Nesting.Begun() > 0 && !t.Changed && !was:
 		a.missed = true
 		return true
 	}

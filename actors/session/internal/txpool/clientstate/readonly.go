@@ -29,7 +29,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 		s.ForgetTransaction()
 		return
 	}
-	c.recordNesting(wasOpen, before)
+	c.recordNesting()
 	c.recordAccess()
 	reads := &s.server.Open.Reads
 	recordedAll := s.obstacle == readonly.None || reads.Full()
@@ -96,7 +96,7 @@ func (c *Conclusion) mayBeAnotherTransaction(wasOpen bool) bool {
 	if wasOpen && !c.Event.Unannounced {
 		return t.Changed && !c.Reset
 	}
-	return t.Ended || wasOpen && t.Depth > 0
+	return t.Ended || wasOpen && t.Nesting.Begun() > 0
 }
 
 // readsKeepNoLocks reports whether a read keeps no lock or snapshot at the isolation level of s.

@@ -1,6 +1,7 @@
 package serversession
 
 import (
+	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/internal/pooling/inspect"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
@@ -8,7 +9,7 @@ import (
 // Transaction is what is known of the open transaction of a session's owner.
 type Transaction struct {
 	Reads   storedcode.Reads
-	Nesting Nesting
+	Nesting response.Nesting // used only if the transaction is not announced
 	// Question asks the server whether the transaction has written or holds locks (package inspect). It is
 	// nil if no such inspection has started since the last request.
 	Question *inspect.Question
