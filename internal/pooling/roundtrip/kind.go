@@ -34,6 +34,7 @@ const (
 	UnprepareStatements
 	TranCount
 	TranCountKept
+	TransactionID
 	ReadBack
 	ReadBackNarrow
 	ReadContext
@@ -70,7 +71,7 @@ type Sender uint8
 // The senders.
 const (
 	ByBackend   Sender = iota + 1 // actors/backend, on a connection that no client holds
-	BySession                     // actors/session, on a client's connection in transaction pooling
+	BySession                     // actors/session, on a client's connection
 	ByCatalog                     // internal/pooling/storedcode, on a connection that is leased for catalog queries
 	ByInspector                   // internal/pooling/inspect, on a connection with the bucket's login
 )
@@ -107,6 +108,7 @@ var kindTable = [kindLimit]struct {
 	UnprepareStatements: {"unprepare", "Freeing prepared statements", BySession, Unprepare},
 	TranCount:           {"trancount", "The query for @@TRANCOUNT", BySession, Probe},
 	TranCountKept:       {"trancount-tds71", "The query for @@TRANCOUNT that preserves @@ROWCOUNT", BySession, Probe},
+	TransactionID:       {"transaction-id-tds71", "The query whether a transaction on a former server has been replaced", BySession, Probe},
 	ReadBack:            {"read-back", "The read-back of all options and of uncertain pins", BySession, Probe},
 	ReadBackNarrow:      {"read-back-narrow", "The read-back of single options and of uncertain pins", BySession, Probe},
 	ReadContext:         {"read-context", "The read-back of CONTEXT_INFO and the session context", BySession, Probe},
@@ -158,7 +160,7 @@ func (k Kind) Sender() Sender { return kindTable[k].sender }
 // asks about.
 func (k Kind) Cancelable() bool {
 	switch k {
-	case SetupBegin, BeginAhead, SetupBeginReported, BeginAheadReported, BeginRequest, BeginNested, BeginBatch, BeginImplicit, TranCount, TranCountKept:
+	case SetupBegin, BeginAhead, SetupBeginReported, BeginAheadReported, BeginRequest, BeginNested, BeginBatch, BeginImplicit, TranCount, TranCountKept, TransactionID:
 		return false
 	default:
 		return true

@@ -112,14 +112,43 @@ func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 		return nil
 	}
 	w := g.loadPlaces()
-	descriptor = cmp.Or(descriptor, w.finishingTransaction)
-	if resets || w.finishingTransaction != 0 && w.finishingTransaction != descriptor {
-		return g.CannotFollow(v, "the client has begun another transaction on the old server")
+	descriptor = cmp.Or(descriptor, w.finishing.descriptor)
+	if resets || w.finishing.descriptor != 0 && w.finishing.descriptor != descriptor {
+		return g.CannotFollow(v, anotherTransaction)
 	}
-	if w.finishingTransaction != descriptor {
-		w.finishingTransaction = descriptor
+	if w.finishing.descriptor != descriptor {
+		w.finishing.descriptor = descriptor
 		g.storePlaces(w)
 	}
+	return nil
+}
+
+const anotherTransaction = "the client has begun another transaction on the old server"
+
+// OnFormerServer reports whether the client may only finish its open transaction on its server.
+func (g *Pass) OnFormerServer() bool {
+	v := g.Check()
+	return v != nil && v.Moved != "" && !v.SameServer && !v.Lapsed
+}
+
+// ConfirmTransaction precedes CheckTransaction if a former server has identified the transaction of a TDS 7.1 client,
+// whose descriptor is only an estimate. serverID is 0 if no transaction is open. Once the server has answered twice, its
+// answers override the descriptors.
+func (g *Pass) ConfirmTransaction(descriptor uint64, serverID int64) *refusal.Error {
+	v, w := g.Check(), g.loadPlaces()
+	switch known := w.finishing.serverID; {
+	case v == nil || v.Moved == "":
+		return nil
+	case serverID == 0:
+		return g.CannotFollow(v, "the client's transaction on the old server has ended")
+	case known == 0:
+		w.finishing.serverID = serverID
+	case known == serverID:
+		w.finishing.descriptor = descriptor
+	default:
+		return g.CannotFollow(v, anotherTransaction)
+	}
+	g.storePlaces(w)
 	return nil
 }
 

@@ -97,7 +97,7 @@ func (c *Conn) StartParked() {
 
 func (g *Pass) export() passed.Places {
 	w := g.loadPlaces()
-	p := passed.Places{HasHome: w.hasHome, Current: w.current, FinishingTransaction: w.finishingTransaction}
+	p := passed.Places{HasHome: w.hasHome, Current: w.current, FinishingTransaction: w.finishing.descriptor}
 	for _, place := range w.all {
 		p.All = append(p.All, passed.Place(place))
 	}
@@ -105,7 +105,7 @@ func (g *Pass) export() passed.Places {
 }
 
 func (g *Pass) importPlaces(p *passed.Places) {
-	w := places{hasHome: p.HasHome, current: p.Current, finishingTransaction: p.FinishingTransaction}
+	w := places{hasHome: p.HasHome, current: p.Current, finishing: finishingTransaction{descriptor: p.FinishingTransaction}}
 	for _, place := range p.All {
 		w.all = append(w.all, gate.Place(place))
 	}

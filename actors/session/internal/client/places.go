@@ -10,12 +10,17 @@ import (
 // places lists the databases that a client uses besides the one that its login names. A stored
 // value is immutable. Only the goroutine that serves the client's request may store a new one.
 type places struct {
-	all     []gate.Place // the databases; if hasHome is set, the first is the login's default
-	hasHome bool
-	current string // the current database; "" means the login's database
-	// finishingTransaction is the descriptor of the one transaction that a moved client may still
-	// finish on its old server, or 0. See Pass.CheckTransaction.
-	finishingTransaction uint64
+	all       []gate.Place // the databases; if hasHome is set, the first is the login's default
+	hasHome   bool
+	current   string // the current database; "" means the login's database
+	finishing finishingTransaction
+}
+
+// finishingTransaction is the one transaction that a moved client may still finish on its old server. See
+// Pass.CheckTransaction. Each field is 0 until it is known.
+type finishingTransaction struct {
+	descriptor uint64
+	serverID   int64 // its CURRENT_TRANSACTION_ID(), in TDS 7.1
 }
 
 // maxPlaces bounds the databases that are tracked for one transaction, in addition
@@ -42,7 +47,7 @@ func (g *Pass) loadPlaces() places {
 
 // storePlaces replaces the client's list of databases, and forces a new check for pauses and moves.
 func (g *Pass) storePlaces(w places) {
-	if len(w.all) == 0 && w.finishingTransaction == 0 {
+	if len(w.all) == 0 && w.finishing == (finishingTransaction{}) {
 		g.places.Store(nil)
 	} else {
 		g.places.Store(&w)
@@ -104,7 +109,7 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 	var room [maxPlaces + 2]gate.Place
 	w := places{all: append(room[:0], old.home()...), hasHome: old.hasHome}
 	if keep {
-		w.all, w.finishingTransaction = append(room[:0], old.all...), old.finishingTransaction
+		w.all, w.finishing = append(room[:0], old.all...), old.finishing
 	}
 	isHome := func(name string) bool {
 		return name == "" || gate.SameName(name, g.profile.hello.database) || old.hasHome && old.index(name) == 0
@@ -124,8 +129,8 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 	if isHome(current) {
 		current = ""
 	}
-	if current != old.current || w.finishingTransaction != old.finishingTransaction || !slices.Equal(w.all, old.all) {
-		g.storePlaces(places{slices.Clone(w.all), old.hasHome, current, w.finishingTransaction})
+	if current != old.current || w.finishing != old.finishing || !slices.Equal(w.all, old.all) {
+		g.storePlaces(places{slices.Clone(w.all), old.hasHome, current, w.finishing})
 	}
 }
 

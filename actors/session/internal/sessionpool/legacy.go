@@ -4,6 +4,7 @@ import (
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
@@ -13,32 +14,62 @@ import (
 // transaction counts as open.
 type legacyState struct {
 	nesting          response.Nesting
-	implicit         bool // IMPLICIT_TRANSACTIONS may be on
-	mayHaveSavepoint bool // the transaction may have a savepoint
+	implicit         bool                // IMPLICIT_TRANSACTIONS may be on
+	mayHaveSavepoint bool                // the transaction may have a savepoint
+	mayHaveError     bool                // @@ERROR may be nonzero
+	server           query.ServerVersion // set before the login is accepted
+}
+
+// legacyRequest is what the first packet of a TDS 7.1 request shows.
+type legacyRequest struct {
+	verdict  statement.Verdict
+	guarded  bool // see response.EndsIfOpen
+	executes bool // it may run a prepared statement
+	hasText  bool // it is a batch or an RPC of one packet, which the server will not discard
+}
+
+func readLegacyRequest(h tds.Header, payload []byte) (r legacyRequest) {
+	judge := statement.Judge{Version: tds.V71}
+	switch h.Type {
+	case tds.PacketSQLBatch:
+		r.verdict = judge.Batch(payload, h.EOM(), statement.Settings{})
+		text, ok := statement.ReadTransactionText(payload)
+		r.guarded = ok && text.Guarded && h.EOM()
+	case tds.PacketRPC:
+		r.verdict = judge.RPC(payload, h.EOM(), statement.Settings{})
+		rpc, err := prepared.Inspect(payload, h.EOM(), tds.V71)
+		r.executes = err != nil || rpc.First.Proc == tds.ProcExecute
+	default:
+		return r
+	}
+	r.hasText = h.EOM() && h.Status&tds.StatusIgnore == 0
+	return r
+}
+
+// mayKeepError reports whether the request may leave @@ERROR as it is.
+func (r *legacyRequest) mayKeepError() bool {
+	return !r.hasText || r.verdict.Effects&statement.LeavesLast != 0
+}
+
+// mayNeedError reports whether the request may read the previous one's @@ERROR, or leave it for the next.
+func (r *legacyRequest) mayNeedError() bool {
+	const mayRead = statement.NeedsError | statement.Unseen | statement.Handles | statement.Cut
+	return r.mayKeepError() || r.executes || r.verdict.Effects&mayRead != 0
 }
 
 // inspectLegacyRequest inspects the first packet of a TDS 7.1 request.
 func (p *Pool) inspectLegacyRequest(h tds.Header, payload []byte) {
-	var v statement.Verdict
-	judge, guarded, executes := statement.Judge{Version: tds.V71}, false, false
-	switch h.Type {
-	case tds.PacketSQLBatch:
-		v = judge.Batch(payload, h.EOM(), v.Settings)
-		text, ok := statement.ReadTransactionText(payload)
-		guarded = ok && text.Guarded && h.EOM()
-	case tds.PacketRPC:
-		v = judge.RPC(payload, h.EOM(), v.Settings)
-		rpc, err := prepared.Inspect(payload, h.EOM(), tds.V71)
-		executes = err != nil || rpc.First.Proc == tds.ProcExecute
-	}
+	r := readLegacyRequest(h, payload)
+	v := &r.verdict
 	p.updateLegacy(func(t *legacyState) {
 		if h.Status&tds.StatusReset != 0 {
 			t.nesting.Set(0)
 		}
 		t.implicit = v.Settings.MayBe(statement.ImplicitTransactions, t.implicit && h.Status&resetBits == 0)
 		t.mayHaveSavepoint = t.mayHaveSavepoint && t.nesting.Depth() > 0 || v.Effects&statement.Saves != 0
-		t.nesting.Begin(response.Implicit.If(t.implicit) | response.EndsIfOpen.If(guarded) |
-			response.CallsWrite.If(executes || v.Effects&(statement.Writes|statement.Cut) != 0) |
+		t.mayHaveError = t.mayHaveError && r.mayKeepError()
+		t.nesting.Begin(response.Implicit.If(t.implicit) | response.EndsIfOpen.If(r.guarded) |
+			response.CallsWrite.If(r.executes || v.Effects&(statement.Writes|statement.Cut) != 0) |
 			response.PartialRollback.If(t.mayHaveSavepoint && (v.RollsBackToName() || !h.EOM())))
 	})
 }

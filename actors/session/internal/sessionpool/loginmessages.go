@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -16,6 +17,7 @@ type loginOutcome struct {
 	refused   *backend.LoginError
 	features  []tds.Feature
 	database  string
+	server    query.ServerVersion
 }
 
 func readOutcome(payload []byte, v tds.Version) (o loginOutcome, err error) {
@@ -28,6 +30,9 @@ func readOutcome(payload []byte, v tds.Version) (o loginOutcome, err error) {
 		switch t {
 		case tds.TokenLoginAck:
 			o.accepted = true
+			if ack, err := tds.DecodeLoginAck(body); err == nil {
+				o.server = query.ServerVersion(ack.ProgVersion[0])
+			}
 		case tds.TokenFedAuthInfo:
 			o.asksToken = true
 		case tds.TokenFeatureExtAck:

@@ -1,5 +1,6 @@
 // Package sessionpool serves a client in session pooling: the client has one backend from its login
-// to its disconnect, and requests and responses pass unchanged.
+// to its disconnect, and requests and responses pass unchanged. It sends queries of its own only to a
+// former server (former.go).
 package sessionpool
 
 import (
@@ -12,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/internal/auth/credential"
@@ -115,6 +117,7 @@ func (p *Pool) Start(bucket.Grant) {
 	if i := slices.IndexFunc(c.Answer.Features, func(f tds.Feature) bool { return f.ID == tds.FeatureSessionRecovery }); i >= 0 && login.Recovery {
 		recovery = c.Answer.Features[i : i+1]
 	}
+	p.legacy.server = query.VersionOf(c.Answer)
 	p.conn.Pass.SetHome(c.Answer.Database)
 	p.accept(login, c.Answer.Features, client.Acceptance{
 		Tokens: c.Answer.Append(nil, login.Login7, recovery...), SPID: c.SPID, Movable: len(recovery) > 0,

@@ -23,6 +23,13 @@ func (p *Pool) Receive(m client.Message) bool {
 	if !h.Type.IsRequest() { // an SSPI or token message of a relayed login
 		return p.forwardLoginMessage(h.Type)
 	}
+	replaced, ok := p.confirmTransaction(m)
+	if !ok {
+		return false
+	}
+	if replaced != nil {
+		return p.stopAtGate(m, nil, replaced)
+	}
 	v, err := p.checkGate(&m)
 	if err == nil {
 		err = p.checkMark(m, h.Status&tds.StatusReset != 0)

@@ -132,6 +132,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	empty := f.began && p.onlyBegins && p.laterMessages == 0
 	prior, unchanged := p.prior, !f.changed && p.laterMessages == 0 && f.walker.Err() == nil
 	last, seen := p.unanswered.None(), p.laterMessages
+	p.legacy.mayHaveError = p.legacy.mayHaveError || f.summary.Failed || f.summary.Raised || f.walker.Err() != nil
 	tranCount := p.legacy.nesting.Depth()
 	p.mu.Unlock()
 	if empty {

@@ -124,6 +124,9 @@ func (w preparation) recheckGate() error {
 		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.usedDatabases()); e != nil {
 			return refusedError{e}
 		}
+		if err := w.confirmTransaction(); err != nil {
+			return err
+		}
 		if e := c.conn.Pass.CheckTransaction(c.state.TransactionID(), r.msg.resetsTransaction()); e != nil {
 			return refusedError{e}
 		}

@@ -43,3 +43,6 @@ func (c *Conclusion) recordNesting() {
 	*n = c.Response.Transaction.Nesting
 	n.Open()
 }
+
+// ConfirmDepth records the @@TRANCOUNT that the server has returned for the open transaction.
+func (s *State) ConfirmDepth(depth int) { s.server.Open.Nesting.Set(depth) }

@@ -40,3 +40,21 @@ func (c *Client) InTransaction(b *Backend, server *query.Prober, keepRowCount bo
 	}
 	return answer.Open, err
 }
+
+// IdentifyTransaction asks which transaction is open, before the request r. It does not ask if r may read an @@ERROR
+// that only the backend has.
+func (c *Client) IdentifyTransaction(b *Backend, r *Request, server *query.Prober, v query.ServerVersion) (found query.TransactionIdentity, err error) {
+	if c.last.hasError() && c.isCurrent(b) {
+		if r.Unknown || r.Trusted || c.ReadsFailure(r.Effects) {
+			return found, nil
+		}
+		if err = c.SaveLast(b, server, 0); err != nil {
+			return found, err
+		}
+	}
+	c.Probe(b, func() bool {
+		found, err = server.IdentifyTransaction(v)
+		return found.KeptRowCount
+	})
+	return found, err
+}

@@ -4,8 +4,10 @@ package query
 
 import (
 	"errors"
+	"fmt"
 
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
@@ -54,6 +56,24 @@ type Result struct {
 	response.Summary
 	Payload   []byte
 	Truncated bool // the response was longer than Request.Keep
+}
+
+// AddPacket passes a packet of the response to w, and stores its payload. keep is Request.Keep.
+func (r *Result) AddPacket(w *tds.Walker, h tds.Header, packet []byte, keep int) error {
+	if h.Type != tds.PacketReply {
+		return fmt.Errorf("%w: %v from the server", packets.ErrMalformed, h.Type)
+	}
+	payload := packet[tds.HeaderSize:]
+	if keep > 0 {
+		r.Truncated = r.Truncated || len(r.Payload)+len(payload) > keep
+		if !r.Truncated {
+			r.Payload = append(r.Payload, payload...)
+		}
+	}
+	if err := w.Walk(payload); err != nil || !h.EOM() {
+		return err
+	}
+	return w.EndOfMessage()
 }
 
 // Err returns why a request that should begin no transaction has failed, or nil.

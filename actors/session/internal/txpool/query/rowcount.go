@@ -44,17 +44,19 @@ func (p Prober) SetRowCount(n RowCount, s *statement.Settings, transaction uint6
 }
 
 // Batch returns SQL that sets @@ROWCOUNT to this value and @@ERROR to 0.
-func (n RowCount) Batch() string {
-	if n == 1 {
+func (n RowCount) Batch() string { return rowCountBatch(int64(n) - 1) }
+
+func rowCountBatch(rows int64) string {
+	if rows == 0 {
 		return "DECLARE @n int SELECT @n = 1 WHERE 1 = 0"
 	}
-	return fmt.Sprintf("DECLARE @n int SELECT TOP (%d) @n = 1 FROM %s", n-1, rowSource(int(n-1)))
+	return fmt.Sprintf("DECLARE @n int SELECT TOP (%d) @n = 1 FROM %s", rows, rowSource(rows))
 }
 
 // rowSource returns a FROM clause that yields at least the given number of rows without a table.
-func rowSource(rows int) string {
+func rowSource(rows int64) string {
 	source := "(VALUES (0)) t (n)"
-	for room := 1; room < rows; room *= 10 {
+	for room := uint64(1); room < uint64(rows); room *= 10 {
 		source += fmt.Sprintf(" CROSS JOIN (VALUES (0), (0), (0), (0), (0), (0), (0), (0), (0), (0)) t%d (n)", room)
 	}
 	return source

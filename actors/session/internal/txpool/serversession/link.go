@@ -206,7 +206,7 @@ func (l *Link) readMessage(cancelled *bool) error {
 			}
 		}
 		if err == nil {
-			err = l.in.addPacket(l.Walker, h, packet)
+			err = l.in.AddPacket(l.Walker, h, packet, l.in.request.Keep)
 		}
 		if err != nil {
 			return err
@@ -243,23 +243,6 @@ type queryResponse struct {
 	session         *Session
 	cancelRequested bool // the Supervisor has asked to cancel the query
 	reportedBegun   bool // the response has the message of reportBegunSQL
-}
-
-func (in *queryResponse) addPacket(w *tds.Walker, h tds.Header, packet []byte) error {
-	if h.Type != tds.PacketReply {
-		return fmt.Errorf("%w: %v from the server", packets.ErrMalformed, h.Type)
-	}
-	payload := packet[tds.HeaderSize:]
-	if keep := in.request.Keep; keep > 0 {
-		in.Truncated = in.Truncated || len(in.Payload)+len(payload) > keep
-		if !in.Truncated {
-			in.Payload = append(in.Payload, payload...)
-		}
-	}
-	if err := w.Walk(payload); err != nil || !h.EOM() {
-		return err
-	}
-	return w.EndOfMessage()
 }
 
 // Token implements tds.Handler.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -130,4 +131,30 @@ func (t *trial) tranCount(keepRowCount bool) {
 	if keepRowCount {
 		t.expect("after the query", readRowCount, "2")
 	}
+}
+
+// transactionID checks that the server's ID changes with the outermost transaction, and only then.
+func (t *trial) transactionID() {
+	version := query.VersionOf(t.conn.Answer)
+	t.skipUnless(version.MayIdentifyTransactions(), "it has no CURRENT_TRANSACTION_ID()")
+	ask := func(after string, depth int) int64 {
+		if t.run(after); depth > 0 {
+			t.run(selectTwoRows)
+		}
+		found, err := t.link.Prober().IdentifyTransaction(version)
+		t.must(err)
+		t.skipUnless(found.Known || !found.KeptRowCount || version.IdentifiesTransactions(), "it has no CURRENT_TRANSACTION_ID()")
+		t.require(found.Known && found.Depth == depth, "after %s, the query returned %+v, expected an ID and @@TRANCOUNT %d", after, found, depth)
+		if depth > 0 {
+			t.expect("after the query", readRowCount, "2")
+		}
+		return found.ID
+	}
+	first := ask("SET XACT_ABORT ON BEGIN TRANSACTION", 1)
+	t.require(ask("BEGIN TRANSACTION SAVE TRANSACTION s", 2) == first, "a nested BEGIN has changed the ID")
+	t.require(ask("ROLLBACK TRANSACTION s COMMIT", 1) == first, "a nested COMMIT or a savepoint has changed the ID")
+	t.require(ask("COMMIT BEGIN TRANSACTION", 1) != first, "the next transaction has the same ID")
+	t.run("SET IMPLICIT_TRANSACTIONS ON")
+	ask("COMMIT", 0)
+	t.expectOpen("after the query", 0)
 }

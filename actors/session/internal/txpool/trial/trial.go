@@ -64,6 +64,7 @@ func trialOf(kind roundtrip.Kind) func(*trial) {
 		roundtrip.UnprepareStatements: (*trial).unprepare,
 		roundtrip.TranCount:           func(t *trial) { t.tranCount(false) },
 		roundtrip.TranCountKept:       func(t *trial) { t.tranCount(true) },
+		roundtrip.TransactionID:       (*trial).transactionID,
 		roundtrip.ReadBack:            func(t *trial) { t.readBack(false) },
 		roundtrip.ReadBackNarrow:      func(t *trial) { t.readBack(true) },
 		roundtrip.ReadContext:         (*trial).readContext,

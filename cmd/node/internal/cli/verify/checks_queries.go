@@ -23,8 +23,9 @@ func queryChecks() (checks []check) {
 	for kind := range roundtrip.Kinds() {
 		c := check{
 			id: queryCheckID(kind), title: kind.Title(), asNode: true,
-			tds71: kind == roundtrip.BeginBatch || kind == roundtrip.TranCountKept || kind == roundtrip.SetupBeginReported || kind == roundtrip.BeginAheadReported,
-			run:   func(p *probe) { p.tryQuery(kind) },
+			tds71: kind == roundtrip.BeginBatch || kind == roundtrip.TranCountKept || kind == roundtrip.TransactionID ||
+				kind == roundtrip.SetupBeginReported || kind == roundtrip.BeginAheadReported,
+			run: func(p *probe) { p.tryQuery(kind) },
 		}
 		c.consequence, c.remedy = impactOf(kind)
 		checks = append(checks, c)
@@ -52,6 +53,8 @@ func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 		return "In transaction pooling, a driver's commit can fail while a nested transaction is open.", featureInSessionPooling
 	case roundtrip.BeginBatch, roundtrip.TranCountKept:
 		return "In transaction pooling, transactions of TDS 7.1 drivers, such as jTDS, can fail.", featureInSessionPooling
+	case roundtrip.TransactionID:
+		return "After a move without a pause, a TDS 7.1 client can commit further transactions on the former server, or be disconnected in its open one.", pauseForMoves
 	case roundtrip.PrepareStatements:
 		return "In transaction pooling, executing a prepared statement or cursor again can fail with this error.", featureInSessionPooling
 	case roundtrip.UnprepareStatements:

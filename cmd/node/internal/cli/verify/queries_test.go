@@ -86,6 +86,7 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 		roundtrip.UnprepareStatements: {refuseCall(tds.ProcUnprepare)},
 		roundtrip.TranCount:           both("@@TRANCOUNT"),
 		roundtrip.TranCountKept:       both("@r = @@ROWCOUNT"),
+		roundtrip.TransactionID:       append(both("CURRENT_TRANSACTION_ID"), rewrite("CURRENT_TRANSACTION_ID()", "7"), rewrite("CURRENT_TRANSACTION_ID()", "@@TRANCOUNT")),
 		roundtrip.ReadBack:            slices.Concat(both("@@TEXTSIZE"), both("#sluice_identity"), both("@@TRANCOUNT > @open")),
 		roundtrip.ReadBackNarrow:      append(both("@@DATEFIRST"), refuse("dm_exec_xml_handles"), refuse("UserAccess")),
 		roundtrip.ReadContext:         slices.Concat(both("SELECT CONTEXT_INFO()"), both("ERROR_NUMBER()")),

@@ -24,6 +24,7 @@ const (
 	pinTransactions
 	noFailoverHosts
 	pauseForFailovers
+	pauseForMoves
 	listProcedures
 	grantDefinitions
 	grantDefinitionsOnRDS
@@ -67,6 +68,7 @@ func (r remedy) advice() advice {
 		pinTransactions:    {"Add transaction to buckets[].pins.raise.", Safe, Safe, "buckets[].pins.raise", "[transaction]"},
 		noFailoverHosts:    {"Connect to a listener instead of setting buckets[].failover_hosts.", Safe, Safe, "buckets[].failover_hosts", "[]"},
 		pauseForFailovers:  {"Pause the bucket during a planned failover or restart.", Safe, Safe, "", ""},
+		pauseForMoves:      {"Pause a database before you move it.", Safe, Safe, "", ""},
 		setUpKerberos:      {"Correct the setup as the finding says. SQL logins are not affected.", Safe, Safe, "", ""},
 		noInspection:       {"Leave pool.inspect_transactions off.", Safe, Safe, "pool.inspect_transactions", "false"},
 		limitedInspection:  {"You can set pool.inspect_transactions. Allow a connection for each such transaction that stays open.", Safe, Safe, "", ""},
