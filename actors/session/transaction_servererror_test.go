@@ -203,7 +203,8 @@ func (e *erring) send(c *tdstest.Client, text string) *pending {
 func (e *erring) expectSuccess(all ...*pending) {
 	e.t.Helper()
 	for _, p := range all {
-		if <-p.done; p.err != nil || len(p.errors) > 0 {
+		<-p.done
+		if p.err != nil || len(p.errors) > 0 {
 			e.t.Fatalf("after %v: %v, %v", p.elapsed, p.errors, p.err)
 		}
 	}
@@ -383,7 +384,8 @@ func TestFailureOfOneClientHasALimit(t *testing.T) {
 			stuck := e.send(bad, "CREATE TABLE t (a int)")
 			for i := range 10 {
 				p := e.send(good[i%2], checkSetting)
-				if e.expectSuccess(p); p.elapsed >= retry.Interval {
+				e.expectSuccess(p)
+				if p.elapsed >= retry.Interval {
 					t.Errorf("another client has waited %v", p.elapsed)
 				}
 				pause(3 * time.Second)

@@ -44,7 +44,8 @@ func (r *request) loneCommit() (m statement.TransactionText, ok bool) {
 	}
 	s := c.transactionState(r, m.Isolation)
 	s.Deferred = true // as after rollBackOutermost
-	return m, c.tran.Decide(s, &m.TransMgr, m.Guarded) == deferred.End
+	ends := c.tran.Decide(s, &m.TransMgr, m.Guarded) == deferred.End
+	return m, ends
 }
 
 // rollBackOutermost rolls back the server's transaction unless it is nested, and reports whether it has. The transaction
