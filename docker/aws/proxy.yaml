@@ -10,6 +10,8 @@ proxy:
 routes:
   - ignores_errors: true  # the programs may continue after an error
 
+confirm_redirects: true   # a reload asks before it sends programs to another bucket's server
+
 tls:
   mode: optional          # each client chooses, as on RDS without rds.force_ssl
 

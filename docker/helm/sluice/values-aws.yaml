@@ -19,6 +19,7 @@ config:
       max_connections: 50
       ignores_errors: true                # the programs may continue after an error
       username: sluice                    # password: SLUICE_BUCKETS_SQL1_PASSWORD in the Secret
+  confirm_redirects: true                 # a reload asks before it sends programs to another bucket's server
   redis:
     addr: redis.example.internal:6379     # ElastiCache's primary endpoint
     tls: true

@@ -28,6 +28,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/availability"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/clientcensus"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/codeevents"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/directorycopy"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
@@ -213,8 +214,10 @@ func (n *Node) assemble(o Options) error {
 	if !n.fleet.Alone() {
 		names = n.fleet.Register("directory")
 	}
+	census := &clientcensus.Counter{Sessions: n.sessions, CallAll: n.fleet.CallAll, Alone: n.fleet.Alone(), PausedBuckets: n.pausedBuckets, Log: n.log.Logger}
+	n.fleet.Handle(clientcensus.Topic, census.Serve)
 	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
-		Sessions: n.sessions, Log: n.log.Logger, Names: names,
+		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names,
 		WithCredential: func(ctx context.Context) context.Context {
 			// Reuse the node's Kerberos account instead of loading the keytab again. Its cache keeps
 			// an outdated keytab from being retried until the domain locks the account.

@@ -23,15 +23,16 @@ var ErrNoFiles = errors.New("this node has no configuration files")
 // configuration changes nothing. Reload returns once the directory has been reread and is in
 // effect. If that read fails, Reload applies the rest and returns [directory.ErrStale].
 func (n *Node) Reload() error {
-	_, untested, err := n.reloadAllProcesses(0)
+	_, untested, err := n.reloadAllProcesses(routing.Consent{})
 	n.changedServers.Schedule(untested)
 	return err
 }
 
 // ReloadAndDescribe is like Reload, but also returns what changed. fallbacks is the number of tenant names that may
-// fall back to another server. It waits a few seconds at most for the changed servers, and warns of those that do not respond.
-func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
-	r, untested, err := n.reloadAllProcesses(fallbacks)
+// fall back to another server, and redirects has the tokens of the confirmed redirects. It waits a few seconds at most
+// for the changed servers, and warns of those that do not respond.
+func (n *Node) ReloadAndDescribe(fallbacks int, redirects ...string) (console.Reloaded, error) {
+	r, untested, err := n.reloadAllProcesses(routing.Consent{Fallbacks: fallbacks, Redirect: routing.ConfirmTokens(redirects)})
 	r.Warnings = append(r.Warnings, n.changedServers.Test(n.runCtx, untested)...)
 	return r, err
 }
@@ -40,7 +41,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (console.Reloaded, error) {
 //
 // The serving process passes a successful reload on to the previous processes. They do not reload on their own, so
 // that they never apply files that the serving process has refused.
-func (n *Node) reloadAllProcesses(fallbacks int) (_ console.Reloaded, untested map[string]bool, _ error) {
+func (n *Node) reloadAllProcesses(consent routing.Consent) (_ console.Reloaded, untested map[string]bool, _ error) {
 	if n.read == nil {
 		return console.Reloaded{}, nil, ErrNoFiles
 	}
@@ -48,11 +49,11 @@ func (n *Node) reloadAllProcesses(fallbacks int) (_ console.Reloaded, untested m
 		return console.Reloaded{}, nil, nil
 	}
 	before := n.config()
-	r, err := n.reloadProcess(fallbacks)
+	r, err := n.reloadProcess(consent)
 	if err != nil && !errors.Is(err, directory.ErrStale) {
 		return r, nil, err
 	}
-	warnings, previousErr := n.Upgrades.ReloadPrevious(before, fallbacks)
+	warnings, previousErr := n.Upgrades.ReloadPrevious(before, consent.Fallbacks)
 	for _, w := range warnings {
 		if !slices.Contains(r.Warnings, w) {
 			r.Warnings = append(r.Warnings, w)
@@ -76,24 +77,28 @@ func (n *Node) serversToTest(before *configs.Config) map[string]bool {
 	return ids
 }
 
-func (n *Node) reloadProcess(fallbacks int) (r console.Reloaded, _ error) {
+func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, _ error) {
 	n.routing.Lock()
 	defer n.routing.Unlock()
 	old := n.routing.Table()
-	p, err := prepareReload(n, fallbacks)
+	p, err := prepareReload(n, consent)
 	n.metrics.CountReload(err)
 	n.status.ReloadRefused.Store(err != nil)
+	if unconfirmed, ok := errors.AsType[routing.RedirectError](err); ok {
+		n.routing.Refuse(unconfirmed)
+	}
 	if err != nil {
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
 		return r, err
 	}
-	cfg, accounts, rerouted, dir := p.cfg, p.accounts, p.rerouted, p.table.Directory
+	cfg, accounts, rerouted, dir := p.cfg, p.accounts, p.plan.Rerouted, p.plan.Table.Directory
 	certificate, names := n.tls.certificate.Load(), dir.ChangesSince(old.Directory)
 	p.useTLS()
-	n.routing.Commit(p.table)
+	n.routing.Apply(p.plan)
 	replaced := accounts.Commit()
 	previous := n.cfg
 	r = n.apply(cfg, accounts)
+	r.Warnings = append(routing.DescribeRedirects("redirect: ", p.plan.Redirects), r.Warnings...)
 	n.applyLimits(n.cfg)
 	n.status.FindSharedLogins()
 	r.Warnings = append(r.Warnings, warnOfOldConnections(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
@@ -121,12 +126,11 @@ type pendingReload struct {
 	cfg      *configs.Config
 	useTLS   func()
 	accounts *keytabs.Set
-	table    *routing.Table
-	rerouted routing.Changes
+	plan     routing.Plan
 }
 
 // prepareReload reads and validates the configuration without applying it. The routing lock must be held.
-func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
+func prepareReload(n *Node, consent routing.Consent) (p pendingReload, err error) {
 	old := n.routing.Table()
 	if p.cfg, err = n.read(); err != nil {
 		return p, err
@@ -141,10 +145,7 @@ func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
 		return p, err
 	}
 	p.cfg.Follow(n.cfg)
-	if p.table, err = n.routing.Prepare(n.runCtx, p.cfg.Running(n.cfg)); err != nil {
-		return p, err
-	}
-	p.table, p.rerouted, err = routing.Succeed(old, p.table, fallbacks)
+	p.plan, err = n.routing.Plan(n.runCtx, p.cfg.Running(n.cfg), consent)
 	return p, err
 }
 
@@ -155,9 +156,9 @@ func tryReload(n *Node) error {
 	}
 	n.routing.Lock()
 	defer n.routing.Unlock()
-	p, err := prepareReload(n, 0)
-	if err == nil && p.table.Directory != nil {
-		return p.table.Directory.Err
+	p, err := prepareReload(n, routing.Consent{})
+	if err == nil && p.plan.Table.Directory != nil {
+		return p.plan.Table.Directory.Err
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/neterr"
@@ -122,9 +124,34 @@ func (h upgradeHost) Files() (limit, used int) {
 	return fileLimit(), u.clients + u.backends + reservedFiles
 }
 
-func (h upgradeHost) ReloadReplaced(fallbacks int) (warnings []string, err error) {
+func (h upgradeHost) CheckRedirects(ctx context.Context) ([]routing.Redirect, routing.History, error) {
 	n := h.node
-	r, err := n.reloadProcess(fallbacks)
+	n.routing.Lock()
+	defer n.routing.Unlock()
+	running := n.config()
+	if n.read == nil {
+		return nil, n.routing.History(), nil
+	}
+	var redirects []routing.Redirect
+	history := n.routing.History()
+	cfg, err := n.read()
+	if err == nil {
+		redirects, history, err = n.routing.PlanUpgrade(ctx, cfg.Running(running))
+	} else {
+		cfg = running
+	}
+	switch _, unconfirmed := errors.AsType[routing.RedirectError](err); {
+	case unconfirmed:
+		return nil, history, fmt.Errorf("%w, and then upgrade", err)
+	case err != nil && routing.Guarded(running, cfg):
+		return nil, history, fmt.Errorf("confirm_redirects is set, and the running version cannot check the files; make this change after the upgrade: %w", err)
+	}
+	return redirects, history, nil // only the new version has to accept the files
+}
+
+func (h upgradeHost) ReloadReplaced(consent routing.Consent) (warnings []string, err error) {
+	n := h.node
+	r, err := n.reloadProcess(consent)
 	n.status.ReloadRefused.Store(false) // the flag warns that a restart may fail, but a restart would run the new version
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -19,6 +19,7 @@ import (
 // Options are the dependencies that Live gets from its node.
 type Options struct {
 	Sessions *session.Server
+	Clients  Clients
 	Log      *slog.Logger
 	Names    Store // shares the directory's names with the fleet; nil without a fleet
 	// WithCredential adds the node's Kerberos credential, if any, for a query of the directory. It is
@@ -31,9 +32,10 @@ type Options struct {
 type Live struct {
 	o             Options
 	table         atomic.Pointer[Table]
-	startupRouter *configs.Router // router for the configuration at startup
-	joining       atomic.Bool     // the directory awaits Join
-	startErr      error           // why Open found no mapping
+	guard         atomic.Pointer[guardState] // written only with updating locked
+	startupRouter *configs.Router            // router for the configuration at startup
+	joining       atomic.Bool                // the directory awaits Join
+	startErr      error                      // why Open found no mapping
 
 	// updating is locked from the start of a directory read until its result is in effect, so that
 	// a slow read never replaces the result of a later one.
@@ -61,6 +63,7 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	t := NewTable(c, state).keeping(maps.Clone(kept))
 	l := &Live{o: o, startupRouter: t.Router, startErr: err, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
 	l.table.Store(t)
+	l.guard.Store(new(guardState))
 	l.joining.Store(joining)
 	l.commitKept(kept, t)
 	return l, nil
@@ -81,23 +84,27 @@ func (l *Live) Lock() {
 // Unlock undoes Lock.
 func (l *Live) Unlock() { l.updating.Unlock() }
 
-// Prepare reads the directory, and returns the table for a reload to c. The caller must have called
-// Lock.
-//
-// If the directory is unreadable, the table uses the last good mapping, so that an urgent change
-// such as a failed server's new address still applies. Prepare fails instead if c may need a newer
-// mapping: c removes a bucket that the mapping uses, or changes a bucket's list of databases.
-func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
+// prepare reads the directory, and returns the table for a reload to c.
+func (l *Live) prepare(ctx context.Context, c *configs.Config) (*Table, error) {
 	if l.joining.Load() {
 		return nil, errStarting
 	}
-	old := l.Table().Directory
-	state, err := old.Next(ctx, c)
-	switch {
-	case err != nil:
+	state, err := l.Table().Directory.Next(ctx, c)
+	if err != nil {
 		return nil, err
+	}
+	return l.tableFor(c, state)
+}
+
+// tableFor returns the table for a reload to c, given the result of reading the directory.
+//
+// If the directory is unreadable, the table uses the last good mapping, so that an urgent change
+// such as a failed server's new address still applies. tableFor fails instead if c may need a newer
+// mapping: c removes a bucket that the mapping uses, or changes a bucket's list of databases.
+func (l *Live) tableFor(c *configs.Config, state *directory.State) (*Table, error) {
+	switch {
 	case state == nil || state.Err == nil:
-	case old == nil:
+	case l.Table().Directory == nil:
 		return nil, state.Err // a saved copy from an earlier run may be used only at startup
 	case state.MissingBucket(c) != "":
 		return nil, fmt.Errorf("%w; the last good mapping still uses bucket %s", state.Err, state.MissingBucket(c))
@@ -108,9 +115,9 @@ func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
 	return NewTable(c, state), nil
 }
 
-// Commit makes a prepared table the current one. The caller must Publish before it releases
+// commit makes a prepared table the current one. The caller must Publish before it releases
 // the lock.
-func (l *Live) Commit(t *Table) {
+func (l *Live) commit(t *Table) {
 	if old := l.Table().Directory; t.Directory != old {
 		t.Directory.Commit(old, l.o.Log)
 	}
@@ -225,7 +232,7 @@ func (l *Live) ConfirmRemovals(ctx context.Context, c directory.Confirmation) (i
 	if err != nil || t.Unconfirmed() == old.Unconfirmed() {
 		return 0, err
 	}
-	l.Commit(t)
+	l.commit(t)
 	l.publish(*l.o.Sessions.Routing.Load())
 	return old.Unconfirmed() - t.Unconfirmed(), nil
 }
@@ -248,16 +255,17 @@ func (l *Live) readDirectory(ctx context.Context) {
 		failed := *t.Directory
 		failed.Err, state = err, &failed
 	}
-	if state != nil && ctx.Err() == nil {
-		l.setDirectory(state)
+	if state == nil || ctx.Err() != nil {
+		return
 	}
-}
-
-func (l *Live) setDirectory(state *directory.State) {
-	old := l.Table()
-	state.Commit(old.Directory, l.o.Log)
-	l.table.Store(old.withDirectory(state))
-	if state.Mapping != old.Directory.Mapping {
+	p := l.planRefresh(ctx, t.withDirectory(state))
+	if ctx.Err() != nil { // the census of clients may be incomplete
+		return
+	}
+	l.guard.Store(new(l.guardAfter(p)))
+	p.Table.Directory.Commit(t.Directory, l.o.Log)
+	l.table.Store(p.Table)
+	if p.Table.Mapping() != t.Mapping() {
 		l.publish(*l.o.Sessions.Routing.Load())
 	}
 }

@@ -28,6 +28,11 @@ func (s *memoryStore) Swap(_ context.Context, _, next []byte) (bool, error) {
 // start opens a node's routing with an empty state directory.
 func start(t *testing.T, tenants string, names Store, change func(*configs.Config)) *Table {
 	t.Helper()
+	return startLive(t, tenants, names, change).Table()
+}
+
+func startLive(t *testing.T, tenants string, names Store, change func(*configs.Config)) *Live {
+	t.Helper()
 	c := configs.Defaults()
 	c.DefaultBucket, c.CombineRoutes, c.Limits.StateDir = "sql1", new(true), t.TempDir()
 	c.Buckets = []configs.Bucket{{ID: "sql1", Host: "h1", Databases: []string{"a"}}, {ID: "sql2", Host: "h2", Databases: []string{"b"}}}
@@ -47,7 +52,7 @@ func start(t *testing.T, tenants string, names Store, change func(*configs.Confi
 	if err := l.Join(t.Context(), func(context.Context, directory.Offer) (*directory.Copy, error) { return nil, nil }); err != nil {
 		t.Fatal(err)
 	}
-	return l.Table()
+	return l
 }
 
 const tenants = "x,sql1\ny,sql2\nz,sql2\n"

@@ -9,16 +9,18 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 )
 
 // Attempt is an upgrade in progress. Options.Next calls Prepare, starts the new process, and calls HandOver.
 type Attempt struct {
 	coordinator    *Coordinator
 	mode           status.UpgradeMode
-	timeout        time.Duration // how long the caller waits; 0 if unknown
-	canKeepClients bool          // the new version lets this process go on serving its clients
-	drainedClients int64         // clients of an earlier upgrade's process whose drain has begun
-	notes          []string      // for the operator
+	timeout        time.Duration   // how long the caller waits; 0 if unknown
+	canKeepClients bool            // the new version lets this process go on serving its clients
+	drainedClients int64           // clients of an earlier upgrade's process whose drain has begun
+	notes          []string        // for the operator
+	history        routing.History // for the new process
 
 	kept []*previousProcess // the previous processes that keep running, the oldest first
 }

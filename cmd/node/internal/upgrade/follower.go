@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/resident"
 )
@@ -37,7 +38,7 @@ type follower struct {
 	sessions          *session.Server
 	log               *slog.Logger
 	config            func() *configs.Config
-	reloadFiles       func(fallbacks int) (warnings []string, err error)
+	reloadFiles       func(routing.Consent) (warnings []string, err error)
 	findFormerServers func() resident.FormerServers
 	publishedLag      *atomic.Pointer[status.Lag]
 
@@ -71,8 +72,8 @@ func (f *follower) follow(l *handover.Link) {
 }
 
 // reloadReplaced reloads a process that an upgrade has replaced, unless it has begun to close.
-func (c *Coordinator) reloadReplaced(fallbacks int) (warnings []string, err error) {
-	c.unlessClosed(func() { warnings, err = c.host.ReloadReplaced(fallbacks) })
+func (c *Coordinator) reloadReplaced(consent routing.Consent) (warnings []string, err error) {
+	c.unlessClosed(func() { warnings, err = c.host.ReloadReplaced(consent) })
 	return warnings, err
 }
 
@@ -87,7 +88,7 @@ type reloadOutcome struct {
 func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	warnings, err := f.reloadFiles(fallbacks)
+	warnings, err := f.reloadFiles(routing.Consent{Fallbacks: fallbacks, Redirect: func(r routing.Redirect) bool { return f.servingHasApplied(ctx, r) }})
 	outcome := reloadOutcome{Warnings: warnings}
 	if err != nil {
 		outcome.Failure = strings.Join(strings.Fields(err.Error()), " ")
@@ -103,6 +104,20 @@ func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, er
 	f.lag.ReloadError = outcome.Failure
 	f.routesMatch = false
 	return outcome, f.review(ctx)
+}
+
+// servingHasApplied reports whether the serving process has applied a redirect. It has accepted the files, and so any
+// address, but it may have kept the directory's previous mapping. mu must be held.
+func (f *follower) servingHasApplied(ctx context.Context, r routing.Redirect) bool {
+	if r.Name == "" {
+		return true
+	}
+	l := r.Example
+	login := resident.Login{Bucket: r.From, Names: resident.Names{
+		User: l.User, UserAlias: l.UserAlias, Database: l.Database, App: l.AppName, Server: l.ServerName, ReadOnly: l.ReadOnly,
+	}}
+	theirs, err := askVerdicts(ctx, f.link, []resident.Client{{Login: login}})
+	return err == nil && strings.EqualFold(theirs[login].Server, r.Address)
 }
 
 // run reviews the clients periodically until ctx ends. One review is not enough, because logins may still be in

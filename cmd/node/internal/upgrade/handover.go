@@ -60,7 +60,7 @@ func (a *Attempt) HandOver(ctx context.Context, next *handover.Successor) error 
 // prepareOffer registers the new process with the fleet, and returns the message of stepPrepare.
 func (a *Attempt) prepareOffer(l *handover.Link) offer {
 	c := a.coordinator
-	o := offer{Layout: c.Layout(), LastID: c.sessions.System.LastID(), State: c.runtimeState()}
+	o := offer{Layout: c.Layout(), LastID: c.sessions.System.LastID(), State: c.runtimeState(), Routing: a.history}
 	var earlier []fleet.Sibling
 	for _, p := range a.kept {
 		earlier = append(earlier, p.sibling)

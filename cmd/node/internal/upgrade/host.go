@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/internal/resident"
 )
 
@@ -18,9 +19,12 @@ type Host interface {
 	// Files returns the process's limit of file descriptors, or 0 for unlimited, and how many are used or reserved.
 	Files() (limit, used int)
 
+	// CheckRedirects returns the redirects that a new process would cause with the present files, and the history
+	// for that process. It fails if confirm_redirects forbids the upgrade.
+	CheckRedirects(context.Context) ([]routing.Redirect, routing.History, error)
 	// ReloadReplaced reloads a process that an upgrade has replaced. It leaves min_idle to the serving process, and
 	// returns only the warnings about this process's own connections.
-	ReloadReplaced(fallbacks int) (warnings []string, err error)
+	ReloadReplaced(routing.Consent) (warnings []string, err error)
 	// FormerServers returns the buckets that still have connections to a former address.
 	FormerServers() resident.FormerServers
 

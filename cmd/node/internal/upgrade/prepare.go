@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/passing"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -33,6 +34,9 @@ var errPreviousStillRunning = errors.New("the process of the previous upgrade ha
 // Call it only once the new binary has passed its checks.
 func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
 	c := a.coordinator
+	if err := a.checkRedirects(ctx); err != nil {
+		return err
+	}
 	previous := c.previousProcesses()
 	if len(previous) > 0 && c.Layout().Conflict(next) == nil {
 		if err := c.host.CheckNewPorts(next.Listen); err != nil {
@@ -57,6 +61,17 @@ func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
 	}
 	a.drainedClients = drained
 	return a.drainPrevious(ctx, previous)
+}
+
+// checkRedirects notes the redirects that the upgrade causes, or fails if they need a confirmation.
+func (a *Attempt) checkRedirects(ctx context.Context) error {
+	redirects, history, err := a.coordinator.host.CheckRedirects(ctx)
+	a.history = history
+	for _, line := range routing.DescribeRedirects("", redirects) {
+		a.coordinator.log.Warn("upgrade redirects clients to another bucket's server", "redirect", line)
+		a.notes = append(a.notes, "redirect: "+line)
+	}
+	return err
 }
 
 // roomForPrevious returns how many previous processes can keep running in addition to this one and the new one.

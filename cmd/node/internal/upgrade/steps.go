@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 )
 
 // The steps of an upgrade, in order. The old process initiates every step except the last. A previous process from an
@@ -32,10 +33,11 @@ const (
 const callAwaitSlots = "settled.v1"
 
 type offer struct {
-	Fleet  fleet.Offer  `json:"fleet"`
-	Layout Layout       `json:"layout"`
-	LastID actor.ID     `json:"last_id"`
-	State  runtimeState `json:"state"`
+	Fleet   fleet.Offer     `json:"fleet"`
+	Layout  Layout          `json:"layout"`
+	LastID  actor.ID        `json:"last_id"`
+	State   runtimeState    `json:"state"`
+	Routing routing.History `json:"routing,omitzero"`
 	// Programs has the pid and version of each process of Fleet.Earlier, and then those of the old process.
 	Programs []processInfo `json:"programs,omitempty"`
 }

@@ -25,8 +25,8 @@ import (
 type Node interface {
 	// ReloadAndDescribe reloads the configuration, and returns what has changed. If tenants would lose
 	// their routing rule and fall back to another server, the operator must confirm how many.
-	// fallbacks is that number.
-	ReloadAndDescribe(fallbacks int) (Reloaded, error)
+	// fallbacks is that number. redirects has the tokens of the redirects that the operator confirms.
+	ReloadAndDescribe(fallbacks int, redirects ...string) (Reloaded, error)
 	// Vacate makes all nodes close their idle connections to a database of a bucket's server. An
 	// empty database means all databases. The error names the nodes that have not confirmed.
 	Vacate(bucket, database string) error

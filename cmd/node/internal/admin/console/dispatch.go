@@ -26,7 +26,7 @@ const (
 )
 
 // maxArgs is the maximum number of arguments of each command.
-var maxArgs = map[string]int{"PAUSE": 2, "RESUME": 2, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2, "REREAD": 2, "FORGET": 3}
+var maxArgs = map[string]int{"PAUSE": 2, "RESUME": 2, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2003, "REREAD": 2, "FORGET": 3}
 
 // dispatchCommand executes a command that changes state.
 func (o *operator) dispatchCommand(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {

@@ -31,6 +31,19 @@ func (s *summary) addFailedUpgrade(r status.Row) {
 	}
 }
 
+// addRedirects adds the redirects in a row of SHOW HEALTH. Several nodes usually report the same ones, so it adds each
+// text once.
+func (s *summary) addRedirects(r status.Row) {
+	for _, text := range status.SplitList(r["redirects"]) {
+		if !slices.ContainsFunc(s.Advice, func(a Advice) bool { return a.Text == text }) {
+			s.Advice = append(s.Advice, Advice{
+				Node: r["node"], Text: text,
+				Remedy: s.withFleetPrefix("See SHOW REDIRECTS. If this is a mistake, correct the files and reload. If it was applied, check the other server for wrong writes."),
+			})
+		}
+	}
+}
+
 // BlockedBuckets returns up to three buckets in which a client may be blocking others. They have
 // connections in use, and a queue, advice or failing requests. Paused and unreachable buckets come last.
 func (s Snapshot) BlockedBuckets() (ids []string) {

@@ -157,6 +157,7 @@ func (s *summary) addNodes(a Responses) {
 			s.setHealth(name, string(status.Draining), []status.Problem{{Kind: status.KindNode, Text: "the node is draining"}})
 		case newest[name] != nil && newest[name]["status"] != string(status.Draining):
 			s.setHealth(name, newest[name]["status"], status.ProblemsOf(newest[name]))
+			s.addRedirects(newest[name])
 			s.addFailedUpgrade(newest[name])
 		case a.AskedHealth != nil && name == a.Asked:
 			s.setHealth(name, a.AskedHealth.Status, a.AskedHealth.ProblemList())

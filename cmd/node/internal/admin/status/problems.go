@@ -188,14 +188,14 @@ func CertificateExpiry(c *tls.Config) time.Time {
 func showHealth(_ context.Context, n *Node, _ Query) Table { return n.healthTable(n.Health()) }
 
 func (n *Node) healthTable(h Health) Table {
-	t := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes", "problem_kinds", "failed_upgrade", "diagnosis", "previous_process", "relays")
+	t := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes", "problem_kinds", "failed_upgrade", "diagnosis", "previous_process", "relays", "redirects")
 	problems := slices.CompactFunc(n.problems(h), func(x, y Problem) bool { return x.Text == y.Text })
 	var kinds []string
 	for _, p := range problems[:min(len(problems), maxListEntries)] {
 		kinds = append(kinds, p.Kind)
 	}
 	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(texts(problems)), JoinList(n.Fleet.FailedNodes()),
-		JoinList(kinds), n.FailedUpgrade.Load().describe(time.Now()), string(h.Diagnosis), n.describeStayingClients(), n.describeRelays())
+		JoinList(kinds), n.FailedUpgrade.Load().describe(time.Now()), string(h.Diagnosis), n.describeStayingClients(), n.describeRelays(), n.describeRedirects())
 	return t
 }
 

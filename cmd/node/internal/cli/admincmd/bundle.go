@@ -21,7 +21,7 @@ import (
 // fleetTables are collected from all nodes.
 var fleetTables = []string{
 	"version", "config", "health", "errors", "buckets", "databases", "stats", "statements", "tenants", "pooling", "pools",
-	"clients", "users", "backends", "queue", "pins", "pauses", "moves", "removals", "lists",
+	"clients", "users", "backends", "queue", "pins", "pauses", "moves", "removals", "redirects", "lists",
 }
 
 // Bundle holds the options for a diagnostic archive.

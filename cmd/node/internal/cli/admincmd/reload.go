@@ -16,14 +16,22 @@ import (
 
 // Reload reloads the node that c calls, or all nodes if fleet is true, and prints the outcome to w. It
 // returns an error unless every node confirms. fallbacks is the value of --confirm: how many tenants
-// the operator expects to fall back to another server.
-func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks int, w io.Writer) error {
+// the operator expects to fall back to another server. redirects has the values of --redirect.
+func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks int, redirects []string, w io.Writer) error {
 	command := "RELOAD"
 	if fleet {
 		command = "FLEET RELOAD"
 	}
 	if fallbacks != 0 {
 		command += fmt.Sprint(" FALLBACKS ", fallbacks)
+	}
+	separator := " REDIRECT "
+	for _, r := range redirects {
+		if !strings.Contains(r, "=") {
+			return fmt.Errorf("--redirect %q lacks its target; use the text from the refused reload, such as erp1=sql2", r)
+		}
+		command += separator + "'" + strings.ReplaceAll(r, "'", "''") + "'"
+		separator = ", "
 	}
 	tables, err := c.Console(ctx, command)
 	if e, ok := errors.AsType[*adminclient.CommandError](err); ok && len(e.Nodes.Rows) > 0 {

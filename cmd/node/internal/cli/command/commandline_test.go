@@ -98,6 +98,7 @@ func TestCommandLines(t *testing.T) {
 		{line: "console --address $NODE SHOW HELP", err: "not that of a Sluice console"},
 		{line: "reload --address $NODE --password-file $FILE", err: "requires --user"},
 		{line: "reload --confirm all", err: "--confirm"},
+		{line: "reload --address $NODE --redirect erp1", err: "lacks its target"},
 		{line: "upgrade --address $NODE", stdout: "/debug/upgrade"},
 		{line: "upgrade --address $NODE --watch 1m", stdout: "the new version is ready"},
 		{line: "upgrade --address $NODE now", err: `unexpected argument "now"`},

@@ -126,6 +126,9 @@ func (m *Mapping) Unshared(other *Mapping) iter.Seq2[string, string] {
 
 func keyOf(name string) string { return configs.FoldName(normalizeNFC(name)) }
 
+// Fold returns the form in which the directory compares a name.
+func Fold(name string) string { return keyOf(name) }
+
 // DisplayName formats a case-folded name for messages. Case folding alone leaves some letters in
 // upper case.
 func DisplayName(key string) string {

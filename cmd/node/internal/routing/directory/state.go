@@ -109,6 +109,20 @@ func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	return nil
 }
 
+// SameSource reports whether both states exist, and were read from the same source.
+func (s *State) SameSource(other *State) bool { return s != nil && other != nil && s.id == other.id }
+
+// Rejecting returns the state in which read, the result of s.Next, counts as failed with err. It keeps the mapping of s.
+func (s *State) Rejecting(read *State, err error) *State {
+	next := *s
+	next.Err = err
+	next.changes = Changes{}
+	if s.SameSource(read) {
+		next.file, next.latest = read.file, read.latest
+	}
+	return &next
+}
+
 // Commit saves the mapping and logs what changed since the previous state. Call it before the
 // mapping is used, so that a restart never falls back to an older one.
 func (s *State) Commit(previous *State, log *slog.Logger) {

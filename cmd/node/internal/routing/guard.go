@@ -1,0 +1,242 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// This file checks each change of the table for redirects, and remembers them for the status.
+
+// Clients describes the connected clients.
+type Clients interface {
+	// Census returns the clients in this process. With everywhere, it adds those of all processes and nodes that respond.
+	Census(ctx context.Context, s Scope, everywhere bool) Census
+	// Paused reports whether this node makes the clients of a group wait.
+	Paused(ClientGroup) bool
+}
+
+// Consent is what an operator allows a reload to do.
+type Consent struct {
+	Fallbacks int                 // the number of names that may fall back to another server
+	Redirect  func(Redirect) bool // reports whether a redirect is confirmed; nil confirms none
+}
+
+// ConfirmTokens returns the value of Consent.Redirect for an operator's list of [Redirect.Token].
+func ConfirmTokens(tokens []string) func(Redirect) bool {
+	confirmed := map[string]bool{}
+	for _, token := range tokens {
+		confirmed[configs.FoldName(token)] = true
+	}
+	return func(r Redirect) bool { return confirmed[configs.FoldName(r.Token())] }
+}
+
+const (
+	// redirectPeriod is how long the status reports a redirect that stays in effect.
+	redirectPeriod = 24 * time.Hour
+	// maxRemembered limits the applied redirects that the status keeps.
+	maxRemembered = 1000
+)
+
+// AppliedRedirect is a redirect that has taken effect.
+type AppliedRedirect struct {
+	Redirect
+	At time.Time `json:"at"`
+}
+
+// History is what a node remembers of earlier changes. Its JSON form passes to the new process of an upgrade.
+type History struct {
+	Addresses addressHistory    `json:"addresses,omitempty"`
+	Applied   []AppliedRedirect `json:"applied,omitempty"` // the latest first
+}
+
+// with returns the history once next, which has the given redirects, is in effect.
+func (h History) with(next *Table, redirects []Redirect, now time.Time) History {
+	var applied []AppliedRedirect
+	for _, r := range redirects[:min(len(redirects), maxRemembered)] {
+		applied = append(applied, AppliedRedirect{r, now})
+	}
+	for _, r := range h.Applied {
+		if len(applied) < maxRemembered && now.Sub(r.At) < redirectPeriod && r.inEffect(next) {
+			applied = append(applied, r)
+		}
+	}
+	h.Applied = applied
+	return h
+}
+
+// guardState is immutable once it is stored.
+type guardState struct {
+	History
+	refusedFiles   []Redirect // why the last reload or upgrade was refused
+	refusedMapping []Redirect // why the directory's last read is not in effect
+}
+
+// Redirects returns the redirects that await a confirmation, and the recent ones that are in effect.
+func (l *Live) Redirects() (refused []Redirect, applied []AppliedRedirect) {
+	g := l.guard.Load()
+	seen := map[string]bool{}
+	for _, r := range slices.Concat(g.refusedMapping, g.refusedFiles) {
+		if key := r.From + "\x00" + r.Token(); !seen[key] {
+			seen[key] = true
+			refused = append(refused, r)
+		}
+	}
+	return refused, slices.DeleteFunc(slices.Clone(g.Applied), func(r AppliedRedirect) bool { return time.Since(r.At) >= redirectPeriod })
+}
+
+// Inherit continues the history of the process that this one replaces. Call it before Run.
+func (l *Live) Inherit(h History) { l.guard.Store(&guardState{History: h}) }
+
+// Guarded reports whether a change needs confirmations. The running configuration counts too, because an outdated
+// file may lack both the key and a bucket's current address.
+func Guarded(old, next *configs.Config) bool {
+	return old.ConfirmRedirects || next.ConfirmRedirects
+}
+
+// findRedirects returns the redirects that next would cause, and those of them that lack a required confirmation.
+//
+// With confirm_redirects, the clients of all nodes count. Otherwise a node without a name's clients would apply the
+// change, and send the name's next client to the wrong server.
+func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent) (all []Redirect, unconfirmed RedirectError) {
+	old, state := l.Table(), l.guard.Load()
+	if old.Router != next.Router {
+		all = addressRedirects(old, next, state.Addresses)
+	}
+	scope, guarded := scopeOf(old, next), Guarded(old.Router.Config(), next.Router.Config())
+	if len(all) == 0 && scope.IsEmpty() {
+		return nil, nil
+	}
+	census := l.o.Clients.Census(ctx, scope, guarded)
+	if len(all) > 0 {
+		before, after := indexBuckets(old), indexBuckets(next)
+		for i, r := range all {
+			all[i].Clients = census.ByBucket[configs.FoldName(before.find(after.byName[configs.FoldName(r.From)]).ID)]
+		}
+	}
+	// A refused redirect stays refused after its clients have left. A refresh would otherwise apply it at night.
+	for _, r := range slices.Concat(state.refusedFiles, state.refusedMapping) {
+		if g := (ClientGroup{Login: r.Example, Bucket: r.From}); r.Name != "" && !l.o.Clients.Paused(g) {
+			census.Groups = append(census.Groups, g)
+		}
+	}
+	all = append(all, nameRedirects(old, next, census.Groups)...)
+	for i, r := range all {
+		all[i].OneNode = census.OneNode
+		if guarded && (consent.Redirect == nil || !consent.Redirect(r)) {
+			unconfirmed = append(unconfirmed, all[i])
+		}
+	}
+	return all, unconfirmed
+}
+
+// Plan is a change of the table that has been checked, but not applied.
+type Plan struct {
+	Table     *Table
+	Rerouted  Changes
+	Redirects []Redirect // those that the change applies
+
+	refusedMapping RedirectError // why Table keeps the directory's previous mapping
+}
+
+// Plan reads the directory, and checks a reload to c. The caller must have called Lock. If the error is a
+// [RedirectError], and the operator has asked for the reload, the caller must pass it to Refuse.
+//
+// A directory with unconfirmed redirects is treated like an unreadable one, so that it cannot block an urgent change.
+func (l *Live) Plan(ctx context.Context, c *configs.Config, consent Consent) (Plan, error) {
+	next, err := l.prepare(ctx, c)
+	if err != nil {
+		return Plan{}, err
+	}
+	p, unconfirmed, err := l.check(ctx, next, consent)
+	if err != nil || unconfirmed == nil {
+		return p, err
+	}
+	old := l.Table().Directory
+	if old.SameSource(next.Directory) && old.Mapping != next.Mapping() {
+		if stale, err := l.tableFor(c, old.Rejecting(next.Directory, unconfirmed)); err == nil {
+			if p, rest, err := l.check(ctx, stale, consent); err == nil && rest == nil {
+				p.refusedMapping = unconfirmed
+				return p, nil
+			}
+		}
+	}
+	return Plan{}, unconfirmed
+}
+
+func (l *Live) check(ctx context.Context, next *Table, consent Consent) (p Plan, unconfirmed RedirectError, err error) {
+	if p.Table, p.Rerouted, err = Succeed(l.Table(), next, consent.Fallbacks); err == nil {
+		p.Redirects, unconfirmed = l.findRedirects(ctx, p.Table, consent)
+	}
+	return p, unconfirmed, err
+}
+
+// Refuse records why a reload or an upgrade was refused. The caller must have called Lock.
+func (l *Live) Refuse(why RedirectError) {
+	g := *l.guard.Load()
+	g.refusedFiles = why
+	l.guard.Store(&g)
+}
+
+// Apply makes a plan's table the current one. The caller must Publish before it releases the lock.
+func (l *Live) Apply(p Plan) {
+	g := l.guardAfter(p)
+	g.Addresses = g.Addresses.after(l.Table(), p.Table)
+	g.refusedFiles = nil
+	l.guard.Store(&g)
+	l.commit(p.Table)
+}
+
+// guardAfter logs the redirects of a plan, and returns the state once the plan is in effect.
+func (l *Live) guardAfter(p Plan) guardState {
+	g := *l.guard.Load()
+	if d := p.Table.Directory; d == nil || d.Err == nil || p.refusedMapping != nil { // a failed read shows nothing new
+		g.refusedMapping = p.refusedMapping
+	}
+	g.History = g.with(p.Table, p.Redirects, time.Now())
+	for _, line := range DescribeRedirects("", p.Redirects) {
+		l.o.Log.Warn("clients are redirected to another bucket's server", "redirect", line)
+	}
+	return g
+}
+
+// planRefresh checks next, the result of the directory's own refresh.
+func (l *Live) planRefresh(ctx context.Context, next *Table) Plan {
+	redirects, unconfirmed := l.findRedirects(ctx, next, Consent{})
+	if unconfirmed == nil {
+		return Plan{Table: next, Redirects: redirects}
+	}
+	old := l.Table().Directory
+	var why error = unconfirmed
+	// Keep the error while only the numbers of clients change, because each new error is logged.
+	if earlier, ok := errors.AsType[RedirectError](old.Err); ok && slices.EqualFunc(earlier, unconfirmed, func(a, b Redirect) bool { return a.Token() == b.Token() }) {
+		why = earlier
+	}
+	return Plan{Table: next.withDirectory(old.Rejecting(next.Directory, why)), refusedMapping: unconfirmed}
+}
+
+// PlanUpgrade checks what a new process would change if it started with c. It returns the redirects, and the history
+// for that process. The caller must have called Lock. A refusal is recorded.
+func (l *Live) PlanUpgrade(ctx context.Context, c *configs.Config) ([]Redirect, History, error) {
+	old, h := l.Table(), l.History()
+	next, err := l.prepare(ctx, c)
+	if err != nil {
+		return nil, h, err
+	}
+	next = next.keeping(maps.Clone(old.kept))
+	redirects, unconfirmed := l.findRedirects(ctx, next, Consent{})
+	if unconfirmed != nil {
+		l.Refuse(unconfirmed)
+		return nil, h, unconfirmed
+	}
+	h = h.with(next, redirects, time.Now())
+	h.Addresses = h.Addresses.after(old, next)
+	return redirects, h, nil
+}
+
+// History returns what the node remembers of earlier changes.
+func (l *Live) History() History { return l.guard.Load().History }

@@ -1,0 +1,56 @@
+package routing
+
+import (
+	"fmt"
+	"strings"
+)
+
+// maxShownRedirects limits the redirects in one message. SHOW REDIRECTS lists all.
+const maxShownRedirects = 3
+
+// String names both buckets, and the number of clients. Only the name is quoted, so that /health can omit it.
+func (r Redirect) String() string {
+	clients := fmt.Sprint(r.Clients, " clients")
+	if r.Clients == 1 {
+		clients = "1 client"
+	}
+	if r.OneNode {
+		clients += " on this node"
+	}
+	if r.Name == "" {
+		return fmt.Sprintf("bucket %s, with %s, gets the address %s of bucket %s", r.From, clients, r.Address, r.To)
+	}
+	return fmt.Sprintf("%q, with %s, moves from bucket %s to bucket %s without a pause", r.Name, clients, r.From, r.To)
+}
+
+// DescribeRedirects returns one line for each of the first few redirects, and one that counts the others.
+func DescribeRedirects(prefix string, all []Redirect) (lines []string) {
+	for _, r := range all[:min(len(all), maxShownRedirects)] {
+		lines = append(lines, prefix+r.String())
+	}
+	if more := len(all) - maxShownRedirects; more > 0 {
+		lines = append(lines, fmt.Sprintf("%sand %d more, which SHOW REDIRECTS lists", prefix, more))
+	}
+	return lines
+}
+
+// RedirectError means that confirm_redirects has stopped a change. It lists the unconfirmed redirects.
+type RedirectError []Redirect
+
+func (e RedirectError) Error() string {
+	var flags, arguments []string
+	for _, r := range e[:min(len(e), maxShownRedirects)] {
+		flags = append(flags, "--redirect "+shellWord(r.Token()))
+		arguments = append(arguments, "'"+strings.ReplaceAll(r.Token(), "'", "''")+"'")
+	}
+	return fmt.Sprintf("confirm_redirects is set, and clients could write to the wrong server: %s. Correct that, or run `sluice reload` with %s added (in the console: [FLEET] RELOAD REDIRECT %s)",
+		strings.Join(DescribeRedirects("", e), "; "), strings.Join(flags, " "), strings.Join(arguments, ", "))
+}
+
+// shellWord quotes a text for a POSIX shell, if necessary.
+func shellWord(text string) string {
+	if strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:=/") == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
