@@ -50,6 +50,7 @@ func startServerMove(t *testing.T, changes ...func(*configs.Config)) serverMove 
 	files := operator{t, t.TempDir()}
 	c := nodetest.ConsoleConfig(nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 2), nodetest.Bucket("b2", nodetest.Server(t, sandbox.Options{}), 2))
 	c.Proxy.Pooling, c.Admin.Token = configs.PoolingTransaction, operatorToken
+	c.ConfirmRedirects = true // the script's moves need no confirmation
 	for _, change := range changes {
 		change(c)
 	}

@@ -1,0 +1,75 @@
+//go:build unix
+
+package command
+
+import (
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// This test uses the files of docs/aws.md, which set confirm_redirects.
+func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
+	t.Parallel()
+	o := operator{t, t.TempDir()}
+	sites, list, caFile := startSites(t, 2)
+	p, node := installForAWS(o, caFile)
+	o.do(0, []string{"init", "--route-by", "server_name", "--admin-token", o.write("servers.csv", list)})
+	p.start()
+	o.expect(0, []string{"status"}, "OK", "2 buckets")
+	for _, s := range sites {
+		s.restartPrograms(node)
+	}
+	checkWrites := func() {
+		t.Helper()
+		for _, s := range sites {
+			s.write()
+			s.checkRows()
+		}
+	}
+	upgrade := strings.Fields("upgrade --keep-clients --watch 1ms")
+	buckets, aliases := filepath.Join(o.dir, "buckets.yaml"), filepath.Join(o.dir, "tenants.csv")
+	port := func(s *site) string { return strings.Split(s.server.Addr().String(), ":")[1] }
+	exchange := func() {
+		edit(t, buckets, port(sites[0]), "FIRST")
+		edit(t, buckets, port(sites[1]), port(sites[0]))
+		edit(t, buckets, "FIRST", port(sites[1]))
+	}
+	first, second := "bucket-001="+sites[1].server.Addr().String(), "bucket-002="+sites[0].server.Addr().String()
+
+	exchange()
+	if err := syscall.Kill(p.status().PID, syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	o.expect(2, []string{"status"}, "refused redirect: bucket bucket-001, with 4 clients")
+	o.do(1, upgrade, "--redirect "+first, "and then upgrade")
+	checkWrites()
+
+	t.Log("the new process allows the return to the previous addresses")
+	o.do(0, []string{"reload", "--redirect", first, "--redirect", second})
+	o.do(0, upgrade)
+	o.expect(0, []string{"status"}, "redirect: bucket bucket-001, with 4 clients")
+	exchange()
+	o.do(0, []string{"reload"})
+	checkWrites()
+
+	t.Log("a previous process follows the serving one")
+	sites[0].restartPrograms(node)
+	pinned := sites[0].programs[0]
+	if _, err := pinned.ExecContext(t.Context(), "CREATE TABLE #cart (n int)"); err != nil {
+		t.Fatal(err)
+	}
+	o.do(0, upgrade)
+	writeSettled(t, aliases, "server_name,bucket\n"+sites[0].alias+",bucket-002\n"+sites[1].alias+",bucket-002\n")
+	token := sites[0].alias + "=bucket-002"
+	o.do(1, upgrade, "--redirect "+token)
+	o.do(1, []string{"reload"}, "--redirect "+token)
+	checkWrites()
+	o.do(0, []string{"reload", "--redirect", token})
+	wantServerName(t, "SQL2", sites[0].programs[1:]...)
+	if err := useCart(t, pinned); err == nil {
+		t.Error("a pinned client still writes to its former server")
+	}
+	p.stop()
+}
