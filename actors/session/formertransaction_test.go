@@ -80,7 +80,8 @@ func (q *questioned) start(t *testing.T, pooled bool) (n *node, c, direct *tdste
 		"CREATE PROCEDURE opens AS SET NOCOUNT ON BEGIN TRAN",
 		"CREATE PROCEDURE commits AS SET NOCOUNT ON COMMIT")
 	n = startNode(t, srv.Addr().String(), func(o *setup) {
-		if transactionPooled(3)(o); pooled {
+		transactionPooled(3)(o)
+		if pooled {
 			o.transaction.StoredCode = new(storedcode.Library)
 		} else {
 			o.transaction = nil

@@ -38,7 +38,7 @@ const (
 	Fatal    Cause = iota // the session cannot continue
 	Busy                  // a temporary shortage of resources, or a pause
 	Outage                // the server or database was still unavailable at the end of the wait
-	Rejected              // the server has rejected the node's USE or BEGIN for the request
+	Rejected              // the server has rejected the node's USE for the request
 	Unfit                 // this request cannot run in this session, however long it waits
 )
 

@@ -138,7 +138,8 @@ func (t *trial) transactionID() {
 	version := query.VersionOf(t.conn.Answer)
 	t.skipUnless(version.MayIdentifyTransactions(), "it has no CURRENT_TRANSACTION_ID()")
 	ask := func(after string, depth int) int64 {
-		if t.run(after); depth > 0 {
+		t.run(after)
+		if depth > 0 {
 			t.run(selectTwoRows)
 		}
 		found, err := t.link.Prober().IdentifyTransaction(version)
