@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -80,7 +81,7 @@ func (s *Server) bucketIfMisplaced(c *client.Profile, database string) (bucket s
 		bucket = r.Route(routedLogin(who))
 	}
 	b := r.Buckets[bucket]
-	if b == nil || b.ID == who.Bucket || b.Server != "" && b.Server == c.Bucket().Server.Value() {
+	if b == nil || b.ID == who.Bucket || b.Server != "" && b.Server == r.serverOf(c, usage.Lease{}) {
 		return ""
 	}
 	return b.ID

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/resident"
@@ -125,7 +126,7 @@ const defaultPauseWait = 30 * time.Second
 
 // Check implements client.Gate. A client whose login has no route any more stays
 // on its current bucket.
-func (g *serverGate) Check(c *client.Profile, subject gate.Client, leased time.Time) client.Verdict {
+func (g *serverGate) Check(c *client.Profile, subject gate.Client, lease usage.Lease) client.Verdict {
 	st, lapsed := g.checkedState()
 	who := c.Client()
 	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.waitReason(&subject), Lapsed: lapsed}
@@ -134,7 +135,7 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, leased time.T
 	}
 	switch {
 	case v.Pause != "", st.serving == nil:
-	case st.serving() || !leased.IsZero():
+	case st.serving() || !lease.Asked.IsZero():
 		v.Pause = pausesUnknown
 		v.Presumed = true
 	default: // the node has no slots, so the request will queue; epoch 0 forces another check afterwards
@@ -149,11 +150,11 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, leased time.T
 	if who.Bucket == "" { // the login has not been routed yet
 		return v
 	}
-	if st.former.MayHave(who.Bucket, leased) {
+	if st.former.MayHave(who.Bucket, lease.Asked) {
 		v.Moved = "an upgrade has changed the server of bucket " + who.Bucket
 		return v
 	}
-	at, server := who.Bucket, c.Bucket().Server.Value()
+	at, server := who.Bucket, r.serverOf(c, lease)
 	if to := r.mapping(who)(who.Database); to != "" && to != at {
 		v.Moved, v.To = fmt.Sprintf("the login for database %q is now routed to bucket %s", who.Database, to), to
 		v.SameServer = server != "" && server == r.Buckets[to].Server
@@ -170,10 +171,10 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, leased time.T
 }
 
 // CheckPlace implements client.Gate.
-func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place) (v client.Verdict) {
+func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place, lease usage.Lease) (v client.Verdict) {
 	st, who := g.state(), c.Client()
 	v.Pause = st.waitReason(&gate.Client{Database: place.Name})
-	v.Moved = st.describeIfElsewhere(place, who, who.Bucket, c.Bucket().Server.Value())
+	v.Moved = st.describeIfElsewhere(place, who, who.Bucket, st.routing.serverOf(c, lease))
 	return v
 }
 
@@ -272,7 +273,7 @@ func (s *Session) delayPausedLogin(m *loginReceived) bool {
 	if st.pauses.Empty() && st.homes == nil && st.serving == nil {
 		return false
 	}
-	v := g.Check(&s.conn.Profile, s.conn.Pass.Subject(), time.Time{})
+	v := g.Check(&s.conn.Profile, s.conn.Pass.Subject(), usage.Lease{})
 	if v.Pause == "" {
 		return false
 	}

@@ -26,7 +26,7 @@ func (s *Server) Residents() (all []resident.Client) {
 			return
 		}
 		c.Pooled = m.conn.Service().Traits().LeasesPerRequest
-		c.Leased = m.conn.Usage.Leased()
+		c.Leased = m.conn.Usage.Lease().Asked
 		for _, place := range m.conn.Pass.Subject().Others {
 			if !place.System() {
 				c.Entered = append(c.Entered, place.Name)

@@ -78,6 +78,8 @@ type Bucket struct {
 	// PauseWait bounds how long a request waits for the end of a Pause, and LoginPauseWait how long a
 	// login does.
 	PauseWait, LoginPauseWait time.Duration
+
+	formerServer serverPeriod
 }
 
 // forClients converts the bucket to a client.Bucket.

@@ -24,10 +24,10 @@ import (
 type Gate interface {
 	// Epoch changes whenever the pauses or the mapping change. It is never 0.
 	Epoch() uint32
-	// Check decides whether a client's request may run. leased is the result of usage.Meter.Leased.
-	Check(c *Profile, subject gate.Client, leased time.Time) Verdict
+	// Check decides whether a client's request may run.
+	Check(c *Profile, subject gate.Client, lease usage.Lease) Verdict
 	// CheckPlace decides whether a client may switch to a database.
-	CheckPlace(c *Profile, place gate.Place) Verdict
+	CheckPlace(c *Profile, place gate.Place, lease usage.Lease) Verdict
 	// Local reports whether the mapping assigns a database to the client's bucket.
 	Local(c *Profile, database string) bool
 }
@@ -78,7 +78,7 @@ func (g *Pass) Check() *Verdict {
 	if g.isUpToDate() {
 		return nil
 	}
-	v := g.profile.host.Gate.Check(g.profile, g.Subject(), g.usage.Leased())
+	v := g.profile.host.Gate.Check(g.profile, g.Subject(), g.usage.Lease())
 	if v.Open() {
 		g.passedEpoch.Store(v.Epoch)
 		return nil

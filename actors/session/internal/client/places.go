@@ -90,7 +90,7 @@ func (g *Pass) LocateInTransaction(current string, next []string) *refusal.Error
 			continue
 		}
 		var e *refusal.Error
-		switch v := g.profile.host.Gate.CheckPlace(g.profile, place); {
+		switch v := g.profile.host.Gate.CheckPlace(g.profile, place, g.usage.Lease()); {
 		case v.Pause != "":
 			e = g.profile.Error(refusal.ClientPaused, nil, v.Pause+", and a request inside a transaction cannot wait")
 		case v.Moved != "":

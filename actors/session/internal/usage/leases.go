@@ -64,14 +64,18 @@ func (m *Meter) Attached() bool {
 	return m.backend.attached
 }
 
-// Leased returns when the client asked for the backend that it has, or zero if it has none.
-func (m *Meter) Leased() time.Time {
+// Lease records when a client asked for its backend, and when it got it.
+type Lease struct{ Asked, Granted time.Time }
+
+// Lease returns the times of the backend that the client has, or zero if it has none.
+func (m *Meter) Lease() Lease {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.backend.attached {
-		return time.Time{}
+		return Lease{}
 	}
-	return m.account.Born().Add(m.backend.since - m.backend.waited)
+	granted := m.account.Born().Add(m.backend.since)
+	return Lease{Asked: granted.Add(-m.backend.waited), Granted: granted}
 }
 
 // Detach records that the client has no backend any more.

@@ -99,6 +99,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.minIdleLogin(ch.New), Recycle: recycle})
 	if changed.Server != rb.Server {
 		changed.addressChangedAt = time.Now() // set after Configure is sent, so that any later lease is for the new address
+		changed.RecordServerChange(rb.Server, changed.addressChangedAt)
 	}
 	if ch.Address {
 		rb.pool.learned.server.Forget()

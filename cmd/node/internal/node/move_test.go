@@ -279,6 +279,27 @@ func TestClientsStayIfTheirWritesCannotSplit(t *testing.T) {
 	})
 }
 
+// A client may stay if its new bucket has the server that the client really uses, whatever its bucket had at the login.
+func TestClientsStayOnlyOnTheServerOfTheirNewBucket(t *testing.T) {
+	t.Parallel()
+	w := startTwoServers(t, configs.PoolingTransaction, sandbox.Options{}, nil)
+	onOld, onNew := w.client("app1"), w.client("app1")
+	run(t, onOld, "CREATE TABLE #t (n int)")
+	c := w.config([]string{"app1", "app2"}, []string{"app3"})
+	c.Buckets[0] = nodetest.Bucket("old", w.to, 5, "app1", "app2")
+	w.ReloadWith(t, c)
+	run(t, onNew, "CREATE TABLE #t (n int)")
+	wantServer(t, onNew, "NEW")
+
+	c = w.config([]string{"app2"}, []string{"app3"})
+	c.Buckets[0] = nodetest.Bucket("old", w.to, 5, "app2")
+	c.Buckets = append(c.Buckets, nodetest.Bucket("twin", w.from, 5, "app1"))
+	w.ReloadWith(t, c)
+	wantServer(t, onOld, "OLD")
+	sendBatch(t, onNew, whichServer, 0)
+	wantRefusal(t, onNew, refusal.Moved, "bucket twin")
+}
+
 func TestQueuedRequestDoesNotRunOnTheOldBucket(t *testing.T) {
 	t.Parallel()
 	w := startTwoServers(t, configs.PoolingTransaction, sandbox.Options{}, func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 })

@@ -55,7 +55,6 @@ func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
 	checkWrites()
 
 	t.Log("a previous process follows the serving one")
-	sites[0].restartPrograms(node)
 	pinned := sites[0].programs[0]
 	if _, err := pinned.ExecContext(t.Context(), "CREATE TABLE #cart (n int)"); err != nil {
 		t.Fatal(err)
