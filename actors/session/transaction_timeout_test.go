@@ -37,9 +37,7 @@ func (s skipping) timeOutPaused(c *tdstest.Client, text string) {
 // timeOutInStall sends a request and its cancel, as the node finds them after a stall.
 func (s skipping) timeOutInStall(c *tdstest.Client, text string) {
 	s.t.Helper()
-	s.srv.stalls.Tick(time.Now().Add(-time.Minute))
-	s.srv.stalls.Tick(time.Now())
-	s.srv.stalls.Stop()
+	s.endStall()
 	sendBatch(s.t, c, text)
 	s.cancel(c)
 	testwait.Pause(s.t.Context(), time.Second)

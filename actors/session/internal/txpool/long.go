@@ -8,11 +8,11 @@ import (
 )
 
 // transmitLong sends a request of which only the beginning is buffered, and streams the rest from memory
-// or from the client.
-func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
+// or from the client. stalled means that it may have arrived during a stall of the node.
+func (r *request) transmitLong(st tds.Status, stalled bool) (clientErr, serverErr error) {
 	c := r.client
 	out := longRequest{r: r, status: st}
-	if r.trace.wait != "" || r.run.sent.Sub(r.msg.start) > watch.After {
+	if stalled || r.trace.wait != "" || r.run.sent.Sub(r.msg.start) > watch.After {
 		r.msg.rest.CheckForCancel()
 	}
 	changes := r.analysis.needsHandlePlan && r.plan.Long()

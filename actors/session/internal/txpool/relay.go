@@ -21,7 +21,7 @@ import (
 func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
 	r.run.sent = c.conn.Now()
-	r.run.delayed = r.delayedByNode(r.run.sent)
+	r.run.delayed = r.waitedInNode(r.run.sent)
 	f.start = r.run.sent
 	f.forwardedBytes = 0
 	f.refill = relay.NewRefill(c.lease.Conn.Answer.PacketSize, c.conn.PacketSize())
@@ -75,7 +75,11 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	if m.complete {
 		return nil, r.sendBuffered(tds.AppendMessage(nil, m.typ, status, m.spid, size, r.msg.payload()))
 	}
-	clientErr, serverErr = r.transmitLong(status)
+	stalled := r.delayedByStall()
+	clientErr, serverErr = r.transmitLong(status, stalled)
+	if stalled && r.msg.ignored && !r.run.canceledAtEnd { // the client has given up before its last packet
+		r.run.delayed = true
+	}
 	if r.analysis.streamed && m.complete {
 		r.finishCallScan()
 	}

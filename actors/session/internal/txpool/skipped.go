@@ -86,10 +86,16 @@ func (c *Client) mayBeInTransaction() bool {
 	return c.machine.Open() || c.machine.Deferred() || c.state.PinnedBy(statement.OutOfStep)
 }
 
-// delayedByNode reports whether the node has delayed the analyzed request until the given time, so that its cancel counts
-// as a timeout.
+// waitedInNode reports whether the request has waited so long, until the given time, that its cancel counts as a timeout
+// even after it is sent.
+func (r *request) waitedInNode(until time.Time) bool {
+	return until.Sub(r.msg.start) > unserved.BlameAfter
+}
+
+// delayedByNode reports whether the cancel of an analyzed request that was never sent counts as a timeout. A stall counts
+// only for such a request, because one that is sent may have arrived after the stall.
 func (r *request) delayedByNode(until time.Time) bool {
-	return until.Sub(r.msg.start) > unserved.BlameAfter || r.delayedByStall()
+	return r.waitedInNode(until) || r.delayedByStall()
 }
 
 // delayedByStall reports whether the request may write or change options, and may have arrived during a stall of the node.
