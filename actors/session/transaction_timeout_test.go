@@ -272,6 +272,24 @@ func TestSkippedOptionsThatClose(t *testing.T) {
 	}))
 }
 
+func TestSkippedValuesThatOnlyTheServerCanValidate(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		s := startSkipping(t)
+		s.setIgnoresErrors(true)
+		for _, text := range []string{"SET LANGUAGE Klingon", "SET DATEFIRST 3 SET LANGUAGE N'Klingon'", "SET RESULT_SET_CACHING ON"} {
+			t.Log(text)
+			s.expectTimeoutCloses(manualCommit{version: m.version, begin: "SELECT 1"}.connect(t, s.node), text)
+		}
+		c := s.reader(m)
+		s.timeOut(c, "SET LANGUAGE german")
+		expectTrue(t, c, "@@LANGUAGE = 'Deutsch' AND MONTH(CAST('03/04/2027' AS datetime)) = 4")
+		m.end(t, c, tds.TMCommit)
+		s.timeOut(c, "SET LANGUAGE English")
+		expectTrue(t, c, "@@LANGUAGE = 'us_english' AND MONTH(CAST('03/04/2027' AS datetime)) = 3")
+	}))
+}
+
 func (s skipping) expectTimeoutCloses(c *tdstest.Client, text string) {
 	s.t.Helper()
 	s.srv.SetPauses([]Pause{{Kind: PauseUser, Name: credentials().Login.UserName}})

@@ -21,10 +21,12 @@ func (r *request) optionChange() unserved.OptionChange {
 // reports whether that has succeeded.
 func (r *request) applyOptions() bool {
 	c, v := r.client, &r.analysis.verdict
+	after, valid := unserved.Accepted(v, &r.analysis.want, &c.login.Base, c.login.ReleasesTransactions())
 	mayHaveAborted := c.machine.Open() && (r.run.rolledBack || r.run.queryCanceled && r.analysis.want.MayBe(statement.XactAbort, false))
-	if mayHaveAborted || r.msg.reset && !c.resetWithoutServer(r) {
+	if !valid || mayHaveAborted || r.msg.reset && !c.resetWithoutServer(r) {
 		return false
 	}
+	v.Settings = after
 	changed := v.Changes() &^ (1 << statement.Database) // a USE names the current database
 	c.state.AdoptOptions(changed, v, c.conn.Now())
 	if !c.machine.Held() {
