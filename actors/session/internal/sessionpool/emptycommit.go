@@ -1,6 +1,8 @@
 package sessionpool
 
 import (
+	"slices"
+
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
@@ -42,18 +44,8 @@ func (p *Pool) rollBackInstead(commit client.Message) (again bool) {
 // rollbackFor returns the rollback that replaces a commit, with any BEGIN that is chained to it. It fits in one packet.
 func (p *Pool) rollbackFor(m client.Message) client.Message {
 	t, _ := p.loneControl(m)
-	var payload []byte
-	if m.Header.Type == tds.PacketTransMgr {
-		t.Type, t.Name = tds.TMRollback, "" // a commit ignores its name
-		payload = t.Append(nil, p.format.Version)
-	} else {
-		text := "IF @@TRANCOUNT > 0 ROLLBACK"
-		if t.BeginNext {
-			text += " BEGIN TRANSACTION"
-		}
-		headers := m.Packet[tds.HeaderSize : m.Header.Length-len(p.bodyOf(m))]
-		payload = tds.AppendUTF16(append(payload, headers...), text)
-	}
+	headers := m.Packet[tds.HeaderSize : m.Header.Length-len(p.bodyOf(m))]
+	payload := slices.Concat(headers, unserved.RollbackFor(m.Header.Type, t.TransMgr, p.format.Version))
 	m.Header.Length = tds.HeaderSize + len(payload)
 	m.Packet = append(m.Header.Append(nil), payload...)
 	return m

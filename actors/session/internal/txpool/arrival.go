@@ -86,10 +86,8 @@ func (r *request) releaseForOtherBackend() bool {
 	}
 	named := c.machine.Transaction() != 0
 	alive := c.survivesReview(idlepolicy.NeedsOther)
-	if named && c.machine.Deferred() { // the request's header has the descriptor of the server transaction that has just ended
-		ours, _ := c.tran.Descriptors()
-		r.msg.setTransaction(ours)
-		c.translateDescriptor(r)
+	if named && c.machine.Deferred() {
+		r.restoreDescriptor()
 	}
 	return alive
 }

@@ -155,6 +155,13 @@ func (c *Client) translateDescriptor(r *request) {
 	}
 }
 
+// restoreDescriptor translates the request's descriptor again, after the server transaction that it names was released.
+func (r *request) restoreDescriptor() {
+	ours, _ := r.client.tran.Descriptors()
+	r.msg.setTransaction(ours)
+	r.client.translateDescriptor(r)
+}
+
 // canUsePlainBegin reports whether the text BEGIN TRANSACTION can start the client's deferred
 // transaction in a session with these settings. The transaction must have no name, and the session
 // must already have the right isolation level. The node must also learn the outcome: from the server's

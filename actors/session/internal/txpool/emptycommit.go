@@ -3,6 +3,7 @@ package txpool
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
@@ -13,10 +14,16 @@ import (
 // refuseIncomplete answers a request that would continue an incomplete transaction. It returns false if the session
 // has ended.
 func (c *Client) refuseIncomplete(r *request) bool {
-	mark := c.machine.Incomplete()
+	mark, named := c.machine.Incomplete(), c.machine.Transaction() != 0
 	m, ok := r.loneCommit()
 	if !ok || !mark.SurvivesCommit() || c.machine.Open() && !c.rollBackOutermost() {
 		return c.refuse(r, c.conn.IncompleteError(mark))
+	}
+	if named && c.machine.Deferred() {
+		r.restoreDescriptor()
+	}
+	if m.BeginNext && !r.defersChainedBegin() {
+		return c.rollBackAtServer(r, &m.TransMgr, c.conn.EmptyCommitError(mark))
 	}
 	tokens := c.resets.appendRollback(nil)
 	if c.machine.Deferred() {
@@ -32,20 +39,36 @@ func (c *Client) refuseIncomplete(r *request) bool {
 	return true
 }
 
-// loneCommit parses a request that is just a commit. ok is false unless the node can answer it, with any BEGIN that is
-// chained to it.
+// loneCommit parses a request that is just a commit of the client's transaction, with any BEGIN that is chained to it.
 func (r *request) loneCommit() (m statement.TransactionText, ok bool) {
-	c := r.client
-	if m, ok = r.loneControl(); ok && m.BeginNext {
-		m, ok = r.transactionRequest()
-	}
-	if !ok || m.Type != tds.TMCommit || r.msg.reset || c.state.PinnedBy(statement.OutOfStep, statement.DTC) {
+	m, ok = r.loneControl()
+	if !ok || m.Type != tds.TMCommit || r.msg.reset || r.client.state.PinnedBy(statement.OutOfStep, statement.DTC) {
 		return m, false
 	}
+	return m, r.client.transactionState(r, m.Isolation).Named
+}
+
+// defersChainedBegin reports whether the node can answer the BEGIN that is chained to a commit. It cannot under
+// IMPLICIT_TRANSACTIONS, for example, where a BEGIN raises @@TRANCOUNT to 2.
+func (r *request) defersChainedBegin() bool {
+	c := r.client
+	m, ok := r.transactionRequest()
 	s := c.transactionState(r, m.Isolation)
-	s.Deferred = true // as after rollBackOutermost
-	ends := c.tran.Decide(s, &m.TransMgr, m.Guarded) == deferred.End
-	return m, ends
+	s.Deferred = true // the node answers even if the transaction has ended
+	return ok && c.tran.Decide(s, &m.TransMgr, m.Guarded) == deferred.End
+}
+
+// rollBackAtServer serves a rollback with the commit's chained BEGIN instead, and adds err to its response. It returns
+// false if the session has ended.
+func (c *Client) rollBackAtServer(r *request, commit *tds.TransMgr, err error) bool {
+	r.msg.replaceText(unserved.RollbackFor(r.msg.typ, *commit, c.conn.Version()))
+	r.analysis = analysis{}
+	c.analyze(r) // only requests about prepared statements get an answer
+	if !r.passesMark() {
+		return c.refuse(r, c.conn.IncompleteError(c.machine.Incomplete()))
+	}
+	r.next.failure = err
+	return c.serveOnBackend(r)
 }
 
 // rollBackOutermost rolls back the server's transaction unless it is nested, and reports whether it has. The transaction

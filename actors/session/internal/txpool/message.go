@@ -97,7 +97,7 @@ func (m *message) setPayload(at int, b []byte) {
 	copy(m.payload()[at:], b)
 }
 
-// replaceText replaces the text of a batch with a shorter one.
+// replaceText replaces the body of a request with a shorter one, or with one that fits in any packet.
 func (m *message) replaceText(utf16 []byte) {
 	m.setPayload(m.headers.Size, utf16)
 	m.packets = min(m.packets, 1)

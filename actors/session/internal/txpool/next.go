@@ -18,6 +18,8 @@ type nextTransaction struct {
 	wanted bool
 	tran   deferred.Transaction
 	tokens []byte // tokens that announce the transaction to the client
+	// failure is added to the response of a rollback that replaces a commit. The server gets the BEGIN too then.
+	failure error
 
 	response []byte // tokens collected so far
 	done     int    // offset of the last DONE in response
@@ -64,6 +66,17 @@ func (w *conclusion) nestNext() error {
 		c.state.SetIsolation(next.Isolation(), w.Now)
 	}
 	return err
+}
+
+// collects reports whether the response is buffered, because the node adds tokens to it.
+func (n *nextTransaction) collects() bool { return n.wanted || n.failure != nil }
+
+// addFailure makes the collected response fail with the error tokens. Its last DONE keeps the other status bits.
+func (n *nextTransaction) addFailure(tokens []byte) {
+	n.tokens, n.failure = tokens, nil
+	if status := n.response[min(n.done+1, len(n.response)):]; len(status) >= 2 {
+		binary.LittleEndian.PutUint16(status, binary.LittleEndian.Uint16(status)|uint16(tds.DoneError))
+	}
 }
 
 // collect adds a token to the response.

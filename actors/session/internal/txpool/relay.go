@@ -216,7 +216,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 		}
 		f.translator.EnvChange(body, at, f.held)
 	}
-	if r.next.wanted && !hidden {
+	if r.next.collects() && !hidden {
 		return r.next.collect(t, body)
 	}
 	if r.analysis.needsHandlePlan && !f.unparsable {
@@ -330,16 +330,19 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 		r.run.delayed = false
 	}
 	var prefix []byte
-	if f.needsPrefix && (eom || !r.next.wanted) {
+	if f.needsPrefix && (eom || !r.next.collects()) {
 		prefix = c.resets.responsePrefix(r)
 	}
 	if r.run.refusal != nil {
 		prefix, r.run.refusal = append(prefix, r.run.refusal...), nil
 	}
-	if r.next.wanted {
+	if r.next.collects() {
 		f.held.take()
 		if !eom {
 			return nil
+		}
+		if r.next.failure != nil {
+			r.next.addFailure(conn.Wire.ReportSurvivableError(r.next.failure))
 		}
 		return f.forward(conn.Wire.Packets(c.withRecoveryState(r, r.next.appendMessage(prefix))), true)
 	}

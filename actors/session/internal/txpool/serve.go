@@ -78,6 +78,11 @@ func (c *Client) serve(r *request) bool {
 	case r.readsLostValue(c.conn.Lane().Lost()):
 		return c.refuse(r, c.conn.Error(refusal.UnreadResults, nil, ""))
 	}
+	return c.serveOnBackend(r)
+}
+
+// serveOnBackend passes an analyzed request to carryOut. It returns false if the session has ended.
+func (c *Client) serveOnBackend(r *request) bool {
 	r.decideNeeds()
 	if r.needsOtherBackend() && !r.releaseForOtherBackend() {
 		return false
