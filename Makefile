@@ -77,6 +77,10 @@ LINT_VERSION := v2.15.0
 LINT         := bin/golangci-lint-$(LINT_VERSION)
 VULN_VERSION := v1.11.0
 
+# files_with and packages_with list the test files that match a regular expression, and their directories.
+files_with    = $(shell grep -rlE --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '$(1)' .)
+packages_with = $(sort $(dir $(call files_with,$(1))))
+
 # releases lists the commits of the releases whose Go API is in a group.
 releases = $(shell awk '$$3 == "$(1)" { print $$2 }' internal/testing/releasetest/releases.txt)
 
@@ -129,7 +133,7 @@ test-rest: ## run the short tests that make test leaves out
 	$(TEST) -short -skip '$(SEPARATE)' $(filter-out %/scripts/lint,$(shell $(GO) list $(REST)))
 
 # The tests that call package testcap, as alternatives of a regular expression.
-PRIVILEGED_FILES = $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules 'testcap\.' .)
+PRIVILEGED_FILES = $(call files_with,testcap\.)
 PRIVILEGED_TESTS = $(shell awk -F '[ \050]' '/^func / { name = $$2 } /^\t+testcap\./ { printf "%s%s", n++ ? "|" : "", name }' $(PRIVILEGED_FILES))
 
 test-privileged: ## run the short tests that need capabilities, and fail without those (run it as root)
@@ -142,7 +146,8 @@ test-race-short: ## run the short tests of the concurrent core with the race det
 MAIN_PROGRAMS := StoresWholeTransactions|KeepsItsBudgets|FollowsTheAWSGuide|ServesRecommendedSetup|KeepsItsLimit|PassesItsClientsThroughUpgrades
 
 program-main: ## test the binary: whole transactions, the AWS guide's setup, the limit, upgrades and the latest release
-	$(TEST) -shuffle=on -p 1 -parallel 3 -run '^TestProgram($(MAIN_PROGRAMS))$$|^TestProgram.*EarlierRelease/^latest_' $(PROGRAM_TESTS)
+	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram($(MAIN_PROGRAMS))$$|^TestProgram.*EarlierRelease/^latest_' \
+		$(call packages_with,^func TestProgram($(MAIN_PROGRAMS)|.*EarlierRelease))
 
 drivers-main: ## compare FreeTDS, ODBC and jTDS through a node and directly
 	$(TEST) -shuffle=on -parallel 4 -run '^TestDrivers/^(freetds|odbc|jtds)$$' ./cmd/node/internal/cli/command
@@ -181,7 +186,7 @@ drivers: ## compare all real SQL Server drivers through a node and directly
 	$(TEST) -shuffle=on -parallel 4 -timeout 60m -run '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
 	$(RACE_TEST) -parallel 3 -run '^TestDrivers' -skip '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
 
-PROGRAM_TESTS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' .)))
+PROGRAM_TESTS = $(call packages_with,^func TestProgram)
 
 # The rigs run their nodes as separate binaries, in which the race detector would see nothing.
 RIG_TESTS = $(filter ./docker/% ./scripts/%,$(PROGRAM_TESTS))
