@@ -40,7 +40,7 @@ func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time
 		// The dial was canceled or never started, or has failed in the node itself.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
-		g.events.logDialFailure(m, now)
+		g.events.logDialFailure(m, g.state.reach.refused.isolated(r, now), now)
 	}
 	if r == nil {
 		g.run(c, g.state.handleUnclaimedDialResult(m.dial, m.login, m.conn, m.err, now))

@@ -81,7 +81,8 @@ func (l *eventLog) noteResetCheck(c *backend.Conn) {
 	}
 }
 
-func (l *eventLog) logDialFailure(m dialed, now time.Time) {
+// logDialFailure logs a failed login. isolated means that the server accepts the logins of other pool keys.
+func (l *eventLog) logDialFailure(m dialed, isolated bool, now time.Time) {
 	var level slog.Level
 	what := "cannot connect to server"
 	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
@@ -101,7 +102,9 @@ func (l *eventLog) logDialFailure(m dialed, now time.Time) {
 		} else if m.dial.req.waitsOutRefusals() && isUnknownRefusal(m.err) {
 			what = "server refuses logins for connected clients; their requests wait"
 			level = l.throttledWarnLevel(what, now)
-			l.metrics.Gauges.ServerError.Set(refused.Error(), now)
+			if !isolated {
+				l.metrics.Gauges.ServerError.Set(refused.Error(), now)
+			}
 		}
 	} else if backend.CredentialRefusal(m.err) != nil {
 		what = "cannot use a credential to log in to the server"

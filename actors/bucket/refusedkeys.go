@@ -35,10 +35,9 @@ type refusedKeys struct {
 
 type refusedKey struct {
 	pacing.Series
-	lastErr  error
-	retryAt  time.Time
-	probe    *Request // the request whose login is in progress or about to start
-	hopeless bool     // the server refuses only this key, and has done so for retry.Limit
+	lastErr error
+	retryAt time.Time
+	probe   *Request // the request whose login is in progress or about to start
 }
 
 func newRefusedKeys() refusedKeys {
@@ -58,6 +57,12 @@ func (k *refusedKeys) mayDial(r *Request, now time.Time) bool {
 	return e == nil || e.probe == r || !now.Before(e.retryAt) && !now.Before(k.logins.NextTurn())
 }
 
+// isolated reports whether the server refuses r's key, but has lately accepted other logins.
+func (k *refusedKeys) isolated(r *Request, now time.Time) bool {
+	e := k.of(r)
+	return e != nil && e.Isolated(now)
+}
+
 // recordStart makes r's login the probe of its key. Another may follow if this one stalls or never starts.
 func (k *refusedKeys) recordStart(r *Request, now time.Time) {
 	if e := k.of(r); e != nil {
@@ -73,7 +78,7 @@ func (k *refusedKeys) recordRefusal(r *Request, err error, now time.Time) {
 		e = new(refusedKey)
 		k.byKey[r.Key] = e
 	}
-	e.hopeless = k.logins.Failed(&e.Series, now)
+	k.logins.Failed(&e.Series, now)
 	e.lastErr = err
 	e.probe = nil
 	e.retryAt = now.Add(e.Pause(now))
@@ -117,7 +122,7 @@ func (k *refusedKeys) expire(now time.Time) {
 // serve it. r's login has just failed.
 func (s *state) endHopelessWaits(r *Request) (out []effect) {
 	e := s.reach.refused.of(r)
-	if e == nil || !e.hopeless {
+	if e == nil || !e.Hopeless() {
 		return nil
 	}
 	for _, w := range s.pending {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -25,8 +26,11 @@ import (
 const (
 	outOfMemory  = 701
 	logonTrigger = 17892
+	badLanguage  = 2740            // has class 16
 	errorWait    = 5 * time.Second // the queue timeout of these tests
 )
+
+var errorClasses = map[int32]uint8{logonTrigger: 14, badLanguage: 16}
 
 // errorRule returns the error with which to answer a message, or 0. text is the SQL of a batch, or the
 // application name of a login.
@@ -117,7 +121,8 @@ func (e *erring) relay(node, server net.Conn) {
 			continue
 		}
 		e.failed.Add(1)
-		tokens := (&tds.ServerError{Number: number, State: 1, Class: 17, Text: "Not now."}).Append(nil, v)
+		failure := tds.ServerError{Number: number, State: 1, Class: cmp.Or(errorClasses[number], 17), Text: "Not now."}
+		tokens := failure.Append(nil, v)
 		_, _ = node.Write(tds.AppendMessage(nil, tds.PacketReply, 0, 0, tds.DefaultPacketSize, tds.Done{Status: tds.DoneError}.Append(tokens, v)))
 		if m.Type == tds.PacketLogin7 || number == logonTrigger {
 			return
@@ -382,13 +387,17 @@ func TestFailureOfOneClientHasALimit(t *testing.T) {
 			e.fail(tc.rule)
 			mustBegin(t, bad)
 			stuck := e.send(bad, "CREATE TABLE t (a int)")
-			for i := range 10 {
+			for i := range int(retry.Limit/(3*time.Second)) + 1 {
+				e.closeBackends() // so that the others log in too
 				p := e.send(good[i%2], checkSetting)
 				e.expectSuccess(p)
 				if p.elapsed >= retry.Interval {
 					t.Errorf("another client has waited %v", p.elapsed)
 				}
-				pause(3 * time.Second)
+				pause(time.Second)
+				if i == 10 {
+					e.expectHealthy()
+				}
 			}
 			e.expectError(stuck, tc.number, retry.Limit)
 		}))

@@ -1,7 +1,7 @@
 // Package retry paces the attempts that follow a server's error, if the client's request has not been sent: server
 // logins, and the queries that set up a connection. Such an error usually passes, so the request waits. But one
-// client's settings can cause it permanently. The number cannot show that, so the package compares the client's
-// attempts with those of the others. It reads no clock, and does no I/O.
+// client's settings can cause it permanently. Time counts against a client only with evidence of that: the server
+// blames its statement, or works for others. The package reads no clock, and does no I/O.
 package retry
 
 import (
@@ -11,34 +11,60 @@ import (
 	"time"
 )
 
-// finalErrors are the login errors that waiting does not cure.
-var finalErrors = []int32{
-	916, 942, 4060, 4064, // the database cannot be opened
-	18452, 18456, 18470, 18486, 18487, 18488, // the login is rejected, disabled, locked or expired
-}
+// The final errors of a login, which waiting does not cure.
+var (
+	databaseErrors  = []int32{916, 942, 4060, 4064}                     // the database cannot be opened
+	rejectionErrors = []int32{18452, 18456, 18470, 18486, 18487, 18488} // the login is rejected, disabled, locked or expired
+)
 
 // IsFinal reports whether a login is not worth repeating. The argument is the server's first error, because 18456
 // also follows others.
-func IsFinal(number int32) bool { return slices.Contains(finalErrors, number) }
+func IsFinal(number int32) bool {
+	return IsRejection(number) || slices.Contains(databaseErrors, number)
+}
+
+// IsRejection reports whether a final error is about the login itself, and not its database.
+func IsRejection(number int32) bool { return slices.Contains(rejectionErrors, number) }
 
 const (
 	// Interval is the shortest time between two retries of a Group, unless retries succeed.
 	Interval = 20 * time.Millisecond
 	// MaxPause is the longest time between two retries of a Series, unless its Group has no turn for it.
 	MaxPause = time.Second
-	// Limit is how long a Series may fail outside a general outage.
+	// Limit is how long a Series may fail while the server is known to work.
 	Limit = time.Minute
 
-	// evidenceAge is how long the result of an attempt says something about the server.
-	evidenceAge = Limit / 2
+	// evidenceSpan is the longest time for which one success shows that the server works. So a few stray successes
+	// in a long outage do not add up to Limit.
+	evidenceSpan = 10 * time.Second
 	// Each successful retry earns turnsPerSuccess extra turns, so the pace doubles while retries succeed.
 	turnsPerSuccess, maxExtraTurns = 2, 64
 )
 
 // Series is the consecutive failures of one request or pool key. The zero value has none.
 type Series struct {
-	first time.Time // the first failure
-	alone time.Time // since when no general outage has explained the failures
+	first     time.Time     // the first failure
+	counted   time.Duration // the time that counts toward Limit
+	countedAt time.Time     // the latest failure that has counted; zero if there is none
+}
+
+// Hopeless reports whether s has failed for Limit while the server has worked, and should give up.
+func (s *Series) Hopeless() bool { return s.counted >= Limit }
+
+// Isolated reports whether the server has lately been seen to work while s has failed.
+func (s *Series) Isolated(now time.Time) bool { return now.Sub(s.countedAt) < evidenceSpan }
+
+// Blame records that the latest failure of s is not due to an outage. Call it after Group.Failed.
+func (s *Series) Blame(now time.Time) {
+	s.counted += min(now.Sub(s.uncountedSince()), evidenceSpan)
+	s.countedAt = now
+}
+
+func (s *Series) uncountedSince() time.Time {
+	if s.countedAt.IsZero() {
+		return s.first
+	}
+	return s.countedAt
 }
 
 // Began returns the time of the first failure.
@@ -53,34 +79,26 @@ func (s *Series) Pause(now time.Time) time.Duration {
 type Group struct {
 	failing atomic.Bool // an attempt has failed within Limit
 
-	mu            sync.Mutex
-	nextTurn      time.Time
-	extraTurns    int
-	succeededAt   time.Time
-	last          *Series // the one that has failed last
-	failedAt      time.Time
-	otherFailedAt time.Time // the latest failure of another Series than last
+	mu          sync.Mutex
+	nextTurn    time.Time
+	extraTurns  int
+	succeededAt time.Time
+	failedAt    time.Time
 }
 
-// Failed records a failed attempt. It returns true if s has failed for Limit, and should give up. A general outage
-// does not count toward that limit: others fail too, and nobody succeeds.
-func (g *Group) Failed(s *Series, now time.Time) (hopeless bool) {
+// Failed records a failed attempt. It blames s if another attempt has succeeded meanwhile. Without a success,
+// the failure may be an outage, even if no other attempt fails.
+func (g *Group) Failed(s *Series, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.failing.Store(true)
-	if g.last != s {
-		g.last = s
-		g.otherFailedAt = g.failedAt
-	}
 	g.failedAt = now
 	if s.first.IsZero() {
 		s.first = now
-		s.alone = now
 	}
-	if now.Sub(g.otherFailedAt) < evidenceAge && now.Sub(g.succeededAt) >= evidenceAge {
-		s.alone = now
+	if g.succeededAt.After(s.uncountedSince()) {
+		s.Blame(now)
 	}
-	return now.Sub(s.alone) >= Limit
 }
 
 // Succeeded records a successful attempt. It takes no lock while nothing fails.

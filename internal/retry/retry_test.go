@@ -7,7 +7,7 @@ import (
 
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func TestOnlyAGeneralOutageHasNoLimit(t *testing.T) {
+func TestTimeCountsOnlyWhileOthersSucceed(t *testing.T) {
 	const never = time.Duration(0)
 	always := func(time.Duration) bool { return true }
 	nobody := func(time.Duration) bool { return false }
@@ -15,12 +15,14 @@ func TestOnlyAGeneralOutageHasNoLimit(t *testing.T) {
 		othersFail, othersSucceed func(time.Duration) bool
 		want                      time.Duration
 	}{
-		"alone":                {nobody, nobody, Limit},
+		"alone":                {nobody, nobody, never},
+		"stray successes":      {nobody, func(d time.Duration) bool { return d%(20*time.Minute) == time.Second }, never},
+		"rare successes":       {nobody, func(d time.Duration) bool { return d%time.Minute == 0 }, 6 * time.Minute},
 		"others succeed":       {nobody, always, Limit},
 		"two with bad options": {always, always, Limit},
 		"outage":               {always, nobody, never},
 		"outage after a while": {always, func(d time.Duration) bool { return d < 20*time.Second }, never},
-		"outage that ends":     {always, func(d time.Duration) bool { return d > 5*time.Minute }, 5*time.Minute + Limit},
+		"outage that ends":     {always, func(d time.Duration) bool { return d >= 5*time.Minute }, 5*time.Minute + Limit - evidenceSpan},
 	} {
 		var (
 			g          Group
@@ -35,7 +37,8 @@ func TestOnlyAGeneralOutageHasNoLimit(t *testing.T) {
 			if tc.othersSucceed(d) {
 				g.Succeeded(false, now)
 			}
-			if g.Failed(&own, now) {
+			g.Failed(&own, now)
+			if own.Hopeless() {
 				got = d
 			}
 		}

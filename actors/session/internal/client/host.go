@@ -175,10 +175,17 @@ type BucketMetrics struct {
 	Errors        func(kind string) Counter
 	// Setups paces the requests that try again after the setup of a backend has failed.
 	Setups retry.Group
+	// AwaitingSetup counts the requests that wait for such an attempt.
+	AwaitingSetup atomic.Int64
 	// Pool is the state of the bucket's governor.
 	Pool *bucket.Gauges
 
 	extendedWaits atomic.Int64 // requests that wait beyond queue_timeout outside the bucket's queue
+}
+
+// WaitingOutsideQueue returns the number of waiting requests that the bucket's governor does not count.
+func (m *BucketMetrics) WaitingOutsideQueue() int64 {
+	return m.AwaitingCode.Load() + m.AwaitingSetup.Load()
 }
 
 // NodeClients returns the node's count of connected clients.

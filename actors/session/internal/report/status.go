@@ -89,6 +89,8 @@ func (s Status) Wait() Wait {
 	case s.Usage.Reason == wait.ClientPaused:
 		w.For, w.Time = WaitResume, s.Usage.WaitingFor
 		w.Reason = wait.ClientPaused
+	case s.Usage.Reason == wait.ServerError: // the wait consists of many pauses, so its time is the request's
+		w = Wait{For: WaitBackend, Time: s.PhaseFor, Reason: wait.ServerError, Why: wait.ServerError.Text()}
 	case s.Usage.Waiting:
 		w = Wait{For: WaitBackend, Time: s.Usage.WaitingFor, Reason: s.Usage.Reason, Why: s.Usage.Reason.Text()}
 	case s.Unread >= blockedWriteThreshold:

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/retry"
 	"sluice.internal/sluice.git/internal/wait"
+	"sluice.internal/sluice.git/tds"
 )
 
 // A request whose setup fails has not run, so it waits as in an outage, and tries again. The setup is a reset and
@@ -22,6 +24,7 @@ type failedSetups struct {
 	count   int
 	cause   error  // the latest failure, until the request has waited after it
 	summary string // describes cause without client data
+	own     bool   // the server has blamed the latest failure on the client's settings
 }
 
 // recordFailedSetup makes the request call awaitNextSetup before its next attempt.
@@ -33,12 +36,29 @@ func (r *request) recordFailedSetup(err error) {
 	f.count++
 	f.cause = err
 	f.summary = r.describeFailure(err)
-	if m.Setups.Failed(&f.Series, now) {
+	f.own = rejectsSettings(err)
+	m.Setups.Failed(&f.Series, now)
+	if f.own {
+		f.Blame(now)
+	}
+	if f.Hopeless() {
 		r.extension().End()
 	}
-	if f.count > 1 && m.Pool != nil { // a single failure is normal for a connection that has just died
+	if f.count > 1 && !f.Isolated(now) && m.Pool != nil { // a single failure is normal for a connection that has just died
 		m.Pool.ServerError.Set("failed to set up a connection: "+f.summary, now)
 	}
+}
+
+// rejectsSettings reports whether the server has run a setup query, and objects to its statements. A refused login
+// or reset and a lost connection say nothing about them.
+func rejectsSettings(err error) bool {
+	if errors.Is(err, serversession.ErrNotReset) || errors.Is(err, serversession.ErrEnded) {
+		return false
+	}
+	if e, ok := errors.AsType[*tds.ServerError](err); ok {
+		return !roundtrip.Transient(e)
+	}
+	return errors.Is(err, serversession.ErrSettingsRefused) || errors.Is(err, serversession.ErrNotEntered)
 }
 
 // describeFailure returns the server's error that has caused err, if there is one, without client data.
@@ -68,12 +88,13 @@ func (r *request) awaitNextSetup() error {
 	}
 	r.trace.wait = wait.ServerError.Text()
 	r.extension().NoteOutage()
+	defer r.showSetupWait()()
 	for {
 		pause, left := f.Pause(time.Now()), c.settings.QueueTimeout-time.Since(f.Began())
 		pause -= rand.N(pause / 4)
 		switch {
 		case r.mayKeepWaiting():
-		case left > 0:
+		case left > 0 && (!f.own || !f.Hopeless()):
 			pause = min(pause, left)
 		default:
 			r.run.expiredInOutage = true
@@ -86,6 +107,18 @@ func (r *request) awaitNextSetup() error {
 			f.cause = nil
 			return nil
 		}
+	}
+}
+
+// showSetupWait shows the request as waiting in the queue metrics and the console.
+func (r *request) showSetupWait() (end func()) {
+	conn := r.client.conn
+	metrics := conn.Bucket().Metrics
+	conn.Usage.BeginWaitFor(wait.ServerError)
+	metrics.AwaitingSetup.Add(1)
+	return func() {
+		metrics.AwaitingSetup.Add(-1)
+		conn.Usage.EndWaitFor()
 	}
 }
 

@@ -151,7 +151,7 @@ func (b Bucket) Health() BucketHealth {
 	g := b.Gauges
 	h := BucketHealth{
 		ID: b.ID, Status: "ok", Address: b.Address, Open: g.Open.Load(), Idle: g.Unused(),
-		InUse: g.InUse(), Waiting: g.Waiting.Load() + b.Sessions.AwaitingCode.Load(), Limit: g.Limit.Load(), Slots: g.Slots.Load(), Paused: g.Paused.Load() != 0,
+		InUse: g.InUse(), Waiting: g.Waiting.Load() + b.Sessions.WaitingOutsideQueue(), Limit: g.Limit.Load(), Slots: g.Slots.Load(), Paused: g.Paused.Load() != 0,
 	}
 	if e := g.ServerError.Recent(time.Now()); e != "" {
 		h.Status, h.Error = "failing", e

@@ -85,9 +85,9 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 	// A governor's snapshot may list only the start of a queue. Note those buckets, and the clients
 	// already listed, so that the remaining waiters can be found below.
 	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{}
-	awaitingCode := false
+	outside := false
 	for _, b := range n.bucketsNamed(q.Bucket) {
-		awaitingCode = awaitingCode || b.Sessions.AwaitingCode.Load() > 0
+		outside = outside || b.Sessions.WaitingOutsideQueue() > 0
 		if b.Gauges.Waiting.Load() == 0 {
 			continue
 		}
@@ -105,7 +105,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 	if !q.needsFullScan() {
 		clear(longer)
 	}
-	if len(longer) == 0 && !awaitingCode {
+	if len(longer) == 0 && !outside {
 		return t
 	}
 	if len(longer) > 0 {

@@ -102,7 +102,7 @@ func (m *Metrics) Bucket(id string) *BucketMetrics {
 	b.Logins.Metric = b.Governor.LoginSeconds
 	b.Governor.LoginSeconds = &b.Logins
 	set.gaugeOf("proxy_extended_waits", "", func() float64 { return float64(b.Session.ExtendedWaits()) })
-	set.gaugeOf("proxy_queue_length", "", func() float64 { return float64(b.Governor.Gauges.Waiting.Load() + b.Session.AwaitingCode.Load()) })
+	set.gaugeOf("proxy_queue_length", "", func() float64 { return float64(b.Governor.Gauges.Waiting.Load() + b.Session.WaitingOutsideQueue()) })
 	return b
 }
 
