@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
@@ -16,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/internal/retry"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -146,7 +146,7 @@ func withdraw(governor bucket.Ref, r *bucket.Request, granted <-chan bucket.Gran
 	}
 }
 
-// classify converts a rejected login into the matching storedcode error, and returns other errors
+// classify converts a refused login into the matching storedcode error, and returns other errors
 // unchanged. Only the server's first error counts, because 4060 (cannot open database) is followed
 // by 18456 (login failed). The "stored" flag means that the attempt used a client's login that the
 // bucket had kept.
@@ -158,7 +158,9 @@ func classify(err error, stored bool) error {
 		return storedcode.ErrLoginGone
 	case errors.As(err, &unavailable) || !errors.As(err, &refused) || len(refused.Errors) == 0:
 		return err
-	case slices.Contains([]int32{18456, 18470, 18486, 18487, 18488, 17892}, refused.Errors[0].Number): // 17892: a logon trigger
+	case !retry.IsFinal(refused.Errors[0].Number):
+		return fmt.Errorf("%w: %w", storedcode.ErrLoginFailed, err)
+	case retry.IsRejection(refused.Errors[0].Number):
 		return fmt.Errorf("%w: %w", storedcode.ErrCredentials, err)
 	}
 	return fmt.Errorf("%w: %w", storedcode.ErrDatabase, err)

@@ -25,7 +25,10 @@ func TestClassify(t *testing.T) {
 	}{
 		{rejected(18456), true, false},
 		{rejected(18487), true, false},
+		{rejected(18452), true, false},
 		{rejected(4060, 18456), false, true},
+		{rejected(17892), false, false},
+		{rejected(701, 18456), false, false},
 		{&refusal.Error{Cause: refusal.BackendUnavailable, Err: rejected(40613)}, false, false},
 	} {
 		if got := classify(c.err, false); errors.Is(got, storedcode.ErrCredentials) != c.credentials || errors.Is(got, storedcode.ErrDatabase) != c.database {

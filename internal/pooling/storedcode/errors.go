@@ -17,6 +17,10 @@ var (
 	ErrTooLong     = errors.New("the response is too long")
 )
 
+// ErrLoginFailed means that the server has refused a login with an error that may pass, as a failing logon trigger
+// does. Other logins are tried, but this one does not back off, because its account cannot be locked that way.
+var ErrLoginFailed = errors.New("the server failed the login")
+
 // ErrNotReset means that the server refused to reset a connection that a client had used. The query is
 // repeated on another connection.
 var ErrNotReset = errors.New("the server did not reset the connection")

@@ -1,6 +1,7 @@
 package storedcode
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -107,6 +108,37 @@ func TestRejectedBucketLoginKeepsWhatItHasRead(t *testing.T) {
 		r.set(faults{})
 		k.expect("EXEC q", "")
 	}, proc("p", "RETURN"), proc("q", "RETURN"), trigger("t", opensKey))
+}
+
+// A logon trigger that fails causes no backoff, and no login with fewer permissions replaces the known code.
+func TestFailedBucketLoginIsTemporary(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.lib.SetLogin(r.owner("sluice"))
+		k := r.client(r.executeOnly("app"), "db")
+		k.expect("EXEC p", "", "DELETE t", "open_key")
+		r.set(faults{reject: func(a *account, _ string) error { return map[string]error{"sluice": ErrLoginFailed}[a.name] }})
+		work(10*time.Second, k)
+		k.expect("EXEC q", "unread", "EXEC p", "", "DELETE t", "open_key")
+		r.equal("problems", r.causes(), "db:server_error")
+		r.equal("rejected user", r.lib.Status().RejectedUser, "")
+		r.set(faults{})
+		conn, err := r.lib.ConnectAsBucket(context.Background())
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn.Release()
+		work(time.Minute, k)
+		k.expect("EXEC q", "")
+	}, proc("p", "RETURN"), proc("q", "RETURN"), trigger("t", opensKey))
+}
+
+// A logon trigger may also refuse only the bucket's login, for good.
+func TestClientsLoginReadsCodeIfTheBucketsFails(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.set(faults{reject: func(a *account, _ string) error { return map[string]error{"sluice": ErrLoginFailed}[a.name] }})
+		r.lib.SetLogin(r.owner("sluice"))
+		r.app("db").expect("EXEC p", "open_key")
+	}, proc("p", opensKey))
 }
 
 func TestUnreadableCodeIsReadAfterARepair(t *testing.T) {

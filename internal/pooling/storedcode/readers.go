@@ -71,7 +71,13 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 // The caller holds the library's lock.
 func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 	b := c.lib.login.Load()
-	return b != nil && !b.allows(c.key.Database, now) && c.readers.byBucket && c.checkedEvent.Load() >= c.changedAt.Load()
+	return b != nil && !b.allows(c.key.Database, now) && c.hasCurrentBucketRead()
+}
+
+// hasCurrentBucketRead reports whether the bucket's login read the cached code, and no change has been announced
+// since the last check. The caller holds the library's lock.
+func (c *catalog) hasCurrentBucketRead() bool {
+	return c.readers.byBucket && c.checkedEvent.Load() >= c.changedAt.Load()
 }
 
 // withReader calls f with the bucket's login and then with clients' logins. It stops at the first
@@ -104,7 +110,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 				w.fail(r, c.key.Database, err)
 			case errors.Is(err, errStarved) && len(limited) == 0: // a pinned client may read the code with its own login
 				bucket = nil
-			case isLoginRejected(err), failedToConnect(err) && r.bucket == nil && !timedOut(err):
+			case isLoginRefused(err), failedToConnect(err) && r.bucket == nil && !timedOut(err):
 			case transient(err):
 				return true
 			}
@@ -128,8 +134,11 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 	}
 	unlock := c.lib.lockOnce()
 	defer unlock()
-	awaits := c.awaitsBucketLogin(time.Now())
+	awaits, current := c.awaitsBucketLogin(time.Now()), c.hasCurrentBucketRead()
 	unlock()
+	if current && errors.Is(err, ErrLoginFailed) {
+		return err
+	}
 	if awaits {
 		w.problem = rejection
 		return fmt.Errorf("%w: %w", errNoLogin, ErrCredentials)
@@ -167,6 +176,9 @@ func (c *catalog) attempt(ctx context.Context, w *worker, r reader, f func(reade
 func isLoginRejected(err error) bool {
 	return errors.Is(err, ErrCredentials) || errors.Is(err, ErrDatabase)
 }
+
+// isLoginRefused reports whether the server has refused a login, for a final or a temporary reason.
+func isLoginRefused(err error) bool { return isLoginRejected(err) || errors.Is(err, ErrLoginFailed) }
 
 // recordReader remembers that r succeeded, so that for a while later reads skip the attempts with
 // the bucket's login that failed. bucketWays is how many candidates used the bucket's login: 0, 1

@@ -24,7 +24,7 @@ type Problem struct {
 	DeniedUser string
 }
 
-// Cause names the kind of a problem: lock, permission, login, connection or error.
+// Cause names the kind of a problem: lock, permission, login, server_error, connection or error.
 func (p Problem) Cause() string {
 	const permissionDenied = 229
 	switch err := p.Err; {
@@ -34,6 +34,8 @@ func (p Problem) Cause() string {
 		return "permission"
 	case isLoginRejected(err):
 		return "login"
+	case errors.Is(err, ErrLoginFailed):
+		return "server_error"
 	case !isQueryRefused(err):
 		return "connection"
 	}

@@ -12,9 +12,9 @@ type Login interface {
 	// User returns the login's name.
 	User() string
 	// Connect returns a connection. A client's login ignores the database argument. The bucket's login
-	// logs in to that database, or to its default database if the argument is "". If the server rejects
-	// the bucket's login, the error wraps ErrCredentials or ErrDatabase. Connect calls Starved if the
-	// pool reports that no connection may become free.
+	// logs in to that database, or to its default database if the argument is "". If the server refuses
+	// the bucket's login, the error wraps ErrCredentials, ErrDatabase or ErrLoginFailed. Connect calls Starved
+	// if the pool reports that no connection may become free.
 	Connect(ctx context.Context, database string) (Conn, error)
 }
 
@@ -176,7 +176,7 @@ func (w *worker) connectOrBorrow(ctx context.Context, r reader, pending *Session
 // fail reports a failure of the current task.
 func (w *worker) fail(r reader, database string, err error) {
 	p := Problem{Database: database, User: r.login.User(), Err: err, At: time.Now(), ByBucket: r.bucket != nil}
-	logsInNext := p.ByBucket && r.database == "" && (isLoginRejected(err) || isDatabaseUnavailable(err))
+	logsInNext := p.ByBucket && r.database == "" && (isLoginRefused(err) || isDatabaseUnavailable(err))
 	p.Expected = logsInNext || hasNumber(err, errorOtherDatabase)
 	if !p.Expected {
 		w.problem = &p

@@ -21,11 +21,12 @@ type codeRow struct {
 const maxProblemRows = 5
 
 var codeRemedies = map[string]string{
-	"lock":       "end the transaction that has changed objects in the database",
-	"permission": "GRANT VIEW DEFINITION to the login in the database, or (not on Amazon RDS) CONNECT ANY DATABASE and VIEW ANY DEFINITION on the server; then run REREAD",
-	"login":      "correct the login's password, or create a user for it in the database; then run REREAD",
-	"connection": "SHOW BUCKETS shows the server's last error; if the pool is full, raise max_connections or GRANT VIEW DEFINITION to the clients' login",
-	"error":      "see troubleshooting.md",
+	"lock":         "end the transaction that has changed objects in the database",
+	"permission":   "GRANT VIEW DEFINITION to the login in the database, or (not on Amazon RDS) CONNECT ANY DATABASE and VIEW ANY DEFINITION on the server; then run REREAD",
+	"login":        "correct the login's password, or create a user for it in the database; then run REREAD",
+	"server_error": "check the server's error log, its memory and its logon triggers",
+	"connection":   "SHOW BUCKETS shows the server's last error; if the pool is full, raise max_connections or GRANT VIEW DEFINITION to the clients' login",
+	"error":        "see troubleshooting.md",
 }
 
 const (
