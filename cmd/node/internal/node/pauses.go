@@ -51,18 +51,15 @@ func (n *Node) keepVacant(database string) {
 	}
 }
 
-func (n *Node) pausedBuckets() (paused []string) {
+// logBucketPauses warns of paused buckets at a shutdown, because those pauses are not saved.
+func (n *Node) logBucketPauses() {
+	var paused []string
 	for _, b := range n.bucketList() {
 		if b.metrics.Governor.Gauges.Paused.Load() == 1 {
 			paused = append(paused, b.ID)
 		}
 	}
-	return paused
-}
-
-// logBucketPauses warns of paused buckets at a shutdown, because those pauses are not saved.
-func (n *Node) logBucketPauses() {
-	if paused := n.pausedBuckets(); len(paused) > 0 {
+	if len(paused) > 0 {
 		n.log.Warn("bucket pauses end when the node stops", "buckets", paused)
 	}
 }

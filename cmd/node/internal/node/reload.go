@@ -84,7 +84,9 @@ func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, _ err
 	p, err := prepareReload(n, consent)
 	n.metrics.CountReload(err)
 	n.status.ReloadRefused.Store(err != nil)
-	if unconfirmed, ok := errors.AsType[routing.RedirectError](err); ok {
+	unconfirmed, isRedirect := errors.AsType[routing.RedirectError](err)
+	n.status.ReloadUnconfirmed.Store(isRedirect)
+	if isRedirect {
 		n.routing.Refuse(unconfirmed)
 	}
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 type Clients interface {
 	// Census returns the clients in this process. With everywhere, it adds those of all processes and nodes that respond.
 	Census(ctx context.Context, s Scope, everywhere bool) Census
-	// Paused reports whether this node makes the clients of a group wait.
+	// Paused reports whether this node makes the clients of a group wait, whichever bucket they get.
 	Paused(ClientGroup) bool
 }
 
@@ -54,18 +54,26 @@ type History struct {
 	Applied   []AppliedRedirect `json:"applied,omitempty"` // the latest first
 }
 
-// with returns the history once next, which has the given redirects, is in effect.
+// with returns the history once next, which has the given redirects, is in effect. A redirect that undoes a
+// remembered one is a correction, so neither is kept.
 func (h History) with(next *Table, redirects []Redirect, now time.Time) History {
-	var applied []AppliedRedirect
-	for _, r := range redirects[:min(len(redirects), maxRemembered)] {
-		applied = append(applied, AppliedRedirect{r, now})
-	}
+	var applied, earlier []AppliedRedirect
+	corrections := map[[3]string]bool{} // by name, wrong bucket and right server
 	for _, r := range h.Applied {
-		if len(applied) < maxRemembered && now.Sub(r.At) < redirectPeriod && r.inEffect(next) {
-			applied = append(applied, r)
+		switch {
+		case now.Sub(r.At) >= redirectPeriod:
+		case r.inEffect(next):
+			earlier = append(earlier, r)
+		case r.Name != "":
+			corrections[[3]string{r.Name, r.To, next.servers[r.From]}] = true
 		}
 	}
-	h.Applied = applied
+	for _, r := range redirects {
+		if len(applied) < maxRemembered && !corrections[[3]string{r.Name, r.From, r.Address}] {
+			applied = append(applied, AppliedRedirect{r, now})
+		}
+	}
+	h.Applied = slices.Concat(applied, earlier[:min(len(earlier), maxRemembered-len(applied))])
 	return h
 }
 
@@ -102,7 +110,9 @@ func Guarded(old, next *configs.Config) bool {
 //
 // With confirm_redirects, the clients of all nodes count. Otherwise a node without a name's clients would apply the
 // change, and send the name's next client to the wrong server.
-func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent) (all []Redirect, unconfirmed RedirectError) {
+//
+// A refused name stays refused, even after its clients have left, unless lifted reports true for it.
+func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent, lifted func(ClientGroup) bool) (all []Redirect, unconfirmed RedirectError) {
 	old, state := l.Table(), l.guard.Load()
 	if old.Router != next.Router {
 		all = addressRedirects(old, next, state.Addresses)
@@ -118,21 +128,22 @@ func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent) 
 			all[i].Clients = census.ByBucket[configs.FoldName(before.find(after.byName[configs.FoldName(r.From)]).ID)]
 		}
 	}
-	// A refused redirect stays refused after its clients have left. A refresh would otherwise apply it at night.
 	for _, r := range slices.Concat(state.refusedFiles, state.refusedMapping) {
-		if g := (ClientGroup{Login: r.Example, Bucket: r.From}); r.Name != "" && !l.o.Clients.Paused(g) {
+		if g := (ClientGroup{Login: r.Example, Bucket: r.From}); r.Name != "" && !lifted(g) {
 			census.Groups = append(census.Groups, g)
 		}
 	}
 	all = append(all, nameRedirects(old, next, census.Groups)...)
 	for i, r := range all {
 		all[i].OneNode = census.OneNode
-		if guarded && (consent.Redirect == nil || !consent.Redirect(r)) {
+		if guarded && !r.Returns && (consent.Redirect == nil || !consent.Redirect(r)) {
 			unconfirmed = append(unconfirmed, all[i])
 		}
 	}
 	return all, unconfirmed
 }
+
+func (l *Live) isPaused(g ClientGroup) bool { return l.o.Clients.Paused(g) }
 
 // Plan is a change of the table that has been checked, but not applied.
 type Plan struct {
@@ -170,7 +181,7 @@ func (l *Live) Plan(ctx context.Context, c *configs.Config, consent Consent) (Pl
 
 func (l *Live) check(ctx context.Context, next *Table, consent Consent) (p Plan, unconfirmed RedirectError, err error) {
 	if p.Table, p.Rerouted, err = Succeed(l.Table(), next, consent.Fallbacks); err == nil {
-		p.Redirects, unconfirmed = l.findRedirects(ctx, p.Table, consent)
+		p.Redirects, unconfirmed = l.findRedirects(ctx, p.Table, consent, l.isPaused)
 	}
 	return p, unconfirmed, err
 }
@@ -204,9 +215,10 @@ func (l *Live) guardAfter(p Plan) guardState {
 	return g
 }
 
-// planRefresh checks next, the result of the directory's own refresh.
+// planRefresh checks next, the result of the directory's own refresh. It lifts no refusal, because a pause may have
+// another purpose, and no operator sees the result.
 func (l *Live) planRefresh(ctx context.Context, next *Table) Plan {
-	redirects, unconfirmed := l.findRedirects(ctx, next, Consent{})
+	redirects, unconfirmed := l.findRedirects(ctx, next, Consent{}, func(ClientGroup) bool { return false })
 	if unconfirmed == nil {
 		return Plan{Table: next, Redirects: redirects}
 	}
@@ -228,7 +240,7 @@ func (l *Live) PlanUpgrade(ctx context.Context, c *configs.Config) ([]Redirect, 
 		return nil, h, err
 	}
 	next = next.keeping(maps.Clone(old.kept))
-	redirects, unconfirmed := l.findRedirects(ctx, next, Consent{})
+	redirects, unconfirmed := l.findRedirects(ctx, next, Consent{}, l.isPaused)
 	if unconfirmed != nil {
 		l.Refuse(unconfirmed)
 		return nil, h, unconfirmed

@@ -21,6 +21,8 @@ type Redirect struct {
 	To      string `json:"to"`
 	Address string `json:"address"` // the address of To that the clients reach
 	Clients int    `json:"clients"`
+	// Returns means that From had Address before To got it. That needs no confirmation.
+	Returns bool `json:"returns,omitempty"`
 	// OneNode means that Clients omits the other nodes of the fleet.
 	OneNode bool          `json:"one_node,omitempty"`
 	Example configs.Login `json:"example"` // the login of one of the name's clients
@@ -43,7 +45,24 @@ type Census struct {
 }
 
 // addressHistory has the addresses that each bucket had before its last change, by case-folded name in the ledger.
-type addressHistory map[string][]string
+type addressHistory map[string]formerAddresses
+
+// formerAddresses is one bucket's entry in an addressHistory. Other buckets have their case-folded names in the ledger.
+type formerAddresses struct {
+	Addresses  []string `json:"addresses"`
+	Sharers    []string `json:"sharers,omitempty"`    // the buckets that had one of them before the change
+	Successors []string `json:"successors,omitempty"` // the buckets that had one of them right after the change
+}
+
+// ledgerNames returns the case-folded names in the ledger of the buckets that have one of some addresses.
+func (x bucketIndex) ledgerNames(addresses []string) (names []string) {
+	for _, address := range addresses {
+		for _, owner := range x.owners[address] {
+			names = append(names, configs.FoldName(owner.SlotsID))
+		}
+	}
+	return names
+}
 
 // bucketIndex has the buckets of one table.
 type bucketIndex struct {
@@ -87,18 +106,26 @@ func addressRedirects(old, next *Table, history addressHistory) (all []Redirect)
 		if was == nil {
 			continue
 		}
-		own := slices.Concat(addresses(*was), history[configs.FoldName(was.SlotsID)])
+		former := history[configs.FoldName(was.SlotsID)]
 		isForeign := func(owner *configs.EffectiveBucket) bool {
 			earlier := before.find(owner)
 			return earlier == nil || !strings.EqualFold(earlier.Addr(), was.Addr()) && !old.isStandbyOf(earlier.ID, was.ID)
 		}
 		for _, address := range addresses(b) {
-			if slices.Contains(own, address) {
+			if slices.Contains(addresses(*was), address) {
 				continue
 			}
 			owners := slices.Concat(before.owners[address], after.owners[address])
+			returns := slices.Contains(former.Addresses, address)
+			if returns { // restoring a shared server or undoing an exchange is no redirect
+				staying := after.ledgerNames([]string{address})
+				owners = slices.DeleteFunc(owners, func(owner *configs.EffectiveBucket) bool {
+					name := configs.FoldName(owner.SlotsID)
+					return slices.Contains(former.Sharers, name) || slices.Contains(former.Successors, name) && !slices.Contains(staying, name)
+				})
+			}
 			if i := slices.IndexFunc(owners, isForeign); i >= 0 {
-				all = append(all, Redirect{From: b.ID, To: owners[i].ID, Address: address})
+				all = append(all, Redirect{From: b.ID, To: owners[i].ID, Address: address, Returns: returns})
 			}
 		}
 	}
@@ -119,7 +146,7 @@ func (t *Table) isStandbyOf(id, primary string) (found bool) {
 		if RoutesWriters(r) {
 			return false
 		}
-		found = found || t.Resolve(sampleLogin(r)).Bucket == primary
+		found = found || t.takesReaders(r, primary)
 	}
 	if !found {
 		return false
@@ -132,11 +159,42 @@ func (t *Table) isStandbyOf(id, primary string) (found bool) {
 	return true
 }
 
+// takesReaders reports whether a read-only route matches a login that would otherwise go to primary. The route may
+// have patterns, or lack the field that selects primary, so each name that leads there is tried.
+func (t *Table) takesReaders(r configs.Route, primary string) bool {
+	c, sample := t.Router.Config(), sampleLogin(r)
+	takes := func(l configs.Login) bool {
+		writer := configs.Login{
+			Database: cmp.Or(l.Database, sample.Database), User: cmp.Or(l.User, sample.User),
+			ServerName: cmp.Or(l.ServerName, sample.ServerName), AppName: cmp.Or(l.AppName, sample.AppName),
+		}
+		reader := writer
+		reader.ReadOnly = true
+		return t.Resolve(writer).Bucket == primary && strings.EqualFold(t.Resolve(reader).Bucket, r.Bucket)
+	}
+	if t.Resolve(sample).Bucket == primary || slices.ContainsFunc(c.Routes, func(other configs.Route) bool { return takes(sampleLogin(other)) }) {
+		return true
+	}
+	for name := range t.Listed {
+		if takes(configs.Login{Database: name}) || takes(configs.Login{Database: name, ServerName: strings.ToLower(primary)}) {
+			return true
+		}
+	}
+	if m := t.Mapping(); m != nil {
+		for name := range m.Names() {
+			if bucket, _ := m.Lookup(name); strings.EqualFold(bucket, primary) && takes(WithName(configs.Login{}, c.Directory.Key, name)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // after returns the history once next has replaced old. A bucket that returns to its previous address has none
 // afterwards, so that the mistake which it has undone needs a confirmation again.
 func (h addressHistory) after(old, next *Table) addressHistory {
-	before, now := indexBuckets(old), addressHistory{}
-	for _, b := range next.Router.Config().EffectiveBuckets() {
+	before, after, now := indexBuckets(old), indexBuckets(next), addressHistory{}
+	for _, b := range after.all {
 		was := before.find(&b)
 		if was == nil {
 			continue
@@ -144,10 +202,10 @@ func (h addressHistory) after(old, next *Table) addressHistory {
 		previous, current := h[configs.FoldName(was.SlotsID)], addresses(*was)
 		gained := slices.DeleteFunc(addresses(b), func(a string) bool { return slices.Contains(current, a) })
 		switch {
-		case slices.ContainsFunc(gained, func(a string) bool { return slices.Contains(previous, a) }):
+		case slices.ContainsFunc(gained, func(a string) bool { return slices.Contains(previous.Addresses, a) }):
 		case len(gained) > 0:
-			now[configs.FoldName(b.SlotsID)] = current
-		case previous != nil:
+			now[configs.FoldName(b.SlotsID)] = formerAddresses{current, before.ledgerNames(current), after.ledgerNames(current)}
+		case previous.Addresses != nil:
 			now[configs.FoldName(b.SlotsID)] = previous
 		}
 	}

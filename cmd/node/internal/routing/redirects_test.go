@@ -32,7 +32,11 @@ func tableOf(buckets string) *Table {
 func summarize(all []Redirect) string {
 	var texts []string
 	for _, r := range all {
-		texts = append(texts, fmt.Sprintf("%s %s>%s %d", strings.TrimSuffix(r.Token(), ":1433"), r.From, r.To, r.Clients))
+		text := fmt.Sprintf("%s %s>%s %d", strings.TrimSuffix(r.Token(), ":1433"), r.From, r.To, r.Clients)
+		if r.Returns {
+			text += " returns"
+		}
+		texts = append(texts, text)
 	}
 	return strings.Join(texts, ", ")
 }
@@ -61,6 +65,10 @@ func TestAddressRedirects(t *testing.T) {
 		"the other's replica":     {"b1=h1 b2=h2 replica=h3 | b1=h1 b2=h3 replica=h3", "b2=h3 b2>replica 0"},
 		"return":                  {"b1=h1 b2=h2 | b1=h2 b2=h1 | b1=h1 b2=h2", ""},
 		"return after a reload":   {"b1=h1 b2=h2 | b1=h2 b2=h1 | b1=h2 b2=h1 | b1=h1 b2=h2", ""},
+		"return to a reused host": {"b1=h1 | b1=h3 | b1=h3 b3=h1 | b1=h1 b3=h1", "b1=h1 b1>b3 0 returns"},
+		"reused, and removed":     {"b1=h1 | b1=h3 | b1=h3 b3=h1 | b1=h1", "b1=h1 b1>b3 0 returns"},
+		"reused at once":          {"b1=h1 | b1=h3 b3=h1 | b1=h1 b3=h1", "b1=h1 b1>b3 0 returns"},
+		"return to a shared host": {"b1=h1 b2=h1 | b1=h3 b2=h1 | b1=h1 b2=h1", ""},
 		"the same mistake again":  {"b1=h1 b2=h2 | b1=h2 b2=h2 | b1=h1 b2=h2 | b1=h2 b2=h2", "b1=h2 b1>b2 0"},
 		"another's previous host": {"b1=h1 b2=h2 b3=h3 | b1=h4 b2=h1 b3=h3 | b1=h4 b2=h1 b3=h1", "b3=h1 b3>b2 0"},
 	} {
@@ -155,7 +163,7 @@ func TestRedirectErrorIsShortAndQuotesNames(t *testing.T) {
 	for i := range 5000 {
 		e = append(e, Redirect{Name: fmt.Sprint("t", i), From: "b1", To: "b2", Clients: 2})
 	}
-	for _, want := range []string{`--redirect 'o'\''neil & co=b2' --redirect t0=b2 `, `REDIRECT 'o''neil & co=b2', 't0=b2'`, "and 4998 more"} {
+	for _, want := range []string{`--redirect 'o'\''neil & co=b2' --redirect t0=b2 `, "`sluice reload --fleet` with", `console: FLEET RELOAD REDIRECT 'o''neil & co=b2', 't0=b2'`, "and 4998 more"} {
 		if text := e.Error(); !strings.Contains(text, want) || len(text) > 1000 {
 			t.Errorf("no %s in %s", want, text)
 		}
@@ -229,7 +237,61 @@ func TestRefreshKeepsTheMappingUntilConfirmed(t *testing.T) {
 	want("a confirmation is not kept", "sql2", 1, 1)
 	clients.paused = true
 	refresh("sql1")
-	want("paused", "sql1", 0, 0)
+	want("a refresh lifts no refusal", "sql2", 1, 1)
+	reload(&failover)
+	want("paused and reloaded", "sql1", 0, 0)
+	refresh("sql2")
+	want("paused before the change", "sql2", 0, 0)
+}
+
+func TestReturnToAReusedAddressNeedsNoConfirmation(t *testing.T) {
+	l := startLive(t, tenants, nil, func(c *configs.Config) { c.ConfirmRedirects = true })
+	l.o.Clients = &fixedClients{}
+	for _, hosts := range [][2]string{{"h3", "h4"}, {"h3", "h1"}, {"h1", "h1"}} {
+		c := *l.Table().Router.Config()
+		c.Buckets = slices.Clone(c.Buckets)
+		c.Buckets[0].Host, c.Buckets[1].Host = hosts[0], hosts[1]
+		p, err := l.Plan(t.Context(), &c, Consent{})
+		if err != nil {
+			t.Fatal(hosts, err)
+		}
+		l.Apply(p)
+	}
+	if refused, applied := l.Redirects(); len(refused) != 0 || len(applied) != 1 || applied[0].To != "sql2" {
+		t.Error(refused, applied)
+	}
+}
+
+func TestFailoverToAStandbyWithAnyReadOnlyRoute(t *testing.T) {
+	for name, tc := range map[string]struct {
+		route configs.Route
+		want  bool
+	}{
+		"name":              {configs.Route{Database: "y"}, true},
+		"pattern":           {configs.Route{Database: "y*"}, true},
+		"another field":     {configs.Route{AppName: "reports"}, true},
+		"pattern of a list": {configs.Route{Database: "b*"}, true},
+		"pattern of routes": {configs.Route{Database: "tri*"}, true},
+		"another's pattern": {configs.Route{Database: "x*"}, false},
+	} {
+		table := start(t, tenants, nil, func(c *configs.Config) {
+			tc.route.ReadOnly, tc.route.Bucket = new(true), "replica"
+			c.Buckets = append(c.Buckets, configs.Bucket{ID: "replica", Host: "h9"})
+			c.Routes = append([]configs.Route{tc.route}, c.Routes...)
+		})
+		if got := table.isStandbyOf("replica", "sql2"); got != tc.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestCorrectionEndsTheAdvice(t *testing.T) {
+	right, wrong, now := start(t, tenants, nil, nil), start(t, "x,sql2\ny,sql2\nz,sql2\n", nil, nil), time.Now()
+	mistake, correction := nameRedirects(right, wrong, []ClientGroup{group("x", "sql1", 1)}), nameRedirects(wrong, right, []ClientGroup{group("x", "sql2", 1)})
+	h := History{}.with(wrong, mistake, now)
+	if soon, late := h.with(right, correction, now), h.with(right, correction, now.Add(redirectPeriod)); len(h.Applied) != 1 || len(soon.Applied) != 0 || len(late.Applied) != 1 {
+		t.Error(h, soon, late)
+	}
 }
 
 func TestHistoryForgetsOldRedirects(t *testing.T) {

@@ -34,17 +34,24 @@ func DescribeRedirects(prefix string, all []Redirect) (lines []string) {
 	return lines
 }
 
+// refusalText begins the text of a RedirectError.
+const refusalText = "confirm_redirects is set, and clients could write to the wrong server"
+
+// IsRefusal reports whether a message, which may be another node's, includes a [RedirectError].
+func IsRefusal(message string) bool { return strings.Contains(message, refusalText) }
+
 // RedirectError means that confirm_redirects has stopped a change. It lists the unconfirmed redirects.
 type RedirectError []Redirect
 
+// Error suggests a reload of the whole fleet, because a confirmation on one node would split a tenant between servers.
 func (e RedirectError) Error() string {
 	var flags, arguments []string
 	for _, r := range e[:min(len(e), maxShownRedirects)] {
 		flags = append(flags, "--redirect "+shellWord(r.Token()))
 		arguments = append(arguments, "'"+strings.ReplaceAll(r.Token(), "'", "''")+"'")
 	}
-	return fmt.Sprintf("confirm_redirects is set, and clients could write to the wrong server: %s. Correct that, or run `sluice reload` with %s added (in the console: [FLEET] RELOAD REDIRECT %s)",
-		strings.Join(DescribeRedirects("", e), "; "), strings.Join(flags, " "), strings.Join(arguments, ", "))
+	return fmt.Sprintf("%s: %s. Correct that, or run `sluice reload --fleet` with %s added (in the console: FLEET RELOAD REDIRECT %s)",
+		refusalText, strings.Join(DescribeRedirects("", e), "; "), strings.Join(flags, " "), strings.Join(arguments, ", "))
 }
 
 // shellWord quotes a text for a POSIX shell, if necessary.

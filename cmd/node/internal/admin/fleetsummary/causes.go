@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 )
 
 // addAdvice adds advice for each row of SHOW POOLING whose diagnosis satisfies matches. Several nodes usually report
@@ -24,10 +25,11 @@ func (s *summary) addAdvice(rows []status.Row, matches func(status.Diagnosis) bo
 // addFailedUpgrade adds the failed upgrade in a row of SHOW HEALTH, if it has one.
 func (s *summary) addFailedUpgrade(r status.Row) {
 	if failure := r["failed_upgrade"]; failure != "" {
-		s.Advice = append(s.Advice, Advice{
-			Node: r["node"], Text: "the upgrade failed at " + failure,
-			Remedy: "The previous version keeps serving, but a restart may fail. Correct the cause and run sluice upgrade, or reinstall that version.",
-		})
+		remedy := "The previous version keeps serving, but a restart may fail. Correct the cause and run sluice upgrade, or reinstall that version."
+		if routing.IsRefusal(failure) {
+			remedy = "The previous version keeps serving, but a restart would apply the redirect. Correct or confirm it, and run sluice upgrade."
+		}
+		s.Advice = append(s.Advice, Advice{Node: r["node"], Text: "the upgrade failed at " + failure, Remedy: remedy})
 	}
 }
 

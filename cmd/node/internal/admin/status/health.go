@@ -39,6 +39,7 @@ type Health struct {
 
 	CertificateExpired time.Time `json:"certificate_expired,omitzero"`
 	ReloadRefused      bool      `json:"reload_refused,omitempty"`
+	ReloadUnconfirmed  bool      `json:"reload_unconfirmed,omitempty"` // confirm_redirects caused ReloadRefused
 	// RemovedDatabases describes the databases that no bucket lists, but that keep their last bucket until CONFIRM.
 	RemovedDatabases string `json:"removed_databases,omitempty"`
 
@@ -89,6 +90,7 @@ func (n *Node) Health() Health {
 	h.Directory = directoryHealth(n.Routing.Table())
 	h.Kerberos = n.Kerberos()
 	h.ReloadRefused = n.ReloadRefused.Load()
+	h.ReloadUnconfirmed = h.ReloadRefused && n.ReloadUnconfirmed.Load()
 	h.RemovedDatabases = n.Routing.Table().KeptWarning()
 	if at := CertificateExpiry(n.Sessions.TLS()); at.Before(time.Now()) {
 		h.CertificateExpired = at

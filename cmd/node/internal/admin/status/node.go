@@ -63,6 +63,8 @@ type Node struct {
 	Lag atomic.Pointer[Lag]
 	// ReloadRefused is set from a refused reload until the next successful one.
 	ReloadRefused atomic.Bool
+	// ReloadUnconfirmed means that the last reload lacked only the confirmation of a redirect.
+	ReloadUnconfirmed atomic.Bool
 	// Mismatches has the buckets whose configuration conflicts with their connected clients; it may be nil.
 	Mismatches atomic.Pointer[map[string]Mismatch]
 	// SharedLogins finds clients that use the login of a bucket that inspects transactions.

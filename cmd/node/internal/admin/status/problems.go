@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/clienterrors"
 )
@@ -145,12 +146,18 @@ func (h Health) ProblemList() (all []Problem) {
 	if !h.CertificateExpired.IsZero() {
 		add("certificate", "the TLS certificate expired at ", h.CertificateExpired.UTC().Format(time.RFC3339)+"; replace tls.cert_file and reload")
 	}
-	if h.ReloadRefused {
+	if h.ReloadUnconfirmed {
+		add("reload", "", "the last reload was refused because of a redirect, which a restart would apply. Correct the files or confirm it; see SHOW REDIRECTS")
+	} else if h.ReloadRefused {
 		add("reload", "", "the last reload was refused, so a restart may fail; sluice check or the log shows why. Correct the files and reload")
 	}
 	add("directory", "", h.RemovedDatabases)
 	if d := h.Directory; d != nil {
-		add("directory", "the directory cannot be read: ", d.Error)
+		if routing.IsRefusal(d.Error) {
+			add("directory", "the directory was refused because of a redirect, which a restart would apply: ", d.Error)
+		} else {
+			add("directory", "the directory cannot be read: ", d.Error)
+		}
 		add("directory", "the directory cannot be saved: ", d.SaveError)
 		add("directory", "directory: ", d.Warning)
 	}

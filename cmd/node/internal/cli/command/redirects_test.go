@@ -111,7 +111,7 @@ func TestConfirmARedirectInAFleet(t *testing.T) {
 	s.edit()
 	found := fmt.Sprintf("bucket bucket-001, with 4 clients, gets the address %s of bucket bucket-002", s.servers[1].Addr())
 	s.do(1, reloadFleet(), found, "--redirect "+first+" --redirect "+second)
-	s.expect(2, []string{"status"}, "the last reload was refused", "refused redirect: bucket bucket-001, with 4 clients")
+	s.expect(2, []string{"status"}, "the last reload was refused because of a redirect", "refused redirect: bucket bucket-001, with 4 clients")
 	s.do(0, []string{"console", "--format", "csv", "--columns", "state,confirmation", "SHOW REDIRECTS"}, "refused,"+first, "refused,"+second)
 	s.do(1, reloadFleet(first, "bucket-002="+s.servers[2].Addr().String()), "--redirect "+second)
 	request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, fmt.Sprintf("http://%s/debug/reload", s.fleet.Nodes[1].Addr("health")), nil)
@@ -136,7 +136,9 @@ func TestConfirmARedirectInAFleet(t *testing.T) {
 	t.Log("a wrong bucket in the directory")
 	s.mapAliases("bucket-002")
 	found = `"erp1", with 4 clients, moves from bucket bucket-001 to bucket bucket-002`
-	s.do(1, []string{"reload"}, found) // node-1 has none of these clients
+	s.do(0, inConsole("FLEET PAUSE bucket-001 30"))             // it does not hold a client that gets another bucket
+	s.do(1, []string{"reload"}, found, "sluice reload --fleet") // node-1 has none of these clients
+	s.do(0, inConsole("FLEET RESUME bucket-001"))
 	s.do(1, reloadFleet("erp2=bucket-002"), found, "--redirect erp1=bucket-002")
 	late := &site{t: t, alias: "erp1"}
 	late.restartPrograms(s.fleet.Nodes[0].TDS())

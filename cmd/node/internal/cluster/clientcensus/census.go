@@ -47,20 +47,18 @@ type Counter struct {
 	Sessions *session.Server
 	CallAll  func(ctx context.Context, topic string, payload []byte) []fleet.Result
 	Alone    bool // the node has no fleet
-	// PausedBuckets returns the ids of the buckets that are paused in this process.
-	PausedBuckets func() []string
-	Log           *slog.Logger
+	Log      *slog.Logger
 }
 
 // Paused implements routing.Clients.
 func (c *Counter) Paused(g routing.ClientGroup) bool { return c.pauseTest()(g) }
 
+// pauseTest ignores the pauses of buckets, because they do not hold a client that gets another bucket.
 func (c *Counter) pauseTest() func(routing.ClientGroup) bool {
-	buckets := c.PausedBuckets()
 	everyone := c.Sessions.HoldOf(session.Client{}) // a node that cannot read the list of pauses holds all clients
 	return func(g routing.ClientGroup) bool {
 		why := c.Sessions.HoldOf(clientOf(g.Login))
-		return why != "" && why != everyone || slices.Contains(buckets, g.Bucket)
+		return why != "" && why != everyone
 	}
 }
 

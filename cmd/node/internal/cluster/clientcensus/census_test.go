@@ -16,7 +16,7 @@ import (
 
 func TestCensusCountsEachClientOnceInBoundedReplies(t *testing.T) {
 	sizes := []int{pageSize + 1, 3}
-	c := &Counter{Sessions: new(session.Server), PausedBuckets: func() []string { return nil }, Log: slog.New(slog.DiscardHandler)}
+	c := &Counter{Sessions: new(session.Server), Log: slog.New(slog.DiscardHandler)}
 	c.Sessions.Routing.Store(new(session.Routing))
 	c.CallAll = func(_ context.Context, _ string, payload []byte) []fleet.Result {
 		var r request
