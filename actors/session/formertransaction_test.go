@@ -94,9 +94,16 @@ func (q *questioned) start(t *testing.T, pooled bool) (n *node, c, direct *tdste
 
 const formerWrite = "INSERT k VALUES (1)"
 
-// runOnFormerServer runs steps that must not fail, unless they start with "!". A step that starts with "?" is a
-// condition that must be true. A further write must then get error 50036.
+// runOnFormerServer is runCheckedSteps, after which a further write must get error 50036.
 func runOnFormerServer(t *testing.T, c *tdstest.Client, steps ...string) {
+	t.Helper()
+	runCheckedSteps(t, c, steps...)
+	expectMoved(t, c, formerWrite)
+}
+
+// runCheckedSteps runs steps that must not fail, unless they start with "!". A step that starts with "?" is a
+// condition that must be true.
+func runCheckedSteps(t *testing.T, c *tdstest.Client, steps ...string) {
 	t.Helper()
 	for _, step := range steps {
 		if condition, ok := strings.CutPrefix(step, "?"); ok {
@@ -108,7 +115,11 @@ func runOnFormerServer(t *testing.T, c *tdstest.Client, steps ...string) {
 			t.Fatalf("%s: %v, %v", step, err, r.Err())
 		}
 	}
-	if err := c.Batch(formerWrite, 0); err != nil {
+}
+
+func expectMoved(t *testing.T, c *tdstest.Client, request string) {
+	t.Helper()
+	if err := c.Batch(request, 0); err != nil {
 		t.Fatal(err)
 	}
 	expectFatalError(t, c, refusal.Moved)
@@ -161,6 +172,50 @@ func TestFormerServerIdentifiesTheTransaction(t *testing.T) {
 			}))
 		})
 	}
+}
+
+func TestFormerServerIsAskedAfterAnError(t *testing.T) {
+	t.Parallel()
+	const fails, again = "!SELECT 1 / 0", "EXEC chains SELECT 1 / 0"
+	padding := strings.Repeat(" ", 5000)
+	for name, tc := range map[string]struct {
+		steps   []string
+		refused string
+		rows    string
+	}{
+		"a call":                 {[]string{"EXEC chains"}, formerWrite, "1"},
+		"a call that fails":      {[]string{"!" + again}, formerWrite + " " + again, "1"},
+		"unknown code":           {[]string{"DECLARE @s varchar(20) = 'EXEC chains' EXEC (@s)"}, formerWrite, "1"},
+		"a long request":         {[]string{"SELECT 1" + padding + "EXEC chains"}, formerWrite, "1"},
+		"a checked call":         {[]string{"IF @@ERROR <> 0 EXEC chains"}, formerWrite, "1"},
+		"a checked write":        {[]string{"IF @@ERROR = 0 " + formerWrite, "!" + again}, "IF @@ERROR <> 0 " + formerWrite, "1"},
+		"a checked commit":       {[]string{"!EXEC chains " + formerWrite + " SELECT 1 / 0"}, "IF @@ERROR <> 0 COMMIT", "1"},
+		"a checked rollback":     {[]string{"IF @@ERROR <> 0 ROLLBACK ELSE COMMIT"}, formerWrite, "0"},
+		"a read of @@ERROR only": {[]string{"?@@ERROR = 8134", fails, "EXEC chains"}, formerWrite, "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothPoolings(t, virtualWith(func(t *testing.T, pooled bool) {
+				n, c, direct := new(questioned).start(t, pooled)
+				runSteps(t, c, "BEGIN TRAN", formerWrite)
+				runCheckedSteps(t, c, fails)
+				n.closeFormerServer()
+				runCheckedSteps(t, c, tc.steps...)
+				expectMoved(t, c, tc.refused)
+				expectTrue(t, direct, "(SELECT COUNT(*) FROM k) = "+tc.rows)
+			}))
+		})
+	}
+}
+
+func TestUnpinnedClientSurvivesAnAbortOnAFormerServer(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n, _, direct := new(questioned).start(t, true)
+		c := n.connect71()
+		runCheckedSteps(t, c, "SET XACT_ABORT ON BEGIN TRAN", formerWrite)
+		n.closeFormerServer()
+		runCheckedSteps(t, c, "!SELECT 1 / 0", "IF @@ERROR = 8134 "+formerWrite)
+		expectTrue(t, direct, "(SELECT COUNT(*) FROM k) = 1")
+	})
 }
 
 // As with a descriptor, the transaction that such a request leaves open may finish.

@@ -18,14 +18,21 @@ import (
 // confirmTransaction returns why the request may not run on a former server, or nil. ok is false if the session
 // has ended.
 func (p *Pool) confirmTransaction(m client.Message) (why *refusal.Error, ok bool) {
-	if p.format.Version.AtLeast(tds.V72) || !m.Begins || p.conn.Transaction() != client.OpenTransaction ||
-		!p.conn.Pass.OnFormerServer() || !p.mayQueryBefore(m) {
+	if p.format.Version.AtLeast(tds.V72) || !m.Begins || p.conn.Transaction() != client.OpenTransaction || !p.conn.Pass.OnFormerServer() {
+		return nil, true
+	}
+	ask, needsError := p.shouldQueryBefore(m)
+	if !ask {
 		return nil, true
 	}
 	p.mu.Lock()
 	p.recordMessage(m)
 	p.mu.Unlock()
-	found, err := query.Prober{Server: (*queryRunner)(p), Format: p.format}.IdentifyTransaction(p.legacy.server)
+	server := query.Prober{Server: (*queryRunner)(p), Format: p.format}
+	found, err := server.IdentifyTransaction(p.legacy.server)
+	if err == nil && found.ClearedError && needsError {
+		err = server.RaiseError()
+	}
 	if err != nil {
 		p.sendFailed(m.Header.EOM(), false, err)
 		return nil, false
@@ -39,16 +46,18 @@ func (p *Pool) confirmTransaction(m client.Message) (why *refusal.Error, ok bool
 	return p.conn.Pass.ConfirmTransaction(p.transactionID(nil), found.ID), true
 }
 
-// mayQueryBefore reports whether the server accepts a query before the request, and the client cannot notice it.
-func (p *Pool) mayQueryBefore(m client.Message) bool {
+// shouldQueryBefore reports whether to ask before the request, and whether the request may need a nonzero @@ERROR,
+// which the query clears.
+func (p *Pool) shouldQueryBefore(m client.Message) (ask, needsError bool) {
 	p.mu.Lock()
 	state := p.legacy
 	p.mu.Unlock()
 	if m.Header.Type == tds.PacketBulkLoad || !state.server.MayIdentifyTransactions() {
-		return false
+		return false, false
 	}
 	r := readLegacyRequest(m.Header, m.Packet[tds.HeaderSize:m.Header.Length])
-	return !state.mayHaveError || !r.mayNeedError()
+	needsError = state.mayHaveError && r.mayNeedError()
+	return !needsError || r.executes || query.MustIdentifyBefore(&r.verdict), needsError
 }
 
 // queryRunner is the query.Runner of a Pool between a request's arrival and its forwarding.

@@ -20,7 +20,7 @@ func (r *request) dependsOnTransaction() bool {
 	case r.msg.reset:
 		return true
 	case !c.state.Values().SurvivesQuery():
-		return !r.mayReadUnsavedValue()
+		return !r.mayReadUnsavedValue() || r.mayWriteOnFormerServer()
 	case c.machine.Incomplete().Set(): // whether a BEGIN or ROLLBACK clears the mark depends on the transaction
 		return true
 	}

@@ -19,6 +19,21 @@ func (r *request) nestingBefore() response.Nesting {
 	return r.client.state.NestingBefore(v, &r.analysis.want, r.client.machine.Open() && !r.msg.resetsTransaction())
 }
 
+// mayWriteOnFormerServer reports whether a request that is not yet analyzed must wait for the server's word on its
+// transaction, even at the cost of @@ERROR. Like mayReadUnsavedValue, it discards its analysis.
+func (r *request) mayWriteOnFormerServer() bool {
+	if !r.client.conn.Pass.OnFormerServer() {
+		return false
+	}
+	if !r.msg.complete {
+		return true
+	}
+	r.analyzeWithoutAnswer()
+	writes := query.MustIdentifyBefore(r.verdictSoFar())
+	r.analysis = analysis{}
+	return writes
+}
+
 // confirmTransaction asks a former server which transaction is open, and refuses the request if that has changed.
 func (w preparation) confirmTransaction() error {
 	c, r := w.c, w.r
@@ -27,11 +42,15 @@ func (w preparation) confirmTransaction() error {
 	}
 	version := query.VersionOf(c.lease.Conn.Answer)
 	acceptsQuery := !c.state.PinnedBy(statement.BulkLoad) && !c.state.OutOfStep() && !r.msg.reset && r.msg.typ != tds.PacketBulkLoad
-	if !acceptsQuery || !version.MayIdentifyTransactions() || c.state.InDoubt() {
+	if !acceptsQuery || !version.MayIdentifyTransactions() {
 		return nil
 	}
-	reads := r.valuesRequest(r.verdictSoFar())
-	found, err := c.state.Values().IdentifyTransaction(&w.s.Values, &reads, r.prober(), version)
+	values, v := c.state.Values(), r.verdictSoFar()
+	mayWrite := !r.msg.complete || query.MustIdentifyBefore(v)
+	if !mayWrite && (c.state.InDoubt() || values.ReadsUnsavedFailure(&w.s.Values, v.Effects)) {
+		return nil
+	}
+	found, err := values.IdentifyTransaction(&w.s.Values, r.prober(), version)
 	if err != nil || !found.Known {
 		return err
 	}

@@ -1,6 +1,9 @@
 package lastvalues
 
-import "sluice.internal/sluice.git/actors/session/internal/txpool/query"
+import (
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/statement"
+)
 
 // SaveAll saves every value that only the backend has. It may be called inside a transaction. It reports whether the
 // client could now continue on another backend without losing a value. If not, the backend still has the values.
@@ -41,13 +44,9 @@ func (c *Client) InTransaction(b *Backend, server *query.Prober, keepRowCount bo
 	return answer.Open, err
 }
 
-// IdentifyTransaction asks which transaction is open, before the request r. It does not ask if r may read an @@ERROR
-// that only the backend has.
-func (c *Client) IdentifyTransaction(b *Backend, r *Request, server *query.Prober, v query.ServerVersion) (found query.TransactionIdentity, err error) {
-	if c.last.hasError() && c.isCurrent(b) {
-		if r.Unknown || r.Trusted || c.ReadsFailure(r.Effects) {
-			return found, nil
-		}
+// IdentifyTransaction asks which transaction is open. It saves a nonzero @@ERROR first.
+func (c *Client) IdentifyTransaction(b *Backend, server *query.Prober, v query.ServerVersion) (found query.TransactionIdentity, err error) {
+	if c.last.hasError() {
 		if err = c.SaveLast(b, server, 0); err != nil {
 			return found, err
 		}
@@ -57,4 +56,9 @@ func (c *Client) IdentifyTransaction(b *Backend, r *Request, server *query.Probe
 		return found.KeptRowCount
 	})
 	return found, err
+}
+
+// ReadsUnsavedFailure reports whether a request with effects e reads a nonzero @@ERROR that only the backend has.
+func (c *Client) ReadsUnsavedFailure(b *Backend, e statement.Effects) bool {
+	return c.ReadsFailure(e) && c.isCurrent(b)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
@@ -39,6 +40,15 @@ type TransactionIdentity struct {
 	Depth        int   // @@TRANCOUNT
 	ID           int64 // CURRENT_TRANSACTION_ID(); 0 if no transaction is open
 	KeptRowCount bool  // the session still has its @@ROWCOUNT
+	ClearedError bool  // @@ERROR was not 0 before the query
+}
+
+// MustIdentifyBefore reports whether a request may write, call, commit or replace the transaction. On a former server,
+// IdentifyTransaction precedes such a request even if it may read @@ERROR.
+func MustIdentifyBefore(v *statement.Verdict) bool {
+	const effects = statement.Writes | statement.Private | statement.Bulk | statement.Unseen | statement.Handles | statement.Cut |
+		statement.Begins | statement.Commits
+	return v.Effects&effects != 0 || v.RollsBackToName()
 }
 
 // IdentifyTransaction asks which transaction is open in a TDS 7.1 session. It clears @@ERROR. Inside a transaction, it
@@ -51,6 +61,19 @@ func (p Prober) IdentifyTransaction(v ServerVersion) (TransactionIdentity, error
 	if err != nil {
 		return TransactionIdentity{}, unlessAnswered(err)
 	}
+	found, err := p.identifyIfSupported(v, last.Rows)
+	found.ClearedError = last.Error != 0
+	return found, err
+}
+
+// RaiseError sets @@ERROR to 50000, because a session cannot raise the server's own errors. A message of this severity
+// does not affect the transaction. The error is only about the connection or a cancel.
+func (p Prober) RaiseError() error {
+	_, err := p.Server.Run(p.batchIn(roundtrip.TransactionID, 0, "RAISERROR('An earlier statement has failed.', 10, 1) WITH SETERROR", 0))
+	return unlessAnswered(err)
+}
+
+func (p Prober) identifyIfSupported(v ServerVersion, rows int64) (_ TransactionIdentity, err error) {
 	supported := v.IdentifiesTransactions()
 	if !supported {
 		if supported, err = p.isAzure(); unlessAnswered(err) != nil {
@@ -58,11 +81,11 @@ func (p Prober) IdentifyTransaction(v ServerVersion) (TransactionIdentity, error
 		}
 	}
 	if supported {
-		if found, err := p.identify("CURRENT_TRANSACTION_ID()", last.Rows); !IsServerError(err) {
+		if found, err := p.identify("CURRENT_TRANSACTION_ID()", rows); !IsServerError(err) {
 			return found, unlessAnswered(err)
 		}
 	}
-	found, err := p.identify("0", last.Rows)
+	found, err := p.identify("0", rows)
 	return found, unlessAnswered(err)
 }
 
