@@ -100,7 +100,6 @@ demo: ## pool 1,000 clients in front of an emulated server
 	bin/sluice demo --pooling transaction --clients 1000
 
 test: ## run the short tests, and the main job through a node
-	@echo go test -short
 	@$(TEST) -short -skip '$(SEPARATE)' $(call except,$(REST))
 
 # ./... does not include nested modules.
