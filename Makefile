@@ -42,7 +42,7 @@ SEPARATE := ^Test(Drivers|Program)
 except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
 
 # `make test` leaves these to `make test-rest`: packages whose tests start many whole nodes, and what
-# is not the product. Package command stays, and runs the main job through a node.
+# is not the product. Package command stays, and runs the demo through a node.
 REST := $(addprefix ./cmd/node/internal/,node testing/leak testing/mishap cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
 	./docker/... ./scripts/...
 
@@ -99,7 +99,7 @@ demo: ## pool 1,000 clients in front of an emulated server
 	$(GO) build -ldflags "-w -X main.version=$(VERSION)" -o bin/sluice ./cmd/node
 	bin/sluice demo --pooling transaction --clients 1000
 
-test: ## run the short tests, and the main job through a node
+test: ## run the short tests, including pooling through a real node; .ci/run is the whole check of a change
 	@$(TEST) -short -skip '$(SEPARATE)' $(call except,$(REST))
 
 # ./... does not include nested modules.
@@ -117,7 +117,7 @@ generate: ## write the generated references, manual page, chart schema and figur
 	$(GO) generate ./configs ./cmd/node/internal/cli/command ./docker ./internal/wait
 	$(TEST) -count=1 ./scripts/lint -run 'TestReadmeQuotesTheResults|TestResultsBeginWithTheirConclusion' -update
 
-release-check: $(RELEASE_STAGES) ## run every test at its full length, in about two hours; .ci/run is the check for each change
+release-check: $(RELEASE_STAGES) ## run every test at its full length
 
 targets: ## list all targets
 	@$(call list_targets,100)
