@@ -136,7 +136,7 @@ PRIVILEGED_FILES = $(call files_with,testcap\.)
 PRIVILEGED_TESTS = $(shell awk -F '[ \050]' '/^func / { name = $$2 } /^\t+testcap\./ { printf "%s%s", n++ ? "|" : "", name }' $(PRIVILEGED_FILES))
 
 test-privileged: ## run the short tests that need capabilities, and fail without those (run it as root)
-	SLUICE_TEST_PRIVILEGED=1 $(TEST) -short -count=1 -run '^($(PRIVILEGED_TESTS))$$' -skip '$(SEPARATE)' $(sort $(dir $(PRIVILEGED_FILES)))
+	TESTCAP_REQUIRED=1 $(TEST) -short -count=1 -run '^($(PRIVILEGED_TESTS))$$' -skip '$(SEPARATE)' $(sort $(dir $(PRIVILEGED_FILES)))
 
 test-race-short: ## run the short tests of the concurrent core with the race detector (needs a C compiler)
 	$(RACE_TEST) $(RACE_LIMITS) -short -skip '$(SEPARATE)' ./cmd/node/internal/node \

@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// requiredVariable names the environment variable that turns the skips into failures.
-const requiredVariable = "SLUICE_TEST_PRIVILEGED"
+// requiredVariable names the environment variable that turns the skips into failures. It lacks the
+// prefix SLUICE_, because a node warns of such a variable if it matches no key.
+const requiredVariable = "TESTCAP_REQUIRED"
 
 // SocketFilter skips the test unless it can attach a filter to a TCP socket, as tdstest.Deafen and
 // the emulator's Vanish do. Current Linux kernels require CAP_NET_ADMIN for that.
