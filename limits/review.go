@@ -150,7 +150,9 @@ func (n *Node) updateEntitlement(b *bucketState, retire int) {
 		return
 	}
 	b.version++
-	b.target, b.forced, b.reserveLent = want, force, b.lendsReserve
+	b.target = want
+	b.forced = force
+	b.reserveLent = b.lendsReserve
 	b.committed = max(b.committed, want)
 	n.emit(Entitle{b.name, b.version, want, force, b.lendsReserve})
 }

@@ -57,7 +57,8 @@ func (s *state) trimRetained() bool {
 	if clients := s.clientConns(); clients > 0 && s.settings.Reserve > 0 {
 		needed = clients + s.backgroundSlots() + 1
 	}
-	if e.retained = min(e.retained, needed); e.retained <= e.slots {
+	e.retained = min(e.retained, needed)
+	if e.retained <= e.slots {
 		e.retained = 0
 	}
 	return s.slots() < before

@@ -43,7 +43,8 @@ func scopeOf(old, next *Table) Scope {
 			if other, found := pair[1].Lookup(name); found && other == bucket { // its removal is not confirmed
 				continue
 			}
-			if s.Names[name] = true; len(s.Names) > maxScopeNames {
+			s.Names[name] = true
+			if len(s.Names) > maxScopeNames {
 				return Scope{All: true}
 			}
 		}
