@@ -1,6 +1,7 @@
 package statement
 
 import (
+	"slices"
 	"strings"
 
 	"sluice.internal/sluice.git/tds"
@@ -8,8 +9,9 @@ import (
 
 // textPart is an operand of the concatenation that makes a dynamic text.
 type textPart struct {
-	literal *token        // nil for a computed operand
-	holder  *textVariable // the variable that the operand passed through, or nil
+	literal   *token        // nil for a computed operand
+	holder    *textVariable // the variable that the operand passed through, or nil
+	lineBreak byte          // the value of a computed operand that is CHAR(10) or CHAR(13), or 0
 }
 
 // textVariable is a variable that may hold a dynamic text.
@@ -108,7 +110,12 @@ func (f *textFlow) concatenation(toks []token, to *textVariable) (parts []textPa
 	for len(toks) > 0 {
 		switch t := &toks[0]; {
 		case t.isText() && !t.incomplete:
-			parts = append(parts, textPart{t, to})
+			parts = append(parts, textPart{literal: t, holder: to})
+		case lineBreakOf(toks) != 0:
+			parts = append(parts, textPart{lineBreak: lineBreakOf(toks)})
+		case t.kind == tokVar && f.variable(t).isLineBreak(): // it has no literal, so many texts can share it
+			f.followed[f.e.offset(t)] = true
+			parts = append(parts, f.variable(t).parts...)
 		case t.kind == tokVar && (to == nil || f.variable(t) == to):
 			f.followed[f.e.offset(t)] = true
 			parts = append(parts, f.variable(t).take()...)
@@ -121,6 +128,24 @@ func (f *textFlow) concatenation(toks []token, to *textVariable) (parts []textPa
 		toks = toks[1:]
 	}
 	return parts, toks
+}
+
+// lineBreakOf returns the character of a call such as CHAR(13) at the start of toks, if that character
+// ends a line comment. Otherwise it returns 0.
+func lineBreakOf(toks []token) byte {
+	if len(toks) < 4 || toks[0].kind != tokWord || !toks[1].is('(') || !toks[3].is(')') ||
+		!equalsWord(toks[0].text, "CHAR") && !equalsWord(toks[0].text, "NCHAR") {
+		return 0
+	}
+	if n, ok := toks[2].integer(); ok && (n == '\r' || n == '\n') {
+		return byte(n)
+	}
+	return 0
+}
+
+// isLineBreak reports whether a variable holds one line break, such as CHAR(13) + CHAR(10).
+func (v *textVariable) isLineBreak() bool {
+	return len(v.parts) > 0 && len(v.parts) <= 2 && !slices.ContainsFunc(v.parts, func(p textPart) bool { return p.lineBreak == 0 })
 }
 
 // afterOperand skips one operand: a token, a function call or a parenthesized group.
@@ -147,6 +172,10 @@ func afterOperand(toks []token) []token {
 func (e *runText) join(parts []textPart) *runText {
 	inner := &runText{batchOffsets: []int32{}}
 	for _, p := range parts {
+		if p.lineBreak != 0 {
+			inner.text, inner.batchOffsets = append(inner.text, p.lineBreak, 0), append(inner.batchOffsets, -1)
+			continue
+		}
 		if p.literal == nil {
 			inner.text, inner.batchOffsets = tds.AppendUTF16(inner.text, unknownPart), append(inner.batchOffsets, -1)
 			continue

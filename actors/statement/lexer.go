@@ -1,10 +1,6 @@
 package statement
 
-import (
-	"bytes"
-
-	"sluice.internal/sluice.git/tds"
-)
+import "bytes"
 
 // kind is the type of a token.
 type kind uint8
@@ -58,8 +54,7 @@ type lexer struct {
 	pos   int
 	final bool // b is the last part of the text
 	mode  mode
-	depth int  // nesting of block comments
-	cr    bool // the current line comment has a carriage return
+	depth int // nesting of block comments
 	// maxRetryBytes is the maximum size, in bytes, of an unfinished token that is read again when
 	// more text arrives.
 	maxRetryBytes int
@@ -69,8 +64,6 @@ type lexer struct {
 	unterminated bool
 	// ambiguous means that servers may read some of the text in different ways.
 	ambiguous bool
-	// skippedCode means that a server may run text that was skipped as a comment. It implies ambiguous.
-	skippedCode bool
 }
 
 // next reads a token. On tokCut, pos is the offset from which to read it again.
@@ -287,23 +280,14 @@ func partOfName(b []byte, i int) bool {
 	return upper[b[i]] != 0
 }
 
-// skipLineComment skips a line comment. Text after a lone carriage return is ambiguous,
-// because a server may or may not end the comment there.
+// skipLineComment skips the rest of a line comment, which ends at a carriage return or a line feed.
 func (l *lexer) skipLineComment() bool {
 	b := l.b
 	for i := l.pos; i+1 < len(b); i += 2 {
-		c := b[i]
-		switch {
-		case b[i+1] == 0 && c == '\n':
+		if b[i+1] == 0 && (b[i] == '\r' || b[i] == '\n') {
 			l.pos = i + 2
 			l.mode = modeNone
-			l.cr = false
 			return true
-		case b[i+1] == 0 && c == '\r':
-			l.cr = true
-		case l.cr && !tds.IsSpace(utf16At(b, i)):
-			l.ambiguous = true
-			l.skippedCode = true
 		}
 	}
 	l.pos = len(b)

@@ -137,7 +137,7 @@ func TestPins(t *testing.T) {
 		{"SELECT 1)", "not_understood"},
 		{"SELECT 1 END", "not_understood"},
 		{"BEGIN SELECT 1", "not_understood"},
-		{"SELECT 1 -- a\rSET NOCOUNT ON", "not_understood"},
+		{"SELECT 1 -- a\rSET NOCOUNT ON", "SET NOCOUNT ON"},
 		{"SELECT 1 -- a\r\r\nSET NOCOUNT ON", "SET NOCOUNT ON"},
 		{"SELECT 1EXEC sp_setapprole 'a'", "app_role | not_understood"},
 	}, batch)

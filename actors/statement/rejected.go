@@ -24,7 +24,7 @@ func (r *reader) isInvalid() bool {
 
 // mayCall reports whether the text may compile, and then run a procedure or dynamic SQL.
 func (r *reader) mayCall() bool {
-	return r.lex.skippedCode || r.v.Effects&Cut != 0 || r.calls > 0 && !r.isInvalid()
+	return r.v.Effects&Cut != 0 || r.calls > 0 && !r.isInvalid()
 }
 
 // mayCall is false only for a message that passes a single text to the server, if that text cannot call anything.

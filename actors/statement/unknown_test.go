@@ -83,7 +83,8 @@ func TestErrorsAreNoEvidence(t *testing.T) {
 		"EXEC unread SELECT 1/0":    "unseen_code unread",
 		"EXEC (@q)":                 unknownText,
 		"EXEC seeds":                "rand_seed",
-		"SELECT 1 -- a\rEXEC p":     "not_understood",
+		"SELECT 1 -- a\rEXEC p":     "unseen_code p",
+		"SELECT 1EXEC p":            "not_understood, unseen_code p",
 		"SET NOCOUNT ON SELECT 1/0": "set_option NOCOUNT",
 	} {
 		v := Judge{Code: s}.Batch(u16(text), true, Settings{})

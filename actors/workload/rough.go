@@ -80,17 +80,16 @@ func indexOfDelimiter(text []byte, i int, mark uint16) int {
 }
 
 // commentEnd returns the offset of the last character of the comment that starts at i.
-// It returns -1 if the comment is nested, unterminated or contains a lone carriage
-// return.
+// It returns -1 if the comment is nested or unterminated.
 func commentEnd(text []byte, i int) int {
 	line := utf16At(text, i) == '-'
 	for i += 4; i+1 < len(text); i += 2 {
 		switch c, next := utf16At(text, i), utf16At(text, i+2); {
-		case line && c == '\n':
+		case line && (c == '\r' || c == '\n'):
 			return i
 		case !line && c == '*' && next == '/':
 			return i + 2
-		case c == '\r' && next != '\n', !line && c == '/' && next == '*':
+		case !line && c == '/' && next == '*':
 			return -1
 		}
 	}

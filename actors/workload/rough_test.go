@@ -11,6 +11,7 @@ import (
 func TestRoughKnowsValues(t *testing.T) {
 	for _, text := range []string{
 		"SELECT a1 FROM [t 2] WHERE a = % AND b IN (%, %)", "INSERT t VALUES (%, N'%')", "SELECT % -- it's %\n FROM t", "/* trace % */ EXEC p %, @a3 = %",
+		"SELECT % -- it's %\r FROM tab", "SELECT % -- it's %\r\n FROM tab", "/* one\r% */ SELECT a",
 	} {
 		one, ok := roughHash(utf16(strings.ReplaceAll(text, "%", "17")))
 		two, also := roughHash(utf16(strings.ReplaceAll(text, "%", "2")))

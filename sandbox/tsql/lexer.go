@@ -67,7 +67,7 @@ func (l *lexer) skipSpace() error {
 		case c <= ' ':
 			l.pos++
 		case c == '-' && strings.HasPrefix(l.src[l.pos:], "--"):
-			i := strings.IndexByte(l.src[l.pos:], '\n')
+			i := strings.IndexAny(l.src[l.pos:], "\r\n")
 			if i < 0 {
 				i = len(l.src) - l.pos
 			}

@@ -30,6 +30,15 @@ func integer(name string, n int64, out bool) Param {
 	return Param{Name: name, Type: tdsInt, Value: n, Output: out}
 }
 
+func TestEndOfLineComment(t *testing.T) {
+	s := testSession(t, testEngine(t), 51)
+	for end, want := range map[string]string{"\r": "row 3\n", "\n": "row 3\n", "\r\n": "row 3\n", "\u0085": "row 1\n", "\u2028": "row 1\n"} {
+		if got := rpc(t, s, "sp_executesql", nstr("SELECT 1 -- one"+end+"+ 2")); !strings.Contains(got, want) {
+			t.Errorf("%q: got %q, want %q", end, got, want)
+		}
+	}
+}
+
 func TestExecute(t *testing.T) {
 	e := testEngine(t)
 	s := testSession(t, e, 51)
