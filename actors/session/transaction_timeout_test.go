@@ -1,8 +1,6 @@
 package session
 
 import (
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -52,17 +50,6 @@ func (m manualCommit) sendCommit(t *testing.T, c *tdstest.Client) {
 	}
 }
 
-// expectFailedCommit reads the response to the commit of an incomplete transaction that has nothing to store.
-func expectFailedCommit(t *testing.T, c *tdstest.Client, cause string) {
-	t.Helper()
-	r, err := c.Read()
-	done, _ := r.Done()
-	if err != nil || !slices.Equal(errorNumbers(r), []int32{int32(refusal.IncompleteTransaction)}) || r.Errors()[0].Class != 16 ||
-		!strings.Contains(r.Errors()[0].Text, cause) || done.Status != tds.DoneError {
-		t.Fatalf("got %v, %+v, %v, want a failed commit that names %q", r.Errors(), done, err, cause)
-	}
-}
-
 // expectNextTransaction checks that the client is in a new transaction, which it can roll back or commit.
 func (s skipping) expectNextTransaction(c *tdstest.Client, m manualCommit) {
 	s.t.Helper()
@@ -72,71 +59,6 @@ func (s skipping) expectNextTransaction(c *tdstest.Client, m manualCommit) {
 		m.end(s.t, c, how)
 	}
 	s.expectStored(1)
-}
-
-func (s skipping) checkEmptyCommit(c *tdstest.Client, m manualCommit, cause string) {
-	s.t.Helper()
-	before := c.Transaction
-	m.sendCommit(s.t, c)
-	expectFailedCommit(s.t, c, cause)
-	if before != 0 && c.Transaction == before || (c.Transaction != 0) != (m.begin == "") {
-		s.t.Fatalf("the driver's transaction was %d, and is %d", before, c.Transaction)
-	}
-	s.expectNextTransaction(c, m)
-}
-
-func TestCommitWithNothingToStoreKeepsTheClient(t *testing.T) {
-	t.Parallel()
-	eachSkip(t, func(s skipping, m manualCommit, skip func(*tdstest.Client, string), cause string) {
-		c := s.reader(m)
-		skip(c, "EXEC add_stock")
-		s.checkEmptyCommit(c, m, cause)
-	})
-}
-
-func TestCommitWithNothingToStoreChainsItsBeginUnderImplicitTransactions(t *testing.T) {
-	t.Parallel()
-	const implicit = "SET IMPLICIT_TRANSACTIONS ON"
-	for name, m := range map[string]manualCommit{
-		"request":  {version: tds.V74},
-		"text":     {version: tds.V74, begin: implicit, next: " BEGIN TRANSACTION"},
-		"text 7.1": {version: tds.V71, begin: "BEGIN TRANSACTION", next: " BEGIN TRANSACTION"},
-	} {
-		for state, read := range map[string]string{"released": readStock, "locked": lockStock} {
-			t.Run(name+", "+state, virtual(func(t *testing.T) {
-				s := startSkipping(t)
-				s.setIgnoresErrors(true)
-				c := m.connect(t, s.node)
-				query(t, c, implicit)
-				query(t, c, readStock)
-				s.timeOut(c, addStock)
-				query(t, c, read)
-				before := c.Transaction
-				m.sendCommit(t, c)
-				expectFailedCommit(t, c, "canceled")
-				if m.version == tds.V74 && (c.Transaction == 0 || c.Transaction == before) {
-					t.Fatalf("the driver's transaction was %d, and is %d", before, c.Transaction)
-				}
-				s.expectMarks(0)
-
-				query(t, s.direct, implicit)
-				if m.begin == "" {
-					mustBegin(t, s.direct)
-				} else {
-					query(t, s.direct, "BEGIN TRANSACTION")
-				}
-				const nested = "SELECT 1 WHERE @@TRANCOUNT = 2"
-				if got, want := query(t, c, nested).Rows, query(t, s.direct, nested).Rows; got != want {
-					t.Errorf("%s has %d rows, and %d on a direct connection", nested, got, want)
-				}
-				query(t, s.direct, "ROLLBACK SET IMPLICIT_TRANSACTIONS OFF")
-				query(t, c, addStock)
-				m.end(t, c, tds.TMRollback)
-				query(t, c, addStock+" WHILE @@TRANCOUNT > 0 COMMIT")
-				s.expectStored(1)
-			}))
-		}
-	}
 }
 
 func TestLockInAnIncompleteTransactionKeepsItsConnectionUntilTheCommit(t *testing.T) {

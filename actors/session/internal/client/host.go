@@ -154,6 +154,8 @@ type BucketMetrics struct {
 	// Cancels counts attentions from clients. Abandoned counts attentions that the
 	// node sent for disconnected clients.
 	Cancels, Abandoned Counter
+	// EmptyCommits counts the commits that have succeeded although their transaction was incomplete.
+	EmptyCommits Counter
 	// Outcomes records how the recent requests have ended.
 	Outcomes outcomes.Window
 	// Replays counts batches that restored a client's settings. Resets counts the

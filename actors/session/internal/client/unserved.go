@@ -39,13 +39,6 @@ func (p *Profile) IncompleteError(m unserved.Mark) *refusal.Error {
 	return e
 }
 
-// EmptyCommitError returns the error for the commit of an incomplete transaction that has nothing to store.
-func (p *Profile) EmptyCommitError(m unserved.Mark) *refusal.Error {
-	e := p.Error(refusal.IncompleteTransaction, nil, m.Why()+"; the transaction is rolled back")
-	e.Remedy = "Repeat the whole transaction."
-	return e
-}
-
 // LostOptionError returns the error that closes the connection for unserved.Closes.
 func (p *Profile) LostOptionError() error {
 	e := p.Error(refusal.QueueTimeout, nil, "the client canceled a USE or SET, as at a command timeout, after it had waited in Sluice")

@@ -4,13 +4,12 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/tds"
 )
 
-// The commit of an incomplete transaction must fail. If the transaction has nothing to store, the server gets a rollback
-// instead, and the client gets the response with an error.
+// An incomplete transaction must not be stored. If it has nothing to store, the server gets a rollback instead of the
+// commit, and client.Conn.EmptyCommitResponse converts the response.
 
 // isEmptyCommit reports whether the request is just the commit of an incomplete transaction that has nothing to store.
 // Such a transaction is not nested, because only reads have run in it.
@@ -38,7 +37,7 @@ func (p *Pool) rollBackInstead(commit client.Message) (again bool) {
 		p.sendFailed(true, false, err)
 		return false
 	}
-	return p.relayFailing(mark)
+	return p.relayAsCommit(mark)
 }
 
 // rollbackFor returns the rollback that replaces a commit, with any BEGIN that is chained to it. It fits in one packet.
@@ -49,16 +48,4 @@ func (p *Pool) rollbackFor(m client.Message) client.Message {
 	m.Header.Length = tds.HeaderSize + len(payload)
 	m.Packet = append(m.Header.Append(nil), payload...)
 	return m
-}
-
-// withCommitError returns the last packets of the rollback's response, with the commit's error before the final DONE.
-func (p *Pool) withCommitError(packets []byte, mark unserved.Mark) []byte {
-	v, payload := p.format.Version, relay.Payload(packets)
-	done, ok := tds.FinalDone(payload, v)
-	if ok {
-		payload = payload[:len(payload)-len(done.Append(nil, v))]
-	}
-	payload = append(payload, p.conn.Wire.ReportSurvivableError(p.conn.EmptyCommitError(mark))...)
-	failed := tds.Done{Kind: tds.TokenDone, Status: tds.DoneError | done.Status&tds.DoneAttention}
-	return p.conn.Wire.Packets(failed.Append(payload, v))
 }

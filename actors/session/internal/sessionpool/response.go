@@ -27,19 +27,19 @@ type follower struct {
 	began   bool  // the current message has begun a transaction
 	changed bool  // the response has begun or ended a transaction
 
-	failedCommit unserved.Mark // set if the request replaces the commit of a transaction with this mark
+	emptyCommit unserved.Mark // set if the request replaces the commit of a transaction with this mark
 }
 
 var followers = sync.Pool{New: func() any { return new(follower) }}
 
 // relay relays responses until the exchange is over. It returns true if this goroutine must
 // resume reading from the client.
-func (p *Pool) relay() (again bool) { return p.relayFailing(0) }
+func (p *Pool) relay() (again bool) { return p.relayAsCommit(0) }
 
-// relayFailing is like relay. If the mark is set, the first response gets the error for a commit with nothing to store.
-func (p *Pool) relayFailing(commit unserved.Mark) (again bool) {
+// relayAsCommit is like relay. If the mark is set, the first response is converted into that of a commit with nothing to store.
+func (p *Pool) relayAsCommit(commit unserved.Mark) (again bool) {
 	f := followers.Get().(*follower)
-	f.failedCommit = commit
+	f.emptyCommit = commit
 	f.pool, f.start = p, p.conn.Now()
 	p.format.Begin(&f.walker, f)
 	again = relay.Run(&p.server, f, &f.message, p.conn.Bucket().Metrics.ServerPackets)
@@ -159,11 +159,12 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 // Send implements relay.Follower.
 func (f *follower) Send(c relay.Chunk) bool {
 	p := f.pool
-	packets := f.tail.Pass(p.server.Buffered()[c.From:c.To], !c.EOM && (p.conn.Wire.TimedOut() || f.failedCommit.Set()))
-	if c.EOM && f.failedCommit.Set() {
-		packets = p.withCommitError(packets, f.failedCommit)
-		f.failedCommit = 0
-		f.summary.Failed = true
+	packets := f.tail.Pass(p.server.Buffered()[c.From:c.To], !c.EOM && (p.conn.Wire.TimedOut() || f.emptyCommit.Set()))
+	if c.EOM && f.emptyCommit.Set() {
+		commit, failed := p.conn.EmptyCommitResponse(relay.Payload(packets), f.emptyCommit)
+		packets = p.conn.Wire.Packets(commit)
+		f.emptyCommit = 0
+		f.summary.Failed = f.summary.Failed || failed
 	}
 	if len(packets) > 0 && p.conn.Wire.Forward(packets, c.EOM) != nil {
 		p.abandonResponse()

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The commit of an incomplete transaction must fail. If the transaction has nothing to store, the node rolls it back
-// instead of closing the connection, because many programs commit after every read.
+// An incomplete transaction must not be stored. If it has nothing to store, its commit rolls it back instead of closing
+// the connection, because many programs commit after every read. With ignores_errors, the client sees a commit.
 
 // refuseIncomplete answers a request that would continue an incomplete transaction. It returns false if the session
 // has ended.
@@ -23,20 +23,36 @@ func (c *Client) refuseIncomplete(r *request) bool {
 		r.restoreDescriptor()
 	}
 	if m.BeginNext && !r.defersChainedBegin() {
-		return c.rollBackAtServer(r, &m.TransMgr, c.conn.EmptyCommitError(mark))
+		return c.rollBackAtServer(r, &m.TransMgr, mark)
+	}
+	c.answerEmptyCommit(r, &m.TransMgr, mark)
+	return true
+}
+
+// answerEmptyCommit answers the commit of an incomplete transaction that no server has.
+func (c *Client) answerEmptyCommit(r *request, commit *tds.TransMgr, mark unserved.Mark) {
+	succeeds, end := c.conn.IgnoresErrors(), tds.EnvRollbackTransaction
+	if succeeds {
+		end = tds.EnvCommitTransaction
 	}
 	tokens := c.resets.appendRollback(nil)
 	if c.machine.Deferred() {
-		tokens = c.endDeferred(tokens, tds.EnvRollbackTransaction)
+		tokens = c.endDeferred(tokens, end)
 	}
 	c.setIncomplete(0)
-	if m.BeginNext {
-		tokens = r.deferBegin(tokens, deferred.Requested(&m.TransMgr))
+	if commit.BeginNext {
+		tokens = r.deferBegin(tokens, deferred.Requested(commit))
+	}
+	if succeeds {
+		c.conn.RecordEmptyCommit(mark)
+		c.state.Values().Answered()
+		r.traceAnswered()
+		c.respond(r, tds.Done{CurCmd: tds.CurCmdCommit}.Append(tokens, c.conn.Version()))
+		return
 	}
 	r.err = c.conn.EmptyCommitError(mark)
 	c.state.Values().Refused(numberOf(r.err))
 	c.respond(r, append(tokens, r.errorResponse(r.err)...))
-	return true
 }
 
 // loneCommit parses a request that is just a commit of the client's transaction, with any BEGIN that is chained to it.
@@ -58,16 +74,16 @@ func (r *request) defersChainedBegin() bool {
 	return ok && c.tran.Decide(s, &m.TransMgr, m.Guarded) == deferred.End
 }
 
-// rollBackAtServer serves a rollback with the commit's chained BEGIN instead, and adds err to its response. It returns
+// rollBackAtServer serves a rollback with the commit's chained BEGIN instead, and converts its response. It returns
 // false if the session has ended.
-func (c *Client) rollBackAtServer(r *request, commit *tds.TransMgr, err error) bool {
+func (c *Client) rollBackAtServer(r *request, commit *tds.TransMgr, mark unserved.Mark) bool {
 	r.msg.replaceText(unserved.RollbackFor(r.msg.typ, *commit, c.conn.Version()))
 	r.analysis = analysis{}
 	c.analyze(r) // only requests about prepared statements get an answer
 	if !r.passesMark() {
 		return c.refuse(r, c.conn.IncompleteError(c.machine.Incomplete()))
 	}
-	r.next.failure = err
+	r.next.emptyCommit = mark
 	return c.serveOnBackend(r)
 }
 

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -18,8 +20,8 @@ type nextTransaction struct {
 	wanted bool
 	tran   deferred.Transaction
 	tokens []byte // tokens that announce the transaction to the client
-	// failure is added to the response of a rollback that replaces a commit. The server gets the BEGIN too then.
-	failure error
+	// emptyCommit is set if a rollback replaces the commit of a transaction with this mark. The server gets the BEGIN too then.
+	emptyCommit unserved.Mark
 
 	response []byte // tokens collected so far
 	done     int    // offset of the last DONE in response
@@ -68,15 +70,13 @@ func (w *conclusion) nestNext() error {
 	return err
 }
 
-// collects reports whether the response is buffered, because the node adds tokens to it.
-func (n *nextTransaction) collects() bool { return n.wanted || n.failure != nil }
+// collects reports whether the response is buffered, because the node changes it.
+func (n *nextTransaction) collects() bool { return n.wanted || n.emptyCommit.Set() }
 
-// addFailure makes the collected response fail with the error tokens. Its last DONE keeps the other status bits.
-func (n *nextTransaction) addFailure(tokens []byte) {
-	n.tokens, n.failure = tokens, nil
-	if status := n.response[min(n.done+1, len(n.response)):]; len(status) >= 2 {
-		binary.LittleEndian.PutUint16(status, binary.LittleEndian.Uint16(status)|uint16(tds.DoneError))
-	}
+// convertRollback makes the collected response that of the commit which the rollback has replaced.
+func (n *nextTransaction) convertRollback(conn *client.Conn) {
+	n.response, _ = conn.EmptyCommitResponse(n.response, n.emptyCommit)
+	n.emptyCommit = 0
 }
 
 // collect adds a token to the response.

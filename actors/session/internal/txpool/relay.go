@@ -341,8 +341,8 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 		if !eom {
 			return nil
 		}
-		if r.next.failure != nil {
-			r.next.addFailure(conn.Wire.ReportSurvivableError(r.next.failure))
+		if r.next.emptyCommit.Set() {
+			r.next.convertRollback(conn)
 		}
 		return f.forward(conn.Wire.Packets(c.withRecoveryState(r, r.next.appendMessage(prefix))), true)
 	}

@@ -1,6 +1,8 @@
 package unserved
 
 import (
+	"encoding/binary"
+
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -18,4 +20,21 @@ func RollbackFor(typ tds.PacketType, commit tds.TransMgr, v tds.Version) []byte 
 	payload := commit.Append(nil, v)
 	headers, _ := tds.DecodeAllHeaders(payload, v) // Append has written valid headers
 	return payload[headers.Size:]
+}
+
+// ReportCommit rewrites the response to that rollback in place, so that it is the response to a commit.
+func ReportCommit(tokens []byte, v tds.Version) {
+	const commandOffset = 2 // CurCmd follows Status (MS-TDS 2.2.7.6)
+	for len(tokens) > 0 {
+		token, body, rest, err := tds.NextToken(tokens, v)
+		switch {
+		case err != nil:
+			return
+		case token == tds.TokenEnvChange && len(body) > 0 && tds.EnvType(body[0]) == tds.EnvRollbackTransaction:
+			body[0] = byte(tds.EnvCommitTransaction)
+		case token == tds.TokenDone && binary.LittleEndian.Uint16(body[commandOffset:]) == tds.CurCmdAbort:
+			binary.LittleEndian.PutUint16(body[commandOffset:], tds.CurCmdCommit)
+		}
+		tokens = rest
+	}
 }

@@ -175,8 +175,9 @@ func (b bucketSet) session(lazy *counterCache) *session.BucketMetrics {
 		ServerPackets: b.counter("proxy_tds_packets_total", `,direction="server",type="reply"`),
 		Cancels:       cancels("client"), Abandoned: cancels("proxy"),
 		Replays: b.counter("proxy_settings_replays_total", ""), Resets: b.counter("proxy_backend_resets_total", ""),
-		RoundTrips: roundtrip.NewCounters(roundTrips),
-		Failing:    b.counter("proxy_backends_failing_total", ""),
+		EmptyCommits: b.counter("proxy_empty_commits_total", ""),
+		RoundTrips:   roundtrip.NewCounters(roundTrips),
+		Failing:      b.counter("proxy_backends_failing_total", ""),
 		Errors: func(kind string) session.Counter {
 			return lazy.get("proxy_connection_errors_total", fmt.Sprintf(",error_type=%q", kind))
 		},

@@ -191,6 +191,7 @@ func TestEveryMetricMoves(t *testing.T) {
 			"sessions": checkSessionMetrics, "queue": checkQueueMetrics, "backends": checkBackendMetrics, "idle backends": checkIdleBackendMetrics,
 			"transaction pooling": checkTransactionPoolingMetrics, "observing": checkObserveMetrics, "node": checkNodeMetrics,
 			"queue timeout": checkQueueTimeoutMetrics, "queue order": checkQueueOrderMetrics, "long waits": checkExtendedWaitMetrics,
+			"empty commit": checkEmptyCommitMetrics,
 		}) {
 			t.Run(name, nodetest.Virtual(func(t *testing.T) { f(t, seen) }))
 		}

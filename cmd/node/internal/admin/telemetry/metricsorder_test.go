@@ -70,3 +70,22 @@ func checkExtendedWaitMetrics(t *testing.T, seen *changedFamilies) {
 		}
 	}, metricChanges{"proxy_extended_waits": "=0"})
 }
+
+func checkEmptyCommitMetrics(t *testing.T, seen *changedFamilies) {
+	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 1, "app1"))
+	c.Proxy.Pooling = configs.PoolingTransaction
+	c.Buckets[0].IgnoresErrors = true
+	n := nodetest.Start(t, c)
+	program := nodetest.Begin(t, n.Open(t, "app1"))
+	holder := nodetest.BeginHolding(t, n.Open(t, "app1"))
+	ctx, cancel := context.WithCancel(t.Context()) // at a deadline, the driver would give up its connection
+	defer time.AfterFunc(time.Second, cancel).Stop()
+	if _, err := program.ExecContext(ctx, "DELETE items"); err == nil {
+		t.Fatal("the write has run in a full pool")
+	}
+	metricChecker{t, n, seen}.expect("a program commits after a timeout", func() {
+		if err := errors.Join(program.Commit(), holder.Rollback()); err != nil {
+			t.Error(err)
+		}
+	}, metricChanges{"proxy_empty_commits_total": "+1"})
+}

@@ -1,0 +1,175 @@
+package session
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// expectEmptyCommit reads the response to the commit of an incomplete transaction that has nothing to store.
+func (n *node) expectEmptyCommit(c *tdstest.Client, cause string) {
+	n.t.Helper()
+	if terms := n.srv.Routing.Load().Terms; terms != nil && terms(Client{}).IgnoresErrors {
+		expectOrdinaryCommit(n.t, c)
+	} else {
+		expectFailedCommit(n.t, c, cause)
+	}
+}
+
+// expectOrdinaryCommit reads a response that reports a commit, and neither an error nor a rollback.
+func expectOrdinaryCommit(t testing.TB, c *tdstest.Client) {
+	t.Helper()
+	hadDescriptor := c.Transaction != 0
+	r, err := c.Read()
+	done, _ := r.Done()
+	if err != nil || len(r.Errors()) != 0 || done.Status != 0 || done.CurCmd == tds.CurCmdAbort {
+		t.Fatalf("got %v, %+v, %v, want a successful commit", r.Errors(), done, err)
+	}
+	commits, rollbacks := len(r.EnvChanges(tds.EnvCommitTransaction)), len(r.EnvChanges(tds.EnvRollbackTransaction))
+	if rollbacks != 0 || hadDescriptor && commits != 1 {
+		t.Fatalf("the response reports %d commits and %d rollbacks, want one commit", commits, rollbacks)
+	}
+}
+
+func expectFailedCommit(t testing.TB, c *tdstest.Client, cause string) {
+	t.Helper()
+	r, err := c.Read()
+	done, _ := r.Done()
+	if err != nil || !slices.Equal(errorNumbers(r), []int32{int32(refusal.IncompleteTransaction)}) || r.Errors()[0].Class != 16 ||
+		!strings.Contains(r.Errors()[0].Text, cause) || done.Status != tds.DoneError {
+		t.Fatalf("got %v, %+v, %v, want a failed commit that names %q", r.Errors(), done, err, cause)
+	}
+}
+
+func (s skipping) checkEmptyCommit(c *tdstest.Client, m manualCommit, cause string) {
+	s.t.Helper()
+	before := c.Transaction
+	m.sendCommit(s.t, c)
+	s.expectEmptyCommit(c, cause)
+	if before != 0 && c.Transaction == before || (c.Transaction != 0) != (m.begin == "") {
+		s.t.Fatalf("the driver's transaction was %d, and is %d", before, c.Transaction)
+	}
+	s.expectNextTransaction(c, m)
+}
+
+func TestCommitWithNothingToStoreKeepsTheClient(t *testing.T) {
+	t.Parallel()
+	eachSkip(t, func(s skipping, m manualCommit, skip func(*tdstest.Client, string), cause string) {
+		c := s.reader(m)
+		skip(c, "EXEC add_stock")
+		s.checkEmptyCommit(c, m, cause)
+	})
+}
+
+func TestCommitWithNothingToStoreChainsItsBeginUnderImplicitTransactions(t *testing.T) {
+	t.Parallel()
+	const implicit = "SET IMPLICIT_TRANSACTIONS ON"
+	for name, m := range map[string]manualCommit{
+		"request":  {version: tds.V74},
+		"text":     {version: tds.V74, begin: implicit, next: " BEGIN TRANSACTION"},
+		"text 7.1": {version: tds.V71, begin: "BEGIN TRANSACTION", next: " BEGIN TRANSACTION"},
+	} {
+		for state, then := range map[string]struct {
+			read          string
+			ignoresErrors bool
+		}{
+			"released": {readStock, true}, "locked": {lockStock, true},
+			"released, key cleared": {readStock, false}, "locked, key cleared": {lockStock, false},
+		} {
+			t.Run(name+", "+state, virtual(func(t *testing.T) {
+				s := startSkipping(t)
+				s.setIgnoresErrors(true)
+				c := m.connect(t, s.node)
+				query(t, c, implicit)
+				query(t, c, readStock)
+				s.timeOut(c, addStock)
+				query(t, c, then.read)
+				s.setIgnoresErrors(then.ignoresErrors)
+				before := c.Transaction
+				m.sendCommit(t, c)
+				s.expectEmptyCommit(c, "canceled")
+				if m.version == tds.V74 && (c.Transaction == 0 || c.Transaction == before) {
+					t.Fatalf("the driver's transaction was %d, and is %d", before, c.Transaction)
+				}
+				s.expectMarks(0)
+
+				query(t, s.direct, implicit)
+				if m.begin == "" {
+					mustBegin(t, s.direct)
+				} else {
+					query(t, s.direct, "BEGIN TRANSACTION")
+				}
+				const nested = "SELECT 1 WHERE @@TRANCOUNT = 2"
+				if got, want := query(t, c, nested).Rows, query(t, s.direct, nested).Rows; got != want {
+					t.Errorf("%s has %d rows, and %d on a direct connection", nested, got, want)
+				}
+				query(t, s.direct, "ROLLBACK SET IMPLICIT_TRANSACTIONS OFF")
+				query(t, c, addStock)
+				m.end(t, c, tds.TMRollback)
+				query(t, c, addStock+" WHILE @@TRANCOUNT > 0 COMMIT")
+				s.expectStored(1)
+			}))
+		}
+	}
+}
+
+func TestCommitWithNothingToStoreFailsOnceTheKeyIsCleared(t *testing.T) {
+	t.Parallel()
+	eachPoolingAndVersion(t, func(t *testing.T, s skipping, m manualCommit) {
+		c := m.connect(t, s.node)
+		s.timeOutPaused(c, addStock)
+		s.setIgnoresErrors(false)
+		m.sendCommit(t, c)
+		expectFailedCommit(t, c, "canceled")
+		s.expectNextTransaction(c, m)
+	})
+}
+
+// Directly, the skipped statement would have begun the implicit transaction, so its COMMIT needs no guard.
+func TestUnguardedCommitWithNothingToStoreSucceeds(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		m := pausable["implicit 7.1"]
+		c := m.connect(t, s.node)
+		s.timeOutPaused(c, addStock)
+		sendBatch(t, c, "COMMIT")
+		expectOrdinaryCommit(t, c)
+		s.expectNextTransaction(c, m)
+	})
+}
+
+// Microsoft's ODBC driver turns autocommit on with a commit that has no chained BEGIN, and stays in manual mode if that fails.
+func TestTurningAutocommitOnAfterATimeoutSucceeds(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		c := pausable["request"].connect(t, s.node)
+		s.timeOutPaused(c, addStock)
+		if err := c.TransMgr(tds.TransMgr{Type: tds.TMCommit}); err != nil {
+			t.Fatal(err)
+		}
+		expectOrdinaryCommit(t, c)
+		s.expectStored(0)
+		query(t, c, addStock)
+		s.expectStored(1)
+	})
+}
+
+func TestSuccessfulCommitWithNothingToStoreIsLogged(t *testing.T) {
+	t.Parallel()
+	eachPoolingAndVersion(t, func(t *testing.T, s skipping, m manualCommit) {
+		log, c := s.captureLog(0, 0), m.connect(t, s.node)
+		s.timeOutPaused(c, addStock)
+		s.checkEmptyCommit(c, m, "")
+		lines := slices.DeleteFunc(log.lines(), func(line string) bool { return !strings.Contains(line, "stored nothing") })
+		if len(lines) != 1 {
+			t.Fatalf("the log has %q, want one line for the commit", lines)
+		}
+		if logField(t, lines[0], "user") != credentials().Login.UserName || logField(t, lines[0], "id") == "0" || logField(t, lines[0], "client") == "" {
+			t.Errorf("the line does not name the client: %s", lines[0])
+		}
+	})
+}
