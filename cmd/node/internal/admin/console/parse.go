@@ -112,13 +112,13 @@ func tokenize(text string) []token {
 	for i := 0; i < len(text); {
 		rest := text[i:]
 		switch c := text[i]; {
-		case c == '\n':
+		case c == '\r' || c == '\n':
 			first = true
 			i++
-		case c == ' ' || c == '\t' || c == '\r' || c == 0:
+		case c == ' ' || c == '\t' || c == 0:
 			i++
 		case strings.HasPrefix(rest, "--"):
-			n := strings.IndexByte(rest, '\n')
+			n := strings.IndexAny(rest, "\r\n")
 			if n < 0 {
 				return out
 			}
