@@ -23,6 +23,7 @@ func TestVerdict(t *testing.T) {
 		"{{safe []} {limited [query-catalog-search]} []}":                             {failed("query-catalog-search")},
 		"{{safe []} {unsafe [query-setup]} [{buckets[].pooling session }]}":           {failed("query-catalog-search"), failed("query-setup"), outcome(t, "use-rpc", Inconclusive)},
 		"{{safe []} {safe []} [{pool.ask_transactions always }]}":                     {failed("transaction-commit"), failed("query-setup-begin")},
+		"{{safe []} {limited [comment-carriage-return]} []}":                          {failed("comment-carriage-return")},
 		"{{safe []} {unknown [query-setup]} []}":                                      {failed("query-catalog-search"), outcome(t, "query-setup", Inconclusive)},
 		"{{unsafe [reset-acknowledged]} {unsafe [reset-acknowledged]} []}":            {failed("reset-acknowledged"), failed("transaction-commit")},
 		"{{limited [reset-database]} {limited [reset-database identity-restore]} []}": {failed("reset-database"), failed("identity-restore")},

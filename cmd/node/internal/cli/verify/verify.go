@@ -152,5 +152,5 @@ func allChecks() []check {
 }
 
 func behaviorChecks() []check {
-	return slices.Concat(resetChecks(), requestChecks(), []check{lastValuesCheck()}, readTransactionChecks(), tds71Checks(), inspectionChecks(), []check{blockerCheck()}, scratchChecks())
+	return slices.Concat(resetChecks(), requestChecks(), []check{lastValuesCheck(), commentCheck()}, readTransactionChecks(), tds71Checks(), inspectionChecks(), []check{blockerCheck()}, scratchChecks())
 }

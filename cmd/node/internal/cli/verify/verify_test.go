@@ -172,7 +172,11 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		"scope-trigger-set":          inline("INSERT sluice_verify_", setOptions),
 		"transaction-procedure":      {silentBegin, silentEnd},
 		"transaction-trigger":        {silentBegin, silentEnd},
-		"identity-restore":           {{violation{request: replaceBatch("IDENTITY(9,1)", setIdentity)}, `got "7, 7"`}},
+		"comment-carriage-return": {
+			{violation{request: rewrite("\r", " ")}, `in a batch: got "1"`},
+			{violation{request: rewrite("CHAR(13)", "CHAR(32)")}, `in dynamic SQL: got "1"`},
+		},
+		"identity-restore": {{violation{request: replaceBatch("IDENTITY(9,1)", setIdentity)}, `got "7, 7"`}},
 	}
 	_, s := embedded(t, sandbox.Options{})
 	for _, c := range behaviorChecks() {
