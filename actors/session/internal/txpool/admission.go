@@ -141,7 +141,7 @@ func (r *request) answerWithdrawn(err error) bool {
 		c.conn.Close(bucket.Used, client.ClientLost(err))
 		return false
 	}
-	if c.conn.IgnoresErrors() && c.conn.Now().Sub(r.msg.start) > unserved.BlameAfter || c.conn.DelayedByStall(r.msg.start) {
+	if c.heedsTimeouts() && c.conn.Now().Sub(r.msg.start) > unserved.BlameAfter || c.conn.DelayedByStall(r.msg.start) {
 		r.analyzeWithoutAnswer()
 	}
 	return r.answerCanceled()

@@ -21,10 +21,13 @@ import (
 // the session has ended.
 func (r *request) cancelUnsent() []byte {
 	c, failed := r.client, tds.Done{Status: tds.DoneError}
-	if !c.conn.IgnoresErrors() || !r.delayedByNode(c.conn.Now()) {
+	if !c.heedsTimeouts() || !r.delayedByNode(c.conn.Now()) {
 		return failed.Append(r.applyCancel(), c.conn.Version())
 	}
 	switch change := r.optionChange(); {
+	case !c.conn.IgnoresErrors():
+		r.noteLostState(false)
+		return failed.Append(r.applyCancel(), c.conn.Version())
 	case change == unserved.NoChange:
 		r.markIfTimedOut(false)
 		r.keepCommitMode()

@@ -15,16 +15,21 @@ import (
 // analyzeWithLastKnownCode completes the request's analysis at the end of a wait. It uses the cached definitions
 // of procedures, although the node may be unable to check that they are current.
 func (r *request) analyzeWithLastKnownCode() {
-	j := r.client.analyzer(&r.analysis.want)
-	if code, ok := j.Code.(*storedcode.Client); ok {
-		j.Code = storedcode.LastKnown{Client: code}
-	}
+	j := r.lastKnownAnalyzer()
 	switch a := &r.analysis; {
 	case a.streamed && !r.msg.complete:
 		r.analyzeAndDiscard(j)
 	case a.hasVerdict && !a.streamed && a.verdict.RunsUnknownCode():
 		r.analyzeBuffered(j)
 	}
+}
+
+func (r *request) lastKnownAnalyzer() statement.Judge {
+	j := r.client.analyzer(&r.analysis.want)
+	if code, ok := j.Code.(*storedcode.Client); ok {
+		j.Code = storedcode.LastKnown{Client: code}
+	}
+	return j
 }
 
 // analyzeAndDiscard analyzes a long request while it reads the rest from the client.

@@ -89,6 +89,7 @@ func (r *request) leavesInOutage() bool {
 func (r *request) skip(err error) (response []byte) {
 	switch r.outcome(err) {
 	case unserved.Fail:
+		r.noteLostState(false)
 	case unserved.FailAndMark:
 		r.markTransaction(unserved.Refused(err), r.unservedRequest(r.verdictSoFar()), false)
 		err = unserved.Marking(err)

@@ -86,6 +86,11 @@ func (c *Client) mayBeInTransaction() bool {
 	return c.machine.Open() || c.machine.Deferred() || c.state.PinnedBy(statement.OutOfStep)
 }
 
+// heedsTimeouts reports whether a timeout can mark the client's transaction, or revise the mark that it has.
+func (c *Client) heedsTimeouts() bool {
+	return c.conn.IgnoresErrors() || c.machine.Incomplete().Set()
+}
+
 // waitedInNode reports whether the request has waited so long, until the given time, that its cancel counts as a timeout
 // even after it is sent.
 func (r *request) waitedInNode(until time.Time) bool {
@@ -140,6 +145,7 @@ func (r *request) markTransaction(cause unserved.Mark, skipped unserved.Request,
 		Savepoints: c.machine.Open() && !c.machine.Free() || c.tran.MayLackSavepoint() || v.Effects&statement.Saves != 0 || r.manager.Type == tds.TMSave,
 		AfterWrite: c.machine.Open() && !c.state.HasOnlyRead(),
 	}))
+	r.noteLostState(sent)
 	if !before.Set() {
 		c.conn.LogIncomplete(cause)
 	}

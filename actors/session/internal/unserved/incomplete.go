@@ -88,7 +88,7 @@ const (
 	// ROLLBACK.
 	UnsentWrite Mark = 1 << 8
 	// NothingToStore means that the transaction has not written, and that no skipped request would have changed its
-	// nesting. Its outermost COMMIT can fail without closing the connection.
+	// nesting or is known to leave session state. Its outermost COMMIT need not close the connection.
 	NothingToStore Mark = 1 << 9
 
 	causeBits = Restartable - 1
@@ -117,6 +117,9 @@ func (m Mark) After(cause Mark, s Skip) Mark {
 	}
 	return m.With(UnsentWrite, unsentWrite)
 }
+
+// AfterLostState returns the mark after a request was skipped that is known to leave session state; see Session.
+func (m Mark) AfterLostState() Mark { return m &^ NothingToStore }
 
 // HidesRollback reports whether the client must keep its transaction when the node rolls back for XACT_ABORT.
 func (m Mark) HidesRollback() bool { return m.has(UnsentWrite) }

@@ -68,3 +68,15 @@ func TestMarkOfVersion013KeepsItsRulesAndItsFormat(t *testing.T) {
 		t.Errorf("got %s, %v", got, err)
 	}
 }
+
+func TestLostStatePassesThroughAnUpgrade(t *testing.T) {
+	write := Skip{Request: Request{Transaction: Started}, MayWrite: true}
+	m := Mark(0).After(Canceled, write)
+	if !Import(m.Export()).SurvivesCommit() {
+		t.Fatal("a skipped write alone closes the connection")
+	}
+	lost := m.AfterLostState()
+	if got := Import(lost.Export()); got != lost || got.SurvivesCommit() || got.After(Canceled, write).SurvivesCommit() || !got.HidesRollback() {
+		t.Errorf("the mark %b has become %b", lost, got)
+	}
+}
