@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -166,15 +167,16 @@ func TestCommitAfterASkippedRPC(t *testing.T) {
 	}
 }
 
-func TestLostStateIsKnownAfterALongPause(t *testing.T) {
+func TestLostStateIsKnownFromExpiredDefinitions(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		s, m := startWithProcedures(t, true), pausable["implicit 7.1"]
 		c := m.connect(t, s.node)
-		leave := s.occupy() // without a connection, the node cannot check its definitions
-		s.srv.SetPauses([]Pause{{Kind: PauseUser, Name: credentials().Login.UserName}})
-		testwait.Pause(t.Context(), 10*time.Minute)
+		testwait.Pause(t.Context(), 10*time.Minute) // the definitions expire, and the pause prevents a check
+		s.tellBucket(bucket.Pause{})
+		eventually(t, "the bucket is paused", func() bool { return s.governor.Gauges.Paused.Load() != 0 })
 		s.timeOutPaused(c, "EXEC set_user")
-		leave()
+		s.tellBucket(bucket.Resume{})
+		eventually(t, "the bucket has resumed", func() bool { return s.governor.Gauges.Paused.Load() == 0 })
 		s.commitAfterSkip(c, m, true)
 	})
 }
