@@ -66,6 +66,7 @@ type Summary struct {
 	ReturnStatus       int32  // return status of the last procedure
 	NoDocument         bool   // sp_xml_preparedocument failed
 
+	refusal      refusalPattern
 	doneCount    int
 	ranStatement bool // a DONE has ended a statement, or an error has named a procedure
 	sawDoneProc  bool // there was a DONEPROC
@@ -81,6 +82,7 @@ const minRaiserrorNumber = 13000
 
 // Add records a token. Its arguments are those of a tds.Handler.
 func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
+	s.refusal.recordToken(t)
 	switch t {
 	case tds.TokenEnvChange:
 		return s.recordEnvChange(body)
@@ -90,6 +92,7 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		if err != nil {
 			return err
 		}
+		s.refusal.recordError(e, s.Error == nil)
 		if s.Error == nil {
 			s.Error = e
 		}
@@ -118,6 +121,7 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 }
 
 func (s *Summary) recordDone(t tds.Token, d tds.Done) {
+	s.refusal.recordDone(d, s.Fatal)
 	s.doneCount++
 	s.Failed = s.Failed || d.Status&(tds.DoneError|tds.DoneServerError) != 0
 	s.Cancelled = s.Cancelled || d.Status&tds.DoneAttention != 0
@@ -193,27 +197,3 @@ func (s *Summary) hasParseError() bool {
 	}
 	return false
 }
-
-// RefusedReset reports whether the server refused the reset that the request carried, and so
-// did not run the request. The server then closes the connection.
-func (s *Summary) RefusedReset(v tds.Version) bool {
-	if s.Reset {
-		return false
-	}
-	// The session is impersonating (18056, 18059), or its login is no longer valid.
-	switch n := s.Number(); {
-	case n == 4021, n == 4060, n == 4064, n == 17892, n == 18056, n == 18059, n >= 18450 && n < 18490:
-		return true
-	}
-	// A server acknowledges a reset before it sends any output of the request. So an ordinary error
-	// without that acknowledgement comes from the reset itself. If the first error is already
-	// fatal, the request may have run: a server may drop the output of a killed request.
-	return AcknowledgesResets(v) && s.Fatal && !s.Killed()
-}
-
-// Killed reports whether the first error is one after which the server closes the connection.
-func (s *Summary) Killed() bool { return s.Error != nil && s.Error.Class >= fatalClass }
-
-// AcknowledgesResets reports whether servers send ENVCHANGE 18 in a protocol version. In TDS 7.1
-// a reset has succeeded unless the server refuses it.
-func AcknowledgesResets(v tds.Version) bool { return v.AtLeast(tds.V72) }

@@ -118,6 +118,7 @@ func (r *request) Sent() {
 var errNotRun = errors.New("session: the server did not run the request")
 
 // handleNotRun handles a request that the server has not started, so that another backend may serve it.
+// It is the only way to send a request a second time. DESIGN.md lists the proofs that its callers must have.
 func (c *Client) handleNotRun(r *request, err error) (d txstate.Decision) {
 	c.stopBranches()
 	r.err = c.conn.Loss(c.lease, err)
@@ -129,6 +130,8 @@ func (c *Client) handleNotRun(r *request, err error) (d txstate.Decision) {
 		r.recordFailedSetup(err)
 	}
 	r.response.summary = response.Summary{}
+	r.response.held.take()
+	r.response.omitted = omissions{}
 	r.run.resetsFirst = false
 	r.response.unparsable = false
 	r.next.response = nil
@@ -249,10 +252,11 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.Chunk, error) {
 	c := f.r.client
 	c.notifyQueuesOfResponse()
-	if err := f.checkReset(c.serverWire().Buffered()[chunk.From:chunk.To]); err != nil {
+	undecided, err := f.checkReset(chunk.EOM)
+	if err != nil {
 		return chunk, err
 	}
-	chunk.Hold = chunk.Hold && !chunk.EOM
+	chunk.Hold = (chunk.Hold || undecided) && !chunk.EOM
 	if chunk.Hold {
 		f.held = append(f.held, c.serverWire().Hold(chunk.From, chunk.To))
 	}
@@ -270,32 +274,36 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	return chunk, nil
 }
 
+// maxUndecidedChunks limits the chunks that are withheld while a response may be the refusal of a reset. A
+// refusal has about 600 bytes, which is two of the smallest packets.
+const maxUndecidedChunks = 16
+
 // checkReset verifies the request's reset, if it has one, before the client gets any of the
-// response. errNotRun means that the reset failed and the request did not run, so another backend
-// can serve it. ErrNotReset means that the acknowledgement is missing, so the request may have seen
-// another client's state.
-func (f *relayedResponse) checkReset(packets []byte) error {
-	r, c, found := f.r, f.r.client, &f.summary
+// response. undecided means that the packets must be withheld until more have arrived. errNotRun means that
+// the reset failed and the request did not run, so another backend can serve it. ErrNotReset means that the
+// acknowledgement is missing, so the request may have seen another client's state.
+func (f *relayedResponse) checkReset(eom bool) (undecided bool, err error) {
+	r, c, found, v := f.r, f.r.client, &f.summary, f.r.client.conn.Version()
 	if found.Reset || !r.run.resetsFirst && !r.msg.reset {
-		return nil
+		return false, nil
 	}
 	c.reportRefusedReset(found)
-	explicit := response.AcknowledgesResets(c.conn.Version())
-	refused := found.RefusedReset(c.conn.Version())
+	refused := found.RefusedReset(v)
 	switch {
-	case refused && !r.run.long && r.run.fresh:
-		return errNotRun
-	case !refused && !explicit && !r.msg.ignored:
+	case refused && !r.run.long && r.run.fresh && f.forwardedBytes == 0:
+		return false, errNotRun
+	case !eom && found.MayRefuseReset(v) && f.walker.Err() == nil && len(f.held) < maxUndecidedChunks:
+		return true, nil
+	case !refused && !response.AcknowledgesResets(v) && !r.msg.ignored:
 		found.Reset = true
 	case !r.run.resetsFirst:
-	case found.Killed() && len(packets) > tds.HeaderSize && tds.Token(packets[tds.HeaderSize]) == tds.TokenError:
-		// The client gets nothing but the server's error, and the backend is closed.
-	case c.control.cancelling(): // an attention can make the reset fail
-		return errNotRun
+	case found.Killed(): // the client gets nothing but the server's error, and the backend is closed
+	case c.control.cancelling(): // an attention can make the reset fail; a canceled request is not sent again
+		return false, errNotRun
 	default:
-		return serversession.ErrNotReset
+		return false, serversession.ErrNotReset
 	}
-	return nil
+	return false, nil
 }
 
 // Send implements relay.Follower.

@@ -167,7 +167,7 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 	switch {
 	case err != nil:
 		return err
-	case ahead.resets && !confirmsReset(&result.Summary, s.owner.Login.Format.Version):
+	case ahead.resets && !confirmsReset(&result.Summary, ahead.kind(), s.owner.Login.Format.Version):
 		return ErrNotReset
 	case result.Failed: // the request's own setup runs instead, and reports the error if it recurs
 		s.RequireReset()

@@ -121,7 +121,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	}
 	switch {
 	case !resets:
-	case l.in.Reset, err == nil && confirmsReset(&l.in.Summary, l.version()):
+	case l.in.Reset, err == nil && confirmsReset(&l.in.Summary, q.Kind, l.version()):
 		s.ResetAcknowledged()
 		s.Values.Queried(selects)
 	case err == nil:
@@ -232,8 +232,17 @@ func (l *Link) handleDeadline(cancelled *bool) error {
 }
 
 // confirmsReset reports whether a complete response confirms the reset that its request carried.
-func confirmsReset(found *response.Summary, v tds.Version) bool {
-	return found.Reset || !response.AcknowledgesResets(v) && !found.RefusedReset(v)
+//
+// The node's own SQL raises no login error, so the number suffices to distrust the reset. A client's statement can
+// raise one while it is prepared, if it names a linked server.
+func confirmsReset(found *response.Summary, kind roundtrip.Kind, v tds.Version) bool {
+	switch {
+	case found.Reset || response.AcknowledgesResets(v):
+		return found.Reset
+	case kind == roundtrip.PrepareStatements:
+		return !found.RefusedReset(v)
+	}
+	return !response.IsResetError(found.Number())
 }
 
 // queryResponse collects the response to a query.
