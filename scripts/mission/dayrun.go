@@ -67,6 +67,11 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	if r.hasFaults() {
 		r.fleet.awaitOpenLedger(ctx)
 	}
+	if r.guide != nil { // before acquireAllConnections raises the peak
+		if r.advice, err = r.fleet.readAdvice(ctx); err != nil {
+			return err
+		}
+	}
 	if err := r.acquireAllConnections(ctx); err != nil || len(r.faults()) > 0 {
 		return err // in an exhausted pool, the remaining checks would only wait for their timeouts
 	}
@@ -125,10 +130,11 @@ func errorNumber(err error) int32 {
 }
 
 // acquireAllConnections lets new clients take all connections at once, while the programs are connected and
-// idle. It leaves one connection for each node, which inspection reserves.
+// idle. It leaves one connection for each node, which inspection reserves. Of a generous limit, it takes only maxTakers.
 func (r *legacyRun) acquireAllConnections(ctx context.Context) (err error) {
+	const maxTakers = 200
 	addresses := r.fleet.addresses()
-	takers := make([]*program, r.connections-len(addresses))
+	takers := make([]*program, min(r.connections-len(addresses), maxTakers))
 	for i := range takers {
 		takers[i] = &program{
 			tenant:   &tenant{id: r.tenants + i, account: r.layout().account(i), address: addresses[i%len(addresses)]},

@@ -216,6 +216,13 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 			t.Errorf("%d calls on %d nodes; want %d on one", len(r.total().out.samples), r.nodes, calls)
 		}
 	})
+	t.Run("generous limit", func(t *testing.T) {
+		t.Parallel()
+		r := run(t, "--duration 3s --skip-direct --connections 1000 --edits 5 --only guide-share", func(*dayPlan) {})
+		if a := r.advice; r.longEdits() != 5 || a.Measured.Peak < 5 || a.Recommended <= a.Measured.Peak || a.Recommended >= r.connections {
+			t.Errorf("%d edits are open, and the report has %+v", r.longEdits(), a)
+		}
+	})
 	t.Run("guide-faults", func(t *testing.T) {
 		testcap.SocketFilter(t)
 		t.Parallel()

@@ -62,6 +62,7 @@ func (r guideResult) details() []figure {
 		{"p90 (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.9) })},
 		{"Max (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 1) })},
 		{"Cores used", r.cpuUse()},
+		{"Measured peak / recommended limit", fmt.Sprintf("%d / %d", r.advice.Measured.Peak, r.advice.Recommended)},
 	}
 	if r.baseline != nil {
 		figures = append(figures, figure{"Cores used by the direct run", r.baseline.cpuUse()})

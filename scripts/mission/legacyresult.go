@@ -30,6 +30,7 @@ type legacyResult struct {
 	held        int            // connections that clients kept at the end, for a pin or a transaction
 	peak        int
 	updates     updateCheck
+	advice      advice // only for the variants of the AWS guide
 
 	tenancy               tenancyCounts // of the whole run
 	handshakes, abandoned int           // connections to the server, and those without a login

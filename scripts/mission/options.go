@@ -19,6 +19,7 @@ type options struct {
 	sluice, nodeFlags    string
 	only                 string
 	tenants, connections int
+	edits                int // halfOfPool, or a number
 	rate                 float64
 	duration, grace      time.Duration
 	loginTime, queryTime time.Duration
@@ -57,6 +58,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allLegacy+", "+allDay+", "+allThin+", "+allRealistic+" or "+allSimple+" (default: all)")
 	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
 	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
+	f.IntVar(&o.edits, "edits", halfOfPool, "variants with long edits: how many are open at all times (-1: half of --connections)")
 	f.Float64Var(&o.rate, "rate", 417, "calls offered per second")
 	f.DurationVar(&o.duration, "duration", 15*time.Second, "how long calls are measured")
 	f.DurationVar(&o.grace, "grace", time.Second, "how long calls may take to finish afterwards")
@@ -104,6 +106,8 @@ func (o options) validate() error {
 		return errors.New("--tenants, --connections, --nodes, --buckets, --runs, --rate, --duration and --failover-time must be positive")
 	case min(o.warmUp, o.catalogTime, o.compileTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0 || o.deployers < 0:
 		return errors.New("times, --migrations, --deployers and --queue must not be negative")
+	case o.edits < halfOfPool || o.edits >= o.connections:
+		return errors.New("--edits must be less than --connections, or -1")
 	case o.queue > 0 && o.connections+o.queue > o.tenants:
 		return errors.New("--tenants must be at least --connections plus --queue")
 	case o.queue > 0 && o.hangingCatalog:

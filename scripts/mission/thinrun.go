@@ -11,12 +11,18 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
+// halfOfPool is the default of --edits.
+const halfOfPool = -1
+
 // longEdits returns how many long edits are open at all times.
 func (v legacyVariant) longEdits() int {
-	if v.thin == nil || v.thin.editTime == 0 {
+	switch {
+	case v.thin == nil || v.thin.editTime == 0:
 		return 0
+	case v.edits == halfOfPool:
+		return v.connections / 2
 	}
-	return v.connections / 2
+	return v.edits
 }
 
 // An editor keeps one account locked, with one long edit after another. No other program uses the account.

@@ -52,7 +52,7 @@ func (n *Node) Console(ctx context.Context, command string) error {
 
 // Console runs a console command at the address of a node's health port.
 func Console(ctx context.Context, address, token, command string) error {
-	_, err := postCommand(ctx, "http://"+address+"/debug/console", token, command)
+	_, err := request(ctx, http.MethodPost, "http://"+address+"/debug/console", token, command)
 	return err
 }
 
@@ -65,7 +65,7 @@ func ConsoleRows[Row any](ctx context.Context, address, token, command string) (
 
 // ConsoleTables runs a batch of console commands, and decodes each table into a pointer to a slice of rows.
 func ConsoleTables(ctx context.Context, address, token, batch string, tables ...any) error {
-	body, err := postCommand(ctx, "http://"+address+"/debug/console?format=json", token, batch)
+	body, err := request(ctx, http.MethodPost, "http://"+address+"/debug/console?format=json", token, batch)
 	if err != nil {
 		return err
 	}
@@ -81,8 +81,13 @@ func ConsoleTables(ctx context.Context, address, token, batch string, tables ...
 	return nil
 }
 
-func postCommand(ctx context.Context, url, token, command string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(command))
+// Report returns the fleet's readiness report, as "sluice report" prints it or as JSON.
+func Report(ctx context.Context, address, token, format string) ([]byte, error) {
+	return request(ctx, http.MethodGet, "http://"+address+"/debug/report?format="+format, token, "")
+}
+
+func request(ctx context.Context, method, url, token, command string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(command))
 	if err != nil {
 		return nil, err
 	}
