@@ -38,7 +38,6 @@ type Lease struct {
 	rests       *restSignals  // shared with the governor; nil if the lease may not rest (see Rest)
 	// The times of the last calls of Rest and Resume, as offsets from restEpoch.
 	restsSince, resumedAt atomic.Int64
-	onScarce              atomic.Pointer[func()] // the callback that was passed to Scarce
 	onNeeded              atomic.Pointer[func()] // the callback that was passed to Needed
 	socket                *dedicatedSocket       // nil unless the lease is dedicated
 	user                  atomic.Value           // holds a User once SetUser has been called

@@ -32,7 +32,6 @@ type restSignals struct {
 	inDemand       atomic.Bool               // a copy of the wanted flag from the end of the governor's last turn
 	crowded        atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
 	clientsWaiting atomic.Bool               // the queue has a request that is not a background request
-	scarce         atomic.Bool               // idle clients should release their connections; see Scarce
 	needAwaited    atomic.Bool               // a lease may have a callback from Needed
 	stopped        atomic.Bool               // the bucket is paused or closed
 	retireBefore   atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
@@ -252,7 +251,7 @@ func (s *state) updateResting(now time.Time) []effect {
 		len(s.conns.dials) > 0 || s.owesSlot()
 	s.conns.rests.publish(wanted, s.paused || s.closed, s.retireBefore, s.settings.MaxLifetime)
 	s.publishCrowding(0)
-	s.publishScarcity(now)
+	s.publishContention()
 	if wanted {
 		s.announceNeed()
 	}

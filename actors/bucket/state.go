@@ -184,9 +184,8 @@ type state struct {
 	loginAt   time.Time // when the latest loginDue timer fires
 	demandAt  time.Time // when the demandDue timer fires
 
-	scarceUntil time.Time // connections count as scarce until this time; see publishScarcity
-	minIdle     minIdle
-	vacancies   vacancies
+	minIdle   minIdle
+	vacancies vacancies
 
 	backgroundNeed backgroundNeed
 }

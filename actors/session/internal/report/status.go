@@ -129,7 +129,7 @@ func (s Status) describeIdleTransaction() string {
 	case s.Transaction == 0 || !s.LeasesPerRequest:
 		return ""
 	case s.Obstacle == readonly.None:
-		return "its transaction has only read, and will be released when connections are scarce"
+		return "its transaction has only read, and is about to be released"
 	}
 	return "its transaction cannot be released: " + s.Obstacle.String()
 }

@@ -68,7 +68,7 @@ func (r *request) needsOtherBackend() bool {
 }
 
 // leavesValuesOnBackend reports whether to end the identity hold without saving @@ERROR. Unread code can read only the
-// server's own value, and in a quiet pool the request will probably get the same backend again.
+// server's own value, and while nothing waits the request will probably get the same backend again.
 func (r *request) leavesValuesOnBackend() bool {
 	c := r.client
 	return c.state.Reason() == idlepolicy.AwaitsNextRead && r.verdictSoFar().RunsUnknownCode() && !r.substitutable() &&

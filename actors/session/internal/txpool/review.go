@@ -74,7 +74,7 @@ func (v *review) next() idlepolicy.Decision {
 // demand returns how much the client's backend is needed. If mayRelease is true, the next waiter starts a review.
 func (c *Client) demand(cause idlepolicy.Cause, mayRelease bool) idlepolicy.Demand {
 	if cause == idlepolicy.Observed {
-		return idlepolicy.Scarce
+		return idlepolicy.Routine
 	}
 	now := c.conn.Now()
 	claim := c.lease.Claim(now)
@@ -85,14 +85,11 @@ func (c *Client) demand(cause idlepolicy.Cause, mayRelease bool) idlepolicy.Dema
 	case cause != idlepolicy.Timer:
 	case c.state.Values().AtRisk(&c.session().Values):
 		return c.demandForValue(now)
-	case c.mayStillBeBusy(mayRelease): // a busy client avoids the cost of Lease.Scarce
-	case c.lease.Scarce(now, c.waker()):
-		if mayRelease && c.lease.Needed(now, c.waker()) {
-			return idlepolicy.Awaited
-		}
-		return idlepolicy.Scarce
-	case c.conn.Draining():
-		return idlepolicy.Draining
+	case c.mayStillBeBusy(mayRelease): // a busy client avoids the cost of Lease.Needed and of an inspection
+	case mayRelease && c.lease.Needed(now, c.waker()):
+		return idlepolicy.Awaited
+	default:
+		return idlepolicy.Routine
 	}
 	return idlepolicy.Quiet
 }

@@ -108,7 +108,7 @@ func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	}
 	// A release tests @@TRANCOUNT itself, so it can replace the query. It must need no confirmation, because that
 	// could begin an implicit transaction.
-	releases := cause == Timer && demand >= Scarce && c.Obstacle == readonly.None && c.ReadPauses.Usual()
+	releases := cause == Timer && demand >= Routine && c.Obstacle == readonly.None && c.ReadPauses.Usual()
 	switch {
 	case cause == Request, cause == NeedsOther: // the request may read a value that the query would destroy
 	case releases && !c.Done.Has(CheckCode):
@@ -127,8 +127,8 @@ func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Durati
 	d := Decision{Reason: InTransaction, Obstacle: c.Obstacle}
 	wanted := wantsRelease(c, cause, demand, idle)
 	idleLongEnough := cause == Timer && idle >= MinIdle
-	inspects := c.Inspection != NoInspection && cause == Timer && demand >= Scarce && !c.InspectionOff // the inspector times the query
-	explains := c.Inspection != NoInspection && cause == Timer && idle >= MaxInterval                  // the console shows whether an inspection would help
+	inspects := c.Inspection != NoInspection && cause == Timer && demand >= Routine && !c.InspectionOff // the inspector times the query
+	explains := c.Inspection != NoInspection && cause == Timer && idle >= MaxInterval                   // the console shows whether an inspection would help
 	needsLookup := wanted && c.Obstacle == readonly.CodeNotYetRead && cause != Observed
 	switch {
 	case (c.Obstacle == readonly.None && (wanted || idleLongEnough) || inspects || explains) && !c.Done.Has(CheckCode):
@@ -187,7 +187,7 @@ func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) boo
 	case Observed:
 		return idle >= MinIdle
 	case Timer:
-		// Even in a quiet pool, a release ends a pin, or lets the client survive a failover.
+		// Even without demand, a release ends a pin, or lets the client survive a failover.
 		return leavesIdle(c, demand, idle) || idle >= MaxInterval && (c.Pinned || !c.SurvivesLoss)
 	default:
 		return false
@@ -200,7 +200,7 @@ func leavesIdle(c *Client, demand Demand, idle time.Duration) bool {
 	if demand >= Awaited && c.LastValue == NoLastValue {
 		return idle >= c.ReadPauses.Grace()
 	}
-	return demand >= Scarce && idle >= c.ReadPauses.MinIdle()
+	return demand >= Routine && idle >= c.ReadPauses.MinIdle()
 }
 
 func decideInIdentityHold(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {

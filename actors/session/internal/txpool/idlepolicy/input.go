@@ -34,17 +34,19 @@ const (
 	Pressure                // other clients wait, and the driver is known to reset its connections
 	Upgrade                 // the client is to pass to another process
 	Lost                    // the backend has failed
-	Observed                // like Timer, in observe mode, which assumes that connections are scarce
+	Observed                // like Timer, in observe mode
 )
 
-// Demand is how much the bucket, a pause or a drain needs the client's backend.
+// Demand is how much the bucket, a pause or a drain needs the client's backend. It does not depend on how many
+// connections are free, so a pool works in the same way at every limit.
 type Demand uint8
 
-// The levels of demand.
+// The levels of demand. Quiet and Draining apply only to a backend that is not released ahead of demand: its client
+// may still be busy, or it has the only copy of a value such as @@ERROR.
 const (
 	Quiet    Demand = iota
 	Draining        // a drain waits for the end of the transaction
-	Scarce          // few connections are free, so an idle client should release its backend
+	Routine         // an idle client releases its backend although nothing waits, so that requests rarely wait for a release
 	Awaited         // a request or another node waits for a connection
 	Urgent          // even a client that sends requests without a pause should release its backend
 )

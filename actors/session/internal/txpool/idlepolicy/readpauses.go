@@ -64,8 +64,8 @@ func (r ReadPauses) Grace() time.Duration {
 	return time.Duration(r.grace) * time.Millisecond
 }
 
-// MinIdle returns how long the client must be idle after a read before its transaction is released, when few
-// connections are free.
+// MinIdle returns how long the client must be idle after a read before its transaction is released, while
+// nothing waits for a connection.
 func (r ReadPauses) MinIdle() time.Duration {
 	if r.Usual() {
 		return minIdleAfterPauses

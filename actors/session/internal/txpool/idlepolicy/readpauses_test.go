@@ -37,12 +37,12 @@ func TestOnlyAReaderThatPausesIsReleasedEarly(t *testing.T) {
 		}
 		c.Obstacle = readonly.None
 		c.Done = c.Done.With(CheckCode)
-		first := Next(&c, Timer, Scarce, 0)
-		if first.Step != Keep || first.After != tt.want || Next(&c, Timer, Scarce, tt.want).Step != EndTransaction {
+		first := Next(&c, Timer, Routine, 0)
+		if first.Step != Keep || first.After != tt.want || Next(&c, Timer, Routine, tt.want).Step != EndTransaction {
 			t.Errorf("%s: %+v, want a release after %v", name, first, tt.want)
 		}
 		if d := Next(&c, Timer, Quiet, minIdleAfterPauses); d.Step != Keep || d.After != MinIdle-minIdleAfterPauses {
-			t.Errorf("%s, in a quiet pool: %+v", name, d)
+			t.Errorf("%s, without demand: %+v", name, d)
 		}
 	}
 }
