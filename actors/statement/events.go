@@ -69,6 +69,7 @@ func (r *reader) compact() {
 
 // pinForUnknownCode pins the client because code ran whose effect is not known.
 func (r *reader) pinForUnknownCode(name string) {
+	r.v.tranNames.unknownCode = true
 	r.addEvent(event{kind: pinMade, reason: UnseenCode, name: name})
 }
 

@@ -186,6 +186,7 @@ func (r *reader) start(k keyword) {
 		r.noteInsert()
 	case kwBegin:
 		r.v.Effects |= Begins
+		r.collect = true
 		r.tran = tranUnclear
 		if !r.cond && r.noExecOptions() == 0 && !r.tranMayHaveEnded {
 			r.tran = tranInside
@@ -330,6 +331,8 @@ func (r *reader) endStatement() {
 		r.doSetuser()
 	case kwRevert:
 		r.revert(event{reason: ExecuteAs, name: r.scopeName(), exact: true})
+	case kwBegin:
+		r.doBegin()
 	case kwRollback:
 		r.doRollback()
 	case kwIf:

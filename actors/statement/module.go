@@ -18,6 +18,7 @@ const maxChanges = 64
 type Module struct {
 	effects          Effects
 	tranControl      Effects // Begins, Commits and RollsBack, except for transactions that the module begins and ends
+	tranNames        controlNames
 	changes          []change
 	context          Settings // only the CONTEXT_INFO that the module sets, if it sets one
 	setsContextInfo  bool     // the module sets CONTEXT_INFO
@@ -49,7 +50,7 @@ func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
 	return m.effects == o.effects && m.setsContextInfo == o.setsContextInfo && m.defines == o.defines && m.replacesDatabase == o.replacesDatabase && m.context == o.context && m.sessionInfo == o.sessionInfo &&
-		m.tranControl == o.tranControl && m.lastingWrites == o.lastingWrites && slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
+		m.tranControl == o.tranControl && m.tranNames.same(&o.tranNames) && m.lastingWrites == o.lastingWrites && slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
 }
 
 // Size is the approximate memory that the module holds, in bytes.
@@ -61,7 +62,7 @@ func (m *Module) Size() int {
 	for _, ref := range m.unread {
 		n += len(ref.Database) + len(ref.Schema) + len(ref.Name)
 	}
-	return n + len(m.context.contextInfo)
+	return n + len(m.context.contextInfo) + m.tranNames.size()
 }
 
 // Nothing returns a module that changes nothing.
@@ -71,12 +72,14 @@ func Nothing() *Module { return new(Module) }
 // runs it. name describes the module and how to avoid the pin.
 func Unreadable(name string) *Module {
 	unseen := change{stateKey: stateKey{UnseenCode, truncateName(name)}, acquisitions: 1, cannotProbe: true}
-	return &Module{effects: Identity | Writes | Remembered, changes: []change{unseen}}
+	return &Module{effects: Identity | Writes | Remembered, changes: []change{unseen}, tranNames: controlNames{unknownCode: true}}
 }
 
 // Trusted returns a module whose text the server does not show, and which is assumed to leave no
 // state that its client needs.
-func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered | Unseen} }
+func Trusted() *Module {
+	return &Module{effects: Identity | Writes | Remembered | Unseen, tranNames: controlNames{unknownCode: true}}
+}
 
 // Join returns the effect of running either module or both, in any order and any number of times. It
 // is commutative and associative.
@@ -91,6 +94,8 @@ func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered 
 func Join(a, b *Module) *Module {
 	m := &Module{effects: a.effects | b.effects, setsContextInfo: a.setsContextInfo || b.setsContextInfo, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
 	m.tranControl = a.tranControl | b.tranControl
+	m.tranNames = a.tranNames
+	m.tranNames.add(b.tranNames)
 	m.lastingWrites = a.lastingWrites || b.lastingWrites
 	m.sessionInfo, m.replacesDatabase = a.sessionInfo|b.sessionInfo, a.replacesDatabase || b.replacesDatabase
 	if m.setsContextInfo {
@@ -181,6 +186,7 @@ func (r *reader) module() *Module {
 	}
 	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity), unread: r.v.unread, sessionInfo: r.v.sessionInfo}
 	m.tranControl = r.v.TransactionControl()
+	m.tranNames = r.v.tranNames
 	m.lastingWrites = m.effects&Writes != 0 && r.v.reads.Obstacle != readonly.None
 	m.changes = summarize(r.v.events, r.v.Effects)
 	m.setsContextInfo = r.v.varied.Has(ContextInfo)
@@ -209,6 +215,7 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 	r.noteSessionInfoReads(m.sessionInfo)
 	r.v.Effects |= m.effects &^ (NeedsEarlier | MayNeedIdentity)
 	r.v.tranControl.inner |= m.tranControl
+	r.v.tranNames.add(m.tranNames)
 	for i := range m.unread {
 		r.pinForUnknownCode(truncateName(m.unread[i].Name))
 	}

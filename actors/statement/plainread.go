@@ -137,7 +137,10 @@ func (r *reader) noteAnalysisGap(e *event) {
 	}
 }
 
-func (r *reader) noteUnreadableCall() { r.v.reads.Note(readonly.UnreadableCode) }
+func (r *reader) noteUnreadableCall() {
+	r.v.reads.Note(readonly.UnreadableCode)
+	r.v.tranNames.unknownCode = true
+}
 
 // noteRemoteCall records a call on a linked server. Only Judge.FullFootprint reports readonly.Remote
 // instead of readonly.UnreadableCode.

@@ -98,6 +98,7 @@ type currentStatement struct {
 // controlFlow tracks which statements of a text run, and how often.
 type controlFlow struct {
 	tranBalance        transactionBalance
+	begunVariables     []string // variables that still hold the name of a BEGIN TRANSACTION
 	frameCount         int
 	overflowFrames     int  // number of open blocks beyond maxFrames
 	nextIsGuarded      bool // the next statement is the body of an IF, ELSE or WHILE
@@ -274,6 +275,7 @@ func (r *reader) handleToken(t *token) {
 			r.noteDatabaseAccess(t)
 		}
 	case tokVar:
+		r.forgetBegunVariable(t)
 		if t.kw != noKeyword {
 			r.noteLastValueRead(t.kw)
 		}

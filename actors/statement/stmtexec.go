@@ -239,6 +239,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.v.reads.Merge(&n.v.reads.Footprint)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)
 	r.v.tranControl.inner |= n.v.TransactionControl()
+	r.v.tranNames.add(n.v.tranNames)
 	r.v.endsConditionally = n.v.endsConditionally
 	r.v.lacksCommit = r.v.lacksCommit || n.v.lacksCommit
 	for _, e := range n.v.events {

@@ -1,5 +1,14 @@
 package statement
 
+// doBegin analyzes BEGIN TRANSACTION.
+func (r *reader) doBegin() {
+	toks := r.toks[:r.n]
+	if len(toks) > 0 && toks[0].kw == kwTransaction { // after DISTRIBUTED
+		toks = toks[1:]
+	}
+	r.noteTransactionName(toks)
+}
+
 // doRollback analyzes ROLLBACK. Without a name it ends the transaction at all
 // levels. With a name it may only return to a savepoint.
 func (r *reader) doRollback() {
@@ -10,6 +19,7 @@ func (r *reader) doRollback() {
 	if len(toks) == 0 && !r.cond && r.noExecOptions() == 0 && r.tran != tranUnclear {
 		r.addEvent(event{kind: transactionRolledBack})
 	}
+	r.noteTransactionName(toks)
 	r.v.rollsBackToName = r.v.rollsBackToName || len(toks) > 0
 	r.tran, r.tranMayHaveEnded = tranUnclear, true
 }

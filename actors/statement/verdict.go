@@ -126,6 +126,7 @@ type Verdict struct {
 	mayCall           bool // the request may run a procedure or dynamic SQL; see Rejected
 	endsConditionally bool
 	tranControl       transactionControl
+	tranNames         controlNames
 	cursor            cursorUse
 	reads             readAnalysis
 	initial           Settings // the settings before the request

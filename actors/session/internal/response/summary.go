@@ -50,8 +50,9 @@ type Summary struct {
 	// Raised means that a RAISERROR message arrived, and no row count followed it. If raised WITH SETERROR,
 	// such a message sets @@ERROR, although its severity is too low for an error.
 	Raised bool
-	// UnknownSavepoint means that a ROLLBACK has failed, because it named no savepoint or transaction.
-	UnknownSavepoint bool
+	// UnknownSavepoints is the distinct texts of the errors for a ROLLBACK that named no savepoint or transaction.
+	// One empty text stands for all beyond maxUnknownSavepoints.
+	UnknownSavepoints []string
 
 	Rows      uint64 // the sum of all row counts
 	LastCount uint64 // row count of the last statement; valid if Counted is set
@@ -75,7 +76,10 @@ type Summary struct {
 // fatalClass is the lowest severity of errors that end the connection.
 const fatalClass = 20
 
-const errorUnknownSavepoint = 6401
+const (
+	errorUnknownSavepoint = 6401
+	maxUnknownSavepoints  = 32
+)
 
 // minRaiserrorNumber is the lowest message number that RAISERROR accepts.
 const minRaiserrorNumber = 13000
@@ -101,7 +105,9 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 			s.RoleError = e.Number
 		}
 		s.Fatal = s.Fatal || e.Class >= fatalClass
-		s.UnknownSavepoint = s.UnknownSavepoint || e.Number == errorUnknownSavepoint
+		if e.Number == errorUnknownSavepoint {
+			s.recordUnknownSavepoint(e.Text)
+		}
 		s.ranStatement = s.ranStatement || e.Proc != ""
 		s.NoDocument = s.NoDocument || strings.HasSuffix(e.Proc, "sp_xml_preparedocument")
 	case tds.TokenInfo:
@@ -118,6 +124,15 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		s.recordDone(t, d)
 	}
 	return nil
+}
+
+func (s *Summary) recordUnknownSavepoint(text string) {
+	if len(s.UnknownSavepoints) >= maxUnknownSavepoints && !slices.Contains(s.UnknownSavepoints, text) {
+		text = ""
+	}
+	if !slices.Contains(s.UnknownSavepoints, text) {
+		s.UnknownSavepoints = append(s.UnknownSavepoints, text)
+	}
 }
 
 func (s *Summary) recordDone(t tds.Token, d tds.Done) {

@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"fmt"
+	"slices"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
@@ -125,9 +126,11 @@ func (w *conclusion) recordTimeout() {
 }
 
 // checkSavepoint ends the session if a ROLLBACK has missed a savepoint that a release may have discarded.
-// The client's COMMIT would otherwise store the writes that it has tried to undo.
+// The client's COMMIT would otherwise store the writes that it has tried to undo. A ROLLBACK to the name of a nested
+// transaction gets the same error on a direct connection, so the client continues after it.
 func (w *conclusion) checkSavepoint() {
-	if !w.Response.UnknownSavepoint || !w.c.tran.MayLackSavepoint() {
+	mayBeLost := func(text string) bool { return !w.Verdict.RollsBackToOwnBegin(text, w.c.code.Known) }
+	if !w.c.tran.MayLackSavepoint() || !slices.ContainsFunc(w.Response.UnknownSavepoints, mayBeLost) {
 		return
 	}
 	who := w.c.conn.Client()

@@ -14,6 +14,10 @@ const implicitOn = "SET IMPLICIT_TRANSACTIONS ON"
 
 var inspectedObjects = []string{
 	"CREATE PROCEDURE sells AS BEGIN TRAN sale IF 1 = 1 ROLLBACK TRAN sale COMMIT",
+	"CREATE PROCEDURE undoes AS ROLLBACK TRAN sale",
+	"CREATE PROCEDURE sells_inside AS EXEC sells",
+	"CREATE TABLE sales (n int)",
+	"CREATE TRIGGER checks ON sales AFTER INSERT AS EXEC sells",
 	"CREATE PROCEDURE builds_later AS EXEC maybe 1 EXEC built 1",
 	"CREATE PROCEDURE chains AS SET NOCOUNT ON COMMIT BEGIN TRAN",
 	"CREATE PROCEDURE chains_named AS SET NOCOUNT ON COMMIT BEGIN TRAN Edit",
@@ -52,7 +56,7 @@ func (c inspectedClient) runThenShare(t *testing.T, released bool, requests ...s
 func (c inspectedClient) expectAfterMisnamedRollback(t *testing.T, commits bool) {
 	t.Helper()
 	run(t, c.Client, "DELETE stock")
-	r, err := c.Query("EXEC sells")
+	r, err := c.Query("EXEC undoes")
 	if errs := r.Errors(); err != nil || len(errs) != 1 || errs[0].Number != 6401 {
 		t.Fatalf("the procedure returned %v, %v", errs, err)
 	}
@@ -81,6 +85,43 @@ func TestMisnamedRollbackDisconnectsOnlyAfterUnknownCode(t *testing.T) {
 				c.runThenShare(t, true, "EXEC maybe 1") // a later release does not clear the mark
 				run(t, c.Client, "EXEC built 1")        // no release follows, so this cannot lose a savepoint
 				c.expectAfterMisnamedRollback(t, known)
+			})
+		}
+	}
+}
+
+func TestRollbackToANestedTransactionAfterUnknownCode(t *testing.T) {
+	t.Parallel()
+	const nested = "BEGIN TRAN t1 ROLLBACK TRAN t1 COMMIT "
+	for request, continues := range map[string]bool{
+		nested:                                 true,
+		"EXEC sells":                           true,
+		"EXEC sells_inside":                    true,
+		"EXEC ('" + nested + "')":              true,
+		"INSERT sales VALUES (1)":              true,
+		nested + "EXEC sells":                  true,
+		nested + "EXEC built 1":                true,
+		nested + "ROLLBACK TRAN s":             false,
+		"ROLLBACK TRAN s " + nested:            false,
+		"BEGIN TRAN t1 ROLLBACK TRAN T1":       false,
+		nested + "EXEC runs 'ROLLBACK TRAN s'": false,
+		"DECLARE @n varchar(9) = 't1' BEGIN TRAN @n ROLLBACK TRAN @n COMMIT": true,
+	} {
+		for _, version := range []tds.Version{tds.V71, tds.V74} {
+			t.Run(fmt.Sprint(request, " ", version), func(t *testing.T) {
+				t.Parallel()
+				c := newInspectedClient(t, version)
+				c.runThenShare(t, true, implicitOn, "EXEC built 1")
+				run(t, c.Client, "DELETE stock") // the client now keeps the only connection, and the procedures are unread
+				r, err := c.Query(request)
+				if errs := r.Errors(); err != nil || len(errs) == 0 || errs[0].Number != 6401 {
+					t.Fatalf("the request returned %v, %v", errs, err)
+				}
+				_, err = c.Query("COMMIT")
+				stored := nodetest.One[int](t, c.direct, "SELECT COUNT(*) FROM stock") == 0
+				if (err == nil) != continues || stored != continues {
+					t.Errorf("the commit returned %v; the write is stored: %v", err, stored)
+				}
 			})
 		}
 	}

@@ -1,0 +1,145 @@
+package statement
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unsafe"
+)
+
+// Limits on the names that are kept for one request or module.
+const (
+	maxTransactionNames = 256
+	maxBegunVariables   = 8
+)
+
+// transactionName is the name in a BEGIN TRANSACTION or a ROLLBACK. SQL Server compares such names
+// case-sensitively, whatever the collation.
+type transactionName struct {
+	name     string
+	rollback bool
+}
+
+func compareTransactionNames(a, b transactionName) int {
+	if a.name != b.name || a.rollback == b.rollback {
+		return cmp.Compare(a.name, b.name)
+	}
+	if a.rollback {
+		return 1
+	}
+	return -1
+}
+
+// controlNames is the names in the BEGIN TRANSACTION and ROLLBACK statements of a text and of the code that it runs.
+type controlNames struct {
+	list          []transactionName // sorted, and shared between values, so it is never modified
+	begunVariable bool              // a ROLLBACK has the variable of an earlier BEGIN TRANSACTION, with the same value
+	otherVariable bool              // a ROLLBACK has any other variable, or names were dropped
+	unknownCode   bool              // code whose text is not known may have a ROLLBACK
+}
+
+func (t *controlNames) has(n transactionName) bool {
+	_, found := slices.BinarySearchFunc(t.list, n, compareTransactionNames)
+	return found
+}
+
+func (t *controlNames) add(o controlNames) {
+	t.begunVariable = t.begunVariable || o.begunVariable
+	t.otherVariable = t.otherVariable || o.otherVariable
+	t.unknownCode = t.unknownCode || o.unknownCode
+	switch {
+	case t.otherVariable: // no name can change the result of RollsBackToOwnBegin
+		t.list = nil
+	case len(t.list) == 0:
+		t.list = o.list
+	case slices.ContainsFunc(o.list, func(n transactionName) bool { return !t.has(n) }):
+		all := slices.Concat(t.list, o.list)
+		slices.SortFunc(all, compareTransactionNames)
+		t.list = slices.Compact(all)
+	}
+	if len(t.list) > maxTransactionNames {
+		t.add(controlNames{otherVariable: true})
+	}
+}
+
+func (t *controlNames) same(o *controlNames) bool {
+	return t.begunVariable == o.begunVariable && t.otherVariable == o.otherVariable && t.unknownCode == o.unknownCode && slices.Equal(t.list, o.list)
+}
+
+func (t *controlNames) size() int {
+	n := cap(t.list) * int(unsafe.Sizeof(transactionName{}))
+	for _, entry := range t.list {
+		n += len(entry.name)
+	}
+	return n
+}
+
+// noteTransactionName records the name of the current BEGIN TRANSACTION or ROLLBACK. toks starts at that name.
+func (r *reader) noteTransactionName(toks []token) {
+	if len(toks) == 0 || toks[0].kind == tokPunct || toks[0].incomplete || len(toks[0].text) > 2*maxSysname {
+		return
+	}
+	name, rollback := toks[0].value(), r.stmt == kwRollback
+	switch {
+	case toks[0].kind != tokVar:
+		r.v.tranNames.add(controlNames{list: []transactionName{{name, rollback}}})
+	case rollback:
+		begun := slices.ContainsFunc(r.begunVariables, func(v string) bool { return equalFold(v, name) })
+		r.v.tranNames.add(controlNames{begunVariable: begun, otherVariable: !begun})
+	case len(r.begunVariables) < maxBegunVariables && !slices.Contains(r.begunVariables, name):
+		r.begunVariables = append(r.begunVariables, name)
+	}
+}
+
+// forgetBegunVariable handles a variable. Any statement other than a transaction statement may assign it.
+func (r *reader) forgetBegunVariable(t *token) {
+	if len(r.begunVariables) == 0 || r.stmt == kwBegin || r.stmt == kwCommit || r.stmt == kwRollback || r.stmt == kwSave {
+		return
+	}
+	name := t.value()
+	r.begunVariables = slices.DeleteFunc(r.begunVariables, func(v string) bool { return equalFold(v, name) })
+}
+
+// RollsBackToOwnBegin reports whether error 6401, with the given text, is about the name of a BEGIN TRANSACTION in the
+// request or its code, and so not about a savepoint of an earlier request. It returns false in doubt. code
+// supplies the modules that have been read since the analysis, and returns nil for others.
+//
+// The text may be in any language. It is only searched for the names of the request's ROLLBACK statements.
+func (v *Verdict) RollsBackToOwnBegin(errorText string, code func(Reference) *Module) bool {
+	names := v.tranNames
+	for _, ref := range v.unread {
+		m := code(ref)
+		if m != nil {
+			names.add(m.tranNames)
+		}
+		names.unknownCode = names.unknownCode || m == nil || len(m.unread) > 0
+	}
+	var namesBegin, hasOtherName bool
+	for _, n := range names.list {
+		switch {
+		case !n.rollback:
+		case names.has(transactionName{name: n.name}):
+			namesBegin = namesBegin || containsName(errorText, n.name)
+		case containsName(errorText, n.name):
+			return false
+		default:
+			hasOtherName = true
+		}
+	}
+	return !names.otherVariable && (namesBegin || names.begunVariable && !hasOtherName && !names.unknownCode)
+}
+
+// containsName reports whether a message has name as a whole word. Only ASCII characters continue a word, because
+// some languages put no space after a name.
+func containsName(message, name string) bool {
+	const wordCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@#$"
+	inWord := func(i int) bool {
+		return i >= 0 && i < len(message) && strings.IndexByte(wordCharacters, message[i]) >= 0
+	}
+	for i := range len(message) {
+		if name != "" && strings.HasPrefix(message[i:], name) && !inWord(i-1) && !inWord(i+len(name)) {
+			return true
+		}
+	}
+	return false
+}
