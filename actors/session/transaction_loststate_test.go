@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -167,18 +166,28 @@ func TestCommitAfterASkippedRPC(t *testing.T) {
 	}
 }
 
-func TestLostStateIsKnownFromExpiredDefinitions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		s, m := startWithProcedures(t, true), pausable["implicit 7.1"]
-		c := m.connect(t, s.node)
-		testwait.Pause(t.Context(), 10*time.Minute) // the definitions expire, and the pause prevents a check
-		s.tellBucket(bucket.Pause{})
-		eventually(t, "the bucket is paused", func() bool { return s.governor.Gauges.Paused.Load() != 0 })
-		s.timeOutPaused(c, "EXEC set_user")
-		s.tellBucket(bucket.Resume{})
-		eventually(t, "the bucket has resumed", func() bool { return s.governor.Gauges.Paused.Load() == 0 })
-		s.commitAfterSkip(c, m, true)
-	})
+func TestLostStateIsKnownIfItsProcedureIsReadDuringThePause(t *testing.T) {
+	t.Parallel()
+	for name, read := range map[string]bool{"read": true, "unread": false} {
+		t.Run(name, virtual(func(t *testing.T) {
+			s, m := startSkipping(t), pausable["implicit 7.1"]
+			s.setIgnoresErrors(true)
+			query(t, s.direct, "CREATE PROCEDURE add_as_user AS "+stateProcedures["add_as_user"])
+			testwait.Pause(t.Context(), 50*time.Millisecond) // as in startSkipping
+			c, other := m.connect(t, s.node), s.connect(credentials())
+			query(t, other, "BEGIN TRAN "+holdingQuery) // a pause does not stop this transaction
+			s.timeOutInPause(c, func() error {
+				err := c.Batch("EXEC add_as_user", 0)
+				testwait.Pause(t.Context(), time.Second)
+				if read {
+					query(t, other, "EXEC add_as_user")
+				}
+				query(t, other, "ROLLBACK")
+				return err
+			})
+			s.commitAfterSkip(c, m, read)
+		}))
+	}
 }
 
 func TestSkippedImplicitTransactionsTakesEffectAndKeepsTheClient(t *testing.T) {
