@@ -66,6 +66,29 @@ func TestWaiterStartsAnInspection(t *testing.T) {
 	}
 }
 
+func TestPoolWithRoomReleasesIdleReaders(t *testing.T) {
+	t.Parallel()
+	for name, read := range map[string]string{
+		"a plain read":      "SELECT 1",
+		"an inspected read": "IF 1 = 0 DELETE orders SELECT 1",
+	} {
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
+			n := nodetest.Start(t, inspectingConfig(nodetest.Server(t, sandbox.Options{}), 100, true))
+			client := n.Conn(t, "app1")
+			executeAll(t, client, "CREATE TABLE orders (a int)")
+			tx := nodetest.Begin(t, client)
+			t.Cleanup(func() { _ = tx.Rollback() }) // the connection cannot be closed until then
+			nodetest.One[int](t, tx, read)
+			nodetest.Eventually(t, "the transaction is released", func() bool {
+				return n.Sessions(t, "bucket-001")[0].Wait.Why == "its transaction has only read, and was released"
+			})
+			if got := nodetest.One[int](t, tx, "SELECT @@TRANCOUNT"); got != 1 {
+				t.Errorf("@@TRANCOUNT is %d after the release, want 1", got)
+			}
+		}))
+	}
+}
+
 func TestInactiveInspectionIsShown(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Start(t, inspectingConfig(nodetest.Server(t, sandbox.Options{}), 1, true))

@@ -64,11 +64,7 @@ func (h *habit) start(t *testing.T, mode configs.PoolingMode) *nodetest.Node {
 		mustRun(t, direct, text)
 	}
 	s.BackdateProcedures(time.Hour)
-	limit := 10
-	if mode == configs.PoolingTransaction {
-		limit = 1 // read-only transactions are released only if connections are scarce
-	}
-	c := nodetest.Config(nodetest.Bucket("bucket-001", s, limit, "app1"))
+	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 10, "app1"))
 	c.Proxy.Pooling = mode
 	c.Pool.IdentityHold = 0
 	c.Routes = []configs.Route{{Database: "app1", Bucket: "bucket-001", Pins: &h.pins}}
