@@ -2,9 +2,7 @@ package fleetsummary
 
 import (
 	"slices"
-	"strings"
 
-	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
@@ -22,8 +20,9 @@ func (s *summary) addIdleHolderAdvice(rows []status.Row) {
 		if !found {
 			continue
 		}
+		usual, specific := status.SplitTransactionRemedy(a.Remedy)
 		for _, r := range byBucket[b.ID] {
-			if r["what_helps"] == status.AwaitsSlowInspection && strings.TrimPrefix(a.Remedy, status.ReleasedOnDemand) == remedy.For(remedy.IdleInTransaction) {
+			if r["what_helps"] == status.AwaitsSlowInspection && usual != "" && specific == "" {
 				a.Remedy = status.AwaitsSlowInspection // not every node has noticed it
 			}
 			if status.PoolingDiagnosis(r).IsOverload() {

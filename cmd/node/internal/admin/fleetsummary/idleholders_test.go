@@ -65,7 +65,7 @@ func TestLockoutIsAProblem(t *testing.T) {
 }
 
 func TestSlowInspectionOnOneNodeChangesTheRemedy(t *testing.T) {
-	for _, prefix := range []string{"", status.ReleasedOnDemand} {
+	for _, prefix := range []string{"", status.ReadersAreReleased} {
 		a := Responses{Buckets: []row{{"node": "n1", "bucket": "b", "status": "ok", "limit": "8"}}}
 		for _, r := range [][2]string{{"n1", prefix + remedy.For(remedy.IdleInTransaction)}, {"n2", status.AwaitsSlowInspection}} {
 			a.Pooling = append(a.Pooling, row{"node": r[0], "bucket": "b", "why": "idle in a transaction", "idle_holders": "3", "what_helps": r[1]})

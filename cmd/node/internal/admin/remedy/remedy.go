@@ -21,6 +21,10 @@ const (
 	IdentityHold      = "identity_hold"
 )
 
+// TransactionPin is the pin of an open transaction that the server has not reported, as for every client with TDS 7.1.
+// It ends with the transaction.
+const TransactionPin = "transaction"
+
 // Inspect is the advice for idle transactions that may have written or taken locks. Only the server
 // can tell whether they have.
 const Inspect = "To release those that have neither written nor locked, set pool.inspect_transactions: true once sluice verify passes."
@@ -29,10 +33,16 @@ const Inspect = "To release those that have neither written nor locked, set pool
 const None = "Sluice has no remedy to suggest. See docs/reference/pins.md."
 
 const (
-	useSQLLogin   = "Use a SQL Server login."
-	constantKeys  = "Use constant key names."
-	smallContext  = "Keep the session context under 1 KiB."
-	setBucketUser = "Set the bucket's username and password to a login with VIEW DEFINITION."
+	useSQLLogin       = "Use a SQL Server login."
+	constantKeys      = "Use constant key names."
+	smallContext      = "Keep the session context under 1 KiB."
+	setBucketUser     = "Set the bucket's username and password to a login with VIEW DEFINITION."
+	silenceCode       = "Add unseen_code to pins.silence, if no unreadable code or dynamic SQL leaves session state."
+	silenceSPID       = "Add spid to pins.silence, if the value is only logged."
+	setKeytab         = "Set kerberos.keytab_file, and let the clients use Kerberos."
+	poolEntraID       = "Set auth.pool_entra_id: true."
+	setIdleTimeout    = "Set idle_transaction_timeout, if the applications can reconnect."
+	lowerIdentityHold = "Lower pool.identity_hold."
 )
 
 // remedies lists the alternatives for each reason. Each begins with a verb.
@@ -55,15 +65,15 @@ var remedies = map[string][]string{
 	"unseen_code": {
 		setBucketUser,
 		"List an encrypted or CLR procedure in pool.stateless_procedures, if it leaves no session state.",
-		"Add unseen_code to pins.silence, if no unreadable code or dynamic SQL leaves session state.",
+		silenceCode,
 	},
 	"too_long":    {"Send long SQL text as a batch, not as a string in EXEC."},
 	"single_user": {"Run ALTER DATABASE ... SET MULTI_USER when the work is done."},
 	"rand_seed":   {"Call RAND() without a seed.", "Seed it with CHECKSUM(NEWID())."},
-	"spid":        {"Use SESSION_CONTEXT instead of storing @@SPID.", "Add spid to pins.silence, if the value is only logged."},
+	"spid":        {"Use SESSION_CONTEXT instead of storing @@SPID.", silenceSPID},
 
-	"integrated_security":      {"Set kerberos.keytab_file, and let the clients use Kerberos.", useSQLLogin},
-	"federated_authentication": {"Set auth.pool_entra_id: true.", useSQLLogin},
+	"integrated_security":      {setKeytab, useSQLLogin},
+	"federated_authentication": {poolEntraID, useSQLLogin},
 	"password_change":          {"Reconnect after the password has been changed."},
 	"user_instance":            {"Remove User Instance from the connection string."},
 	"attached_database_file":   {"Attach the database on the server, and remove AttachDBFilename from the connection string."},
@@ -78,13 +88,24 @@ var remedies = map[string][]string{
 	SessionPooling:    {"Set pooling: observe, reconnect the clients, and follow the steps of sluice report."},
 	Observed:          {"Follow the steps of sluice report to enable transaction pooling."},
 	EarlierLogin:      {"Reconnect the client, unless its route has another pooling mode."},
-	IdleInTransaction: {"Commit sooner.", "Set idle_transaction_timeout, if the applications can reconnect."},
-	IdentityHold:      {"Lower pool.identity_hold."},
+	IdleInTransaction: {"Commit sooner.", setIdleTimeout},
+	IdentityHold:      {lowerIdentityHold},
 }
 
-// For returns the remedies for a reason as one text.
-func For(reason string) string {
-	alternatives := remedies[reason]
+// For returns all remedies for a reason as one text.
+func For(reason string) string { return Applied{}.For(reason) }
+
+// For returns the remedies for a reason as one text, without those that a has applied.
+func (a Applied) For(reason string) string {
+	if reason == TransactionPin {
+		reason = IdleInTransaction
+	}
+	var alternatives []string
+	for _, text := range remedies[reason] {
+		if text = a.remaining(text); text != "" {
+			alternatives = append(alternatives, text)
+		}
+	}
 	if len(alternatives) == 0 {
 		return None
 	}

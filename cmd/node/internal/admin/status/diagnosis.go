@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/outcomes"
 	"sluice.internal/sluice.git/internal/pooling/blocking"
@@ -84,13 +85,14 @@ type circumstances struct {
 	fairness   configs.TenantBy
 	limit      int64 // the bucket's max_connections
 	reserve    int   // the bucket's reserve_connections
+	applied    remedy.Applied
 	unreadCode codeObstacles
 	completed  []requestCounts // the requests that completed in each of several recent windows, the shortest first
 }
 
 // circumstancesOf collects a bucket's circumstances. It calls tenants only if a request has waited for noisyWait.
 func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map[string][]tenantstats.Tenant) circumstances {
-	c := circumstances{fairness: n.Config().Fairness.Tenant, limit: b.Gauges.Limit.Load()}
+	c := circumstances{fairness: n.Config().Fairness.Tenant, limit: b.Gauges.Limit.Load(), applied: n.appliedAdvice(b.ID)}
 	for _, records := range []int{suddenWindowRecords, int(rateWindowRecords)} {
 		counts, _ := n.history.since(b.ID, countsOf(b.Traffic), records)
 		c.completed = append(c.completed, counts)
@@ -152,8 +154,11 @@ func (l *load) diagnose(c circumstances) (all []cause) {
 	hasBlocker := len(all) > 0 && l.stall.holders+l.stall.readers > 0 && !c.blockers.NothingBlocked()
 	add(l.explainIdleHolders(c))
 	if c.oldestWait >= noisyWait && 2*l.idleSessions > l.inUse {
-		add(idleSessions.newFinding("%d of %d connections belong to idle clients in session pooling", l.idleSessions, l.inUse),
-			"Shrink the applications' pools, raise max_connections, or use transaction pooling. SHOW POOLING has the next step for that.")
+		help := "Shrink the applications' pools, raise max_connections, or use transaction pooling. SHOW POOLING has the next step for that."
+		if c.applied.TransactionPooling {
+			help = "Reconnect these clients, unless their route has another pooling mode. Or shrink the applications' pools, or raise max_connections."
+		}
+		add(idleSessions.newFinding("%d of %d connections belong to idle clients in session pooling", l.idleSessions, l.inUse), help)
 	}
 	switch {
 	case hasBlocker:
@@ -245,7 +250,10 @@ func (l *load) explainNoisyTenant(c circumstances) (why finding, help string) {
 		}
 		all := l.total()
 		why = noisyTenant.newFinding("%s %q has %d of the %d running and queued requests", a.name, name, its.running+its.queued, all.running+all.queued)
-		if c.fairness == configs.TenantOff {
+		switch {
+		case c.fairness == configs.TenantOff && c.applied.FairnessLimit:
+			return why, fmt.Sprintf("Enable fair queuing with fairness.tenant: %s.", a.name)
+		case c.fairness == configs.TenantOff:
 			return why, fmt.Sprintf("Enable fair queuing with fairness.tenant: %s. To keep connections free for others, also set fairness.max_connections.", a.name)
 		}
 		return why, "Fair queuing does not interrupt requests. Set or lower fairness.max_connections to keep connections free for other tenants."

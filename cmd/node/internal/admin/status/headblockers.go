@@ -23,6 +23,8 @@ func showBlockers(_ context.Context, n *Node, q Query) Table {
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		switch r := b.Blockers.Report(); {
 		case r == nil && b.Health().Waiting == 0:
+		case r == nil && !b.Inspector.Enabled() && n.appliedAdvice(b.ID).Inspection:
+			addFinding(b.ID, blocking.NoAnswer, nil, "Sluice asks the server only in transaction pooling. To find a blocker, "+FindBlocker)
 		case r == nil && !b.Inspector.Enabled():
 			addFinding(b.ID, blocking.NoAnswer, nil, "Sluice asks the server only in transaction pooling with inspect_transactions. To find a blocker, "+FindBlocker)
 		case r == nil:

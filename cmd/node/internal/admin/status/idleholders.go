@@ -121,8 +121,7 @@ func (h *IdleHolders) Describe(pool int64) (text, help string) {
 	if s := g.commonestStatement(); s != "" {
 		text += fmt.Sprintf(". Example: %.200s", s)
 	}
-	usual := remedy.For(remedy.IdleInTransaction)
-	if specific, found := strings.CutPrefix(g.help, usual+" "); found {
+	if usual, specific := SplitTransactionRemedy(g.help); specific != "" {
 		return text, specific + " Otherwise, " + strings.ToLower(usual[:1]) + usual[1:]
 	}
 	return text, g.help
@@ -145,13 +144,27 @@ func (l *load) explainIdleHolders(c circumstances) (why finding, help string) {
 // AwaitsSlowInspection replaces the usual remedy for idle transactions while the inspection query limits the pool.
 const AwaitsSlowInspection = "Those that have only read wait for the slow inspection query. Follow the advice on that."
 
-// ReleasedOnDemand precedes the usual remedy for idle transactions that may keep a connection only because the pool has room.
-const ReleasedOnDemand = "Those without a write or lock are released when connections are scarce. For the others: "
+// ReadersAreReleased precedes the usual remedy for idle transactions that Sluice may yet release.
+const ReadersAreReleased = "Sluice releases those without a write or lock. For the others: "
+
+// SplitTransactionRemedy returns the usual remedy for idle transactions in help, and the more specific advice that
+// follows it. Both are empty if help is about something else.
+func SplitTransactionRemedy(help string) (usual, specific string) {
+	for _, applied := range []remedy.Applied{{}, {IdleTimeout: true}} { // the longer text first
+		usual = applied.For(remedy.IdleInTransaction)
+		if _, specific, found := strings.Cut(help, usual); found {
+			return usual, strings.TrimSpace(specific)
+		}
+	}
+	return "", ""
+}
 
 // transactionRemedy returns the remedy for idle transactions that cannot be released for the reason o, which may be None.
-func transactionRemedy(o readonly.Obstacle, inspection inspect.Status) string {
-	help := remedy.For(remedy.IdleInTransaction)
+func transactionRemedy(o readonly.Obstacle, inspection inspect.Status, applied remedy.Applied) string {
+	help := applied.For(remedy.IdleInTransaction)
 	switch {
+	case o == readonly.Disabled && applied.ReleasesReaders:
+		return help + " To release those that have only read, reconnect the clients, which keep the pin settings of their login."
 	case o == readonly.Disabled:
 		return help + " To release those that have only read, remove transaction from pins.raise."
 	case o == readonly.UnrestorableValue:
@@ -159,9 +172,9 @@ func transactionRemedy(o readonly.Obstacle, inspection inspect.Status) string {
 	case inspection.Limiting > 0 && (o.Inspectable() || o.Temporary()):
 		return AwaitsSlowInspection
 	case o.Inspectable() && inspection.Mode == inspect.Active:
-		return ReleasedOnDemand + help
+		return ReadersAreReleased + help
 	case !o.Inspectable():
-	case inspection.Mode == inspect.Off:
+	case inspection.Mode == inspect.Off && !applied.Inspection:
 		return help + " " + remedy.Inspect
 	case inspection.Mode == inspect.Inactive:
 		return help + " Restore pool.inspect_transactions, which is inactive: " + inspection.Detail + "."

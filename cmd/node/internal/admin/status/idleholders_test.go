@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
 	"sluice.internal/sluice.git/internal/pooling/inspect"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
@@ -42,14 +43,14 @@ func TestTransactionRemedy(t *testing.T) {
 	}{
 		{readonly.Writes, inspect.Status{Mode: inspect.Off}, "To release those that have neither written nor locked, set pool.inspect_transactions"},
 		{readonly.Writes, inactive, "Restore pool.inspect_transactions, which is inactive: no grant. Otherwise, commit sooner."},
-		{readonly.Writes, inspect.Status{Mode: inspect.Active}, ReleasedOnDemand + "Commit sooner."},
+		{readonly.Writes, inspect.Status{Mode: inspect.Active}, ReadersAreReleased + "Commit sooner."},
 		{readonly.Isolation, inspect.Status{Mode: inspect.Active}, "Commit sooner."},
 		{readonly.Isolation, inspect.Status{Mode: inspect.Off}, "Commit sooner."},
 		{readonly.UnrestorableValue, inspect.Status{Mode: inspect.Off}, "The application reads @@ERROR or @@ROWCOUNT of an earlier batch"},
 		{readonly.Disabled, inactive, "To release those that have only read, remove transaction from pins.raise."},
 	} {
 		var h IdleHolders
-		h.add("why", transactionRemedy(tc.obstacle, tc.inspection), 1, "")
+		h.add("why", transactionRemedy(tc.obstacle, tc.inspection, remedy.Applied{}), 1, "")
 		if _, help := h.Describe(1); !strings.HasPrefix(help, tc.want) {
 			t.Errorf("%s, %s: %s", tc.obstacle, tc.inspection.Mode, help)
 		}
@@ -93,16 +94,35 @@ func TestSlowInspectionIsNamed(t *testing.T) {
 			t.Errorf("%s: %+v", mode, why)
 		}
 		for obstacle, blamesClient := range map[readonly.Obstacle]bool{readonly.UnreadableCode: false, readonly.Isolation: true} {
-			if help := transactionRemedy(obstacle, s); strings.Contains(help, "sooner") != blamesClient {
+			if help := transactionRemedy(obstacle, s, remedy.Applied{}); strings.Contains(help, "sooner") != blamesClient {
 				t.Errorf("%s, %s: %s", mode, obstacle, help)
 			}
 		}
 	}
 }
 
-func TestPlainReaderIsReleasedOnDemand(t *testing.T) {
-	_, help := explainBackendUse(session.Doing{Pool: true, Idle: true, InTx: true}, "transaction", inspect.Status{Mode: inspect.Off})
-	if !strings.HasPrefix(help, ReleasedOnDemand) {
+func TestPlainReaderIsReleased(t *testing.T) {
+	_, help := explainBackendUse(session.Doing{Pool: true, Idle: true, InTx: true}, "transaction", inspect.Status{Mode: inspect.Off}, remedy.Applied{})
+	if !strings.HasPrefix(help, ReadersAreReleased) {
 		t.Error(help)
+	}
+}
+
+func TestAdviceOmitsKeysThatAreSet(t *testing.T) {
+	applied := remedy.Applied{Inspection: true, IdleTimeout: true, ReleasesReaders: true, TransactionPooling: true}
+	for obstacle, want := range map[readonly.Obstacle]string{
+		readonly.Writes:   "Commit sooner.",
+		readonly.Disabled: "To release those that have only read, reconnect the clients, which keep the pin settings of their login. Otherwise, commit sooner.",
+	} {
+		var h IdleHolders
+		h.add("why", transactionRemedy(obstacle, inspect.Status{Mode: inspect.Off}, applied), 1, "")
+		if _, help := h.Describe(1); help != want {
+			t.Errorf("%s: %s", obstacle, help)
+		}
+	}
+	l := load{inUse: 3, idleSessions: 2, stall: stall{readers: 1}}
+	got := l.diagnose(circumstances{hasQueue: true, oldestWait: time.Second, applied: applied})
+	if len(got) != 2 || got[0].help != "KILL them (SHOW CLIENTS)." || !strings.HasPrefix(got[1].help, "Reconnect these clients") {
+		t.Errorf("%q", got)
 	}
 }

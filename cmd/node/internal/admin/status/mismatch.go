@@ -15,7 +15,7 @@ type Mismatch struct {
 }
 
 // MayEndSoon reports whether the mismatch may end by itself: another process has yet to reload, or the bucket has
-// inspection, which examines idle transactions only once the lowered limit has made connections scarce.
+// inspection, which may yet release idle transactions.
 func (m Mismatch) MayEndSoon(inspects bool) bool {
 	return !m.Settled || m.Exceeded && inspects
 }

@@ -44,29 +44,46 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 	return modes
 }
 
+// withoutTransactionPin returns d with an unreported transaction described like any other transaction.
+func withoutTransactionPin(d session.Doing) session.Doing {
+	isTransaction := func(p session.PinInfo) bool { return p.Reason == remedy.TransactionPin }
+	if slices.ContainsFunc(d.Pins, isTransaction) {
+		d.Pins = slices.DeleteFunc(slices.Clone(d.Pins), isTransaction) // the session shares its list
+		d.InTx = true
+	}
+	return d
+}
+
 // explainBackendUse returns why a client has a connection, and the remedy.
-func explainBackendUse(d session.Doing, mode configs.PoolingMode, inspection inspect.Status) (why finding, help string) {
+func explainBackendUse(d session.Doing, mode configs.PoolingMode, inspection inspect.Status, applied remedy.Applied) (why finding, help string) {
 	switch {
 	case !d.Idle && d.ClientWait > 0 && d.Unbuffered:
 		return unreadResult.newFinding(", and the memory for unread results is full"), UnbufferedAdvice
 	case !d.Idle && d.ClientWait > 0:
 		return unreadResult.newFinding(""), "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
 	case d.NotPooled != "":
-		return finding{text: "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " ")}, remedy.For(d.NotPooled)
+		return finding{text: "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " ")}, applied.For(d.NotPooled)
 	case !d.Pool:
-		return finding{text: "session pooling: a client holds its connection until it disconnects"}, remedy.For(sessionReasons[mode])
+		return finding{text: "session pooling: a client holds its connection until it disconnects"}, applied.For(sessionReasons[mode])
 	case len(d.Pins) > 0:
-		return pinnedClient.newFinding("%s", d.Pins[0].Reason), remedy.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
+		return pinnedClient.newFinding("%s", d.Pins[0].Reason), applied.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
 	case d.Obstacle != readonly.None:
-		return idleInTransaction.newFinding(": %s", d.Obstacle), transactionRemedy(d.Obstacle, inspection)
+		return idleInTransaction.newFinding(": %s", d.Obstacle), transactionRemedy(d.Obstacle, inspection, applied)
 	case d.InTx && d.Idle:
-		return idleInTransaction.newFinding(""), ReleasedOnDemand + remedy.For(remedy.IdleInTransaction)
+		return idleInTransaction.newFinding(""), ReadersAreReleased + applied.For(remedy.IdleInTransaction)
 	case d.InTx:
 		return finding{text: "running a request in a transaction"}, "SHOW STATEMENTS"
 	case d.Idle:
-		return finding{text: "held in case the next request reads an identity value or row count"}, remedy.For(remedy.IdentityHold)
+		return finding{text: "held in case the next request reads an identity value or row count"}, applied.For(remedy.IdentityHold)
 	}
 	return finding{text: "running a request"}, "SHOW STATEMENTS"
+}
+
+// appliedAdvice returns the advice that a bucket's configuration already follows.
+func (n *Node) appliedAdvice(bucket string) remedy.Applied {
+	c := n.Config()
+	b, _ := c.Bucket(bucket)
+	return remedy.AppliedTo(c, b)
 }
 
 // evictionAdvicePeriod is how long SHOW POOLING recommends pool.share_databases after an avoidable
@@ -91,8 +108,10 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 	const apps = 4 // maximum number of application names
 	all, loads := map[key]*group{}, map[string]*load{}
 	modes, inspections := poolingModes(n.Config()), map[string]inspect.Status{}
+	applied := map[string]remedy.Applied{}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		inspections[b.ID] = b.Inspector.Status()
+		applied[b.ID] = n.appliedAdvice(b.ID)
 	}
 	n.eachActiveClient(func(d session.Doing) {
 		if q.Bucket != "" && q.Bucket != d.Bucket {
@@ -101,11 +120,12 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		if loads[d.Bucket] == nil {
 			loads[d.Bucket] = &load{}
 		}
+		d = withoutTransactionPin(d)
 		loads[d.Bucket].add(&d)
 		if !d.Has {
 			return
 		}
-		why, help := explainBackendUse(d, modes[d.Bucket], inspections[d.Bucket])
+		why, help := explainBackendUse(d, modes[d.Bucket], inspections[d.Bucket], applied[d.Bucket])
 		g := all[key{d.Bucket, why}]
 		if g == nil {
 			g = &group{help: help}

@@ -15,9 +15,14 @@ import (
 // stallThreshold is how long a request or a client must make no progress to count as stalled.
 const stallThreshold = 2 * time.Second
 
-// idleTimeoutAdvice warns that the timeout disconnects clients, because an application that never reconnects then
-// fails until it is restarted.
-const idleTimeoutAdvice = "Set idle_transaction_timeout only if the applications can reconnect: it disconnects clients that are idle in a transaction, even if they have only read."
+// withIdleTimeoutAdvice adds idle_transaction_timeout to help, unless it is set. It warns that the timeout disconnects
+// clients, because an application that never reconnects then fails until it is restarted.
+func withIdleTimeoutAdvice(help string, applied remedy.Applied) string {
+	if applied.IdleTimeout {
+		return help
+	}
+	return help + " Set idle_transaction_timeout only if the applications can reconnect: it disconnects clients that are idle in a transaction, even if they have only read."
+}
 
 // UnbufferedAdvice is the remedy for clients that keep their connections because their results cannot be buffered.
 const UnbufferedAdvice = "Raise proxy.mars_memory, unless the node is short of memory. Otherwise, KILL the clients that have stopped reading (SHOW CLIENTS)"
@@ -106,7 +111,7 @@ func (s *stall) blockerAdvice(c circumstances) string {
 	case c.blockers.Head() != nil:
 		return "SHOW BLOCKERS names the head blocker, with the remedy"
 	case s.sharesDatabase():
-		return "Confirm a blocker before you disconnect it; SHOW BLOCKERS says how. " + idleTimeoutAdvice
+		return withIdleTimeoutAdvice("Confirm a blocker before you disconnect it; SHOW BLOCKERS says how.", c.applied)
 	}
 	return "The idle clients are in other databases, and may be harmless. To find a blocker, " + FindBlocker
 }
@@ -128,7 +133,7 @@ func (s *stall) explain(c circumstances) (why finding, help string) {
 			UnbufferedAdvice
 	case s.readers > 0:
 		return stalledPool.newFinding("%d clients have stopped reading their results while requests are queued", s.readers),
-			"KILL them (SHOW CLIENTS). " + idleTimeoutAdvice
+			withIdleTimeoutAdvice("KILL them (SHOW CLIENTS).", c.applied)
 	case s.holders > 0 && s.blocked > 0 && c.blockers.NothingBlocked():
 		return stalledPool.newFinding("%d idle clients hold a transaction or pin, and %d requests are slow but not blocked", s.holders, s.blocked),
 			"SHOW STATEMENTS lists the slow statements. To restore service, raise max_connections if SQL Server has spare capacity"
@@ -142,7 +147,7 @@ func (s *stall) explain(c circumstances) (why finding, help string) {
 		return stalledPool.newFinding("%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
 			"limit the listeners with users[].max_connections, or " + moreRoom
 	case s.dormant == s.holders && 2*leaked >= max(s.holders, 1):
-		if help = remedy.For(leak); leak == unseenCode {
+		if help = c.applied.For(leak); leak == unseenCode {
 			help = c.unreadCode.stallRemedy(help)
 		}
 		return stalledPool.newFinding("%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), help + " SHOW PINS shows the statement."

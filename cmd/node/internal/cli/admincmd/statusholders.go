@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 	"sluice.internal/sluice.git/internal/pooling/blocking"
@@ -95,7 +96,7 @@ func describeHolder(h fleetsummary.Holder, ms int64) string {
 	if h.MayHaveWritten {
 		text += " that may have written"
 	}
-	if h.Pins != "" {
+	if h.Pins != "" && (h.Pins != remedy.TransactionPin || !h.InTransaction) { // that pin is the transaction itself
 		text += ", pinned by " + h.Pins
 	}
 	return text
