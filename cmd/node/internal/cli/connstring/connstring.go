@@ -101,6 +101,7 @@ func parse(text string) (c Connection, mistake, err error) {
 	}
 	s := settings{}
 	mistake = s.read(text)
+	mistake = cmp.Or(mistake, s.readODBCProvider())
 	// Detect other products and database files. A host name can also end in .db, but then the string has
 	// a login or a database too.
 	if otherProvider.MatchString(s["provider"]) || databaseFile.MatchString(s[literalPrefix+"server"]) && s["user"]+s["database"]+s["integratedsecurity"] == "" {

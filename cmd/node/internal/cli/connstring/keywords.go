@@ -42,6 +42,7 @@ var synonyms = [][]string{
 	{"ssl", "encryption"},
 	{"dsn", "filedsn"},
 	{"nested", "providerconnectionstring", "odbcconnect"},
+	{extendedKeyword},
 
 	{"integratedsecurity", "trustedconnection"},
 	{"domain"},
@@ -118,6 +119,7 @@ func (s settings) set(name, value string) error {
 		return s.readPairs(value)
 	case keyword != "":
 		s[keyword] = value
+		s[spellingPrefix+plain] = value
 	case keywords[strings.TrimLeftFunc(plain, isQuotationMark)] != "":
 		return errQuotedKeyword
 	case strings.HasSuffix(plain, "password"): // such as New Password
@@ -143,6 +145,9 @@ func (s settings) readPairs(text string) (mistake error) {
 		if text[end] == ';' {
 			mistake, text = cmp.Or(mistake, errNoEquals), rest
 			continue
+		}
+		if normalize(name) == extendedKeyword && doubledQuote.MatchString(rest) {
+			rest = strings.ReplaceAll(rest, `""`, `"`)
 		}
 		s[literalPrefix+keywords[normalize(name)]] = strings.TrimSpace(literalValue.FindString(rest))
 		value, rest, err := cutValue(rest)
