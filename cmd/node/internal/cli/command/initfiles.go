@@ -46,7 +46,7 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 		}
 		text = setting + text
 	}
-	presetText, err := o.preset.text(p, dir, proxy)
+	presetText, presetKeys, err := o.preset.text(p, dir, proxy)
 	if err != nil {
 		return err
 	}
@@ -96,9 +96,11 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 	}
 	fmt.Fprintf(out, "Created %s with %s:\n", buckets, plural(len(p.buckets), "bucket"))
 	p.printBuckets(out)
-	example := strings.ReplaceAll(string(configs.ProxyExample), "/etc/sluice/", packageDir+string(filepath.Separator))
-	if err := createOrKeep(proxy, example, settings, out); err != nil {
+	if err := createOrKeep(proxy, proxyFile(presetKeys), settings, out); err != nil {
 		return err
+	}
+	if keys := keysIn(proxy, presetKeys); len(keys) > 0 {
+		p.note("", fmt.Sprintf("These keys have no effect in %s, so change them in buckets.yaml: %s.", proxy, strings.Join(keys, ", ")))
 	}
 	cfg, err := configs.Load(configs.Sources{Files: []string{proxy, buckets}})
 	if err == nil && p.directoryKey != "" {

@@ -126,20 +126,23 @@ func (s preset) settings(p *plan, dir string) ([]setting, error) {
 	return all, errors.Join(missing...)
 }
 
-// text returns the preset's part of buckets.yaml, which is empty without --preset.
-func (s preset) text(p *plan, dir, proxy string) (string, error) {
+// text returns the preset's part of buckets.yaml and its keys, which are empty without --preset.
+func (s preset) text(p *plan, dir, proxy string) (text string, keys []string, err error) {
 	if !s.isSet() {
-		return "", nil
+		return "", nil, nil
 	}
 	all, err := s.settings(p, dir)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if keys := overriddenKeys(all, proxy); len(keys) > 0 {
-		return "", fmt.Errorf("the preset would override %s in %s, so nothing was written; remove each there, and set it in buckets.yaml afterwards", strings.Join(keys, ", "), proxy)
+		return "", nil, fmt.Errorf("the preset would override %s in %s, so nothing was written; remove each there, and set it in buckets.yaml afterwards", strings.Join(keys, ", "), proxy)
 	}
-	text, err := settingsYAML(all)
-	return "# Settings for desktop programs; see docs/pilot.md. Change them here, because this file\n# overrides proxy.yaml.\n" + text + "\n", err
+	for _, one := range all {
+		keys = append(keys, one.key)
+	}
+	text, err = settingsYAML(all)
+	return "# Settings for desktop programs; see docs/pilot.md. Change them here, because this file\n# overrides proxy.yaml.\n" + text + "\n", keys, err
 }
 
 // overriddenKeys returns the keys for which the operator has chosen another value in an existing proxy.yaml.

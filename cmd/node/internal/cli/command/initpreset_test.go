@@ -161,3 +161,38 @@ func TestPresetKeepsNamesAsText(t *testing.T) {
 		t.Errorf("the fleet is %q, and the login %q", cfg.Gossip.ClusterName, cfg.Buckets[0].Username)
 	}
 }
+
+func TestPresetWritesEachKeyOnce(t *testing.T) {
+	t.Setenv(passwordVariable, bucketPassword)
+	for _, flags := range []string{presetFlags, presetFlags + fleetFlags} {
+		args := strings.Fields("init sql1 " + flags)
+		packaged, empty := withFleetFiles(t), withFleetFiles(t)
+		packaged.do(0, args, "change them in buckets.yaml: proxy.pooling, proxy.queue_timeout")
+		if err := os.Remove(filepath.Join(empty.dir, "proxy.yaml")); err != nil {
+			t.Fatal(err)
+		}
+		if out, exit := empty.try(args...); exit != 0 || strings.Contains(out, "have no effect") {
+			t.Fatal(out)
+		}
+		proxy, buckets := valuesByKey([]byte(fileText(t, empty.dir, "proxy.yaml"))), valuesByKey([]byte(fileText(t, empty.dir, "buckets.yaml")))
+		for key, value := range valuesByKey(configs.ProxyExample) {
+			if _, isSection := value.(map[string]any); !isSection && value != nil && (proxy[key] == nil) == (buckets[key] == nil) {
+				t.Errorf("%s: %s is %v in proxy.yaml, and %v in buckets.yaml", flags, key, proxy[key], buckets[key])
+			}
+		}
+	}
+}
+
+func TestPresetReadsExtendedProperties(t *testing.T) {
+	t.Setenv(passwordVariable, bucketPassword)
+	const ado = `Provider=MSDASQL.1;Extended Properties="DRIVER={SQL Server};SERVER=sql1,1500;UID=app;PWD={hunter;2};DATABASE=erp"`
+	for name, text := range map[string]string{"": ado, "list.txt": ado + "\n", "erp.udl": "[oledb]\n; Everything after this line is an OLE DB initstring\n" + ado + "\n", "erp.ini": "[db]\nConnection=" + ado + "\n"} {
+		o := withFleetFiles(t)
+		if name != "" {
+			text = o.write(name, text)
+		}
+		if out, exit := o.try(append(strings.Fields("init "+presetFlags), text)...); exit != 0 || !strings.Contains(out, "sql1:1500, 1 database") || strings.Contains(out, "hunter") {
+			t.Errorf("%s: %s", name, out)
+		}
+	}
+}
