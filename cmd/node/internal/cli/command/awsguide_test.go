@@ -33,6 +33,7 @@ type site struct {
 	server    *sandbox.Server
 	alias     string
 	target    net.Addr // where the alias points
+	options   []string // of the connection string
 	programs  []*sql.Conn
 	pools     []*sql.DB
 	confirmed int // writes that have succeeded
@@ -47,7 +48,7 @@ func (s *site) DialContext(ctx context.Context, network, _ string) (net.Conn, er
 
 func (s *site) open() *sql.DB {
 	s.t.Helper()
-	c, err := mssql.NewConnector(strings.Replace(nodetest.DSN(s.target, "app1"), s.target.String(), s.alias+":1433", 1))
+	c, err := mssql.NewConnector(strings.Replace(nodetest.DSN(s.target, "app1", s.options...), s.target.String(), s.alias+":1433", 1))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -99,7 +100,7 @@ func (s *site) workForAReport() {
 // checkRows verifies that the server has each write of its own programs, and no other.
 func (s *site) checkRows() {
 	s.t.Helper()
-	direct := nodetest.Conn(s.t, nodetest.DSN(s.server.Addr(), "app1"))
+	direct := nodetest.Conn(s.t, nodetest.DSN(s.server.Addr(), "app1", s.options...))
 	all := nodetest.One[int](s.t, direct, "SELECT COUNT(*) FROM orders")
 	if own := nodetest.One[int](s.t, direct, "SELECT COUNT(*) FROM orders WHERE alias = @p1", s.alias); all != own || own != s.confirmed {
 		s.t.Errorf("the server of %s has %d rows, %d of them its own, for %d writes", s.alias, all, own, s.confirmed)

@@ -27,6 +27,7 @@ const scratchStatements = `  CREATE DATABASE %[2]s;
   USE %[2]s;
   CREATE USER %[1]s FOR LOGIN %[1]s;
   ALTER ROLE db_owner ADD MEMBER %[1]s;
+  USE master;
 `
 
 // printGrants prints the statements that prepare the servers for the buckets' login and for verify.

@@ -73,9 +73,12 @@ func installSingleNode(o operator) (p *program, clients net.Addr) {
 	return p, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}
 }
 
+// loginOnlyEncryption are the options of a program that supports TLS, but does not request encryption.
+var loginOnlyEncryption = []string{"encrypt", "false", "TrustServerCertificate", "true"}
+
 // The test takes the place of systemd.
 func TestProgramFollowsThePilot(t *testing.T) {
-	server := nodetest.Server(t, sandbox.Options{})
+	server := nodetest.Server(t, sandbox.Options{Encryption: sandbox.EncryptionRequired})
 	p := &pilotPage{operator: operator{t, t.TempDir()}}
 	p.text = strings.NewReplacer("sql1", strings.Replace(server.Addr().String(), ":", ",", 1), "'...'", "'"+bucketPassword+"'", "/etc/sluice", p.dir).
 		Replace(fileText(t, repositoryRoot, "docs/pilot.md"))
@@ -84,8 +87,11 @@ func TestProgramFollowsThePilot(t *testing.T) {
 	buckets := filepath.Join(p.dir, "buckets.yaml")
 
 	t.Log("prepare the server")
-	admin := nodetest.Conn(t, nodetest.DSN(server.Addr(), "app1"))
+	admin := nodetest.Conn(t, nodetest.DSN(server.Addr(), "app1", loginOnlyEncryption...))
 	grants := strings.Join(codeLines(p.text, "sql"), "\n")
+	if !strings.HasSuffix(grants, "USE master;") {
+		t.Error("the last script stays in the scratch database, so its session cannot drop it")
+	}
 	for _, batch := range append(strings.Split(grants, "\nGO\n"), "USE app1", p.quoted("GRANT VIEW DEFINITION TO app"),
 		"CREATE TABLE orders (alias varchar(40))", "CREATE PROCEDURE search @order varchar(9) AS EXEC ('SELECT COUNT(*) FROM orders ORDER BY ' + @order)") {
 		if _, err := admin.ExecContext(t.Context(), batch); err != nil {
@@ -106,11 +112,15 @@ func TestProgramFollowsThePilot(t *testing.T) {
 		expectText(t, "the output of init", printed, statement)
 	}
 	expectText(t, "the output of init", out, "verify --bucket bucket-001 --scratch-database sluice_scratch")
-	p.do(0, p.next("sluice check"), "bucket bucket-001: ok")
+	p.do(0, p.next("sluice check"), "bucket bucket-001: ok", "warning: "+p.quoted("SQL Server forces encryption"))
+	p.write("proxy.yaml", fileText(t, node.config)+"\ntls:\n  "+p.quoted("mode: required"))
+	if out, exit := p.try("check", "--connect"); exit != 0 || strings.Contains(out, forcesEncryption) {
+		t.Error(out)
+	}
 	p.next("systemctl enable")
 	node.start()
 	p.expect(0, p.next("sluice status"), "OK", "observe")
-	sample := &site{t: t, server: server, alias: "node.example.test"}
+	sample := &site{t: t, server: server, alias: "node.example.test", options: loginOnlyEncryption}
 	sample.restartPrograms(address)
 	sample.workForAReport()
 	p.expect(0, p.next("sluice report"), p.quoted("Ready for transaction pooling"), "pooling: transaction")
@@ -160,7 +170,7 @@ func TestProgramFollowsThePilot(t *testing.T) {
 // Only inspection lets them share connections.
 func browseWithoutCommits(t *testing.T, node net.Addr, programs int) {
 	t.Helper()
-	db := (&site{t: t, alias: "node.example.test", target: node}).open()
+	db := (&site{t: t, alias: "node.example.test", target: node, options: loginOnlyEncryption}).open()
 	defer nodetest.MustClose(t, db)
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer cancel()
