@@ -77,7 +77,7 @@ func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 // too, in case a server binds by name.
 func (r *reader) executeSQLCall(args []argument, ok bool) {
 	if len(args) == 0 && !ok {
-		r.noteUnseenCode("sp_executesql")
+		r.noteDynamicSQL("sp_executesql")
 	}
 	for i := range args[:min(len(args), 2)] {
 		switch a := &args[i]; {
@@ -87,7 +87,7 @@ func (r *reader) executeSQLCall(args []argument, ok bool) {
 		case a.value.isText():
 			r.analyzeLiteralScope(&a.value, parameters{})
 		default:
-			r.noteUnseenCode("sp_executesql")
+			r.noteDynamicSQL("sp_executesql")
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestFullFootprint(t *testing.T) {
 		{"SELECT 1 FROM a DELETE #t SELECT dbo.f(1) FROM b WITH (UPDLOCK)", readonly.Writes, "a dbo.f() b"},
 		{"INSERT #t EXEC p EXEC ('SELECT 1 FROM a')", readonly.Writes, "p! a"},
 		{"BEGIN TRAN SELECT x FROM a COMMIT TRAN SELECT x FROM b ROLLBACK TRAN", readonly.ControlsTransaction, "a b"},
-		{"DECLARE @q nvarchar(99) = 'SELECT 1 FROM a, dbo.' + @table EXEC (@q)", readonly.UnreadableCode, "a"},
+		{"DECLARE @q nvarchar(99) = 'SELECT 1 FROM a, dbo.' + @table EXEC (@q)", readonly.DynamicSQL, "a"},
 		{"DELETE #t SELECT @@SPID FROM a", readonly.SessionID, ""},
 		{"EXEC ('DELETE #t SELECT CURRENT_TRANSACTION_ID()')", readonly.TransactionID, ""},
 		{"DECLARE @q nvarchar(99) = 'SELECT @@SPID' EXEC (@q)", readonly.SessionID, ""},

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+
+	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
 // SQL text can create a statement or an API cursor, whose handle goes to a variable and is not
@@ -43,6 +45,9 @@ func (r *reader) noteHandleCreated(reason Reason, proc string, args []argument, 
 	text := statementOf(proc, args)
 	simple := proc == "sp_prepare" || proc == "sp_prepexec" || proc == "sp_cursoropen"
 	if !simple || !ok || text == nil || !text.value.isText() || text.value.incomplete {
+		if simple && text != nil && !text.value.isText() {
+			r.v.reads.Note(readonly.DynamicSQL)
+		}
 		if reason == Prepared {
 			r.noteUnseenCode(proc)
 		}

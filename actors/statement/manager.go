@@ -2,6 +2,9 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
+// enlistment is the digest of a request that makes a transaction distributed, which has no SQL text.
+const enlistment = "(the driver's request for a distributed transaction)"
+
 // ApplyManager applies the effects of a transaction manager request.
 func (st *State) ApplyManager(m *tds.TransMgr, o Outcome) {
 	switch m.Type {
@@ -13,7 +16,7 @@ func (st *State) ApplyManager(m *tds.TransMgr, o Outcome) {
 			st.Release(DTC, "") // the session is no longer enlisted in a transaction
 			return
 		}
-		st.Pin(DTC, "", "", o.Now)
+		st.Pin(DTC, "", enlistment, o.Now)
 		return
 	}
 	if m.Isolation != 0 {

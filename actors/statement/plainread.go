@@ -142,6 +142,12 @@ func (r *reader) noteUnreadableCall() {
 	r.v.tranNames.unknownCode = true
 }
 
+// noteDynamicSQL is noteUnseenCode for a text or procedure name that is computed at run time.
+func (r *reader) noteDynamicSQL(name string) {
+	r.v.reads.Note(readonly.DynamicSQL)
+	r.noteUnseenCode(name)
+}
+
 // noteRemoteCall records a call on a linked server. Only Judge.FullFootprint reports readonly.Remote
 // instead of readonly.UnreadableCode.
 func (r *reader) noteRemoteCall() {

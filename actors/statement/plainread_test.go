@@ -80,11 +80,11 @@ var obstacleTexts = map[readonly.Obstacle]string{
 		move
 		@procedure
 		SELECT 'a`,
-	readonly.UnreadableCode: `EXEC (@sql)
+	readonly.DynamicSQL: `EXEC (@sql)
 		EXEC ('SELECT ' + @a)
 		EXEC sp_executesql @sql
-		EXEC ('SELECT 1') AT s
-		EXEC @p
+		EXEC @p`,
+	readonly.UnreadableCode: `EXEC ('SELECT 1') AT s
 		EXEC p;2
 		EXEC s.d.dbo.p
 		IF 1 = 1 USE other SELECT a FROM t`,

@@ -59,9 +59,9 @@ var scratchWrites = map[readonly.Obstacle]string{
 		UPDATE STATISTICS $
 		ALTER TABLE $ ADD b int
 		SELECT a FROM p FOR UPDATE`,
-	readonly.LockHint:       `INSERT $ SELECT a FROM p WITH (UPDLOCK)`,
-	readonly.Remote:         `INSERT $ SELECT a FROM s.d.dbo.p`,
-	readonly.UnreadableCode: `INSERT $ EXEC (@sql)`,
+	readonly.LockHint:   `INSERT $ SELECT a FROM p WITH (UPDLOCK)`,
+	readonly.Remote:     `INSERT $ SELECT a FROM s.d.dbo.p`,
+	readonly.DynamicSQL: `INSERT $ EXEC (@sql)`,
 }
 
 func procedureFootprint(body string) *readonly.Footprint {

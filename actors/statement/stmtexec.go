@@ -43,7 +43,7 @@ func (r *reader) doExec() {
 		}
 		r.analyzeTextCall(last, rest)
 	default:
-		r.noteUnseenCode("EXEC @procedure")
+		r.noteDynamicSQL("EXEC @procedure")
 	}
 }
 
@@ -172,7 +172,7 @@ func (r *reader) scopeName() string {
 // execDynamicSQL analyzes EXEC (...).
 func (r *reader) execDynamicSQL(toks []token) {
 	if len(toks) < 3 || !toks[1].isText() || !toks[2].is(')') {
-		r.noteUnseenCode("EXEC (...)")
+		r.noteDynamicSQL("EXEC (...)")
 		return
 	}
 	if len(toks) > 4 && equalsWord(toks[3].text, "AT") {

@@ -17,7 +17,7 @@ const (
 	// MaxExamples is how many statements are listed for one finding of one application.
 	MaxExamples = 5
 
-	maxBucketExamples = 300
+	maxBucketExamples = 300 // beyond it, a finding gets only its first example
 	maxPools          = 4096
 	maxText           = 128 // characters of a name or statement
 )
@@ -332,7 +332,7 @@ func (p *period) addExample(f *Finding, object, statement string) {
 	}
 	e := Example{Object: object, Statement: statement, Count: 1}
 	switch {
-	case len(f.Examples) < MaxExamples && p.examples < maxBucketExamples:
+	case len(f.Examples) == 0, len(f.Examples) < MaxExamples && p.examples < maxBucketExamples:
 		f.Examples, p.examples = append(f.Examples, e), p.examples+1
 	case rare >= 0:
 		f.Examples = append(slices.Delete(f.Examples, rare, rare+1), e)

@@ -18,7 +18,7 @@ const (
 
 // Hazards returns the hazards that the obstacle implies.
 func (o Obstacle) Hazards() Hazards {
-	if o == UnreadableCode || o == CodeUnconfirmed {
+	if o == UnreadableCode || o == DynamicSQL || o == CodeUnconfirmed {
 		return UnknownCode
 	}
 	return 0

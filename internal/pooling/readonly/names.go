@@ -17,6 +17,7 @@ var names = [obstacleCount]string{
 	ControlsTransaction: "nested",
 	Isolation:           "isolation",
 	UnreadableCode:      "unreadable_code",
+	DynamicSQL:          "unreadable_code",
 	CodeNotYetRead:      "unread_code",
 	CodeUnconfirmed:     "unconfirmed_code",
 	NotDeferred:         "begun_by_sql",

@@ -23,6 +23,7 @@ const (
 	ControlsTransaction // a text has BEGIN TRANSACTION, COMMIT or ROLLBACK, which may not have run
 	Isolation
 	UnreadableCode
+	DynamicSQL     // SQL that is built at run time, which no permission makes readable
 	CodeNotYetRead // the only obstacle from analysis that can disappear while the transaction is open
 	CodeUnconfirmed
 
@@ -53,6 +54,7 @@ var explanations = [obstacleCount]string{
 	ControlsTransaction: nestedExplanation,
 	Isolation:           "its isolation level may keep locks or a snapshot",
 	UnreadableCode:      "it has run code that Sluice cannot read",
+	DynamicSQL:          "it has run dynamic SQL",
 	CodeNotYetRead:      "it has run code that Sluice has not read yet",
 	CodeUnconfirmed:     "the server has not confirmed that its procedures are unchanged",
 	NotIdleLongEnough:   "its last request has only just ended",
@@ -77,7 +79,7 @@ func (o Obstacle) Temporary() bool { return o == None || o == NotIdleLongEnough 
 // transaction's locks and writes can refute (package inspect).
 func (o Obstacle) Inspectable() bool {
 	switch o {
-	case Writes, LockHint, OtherStatement, ControlsTransaction, UnreadableCode, CodeUnconfirmed:
+	case Writes, LockHint, OtherStatement, ControlsTransaction, UnreadableCode, DynamicSQL, CodeUnconfirmed:
 		return true
 	}
 	return false

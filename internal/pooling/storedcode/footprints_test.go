@@ -78,7 +78,7 @@ func TestUnreadableCodeIsReportedInAFullPool(t *testing.T) {
 	withReadRig(t, func(r *readRig) {
 		r.change("CREATE PROC built @a int AS DECLARE @s nvarchar(99) = N'SELECT ' + CAST(@a AS nvarchar(9)) EXEC (@s)")
 		r.full.Store(true)
-		r.read("EXEC built 1").expect("dynamic SQL", readonly.UnreadableCode)
+		r.read("EXEC built 1").expect("dynamic SQL", readonly.DynamicSQL)
 	})
 }
 

@@ -30,8 +30,10 @@ type Reads struct{ set *readSet }
 
 type readSet struct {
 	firstObstacle
-	awaitsLookup bool // as of the last resolve, a lookup may still find an obstacle
-	refused      bool // as of the last resolve, a pending name is hidden or its lookup was rejected
+	awaitsLookup bool  // as of the last resolve, a lookup may still find an obstacle
+	refused      bool  // as of the last resolve, a pending name is hidden or its lookup was rejected
+	cause        Cause // of the obstacle
+	refusal      Cause // of refused
 	cursors      readonly.Cursors
 	pending      []nameRead
 	calls        map[procedureVersion]Query // see Reads.CallConditions
@@ -68,6 +70,7 @@ type nameRead struct {
 	view         *View     // nil if the client has no access to stored code
 	firstUse     time.Time // before its first request was sent
 	lastUse      moment    // the time when its last request began, and the last event when it ended
+	statement    string    // the digest of its first request; see Cause
 	missingError string    // the text of error 208 (invalid object name), if the request failed with it
 	refutedAt    time.Time // when its Confirmation failed, so that older footprints are outdated; may be zero
 	spidSilenced bool      // see Client.SilenceSPID
@@ -105,19 +108,21 @@ func (k *Client) RecordReads(r *Reads, v *statement.Verdict, failure *tds.Server
 	}
 	s := r.set
 	s.full = s.full && v.FullFootprint()
+	request := Cause{Statement: v.Digest}
 	if o := v.Obstacle(); o != readonly.CodeNotYetRead {
-		s.note(o)
+		s.noteFrom(o, request)
 	}
 	footprint, withCode := v.Footprint()
 	s.hazards |= footprint.Hazards
 	s.cursors.Add(footprint.Cursors)
 	if c := s.cursors; c.Fetched && (c.Opened == 0 || c.Closed > c.Opened) { // an earlier transaction's cursor may lock rows
-		s.note(readonly.LockHint)
+		s.noteFrom(readonly.LockHint, request)
 	}
 	var next nameRead
 	if withCode && k.view != nil {
 		next = k.newNameRead(k.view.lib.events.Load())
 	}
+	next.statement = v.Digest
 	if failure != nil && failure.Number == errorInvalidObject {
 		next.missingError = failure.Text
 	}
@@ -126,7 +131,7 @@ func (k *Client) RecordReads(r *Reads, v *statement.Verdict, failure *tds.Server
 		s.add(next)
 	}
 	if v.Changes().Has(statement.Database) && slices.ContainsFunc(s.pending, func(p nameRead) bool { return p.view == nil }) {
-		s.note(readonly.UnreadableCode) // tableConditions see only the current database
+		s.noteFrom(readonly.UnreadableCode, request) // tableConditions see only the current database
 	}
 }
 
@@ -139,7 +144,7 @@ func (s *readSet) add(next nameRead) {
 	case i >= 0:
 		s.pending[i].lastUse = next.lastUse
 	case len(s.pending) == maxReads, next.view == nil && (next.Access == readonly.Calls || next.Database != ""):
-		s.note(readonly.UnreadableCode)
+		s.noteFrom(readonly.UnreadableCode, Cause{next.statement, next.Name})
 	default:
 		s.pending = append(s.pending, next)
 		if len(s.pending)%resolveEvery == 0 {
@@ -223,9 +228,10 @@ func (s *readSet) resolve() (conditions []Query) {
 		switch {
 		case w.refused && !w.obstacle.Final():
 			s.refused = true
+			s.refusal = Cause{p.statement, w.module}
 			s.awaitsLookup = s.awaitsLookup || w.incomplete()
 		case !w.incomplete():
-			s.note(w.obstacle)
+			s.noteFrom(w.obstacle, Cause{p.statement, w.module})
 			s.hazards |= w.hazards
 			for _, called := range w.procedures {
 				condition := callCondition(called.name, called.code)

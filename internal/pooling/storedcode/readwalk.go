@@ -39,6 +39,7 @@ type readWalk struct {
 	seen []nameUse
 
 	firstObstacle
+	module          string   // the object that has the obstacle
 	unknown         bool     // a lookup has no result yet
 	refused         bool     // a lookup could not read some code, which prevents the release; a later lookup may succeed
 	inSourceList    bool     // a source list has one of the names
@@ -66,7 +67,7 @@ func (w *readWalk) visit(name nameUse, database string) {
 	name.Database = cmp.Or(name.Database, database)
 	called := name.Access == readonly.Calls
 	if len(w.seen) == maxWalkNames || len(w.procedures) > maxWalkProcedures || called && name.Schema == statement.AnyName {
-		w.note(readonly.UnreadableCode)
+		w.noteIn(readonly.UnreadableCode, name)
 		return
 	}
 	if w.settled() || w.mode == requestCalls && !called || slices.Contains(w.seen, name) {
@@ -88,13 +89,13 @@ func (w *readWalk) visit(name nameUse, database string) {
 		w.unknown = true
 	case known == codeHidden:
 		w.refused = true
-		w.note(readonly.UnreadableCode)
+		w.noteIn(readonly.UnreadableCode, name)
 	case called:
 		w.visitCall(view, name, objects)
 	default: // without a schema, any of the objects may be meant
 		for i, o := range objects {
 			if o.kind != "U" && o.modifiedAfter.After(w.read.firstUse) && !w.read.wasMissing(name.Name) {
-				w.note(readonly.CodeUnconfirmed)
+				w.noteIn(readonly.CodeUnconfirmed, name)
 			}
 			w.visitUses(&objects[i], name)
 		}
@@ -110,7 +111,7 @@ func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 	}
 	i := slices.IndexFunc(objects, func(o footprint) bool { return o.schema == cmp.Or(schema, "dbo") })
 	if len(objects) == 0 || i < 0 && name.Schema == "" && name.moduleSchema != "" {
-		w.note(readonly.UnreadableCode)
+		w.noteIn(readonly.UnreadableCode, name)
 		return
 	}
 	o := &objects[max(i, 0)]
@@ -118,16 +119,16 @@ func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 	w.procedures = append(w.procedures, calledProcedure{name.Object, o})
 	w.visitUses(o, name)
 	if o.modifiedBefore.After(w.read.firstUse) { // an earlier version may have run, and written
-		w.note(readonly.CodeUnconfirmed)
+		w.noteIn(readonly.CodeUnconfirmed, name)
 	}
 }
 
 // visitUses follows the names in o, which is the object that the name "from" resolves to.
 func (w *readWalk) visitUses(o *footprint, from nameUse) {
 	if o.hazards&readonly.ReadsSPID != 0 && !w.read.spidSilenced {
-		w.note(readonly.SessionID)
+		w.noteIn(readonly.SessionID, from)
 	}
-	w.note(o.obstacle)
+	w.noteIn(o.obstacle, from)
 	w.hazards |= o.hazards
 	w.beyondLocks = w.beyondLocks || o.beyondLocks
 	for _, name := range o.uses {

@@ -108,7 +108,7 @@ type IdleState struct {
 	Reason idlepolicy.Reason // why the client would keep its backend
 	Pins   []statement.Pin   // valid until the next call of the Shadow
 	// Obstacle is why a transaction that has been idle for readiness.LongIdle cannot be released. Cause is the
-	// statement responsible, if it is known.
+	// statement responsible.
 	Obstacle readonly.Obstacle
 	Cause    string
 	// Episode changes with the transaction or the Cause, so that repeated reports of one obstacle count once;
@@ -136,6 +136,10 @@ func (s *Shadow) Review() IdleState {
 	}
 	h := IdleState{Reason: c.state.Reason(), Pins: c.state.Pins(), Unsure: s.code.calledUnread || s.code.assumedReadOnly, Queries: s.server.queries}
 	s.server.queries = 0
+	var cause string
+	if !d.Obstacle.Temporary() {
+		cause = s.causeOf(d.Obstacle)
+	}
 	switch {
 	case d.Reason == idlepolicy.Pinned, d.Reason == idlepolicy.UnreadCode: // observe mode makes one attempt to read code
 	case d.Obstacle.Temporary():
@@ -144,7 +148,7 @@ func (s *Shadow) Review() IdleState {
 		h.Due = readiness.LongIdle - idleFor
 	default:
 		h.Obstacle = d.Obstacle
-		h.Cause = s.cause.statement
+		h.Cause = cause
 		h.Episode = s.cause.changes + 1
 	}
 	if s.hasUsedTransaction() {

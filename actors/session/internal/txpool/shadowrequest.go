@@ -1,12 +1,13 @@
 package txpool
 
 import (
+	"cmp"
+
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
@@ -99,22 +100,6 @@ func (s *Shadow) useNodeDescriptor(r *request) {
 		ours, _ := c.tran.Descriptors()
 		r.msg.setTransaction(ours)
 	}
-}
-
-// digest returns the request's first statement without literals, or "".
-func (r *request) digest() string {
-	switch call := &r.rpc.First; {
-	case r.msg.typ == tds.PacketSQLBatch:
-		return statement.Digest(r.msg.body())
-	case !r.analysis.needsHandlePlan:
-	case call.HasText():
-		return statement.Digest(call.Stmt.UTF16)
-	case call.Runs() != nil:
-		return statement.Digest(call.Runs())
-	case call.Proc == 0:
-		return statement.Digest(append(tds.AppendUTF16(nil, "EXEC "), call.Name...))
-	}
-	return ""
 }
 
 // start simulates the acquire and prepare steps, and returns the request's next stage. The observed session
@@ -222,9 +207,8 @@ func (s *Shadow) conclude(e ResponseEnd) {
 	}
 	found.Cancelled = found.Cancelled || e.Cancelled
 	found.Reset = found.Reset || r.msg.reset && !response.AcknowledgesResets(c.conn.Version())
-	if s.current.digest != "" {
-		r.analysis.verdict.Digest = s.current.digest
-	}
+	r.analysis.verdict.Digest = cmp.Or(s.current.digest, r.analysis.verdict.Digest, r.kindDigest())
+	s.cause.last = r.analysis.verdict.Digest
 	s.completeOutcome()
 	rejected := r.discardIfRejected()
 	s.server.applyResponse(r, e.TranCount)
@@ -238,26 +222,6 @@ func (s *Shadow) conclude(e ResponseEnd) {
 	}
 	c.stepKind(txstate.EvWritten)
 	s.updateCause()
-}
-
-// obstacleCause is the statement that keeps the current transaction on its connection.
-type obstacleCause struct {
-	statement  string
-	descriptor uint64 // detects a request that ends one transaction and begins another
-	changes    uint32
-}
-
-func (s *Shadow) updateCause() {
-	c, before := s.client, s.cause
-	s.cause.descriptor = c.machine.Transaction()
-	if !c.machine.Open() || c.state.SessionObstacle() == readonly.None {
-		s.cause.statement = ""
-	} else if before.statement == "" {
-		s.cause.statement = s.current.digest
-	}
-	if !c.machine.Open() || s.cause != before {
-		s.cause.changes++
-	}
 }
 
 func (s *Shadow) endRequest() {

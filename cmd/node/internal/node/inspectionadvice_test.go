@@ -26,7 +26,8 @@ var adviceCases = map[string]struct {
 	"hint":              {readonly.LockHint, []string{"BEGIN TRAN", "IF 1 = 0 SELECT n FROM stock WITH (UPDLOCK)"}},
 	"sp_who":            {readonly.OtherStatement, []string{"BEGIN TRAN", "EXEC sp_who"}},
 	"commit":            {readonly.ControlsTransaction, []string{"BEGIN TRAN", "IF 1 = 0 COMMIT"}},
-	"built SQL":         {readonly.UnreadableCode, []string{"BEGIN TRAN", "EXEC built 1"}},
+	"built SQL":         {readonly.DynamicSQL, []string{"BEGIN TRAN", "EXEC built 1"}},
+	"unresolved call":   {readonly.UnreadableCode, []string{"BEGIN TRAN", "EXEC calls_list"}},
 	"deployment":        {readonly.CodeUnconfirmed, []string{"BEGIN TRAN", "EXEC list", alterList}},
 	"later @@SPID":      {readonly.SessionID, []string{"BEGIN TRAN", "IF 1 = 0 DELETE stock SELECT @@SPID"}},
 	"savepoint in code": {readonly.Nested, []string{"BEGIN TRAN", "EXEC may_save"}},
@@ -47,6 +48,7 @@ func TestInspectionHelpsWhereTheConsoleSaysSo(t *testing.T) {
 			executeAll(t, direct, habitObjects...)
 			executeAll(t, direct, inspectedObjects...)
 			executeAll(t, direct, "CREATE PROCEDURE may_save AS IF 1 = 0 BEGIN DELETE stock SAVE TRAN s END")
+			executeAll(t, direct, "CREATE PROCEDURE calls_list AS EXEC ('EXEC list')")
 			s.BackdateProcedures(time.Hour)
 			n := habitRig{Node: nodetest.Start(t, inspectingConfig(s, 2, false))}
 			n.config = func(queueTimeout time.Duration) *configs.Config {

@@ -173,7 +173,7 @@ func (s *State) Calls() (list []storedcode.Call) {
 // whether any is still unread.
 func (s *State) CodeRead(now time.Time) (unread bool) {
 	s.calls.resolve(&s.session, func(r lookupResult) {
-		s.recordLoginValueReads(r.summary, now)
+		s.recordLoginValueReads(r.Ref.Name, r.summary, now)
 		s.session.LearnCall(r.Ref, r.summary, r.failed, now)
 		s.revision = pinsRevised
 	})

@@ -18,12 +18,12 @@ func (s *State) warnOfSessionColumns(read statement.LoginValues) {
 	}
 }
 
-// recordLoginValueReads records the login values and @@SPID that stored code has read before it was analyzed.
-func (s *State) recordLoginValueReads(m *statement.Module, now time.Time) {
+// recordLoginValueReads records the login values and @@SPID that the named code has read before it was analyzed.
+func (s *State) recordLoginValueReads(name string, m *statement.Module, now time.Time) {
 	s.UsedLoginValues(m.LoginValues())
 	s.warnOfSessionColumns(m.SessionColumns())
 	if m.FetchesSPID() && s.raised.Has(statement.SPID) {
-		s.session.Pin(statement.SPID, raisedPin, "", now)
+		s.session.Pin(statement.SPID, raisedPin, name, now)
 	}
 }
 
