@@ -11,6 +11,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/internal/pooling/holding"
 )
 
 // connections tracks the bucket's connections. The open field counts each
@@ -161,12 +162,17 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 	if l.background {
 		cs.backgroundLeases++
 	}
+	l.Holding.Begin(&cs.rests.holdings)
+	if !r.Trusted && !r.Background { // session pooling, or a login
+		l.Holding.Set(holding.Other)
+	}
 	cs.leases[r.Session] = l
 	return l
 }
 
 func (cs *connections) removeLease(l *Lease) {
 	delete(cs.leases, l.session)
+	l.Holding.End()
 	if l.background {
 		cs.backgroundLeases--
 	}

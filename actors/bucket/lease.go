@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/internal/pooling/holding"
 )
 
 // Lease is the right to use one backend connection until it is released or
@@ -24,6 +25,8 @@ type Lease struct {
 	// Code shows whether the client may keep the connection until stored code is read. The session
 	// updates it.
 	Code coderisk.Mark
+	// Holding shows what the client holds the connection for. The session updates it.
+	Holding holding.Mark
 
 	session actor.ID
 	charge

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/internal/pooling/holding"
 	pacing "sluice.internal/sluice.git/internal/retry"
 )
 
@@ -68,6 +69,10 @@ type Gauges struct {
 	// Resting is how many of the Leased connections are unused, and stay with their
 	// sessions only until another request needs them.
 	Resting atomic.Int64
+	// Holdings counts the connections in use by what they are held for. A restarted governor replaces it.
+	Holdings atomic.Pointer[holding.Counts]
+	// WaitingAtLimit equals Waiting while no connection is left for a client, and is otherwise 0.
+	WaitingAtLimit atomic.Int64
 	// Spare is how many of the Dialing connections were opened in advance, and have no login yet.
 	Spare atomic.Int64
 	// Unanswered is how many of the Closing connections are closed locally, but
@@ -103,7 +108,8 @@ type Gauges struct {
 	// HostEvictions counts connections of transaction pooling that were closed to open one for the
 	// same login and database with another host name or process ID.
 	HostEvictions atomic.Int64
-	// Keys is the number of pool keys among the connections of transaction pooling, and
+	// Keys is the number of pool keys among the connections of transaction pooling. Keys whose clients
+	// can use each other's connections count as one.
 	// SharedKeys is that number if the database is ignored. Both are updated every second.
 	Keys, SharedKeys atomic.Int64
 	// ActiveKeys is the number of pool keys in regular use, with or without a connection.
@@ -168,6 +174,11 @@ func (g *Governor) publish() {
 	setGauge(&m.Closing, s.conns.closing+len(s.conns.slotRecipients))
 	setGauge(&m.Unanswered, s.conns.unacknowledgedCloses)
 	setGauge(&m.Waiting, s.queue.waiting-len(s.queue.background))
+	atLimit := int64(0)
+	if s.queue.waiting > 0 && (s.headroom() <= 0 || s.onlyReserveLeft()) {
+		atLimit = m.Waiting.Load()
+	}
+	setGauge(&m.WaitingAtLimit, atLimit)
 	oldest := int64(0)
 	if r := s.queue.head; r != nil {
 		oldest = r.arrived.UnixNano()
@@ -207,7 +218,9 @@ func (g *Governor) publishKeys() {
 	keys, shared := map[backend.Key]struct{}{}, map[backend.Key]struct{}{}
 	add := func(c *backend.Conn) {
 		if c != nil && c.Key.Transaction {
-			keys[c.Key], shared[c.Key.Neutral()] = struct{}{}, struct{}{}
+			family := familyOf(c)
+			keys[family] = struct{}{}
+			shared[family.Neutral()] = struct{}{}
 		}
 	}
 	for _, stack := range g.state.conns.idle.byKey {

@@ -56,6 +56,7 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 	g.state.sparePlan.enabled = cfg.dialSupportsSpares
 	g.events = eventLog{bucket: cfg.ID, log: cfg.Log, metrics: cfg.Metrics}
 	g.state.conns.rests = &restSignals{restingCount: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
+	cfg.Metrics.Gauges.Holdings.Store(&g.state.conns.rests.holdings)
 	if before == nil {
 		g.cfg.Target = g.bindTarget(cfg.Target)
 		g.state.entitlement.governed, g.state.reach.address = cfg.Governed, cfg.Target.Address

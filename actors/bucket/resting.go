@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/internal/pooling/holding"
 )
 
 // restEpoch is the base time for a lease's Rest and Resume timestamps, which are
@@ -37,6 +38,7 @@ type restSignals struct {
 	retireBefore   atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
 	lifetime       atomic.Int64              // Settings.MaxLifetime
 	restingCount   *atomic.Int64             // number of resting leases
+	holdings       holding.Counts            // the leases by Lease.Holding
 	metrics        *Metrics                  // may be nil
 }
 
@@ -91,6 +93,7 @@ func (l *Lease) Rest(now time.Time) bool {
 	if r == nil || r.wanted.Load() || l.Lost() || l.Claim(now) != Unclaimed {
 		return false
 	}
+	l.Holding.Set(holding.Running) // only restingCount counts a resting lease
 	l.restsSince.Store(int64(now.Sub(restEpoch)))
 	r.restingCount.Add(1)
 	l.phase.Store(resting)

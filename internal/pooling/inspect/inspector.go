@@ -59,6 +59,7 @@ type Inspector struct {
 	reportedReason Reason // the last Reason that was passed to OnStatus
 	emptyCount     uint64
 	notEmptyCount  uint64
+	recent         recentAnswers
 }
 
 // New returns an Inspector that is not yet enabled.
@@ -111,7 +112,8 @@ func (in *Inspector) Ask(spid uint16, ignoreTempdb bool, idle time.Duration, wak
 	if in == nil {
 		return nil
 	}
-	q := &Question{inspector: in, spid: spid, ignoreTempdb: ignoreTempdb, idleSince: time.Now().Add(-idle), wake: wake}
+	now := time.Now()
+	q := &Question{inspector: in, spid: spid, ignoreTempdb: ignoreTempdb, askedAt: now, idleSince: now.Add(-idle), wake: wake}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.pending[q] = struct{}{}

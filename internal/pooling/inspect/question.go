@@ -45,6 +45,7 @@ type Question struct {
 	inspector    *Inspector
 	spid         uint16
 	ignoreTempdb bool
+	askedAt      time.Time
 	idleSince    time.Time
 	wake         func()
 

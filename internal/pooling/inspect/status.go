@@ -97,6 +97,16 @@ func (in *Inspector) Status() Status {
 	return s
 }
 
+// Answers returns how many transactions have been found empty or not empty.
+func (in *Inspector) Answers() int64 {
+	if in == nil {
+		return 0
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return int64(in.emptyCount + in.notEmptyCount)
+}
+
 // Awaited reports whether a question is pending that a round could answer, given a connection.
 func (in *Inspector) Awaited() bool {
 	if !in.Enabled() {

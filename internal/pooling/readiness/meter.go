@@ -5,16 +5,23 @@ import (
 	"time"
 )
 
-// Use is the measured demand for a bucket's connections in transaction pooling: the connections in
-// use (including those for Sluice's own queries), plus the requests that wait for one.
+// Use is the measured demand for a bucket's connections in transaction pooling; see Demand.
 type Use struct {
 	Since    time.Time `json:"since,omitzero"` // zero: nothing was measured
 	Requests int64     `json:"requests"`
-	Peak     int       `json:"peak"`
-	PeakAt   time.Time `json:"peak_at,omitzero"`
+	// Peak is the highest sustained demand. A node before report.PartVersion 5 sends its highest sample of all
+	// connections in use instead, and no PeakParts, Burst, Released or Inspected.
+	Peak      int       `json:"peak"`
+	PeakAt    time.Time `json:"peak_at,omitzero"`
+	PeakParts Demand    `json:"peak_parts"`
+	// Burst is the highest demand of any sample.
+	Burst int `json:"burst"`
+	// Released and Inspected count idle transactions.
+	Released  int64 `json:"released_transactions"`
+	Inspected int64 `json:"inspected_transactions"`
 	// P99 is the demand that was not exceeded while 99% of the requests ran.
 	P99 int `json:"p99"`
-	// Keys is the peak number of pool keys among open connections. With fewer connections than keys,
+	// Keys is the peak number of kinds of open connection that cannot replace each other. With fewer connections,
 	// requests need server logins. SharedKeys is what Keys would be with pool.share_databases.
 	Keys       int `json:"pool_keys"`
 	SharedKeys int `json:"shared_pool_keys"`
@@ -27,11 +34,13 @@ type Use struct {
 
 // Sample is a bucket's state at one time.
 type Sample struct {
-	At                       time.Time
-	Demand, Keys, SharedKeys int
-	Requests                 uint64 // cumulative number of requests
-	Logins                   int64  // cumulative number of server logins
-	HostLogins               int64  // likewise for Use.HostLogins
+	At                  time.Time
+	Demand              Demand
+	Keys, SharedKeys    int
+	Requests            uint64 // cumulative number of requests
+	Logins              int64  // cumulative number of server logins
+	HostLogins          int64  // likewise for Use.HostLogins
+	Released, Inspected int64  // cumulative numbers of transactions
 }
 
 // Add merges another node's measurement. Peaks are added, as in Snapshot.Add. Since becomes the
@@ -45,6 +54,10 @@ func (u *Use) Add(o Use) {
 	}
 	u.Requests += o.Requests
 	u.Peak += o.Peak
+	u.PeakParts = u.PeakParts.plus(o.PeakParts)
+	u.Burst += max(o.Burst, o.Peak)
+	u.Released += o.Released
+	u.Inspected += o.Inspected
 	u.P99 += o.P99
 	u.Keys += o.Keys
 	u.SharedKeys += o.SharedKeys
@@ -56,11 +69,11 @@ func (u *Use) Add(o Use) {
 // Meter derives a Use from periodic samples, so that it adds no work to requests. The zero value
 // is ready for concurrent use.
 type Meter struct {
-	mu           sync.Mutex
-	use          Use // the measurement so far, without P99
-	levels       demandHistogram
-	lastRequests uint64 // Sample.Requests of the last sample
-	first        Sample
+	mu          sync.Mutex
+	use         Use // the measurement so far, without P99 and the peak
+	levels      demandHistogram
+	filter      needFilter
+	first, last Sample
 }
 
 // Record adds a sample.
@@ -68,22 +81,24 @@ func (m *Meter) Record(s Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.use.Since.IsZero() {
-		m.use.Since, m.lastRequests = s.At, s.Requests
+		m.use.Since = s.At
 		m.first = s
+		m.last = s
 	}
 	m.use.Logins = max(m.use.Logins, s.Logins-m.first.Logins)
 	m.use.HostLogins = max(m.use.HostLogins, s.HostLogins-m.first.HostLogins)
 	m.use.LoginRate = float64(m.use.Logins) / max(s.At.Sub(m.use.Since), time.Second).Seconds()
-	n := int64(s.Requests - m.lastRequests)
-	m.lastRequests = s.Requests
+	m.use.Released += max(s.Released-m.last.Released, 0)
+	m.use.Inspected += max(s.Inspected-m.last.Inspected, 0)
+	n := int64(s.Requests - m.last.Requests)
+	m.last = s
 	if n > 0 {
-		s.Demand = max(s.Demand, 1) // the requests ran between two samples, and needed a connection
+		s.Demand.Running = max(s.Demand.Running, 1) // the requests ran between two samples, and needed a connection
 		m.use.Requests += n
-		m.levels.add(s.Demand, n)
+		m.levels.add(s.Demand.Total(), n)
 	}
-	if s.Demand > m.use.Peak {
-		m.use.Peak, m.use.PeakAt = s.Demand, s.At
-	}
+	m.filter.add(level{s.Demand, s.At})
+	m.use.Burst = max(m.use.Burst, s.Demand.Total())
 	m.use.Keys, m.use.SharedKeys = max(m.use.Keys, s.Keys), max(m.use.SharedKeys, s.SharedKeys)
 }
 
@@ -91,7 +106,9 @@ func (m *Meter) Record(s Sample) {
 func (m *Meter) Reset() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.use, m.levels = Use{}, nil
+	m.use = Use{}
+	m.levels = nil
+	m.filter = needFilter{}
 }
 
 // Use returns the current measurement.
@@ -100,6 +117,14 @@ func (m *Meter) Use() Use {
 	defer m.mu.Unlock()
 	u := m.use
 	u.P99 = m.levels.p99(u.Requests)
+	if need := m.filter.need(); need.Total() > 0 {
+		u.PeakAt = need.at
+		u.PeakParts = need.Demand
+	} else if u.Requests > 0 { // they were too rare to be sustained
+		u.PeakAt = u.Since
+		u.PeakParts.Running = 1
+	}
+	u.Peak = u.PeakParts.Total()
 	return u
 }
 

@@ -68,20 +68,20 @@ func TestRoundTripFollowsTheLoadButNotSlowQueries(t *testing.T) {
 func TestMeter(t *testing.T) {
 	var m Meter
 	start := time.Unix(1000, 0)
-	m.Record(Sample{At: start, Demand: 0, Requests: 500})
-	m.Record(Sample{At: start, Demand: 0, Requests: 510})
-	if m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, P99: 1}) {
+	m.Record(Sample{At: start, Requests: 500})
+	m.Record(Sample{At: start, Requests: 510})
+	if m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, PeakParts: Demand{Running: 1}, Burst: 1, P99: 1}) {
 		t.Errorf("requests between samples: %+v", m.Use())
 	}
 	stall := start.Add(time.Minute)
-	m.Record(Sample{At: start, Demand: 6, Requests: 1500})
-	m.Record(Sample{At: stall, Demand: 90, Requests: 1502})
-	if m.Use() != (Use{Since: start, Requests: 1002, Peak: 90, PeakAt: stall, P99: 6}) {
+	m.Record(Sample{At: start, Demand: Demand{Running: 6}, Requests: 1500})
+	m.Record(Sample{At: stall, Demand: Demand{Running: 90}, Requests: 1502})
+	if m.Use() != (Use{Since: start, Requests: 1002, Peak: 6, PeakAt: start, PeakParts: Demand{Running: 6}, Burst: 90, P99: 6}) {
 		t.Errorf("after a stall: %+v", m.Use())
 	}
 	m.Reset()
-	m.Record(Sample{At: stall, Demand: 2, Requests: 1600})
-	if m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall}) {
+	m.Record(Sample{At: stall, Demand: Demand{Pins: 2}, Requests: 1600})
+	if m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall, PeakParts: Demand{Pins: 2}, Burst: 2}) {
 		t.Errorf("after a reset: %+v", m.Use())
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/stack"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/reclaim"
+	"sluice.internal/sluice.git/internal/pooling/holding"
 )
 
 // A review decides whether an idle client still keeps its backend (review.go). This file schedules reviews.
@@ -84,6 +85,9 @@ func (c *Client) idleTimer() *time.Timer {
 // endIdle stops the timer and any inspection, and removes the client from the reclaimable list. Lookups continue.
 func (c *Client) endIdle() {
 	c.state.EndInspection()
+	if c.lease != nil {
+		c.lease.Holding.Set(holding.Running)
+	}
 	if c.timer != nil {
 		c.timer.Stop()
 	}

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/internal/pooling/holding"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
@@ -57,7 +58,7 @@ func (v *review) next() idlepolicy.Decision {
 	state.LookupDue = c.code.SessionQueryDue() && c.mayRunLookup(nil, c.machine.Open())
 	state.CanSave = state.CanSave && c.resets.pending == 0 && v.err == nil
 	if state.Reason != idlepolicy.InTransaction && state.LastValue == idlepolicy.NoLastValue {
-		return idlepolicy.Next(&state, v.cause, idlepolicy.Quiet, age-since)
+		return v.decide(&state, idlepolicy.Quiet, age-since)
 	}
 	if v.done.Has(idlepolicy.CheckCode) {
 		v.condition = c.state.CheckCode(&state)
@@ -68,7 +69,19 @@ func (v *review) next() idlepolicy.Decision {
 	// Query @@TRANCOUNT well before a transaction timeout, so that the timeout does not disconnect a client
 	// whose transaction has already ended.
 	state.AskAfter.Quiet = min(state.AskAfter.Quiet, c.conn.IdleTimeAllowed(since)/2)
-	return idlepolicy.Next(&state, v.cause, c.demand(v.cause, state.MayRelease()), age-since)
+	return v.decide(&state, c.demand(v.cause, state.MayRelease()), age-since)
+}
+
+// decide returns the next step, and shows the bucket what an idle client holds its backend for.
+func (v *review) decide(state *idlepolicy.Client, demand idlepolicy.Demand, idle time.Duration) idlepolicy.Decision {
+	d := idlepolicy.Next(state, v.cause, demand, idle)
+	switch c := v.c; {
+	case d.Step != idlepolicy.Keep && d.Step != idlepolicy.CheckCode:
+		c.lease.Holding.Set(holding.Running)
+	case v.cause == idlepolicy.Timer:
+		c.lease.Holding.Set(idlepolicy.Holding(state, idle, c.state.AwaitsInspection()))
+	}
+	return d
 }
 
 // demand returns how much the client's backend is needed. If mayRelease is true, the next waiter starts a review.
@@ -168,6 +181,7 @@ func (c *Client) endTransaction(condition string) error {
 	if ended, err := c.state.EndTransaction(&link.prober, condition); !ended {
 		return err
 	}
+	c.lease.Holding.CountRelease()
 	mayLoseSavepoint := c.state.MayHideSavepoint()
 	c.deferAgain()
 	if mayLoseSavepoint {

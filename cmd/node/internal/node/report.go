@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/report"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/pooling/readiness"
 )
 
 // reportTopic is the topic of the calls between nodes for the readiness report. The reply has its
@@ -86,6 +83,7 @@ func (n *Node) observations(q report.Query) report.Part {
 		g, o := &rb.metrics.Governor.Gauges, reportSettings(cfg, b)
 		o.MaxConnections = int(g.Limit.Load())
 		o.ResetCheckFailed = g.Reset().Failed
+		o.Waiting = rb.waitingForLimit(time.Now())
 		o.SessionClients = sessionClients[rb.ID]
 		o.Snapshot, o.Measured = rb.pool.observed.Snapshot(), rb.pool.measured.Use()
 		o.LoginTime = rb.metrics.Logins.Total()
@@ -112,47 +110,4 @@ func reportSettings(c *configs.Config, b configs.EffectiveBucket) report.Observa
 		}
 	}
 	return o
-}
-
-// sampleInterval is how often connection use is sampled in buckets with transaction pooling.
-const sampleInterval = 100 * time.Millisecond
-
-// measureUse samples all buckets until ctx ends.
-func (n *Node) measureUse(ctx context.Context) {
-	tick := time.NewTicker(sampleInterval)
-	defer tick.Stop()
-	var buckets []*runningBucket // reused; bucketList would copy and maybe sort, which costs more than sampling
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			n.mu.Lock()
-			buckets = slices.AppendSeq(buckets[:0], maps.Values(n.buckets))
-			n.mu.Unlock()
-			for _, rb := range buckets {
-				rb.sampleUse(now)
-			}
-		}
-	}
-}
-
-// sampleUse records one sample of the bucket's demand: connections in use plus waiting requests. It
-// discards all samples instead if the bucket is not being measured, or if clients from observe mode
-// are still connected. Those clients remain in session pooling, and would inflate the demand.
-func (rb *runningBucket) sampleUse(now time.Time) {
-	p, g := rb.pool, &rb.metrics.Governor.Gauges
-	if !p.isMeasured.Load() || p.observed.Connected() > 0 {
-		p.measured.Reset()
-		return
-	}
-	demand := g.InUse()
-	// Do not count the waiting requests of a paused or failing bucket, which wait whatever the limit is.
-	if g.Paused.Load() == 0 && g.Failure.Load() == nil {
-		demand += g.Waiting.Load()
-	}
-	p.measured.Record(readiness.Sample{
-		At: now, Demand: int(demand), Keys: int(g.Keys.Load()), SharedKeys: int(g.SharedKeys.Load()), Requests: rb.Traffic.Requests.Load(),
-		Logins: rb.metrics.Logins.Total().Count, HostLogins: g.HostEvictions.Load(),
-	})
 }

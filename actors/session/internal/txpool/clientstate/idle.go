@@ -99,6 +99,7 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		s.offerInspection(&c)
 		c.LastValue = s.lastValue()
 		c.InDoubt = s.InDoubt()
+		c.LastingPin = s.hasLastingPin()
 		c.AskAfter = s.tranCountDelay()
 		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && c.LastValue == idlepolicy.NoLastValue {
 			c.Obstacle = readonly.None

@@ -88,6 +88,11 @@ func (s *State) inspectionResult() (a inspect.Answer) {
 	return a
 }
 
+// AwaitsInspection reports whether the inspector has been asked about the open transaction, and has not answered.
+func (s *State) AwaitsInspection() bool {
+	return s.server != nil && s.server.Open.Question != nil && s.inspectionResult().State == inspect.Pending
+}
+
 // foundEmpty reports whether an inspection has found the open transaction empty.
 func (s *State) foundEmpty() bool { return s.inspectionResult().State == inspect.Empty }
 

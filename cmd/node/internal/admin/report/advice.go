@@ -36,6 +36,7 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 	} else {
 		b.concludeObserved(s, now)
 	}
+	b.addNoteIf(b.Waiting > 0, "Waiting now for max_connections (%d): %s.", b.MaxConnections, count(int64(b.Waiting), "client"))
 	b.addIdentityNotes()
 	b.addInspectionNote()
 }
@@ -97,43 +98,6 @@ func (b *Bucket) limitFor(needed int, s settings) int {
 }
 
 const briefPeak = "The peak was brief: %d connections would have served 99%% of the requests without a wait. A lower limit queues requests only during such peaks."
-
-// concludeMeasured sets the status, summary and notes of a bucket that already uses transaction
-// pooling. With enough data, it also recommends max_connections: the measured peak with headroom, plus
-// one connection for each pool key after the first.
-func (b *Bucket) concludeMeasured(s settings, now time.Time) {
-	m := b.Measured
-	switch {
-	case b.Connections > 0:
-		b.Status, b.Summary = Switching, fmt.Sprintf("keep max_connections %d: %d clients still have session pooling", b.MaxConnections, b.Connections)
-		return
-	case b.unmeasured || s.partial:
-		b.Status, b.Summary = TooLittleData, "too little data: not every node has measured this bucket"
-		return
-	case m.Requests < minRequests:
-		b.setTooFewRequests(m.Requests)
-		return
-	}
-	keys := m.Keys
-	if s.sharesDatabasesNow {
-		keys = m.SharedKeys
-	}
-	limit := b.clampWithReserve(withHeadroom(m.Peak)+max(keys-1, 0), s)
-	switch b.Status, b.RecommendedConnections = Measured, b.MaxConnections; {
-	case b.isShort():
-		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
-	case 10*limit > 9*b.MaxConnections:
-		b.Summary = fmt.Sprintf("keep max_connections %d", b.MaxConnections)
-	default:
-		b.RecommendedConnections, b.Summary = limit, fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
-	}
-	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
-	b.addNoteIf(b.InspectTransactions && m.Peak < b.MaxConnections,
-		"Idle readers keep their connections while the pool has room, and count as use. If programs have autocommit off, a much lower limit may be enough. Lower it in steps. After each, run sluice report --reset, and watch sluice status for waiting clients.")
-	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
-	b.addNoteIf(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, application, host name or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
-	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
-}
 
 // clampWithReserve turns a need of n connections into a value for max_connections. It adds the reserve
 // connections, and raises the sum to at least min_idle. The result never exceeds the current

@@ -54,18 +54,3 @@ func TestReserveCountsOnceInAFleet(t *testing.T) {
 		t.Errorf("the reserve adds %d connections, want 6, and 2 for rounding", added)
 	}
 }
-
-func TestMeasuredUseMayIncludeIdleReaders(t *testing.T) {
-	for _, tc := range []struct {
-		limit     int
-		on, noted bool
-	}{{100, true, true}, {100, false, false}, {5, true, false}} {
-		o := measurement("b1")
-		o.MaxConnections = tc.limit
-		o.InspectTransactions = tc.on
-		r := Build([]Part{{Version: PartVersion, Node: "n1", Buckets: []Observation{o}}}, now)
-		if notes := strings.Join(r.Buckets[0].Notes, " "); strings.Contains(notes, "Idle readers") != tc.noted {
-			t.Errorf("%+v: %s", tc, notes)
-		}
-	}
-}

@@ -23,8 +23,9 @@ type Query struct {
 // PartVersion is the version of Part's JSON format. Version 2 added the version number itself, the overhead and the
 // measurement. Nodes that know only version 1 ignore those fields. Version 3 added Callers and the server logins,
 // and its estimates use the same code as transaction pooling. Version 4 added the programs' behavior, and the logins
-// that host names cause.
-const PartVersion = 4
+// that host names cause. Version 5 added the waiting clients, the parts of the measured peak and the counts of
+// transactions, and its peak omits bursts and the connections that a waiting request would get.
+const PartVersion = 5
 
 // Part is one node's contribution to a report.
 type Part struct {
@@ -67,6 +68,8 @@ type Observation struct {
 	SearchedCode bool `json:"searched_code,omitempty"`
 	// Unobserved is how many connections are in use now by clients in another pooling mode.
 	Unobserved int `json:"unobserved_connections"`
+	// Waiting is how many clients wait now because the bucket is at its limit.
+	Waiting int `json:"waiting_clients,omitempty"`
 	// SessionClients is how many clients hold a connection because they have session pooling.
 	SessionClients int                 `json:"session_clients,omitempty"`
 	Measured       readiness.Use       `json:"measured,omitzero"`
@@ -128,6 +131,7 @@ type Bucket struct {
 
 	lowestReserve int // among the nodes' reserve_connections
 
+	olderNodes     int  // the nodes whose measurement is from before version 5
 	observingNodes int  // the nodes that have observed clients
 	unmeasured     bool // at least one node has no measurement for the bucket
 }
@@ -173,6 +177,9 @@ func Build(parts []Part, now time.Time) Report {
 			}
 			b := &r.Buckets[index[o.ID]]
 			b.unmeasured = b.unmeasured || o.Measured.Since.IsZero()
+			if p.Version < 5 && !o.Measured.Since.IsZero() {
+				b.olderNodes++
+			}
 			if o.Clients > 0 {
 				b.observingNodes++
 			}
@@ -211,6 +218,7 @@ func (b *Bucket) merge(o Observation) {
 	b.TransactionRoutes = b.TransactionRoutes || o.TransactionRoutes
 	b.InspectTransactions = b.InspectTransactions && o.InspectTransactions
 	b.Unobserved += o.Unobserved
+	b.Waiting += o.Waiting
 	b.SessionClients += o.SessionClients
 	b.MinIdle += o.MinIdle
 	b.Reserve = max(b.Reserve, o.Reserve)

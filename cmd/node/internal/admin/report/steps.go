@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -58,6 +59,9 @@ func (r *Report) recommend(s settings) {
 	switching = switching || modes.Len() > 0
 	add(switching, "Restart the application instances one at a time. Connected clients keep session pooling until then. To see which remain, run: sluice console 'FLEET SHOW POOLING'", "")
 	add(switching, "After your busiest period, run sluice report again. It then recommends the limit from measured use.", "")
+	if len(r.Steps) > 0 && len(r.bucketsWhere((*Bucket).isShort)) > 0 { // without steps, it is Report.Next
+		r.Steps = slices.Insert(r.Steps, 0, Step{Text: waitAdvice})
+	}
 
 	r.Configuration = section("buckets", modes.String()+limits.String()) + section("pool", pool.String())
 	if r.Configuration != "" {

@@ -78,12 +78,14 @@ func (r *Report) writeMeasured(w *page) {
 		rows = append(rows, fmt.Sprintf("%s\t%d\t%d\t%d\t%s", status.Printable(b.ID), m.Requests, m.Peak, m.P99, b.Summary))
 	}
 	writeTable(w, "", rows)
-	w.WriteString("\nThese buckets have transaction pooling. USE is the connections in use plus the waiting requests.\n")
+	w.WriteString("\nThese buckets have transaction pooling. USE is the connections that clients need, or wait for.\n")
 
 	measured = slices.DeleteFunc(measured, func(b Bucket) bool { return b.Status != Measured })
 	slices.SortStableFunc(measured, func(a, b Bucket) int { return b.Measured.Peak - a.Measured.Peak })
 	writeFirst(w, measured, func(b *Bucket) {
 		fmt.Fprintf(w, "\nBucket %s: measured since %s, peak at %s\n", status.Printable(b.ID), timestamp(b.Measured.Since), timestamp(b.Measured.PeakAt))
+		w.WriteString(w.wrap("  Peak use: ", "    ", b.describePeak()))
+		w.WriteString(w.wrap("  Idle transactions: ", "    ", b.describeReleases()))
 		b.writeNotes(w)
 	})
 }

@@ -13,10 +13,14 @@ type verdict struct {
 
 func hasStatus(s Status) func(*Bucket) bool { return func(b *Bucket) bool { return b.Status == s } }
 
+const readyVerdict = "Ready for transaction pooling"
+
+const waitAdvice = "See what uses the connections, and raise max_connections if the server can take more. First run: sluice status"
+
 // verdicts is in order of precedence: those that call for an action come first.
 var verdicts = []verdict{
-	{(*Bucket).isShort, "Requests wait for connections", "See what uses the connections, and raise max_connections if the server can take more. First run: sluice status"},
-	{hasStatus(Ready), "Ready for transaction pooling", ""},
+	{(*Bucket).isShort, "Requests wait for connections", waitAdvice},
+	{hasStatus(Ready), readyVerdict, ""},
 	{hasStatus(Switching), "Restart the observed programs", ""},
 	{(*Bucket).mayShrink, "Lower max_connections", ""},
 	{hasStatus(NoBenefit), "Keep session pooling", "Remove the causes that are listed above. Then, to observe again, run: sluice report --reset"},
@@ -25,8 +29,10 @@ var verdicts = []verdict{
 	{hasStatus(NotObserved), "Observe mode is off", "Set pooling: observe, reload, and restart the programs."},
 }
 
-// isShort reports whether the measured use regularly exceeds the limit.
-func (b *Bucket) isShort() bool { return b.Status == Measured && b.Measured.P99 > b.MaxConnections }
+// isShort reports whether clients wait for the limit now, or the measured use regularly exceeds it.
+func (b *Bucket) isShort() bool {
+	return b.Waiting > 0 || b.Status == Measured && min(b.Measured.P99, b.Measured.Peak) > b.MaxConnections
+}
 
 // mayShrink reports whether the measured use allows a lower limit.
 func (b *Bucket) mayShrink() bool {
@@ -44,7 +50,7 @@ func (r *Report) decide(s settings) {
 		if len(r.Buckets) > 1 {
 			r.Verdict += fmt.Sprintf(" in %d of %d buckets", len(buckets), len(r.Buckets))
 		}
-		if slices.ContainsFunc(buckets, (*Bucket).lacksInspection) {
+		if v.text == readyVerdict && slices.ContainsFunc(buckets, (*Bucket).lacksInspection) {
 			r.Verdict += ", once sluice verify has found inspection safe"
 		}
 		r.Verdict += "."

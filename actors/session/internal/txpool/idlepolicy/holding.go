@@ -1,0 +1,75 @@
+package idlepolicy
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/internal/pooling/readonly"
+)
+
+// Holding returns what an idle client would hold its backend for if another request waited for it. asked means that
+// an inspection of its transaction is pending. The result changes with time only where Next schedules a review.
+func Holding(c *Client, idle time.Duration, asked bool) holding.Kind {
+	switch {
+	case c.Reason == NotKept:
+		return holding.Running
+	case c.Reason == UnreadCode:
+		return holding.Other
+	case c.Pinned && (c.Reason != InTransaction || c.LastingPin):
+		return holding.Pin
+	case c.Reason == InTransaction && c.InDoubt:
+		return holdingInDoubt(c, idle)
+	case c.Reason == InTransaction:
+		return holdingInTransaction(c, idle, asked)
+	case c.Reason == AwaitsNextRead && (c.LastValue == UnsavedLastValue || c.Due == 0):
+		return holding.Available
+	}
+	return holding.Other
+}
+
+func holdingInDoubt(c *Client, idle time.Duration) holding.Kind {
+	switch delay := c.AskAfter.InDemand; {
+	case delay > MaxInterval: // the transaction is probably open, and could not be released
+		return holding.Edit
+	case idle < delay:
+		return holding.Other
+	case delay == 0, c.Obstacle == readonly.Failed, c.Obstacle.Temporary(): // there is probably no transaction, or it has only read
+		return holding.Available
+	case c.Obstacle.Inspectable() && !c.InspectionOff:
+		return holdingUninspected(c)
+	}
+	return holding.Edit
+}
+
+func holdingInTransaction(c *Client, idle time.Duration, asked bool) holding.Kind {
+	switch {
+	case asked && !c.InspectionOff:
+		return holding.Inspectable
+	case c.Obstacle.Temporary():
+		return holdingOfReader(c, idle)
+	case c.Inspection == NoInspection || c.InspectionOff:
+		return holding.Edit
+	case idle < MinIdle || c.LastValue == NoLastValue: // the client may still be busy, or its code is being read
+		return holding.Other
+	}
+	return holdingUninspected(c)
+}
+
+func holdingOfReader(c *Client, idle time.Duration) holding.Kind {
+	switch {
+	case c.LastValue == UnsavedLastValue && idle >= MinIdle:
+		return holding.Available
+	case c.LastValue == NoLastValue && c.Obstacle == readonly.None && idle >= c.ReadPauses.Grace():
+		return holding.Available
+	}
+	return holding.Other
+}
+
+// holdingUninspected classifies a transaction that is inspected only once a request waits, because its backend has
+// the only copy of a value. No answer will show whether it has written, so its SQL decides.
+func holdingUninspected(c *Client) holding.Kind {
+	if c.Obstacle == readonly.Writes || c.Obstacle == readonly.LockHint {
+		return holding.Edit
+	}
+	return holding.Inspectable
+}

@@ -1,0 +1,79 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// concludeMeasured sets the status, summary and notes of a bucket that already uses transaction
+// pooling. With enough data, it also recommends max_connections: the measured peak with headroom, plus
+// one connection for each kind after the first.
+func (b *Bucket) concludeMeasured(s settings, now time.Time) {
+	m := b.Measured
+	switch {
+	case b.Connections > 0:
+		b.Status, b.Summary = Switching, fmt.Sprintf("keep max_connections %d: %d clients still have session pooling", b.MaxConnections, b.Connections)
+		return
+	case b.unmeasured || s.partial:
+		b.Status, b.Summary = TooLittleData, "too little data: not every node has measured this bucket"
+		return
+	case m.Requests < minRequests:
+		b.setTooFewRequests(m.Requests)
+		return
+	}
+	keys := m.Keys
+	if s.sharesDatabasesNow {
+		keys = m.SharedKeys
+	}
+	limit := b.clampWithReserve(withHeadroom(m.Peak)+max(keys-1, 0), s)
+	switch b.Status, b.RecommendedConnections = Measured, b.MaxConnections; {
+	case b.isShort():
+		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
+	case 10*limit > 9*b.MaxConnections:
+		b.Summary = fmt.Sprintf("keep max_connections %d", b.MaxConnections)
+	default:
+		b.RecommendedConnections, b.Summary = limit, fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
+	}
+	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
+	b.addNoteIf(b.olderNodes > 0, "The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
+	b.addReleaseNote()
+	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
+	b.addNoteIf(m.Burst > b.RecommendedConnections && !b.isShort(), "Use reached %d in a burst or a stall, which was too short to set the peak. Requests wait briefly at such times.", m.Burst)
+	b.addNoteIf(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, host name or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
+	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
+}
+
+// addReleaseNote says if programs left transactions open, and the measurement has not tested their release.
+func (b *Bucket) addReleaseNote() {
+	switch m := b.Measured; {
+	case m.PeakParts.Edits == 0, b.olderNodes > 0:
+	case m.Released == 0 && m.Inspected == 0:
+		b.addNoteIf(true, "Programs left transactions open, but Sluice has released and inspected none. So this measurement has not tested either on your server, "+
+			"and the limit allows a connection for each such transaction. SHOW CLIENTS says why they are kept.")
+	case m.Inspected == 0 && b.InspectTransactions:
+		b.addNoteIf(true, "Programs left transactions open, but Sluice has inspected none. So this measurement has not tested inspection on your server. "+
+			"SHOW POOLING says whether inspection is active.")
+	}
+}
+
+// describePeak breaks the measured peak down.
+func (b *Bucket) describePeak() string {
+	d := b.Measured.PeakParts
+	parts := []string{
+		count(int64(d.Running), "running request"), count(int64(d.Edits), "open edit"), count(int64(d.Pins), "pin"), count(int64(d.Other), "other hold"),
+	}
+	if rest := b.Measured.Peak - d.Total(); rest > 0 {
+		parts = append(parts, fmt.Sprintf("%d on older nodes", rest))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// describeReleases says how many idle transactions were released and inspected.
+func (b *Bucket) describeReleases() string {
+	text := fmt.Sprintf("%d released, %d inspected", b.Measured.Released, b.Measured.Inspected)
+	if b.olderNodes > 0 {
+		text += ", not counting older nodes"
+	}
+	return text
+}

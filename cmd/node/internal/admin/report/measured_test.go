@@ -1,0 +1,87 @@
+package report
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+)
+
+func unwrapped(r Report) string { return strings.Join(strings.Fields(r.Text()), " ") }
+
+func TestPeakIsBrokenDown(t *testing.T) {
+	o := measurement("b1")
+	o.Measured.PeakParts = readiness.Demand{Running: 2, Edits: 3, Pins: 1, Other: 2}
+	o.Measured.Released = 40
+	o.Measured.Inspected = 7
+	o.Measured.Burst = 300
+	part := Part{Version: PartVersion, Buckets: []Observation{o}}
+	r := Build([]Part{part, part}, now)
+	for _, want := range []string{"4 running requests, 6 open edits, 2 pins, 4 other holds Idle", "80 released, 14 inspected", "Use reached 600", "max_connections: 22"} {
+		if !strings.Contains(unwrapped(r), want) {
+			t.Errorf("%q is missing:\n%s", want, r.Text())
+		}
+	}
+}
+
+func TestUntestedReleaseIsNoted(t *testing.T) {
+	for _, tc := range []struct {
+		edits               int
+		released, inspected int64
+		on                  bool
+		note                string
+	}{
+		{3, 0, 0, false, "released and inspected none"}, {3, 9, 0, true, "has inspected none"},
+		{0, 0, 0, true, ""}, {3, 9, 0, false, ""}, {3, 0, 3, true, ""},
+	} {
+		o := measurement("b1")
+		o.InspectTransactions = tc.on
+		o.Measured.PeakParts = readiness.Demand{Running: 8 - tc.edits, Edits: tc.edits}
+		o.Measured.Released = tc.released
+		o.Measured.Inspected = tc.inspected
+		b := build(o).Buckets[0]
+		if notes := strings.Join(b.Notes, " "); !strings.Contains(notes, tc.note) || (notes == "") != (tc.note == "") || b.RecommendedConnections != 11 {
+			t.Errorf("%+v: %d connections: %s", tc, b.RecommendedConnections, notes)
+		}
+	}
+}
+
+func TestMeasurementOfVersion4(t *testing.T) {
+	const reply = `{"version":4,"node":"node-2","buckets":[{"id":"b1","pooling":"transaction","max_connections":100,"has_login":true,"unobserved_connections":33,
+		"measured":{"since":"2026-02-01T00:00:00Z","requests":900,"peak":33,"peak_at":"2026-02-02T00:00:00Z","p99":30,"pool_keys":5,"shared_pool_keys":5,"logins":40,"logins_per_second":0}}]}`
+	var older Part
+	if err := json.Unmarshal([]byte(reply), &older); err != nil {
+		t.Fatal(err)
+	}
+	o := measurement("b1")
+	o.Measured.PeakParts = readiness.Demand{Edits: 8}
+	r := Build([]Part{older, {Version: PartVersion, Node: "node-1", Buckets: []Observation{o}}}, now)
+	for _, want := range []string{"33 on older nodes", "not counting older nodes", "1 node with an older version", "max_connections: 58"} {
+		if text := unwrapped(r); !strings.Contains(text, want) || strings.Contains(text, "inspected none") {
+			t.Errorf("want %q:\n%s", want, r.Text())
+		}
+	}
+}
+
+func TestWaitingClientsDecideTheVerdict(t *testing.T) {
+	for _, o := range []Observation{observation("b1", 100, 8), measurement("b1")} {
+		o.Waiting = 2
+		r := build(o)
+		text := unwrapped(r)
+		if r.Verdict != "Requests wait for connections." || !strings.Contains(text, "(100): 2 clients") || !strings.Contains(text, "First run: sluice status") ||
+			strings.Contains(r.Configuration, "max_connections") {
+			t.Error(r.Text())
+		}
+	}
+}
+
+// A limit that the report has recommended must not be called too low because of the bursts that it was to queue.
+func TestBurstsDoNotMakeALimitTooLow(t *testing.T) {
+	o := measurement("b1")
+	o.MaxConnections = 11
+	o.Measured.P99 = 40
+	if r := build(o); r.Verdict != "Keep max_connections." {
+		t.Error(r.Text())
+	}
+}

@@ -1,0 +1,40 @@
+package holding
+
+import (
+	"sync"
+	"testing"
+)
+
+func TestLeaseCountsAsItsLatestKind(t *testing.T) {
+	var counts Counts
+	var m Mark
+	m.Set(Pin)
+	m.Begin(&counts)
+	m.Set(Other)
+	m.Set(Edit)
+	m.Set(Edit)
+	if got := [...]int{counts.Of(Pin), counts.Of(Other), counts.Of(Edit)}; got != [...]int{0, 0, 1} {
+		t.Errorf("pins, other holds and edits: %v", got)
+	}
+}
+
+func TestRevokedLeaseLeavesNoCount(t *testing.T) {
+	var counts Counts
+	for range 200 {
+		var m Mark
+		var session sync.WaitGroup
+		m.Begin(&counts)
+		session.Go(func() {
+			for k := range ended {
+				m.Set(k)
+			}
+		})
+		m.End()
+		session.Wait()
+	}
+	for k := range ended {
+		if n := counts.byKind[k].Load(); n != 0 {
+			t.Errorf("%d leases of kind %d remain", n, k)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package readiness
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+// Demand is a number of connections, by what they are needed for. It omits those that a waiting request would get at once.
+type Demand struct {
+	Running int `json:"running_requests"` // including waiting requests, and Sluice's own queries
+	Edits   int `json:"open_edits"`       // idle transactions that cannot be released
+	Pins    int `json:"pins"`
+	Other   int `json:"other_holds"`
+}
+
+// Total returns the number of connections.
+func (d Demand) Total() int { return d.Running + d.Edits + d.Pins + d.Other }
+
+func (d Demand) plus(o Demand) Demand {
+	return Demand{d.Running + o.Running, d.Edits + o.Edits, d.Pins + o.Pins, d.Other + o.Other}
+}
+
+// SampleInterval is the intended time between samples.
+const SampleInterval = 100 * time.Millisecond
+
+const (
+	// A level is sustained if one in sustainedShare samples of a window reaches it: 5 seconds in 30.
+	windowSamples  = 300
+	sustainedShare = 6
+	// meanSamples is the time constant of the mean: a minute.
+	meanSamples = 600
+
+	// A gap of stallGap between samples means that the node has stalled. The requests that have piled up are then
+	// ignored for recoveryFactor times the gap, but at most for maxRecovery.
+	stallGap       = 500 * time.Millisecond
+	recoveryFactor = 5
+	maxRecovery    = 15 * time.Second
+)
+
+// needFilter finds the peak demand that a limit must cover. A shorter burst only queues requests. In a pool with
+// room, each request that arrives during a stall takes a connection, so the highest sample would measure the stall.
+type needFilter struct {
+	window []level // the latest samples, as a ring
+	taken  int     // samples so far
+	// meanRunning is the moving average of Demand.Running. It covers bursts that are too short to be sustained, but
+	// bring more work than the sustained level could do before the next burst.
+	meanRunning float64
+	peak        level
+
+	lastAt, recoveredAt time.Time
+}
+
+// level is the demand at one time.
+type level struct {
+	Demand
+	at time.Time
+}
+
+func higher(a, b level) level {
+	if b.Total() > a.Total() {
+		return b
+	}
+	return a
+}
+
+func (f *needFilter) add(l level) {
+	if f.recovering(l.at) {
+		return
+	}
+	if last := (f.taken + windowSamples - 1) % windowSamples; f.taken > 0 && l.at.Sub(f.window[last].at) < SampleInterval/2 {
+		f.window[last].Demand = higher(f.window[last], l).Demand // a report takes an extra sample
+		return
+	}
+	if f.taken < windowSamples {
+		f.window = append(f.window, l)
+	} else {
+		f.window[f.taken%windowSamples] = l
+	}
+	f.taken++
+	f.meanRunning += (float64(l.Running) - f.meanRunning) / meanSamples
+	if f.taken < windowSamples {
+		return
+	}
+	if f.exceedsPeak() {
+		f.peak = f.sustained()
+	}
+}
+
+// recovering reports whether a sample at the given time follows a stall. A further stall does not extend that period,
+// so a node that keeps stalling is still measured.
+func (f *needFilter) recovering(at time.Time) bool {
+	gap := at.Sub(f.lastAt)
+	if f.taken > 0 && gap >= stallGap && f.lastAt.After(f.recoveredAt) {
+		f.recoveredAt = at.Add(min(recoveryFactor*gap, maxRecovery))
+	}
+	f.lastAt = at
+	return at.Before(f.recoveredAt)
+}
+
+// exceedsPeak reports whether the result of sustained is above the peak, without the cost of sorting.
+func (f *needFilter) exceedsPeak() bool {
+	above, peak := 0, f.peak.Total()
+	for _, l := range f.window {
+		if f.withMean(l).Total() > peak {
+			above++
+		}
+	}
+	return above*sustainedShare >= len(f.window)
+}
+
+// sustained returns the highest level that the window has sustained.
+func (f *needFilter) sustained() level {
+	if len(f.window) == 0 {
+		return level{}
+	}
+	levels := make([]level, len(f.window))
+	for i, l := range f.window {
+		levels[i] = f.withMean(l)
+	}
+	slices.SortStableFunc(levels, func(a, b level) int { return cmp.Compare(b.Total(), a.Total()) })
+	return levels[(len(levels)-1)/sustainedShare]
+}
+
+func (f *needFilter) withMean(l level) level {
+	l.Running = max(l.Running, int(math.Round(f.meanRunning)))
+	return l
+}
+
+// need returns the peak. Until the window is full, that can also fall.
+func (f *needFilter) need() level { return higher(f.peak, f.sustained()) }
