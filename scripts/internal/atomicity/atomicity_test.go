@@ -123,7 +123,7 @@ func required() []string {
 		"a neighbor's write", "an upgrade during a wait",
 		"@@ERROR in TDS 7.1", "@@ERROR in TDS 7.4",
 	}
-	committed := []string{"a pin", "XACT_ABORT", "nesting", "a savepoint", "a cursor", "a handover", "an upgrade"}
+	committed := []string{"a pin", "XACT_ABORT", "nesting", "a savepoint", "a cursor", "a handover", "an upgrade", writeAfterSwitch}
 	for _, o := range obstacles {
 		all = append(all, "a cancel during "+o.name)
 		committed = append(committed, "a wait during "+o.name)

@@ -22,7 +22,10 @@ const (
 	errorAtLimit    = "an error at the limit"
 )
 
-const waitPastLimit = "a wait past the limit"
+const (
+	waitPastLimit = "a wait past the limit"
+	emptyCommit   = "a commit that succeeds with nothing to store"
+)
 
 // A reaction is what happens when a request has waited for faultTime.
 type reaction int
@@ -59,7 +62,7 @@ func requiredDelays(with settings) []string {
 	switch {
 	case with.ignoresErrors:
 		all := []string{
-			"a commit after " + timeoutInNode, "a commit after " + timeoutAtServer, "a commit with an ignored timeout",
+			"a commit after " + timeoutInNode, "a commit after " + timeoutAtServer, "a commit with an ignored timeout", emptyCommit,
 			"a program that continues after " + timeoutInNode, "a program that continues after " + timeoutAtServer,
 		}
 		if with.limit == shortLimit {

@@ -33,7 +33,7 @@ var (
 func (p *program) noteSkipped(q request, r result) {
 	refused := errorNumber(r.Response) >= firstSluiceError
 	switch {
-	case r.succeeded() && p.restarts(q), r.failedCommit():
+	case r.succeeded() && (p.restarts(q) || q.name == p.mode.commit.name), r.failedCommit():
 		p.skipped = ""
 	case p.mode.commit.send == nil, onlyReads.MatchString(q.name) && !p.xactAbort:
 	case r.timeout != "":
@@ -81,13 +81,14 @@ func (p *program) causeOfDisconnect(q request, r result) string {
 	return ""
 }
 
-// failedCommit reports whether the node has rolled back an incomplete transaction, and kept the connection.
+// failedCommit reports whether the node has rolled back an incomplete transaction, and kept the connection. It must
+// not do that with ignores_errors.
 func (r result) failedCommit() bool {
 	return errorNumber(r.Response) == incompleteTransaction && !endsConnection(r.err)
 }
 
 func (p *program) checkFailedCommit(q request) {
-	if p.skipped == "" || q.name != p.mode.commit.name {
+	if p.ignoresErrors || p.skipped == "" || q.name != p.mode.commit.name {
 		p.violate("error %d without a permitted cause, at %s", incompleteTransaction, q.name)
 		return
 	}

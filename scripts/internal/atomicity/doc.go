@@ -8,10 +8,12 @@
 // connections. With ignores_errors, the program ignores every error of Sluice. Half of those programs also ignore
 // their own timeouts, if the request has waited in the node for over half a second. The relay may be holding the
 // request by then. Without the setting, a program rolls back after an error, or checks errors only at the start of
-// a transaction. Every program rolls back after any other cancel.
+// a transaction. Every program rolls back after any other cancel. After a skipped write, some programs
+// commit at once. Some commit by turning autocommit on, and then write in autocommit mode.
 //
 // The auditor checks by SQL that every acknowledged transfer is stored, that no abandoned one is, and
-// that none is stored in part. The relay checks that the node never rolls back the write of a client
+// that none is stored in part. Only with ignores_errors, and if no write has succeeded, may a commit succeed and store
+// nothing. The relay checks that the node never rolls back the write of a client
 // that stays connected. The program checks that each disconnect has a permitted cause (disconnect_test.go), so waiting
 // alone must not cost it its connection. No check depends on the node's analyzer or on the emulator, so `make external`
 // runs the same checks on any server.

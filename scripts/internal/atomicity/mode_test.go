@@ -15,6 +15,7 @@ type mode struct {
 	commit, rollback request
 	managed          bool // the driver follows the transaction's descriptor
 	implicit         bool // the first access to a table begins the transaction
+	switches         bool // its commit turns autocommit on
 }
 
 var (
@@ -43,6 +44,21 @@ var modes = []mode{
 	{
 		name: "IMPLICIT_TRANSACTIONS for each transfer", versions: bothVersions, implicit: true, commit: guardedCommit, rollback: guardedRollback,
 		off: batch("SET IMPLICIT_TRANSACTIONS ON"), on: batch("SET IMPLICIT_TRANSACTIONS OFF"),
+	},
+	{
+		name: "the autocommit switch of Microsoft's ODBC driver", versions: []tds.Version{tds.V74}, managed: true, switches: true, begin: managerBegin,
+		commit:   manager("COMMIT", tds.TransMgr{Type: tds.TMCommit}),
+		rollback: manager("ROLLBACK and BEGIN", tds.TransMgr{Type: tds.TMRollback, BeginNext: true}),
+	},
+	{
+		name: "the autocommit switch of jTDS", versions: []tds.Version{tds.V71}, implicit: true, switches: true, rollback: guardedRollback,
+		off: batch("SET IMPLICIT_TRANSACTIONS ON"), on: batch("SET IMPLICIT_TRANSACTIONS OFF"),
+		commit: batch("IF @@TRANCOUNT > 0 COMMIT TRAN\r\nSET IMPLICIT_TRANSACTIONS OFF"),
+	},
+	{
+		name: "the autocommit switch of mssql-jdbc", versions: []tds.Version{tds.V74}, implicit: true, switches: true, rollback: guardedRollback,
+		off: batch("set implicit_transactions on "), on: batch("set implicit_transactions off "),
+		commit: batch("set implicit_transactions off IF @@TRANCOUNT > 0 COMMIT TRAN"),
 	},
 	{
 		name: "ANSI_DEFAULTS", versions: bothVersions, implicit: true, commit: guardedCommit, rollback: guardedRollback,

@@ -67,7 +67,11 @@ func runProgram(s *site, seed uint64) {
 	}
 	var transfers []*transfer
 	for range transfersPerProgram {
-		transfers = append(transfers, &transfer{account: s.openAccounts(accountsPerTransfer), outcome: abandoned})
+		t := s.newTransfer()
+		if p.mode.switches {
+			t.sequel = s.newTransfer()
+		}
+		transfers = append(transfers, t)
 	}
 	p.logIn(version)
 	for i, t := range transfers {
@@ -84,6 +88,9 @@ func runProgram(s *site, seed uint64) {
 	}
 	for _, t := range transfers {
 		p.audit(t)
+		if t.sequel != nil {
+			p.audit(t.sequel)
+		}
 	}
 	s.seen.add("programs")
 	trace := s.trace.take()

@@ -27,26 +27,34 @@ const (
 	abandoned outcome = "abandoned"
 	inDoubt   outcome = "in doubt"
 	committed outcome = "committed"
+	empty     outcome = "committed with nothing to store"
 )
 
-var permitted = map[outcome][]string{abandoned: {nothing}, inDoubt: {nothing, whole}, committed: {whole}}
+var permitted = map[outcome][]string{abandoned: {nothing}, empty: {nothing}, inDoubt: {nothing, whole}, committed: {whole}}
 
 // A transfer is one transaction.
 type transfer struct {
 	account  int // the first of its accounts
 	outcome  outcome
 	features []string
+	sequel   *transfer // follows in autocommit mode, if the commit turns that on
 
 	begun     bool // the program is past the requests that begin the transaction
 	usedTable bool // a read or write has succeeded
 	wrote     bool // it has an acknowledged write, and the program has not asked to end it
+	everWrote bool // it has had an acknowledged write
 	failed    bool // the program skips the remaining statements
+	cutShort  bool // the same after a skipped write, but the program commits
 	ended     bool // the program believes that it needs no rollback
 	aborted   bool // the program has ignored a timeout under XACT_ABORT
 
 	calm           bool   // its only faults are inspections; the others would end most transfers before one
 	opaque         string // the last request form whose effects only the server knows, until the program waits for an inspection
 	releasesBefore int64  // site.releases after that form
+}
+
+func (s *site) newTransfer() *transfer {
+	return &transfer{account: s.openAccounts(accountsPerTransfer), outcome: abandoned}
 }
 
 func (p *program) uses(feature string) { p.transfer.features = append(p.transfer.features, feature) }
@@ -67,7 +75,7 @@ func (p *program) runTransfer() {
 	defer p.relay.setTrap(trap{})
 	if p.mode.commit.send == nil {
 		p.read()
-		p.commit(batch(fmt.Sprintf("INSERT entries (account, amount) VALUES (%d, %d), (%d, %d)", t.account, -amount, t.account+1, amount)))
+		p.moveMoneyAtOnce()
 		return
 	}
 	cursor := 0
@@ -88,16 +96,31 @@ func (p *program) runTransfer() {
 	if !t.ended {
 		p.retry("the rollback", func() bool { return p.mode.managed && p.client.Transaction == 0 || p.accepts(p.send(p.mode.rollback)) })
 	}
-	if p.mode.on.send != nil {
+	switch {
+	case p.mode.switches && (t.outcome == committed || t.outcome == empty):
+		p.autocommitOff = false
+		p.transfer = t.sequel
+		p.transfer.calm = t.calm
+		p.uses(writeAfterSwitch)
+		p.moveMoneyAtOnce()
+	case p.mode.on.send != nil:
 		p.insist(p.mode.on)
 		p.autocommitOff = false
 	}
 }
 
+const writeAfterSwitch = "a write after turning autocommit on"
+
+// moveMoneyAtOnce runs the transfer as one statement in autocommit mode.
+func (p *program) moveMoneyAtOnce() {
+	from := p.transfer.account
+	p.commit(batch(fmt.Sprintf("INSERT entries (account, amount) VALUES (%d, %d), (%d, %d)", from, -amount, from+1, amount)))
+}
+
 // step runs a statement of the transfer, unless an earlier one has failed.
 func (p *program) step(q request) result {
 	t := p.transfer
-	if t.failed {
+	if t.failed || t.cutShort {
 		return result{canceled: true}
 	}
 	r := p.send(q)
@@ -107,7 +130,14 @@ func (p *program) step(q request) result {
 	}
 	if q.writes && r.succeeded() {
 		t.wrote = true
+		t.everWrote = true
 		t.usedTable = true
+	}
+	ignoredTimeout := r.timeout != "" && p.policy == ignoresTimeouts
+	refusedAtLimit := p.skipped == errorAtLimit && p.policy == rollsBack && r.err != nil
+	if q.writes && (ignoredTimeout || refusedAtLimit) && p.oneIn(2) {
+		t.failed = false
+		t.cutShort = true
 	}
 	t.ended = p.policy == startsOver && errorNumber(r.Response) >= firstSluiceError
 	return r
@@ -156,7 +186,14 @@ func (p *program) commit(q request) {
 		return
 	}
 	t.outcome = committed
+	if p.ignoresErrors && t.cutShort && !t.everWrote {
+		t.outcome = empty
+	}
 	p.audit(t) // now, because a later commit could store it
+	if t.outcome == empty {
+		p.seen.add(emptyCommit)
+		return
+	}
 	for _, feature := range append(p.habits(), t.features...) {
 		p.seen.add("a commit with " + feature)
 	}

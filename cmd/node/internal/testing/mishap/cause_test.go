@@ -9,7 +9,8 @@ const (
 
 // Situations that a trial must reach.
 const (
-	failedCommit       = "a commit that fails without a disconnect"
+	emptyCommit        = "a commit with nothing to store"
+	storedAlone        = "a write in autocommit mode"
 	continuedAfterSkip = "a disconnect of a program that continues after a timeout"
 	skippedUse         = "a disconnect at the timeout of USE"
 	lostConnection     = "a disconnect with the server connection"
@@ -26,36 +27,37 @@ type history struct {
 	skippedWork  bool // a request that might write has timed out
 	skippedEnd   bool // a commit has
 	skippedBegin bool
+	skippedState bool // a SET beside another statement has
 	aborted      bool // under XACT_ABORT, the timeout of a read has ended a transaction that does not begin again by itself
 }
 
 func (h *history) rolledBack() { *h = history{} }
 
 func (h *history) incomplete() bool {
-	return h.skippedWork || h.skippedEnd || h.skippedBegin || h.aborted
+	return h.skippedWork || h.skippedEnd || h.skippedBegin || h.skippedState || h.aborted
 }
 
-// commitMayFail reports whether a commit must fail without closing the connection.
-func (h *history) commitMayFail() bool {
-	return h.incomplete() && !h.wrote && !h.skippedEnd && !h.skippedBegin
+// nothingToStore reports whether the transaction is incomplete, but its commit must succeed.
+func (h *history) nothingToStore() bool {
+	return h.incomplete() && !h.wrote && !h.skippedEnd && !h.skippedBegin && !h.skippedState
 }
 
 // closesAt reports whether a request would continue an incomplete transaction.
 func (h *history) closesAt(k kind) bool {
 	switch k {
-	case read, lock, rollback:
+	case read, setAndRead, lock, rollback:
 		return false
 	case begin:
-		return h.skippedWork || h.skippedEnd
+		return h.skippedWork || h.skippedEnd || h.skippedState
 	case commit:
-		return h.incomplete() && !h.commitMayFail()
+		return h.incomplete() && !h.nothingToStore()
 	}
 	return h.incomplete()
 }
 
 func (h *history) succeeded(k kind) {
 	switch k {
-	case commit, rollback:
+	case commit, commitAndSet, rollback:
 		*h = history{}
 	case begin:
 		h.skippedBegin = false
@@ -63,7 +65,7 @@ func (h *history) succeeded(k kind) {
 	case write:
 		h.holds = true
 		h.wrote = true
-	case lock, browse:
+	case lock, browse, setAndBrowse:
 		h.holds = true
 	}
 }
@@ -72,7 +74,9 @@ func (h *history) timedOut(k kind, aborts bool) {
 	switch k {
 	case write, browse:
 		h.skippedWork = true
-	case commit:
+	case setAndRead, setAndBrowse:
+		h.skippedState = true
+	case commit, commitAndSet:
 		h.skippedEnd = true
 	case begin:
 		h.skippedBegin = true
@@ -86,6 +90,9 @@ func (p *program) judge(k kind, err error) {
 	h := &p.history
 	switch {
 	case err == nil:
+		if k == commit && h.nothingToStore() {
+			p.seen[emptyCommit] = true
+		}
 		h.succeeded(k)
 	case p.disconnected:
 		cause := p.causeOfDisconnect(k, errorNumber(err))
@@ -96,9 +103,11 @@ func (p *program) judge(k kind, err error) {
 	case errors.Is(err, errTimeout) && p.site.outlastsTimeout():
 		p.seen[timeoutOf(k)] = true
 		h.timedOut(k, p.xactAbort && !p.driver.implicit())
-	case k == commit && errorNumber(err) == incompleteTransaction && h.commitMayFail():
-		p.seen[failedCommit] = true
-		h.rolledBack()
+		if k == setAndRead && p.driver.managed && p.client.Transaction == 0 {
+			// XACT_ABORT has rolled back, so the driver sends no commit. A rollback loses the skipped SET.
+			p.settings = p.settings[:len(p.settings)-1]
+			*h = history{aborted: true}
+		}
 	default:
 		p.violate("%s fails without a permitted cause", k)
 	}

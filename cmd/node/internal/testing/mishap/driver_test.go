@@ -23,6 +23,15 @@ const (
 	write    kind = "a write"
 	set      kind = "SET"
 	use      kind = "USE"
+
+	setAndRead   kind = "a SET beside a read"
+	setAndBrowse kind = "a SET beside a procedure"
+	commitAndSet kind = "a COMMIT beside a SET"
+	writeAlone   kind = "a write that is its own transaction"
+
+	// These are only steps of a habit. Their requests depend on the driver.
+	switchOn  kind = "turning autocommit on"
+	switchOff kind = "turning autocommit off"
 )
 
 // A request is one message of a program.
@@ -55,6 +64,7 @@ type driver struct {
 	name             string
 	version          tds.Version
 	off              request // turns autocommit off
+	on               request // commits, and returns to autocommit mode; FreeTDS rolls back instead
 	begin            request
 	commit, rollback request
 	managed          bool // it sends a BEGIN only without a transaction descriptor, and the others only with one
@@ -68,6 +78,7 @@ var (
 	guardedCommit   = batch(commit, "IF @@TRANCOUNT > 0 COMMIT TRAN")
 	guardedRollback = batch(rollback, "IF @@TRANCOUNT > 0 ROLLBACK TRAN")
 	managerBegin    = manager(begin, tds.TransMgr{Type: tds.TMBegin})
+	managerCommit   = manager(commit, tds.TransMgr{Type: tds.TMCommit})
 	chainedCommit   = manager(commit, tds.TransMgr{Type: tds.TMCommit, BeginNext: true})
 	chainedRollback = manager(rollback, tds.TransMgr{Type: tds.TMRollback, BeginNext: true})
 
@@ -82,26 +93,34 @@ var drivers = []driver{
 	freeTDS,
 	{
 		name: "its own BEGIN TRAN in TDS 7.1", version: tds.V71,
-		begin: batch(begin, "BEGIN TRAN"), commit: batch(commit, "COMMIT"), rollback: guardedRollback,
+		begin: batch(begin, "BEGIN TRAN"), commit: batch(commit, "COMMIT"), rollback: guardedRollback, on: batch(commit, "COMMIT"),
 	},
 	// jTDS and the drivers built into Windows.
-	{name: "IMPLICIT_TRANSACTIONS in TDS 7.1", version: tds.V71, off: implicitOn, commit: guardedCommit, rollback: guardedRollback},
+	{
+		name: "IMPLICIT_TRANSACTIONS in TDS 7.1", version: tds.V71, off: implicitOn, commit: guardedCommit, rollback: guardedRollback,
+		on: batch(commitAndSet, "IF @@TRANCOUNT > 0 COMMIT TRAN\r\nSET IMPLICIT_TRANSACTIONS OFF"),
+	},
 	// mssql-jdbc.
-	{name: "IMPLICIT_TRANSACTIONS in TDS 7.4", version: tds.V74, off: implicitOn, commit: guardedCommit, rollback: guardedRollback},
+	{
+		name: "IMPLICIT_TRANSACTIONS in TDS 7.4", version: tds.V74, off: implicitOn, commit: guardedCommit, rollback: guardedRollback,
+		on: batch(commitAndSet, "set implicit_transactions off IF @@TRANCOUNT > 0 COMMIT TRAN"),
+	},
 	// SqlClient and go-mssqldb.
 	{
 		name: "manager requests", version: tds.V74, managed: true, begin: managerBegin,
-		commit: manager(commit, tds.TransMgr{Type: tds.TMCommit}), rollback: manager(rollback, tds.TransMgr{Type: tds.TMRollback}),
+		commit: managerCommit, rollback: manager(rollback, tds.TransMgr{Type: tds.TMRollback}), on: managerCommit,
 	},
 	// FreeTDS from TDS 7.2.
 	{name: "chained manager requests", version: tds.V74, managed: true, begin: managerBegin, commit: chainedCommit, rollback: chainedRollback},
 	{
 		name: "the BEGIN of Microsoft's ODBC driver", version: tds.V74, managed: true, beginsItself: true,
-		begin: managerBegin, commit: chainedCommit, rollback: chainedRollback,
+		begin: managerBegin, commit: chainedCommit, rollback: chainedRollback, on: managerCommit,
 	},
 }
 
 // isDriverText reports whether some driver sends the text to end a transaction or to set an option.
 func isDriverText(text string) bool {
-	return slices.ContainsFunc(drivers, func(d driver) bool { return text == d.commit.text || text == d.rollback.text }) || text == implicitOn.text
+	return text == implicitOn.text || slices.ContainsFunc(drivers, func(d driver) bool {
+		return text == d.commit.text || text == d.rollback.text || d.on.send != nil && text == d.on.text
+	})
 }

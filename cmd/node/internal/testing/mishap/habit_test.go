@@ -22,8 +22,10 @@ type habit struct {
 	meets     []int    // the steps before which a program can wait for the mishap, because it needs no connection then
 	typical   kind     // the request that the mishap must delay
 	results   []string // situations that its timeout must lead to
-	rollsBack bool     // otherwise it ignores errors. It repeats a lock in either case.
+	rollsBack bool     // otherwise it ignores errors. It repeats a lock and a writeAlone in either case.
 }
+
+func (h habit) switches() bool { return slices.Contains(h.steps, switchOn) }
 
 // atStartup is the step at which a program sets its options and turns autocommit off.
 const atStartup = -1
@@ -40,13 +42,22 @@ var habits = []habit{
 	ignoring,
 	{name: "retries a lock", steps: []kind{begin, read, lock, write, write, commit}, meets: []int{2}, typical: lock, rollsBack: true},
 	{name: "commits after a read", steps: []kind{begin, read, commit}, meets: []int{1, 2}, typical: read},
-	{name: "commits after a procedure", steps: []kind{begin, read, browse, commit}, meets: []int{2}, typical: browse, results: []string{failedCommit}},
-	{name: "commits a single write", steps: []kind{begin, write, commit}, meets: []int{1}, typical: write, results: []string{failedCommit}},
+	{name: "commits after a procedure", steps: []kind{begin, read, browse, commit}, meets: []int{2}, typical: browse, results: []string{emptyCommit}},
+	{name: "commits a single write", steps: []kind{begin, write, commit}, meets: []int{1}, typical: write, results: []string{emptyCommit}},
+	{
+		name: "commits by turning autocommit on", steps: []kind{begin, write, switchOn, writeAlone, writeAlone, switchOff}, meets: []int{1},
+		typical: write, results: []string{emptyCommit, storedAlone},
+	},
 	{
 		name: "nests a transaction", steps: []kind{begin, read, write, nest, write, unnest, commit}, meets: []int{2},
 		typical: write, results: []string{continuedAfterSkip},
 	},
 	{name: "changes a setting", steps: []kind{set, begin, read, set, write, write, commit}, meets: []int{0, 3}, typical: set},
+	{name: "changes a setting beside a read", steps: []kind{begin, read, setAndRead, commit}, meets: []int{2}, typical: setAndRead},
+	{
+		name: "changes a setting beside a procedure", steps: []kind{begin, read, setAndBrowse, commit}, meets: []int{2},
+		typical: setAndBrowse, results: []string{continuedAfterSkip},
+	},
 	{name: "changes its database", steps: []kind{use, begin, write, write, commit}, meets: []int{0}, typical: use},
 }
 
@@ -81,6 +92,11 @@ func (p *program) describeSettings() (expression, value string) {
 	return "CONCAT(" + strings.Join(parts, ", ") + ")", value
 }
 
+const (
+	readText   = "SELECT id FROM app1.dbo.rates"
+	browseText = "EXEC dbo.list_rates 0"
+)
+
 // requestFor returns the request of a step, or a zero one if the step needs none.
 func (p *program) requestFor(step kind, t *transfer) request {
 	switch step {
@@ -90,33 +106,42 @@ func (p *program) requestFor(step kind, t *transfer) request {
 		return p.driver.commit
 	case rollback:
 		return p.driver.rollback
+	case switchOn:
+		return p.driver.on
+	case switchOff:
+		return p.driver.off
 	case nest:
 		return statement(nest, "BEGIN TRAN")
 	case unnest:
 		return statement(unnest, "COMMIT TRAN")
 	case read:
-		return statement(read, "SELECT id FROM app1.dbo.rates")
+		return statement(read, readText)
 	case lock:
 		return statement(lock, "SELECT id FROM rates WITH (UPDLOCK) WHERE id = 1")
 	case browse:
-		return statement(browse, "EXEC dbo.list_rates 0")
+		return statement(browse, browseText)
 	case set:
 		return p.change(set, pick(p.random, options...))
+	case setAndRead:
+		return p.change(step, pick(p.random, options...), readText)
+	case setAndBrowse:
+		return p.change(step, pick(p.random, options...), browseText)
 	case use:
 		return p.change(use, otherDatabase)
 	}
 	expression, value := p.describeSettings()
 	form := pick(p.random, statement, call)
-	return form(write, fmt.Sprintf("INSERT app1.dbo.entries VALUES (%d, %s, N'%s')", t.id, expression, value))
+	return form(step, fmt.Sprintf("INSERT app1.dbo.entries VALUES (%d, %s, N'%s')", t.id, expression, value))
 }
 
-// change returns the request for a setting, unless the program has sent it before.
-func (p *program) change(k kind, s setting) request {
+// change returns the request for a setting and the statements beside it, unless the program has sent the setting before.
+func (p *program) change(k kind, s setting, beside ...string) request {
 	if slices.Contains(p.settings, s) {
 		return request{}
 	}
-	return request{k, s.text, func(c *tdstest.Client) error {
+	text := strings.Join(append([]string{s.text}, beside...), "; ")
+	return request{k, text, func(c *tdstest.Client) error {
 		p.settings = append(p.settings, s)
-		return c.Batch(s.text+programMark, 0)
+		return c.Batch(text+programMark, 0)
 	}}
 }

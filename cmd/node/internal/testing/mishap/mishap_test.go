@@ -46,6 +46,9 @@ func runTrial(s *site) {
 	var combinations [][]*program
 	for _, h := range habits {
 		for _, d := range drivers {
+			if h.switches() && d.on.send == nil {
+				continue
+			}
 			for _, xactAbort := range []bool{false, true} {
 				var programs []*program
 				for _, step := range h.meets {
@@ -120,6 +123,8 @@ func (s *site) requireSituations(programs []*program) {
 	case !s.outlastsTimeout():
 	case p.habit.typical == use:
 		required = append(required, skippedUse)
+	case p.habit.switches() && p.driver.on.kind == commitAndSet:
+		required = append(required, timeoutOf(p.habit.typical), continuedAfterSkip)
 	default:
 		required = append(required, timeoutOf(p.habit.typical))
 		required = append(required, p.habit.results...)

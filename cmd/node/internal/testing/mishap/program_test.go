@@ -35,6 +35,7 @@ type program struct {
 	settings     []setting // those that it has sent, whatever the response
 	transfers    []*transfer
 	history      history
+	autocommit   bool // the driver's mode
 	disconnected bool
 	seen         map[string]bool // situations that have occurred
 	trace        []string
@@ -48,12 +49,14 @@ const (
 	abandoned outcome = "abandoned"
 	inDoubt   outcome = "in doubt"
 	committed outcome = "committed"
+	empty     outcome = "committed with nothing to store"
 )
 
 // A transfer is one transaction. Each of its writes inserts a row.
 type transfer struct {
 	id, writes int
 	outcome    outcome
+	wrote      bool // a write has succeeded
 	failed     bool // a request has failed
 }
 
@@ -95,20 +98,35 @@ func (p *program) startUp() {
 	}
 }
 
-// transact runs one transaction. It calls before, if that is not nil, with the index of each step.
-func (p *program) transact(steps []kind, before func(step int)) *transfer {
+func (p *program) newTransfer() *transfer {
 	t := &transfer{id: int(p.site.transfers.Add(1)), outcome: abandoned}
 	p.transfers = append(p.transfers, t)
+	return t
+}
+
+// transact runs one transaction. It calls before, if that is not nil, with the index of each step.
+func (p *program) transact(steps []kind, before func(step int)) *transfer {
+	t := p.newTransfer()
 	for i, step := range steps {
 		if before != nil {
 			before(i)
 		}
-		q := p.requestFor(step, t)
+		if step == writeAlone {
+			p.writeAlone()
+			continue
+		}
+		q, nothingToStore := p.requestFor(step, t), p.history.nothingToStore()
 		err := p.perform(q)
 		for step == lock && errors.Is(err, errTimeout) {
 			err = p.perform(q)
 		}
-		t.record(step, err)
+		t.record(step, err, nothingToStore)
+		switch step {
+		case switchOn: // a driver stays in manual mode if its commit fails
+			p.autocommit = err == nil || errors.Is(err, errNoTransaction)
+		case switchOff:
+			p.autocommit = false
+		}
 		if err != nil && p.habit.rollsBack {
 			_ = p.perform(p.driver.rollback)
 			break
@@ -117,12 +135,28 @@ func (p *program) transact(steps []kind, before func(step int)) *transfer {
 	return t
 }
 
-func (t *transfer) record(step kind, err error) {
+// writeAlone runs a write that the program expects to be stored without a commit. It repeats it after a timeout.
+func (p *program) writeAlone() {
+	for err := errTimeout; errors.Is(err, errTimeout); {
+		t := p.newTransfer()
+		t.writes = 1
+		if err = p.perform(p.requestFor(writeAlone, t)); err == nil {
+			t.outcome = committed
+			p.seen[storedAlone] = true
+		}
+	}
+}
+
+// record adds the result of a step. nothingToStore describes the transaction before that step.
+func (t *transfer) record(step kind, err error, nothingToStore bool) {
 	t.failed = t.failed || err != nil
 	switch {
 	case step == write:
 		t.writes++
-	case step != commit:
+		t.wrote = t.wrote || err == nil
+	case step != commit && step != switchOn:
+	case err == nil && nothingToStore && !t.wrote:
+		t.outcome = empty
 	case err == nil:
 		t.outcome = committed
 	case errorNumber(err) != incompleteTransaction:
@@ -144,7 +178,7 @@ func (p *program) perform(q request) error {
 		return nil
 	case q.kind == commit && !open:
 		return errNoTransaction
-	case q.kind != begin && !open && d.beginsItself:
+	case q.kind != begin && !open && d.beginsItself && !p.autocommit:
 		if err := p.send(d.begin); err != nil {
 			return err
 		}

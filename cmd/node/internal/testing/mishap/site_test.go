@@ -193,7 +193,7 @@ func (s *site) audit() {
 	wrong := s.direct("SELECT CAST(transfer AS nvarchar(12)) FROM entries WHERE seen <> expected")
 	for _, p := range s.programs {
 		for _, t := range p.transfers {
-			permitted := map[outcome][]int{abandoned: {0}, inDoubt: {0, t.writes}, committed: {t.writes}}
+			permitted := map[outcome][]int{abandoned: {0}, empty: {0}, inDoubt: {0, t.writes}, committed: {t.writes}}
 			if stored := rows[fmt.Sprint(t.id)]; !slices.Contains(permitted[t.outcome], stored) {
 				p.violate("its transaction is %s, and %d of %d writes are stored", t.outcome, stored, t.writes)
 			}
