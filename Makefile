@@ -160,6 +160,7 @@ typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm c
 	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null freetds/ftreaders.py
 	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py scripts/mission/recordings/program.py
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
+	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --module node16 --target es2022 --typeRoots node_modules/@types stall.js ../mssql/stall.js
 	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom cmd/node/internal/admin/web/page/*.js
 
 ##@ Stages of make release-check

@@ -1,61 +1,81 @@
+using System.Net.Sockets;
 using Microsoft.Data.SqlClient;
 
 namespace Drivers;
 
-/// <summary>After a timeout in a full pool, a commit fails and leaves the connection usable. TDS_STALL is an address that begins and ends the stall, and checks what is stored.</summary>
+/// <summary>The case stall/sqlclient runs the commands that a test sends. ../README.md describes them.</summary>
 static class StallCases
 {
-    const int TimeoutSeconds = 3, TimeoutExpired = -2, IncompleteTransaction = 50044;
+    const int TimeoutSeconds = 3;
 
     public static IEnumerable<Case> All()
     {
         yield return new("stall/sqlclient", async e =>
         {
-            var address = Endpoint.Env("TDS_STALL");
-            if (address == "")
+            var port = Endpoint.Env("TDS_STALL");
+            if (port == "")
             {
                 throw new Skip("TDS_STALL is not set");
             }
-            using var http = new HttpClient(new HttpClientHandler { UseProxy = false });
-            async Task Control(string step) => (await http.PostAsync($"{address}/{step}", null)).EnsureSuccessStatusCode();
-            await using var c = await e.Open();
-            foreach (var abort in new[] { "OFF", "ON" })
+            using var test = new TcpClient("127.0.0.1", int.Parse(port));
+            var input = new StreamReader(test.GetStream());
+            var output = new StreamWriter(test.GetStream()) { AutoFlush = true };
+            output.WriteLine("sqlclient");
+            Commands? connection = null;
+            while (await input.ReadLineAsync() is { } line)
             {
-                await c.Do($"SET XACT_ABORT {abort}");
-                using (var browse = c.BeginTransaction())
+                var words = line.Split(' ', 2);
+                var result = "ok";
+                try
                 {
-                    await Control("begin");
-                    Expect(TimeoutExpired, () => Execute(browse, "EXEC dbo.list_entries 0", TimeoutSeconds));
-                    await Control("end");
-                    Expect(IncompleteTransaction, browse.Commit);
+                    if (words[0] == "connect")
+                    {
+                        connection = new(await e.Open());
+                    }
+                    else
+                    {
+                        connection!.Perform(words[0], words.Length > 1 ? words[1] : "");
+                    }
                 }
-                using var next = c.BeginTransaction();
-                Execute(next, "INSERT entries VALUES (1)", 0);
-                Execute(next, "INSERT entries VALUES (1)", 0);
-                await Control("written");
-                next.Commit();
-                await Control("committed");
+                catch (Exception x)
+                {
+                    result = $"{x.GetType().Name}: {x.Message.ReplaceLineEndings(" ")}";
+                }
+                output.WriteLine(result);
             }
-            return "stayed connected";
+            return "done";
         });
     }
 
-    static void Execute(SqlTransaction transaction, string text, int timeoutSeconds)
+    sealed class Commands(SqlConnection connection)
     {
-        using var command = new SqlCommand(text, transaction.Connection, transaction) { CommandTimeout = timeoutSeconds };
-        command.ExecuteNonQuery();
-    }
+        SqlTransaction? transaction;
 
-    static void Expect(int number, Action call)
-    {
-        try
+        public void Perform(string command, string text)
         {
-            call();
+            switch (command)
+            {
+                case "begin":
+                    transaction = connection.BeginTransaction();
+                    break;
+                case "commit":
+                    var ending = transaction!;
+                    transaction = null;
+                    ending.Commit();
+                    break;
+                case "close":
+                    connection.Dispose();
+                    break;
+                case "run" or "expire":
+                    using (var statement = new SqlCommand(text, connection, transaction))
+                    {
+                        statement.CommandTimeout = command == "expire" ? TimeoutSeconds : 0;
+                        statement.ExecuteNonQuery();
+                    }
+                    break;
+                default:
+                    throw new Broken($"no command {command}");
+            }
         }
-        catch (SqlException x) when (x.Number == number)
-        {
-            return;
-        }
-        throw new Broken($"no error {number}");
     }
 }

@@ -26,6 +26,14 @@ def set_pytds_timeout(conn: Any, seconds: int) -> None:
     conn._conn.sock.settimeout(seconds or None)  # pytds has no public way to change it
 
 
+def set_pymssql_timeout(conn: Any, seconds: int) -> None:
+    conn._conn.query_timeout = seconds
+
+
+def set_pymssql_autocommit(conn: Any, on: bool) -> None:
+    conn.autocommit(on)
+
+
 CASES = [
     reader_case("pymssql-7.4", "%s", connect),
     reader_case("pymssql-7.1", "%s", lambda e: connect(e, tds_version="7.1"), "tds71"),
@@ -33,7 +41,7 @@ CASES = [
     reader_case("pytds-7.1", "%s", lambda e: connect_pytds(e, tds71=True), "tds71"),
     outage_case("pymssql", lambda e: connect(e, autocommit=True)),
     outage_case("pytds", lambda e: connect_pytds(e, autocommit=True)),
-    # pymssql closes its own connection at a timeout.
-    stall_case("pytds-7.4", connect_pytds, set_pytds_timeout),
-    stall_case("pytds-7.1", lambda e: connect_pytds(e, tds71=True), set_pytds_timeout, "tds71"),
+    stall_case("pymssql", lambda e: connect(e, autocommit=True), set_pymssql_timeout, set_autocommit=set_pymssql_autocommit),
+    stall_case("pytds-7.4", lambda e: connect_pytds(e, autocommit=True), set_pytds_timeout),
+    stall_case("pytds-7.1", lambda e: connect_pytds(e, tds71=True, autocommit=True), set_pytds_timeout, "tds71"),
 ]

@@ -13,4 +13,5 @@ runSuite(endpointFromEnv(), [
   ...require('./lifecycle.js').cases,
   ...require('./patterns.js').cases,
   ...require('./fleet.js').cases,
+  ...require('./stall.js').cases,
 ], process.argv.slice(2));

@@ -20,7 +20,8 @@ def set_timeout(conn: Any, seconds: int) -> None:
 
 
 def stall_case_for(version: str, *needs: str) -> Case:
-    return stall_case(f"pyodbc-{version}", lambda e: pyodbc.connect(connection_string(e, version=version), timeout=30), set_timeout, *needs)
+    name = "odbc18" if MICROSOFT else f"pyodbc-{version}"
+    return stall_case(name, lambda e: pyodbc.connect(connection_string(e, version=version), timeout=30, autocommit=True), set_timeout, *needs)
 
 
 CASES = [case_for("7.4")] if MICROSOFT else [case_for("7.4"), case_for("7.1", "tds71")]

@@ -1,55 +1,60 @@
-"""The case stall/DRIVER: after a timeout in a full pool, a commit fails and leaves the connection usable."""
+"""The case stall/DRIVER runs the commands that a test sends. ../README.md describes them."""
 
 import os
-import urllib.request
-from contextlib import closing
+import socket
+from contextlib import suppress
 from typing import Any, Callable
 
 from endpoint import Endpoint
-from suite import Case, Skip
+from suite import Case, Skip, one_line
 
 TIMEOUT = 3  # seconds
-INCOMPLETE_TRANSACTION = 50044
 
 
-def control(step: str) -> None:
-    """Begins or ends the stall, or lets the test check what is stored."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    opener.open(f"{os.environ['TDS_STALL']}/{step}", b"").close()
+def assign_autocommit(conn: Any, on: bool) -> None:
+    conn.autocommit = on
 
 
-def failure_of(call: Callable[[], object]) -> Exception:
-    try:
-        call()
-    except Exception as error:
-        return error
-    raise AssertionError("a call succeeded that must fail")
+def stall_case(driver: str, connect: Callable[[Endpoint], Any], set_timeout: Callable[[Any, int], None], *needs: str,
+               set_autocommit: Callable[[Any, bool], None] = assign_autocommit) -> Case:
+    """connect must leave autocommit on. set_timeout takes 0 for no timeout."""
 
-
-def stall_case(driver: str, connect: Callable[[Endpoint], Any], set_timeout: Callable[[Any, int], None], *needs: str) -> Case:
-    """connect must turn autocommit off. set_timeout takes 0 for no timeout."""
+    def perform(conn: Any, command: str, text: str) -> None:
+        if command in ("begin", "autocommit"):
+            set_autocommit(conn, command == "autocommit")
+        elif command == "commit":
+            conn.commit()
+        elif command == "close":
+            conn.close()
+        elif command == "run":
+            conn.cursor().execute(text)
+        elif command == "expire":
+            set_timeout(conn, TIMEOUT)
+            try:
+                conn.cursor().execute(text)
+            finally:
+                with suppress(Exception):  # the driver may have closed the connection
+                    set_timeout(conn, 0)
+        else:
+            raise ValueError(f"no command {command}")
 
     def run(endpoint: Endpoint) -> str:
         if "TDS_STALL" not in os.environ:
             raise Skip("TDS_STALL is not set")
-        with closing(connect(endpoint)) as conn:
-            for abort in ("OFF", "ON"):
-                conn.cursor().execute(f"SET XACT_ABORT {abort}")
-                conn.commit()
-                control("begin")
-                set_timeout(conn, TIMEOUT)
-                cursor = conn.cursor()
-                failure_of(lambda: cursor.execute("EXEC dbo.list_entries 0"))
-                set_timeout(conn, 0)
-                control("end")
-                error = failure_of(conn.commit)
-                if str(INCOMPLETE_TRANSACTION) not in f"{getattr(error, 'number', '')} {error}":
-                    raise error
-                for _ in range(2):
-                    conn.cursor().execute("INSERT entries VALUES (1)")
-                control("written")
-                conn.commit()
-                control("committed")
-        return "stayed connected"
+        conn = None
+        with socket.create_connection(("127.0.0.1", int(os.environ["TDS_STALL"]))) as test, test.makefile(encoding="utf-8") as lines:
+            test.sendall(f"{driver}\n".encode())
+            for line in lines:
+                command, _, text = line.rstrip("\n").partition(" ")
+                result = "ok"
+                try:
+                    if command == "connect":
+                        conn = connect(endpoint)
+                    else:
+                        perform(conn, command, text)
+                except Exception as error:
+                    result = one_line(repr(error))
+                test.sendall(f"{result}\n".encode())
+        return "done"
 
     return Case(f"stall/{driver}", run, list(needs))

@@ -18,5 +18,6 @@ if (process.argv[2] === '--trips') {
     ...require('./bulk.js').cases,
     ...require('./lifecycle.js').cases,
     ...require('./patterns.js').cases,
+    ...require('./stall.js').cases,
   ], process.argv.slice(2));
 }

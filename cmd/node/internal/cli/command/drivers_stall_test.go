@@ -1,87 +1,136 @@
 package command
 
 import (
-	"context"
 	"database/sql"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A procedure times out in a full pool, and the program commits. The commit fails with error 50044, and the same
-// connection then stores a whole transaction. Each driver does that without and with XACT_ABORT.
-func TestDriversSurviveACommitThatFails(t *testing.T) {
+// A commitForm is a way to begin and commit a transaction, as commands of a remote.
+type commitForm struct {
+	name          string
+	begin, commit string
+	behindDriver  bool   // the commit ends the driver's transaction without its knowledge
+	leave         string // returns to autocommit mode, if the commit does not
+}
+
+const (
+	autocommitOn = "autocommit"
+	beginAsSQL   = "run BEGIN TRAN"
+)
+
+var commitForms = []commitForm{
+	{name: "call", begin: "begin", commit: "commit", leave: autocommitOn},
+	{name: "switch", begin: "begin", commit: autocommitOn},
+	{name: "text", begin: beginAsSQL, commit: "run COMMIT"},
+	{name: "mixed", begin: "begin", commit: "run IF @@TRANCOUNT > 0 COMMIT", behindDriver: true, leave: autocommitOn},
+	{
+		name: "implicit", begin: "run SET IMPLICIT_TRANSACTIONS ON", commit: "run IF @@TRANCOUNT > 0 COMMIT",
+		leave: "run SET IMPLICIT_TRANSACTIONS OFF",
+	},
+}
+
+// The outcomes of a commit after a timeout.
+const (
+	storesAll    = "stores all later writes"
+	disconnected = "is disconnected"
+	neverWaits   = "has no timeout" // a pause does not hold the requests of an open transaction
+)
+
+// An autocommitSwitch is what a driver does with its transaction when the program turns autocommit on.
+type autocommitSwitch int
+
+const (
+	noSwitch autocommitSwitch = iota
+	switchCommits
+	switchRollsBack
+	switchCommitsAndSets // in one batch, which is not just a commit
+)
+
+// A stallDriver is what differs between drivers.
+type stallDriver struct {
+	autocommit     autocommitSwitch
+	beginsAsSQL    bool // in session pooling, the node cannot tell its BEGIN from the program's
+	givesUp        bool // it closes its own connection at a timeout
+	implicit74     bool // in TDS 7.4, its transactions are implicit, which session pooling does not recognize
+	needsOwnCommit bool // after a COMMIT as text, it begins no more transactions, as on a direct connection
+}
+
+var stallDrivers = map[string]stallDriver{
+	"go-mssqldb": {},
+	"sqlclient":  {},
+	"tedious":    {},
+	"node-mssql": {},
+	"mssql-jdbc": {autocommit: switchCommitsAndSets, implicit74: true},
+	"jtds":       {autocommit: switchCommitsAndSets},
+	"odbc18":     {autocommit: switchCommits},
+	"pyodbc-7.1": {autocommit: switchRollsBack, beginsAsSQL: true},
+	"pyodbc-7.4": {autocommit: switchRollsBack, needsOwnCommit: true},
+	"pytds-7.1":  {autocommit: switchRollsBack, beginsAsSQL: true},
+	"pytds-7.4":  {autocommit: switchRollsBack},
+	"pymssql":    {autocommit: switchRollsBack, givesUp: true},
+}
+
+func (d stallDriver) outcome(pooling configs.PoolingMode, f commitForm) string {
+	switch {
+	case d.givesUp:
+		return disconnected
+	case pooling == configs.PoolingSession && (f.begin == beginAsSQL || f.begin == "begin" && d.beginsAsSQL):
+		return neverWaits
+	case pooling == configs.PoolingSession && d.implicit74:
+		return storesAll
+	case f.commit == autocommitOn && d.autocommit == switchCommitsAndSets:
+		return disconnected
+	}
+	return storesAll
+}
+
+// With ignores_errors, a procedure times out in the node, and the program commits, in each form that its driver has.
+// The program is then either disconnected, or stores its later transaction and its writes in autocommit mode.
+// Vert.x's client cannot cancel a request. After a cancel, tiberius is out of step even without a node, and r2dbc sometimes is.
+func TestDriversCommitAfterATimeout(t *testing.T) {
 	needsEmbedded(t, "it runs its own node and server")
 	python := driversPython(t)
-	suites := driverSuites(python)
-	t.Run("gomssql", func(t *testing.T) {
-		t.Parallel()
-		s := startStalls(t)
-		c := s.node.Conn(t, "app1", "app name", "drivers")
-		for _, abort := range []string{"OFF", "ON"} {
-			failCommitInGo(t, s, c, abort)
+	for _, suite := range driverSuites(python) {
+		if slices.Contains([]string{"vertx", "tiberius", "r2dbc", "msodbc-wire"}, suite.name) {
+			continue
 		}
-	})
-	for _, name := range []string{"freetds", "odbc", "msodbc", "jdbc", "jtds", "dotnet"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == name })].require(t)
-			if name == "freetds" {
-				driverSuite{needs: [][]string{{python, "-c", "import pytds"}}}.require(t)
-			}
-			s := startStalls(t)
-			out, err := runControlled(t, driverCases(t, plainDSN(s.node.TDS()), name, "stall/"), "TDS_STALL", s.step)
-			if err != nil || s.checked == 0 || s.checked != 2*strings.Count(out, "stayed connected") {
-				t.Errorf("%d transactions were stored after a commit that failed: %v", s.checked, err)
-			}
-		})
+		if suite.name == "freetds" {
+			suite.needs = append(suite.needs, []string{python, "-c", "import pytds"})
+		}
+		for _, pooling := range []configs.PoolingMode{configs.PoolingTransaction, configs.PoolingSession} {
+			t.Run(suite.name+"/"+string(pooling), func(t *testing.T) {
+				t.Parallel()
+				suite.require(t)
+				s := startStalls(t, pooling)
+				try := func(driver string, do remote) { s.tryForms(t, driver, do) }
+				if suite.name == "gomssql" {
+					try("go-mssqldb", goRemote(t, s.node))
+					return
+				}
+				controlRemotes(t, driverCases(t, plainDSN(s.node.TDS()), suite.name, "stall/"), try)
+			})
+		}
 	}
 }
 
-func failCommitInGo(t *testing.T, s *stalls, c *sql.Conn, abort string) {
-	nodetest.One[int](t, c, "SET XACT_ABORT "+abort+" SELECT 1")
-	tx := nodetest.Begin(t, c)
-	s.step(t, "/begin")
-	ctx, cancel := context.WithCancel(t.Context()) // at a deadline, the driver would give up its connection
-	defer time.AfterFunc(3*time.Second, cancel).Stop()
-	if _, err := tx.ExecContext(ctx, "EXEC dbo.list_entries 0"); !errors.Is(err, context.Canceled) {
-		t.Fatalf("got %v, want a timeout", err)
-	}
-	s.step(t, "/end")
-	if err := tx.Commit(); nodetest.SQLError(err) != int32(refusal.IncompleteTransaction) {
-		t.Fatalf("the commit returns %v", err)
-	}
-	tx = nodetest.Begin(t, c)
-	for range 2 {
-		nodetest.One[int](t, tx, "INSERT entries VALUES (1) SELECT 1")
-	}
-	s.step(t, "/written")
-	if err := tx.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	s.step(t, "/committed")
-}
-
-// stalls is a node whose only server connection is taken on request.
+// stalls is a node that keeps requests waiting on demand. It has one server connection.
 type stalls struct {
-	node                      *nodetest.Node
-	direct, neighbor, console *sql.Conn
-
-	holder  *sql.Tx
-	clients []string // the drivers' addresses when the stall began
-	checked int      // whole transactions
+	pooling         configs.PoolingMode
+	node            *nodetest.Node
+	direct, console *sql.Conn
+	neighbor        *sql.Conn // only in transaction pooling
 }
 
-func startStalls(t *testing.T) *stalls {
+func startStalls(t *testing.T, pooling configs.PoolingMode) *stalls {
 	server := nodetest.Server(t, sandbox.Options{})
-	s := &stalls{direct: nodetest.Conn(t, nodetest.DSN(server.Addr(), "app1"))}
+	s := &stalls{pooling: pooling, direct: nodetest.Conn(t, nodetest.DSN(server.Addr(), "app1"))}
 	for _, text := range []string{
 		"CREATE TABLE entries (n int)",
 		"CREATE PROCEDURE dbo.list_entries @trace int AS IF @trace = 1 INSERT entries VALUES (0) SELECT n FROM entries",
@@ -92,46 +141,162 @@ func startStalls(t *testing.T) *stalls {
 	}
 	c := nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", server, 1, "app1"))
 	c.Buckets[0].IgnoresErrors = true
-	c.Proxy.Pooling = configs.PoolingTransaction
+	c.Proxy.Pooling = pooling
 	c.BackendTLS.Mode = configs.BackendTLSOff
 	s.node = nodetest.Start(t, c)
-	s.neighbor = s.node.Conn(t, "app1")
+	if pooling == configs.PoolingTransaction {
+		s.neighbor = s.node.Conn(t, "app1", "app name", "neighbor")
+	}
 	s.console = s.node.Console(t, configs.RoleAdmin)
 	return s
 }
 
-// step begins or ends a stall, or checks the transaction that follows it.
-func (s *stalls) step(t *testing.T, step string) string {
-	wantRows := func(want int) {
-		if got := nodetest.One[int](t, s.direct, "SELECT COUNT(*) FROM entries"); got != want {
-			t.Errorf("%s: %d rows are stored, want %d", step, got, want)
+// stall fills the pool. In session pooling, where a client keeps its connection, it pauses the database instead.
+func (s *stalls) stall(t *testing.T) (end func()) {
+	if s.neighbor != nil {
+		holder := nodetest.BeginHolding(t, s.neighbor)
+		return func() {
+			if err := holder.Rollback(); err != nil {
+				t.Error(err)
+			}
 		}
 	}
-	switch step {
-	case "/begin":
-		s.holder = nodetest.BeginHolding(t, s.neighbor)
-		s.clients = s.driverAddresses(t)
-	case "/end":
-		if err := s.holder.Rollback(); err != nil {
-			t.Error(err)
-		}
-	case "/written":
-		wantRows(2 * s.checked)
-	case "/committed":
-		s.checked++
-		wantRows(2 * s.checked)
-		if now := s.driverAddresses(t); len(now) == 0 || slices.ContainsFunc(now, func(a string) bool { return !slices.Contains(s.clients, a) }) {
-			t.Errorf("the driver was connected from %v, and now from %v", s.clients, now)
-		}
+	// A pause is in force even if an open transaction keeps it from completing.
+	if _, err := s.console.ExecContext(t.Context(), "PAUSE DATABASE app1 0"); err != nil && !strings.Contains(err.Error(), "the pause is not complete") {
+		t.Fatal(err)
 	}
-	return ""
+	return func() { nodetest.Rows(t, s.console, "RESUME DATABASE app1") }
 }
 
 func (s *stalls) driverAddresses(t *testing.T) (all []string) {
 	for _, row := range nodetest.Rows(t, s.console, "SHOW CLIENTS") {
-		if row["app"] == "drivers" {
+		if row["database"] == "app1" && row["app"] != "neighbor" {
 			all = append(all, row["address"])
 		}
 	}
 	return all
+}
+
+func (s *stalls) tryForms(t *testing.T, driver string, do remote) {
+	d, ok := stallDrivers[driver]
+	if !ok {
+		t.Errorf("stallDrivers lacks %q", driver)
+	}
+	for _, f := range commitForms {
+		if f.leave == autocommitOn && d.autocommit == noSwitch {
+			f.leave = ""
+		}
+		if f.commit == autocommitOn && d.autocommit == noSwitch || f.behindDriver && d.needsOwnCommit {
+			continue
+		}
+		for _, abort := range []string{"OFF", "ON"} {
+			t.Run(driver+"/"+f.name+"/XACT_ABORT_"+abort, func(t *testing.T) {
+				p := &stallProgram{stalls: s, t: t, do: do, driver: d, form: f}
+				defer p.close()
+				got, want := p.commitAfterTimeout(abort), d.outcome(s.pooling, f)
+				t.Log("the program", got)
+				if got != want {
+					t.Errorf("want a program that %s", want)
+				}
+			})
+		}
+	}
+}
+
+// A stallProgram is one connection of a driver, which commits in one form.
+type stallProgram struct {
+	*stalls
+	t      *testing.T
+	do     remote
+	driver stallDriver
+	form   commitForm
+	rows   int // stored so far
+}
+
+// commitAfterTimeout returns the program's outcome.
+func (p *stallProgram) commitAfterTimeout(xactAbort string) string {
+	if !p.run("connect", "run SET XACT_ABORT "+xactAbort, p.form.begin) {
+		p.t.Fatal("the program fails before the stall")
+	}
+	addresses := p.driverAddresses(p.t)
+	if len(addresses) != 1 {
+		p.t.Fatalf("the driver is connected from %v", addresses)
+	}
+	gone := func() bool { return !slices.Contains(p.driverAddresses(p.t), addresses[0]) }
+	end := p.stall(p.t)
+	timedOut := !p.run("expire EXEC dbo.list_entries 0")
+	end()
+	switch {
+	case !p.commit() || !p.storeMore():
+		testwait.Until(p.t, "the program is disconnected, because a call has failed", gone)
+		p.wantRows(0)
+		return disconnected
+	case gone(): // the driver has reconnected by itself
+		return disconnected
+	case !timedOut:
+		return neverWaits
+	}
+	return storesAll
+}
+
+// storeMore checks that a transaction is stored at its commit, and a write in autocommit mode at once. It returns false
+// if a call fails.
+func (p *stallProgram) storeMore() bool {
+	const write = "run INSERT entries VALUES (1)"
+	stores := func(rows int, succeeded bool) bool {
+		if succeeded {
+			p.rows += rows
+			p.wantRows(p.rows)
+		}
+		return succeeded
+	}
+	// This write is first, because another commit would repair a driver that has stayed in manual mode.
+	if p.form.leave == "" && !stores(1, p.run(write)) {
+		return false
+	}
+	if !stores(0, p.run(p.form.begin, write, write)) {
+		return false
+	}
+	if p.form.commit == autocommitOn && p.driver.autocommit == switchRollsBack && !p.run("commit") {
+		return false
+	}
+	return stores(2, p.commit()) && stores(1, p.run(p.form.leave, write))
+}
+
+func (p *stallProgram) commit() bool {
+	if !p.run(p.form.commit) {
+		return false
+	}
+	if p.form.behindDriver { // as on a direct connection, these calls may find no transaction
+		p.run("commit")
+		p.run(p.form.leave)
+	}
+	return true
+}
+
+// run runs the commands that are not empty, until one fails. It reports whether all have succeeded.
+func (p *stallProgram) run(commands ...string) bool {
+	for _, command := range commands {
+		if command == "" {
+			continue
+		}
+		if err := p.do(command); err != nil {
+			p.t.Logf("%s: %v", command, err)
+			return false
+		}
+	}
+	return true
+}
+
+func (p *stallProgram) wantRows(want int) {
+	p.t.Helper()
+	if got := nodetest.One[int](p.t, p.direct, "SELECT COUNT(*) FROM entries"); got != want {
+		p.t.Fatalf("%d rows are stored, want %d", got, want)
+	}
+}
+
+func (p *stallProgram) close() {
+	_ = p.do("close") // the connection may be closed already
+	testwait.Until(p.t, "the driver has left", func() bool { return len(p.driverAddresses(p.t)) == 0 })
+	nodetest.One[int](p.t, p.direct, "DELETE entries SELECT 1")
 }

@@ -1,71 +1,65 @@
 package drivers;
 
-import java.io.IOException;
-import java.net.Proxy;
-import java.net.URI;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.List;
 
-/** After a timeout in a full pool, a commit fails and leaves the connection usable. */
+/** The case stall/DRIVER runs the commands that a test sends. ../README.md describes them. */
 final class StallCases {
-    private static final String CONTROL = Endpoint.env("TDS_STALL", "");
     private static final int TIMEOUT_SECONDS = 3;
-    private static final int INCOMPLETE_TRANSACTION = 50044;
-
-    private interface Call {
-        void run() throws SQLException;
-    }
+    private static final String PORT = Endpoint.env("TDS_STALL", "");
 
     private StallCases() {
     }
 
     static List<Case> all(Driver driver) {
         return List.of(Case.of("stall/" + driver.title, e -> {
-            if (CONTROL.isEmpty()) {
+            if (PORT.isEmpty()) {
                 throw new Case.Skip("TDS_STALL is not set");
             }
-            try (Connection c = driver.connect(e)) {
-                c.setAutoCommit(false);
-                for (String abort : List.of("OFF", "ON")) {
-                    execute(c, "SET XACT_ABORT " + abort, 0);
-                    control("begin");
-                    failureOf(() -> execute(c, "EXEC dbo.list_entries 0", TIMEOUT_SECONDS));
-                    control("end");
-                    SQLException error = failureOf(c::commit);
-                    if (error.getErrorCode() != INCOMPLETE_TRANSACTION) {
-                        throw error;
+            try (var test = new Socket("127.0.0.1", Integer.parseInt(PORT))) {
+                var in = new BufferedReader(new InputStreamReader(test.getInputStream(), StandardCharsets.UTF_8));
+                var out = new PrintStream(test.getOutputStream(), true, StandardCharsets.UTF_8);
+                out.println(driver.title);
+                Connection c = null;
+                for (String line = in.readLine(); line != null; line = in.readLine()) {
+                    String[] words = line.split(" ", 2);
+                    String result = "ok";
+                    try {
+                        if (words[0].equals("connect")) {
+                            c = driver.connect(e);
+                        } else {
+                            perform(c, words[0], words.length > 1 ? words[1] : "");
+                        }
+                    } catch (SQLException error) {
+                        result = Format.oneLine(error.toString());
                     }
-                    execute(c, "INSERT entries VALUES (1)", 0);
-                    execute(c, "INSERT entries VALUES (1)", 0);
-                    control("written");
-                    c.commit();
-                    control("committed");
+                    out.println(result);
                 }
             }
-            return "stayed connected";
+            return "done";
         }));
     }
 
-    private static void execute(Connection c, String text, int timeoutSeconds) throws SQLException {
-        try (Statement s = c.createStatement()) {
-            s.setQueryTimeout(timeoutSeconds);
-            s.execute(text);
+    private static void perform(Connection c, String command, String text) throws SQLException {
+        switch (command) {
+            case "begin" -> c.setAutoCommit(false);
+            case "commit" -> c.commit();
+            case "autocommit" -> c.setAutoCommit(true);
+            case "close" -> c.close();
+            case "run", "expire" -> {
+                try (Statement s = c.createStatement()) {
+                    s.setQueryTimeout(command.equals("expire") ? TIMEOUT_SECONDS : 0);
+                    s.execute(text);
+                }
+            }
+            default -> throw new IllegalArgumentException("no command " + command);
         }
-    }
-
-    private static SQLException failureOf(Call call) {
-        try {
-            call.run();
-        } catch (SQLException error) {
-            return error;
-        }
-        throw new IllegalStateException("a call succeeded that must fail");
-    }
-
-    /** Begins or ends the stall, or lets the test check what is stored. */
-    private static void control(String step) throws IOException {
-        URI.create(CONTROL + "/" + step).toURL().openConnection(Proxy.NO_PROXY).getInputStream().close();
     }
 }
