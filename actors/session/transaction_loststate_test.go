@@ -22,6 +22,8 @@ var stateProcedures = map[string]string{
 	"set_user":      "SET CONTEXT_INFO 0x01",
 	"add_as_user":   "SET CONTEXT_INFO 0x01 " + addStock,
 	"compute_user":  "DECLARE @u varbinary(4) SET @u = CAST(7 AS varbinary(4)) SET CONTEXT_INFO @u",
+	"set_key":       "EXEC sp_set_session_context N'user', 7 " + addStock,
+	"brief_context": "SET CONTEXT_INFO 0x07 " + addStock + " SET CONTEXT_INFO 0x",
 	"scoped_state":  "SET NOCOUNT ON SET DATEFORMAT dmy SELECT n INTO #t FROM stock " + addStock,
 	"own_cursor":    declareCursor + addStock + " DEALLOCATE c",
 	"guarded_exit":  declareCursor + addStock + " IF @@ERROR <> 0 RETURN DEALLOCATE c",
@@ -53,7 +55,7 @@ func (s skipping) commitAfterSkip(c *tdstest.Client, m manualCommit, closes bool
 	s.expectMarks(1)
 	m.sendCommit(s.t, c)
 	if closes {
-		expectIncomplete(s.t, c, "an earlier request")
+		expectIncomplete(s.t, c, "a skipped request was to change session state")
 		s.expectStored(0)
 		return
 	}
@@ -88,6 +90,7 @@ func TestCommitClosesOnlyAfterKnownStateIsLost(t *testing.T) {
 		"global temporary table":     {skipped: "CREATE TABLE ##t (n int)", closes: true},
 		"cursor":                     {skipped: declareCursor + "OPEN c", closes: true},
 		"application lock":           {skipped: "EXEC sp_getapplock 'a', 'Exclusive', 'Session'", closes: true},
+		"key of a procedure":         {skipped: "EXEC set_key", closes: true},
 		"IDENTITY_INSERT":            {skipped: "SET IDENTITY_INSERT stock ON " + addStock, closes: true},
 
 		"write":                          {skipped: addStock},
@@ -116,6 +119,10 @@ func TestCommitClosesOnlyAfterKnownStateIsLost(t *testing.T) {
 		"IDENTITY_INSERT on and off":     {skipped: "SET IDENTITY_INSERT stock ON " + addStock + " SET IDENTITY_INSERT stock OFF"},
 		"IDENTITY_INSERT, already off":   {skipped: "SET IDENTITY_INSERT stock OFF " + addStock},
 		"context that is already stored": {before: "EXEC set_user", skipped: "EXEC add_as_user"},
+		"key that is already stored":     {before: "EXEC sp_set_session_context N'user', 7", skipped: "EXEC set_key"},
+		"context that is cleared":        {skipped: "EXEC brief_context"},
+		"NOCOUNT around a RETURN":        {skipped: "SET NOCOUNT ON " + addStock + " IF @@ERROR <> 0 RETURN SET NOCOUNT OFF"},
+		"conditional table":              {skipped: "IF 1 = 0 SELECT n INTO ##t FROM stock " + addStock},
 		"alias of the language":          {skipped: "SET LANGUAGE english SET DATEFORMAT mdy " + addStock},
 		"current database":               {skipped: "USE " + strings.ToUpper(credentials().Login.Database) + " " + addStock},
 	} {
@@ -162,6 +169,23 @@ func TestCommitAfterASkippedRPC(t *testing.T) {
 			c := m.connect(t, s.node)
 			s.timeOutInPause(c, func() error { return c.RPC(tc.header, tc.params, 0) })
 			s.commitAfterSkip(c, m, tc.closes)
+		}))
+	}
+}
+
+func TestSkippedRPCSetsAKeyFromItsParameter(t *testing.T) {
+	t.Parallel()
+	for name, user := range map[string]int32{"same": 7, "other": 8} {
+		t.Run(name, virtual(func(t *testing.T) {
+			s, m := startSkipping(t), pausable["implicit 7.1"]
+			s.setIgnoresErrors(true)
+			query(t, s.direct, "CREATE PROCEDURE enter @user int AS EXEC sp_set_session_context N'user', @user")
+			testwait.Pause(t.Context(), 50*time.Millisecond) // as in startSkipping
+			c := m.connect(t, s.node)
+			query(t, c, "EXEC enter 7")
+			m.end(t, c, tds.TMCommit)
+			s.timeOutInPause(c, func() error { return c.RPC(tds.RPCHeader{Name: "enter"}, intParam(nil, user), 0) })
+			s.commitAfterSkip(c, m, user != 7)
 		}))
 	}
 }

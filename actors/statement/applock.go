@@ -128,25 +128,31 @@ func (r *reader) bindLock(e *event, args []argument) {
 }
 
 // bindCalleeLock is bindLock for the current call. The arguments of an RPC have not arrived yet, so
-// there the event is left to bindPendingLocks.
+// there the event is left to bindPendingArguments.
 func (r *reader) bindCalleeLock(e *event) {
 	if r.stmt != kwExec {
-		r.locksPending = true
+		r.argumentsPending = true
 		return
 	}
+	r.bindLock(e, r.calleeArguments())
+}
+
+// calleeArguments returns the complete arguments of the current EXEC.
+func (r *reader) calleeArguments() []argument {
 	args, ok := parseArguments(nil, r.toks[r.firstArgToken:r.n])
 	if (!ok || r.truncated) && len(args) > 0 {
 		args = args[:len(args)-1] // the last argument may be incomplete
 	}
-	r.bindLock(e, args)
+	return args
 }
 
-// bindPendingLocks completes the events that bindCalleeLock has left.
-func (r *reader) bindPendingLocks(args []argument) {
-	if !r.locksPending {
+// bindPendingArguments completes the events and assignments that depend on an RPC's arguments.
+func (r *reader) bindPendingArguments(args []argument) {
+	if !r.argumentsPending {
 		return
 	}
-	r.locksPending = false
+	r.argumentsPending = false
+	r.bindPendingAssignments(args)
 	for i := range r.v.events {
 		if e := &r.v.events[i]; (stateKey{e.reason, e.name}).hasLockParameter() {
 			r.bindLock(e, args)

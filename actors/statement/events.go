@@ -16,6 +16,7 @@ func (r *reader) addEvent(e event) {
 	r.noteAnalysisGap(&e)
 	e.tran = r.tran
 	e.cond = e.cond || r.cond || r.noExecOptions() != 0
+	e.optional = e.optional || e.kind == pinMade && namedObjects.Has(e.reason) && r.isOptional()
 	e.uncounted = e.uncounted || r.statementMayRepeat
 	if e.reason.counted() && r.statementMayRepeat && r.guarded {
 		// As the single statement of a WHILE, this may acquire the state many times. One later release

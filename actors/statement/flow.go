@@ -26,6 +26,7 @@ func (r *reader) handleKeyword(t *token) bool {
 	case kwElse:
 		r.endStatement()
 		r.nextIsGuarded, r.loopNext = true, r.statementMayRepeat
+		r.beginBranch()
 		r.nextTest = statusTest{r.lastTest.lock, !r.lastTest.impliesGranted}
 	case kwThrow: // after anything but a semicolon THROW may be an alias
 		if r.stmt == noKeyword && !r.nextIsGuarded {
@@ -157,6 +158,8 @@ func (r *reader) start(k keyword) {
 	r.cond = r.blockCond() || r.nextIsGuarded || r.mayHaveExited || inherit
 	r.statementMayRepeat = r.loopNext || r.blockLoops()
 	r.guarded = r.nextIsGuarded || inherit
+	r.branch = max(r.nextBranch, r.blockBranch())
+	r.nextBranch = 0
 	r.test, r.nextTest = r.nextTest, statusTest{}
 	r.noteEarlyExit(k)
 	r.nextIsGuarded, r.loopNext = false, false
@@ -170,8 +173,10 @@ func (r *reader) start(k keyword) {
 		r.collect = true
 		r.nextIsGuarded = true
 		r.loopNext = r.statementMayRepeat
+		r.beginBranch()
 	case kwWhile:
 		r.nextIsGuarded, r.loopNext = true, true
+		r.beginBranch()
 	case kwReturn, kwGoto:
 		r.mayHaveExited = true
 		r.hasGoto = r.hasGoto || k == kwGoto
@@ -250,6 +255,7 @@ func (r *reader) afterBeginOrEnd(t *token) bool {
 		r.push(frame{cond: true, try: r.tries})
 		return true
 	case kwCatch:
+		r.beginBranch()
 		r.push(frame{cond: true, catch: true, catches: r.lastTry})
 		return true
 	}
@@ -259,7 +265,9 @@ func (r *reader) afterBeginOrEnd(t *token) bool {
 
 func (r *reader) push(f frame) {
 	f.loop = r.loopNext || r.blockLoops()
+	f.branch = max(r.nextBranch, r.blockBranch())
 	if !f.isCase {
+		r.nextBranch = 0
 		f.guarded = r.nextIsGuarded
 		f.test = r.nextTest
 		r.nextTest = statusTest{}
@@ -295,6 +303,29 @@ func (r *reader) pop() {
 
 func (r *reader) blockCond() bool {
 	return r.overflowFrames > 0 || r.frameCount > 0 && r.frames[r.frameCount-1].cond
+}
+
+// beginBranch makes the next statement or block a branch; see assignments.go.
+func (r *reader) beginBranch() {
+	r.branches++
+	r.nextBranch = r.branches
+}
+
+func (r *reader) blockBranch() int {
+	if r.frameCount == 0 {
+		return r.outerBranch
+	}
+	return r.frames[r.frameCount-1].branch
+}
+
+// isOptional reports whether a test or a jump decides if the current statement runs. A TRY block alone does not.
+func (r *reader) isOptional() bool {
+	for i := range r.frames[:r.frameCount] {
+		if r.frames[i].guarded || r.frames[i].catch {
+			return true
+		}
+	}
+	return r.guarded || r.mayHaveExited
 }
 
 func (r *reader) blockLoops() bool {

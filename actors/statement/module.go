@@ -20,8 +20,9 @@ type Module struct {
 	tranControl      Effects // Begins, Commits and RollsBack, except for transactions that the module begins and ends
 	tranNames        controlNames
 	changes          []change
-	context          Settings // only the CONTEXT_INFO that the module sets, if it sets one
-	setsContextInfo  bool     // the module sets CONTEXT_INFO
+	context          Settings     // only the CONTEXT_INFO that the module sets, if it sets one
+	setsContextInfo  bool         // the module sets CONTEXT_INFO
+	assignments      []assignment // the context values that the module may leave
 	unread           []Reference
 	defines          bool // the module may change the stored code of its database
 	replacesDatabase bool // the module may replace a whole database
@@ -50,7 +51,8 @@ func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
 	return m.effects == o.effects && m.setsContextInfo == o.setsContextInfo && m.defines == o.defines && m.replacesDatabase == o.replacesDatabase && m.context == o.context && m.sessionInfo == o.sessionInfo &&
-		m.tranControl == o.tranControl && m.tranNames.same(&o.tranNames) && m.lastingWrites == o.lastingWrites && slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
+		m.tranControl == o.tranControl && m.tranNames.same(&o.tranNames) && m.lastingWrites == o.lastingWrites && slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread) &&
+		slices.Equal(m.assignments, o.assignments)
 }
 
 // Size is the approximate memory that the module holds, in bytes.
@@ -61,6 +63,10 @@ func (m *Module) Size() int {
 	}
 	for _, ref := range m.unread {
 		n += len(ref.Database) + len(ref.Schema) + len(ref.Name)
+	}
+	for i := range m.assignments {
+		a := &m.assignments[i]
+		n += int(unsafe.Sizeof(*a)) + len(a.key) + len(a.literal) + len(a.value.contextInfo) + len(a.parameter.name) + len(a.parameter.typ)
 	}
 	return n + len(m.context.contextInfo) + m.tranNames.size()
 }
@@ -94,6 +100,7 @@ func Trusted() *Module {
 func Join(a, b *Module) *Module {
 	m := &Module{effects: a.effects | b.effects, setsContextInfo: a.setsContextInfo || b.setsContextInfo, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
 	m.tranControl = a.tranControl | b.tranControl
+	m.assignments = slices.Concat(a.assignments, b.assignments)
 	m.tranNames = a.tranNames
 	m.tranNames.add(b.tranNames)
 	m.lastingWrites = a.lastingWrites || b.lastingWrites
@@ -110,6 +117,7 @@ func Join(a, b *Module) *Module {
 		j.transient, j.cannotProbe = j.transient || c.transient, j.cannotProbe || c.cannotProbe
 		j.several = j.transient && c.reason.counted()
 		if c.acquisitions > 0 {
+			j.optional = c.optional && (j.optional || j.acquisitions == 0)
 			j.acquisitions = 1
 			j.cond = true
 			j.uncounted = true
@@ -124,6 +132,7 @@ func Join(a, b *Module) *Module {
 func (m *Module) normalized() *Module {
 	slices.SortFunc(m.unread, compareReferences)
 	m.unread = slices.Compact(m.unread)
+	m.assignments = normalizeAssignments(m.assignments)
 	if len(m.unread) > maxUnread {
 		m.unread = m.unread[:maxUnread]
 		m.changes = append(m.changes, Unreadable("more calls than are tracked").changes...)
@@ -189,6 +198,7 @@ func (r *reader) module() *Module {
 	m.tranNames = r.v.tranNames
 	m.lastingWrites = m.effects&Writes != 0 && r.v.reads.Obstacle != readonly.None
 	m.changes = summarize(r.v.events, r.v.Effects)
+	m.assignments = r.lastingAssignments()
 	m.setsContextInfo = r.v.varied.Has(ContextInfo)
 	if m.setsContextInfo {
 		m.context.contextInfo = r.v.Settings.contextInfo
@@ -234,10 +244,21 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		e.uncounted = e.uncounted || triggers // a trigger may fire many times: once per statement that writes
 		r.addEvent(e)
 	})
+	if m.setsContextInfo || len(m.assignments) > 0 {
+		r.applyContext(m)
+	}
+}
+
+// applyContext applies the context values of stored code at its call site.
+func (r *reader) applyContext(m *Module) {
+	groups := r.calleeValues(m)
 	if m.setsContextInfo {
 		next := r.v.Settings
 		next.contextInfo = m.context.contextInfo
 		next.unknown = next.unknown&^(1<<ContextInfo) | m.context.unknown
 		r.assign(&next, r.cond || r.noExecOptions() != 0)
+	}
+	for _, values := range groups {
+		r.noteAssignment(values...)
 	}
 }

@@ -27,8 +27,10 @@ func OnlySetsOptions(utf16 []byte) bool {
 
 // NetChanges returns the options whose values after the request differ from those before it. base holds the settings
 // of a new login.
-func (v *Verdict) NetChanges(base Settings) Options {
-	before, after := v.initial.Relative(base), v.Settings.Relative(base)
+func (v *Verdict) NetChanges(base Settings) Options { return netChanges(v.initial, v.Settings, base) }
+
+func netChanges(before, after, base Settings) Options {
+	before, after = before.Relative(base), after.Relative(base)
 	if strings.EqualFold(cmp.Or(before.database, base.database), cmp.Or(after.database, base.database)) {
 		after.database = before.database
 	}

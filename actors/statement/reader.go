@@ -18,6 +18,7 @@ type frame struct {
 	test         statusTest // whether the block's condition implies that sp_getapplock succeeded or failed
 	try          int        // the block's number, if it is a TRY block
 	catch        bool
+	branch       int // the innermost branch that the block is in
 	catches      int // for a CATCH block, the number of its TRY block
 	events       int // number of events when the block opened
 	undoableFrom int // undo can no longer cancel the block's events before this index
@@ -60,14 +61,14 @@ type readerState struct {
 	textHandles []textHandle       // variables that hold handles which this text has created; see handlecalls.go
 
 	// The remaining fields are used if Judge.Code is set; see analyzeIndirect.
-	callee         ObjectName // the procedure of the current EXEC
-	firstArgToken  int        // index in toks of the current EXEC's first argument
-	locksPending   bool       // some locks are named by a procedure's parameter, whose RPC value has not arrived yet
-	isModule       bool       // the text is a module's definition
-	runsDynamic    bool       // the text runs dynamic SQL that is not a literal
-	text           []byte     // the whole text; nil if it is streamed
-	mentions       mentions
-	cursorTriggers *Module // for an API cursor's query, the triggers that a write through the cursor may fire
+	callee           ObjectName // the procedure of the current EXEC
+	firstArgToken    int        // index in toks of the current EXEC's first argument
+	argumentsPending bool       // a lock or a context value depends on a procedure's parameter, whose RPC value has not arrived yet
+	isModule         bool       // the text is a module's definition
+	runsDynamic      bool       // the text runs dynamic SQL that is not a literal
+	text             []byte     // the whole text; nil if it is streamed
+	mentions         mentions
+	cursorTriggers   *Module // for an API cursor's query, the triggers that a write through the cursor may fire
 }
 
 // currentStatement is the state of the statement that is being read.
@@ -108,6 +109,10 @@ type controlFlow struct {
 	statementMayRepeat bool // the current statement may run many times
 	textMayRepeat      bool // the whole text may run many times
 	inEndedTry         bool // the code being analyzed ran inside a TRY block that has ended
+	branches           int  // bodies of IF, ELSE, WHILE and CATCH so far, which are numbered from 1
+	branch             int  // the innermost such branch that the current statement is in, or 0
+	nextBranch         int  // the branch whose statement or block comes next, or 0
+	outerBranch        int  // the branch of the statement that runs this text
 	tries              int  // TRY blocks so far
 	lastTry            int  // the number of the TRY block that has just ended, or 0
 	undoableFrom       int  // undo can no longer cancel the events before this index
@@ -140,6 +145,7 @@ type statementEffects struct {
 	hasLocalCursor      bool    // a LOCAL cursor was declared
 	madeTemp            bool    // this procedure or dynamic SQL scope, or an enclosing one, created a #table
 	assigned            bool    // a setting was assigned, perhaps to its existing value
+	valueSearches       int     // calls of variableValue that have searched the text
 	datesSet            Options // which of DateFirst and DateFormat this text has set
 	setInInnerScope     Options // which of Database and Language an inner scope has set
 }
@@ -201,7 +207,7 @@ func (r *reader) end() {
 		r.v.Effects |= LeavesLast
 	}
 	r.analyzeIndirect()
-	r.bindPendingLocks(nil)
+	r.bindPendingArguments(nil)
 	r.v.mayCall = r.mayCall()
 	if !r.fragment && (r.isInvalid() || r.lex.ambiguous) {
 		r.addEvent(event{kind: pinMade, reason: NotUnderstood})
@@ -320,6 +326,7 @@ func (r *reader) handlePunct(t *token) {
 		}
 		if r.stmt == kwUpdate && r.prev == kwUpdate {
 			r.expectsUpdateSet, r.nextIsGuarded = false, true // this is the function in IF UPDATE(column), not an UPDATE statement
+			r.nextBranch = r.branch
 		}
 	case ')':
 		r.paren--
@@ -396,7 +403,10 @@ func (r *reader) assign(next *Settings, cond bool) {
 		return
 	}
 	if cond {
+		r.noteOptionValues(d, next)
 		*next = next.Forget(d)
+	} else if lost := d & next.unknown; lost != 0 {
+		r.noteOptionValues(lost, next)
 	}
 	r.v.Settings = *next
 	r.v.varied |= diff(&r.v.initial, next)

@@ -111,7 +111,7 @@ func (c *rpc) endCall() {
 	if q.beforeText != nil {
 		c.bindText()
 	}
-	r.bindPendingLocks(q.args[:min(q.n, maxArgs)])
+	r.bindPendingArguments(q.args[:min(q.n, maxArgs)])
 	r.didSetRowCount = r.didSetRowCount || !q.mayKeepRowCount(&c.inner)
 	r.noteDatabaseCall(q.name)
 	r.noteRPCObstacles(q)

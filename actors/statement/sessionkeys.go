@@ -62,6 +62,16 @@ func (s *Settings) storeKey(key, literal string) bool {
 	return true
 }
 
+// keyValue returns the literal of a key, which is NULL if the key is not set.
+func (s *Settings) keyValue(key string) (literal string, readOnly bool) {
+	for _, e := range splitKeys(s.keys) {
+		if v, ok := strings.CutPrefix(e, key+keyEnd); ok {
+			return strings.CutPrefix(v, readOnlyMark)
+		}
+	}
+	return "NULL", false
+}
+
 // hasReadOnly reports whether a stored context, or a single entry, has a read-only key.
 func hasReadOnly(keys string) bool { return strings.Contains(keys, keyEnd+readOnlyMark) }
 
@@ -166,7 +176,7 @@ func (r *reader) setSessionContext(args []argument, ok bool) {
 	}
 	mode := modeOf(findArgument(args, "@read_only", 2))
 	if r.isModule { // the key's previous value is unknown here
-		r.pinKey(key, mode)
+		r.pinKey(key, value, mode)
 		return
 	}
 	r.assignKey(key, value, mode, r.cond || r.noExecOptions() != 0)
@@ -179,13 +189,16 @@ func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 	literal, isLiteral := value.literal()
 	r.assigned = true // even if the value is unchanged: for another client, the same text may change it
 	r.v.setsContextKey = true
+	if r.v.assignmentsOf(target{SessionKeys, name}) != nil {
+		r.noteKeyValue(key, value, mode)
+	}
 	next := r.v.Settings
 	switch {
 	case !named || !isLiteral || mode == keyModeUnknown || !next.setKey(name, literal, mode == keyReadOnly):
-		r.pinKey(key, mode)
+		r.pinKey(key, value, mode)
 	case next == r.v.Settings:
 	case cond:
-		r.pinKey(key, mode)
+		r.pinKey(key, value, mode)
 	default:
 		r.addEvent(event{kind: keySet, reason: mode.reason(), name: name})
 		r.assign(&next, false)
@@ -193,7 +206,8 @@ func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 }
 
 // pinKey pins the client for a session context key whose value or read-only mode is unknown.
-func (r *reader) pinKey(key *argument, mode keyMode) {
+func (r *reader) pinKey(key, value *argument, mode keyMode) {
+	r.noteKeyValue(key, value, mode)
 	name, _ := key.contextKey()
 	r.addEvent(event{kind: pinMade, reason: mode.reason(), name: name})
 }

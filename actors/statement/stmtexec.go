@@ -215,6 +215,8 @@ func (r *reader) newInnerReader() *reader {
 func (r *reader) initInnerReader(n *reader) {
 	n.begin(r.j, r.v.Settings, true, r.level)
 	n.v.initial = r.v.initial
+	n.v.assignments = r.v.assignments
+	n.branches, n.outerBranch = r.branches, r.branch
 	n.mayHaveExited = r.cond || r.noExecOptions() != 0
 	n.maySetRowCount = r.maySetRowCount
 	n.didSetRowCount = r.didSetRowCount
@@ -270,12 +272,14 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	if lasts {
 		r.v.varied |= n.v.varied
 		r.assign(&n.v.Settings, false)
+		r.adoptAssignments(n, allOptions)
 		return
 	}
 	r.v.varied |= n.v.varied & survivesScope
 	next := r.v.Settings
 	next.adoptSurviving(&n.v.Settings)
 	r.assign(&next, false)
+	r.adoptAssignments(n, survivesScope)
 }
 
 // leaveScope ends the scope of a text, and keeps only the settings that survive it.

@@ -191,6 +191,9 @@ func (r *reader) setValue(o Option, toks []token) {
 		next = next.Forget(r.datesSet & differingDateOptions(&r.v.Settings, &next))
 	}
 	r.assign(&next, r.cond || r.noExecOptions() != 0)
+	if !ok && len(toks) == 1 {
+		r.noteUnknownValue(o, &toks[0])
+	}
 }
 
 // differingDateOptions returns which of DATEFIRST and DATEFORMAT may differ between a and b, the

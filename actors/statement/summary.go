@@ -31,6 +31,7 @@ type change struct {
 	several      bool // an error may leave more than one acquisition of the transient state
 	acquisitions int  // upper bound on the acquisitions that are not released
 	cond         bool // the acquisitions might not happen
+	optional     bool // every acquisition is optional; see event
 	uncounted    bool // there may be more acquisitions than counted
 	cannotProbe  bool // the state is a lock that APPLOCK_MODE cannot report; see getAppLock
 }
@@ -97,6 +98,7 @@ func (s *summary) add(e *event) {
 	case pinMade, pinWithStatus:
 		c := s.changeFor(stateKey{e.reason, e.name})
 		c.noteAcquisition(e)
+		c.optional = e.optional && (c.optional || c.acquisitions == 0)
 		c.acquisitions += 1 + e.repeats
 		c.cond, c.uncounted = c.cond || e.cond || e.kind == pinWithStatus, c.uncounted || e.uncounted
 		c.cannotProbe = c.cannotProbe || !e.inCurrentDB
@@ -171,7 +173,7 @@ func (s *summary) release(c *change, n int) {
 	}
 	c.acquisitions -= n
 	if c.acquisitions == 0 {
-		c.cond, c.uncounted = false, false
+		c.cond, c.optional, c.uncounted = false, false, false
 	}
 }
 
@@ -251,6 +253,7 @@ func expand(changes []change, emit func(event)) {
 			made.kind = pinMade
 			made.repeats = c.acquisitions - 1
 			made.cond = c.cond
+			made.optional = c.optional
 			made.uncounted = c.uncounted
 			made.loose = c.uncounted && c.reason.counted()
 			emit(made)

@@ -108,6 +108,7 @@ type Verdict struct {
 	reported          Options // which of Database and Language the response will report
 	scoped            Options // which of Database and Language an inner scope has set
 	events            []event
+	assignments       []assignment // the last values of what Settings do not show; see assignments.go
 	unread            []Reference
 	changedDatabases  []string        // databases whose objects or permissions the request may change
 	changedObjects    *[]ObjectChange // objects whose code the request may change; may be nil
@@ -225,6 +226,7 @@ type event struct {
 	reason      Reason
 	exact       bool // the name must match case-sensitively
 	cond        bool // the statement might not have run, or might not have had this effect
+	optional    bool // an IF, WHILE, RETURN or GOTO decides whether the statement creates its table or cursor
 	loose       bool // reader.undo can no longer cancel the event, for example after a RETURN
 	uncounted   bool // the statement may have run many times
 	inCurrentDB bool // a lock that APPLOCK_MODE can check; see getAppLock

@@ -90,6 +90,8 @@ const (
 	// NothingToStore means that the transaction has not written, and that no skipped request would have changed its
 	// nesting or is known to leave session state. Its outermost COMMIT need not close the connection.
 	NothingToStore Mark = 1 << 9
+	// lostState means that a skipped request is known to leave session state. Only Why uses it, so Export omits it.
+	lostState Mark = 1 << 10
 
 	causeBits = Restartable - 1
 )
@@ -119,7 +121,7 @@ func (m Mark) After(cause Mark, s Skip) Mark {
 }
 
 // AfterLostState returns the mark after a request was skipped that is known to leave session state; see Session.
-func (m Mark) AfterLostState() Mark { return m &^ NothingToStore }
+func (m Mark) AfterLostState() Mark { return m&^NothingToStore | lostState }
 
 // HidesRollback reports whether the client must keep its transaction when the node rolls back for XACT_ABORT.
 func (m Mark) HidesRollback() bool { return m.has(UnsentWrite) }
@@ -173,6 +175,9 @@ func (m Mark) Set() bool { return m != 0 }
 
 // Why says what has happened to the skipped request.
 func (m Mark) Why() string {
+	if m.has(lostState) {
+		return (m &^ lostState).Why() + "; a skipped request was to change session state, such as a SET option"
+	}
 	cause := m.refusal()
 	if cause == 0 {
 		return "the client canceled an earlier request, as at a command timeout, after it had waited in Sluice"

@@ -1,0 +1,232 @@
+package statement
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// After a conditional SET, a verdict's Settings have only an unknown value. To tell whether such a request changes
+// anything in the end, the verdict also lists the last assignment of each option and session context key, as if every
+// statement ran. A branch, which is the body of an IF, ELSE, WHILE or CATCH, replaces only its own assignments. Earlier
+// ones remain as alternatives.
+//
+// Only netstate.go reads the list. It stays empty while every value is known, and never affects pins.
+
+// maxAssignments limits the list. A value without an entry counts as changed.
+const maxAssignments = 64
+
+// target is an option, or a key of the option SessionKeys.
+type target struct {
+	option Option
+	key    string
+}
+
+// assignment is a value with which a request may leave its target.
+type assignment struct {
+	target
+	branch    int          // the innermost branch of the statement; see controlFlow
+	restores  bool         // the target gets the value that it had before the request or module
+	value     Settings     // has the value of an option, which may be unknown
+	literal   string       // the value of a key; "" if it is unknown
+	readOnly  bool         // the key becomes read-only
+	parameter usedVariable // the procedure's parameter that has the value, if its typ is set
+	intSize   int          // not 0 if the parameter is cast to a binary type; see castParameter
+}
+
+func (v *Verdict) assignmentsOf(t target) (all []assignment) {
+	for i := range v.assignments {
+		if v.assignments[i].target == t {
+			all = append(all, v.assignments[i])
+		}
+	}
+	return all
+}
+
+// currentValues returns the values that t may have before the current statement takes effect.
+func (r *reader) currentValues(t target) []assignment {
+	s := &r.v.Settings
+	switch listed := r.v.assignmentsOf(t); {
+	case listed != nil && (t.option == SessionKeys || s.unknown.Has(t.option)):
+		return listed
+	case !diff(&r.v.initial, s).Has(t.option):
+		return []assignment{{target: t, restores: true}}
+	case t.option == SessionKeys:
+		literal, readOnly := s.keyValue(t.key)
+		return []assignment{{target: t, literal: literal, readOnly: readOnly}}
+	}
+	return []assignment{{target: t, value: Settings{}.Adopt(*s, 1<<t.option)}}
+}
+
+// noteAssignment records that the current statement gives one of the values to their common target. It copies the
+// list, which other verdicts may share.
+func (r *reader) noteAssignment(values ...assignment) {
+	t := values[0].target
+	list := slices.DeleteFunc(slices.Clone(r.v.assignments), func(a assignment) bool { return a.target == t })
+	others := len(list)
+	if r.branch > 0 {
+		list = append(list, slices.DeleteFunc(r.currentValues(t), func(a assignment) bool { return a.branch >= r.branch })...)
+	}
+	for _, a := range values {
+		a.branch = r.branch
+		list = append(list, a)
+	}
+	if len(list) > maxAssignments {
+		list = list[:others]
+	}
+	r.v.assignments = list
+}
+
+// noteOptionValues records the values in next of options that are about to become unknown.
+func (r *reader) noteOptionValues(options Options, next *Settings) {
+	for o := range optionCount {
+		if options.Has(o) && o != SessionKeys {
+			r.noteAssignment(assignment{target: target{option: o}, value: Settings{}.Adopt(*next, 1<<o)})
+		}
+	}
+}
+
+// noteUnknownValue records what is known about the value t of a SET that has made option o unknown.
+func (r *reader) noteUnknownValue(o Option, t *token) {
+	a := assignment{target: target{option: o}, value: Settings{}.Forget(1 << o)}
+	expression := r.variableValue(o, t)
+	a.restores = expression != "" && expression == optionFunctions[o]
+	switch {
+	case o == ContextInfo && t.isZero():
+		a.value = Settings{}
+	case o == ContextInfo && expression != "":
+		a.parameter, a.intSize = r.castParameter(expression)
+	case o == ContextInfo:
+		a.parameter = r.moduleParameter(t)
+	case o == Language && a.restores:
+		r.noteAssignment(assignment{target: target{option: DateFirst}, restores: true})
+		r.noteAssignment(assignment{target: target{option: DateFormat}, restores: true})
+	}
+	r.noteAssignment(a)
+}
+
+// noteKeyValue records an assignment of a session context key.
+func (r *reader) noteKeyValue(key, value *argument, mode keyMode) {
+	name, named := key.contextKey()
+	if !named {
+		return
+	}
+	a := assignment{target: target{SessionKeys, name}, readOnly: mode == keyReadOnly}
+	if mode != keyModeUnknown {
+		a.literal, _ = value.literal()
+		a.parameter = r.moduleParameter(&value.value)
+	}
+	r.noteAssignment(a)
+}
+
+// moduleParameter returns the parameter that t names, if r analyzes a module that never assigns it.
+func (r *reader) moduleParameter(t *token) usedVariable {
+	if t.kind == tokVar && r.isModule && r.level == 0 {
+		if u, ok := r.params.use(t, r.lex.b); ok && u.assignedAt == neverAssigned {
+			return u
+		}
+	}
+	return usedVariable{}
+}
+
+// lastingAssignments returns the assignments of the module that r has read.
+func (r *reader) lastingAssignments() []assignment {
+	list := slices.DeleteFunc(slices.Clone(r.v.assignments), func(a assignment) bool { return a.option != SessionKeys })
+	if r.v.varied.Has(ContextInfo) {
+		list = append(list, r.currentValues(target{option: ContextInfo})...)
+	}
+	return list
+}
+
+// normalizeAssignments returns a module's list in order, without duplicates and within its limit.
+func normalizeAssignments(list []assignment) []assignment {
+	for i := range list {
+		list[i].branch = 0
+	}
+	slices.SortFunc(list, func(a, b assignment) int { return cmp.Compare(a.sortKey(), b.sortKey()) })
+	list = slices.Compact(list)
+	return slices.Clone(list[:min(len(list), maxAssignments)])
+}
+
+// sortKey identifies an assignment of a context value. It begins with the target.
+func (a *assignment) sortKey() string {
+	flags := []byte("---")
+	for i, set := range [...]bool{a.restores, a.readOnly, a.value.unknown != 0} {
+		if set {
+			flags[i] = '+'
+		}
+	}
+	p := &a.parameter
+	return strings.Join([]string{a.key, a.literal, a.value.contextInfo, p.name, p.typ, itoa(int64(p.position)), itoa(int64(a.intSize)), string(flags)}, keyEnd)
+}
+
+// calleeValues returns the values that the current call of m may leave, in one group for each target.
+func (r *reader) calleeValues(m *Module) (groups [][]assignment) {
+	for i, a := range m.assignments {
+		if i == 0 || a.target != m.assignments[i-1].target {
+			groups = append(groups, nil)
+		}
+		values := []assignment{a}
+		switch {
+		case a.restores:
+			values = r.currentValues(a.target)
+		case a.parameter.typ == "":
+		case r.stmt == kwExec:
+			r.bindAssignment(&values[0], r.calleeArguments())
+		default: // the arguments of an RPC have not arrived yet
+			r.argumentsPending = true
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], values...)
+	}
+	return groups
+}
+
+// bindPendingAssignments completes the assignments that calleeValues has left.
+func (r *reader) bindPendingAssignments(args []argument) {
+	r.v.assignments = slices.Clone(r.v.assignments)
+	for i := range r.v.assignments {
+		if a := &r.v.assignments[i]; a.parameter.typ != "" {
+			r.bindAssignment(a, args)
+		}
+	}
+}
+
+// bindAssignment replaces the parameter of a called procedure by the call's argument, if that arrives unchanged.
+func (r *reader) bindAssignment(a *assignment, args []argument) {
+	p := a.parameter
+	a.parameter = usedVariable{}
+	passed := findArgument(args, p.name, p.position)
+	if passed == nil {
+		return
+	}
+	r.bind(passed)
+	if own := r.moduleParameter(&passed.value); own.typ == p.typ {
+		a.parameter = own
+		return
+	}
+	value := passed.exactValue()
+	if passed.value.kind == tokBinary && !passed.value.incomplete {
+		value = passed.value
+	}
+	converted := argument{value: value.convertTo(p.typ)}
+	if a.option == SessionKeys {
+		a.literal, _ = converted.literal()
+	} else {
+		a.value.setContextInfo(binaryLiteral(&converted.value, a.intSize))
+	}
+}
+
+// adoptAssignments takes the assignments of the given options from an inner scope, which began with r's list.
+func (r *reader) adoptAssignments(n *reader, options Options) {
+	r.branches = max(r.branches, n.branches)
+	if len(n.v.assignments) == 0 {
+		return
+	}
+	list := slices.DeleteFunc(slices.Clone(r.v.assignments), func(a assignment) bool { return options.Has(a.option) })
+	for i := range n.v.assignments {
+		if options.Has(n.v.assignments[i].option) {
+			list = append(list, n.v.assignments[i])
+		}
+	}
+	r.v.assignments = list
+}
