@@ -94,10 +94,11 @@ func (r *reader) noteUnknownValue(o Option, t *token) {
 	switch {
 	case o == ContextInfo && t.isZero():
 		a.value = Settings{}
-	case o == ContextInfo && expression != "":
-		a.parameter, a.intSize = r.castParameter(expression)
 	case o == ContextInfo:
 		a.parameter = r.moduleParameter(t)
+		if a.parameter.typ == "" {
+			a.parameter, a.intSize = r.castParameter(expression)
+		}
 	case o == Language && a.restores:
 		r.noteAssignment(assignment{target: target{option: DateFirst}, restores: true})
 		r.noteAssignment(assignment{target: target{option: DateFormat}, restores: true})
