@@ -105,7 +105,7 @@ func fileProblem(key, path, want string, err error) *Problem {
 
 // LoadCertPool reads the certificates of a ca_file, in PEM, DER or PKCS #7 format.
 func LoadCertPool(path string) (*x509.CertPool, error) {
-	all, err := loadCertificates(path)
+	all, err := LoadCertificates(path)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,8 @@ func digestOf(certificates []*x509.Certificate) caDigest {
 	return sha256.Sum256(all)
 }
 
-func loadCertificates(path string) ([]*x509.Certificate, error) {
+// LoadCertificates reads the certificates of a PEM, .cer or .p7b file. A file without any is an error.
+func LoadCertificates(path string) ([]*x509.Certificate, error) {
 	data, err := readCertificateFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificates: %w", err)

@@ -32,7 +32,7 @@ func (c *Config) checkFiles(ps *problems) {
 		if path == "" {
 			return
 		}
-		authorities, err := loadCertificates(path)
+		authorities, err := LoadCertificates(path)
 		if err != nil {
 			report(key, path, "must be a file of certificates", err)
 		}

@@ -20,8 +20,8 @@ type Redis struct {
 
 	DB                int           `mapstructure:"db" usage:"Redis database number (a Redis Cluster has only 0)"`
 	TLS               bool          `mapstructure:"tls" usage:"use TLS for connections to Redis and its Sentinels"`
-	TLSCAFile         string        `mapstructure:"tls_ca_file" usage:"PEM, .cer or .p7b file with the certificates to trust (empty: the system's trust store)"`
-	TLSServerName     string        `mapstructure:"tls_server_name" usage:"name expected in the certificate of Redis (empty: the host connected to)"`
+	TLSCAFile         string        `mapstructure:"tls_ca_file" live:"true" usage:"PEM, .cer or .p7b file with the certificates to trust (empty: the system's trust store)"`
+	TLSServerName     string        `mapstructure:"tls_server_name" live:"true" usage:"name expected in the certificate of Redis (empty: the host connected to)"`
 	TLSSkipVerify     bool          `mapstructure:"tls_skip_verify" usage:"do not verify the certificate of Redis"`
 	PoolSize          int           `mapstructure:"pool_size" usage:"size of the Redis connection pool (slot renewals have a second pool)"`
 	DialTimeout       time.Duration `mapstructure:"dial_timeout" usage:"timeout for connecting to Redis"`

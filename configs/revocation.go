@@ -37,7 +37,7 @@ func LoadRevocations(path, authorities string) (*Revocations, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading revocation lists: %w", err)
 	}
-	cas, err := loadCertificates(authorities)
+	cas, err := LoadCertificates(authorities)
 	if err != nil {
 		return nil, err
 	}

@@ -1,9 +1,12 @@
 package redisledger
 
 import (
+	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -80,11 +83,26 @@ func (c Config) check() error {
 // fleet without its ledger for that long.
 const topologyReloadInterval = 2 * time.Second
 
-// client returns a client for the Redis deployment that c describes. It calls login for
-// the credentials of each new connection.
-func (c Config) client(login func() (username, password string)) redis.UniversalClient {
+func (c Config) credentials() (username, password string) { return c.Username, c.Password }
+
+// dial connects to a Redis server or a Sentinel. The default timeout and the keep-alive are those of the
+// library's own dialer, whose TLS settings cannot change.
+func (c Config) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	d := &net.Dialer{
+		Timeout:         cmp.Or(c.DialTimeout, 5*time.Second),
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3},
+	}
+	if c.TLS == nil {
+		return d.DialContext(ctx, network, addr)
+	}
+	return (&tls.Dialer{NetDialer: d, Config: c.TLS}).DialContext(ctx, network, addr)
+}
+
+// client returns a client for the Redis deployment that c describes. It calls dial and login for
+// each new connection.
+func (c Config) client(login func() (username, password string), dial func(ctx context.Context, network, addr string) (net.Conn, error)) redis.UniversalClient {
 	o := c.options()
-	o.CredentialsProvider = login
+	o.CredentialsProvider, o.Dialer = login, dial
 	if !c.Cluster {
 		return redis.NewUniversalClient(o)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -16,8 +17,7 @@ import (
 // Ledger is the ledger in Redis. It is safe for concurrent use.
 type Ledger struct {
 	client  redis.UniversalClient
-	config  Config
-	login   atomic.Pointer[[2]string] // user name and password for new connections
+	config  atomic.Pointer[Config] // has the credentials and TLS settings for new connections
 	scripts map[string]*redis.Script
 	key     string
 	observe func(operation, status string, took time.Duration)
@@ -37,33 +37,15 @@ func Open(c Config) (*Ledger, error) {
 	if observe == nil {
 		observe = func(string, string, time.Duration) {}
 	}
-	l := &Ledger{config: c, scripts: scripts, key: c.Key, observe: observe}
-	l.login.Store(&[2]string{c.Username, c.Password})
-	l.client = c.client(func() (username, password string) {
-		now := l.login.Load()
-		return now[0], now[1]
-	})
+	l := &Ledger{scripts: scripts, key: c.Key, observe: observe}
+	l.Use(c)
+	l.client = c.client(
+		func() (username, password string) { return l.config.Load().credentials() },
+		func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return l.config.Load().dial(ctx, network, addr)
+		},
+	)
 	return l, nil
-}
-
-// LogIn changes the credentials for new connections; open connections are kept. If
-// Redis rejects the credentials, LogIn returns an error and changes nothing.
-func (l *Ledger) LogIn(ctx context.Context, username, password string) error {
-	next := [2]string{username, password}
-	if *l.login.Load() == next {
-		return nil
-	}
-	c := l.config
-	c.PoolSize = 1
-	trial := c.client(func() (string, string) { return next[0], next[1] })
-	defer func() { _ = trial.Close() }()
-	// Only an authentication error counts: an unreachable server says nothing about the
-	// password.
-	if err := trial.Info(ctx, "server").Err(); redis.IsAuthError(err) {
-		return fmt.Errorf("ledger: %w", err)
-	}
-	l.login.Store(&next)
-	return nil
 }
 
 // Close closes all connections. Calls in progress fail.

@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/console"
 	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
@@ -21,7 +22,8 @@ var ErrNoFiles = errors.New("this node has no configuration files")
 
 // Reload rereads the configuration and applies the reloadable settings. An unreadable or invalid
 // configuration changes nothing. Reload returns once the directory has been reread and is in
-// effect. If that read fails, Reload applies the rest and returns [directory.ErrStale].
+// effect. If that read fails, Reload applies the rest and returns [directory.ErrStale]. If Redis
+// rejects its new settings, Reload applies the rest and returns [fleet.ErrRedisRejected].
 func (n *Node) Reload() error {
 	_, untested, err := n.reloadAllProcesses(routing.Consent{})
 	n.changedServers.Schedule(untested)
@@ -49,7 +51,7 @@ func (n *Node) reloadAllProcesses(consent routing.Consent) (_ console.Reloaded, 
 		return console.Reloaded{}, nil, nil
 	}
 	before := n.config()
-	r, err := n.reloadProcess(consent)
+	r, redisErr, err := n.reloadProcess(consent)
 	if err != nil && !errors.Is(err, directory.ErrStale) {
 		return r, nil, err
 	}
@@ -60,7 +62,7 @@ func (n *Node) reloadAllProcesses(consent routing.Consent) (_ console.Reloaded, 
 		}
 	}
 	n.convertAfterReload(&r)
-	return r, n.serversToTest(before), errors.Join(err, previousErr)
+	return r, n.serversToTest(before), errors.Join(err, redisErr, previousErr)
 }
 
 // serversToTest returns the ids of the buckets that have another address or other TLS settings than before, and of
@@ -77,13 +79,14 @@ func (n *Node) serversToTest(before *configs.Config) map[string]bool {
 	return ids
 }
 
-func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, _ error) {
+// reloadProcess reloads this process. redisErr is separate from err, because it has no effect on clients and routes.
+func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, redisErr, err error) {
 	n.routing.Lock()
 	defer n.routing.Unlock()
 	old := n.routing.Table()
 	p, err := prepareReload(n, consent)
-	n.metrics.CountReload(err)
-	n.status.ReloadRefused.Store(err != nil)
+	n.metrics.CountReload(errors.Join(err, p.redis.Rejection))
+	n.status.ReloadRefused.Store(err != nil || p.redis.Rejection != nil)
 	unconfirmed, isRedirect := errors.AsType[routing.RedirectError](err)
 	n.status.ReloadUnconfirmed.Store(isRedirect)
 	if isRedirect {
@@ -91,7 +94,7 @@ func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, _ err
 	}
 	if err != nil {
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
-		return r, err
+		return r, nil, err
 	}
 	cfg, accounts, rerouted, dir := p.cfg, p.accounts, p.plan.Rerouted, p.plan.Table.Directory
 	certificate, names := n.tls.certificate.Load(), dir.ChangesSince(old.Directory)
@@ -101,6 +104,12 @@ func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, _ err
 	previous := n.cfg
 	r = n.apply(cfg, accounts)
 	r.Warnings = append(routing.DescribeRedirects("redirect: ", p.plan.Redirects), r.Warnings...)
+	changed, warnings := n.fleet.ApplyRedisReload(p.redis)
+	r.Changed, r.Warnings = append(r.Changed, changed...), append(r.Warnings, warnings...)
+	if p.redis.Rejection != nil {
+		n.log.Error("Redis rejected the reloaded settings; keeping the previous ones", "err", p.redis.Rejection)
+		redisErr = fmt.Errorf("%w: %w", fleet.ErrRedisRejected, p.redis.Rejection)
+	}
 	n.applyLimits(n.cfg)
 	n.status.FindSharedLogins()
 	r.Warnings = append(r.Warnings, warnOfOldConnections(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
@@ -118,9 +127,9 @@ func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, _ err
 		r.Changed = append(r.Changed, fmt.Sprint("names that change servers: ", rerouted.Moved))
 	}
 	if dir != nil && dir.Err != nil {
-		return r, fmt.Errorf("%w: %w", directory.ErrStale, dir.Err)
+		return r, redisErr, fmt.Errorf("%w: %w", directory.ErrStale, dir.Err)
 	}
-	return r, nil
+	return r, redisErr, nil
 }
 
 // pendingReload is a configuration that has been read and accepted, but not applied.
@@ -128,6 +137,7 @@ type pendingReload struct {
 	cfg      *configs.Config
 	useTLS   func()
 	accounts *keytabs.Set
+	redis    fleet.RedisReload
 	plan     routing.Plan
 }
 
@@ -146,6 +156,10 @@ func prepareReload(n *Node, consent routing.Consent) (p pendingReload, err error
 	if p.accounts, err = keytabs.Load(p.cfg.Running(n.cfg), n.keytabs); err != nil {
 		return p, err
 	}
+	if p.redis, err = n.fleet.PlanRedisReload(n.cfg, p.cfg); err != nil {
+		return p, err
+	}
+	p.cfg = p.redis.Config
 	p.cfg.Follow(n.cfg)
 	p.plan, err = n.routing.Plan(n.runCtx, p.cfg.Running(n.cfg), consent)
 	return p, err
@@ -160,9 +174,9 @@ func tryReload(n *Node) error {
 	defer n.routing.Unlock()
 	p, err := prepareReload(n, routing.Consent{})
 	if err == nil && p.plan.Table.Directory != nil {
-		return p.plan.Table.Directory.Err
+		err = p.plan.Table.Directory.Err
 	}
-	return err
+	return errors.Join(err, p.redis.Rejection)
 }
 
 // apply puts a new configuration into use. Connections of buckets that did not change

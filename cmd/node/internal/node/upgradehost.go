@@ -151,7 +151,7 @@ func (h upgradeHost) CheckRedirects(ctx context.Context) ([]routing.Redirect, ro
 
 func (h upgradeHost) ReloadReplaced(consent routing.Consent) (warnings []string, err error) {
 	n := h.node
-	r, err := n.reloadProcess(consent)
+	r, redisErr, err := n.reloadProcess(consent)
 	n.status.ReloadRefused.Store(false) // the flag warns that a restart may fail, but a restart would run the new version
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -161,7 +161,11 @@ func (h upgradeHost) ReloadReplaced(consent routing.Consent) (warnings []string,
 			n.changeBucket(n.cfg, configs.BucketChange{Old: b, New: b})
 		}
 	}
-	return slices.DeleteFunc(r.Warnings, func(w string) bool { return !strings.Contains(w, oldConnectionsText) }), err
+	warnings = slices.DeleteFunc(r.Warnings, func(w string) bool { return !strings.Contains(w, oldConnectionsText) })
+	if redisErr != nil {
+		warnings = append(warnings, "in the previous process, "+redisErr.Error())
+	}
+	return warnings, err
 }
 
 func (h upgradeHost) FormerServers() resident.FormerServers {

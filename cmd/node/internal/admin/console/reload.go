@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 )
 
@@ -39,7 +40,7 @@ func (o *operator) reload(args []token) (status.Table, *refusal.Error) {
 		return status.Table{}, badCommand(`RELOAD: unexpected text after "RELOAD"; only FALLBACKS and a number of names may follow, and REDIRECT and a list such as 'erp1=sql2', 'erp2=sql1'`)
 	}
 	r, err := o.node.ReloadAndDescribe(fallbacks, redirects...)
-	if errors.Is(err, directory.ErrStale) || errors.Is(err, ErrPreviousNotReloaded) {
+	if errors.Is(err, directory.ErrStale) || errors.Is(err, fleet.ErrRedisRejected) || errors.Is(err, ErrPreviousNotReloaded) {
 		return status.Table{}, badCommand("RELOAD incomplete: %v", err)
 	} else if err != nil {
 		return status.Table{}, badCommand("RELOAD failed, keeping the current configuration: %s", strings.TrimSpace(err.Error()))

@@ -7,8 +7,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +17,6 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/gossip"
-	"sluice.internal/sluice.git/internal/startupkey"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -48,6 +45,9 @@ type Fleet struct {
 	guard      *guardProcess
 	overlap    overlap
 	life       *lifecycle.Process
+
+	redis         redisSettings // those in use
+	redisUntested bool          // a reload applied them while Redis was unreachable, so the next reload tests them
 
 	declareMu sync.Mutex
 	declared  limits.Counts // the limits last sent to the keeper
@@ -144,7 +144,10 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 		kc.Ledger = f.ledger
 	} else {
 		var err error
-		if f.shared, err = openLedger(cfg, o.Observe); err != nil {
+		if f.redis, err = loadRedisSettings(cfg); err != nil {
+			return nil, err
+		}
+		if f.shared, err = f.redis.open(o.Observe); err != nil {
 			return nil, err
 		}
 		f.ledger, kc.Ledger = f.shared, f.shared.Renewals()
@@ -192,7 +195,7 @@ func (f *Fleet) RecordServerPort(port int) {
 	}
 }
 
-// Reload applies a new configuration. changes is its difference from the previous one.
+// Reload applies a new configuration, except for what ApplyRedisReload applies. changes is its difference from the previous one.
 func (f *Fleet) Reload(cfg *configs.Config, changes configs.Diff) {
 	var limitChanged []string
 	for _, c := range changes.Changed {
@@ -203,27 +206,6 @@ func (f *Fleet) Reload(cfg *configs.Config, changes configs.Diff) {
 	f.declareLimits(cfg, limitChanged)
 	if f.state != nil {
 		f.state.reload(cfg)
-		f.logIn(cfg, changes)
-	}
-}
-
-// logIn switches the ledger and the guard to the Redis password in cfg.
-func (f *Fleet) logIn(cfg *configs.Config, changes configs.Diff) {
-	if i := slices.IndexFunc(changes.Restart, func(key string) bool { return strings.HasPrefix(key, "redis.") }); i >= 0 {
-		if slices.Contains(changes.Live, "redis.password") || slices.Contains(changes.Live, "redis.username") {
-			f.log.Warn("new Redis credentials take effect after a restart, because other Redis settings changed too", "with", changes.Restart[i], "hint", "to apply them, "+startupkey.Action())
-		}
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout(f.params))
-	defer cancel()
-	user, password := cfg.Redis.Username, cfg.Redis.Password.Reveal()
-	if err := f.shared.LogIn(ctx, user, password); err != nil {
-		f.log.Error("Redis rejected the reloaded password; keeping the previous one", "err", err)
-		return
-	}
-	if err := f.guard.logIn(user, password); err != nil {
-		f.log.Warn("failed to send the new Redis password to the watchdog process; after a crash, slots may stay reserved for limits.hold_time", "err", err)
 	}
 }
 

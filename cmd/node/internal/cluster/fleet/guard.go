@@ -14,7 +14,7 @@ import (
 )
 
 // guardInstructions is a node's instructions to its guard. It is sent on standard input because it
-// contains a password, and is sent again when the password changes.
+// contains a password, and is sent again when a reload changes the settings for Redis.
 type guardInstructions struct {
 	State string        `json:"state"` // path of the node's state file
 	Redis configs.Redis `json:"redis"`
@@ -24,13 +24,32 @@ type guardInstructions struct {
 	Loan    time.Duration `json:"loan"`
 	GiveUp  time.Duration `json:"give_up"`
 	Log     configs.Log   `json:"log"`
+	// Authorities are the certificates that the node has read from redis.tls_ca_file, in DER.
+	Authorities [][]byte `json:"authorities,omitempty"`
 }
 
 func instructionsFor(cfg *configs.Config, s *stateFile) guardInstructions {
 	return guardInstructions{
-		State: s.path, Redis: cfg.Redis, Secrets: [2]string{cfg.Redis.Password.Reveal(), cfg.Redis.SentinelPassword.Reveal()},
-		Cluster: cfg.Gossip.ClusterName, Loan: cfg.Limits.LoanTime, GiveUp: max(10*cfg.Limits.HoldTime, 10*time.Minute), Log: cfg.Log,
+		State: s.path, Loan: cfg.Limits.LoanTime, GiveUp: max(10*cfg.Limits.HoldTime, 10*time.Minute), Log: cfg.Log,
 	}
+}
+
+// with returns o with the given settings for Redis.
+func (o guardInstructions) with(s redisSettings) guardInstructions {
+	o.Redis, o.Cluster, o.Authorities = s.redis, s.clusterName, s.authorities
+	o.Secrets = [2]string{s.redis.Password.Reveal(), s.redis.SentinelPassword.Reveal()}
+	return o
+}
+
+// redisSettings is the inverse of with.
+func (o guardInstructions) redisSettings() (redisSettings, error) {
+	cfg := configs.Defaults()
+	cfg.Redis, cfg.Gossip.ClusterName = o.Redis, o.Cluster
+	cfg.Redis.Password, cfg.Redis.SentinelPassword = configs.Secret(o.Secrets[0]), configs.Secret(o.Secrets[1])
+	if o.Authorities == nil { // a node before 0.16.0 sends only the file's path
+		return loadRedisSettings(cfg)
+	}
+	return redisSettings{cfg.Redis, o.Cluster, o.Authorities}, nil
 }
 
 // Guard is the main function of a node's watchdog process. It waits for the node to exit. If the node
@@ -62,11 +81,12 @@ func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Log
 		return nil // the node shut down gracefully
 	}
 	log.Warn("node exited without leaving the fleet; releasing its slots", "pid", r.PID, "sessions", len(r.Sessions))
-	cfg := configs.Defaults()
-	cfg.Redis, cfg.Gossip.ClusterName = o.Redis, o.Cluster
-	cfg.Redis.Password, cfg.Redis.SentinelPassword = configs.Secret(o.Secrets[0]), configs.Secret(o.Secrets[1])
+	settings, err := o.redisSettings()
+	if err != nil {
+		return err
+	}
 	redisledger.LogClient(log)
-	l, err := openLedger(cfg, nil)
+	l, err := settings.open(nil)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"sluice.internal/sluice.git/cmd/node/internal/platform/signals"
-	"sluice.internal/sluice.git/configs"
 )
 
 // guardProcess is the guard of this process.
@@ -24,13 +23,20 @@ type guardProcess struct {
 
 	stdin        *os.File // the guard's standard input
 	instructions guardInstructions
+	unsent       chan guardMessage // holds at most the latest instructions
+}
+
+// guardMessage is instructions on their way to the guard.
+type guardMessage struct {
+	instructions guardInstructions
+	written      chan error
 }
 
 // pidfdFile is the descriptor number at which a guard inherits the pidfd of the node that it watches.
 const pidfdFile = 3
 
 // startGuard starts the guard of this process.
-func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
+func startGuard(o guardInstructions, s *stateFile) (*guardProcess, error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -55,28 +61,57 @@ func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
 		orders.Close()
 		return nil, err
 	}
-	g := &guardProcess{cmd: cmd, state: s, ended: make(chan struct{}), stdin: orders, instructions: instructionsFor(cfg, s)}
+	g := &guardProcess{cmd: cmd, state: s, ended: make(chan struct{}), stdin: orders, instructions: o, unsent: make(chan guardMessage, 1)}
 	go func() {
 		_ = cmd.Wait()
 		close(g.ended)
 	}()
-	return g, g.send()
-}
-
-// send sends the guard its current instructions, which replace the previous ones.
-func (g *guardProcess) send() error {
-	if err := g.stdin.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
-		return err
+	go g.writeMessages()
+	if err := g.send(); !errors.Is(err, errGuardBusy) { // a guard that is still starting reads them later
+		return g, err
 	}
-	return json.NewEncoder(g.stdin).Encode(g.instructions)
+	return g, nil
 }
 
-// logIn sends new Redis credentials to the guard, if there is one.
-func (g *guardProcess) logIn(username, password string) error {
-	if g == nil || g.instructions.Redis.Username == username && g.instructions.Secrets[0] == password {
+// writeMessages writes to the guard until it ends. A write has no deadline: certificates can exceed the
+// pipe's buffer, and the guard could read nothing after an incomplete message.
+func (g *guardProcess) writeMessages() {
+	for {
+		select {
+		case m := <-g.unsent:
+			m.written <- json.NewEncoder(g.stdin).Encode(m.instructions)
+		case <-g.ended:
+			return
+		}
+	}
+}
+
+var errGuardBusy = errors.New("the process has not read them yet")
+
+// send sends the guard its current instructions, which replace the previous ones. It waits for a second at most.
+func (g *guardProcess) send() error {
+	select {
+	case <-g.unsent:
+	default:
+	}
+	m := guardMessage{g.instructions, make(chan error, 1)}
+	g.unsent <- m
+	select {
+	case err := <-m.written:
+		return err
+	case <-g.ended:
+		return os.ErrProcessDone
+	case <-time.After(time.Second):
+		return errGuardBusy
+	}
+}
+
+// use sends new settings for Redis to the guard, if there is one.
+func (g *guardProcess) use(s redisSettings) error {
+	if g == nil {
 		return nil
 	}
-	g.instructions.Redis.Username, g.instructions.Secrets[0] = username, password
+	g.instructions = g.instructions.with(s)
 	return g.send()
 }
 

@@ -5,17 +5,15 @@ package fleet
 import (
 	"context"
 	"errors"
-
-	"sluice.internal/sluice.git/configs"
 )
 
 type guardProcess struct{}
 
 var errNoGuard = errors.New("the watchdog process requires Linux")
 
-func startGuard(*configs.Config, *stateFile) (*guardProcess, error) { return nil, errNoGuard }
+func startGuard(guardInstructions, *stateFile) (*guardProcess, error) { return nil, errNoGuard }
 
-func (g *guardProcess) logIn(string, string) error { return nil }
+func (g *guardProcess) use(redisSettings) error { return nil }
 
 func (g *guardProcess) release(bool) {}
 

@@ -34,7 +34,7 @@ func (f *Fleet) Start(cfg *configs.Config) error {
 	}
 	f.state.reportPredecessorExit(f.ctx, f)
 	if cfg.Limits.Guard {
-		if f.guard, err = startGuard(cfg, f.state); err != nil {
+		if f.guard, err = startGuard(instructionsFor(cfg, f.state).with(f.redis), f.state); err != nil {
 			f.log.Warn("failed to start watchdog process; after a crash, slots stay reserved for limits.hold_time", "err", err)
 		}
 	}

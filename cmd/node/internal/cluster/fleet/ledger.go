@@ -2,9 +2,7 @@ package fleet
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
 	"time"
 
 	"sluice.internal/sluice.git/actors/keeper"
@@ -19,8 +17,8 @@ type sharedLedger interface {
 	// Renewals returns the same ledger on connections that only the keeper uses, so that its calls
 	// never wait for a connection behind reports or registers.
 	Renewals() keeper.Ledger
-	// LogIn changes the login that is used from now on, if the store accepts it.
-	LogIn(ctx context.Context, username, password string) error
+	// Use changes the login and the TLS settings for new connections.
+	Use(redisSettings)
 	// Register returns a handle to a named value that all nodes share, stored alongside the ledger.
 	Register(name string) Register
 	Close() error
@@ -43,11 +41,10 @@ type redisLedger struct {
 
 func (l redisLedger) Renewals() keeper.Ledger { return l.renewals }
 
-func (l redisLedger) LogIn(ctx context.Context, username, password string) error {
-	if err := l.renewals.LogIn(ctx, username, password); err != nil {
-		return err
-	}
-	return l.Ledger.LogIn(ctx, username, password)
+func (l redisLedger) Use(s redisSettings) {
+	c := s.ledgerConfig()
+	l.renewals.Use(c)
+	l.Ledger.Use(c)
 }
 
 func (l redisLedger) Close() error { return errors.Join(l.renewals.Close(), l.Ledger.Close()) }
@@ -74,10 +71,16 @@ func announceJoins(remember func([]limits.Session, time.Duration) error, joins f
 // openLedger opens the ledger of cfg's fleet, without sending anything yet. observe, if not nil, is
 // called for each ledger call.
 func openLedger(cfg *configs.Config, observe func(operation, status string, took time.Duration)) (sharedLedger, error) {
-	rc, err := redisConfig(cfg)
+	s, err := loadRedisSettings(cfg)
 	if err != nil {
 		return nil, err
 	}
+	return s.open(observe)
+}
+
+// open is openLedger for settings that are already loaded.
+func (s redisSettings) open(observe func(operation, status string, took time.Duration)) (sharedLedger, error) {
+	rc := s.ledgerConfig()
 	rc.Observe = observe
 	l, err := redisledger.Open(rc)
 	if err != nil {
@@ -93,22 +96,6 @@ func openLedger(cfg *configs.Config, observe func(operation, status string, took
 
 // redisConfig returns the ledger's connection settings.
 func redisConfig(cfg *configs.Config) (redisledger.Config, error) {
-	r := cfg.Redis
-	out := redisledger.Config{
-		Addrs: r.Seeds(), Username: r.Username, Password: r.Password.Reveal(), DB: r.DB, MasterName: r.MasterName,
-		SentinelUsername: r.SentinelUsername, SentinelPassword: r.SentinelPassword.Reveal(), Cluster: r.Cluster,
-		PoolSize: r.PoolSize, DialTimeout: r.DialTimeout, ReadTimeout: r.ReadTimeout, WriteTimeout: r.WriteTimeout,
-		Key: redisledger.Key(cfg.Gossip.ClusterName),
-	}
-	if r.TLS {
-		out.TLS = &tls.Config{MinVersion: tls.VersionTLS12, ServerName: r.TLSServerName, InsecureSkipVerify: r.TLSSkipVerify}
-		if r.TLSCAFile != "" {
-			pool, err := configs.LoadCertPool(r.TLSCAFile)
-			if err != nil {
-				return out, fmt.Errorf("redis.tls_ca_file: %w", err)
-			}
-			out.TLS.RootCAs = pool
-		}
-	}
-	return out, nil
+	s, err := loadRedisSettings(cfg)
+	return s.ledgerConfig(), err
 }
