@@ -179,6 +179,10 @@ func TestBrowseAfterAWriteKeepsItsTransaction(t *testing.T) {
 		done <- err
 	}()
 	eventually(t, "the request concludes", func() bool { return b.conn.Service().Stage() == "at rest" })
+	eventually(t, "status blames the transaction, not the result", func() bool {
+		d, _ := b.conn.Status(b.conn.Now()).Doing()
+		return d.Idle && d.InTx && b.conn.Info().Wait.Buffered
+	})
 	b.finish()
 	m.end(t, b.Client, tds.TMCommit)
 	if err := <-done; err != nil {

@@ -3,7 +3,6 @@ package report
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
@@ -13,7 +12,7 @@ const minIdleHold = time.Second
 
 // obstacle returns why an idle client's transaction cannot be released, or None.
 func (s Status) obstacle() readonly.Obstacle {
-	if s.Phase != phase.Idle || s.Transaction == 0 || !s.LeasesPerRequest || s.Obstacle == readonly.NotIdleLongEnough {
+	if !s.idleOnServer() || s.Transaction == 0 || !s.LeasesPerRequest || s.Obstacle == readonly.NotIdleLongEnough {
 		return readonly.None
 	}
 	return s.Obstacle
@@ -24,9 +23,9 @@ func (s Status) obstacle() readonly.Obstacle {
 func (s Status) idleHoldReason() string {
 	switch {
 	case !s.LeasesPerRequest || s.Usage.Backend.Held < minIdleHold || s.convertedToSessionPooling():
-	case s.Wait().For == WaitReader:
+	case s.Wait().For == WaitReader && !s.Served:
 		return "unread_result"
-	case s.Phase != phase.Idle:
+	case !s.idleOnServer():
 	case s.Pins.Any():
 		return "pin_" + s.Pins.Pins()[0].Reason
 	case s.obstacle() != readonly.None:

@@ -22,6 +22,7 @@ func TestIdleHold(t *testing.T) {
 		"a past obstacle":   {func(s *Status) { s.Transaction = 0 }, ""},
 		"a running request": {func(s *Status) { s.Phase = phase.Busy }, ""},
 		"an unread result":  {func(s *Status) { s.Phase, s.Unread = phase.Busy, blockedWriteThreshold }, "unread_result"},
+		"a buffered result": {func(s *Status) { s.Phase, s.Unread, s.Served = phase.Busy, blockedWriteThreshold, true }, "transaction_writes"},
 		"session pooling":   {func(s *Status) { s.LeasesPerRequest = false }, ""},
 	} {
 		s := Status{

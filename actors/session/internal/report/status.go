@@ -100,7 +100,7 @@ func (s Status) Wait() Wait {
 	case s.Usage.Waiting:
 		w = Wait{For: WaitBackend, Time: s.Usage.WaitingFor, Reason: s.Usage.Reason, Why: s.Usage.Reason.Text()}
 	case s.Unread >= blockedWriteThreshold:
-		w.For, w.Time = WaitReader, s.Unread
+		w = Wait{For: WaitReader, Time: s.Unread, Buffered: s.Served}
 	case s.Receiving:
 		w.For = WaitClient
 		w.Why = "it is sending a request"
@@ -116,6 +116,9 @@ func (s Status) Wait() Wait {
 	}
 	return w
 }
+
+// idleOnServer reports whether the client is idle, or only has yet to read a result that the node has in full.
+func (s Status) idleOnServer() bool { return s.Phase == phase.Idle || s.Wait().Buffered }
 
 // describeIdleTransaction says why an idle client's transaction needs a backend, or why it needs none.
 func (s Status) describeIdleTransaction() string {
@@ -173,7 +176,7 @@ func (s Status) Doing() (d Doing, ok bool) {
 		return d, false
 	}
 	d = Doing{
-		Live: u.Statement, Database: s.Tenant.Database, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.Phase == phase.Idle,
+		Live: u.Statement, Database: s.Tenant.Database, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.idleOnServer(),
 		Has: u.Attached, Held: u.Backend.Held, SPID: u.Backend.SPID, Pool: s.LeasesPerRequest,
 		IdleHold: s.idleHoldReason(), Obstacle: s.obstacle(), Blamed: u.Blamed, Unbuffered: s.Unbuffered, Process: s.Process,
 	}

@@ -61,6 +61,8 @@ type Wait struct {
 	// set, callers get them from the bucket's governor. For WaitClient, Why describes the transaction.
 	Why      string `json:"why,omitempty"`
 	Position int    `json:"position,omitempty"`
+	// Buffered means that the request of a WaitReader has ended on the server, so its result holds nothing there.
+	Buffered bool `json:"buffered,omitempty"`
 	// Reason is the stable name of a wait for a backend, or for the end of a pause.
 	Reason wait.Reason `json:"wait_type,omitempty"`
 }
@@ -106,7 +108,7 @@ type Doing struct {
 	Pins      []pins.Info
 	NotPooled string // why the connection is dedicated, "" if it is pooled
 	InTx      bool
-	Idle      bool
+	Idle      bool          // the client has no request on the server, although it may have yet to read a result
 	Has       bool          // the client has a backend
 	Held      time.Duration // how long the client has had the backend
 	SPID      uint16        // the backend's session id at the server

@@ -104,9 +104,10 @@ func (s *summary) dropSymptoms(bucket string) {
 const maxOtherCandidates = 3
 
 func holderOf(r status.Row) Holder {
+	phase, unreadMS := status.PhaseOnServer(r)
 	return Holder{
 		Bucket: r["bucket"], Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), User: r["user"], Database: r["database"], App: r["app"], Address: r["address"],
-		Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Pins: r["pins"], HeldMS: r.Int("held_ms"), UnreadMS: r.Int("unread_ms"),
+		Phase: phase, InTransaction: r["in_transaction"] == "true", Pins: r["pins"], HeldMS: r.Int("held_ms"), UnreadMS: unreadMS,
 		InactiveMS: status.InactiveMS(r), MayHaveWritten: status.WriteEvidence(r) > 0, Host: r["host"],
 	}
 }

@@ -16,12 +16,21 @@ const blockingTime = time.Second
 const FindBlocker = "run this directly on the server: SELECT blocking_session_id FROM sys.dm_os_waiting_tasks WHERE wait_type LIKE 'LCK%' " +
 	"EXCEPT SELECT session_id FROM sys.dm_os_waiting_tasks WHERE wait_type LIKE 'LCK%'"
 
+// PhaseOnServer returns the phase in a row of SHOW BACKENDS, and how long an unread result has kept its request
+// running. A client whose result is buffered counts as idle.
+func PhaseOnServer(r Row) (phase string, unreadMS int64) {
+	if r["unread_ms"] != "" && r["idle_ms"] != "" {
+		return "idle", 0
+	}
+	return r["phase"], r.Int("unread_ms")
+}
+
 // InactiveMS returns how long the client in a row of SHOW BACKENDS has been inactive while it may hold
 // locks, or 0 if that is too short to matter. Such a client is idle with a transaction or an application
 // lock, or is not reading its result. Sluice cannot see the locks themselves.
 func InactiveMS(r Row) int64 {
-	inactive := r.Int("unread_ms")
-	if r["phase"] == "idle" && (r["in_transaction"] == "true" || strings.Contains(r["pins"], "app_lock")) {
+	phase, inactive := PhaseOnServer(r)
+	if phase == "idle" && (r["in_transaction"] == "true" || strings.Contains(r["pins"], "app_lock")) {
 		if inactive = r.Int("idle_ms"); r["idle_ms"] == "" { // a node before 0.9.0
 			inactive = r.Int("held_ms")
 		}

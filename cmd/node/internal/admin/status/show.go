@@ -146,10 +146,10 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		if c.InTx && c.Pooling != "" { // session pooling does not analyze requests
 			wrote = c.TxWrote
 		}
-		switch c.Wait.For {
-		case session.WaitReader:
+		if c.Wait.For == session.WaitReader {
 			unread = ms(c.Wait.Time)
-		case session.WaitClient:
+		}
+		if c.Wait.For == session.WaitClient || c.Wait.Buffered {
 			idle = ms(c.Wait.Time)
 		}
 		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread, idle, running, wrote, c.Host)
