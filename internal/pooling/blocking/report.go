@@ -87,7 +87,12 @@ type Blocker struct {
 	// Unchanged means that the head is a client that has been inactive since before the query. So it is still in
 	// the transaction that the server has seen.
 	Unchanged bool
+
+	blocked []SPID // the sessions that Connections counts
 }
+
+// Is reports whether two blockers of a Report are the same.
+func (b Blocker) Is(other Blocker) bool { return b.SPID == other.SPID }
 
 // isRoutine reports whether a chain is brief and small. Short waits alone do not show that, because requests that
 // have spent most of their command timeout in the queue are canceled soon.
@@ -100,12 +105,13 @@ type Report struct {
 	At, AskedAt                time.Time
 	Waiting, Inactive, Running int
 	Blockers                   []Blocker // the one with the most connections first
+	Partial                    bool      // a process has not responded
 	Problem                    string    // why it is unknown whether anything is blocked; else ""
 }
 
 // NewReport matches an answer with a census that was taken after it, and before now.
 func NewReport(a *Answer, c Census, now time.Time) *Report {
-	r := &Report{At: now, Waiting: c.Waiting, Inactive: c.Inactive, Running: c.Running}
+	r := &Report{At: now, Waiting: c.Waiting, Inactive: c.Inactive, Running: c.Running, Partial: c.Partial}
 	if !a.ValidAt(now) {
 		r.Problem = "no node has a recent answer from the server"
 		return r
@@ -166,9 +172,10 @@ func (m matcher) blockerOf(c Chain) Blocker {
 	b.Unchanged = b.Finding == OwnClient && b.InactiveSince != 0 && b.Idle > m.age
 	for _, spid := range c.Waiters {
 		if slices.ContainsFunc(m.bySPID[spid], func(conn Connection) bool { return conn.InUse }) {
-			b.Connections++
+			b.blocked = append(b.blocked, spid)
 		}
 	}
+	b.Connections = len(b.blocked)
 	if c.SchemaChange != 0 {
 		b.SchemaChange = new(m.ownerOf(c.SchemaChange))
 	}

@@ -1,6 +1,10 @@
 package blocking
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // String names the owner.
 func (o Owner) String() string {
@@ -48,6 +52,25 @@ func (b Blocker) Remedy() string {
 		return "It is still working. Wait, or ask its user to finish."
 	}
 	return "Ask its user to finish, or disconnect it and roll back its work."
+}
+
+// DescribeTimeout returns a sentence that follows the Remedy, and says whether idle_blocker_timeout will end the blocker.
+// It is empty for a kind of blocker that the timeout never ends.
+func (r *Report) DescribeTimeout(b Blocker, limit int, timeout time.Duration) string {
+	candidates := r.Candidates(limit)
+	switch place := slices.IndexFunc(candidates, b.Is); {
+	case !b.MayTimeOut():
+		return ""
+	case len(candidates) == 0 && r.Partial:
+		return " idle_blocker_timeout does not apply below a quarter of max_connections while a node does not respond."
+	case place < 0:
+		return " idle_blocker_timeout does not apply, because this client blocks too few requests."
+	case timeout == 0:
+		return " idle_blocker_timeout could do that automatically."
+	case place > 0:
+		return fmt.Sprintf(" idle_blocker_timeout ends one blocker at a time, and spid %d first.", candidates[0].SPID)
+	}
+	return fmt.Sprintf(" idle_blocker_timeout does that after %v, unless the client sends a request.", timeout)
 }
 
 // DescribeUse says what holds the connections if nothing is blocked.

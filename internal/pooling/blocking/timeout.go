@@ -1,62 +1,50 @@
 package blocking
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
 
-// Stalls reports whether blocked requests hold at least a quarter of max_connections.
-func Stalls(blocked, limit int) bool { return limit > 0 && 4*blocked >= limit }
-
-// MayTimeOut reports whether the blocker is a client that is idle in a transaction, with no schema lock in its chain.
-func (b Blocker) MayTimeOut() bool {
-	return b.Unchanged && b.InTransaction && !b.NotReading && b.SchemaChange == nil
-}
-
-// Clock implements idle_blocker_timeout for one bucket. Every process runs one on the same facts, and it times only
-// one client of the whole fleet. So the next blocker's time begins when that client is gone.
+// Clock implements idle_blocker_timeout for one bucket. Every process runs one on the same facts, and ends only the
+// first of Report.Candidates. When that client no longer blocks, every candidate's time begins again.
+//
+// Each candidate has its own time, because chains grow and shrink as waiters reach their command timeouts. So the
+// first candidate can change again and again in a stall that never ends.
 type Clock struct {
-	timed      Ticket
-	since      time.Time // the first report in which the conditions held
+	since      map[Ticket]time.Time // for each candidate, the first report since which it has been one
+	first      Ticket
 	lastAnswer time.Time
 }
 
 // Observe advances the clock, and returns the client of this process that must be ended, or nil. limit is the
 // bucket's max_connections. r is nil if nobody waits.
 func (c *Clock) Observe(r *Report, limit int, timeout time.Duration) *Blocker {
-	b := candidate(r, limit)
-	if b == nil || timeout <= 0 {
+	all := r.Candidates(limit)
+	if len(all) == 0 || timeout <= 0 {
 		*c = Clock{}
 		return nil
 	}
-	if b.Ticket() != c.timed || r.AskedAt.Sub(c.lastAnswer) > MaxAge {
-		*c = Clock{timed: b.Ticket(), since: r.At}
+	stillBlocks := slices.ContainsFunc(r.Blockers, func(b Blocker) bool { return b.Ticket() == c.first })
+	if !stillBlocks || r.AskedAt.Sub(c.lastAnswer) > MaxAge {
+		*c = Clock{}
 	}
-	c.lastAnswer = r.AskedAt
-	if !b.Local || r.AskedAt.Sub(c.since) < timeout {
+	c.track(all, r)
+	if !all[0].Local || r.AskedAt.Sub(c.since[c.first]) < timeout {
 		return nil
 	}
 	*c = Clock{}
-	return b
+	return &all[0]
 }
 
-// candidate returns the blocker that meets the conditions of the timeout, or nil. Of several, it returns the one that
-// has been idle longest, because that order does not change with the load.
-func candidate(r *Report, limit int) *Blocker {
-	if r == nil || r.Waiting == 0 {
-		return nil
-	}
-	var all []Blocker
-	for _, b := range r.Blockers {
-		if b.MayTimeOut() && Stalls(b.Connections, limit) {
-			all = append(all, b)
+// track starts the time of new candidates, and forgets the clients that are no longer candidates.
+func (c *Clock) track(candidates []Blocker, r *Report) {
+	since := make(map[Ticket]time.Time, len(candidates))
+	for _, b := range candidates {
+		start, known := c.since[b.Ticket()]
+		if !known {
+			start = r.At
 		}
+		since[b.Ticket()] = start
 	}
-	if len(all) == 0 {
-		return nil
-	}
-	return new(slices.MinFunc(all, func(x, y Blocker) int {
-		return cmp.Or(cmp.Compare(x.InactiveSince, y.InactiveSince), cmp.Compare(x.SPID, y.SPID))
-	}))
+	*c = Clock{since: since, first: candidates[0].Ticket(), lastAnswer: r.AskedAt}
 }

@@ -120,8 +120,9 @@ func TestLateKillMissesTheNextTransaction(t *testing.T) {
 		h := awaitHolder(t, r.Node, hasKillCommand)
 		executeAll(t, r.culprit, "COMMIT "+editRecord(3))
 		wait()
-		if killed := r.kill(t, h); killed != "0" {
-			t.Errorf("killed %s", killed)
+		missed := nodetest.Rows(t, r.Console(t, configs.RoleOperator), h.KillCommand)[0]
+		if missed["clients"] != "0" || !strings.Contains(missed["result"], "keeps sending requests") {
+			t.Errorf("the late command returns %v", missed)
 		}
 		for _, bad := range []string{"KILL BLOCKER", "KILL BLOCKER 51", "KILL BLOCKER '1-0'", "KILL BLOCKER '1-2' WHERE user = 'sa'", "FLEET KILL BLOCKER '1-2'"} {
 			if _, err := nodetest.QueryRows(t.Context(), r.Console(t, configs.RoleOperator), bad); !strings.Contains(fmt.Sprint(err), "copy the whole command") {
@@ -165,6 +166,43 @@ func TestIdleBlockerTimeout(t *testing.T) {
 		executeAll(t, r.innocent, "COMMIT")
 		if v, _ := r.Metric(t, `proxy_idle_blocker_timeouts_total{bucket_id="bucket-001"}`); v != 1 || !strings.Contains(r.Log.String(), "after idle_blocker_timeout") {
 			t.Errorf("the timeout was counted %v times, or not logged", v)
+		}
+	})
+}
+
+// Seven open edits leave four of twelve connections, so neither of two blockers can reach a quarter.
+func TestIdleBlockerTimeoutEndsOneOfTwoBlockers(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		const timeout = 10 * time.Second
+		c := inspectingConfig(nodetest.Server(t, sandbox.Options{}), 12, true)
+		c.Proxy.QueueTimeout = time.Hour
+		c.Proxy.IdleBlockerTimeout = timeout
+		n := nodetest.Start(t, c)
+		var conns []*sql.Conn
+		for range 12 {
+			conns = append(conns, n.Conn(t, "app1"))
+		}
+		edits, waiters, reader := conns[:7], conns[7:11], conns[11:]
+		for i, edit := range edits {
+			executeAll(t, edit, editRecord(i))
+			testwait.Pause(t.Context(), time.Second)
+		}
+		startAll(t, waiters[:2], editRecord(2)+"COMMIT")
+		startAll(t, waiters[2:], editRecord(4)+"COMMIT")
+		testwait.Pause(t.Context(), time.Second)
+		served := startAll(t, reader, "SELECT 1")
+		awaitHolder(t, n, func(h fleetsummary.Holder) bool {
+			return strings.Contains(h.Remedy, "idle_blocker_timeout does that after")
+		})
+		if _, status := n.Get(t, "health", "/debug/status"); !strings.Contains(status, "blocks 2 of 12 connections") {
+			t.Errorf("status has no problem for the stall: %s", status)
+		}
+		served()
+		testwait.Pause(t.Context(), 3*timeout)
+		for i, edit := range edits {
+			if err := execute(t, edit, "COMMIT"); (nodetest.SQLError(err) == int32(refusal.IdleBlockerTimeout)) != (i == 2) {
+				t.Errorf("the commit of edit %d: %v", i, err)
+			}
 		}
 	})
 }

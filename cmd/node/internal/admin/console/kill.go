@@ -59,7 +59,9 @@ func killedBlockerTable(killed bool) status.Table {
 		return killedTable(1)
 	}
 	t := status.NewTable("clients:i", "result")
-	t.Add(0, "clients killed: 0; the client has continued, has left or is on another node")
+	t.Add(0, "clients killed: 0; the client has continued, has left or is on another node. "+
+		"If it keeps sending requests and SHOW BLOCKERS still names it, kill it by the client and client_node in that row: "+
+		"FLEET KILL WHERE node = '...' AND client = ...")
 	return t
 }
 

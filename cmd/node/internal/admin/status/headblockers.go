@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/blocking"
@@ -12,7 +13,7 @@ import (
 func showBlockers(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "finding", "spid:i", "blocked_requests:i", "blocked_connections:i", "longest_wait_ms:i", "host", "user", "app", "database",
 		"phase", "in_transaction:b", "idle_ms:i", "client_node", "client:i", "address", "held_ms:i", "may_have_written:b", "pins", "schema_change",
-		"age_ms:i", "what_helps", "kill_command")
+		"age_ms:i", "what_helps", "kill_command", "stalls_pool:b")
 	addFinding := func(bucket string, f blocking.Finding, age any, help string) {
 		row := make([]any, len(t.Columns))
 		for name, value := range map[string]any{"bucket": bucket, "finding": string(f), "age_ms": age, "what_helps": help} {
@@ -34,26 +35,20 @@ func showBlockers(_ context.Context, n *Node, q Query) Table {
 		case r.NothingBlocked():
 			addFinding(b.ID, blocking.NotBlocked, ms(time.Since(r.AskedAt)), r.DescribeUse())
 		default:
-			for _, blocker := range r.Blockers {
-				help := blocker.Remedy() + timeoutNote(b, blocker)
-				t.Add(blockerRow(b.ID, blocker, time.Since(r.AskedAt), help)...)
-			}
+			addBlockers(&t, b, r)
 		}
 	}
 	return t
 }
 
-// timeoutNote says whether idle_blocker_timeout will end a blocker that is of the kind that it can end.
-func timeoutNote(b Bucket, blocker blocking.Blocker) string {
-	switch {
-	case !blocker.MayTimeOut():
-		return ""
-	case !blocking.Stalls(blocker.Connections, int(b.Gauges.Limit.Load())):
-		return " idle_blocker_timeout does not apply below a quarter of max_connections."
-	case b.Blockers.Timeout() == 0:
-		return " idle_blocker_timeout could do that automatically."
+func addBlockers(t *Table, b Bucket, r *blocking.Report) {
+	limit := int(b.Gauges.Limit.Load())
+	candidates := r.Candidates(limit)
+	for _, blocker := range r.Blockers {
+		help := blocker.Remedy() + r.DescribeTimeout(blocker, limit, b.Blockers.Timeout())
+		stalls := blocking.Stalls(blocker.Connections, limit) || slices.ContainsFunc(candidates, blocker.Is)
+		t.Add(append(blockerRow(b.ID, blocker, time.Since(r.AskedAt), help), stalls)...)
 	}
-	return fmt.Sprintf(" idle_blocker_timeout does that after %v.", b.Blockers.Timeout())
 }
 
 // NotReading is the phase in SHOW BLOCKERS of a client that has stopped reading its result.
