@@ -104,3 +104,18 @@ func TestWitnessForgets(t *testing.T) {
 		t.Error("remembers for ever")
 	}
 }
+
+// A node that watches a session from another boot relies on this.
+func TestReportWithoutEpochChangesNothing(t *testing.T) {
+	w, epoch := testWitness(0), Epoch{N: 1}
+	const late = time.Hour // the witness is old by then
+	w.heartbeat(heartbeatOf("a", 4, epoch, 1), late)
+	if r := w.report(AskReport{}, late); r.Promises["a"].Seq != 4 {
+		t.Errorf("report: %+v", r)
+	}
+	for _, s := range []Session{"a", "b"} {
+		if ack, ok := w.heartbeat(heartbeatOf(s, 5, epoch, 1), late); !ok || ack.Dead {
+			t.Errorf("heartbeat of %s after the report: %+v, %v", s, ack, ok)
+		}
+	}
+}

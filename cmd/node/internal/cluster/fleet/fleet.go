@@ -43,6 +43,7 @@ type Fleet struct {
 	links      atomic.Pointer[gossip.Links]
 	state      *stateFile // nil on a standalone node
 	guard      *guardProcess
+	heartbeats heartbeatFeed
 	overlap    overlap
 	life       *lifecycle.Process
 

@@ -231,6 +231,7 @@ func (f *Fleet) receiveFromSibling(s *sibling, m slotMessage) error {
 }
 
 func (f *Fleet) receiveFromPeer(from string, msg []byte) {
+	f.heartbeats.receive(limits.Process(from), msg)
 	siblings := f.overlap.all()
 	for _, s := range siblings {
 		if s.forwarder == nil || s.lastGossipState() == nil {

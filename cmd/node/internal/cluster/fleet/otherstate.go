@@ -88,7 +88,7 @@ func (f *Fleet) releaseStateFileSlots(path string) {
 	// Clearing Started keeps reportDeath from waiting for the process to exit. That process may live
 	// on as the node's main process. It has unlocked the file, so its connections are closed.
 	r.Started = 0
-	if len(r.Sessions) > 0 && reportDeath(f.ctx, f.ledger, r, f.params.Loan, f.log) == nil {
+	if len(r.Sessions) > 0 && f.reportDeath(f.ctx, r) == nil {
 		_, _ = file.WriteAt([]byte("{}\n"), 0) // if this fails, the sessions are reported again
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -14,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/filelock"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/limits"
@@ -24,11 +22,12 @@ import (
 // the file and reports those sessions as ended. So does the next process with the same node name on
 // this machine.
 //
-// The owner keeps the file locked, so getting the lock proves that the owner has ended. Writes are not
-// synced to disk, because the file need not survive a restart of the machine.
+// The owner keeps the file locked, so getting the lock proves that an owner from this boot has ended.
+// Writes are not synced to disk, because the file need not survive a restart of the machine.
 type stateFile struct {
-	path string
-	file *os.File
+	path      string
+	file      *os.File
+	heartbeat time.Duration // this process's heartbeat interval
 
 	mu          sync.Mutex
 	record      stateRecord
@@ -46,13 +45,38 @@ type stateRecord struct {
 	// Older versions write neither.
 	Ports     []int         `json:"server_ports,omitempty"`
 	KeepAlive time.Duration `json:"server_keep_alive_ns,omitempty"`
+	Watch     watchRecord   `json:"watch,omitzero"`
 }
 
-// freeAfterReboot returns when it is safe to release the slots of r, a record from before a reboot.
-// The result is a time on this boot's monotonic clock. By then, any slots lent to other nodes have
-// expired, and the servers' keep-alive has dropped the old connections.
-func (r stateRecord) freeAfterReboot(now, loan time.Duration) time.Duration {
-	return max(now+loan, r.KeepAlive)
+// watchRecord is the part of a state file that protects running nodes from copies of their disks. Versions
+// before 0.16.0 neither write nor read it.
+type watchRecord struct {
+	Version int `json:"version"`
+	// Period is how long a reader on another boot must watch the file's sessions: two heartbeats of the
+	// slowest process that has a session in the file.
+	Period time.Duration `json:"period_ns"`
+	// Sessions are those of the file's sessions that its writer found in a file from another boot. The
+	// writer's exit proves nothing about them, so every reader must watch them.
+	Sessions []limits.Session `json:"sessions,omitempty"`
+}
+
+const watchVersion = 1
+
+// inThisBoot returns r as it applies to this boot of the machine. If r is from another boot, all its sessions
+// must be watched. Their slots are released only when any loans have expired, and the servers' keep-alive has
+// dropped the connections from before the boot.
+func (r stateRecord) inThisBoot(now time.Duration, p limits.Params) stateRecord {
+	if r.Watch.Version != watchVersion {
+		// The writer's heartbeat interval is unknown, but cannot exceed a third of the slot timeout.
+		r.Watch.Period = max(r.Watch.Period, 2*p.Heartbeat, p.Hold/3+deathReportTimeout)
+	}
+	if r.Boot == bootID() {
+		return r
+	}
+	return stateRecord{
+		Boot: bootID(), Sessions: r.Sessions, LentUntil: max(now+p.Loan, r.KeepAlive),
+		Watch: watchRecord{watchVersion, r.Watch.Period, r.Sessions},
+	}
 }
 
 // ErrNameTaken means that another process on this machine uses the same node name.
@@ -89,13 +113,13 @@ func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
 	if old, err = readState(f); err != nil {
 		old = stateRecord{}
 	}
-	if old.Boot != bootID() && len(old.Sessions) > 0 {
-		old.Boot = bootID()
-		old.PID = 0
-		old.Started = 0
-		old.LentUntil = old.freeAfterReboot(monotonic(), cfg.Limits.LoanTime)
+	p := limits.Params{Hold: cfg.Limits.HoldTime, Heartbeat: cfg.Redis.HeartbeatInterval, Loan: cfg.Limits.LoanTime}
+	if len(old.Sessions) > 0 {
+		old = old.inThisBoot(monotonic(), p)
+	} else {
+		old.Watch = watchRecord{}
 	}
-	s := &stateFile{path: path, file: f, predecessor: old}
+	s := &stateFile{path: path, file: f, heartbeat: p.Heartbeat, predecessor: old}
 	s.record = stateRecord{PID: os.Getpid(), Started: startedAt(os.Getpid()), Boot: bootID(), Sessions: old.Sessions, LentUntil: old.LentUntil}
 	s.record.Ports, s.record.KeepAlive = serverPorts(cfg), cfg.Pool.ServerKeepAlive
 	if err := s.write(); err != nil {
@@ -114,6 +138,8 @@ func readState(f io.ReaderAt) (stateRecord, error) {
 }
 
 func (s *stateFile) write() error {
+	inherited := s.predecessor.Watch
+	s.record.Watch = watchRecord{watchVersion, max(2*s.heartbeat, inherited.Period), inherited.Sessions}
 	b, err := json.Marshal(s.record)
 	if err != nil {
 		return err
@@ -183,7 +209,7 @@ func (s *stateFile) allReported() bool {
 func (s *stateFile) close() { s.file.Close() } // also releases the lock
 
 // reportPredecessorExit reports the exit of the previous process with this name to the ledger, in the
-// background.
+// background. Its sessions then leave the file, also those that turned out to belong to a running node.
 func (s *stateFile) reportPredecessorExit(ctx context.Context, f *Fleet) {
 	old := s.predecessor
 	if len(old.Sessions) == 0 {
@@ -195,7 +221,7 @@ func (s *stateFile) reportPredecessorExit(ctx context.Context, f *Fleet) {
 		old.PID = 0
 	}
 	f.background.Go(func() {
-		if reportDeath(ctx, f.ledger, old, f.params.Loan, f.log) != nil {
+		if f.reportDeath(ctx, old) != nil {
 			return
 		}
 		s.mu.Lock()
@@ -206,65 +232,4 @@ func (s *stateFile) reportPredecessorExit(ctx context.Context, f *Fleet) {
 			f.log.Error("failed to write state file", "err", err)
 		}
 	})
-}
-
-// socketCloseDelay is the maximum time until peers notice that an exited process's sockets have closed, on a
-// working network.
-const socketCloseDelay = time.Second
-
-// reportDeath releases a dead process's slots by ending its ledger sessions. It first waits until that
-// is safe: the slots that the process lent to other nodes have expired, the process has fully exited,
-// and the servers have dropped its connections. It retries until it succeeds or ctx ends.
-func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.Duration, log *slog.Logger) error {
-	now := monotonic()
-	if r.Boot != bootID() {
-		r.LentUntil = r.freeAfterReboot(now, loan)
-	}
-	wait := socketCloseDelay + max(r.LentUntil-now, 0)
-	closes := orphans{since: now, keepAlive: r.KeepAlive, dropAfter: orphanTimeout()}
-	mayBeOpen := r.KeepAlive > 0 && r.Boot == bootID()
-	for pause := wait; ; pause = deathReportRetryDelay {
-		t := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			t.Stop()
-			return ctx.Err()
-		case <-t.C:
-		}
-		if r.PID != 0 && r.Boot == bootID() && r.Started == startedAt(r.PID) && r.Started != 0 {
-			continue // the process is still exiting
-		}
-		if mayBeOpen { // reading the socket table is expensive, so stop once the connections have ended
-			all, unheard, err := unended(r.Ports)
-			if err == nil && closes.pending(all, unheard, monotonic()) {
-				continue
-			}
-			mayBeOpen = err != nil
-		}
-		if err := leaveAll(ctx, l, r.Sessions); err != nil {
-			log.Debug("failed to report a dead process to the ledger", "err", err)
-			continue
-		}
-		log.Info("reported this node's previous process to the ledger as dead", "pid", r.PID, "sessions", len(r.Sessions))
-		return nil
-	}
-}
-
-const deathReportRetryDelay = 500 * time.Millisecond
-
-var errReportRejected = errors.New("the ledger rejected the report")
-
-func leaveAll(ctx context.Context, l keeper.Ledger, sessions []limits.Session) error {
-	for _, s := range sessions {
-		one, cancel := context.WithTimeout(ctx, time.Second)
-		reply, err := l.Do(one, limits.Leave{Session: s})
-		cancel()
-		if err != nil {
-			return err
-		}
-		if reply.Status != limits.OK {
-			return fmt.Errorf("%w: %s", errReportRejected, reply.Status)
-		}
-	}
-	return nil
 }

@@ -199,7 +199,9 @@ func (d *recordingLedger) Do(_ context.Context, op limits.Op) (limits.Reply, err
 		d.refuse--
 		return limits.Reply{Status: limits.Discont}, nil
 	}
-	d.ended = append(d.ended, op.(limits.Leave).Session)
+	if leave, ok := op.(limits.Leave); ok {
+		d.ended = append(d.ended, leave.Session)
+	}
 	return limits.Reply{Status: limits.OK}, nil
 }
 
