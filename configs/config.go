@@ -20,6 +20,7 @@ type Config struct {
 	DefaultBucket    string        `mapstructure:"default_bucket" live:"true" usage:"ID of the bucket for logins that match no route or database"`
 	CombineRoutes    *bool         `mapstructure:"combine_routes" live:"true" default:"only with a directory" usage:"route logins that match no route by the buckets' database lists and IDs, as if there were no routes"`
 	ConfirmRedirects bool          `mapstructure:"confirm_redirects" live:"true" usage:"require a confirmation before a bucket gets another bucket's address, or a name with connected clients gets another bucket without a pause"`
+	ConfirmNewHosts  bool          `mapstructure:"confirm_new_hosts" live:"true" usage:"require a confirmation before a bucket that has clients and is not paused gets a new host or port"`
 	Directory        Directory     `mapstructure:"directory" live:"true"`
 	Fairness         Fairness      `mapstructure:"fairness"`
 	Clients          Clients       `mapstructure:"clients"`

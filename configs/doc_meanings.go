@@ -64,6 +64,7 @@ var meanings = map[string]string{
 	"kerberos.require_channel_binding": "A wrong binding is always rejected. Set this if SQL Server's Extended Protection is `Required`.",
 
 	"combine_routes":                "If it is unset and routes leave a listed database without its bucket, Sluice warns at startup or rejects the reload.",
+	"confirm_new_hosts":             "It applies to reloads and upgrades, but not to restarts. See [New hosts](../tenants.md#new-hosts).",
 	"confirm_redirects":             "It applies to reloads, upgrades and reads of the directory, but not to restarts. See [Redirects](../tenants.md#redirects).",
 	"directory.connection_string":   "Use the ADO.NET, ODBC (`odbc:`) or URL (`sqlserver://`) format of go-mssqldb.",
 	"directory.refresh_interval":    "Unless it is 0, a login with an unknown name also causes a read, at most once per second.",

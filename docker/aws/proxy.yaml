@@ -12,6 +12,7 @@ routes:
   - ignores_errors: true  # the programs may continue after an error
 
 confirm_redirects: true   # a reload asks before it sends programs to another bucket's server
+confirm_new_hosts: true   # a reload asks before it changes the host of a bucket that is in use
 
 tls:
   mode: optional          # each client chooses, as on RDS without rds.force_ssl

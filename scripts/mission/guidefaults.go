@@ -118,12 +118,13 @@ func (f *fleet) upgrade(ctx context.Context) error {
 	return nil
 }
 
-// reloadWrongPort gives the bucket a port on which nothing listens, and corrects it after d.
+// reloadWrongPort gives the bucket a port on which nothing listens, and corrects it after d. It confirms the port,
+// because the guide sets confirm_new_hosts.
 func (f *fleet) reloadWrongPort(ctx context.Context, d time.Duration) error {
 	reload := func(port any) error {
 		return loop.All(f.nodes, func(_ int, n *node) error {
 			n.Buckets[0]["port"] = port
-			return n.Reload(ctx)
+			return n.Reload(ctx, fmt.Sprintf("%s=%s:%v", n.Buckets[0]["id"], n.Buckets[0]["host"], port))
 		})
 	}
 	right := f.nodes[0].Buckets[0]["port"]

@@ -163,12 +163,16 @@ func (l *Launcher) Launch(ctx context.Context) (*Process, error) {
 	return p, nil
 }
 
-// Reload writes the configuration, and reloads the running node.
-func (l *Launcher) Reload(ctx context.Context) error {
+// Reload writes the configuration, and reloads the running node. redirects are confirmations, which contain no quote.
+func (l *Launcher) Reload(ctx context.Context, redirects ...string) error {
 	if err := l.write(); err != nil {
 		return err
 	}
-	return Console(ctx, l.Addr(l.Ports.Health), l.adminToken(), "RELOAD")
+	command := "RELOAD"
+	if len(redirects) > 0 {
+		command += " REDIRECT '" + strings.Join(redirects, "', '") + "'"
+	}
+	return Console(ctx, l.Addr(l.Ports.Health), l.adminToken(), command)
 }
 
 func (l *Launcher) adminToken() string {

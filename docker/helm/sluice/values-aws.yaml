@@ -20,6 +20,7 @@ config:
       ignores_errors: true                # the programs may continue after an error
       username: sluice                    # password: SLUICE_BUCKETS_SQL1_PASSWORD in the Secret
   confirm_redirects: true                 # a reload asks before it sends programs to another bucket's server
+  confirm_new_hosts: true                 # a reload asks before it changes the host of a bucket that is in use
   redis:
     addr: redis.example.internal:6379     # ElastiCache's primary endpoint
     tls: true

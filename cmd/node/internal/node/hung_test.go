@@ -215,6 +215,7 @@ func TestConfirmedStandbyUsesTheSlotsOfAHungServer(t *testing.T) {
 			t.Parallel()
 			r := newHangingReplicas(t)
 			r.config.Buckets[0].FailoverHosts, r.config.Admin.Users = nil, nodetest.ConsoleConfig().Admin.Users
+			r.config.ConfirmNewHosts = true
 			n := nodetest.Start(t, r.config)
 			clients, admin := fillPool(t, n, "one"), n.Console(t, configs.RoleAdmin)
 			wake := r.hang(t)
@@ -232,7 +233,15 @@ func TestConfirmedStandbyUsesTheSlotsOfAHungServer(t *testing.T) {
 				next.Buckets[0] = r.config.Buckets[0]
 				r.tune(&next)
 			}
-			n.ReloadWith(t, &next)
+			n.Next = &next
+			reload := "RELOAD"
+			if key == "host" {
+				reload = fmt.Sprintf("RELOAD REDIRECT 'b=%s'", r.two.Addr())
+				if err := n.Reload(); err == nil || !strings.Contains(err.Error(), reload) {
+					t.Fatalf("the reload must ask for %s, but got %v", reload, err)
+				}
+			}
+			nodetest.Rows(t, admin, reload)
 			if !strings.Contains(n.Log.String(), command) || r.two.TotalLogins() > 0 {
 				t.Errorf("the standby had %d logins, and the reload must offer %s", r.two.TotalLogins(), command)
 			}

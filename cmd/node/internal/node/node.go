@@ -217,7 +217,7 @@ func (n *Node) assemble(o Options) error {
 	if !n.fleet.Alone() {
 		names = n.fleet.Register("directory")
 	}
-	census := &clientcensus.Counter{Sessions: n.sessions, CallAll: n.fleet.CallAll, Alone: n.fleet.Alone(), Log: n.log.Logger}
+	census := &clientcensus.Counter{Sessions: n.sessions, PausedBuckets: n.pausedBuckets, CallAll: n.fleet.CallAll, Alone: n.fleet.Alone(), Log: n.log.Logger}
 	n.fleet.Handle(clientcensus.Topic, census.Serve)
 	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names,

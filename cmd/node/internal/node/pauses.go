@@ -51,15 +51,19 @@ func (n *Node) keepVacant(database string) {
 	}
 }
 
-// logBucketPauses warns of paused buckets at a shutdown, because those pauses are not saved.
-func (n *Node) logBucketPauses() {
-	var paused []string
+// pausedBuckets returns the ids of the buckets that this process has paused.
+func (n *Node) pausedBuckets() (paused []string) {
 	for _, b := range n.bucketList() {
 		if b.metrics.Governor.Gauges.Paused.Load() == 1 {
 			paused = append(paused, b.ID)
 		}
 	}
-	if len(paused) > 0 {
+	return paused
+}
+
+// logBucketPauses warns of paused buckets at a shutdown, because those pauses are not saved.
+func (n *Node) logBucketPauses() {
+	if paused := n.pausedBuckets(); len(paused) > 0 {
 		n.log.Warn("bucket pauses end when the node stops", "buckets", paused)
 	}
 }

@@ -143,8 +143,8 @@ func (h upgradeHost) CheckRedirects(ctx context.Context) ([]routing.Redirect, ro
 	switch _, unconfirmed := errors.AsType[routing.RedirectError](err); {
 	case unconfirmed:
 		return nil, history, fmt.Errorf("%w, and then upgrade", err)
-	case err != nil && routing.Guarded(running, cfg):
-		return nil, history, fmt.Errorf("confirm_redirects is set, and the running version cannot check the files; make this change after the upgrade: %w", err)
+	case err != nil && routing.GuardingKey(running, cfg) != "":
+		return nil, history, fmt.Errorf("%s is set, and the running version cannot check the files; make this change after the upgrade: %w", routing.GuardingKey(running, cfg), err)
 	}
 	return redirects, history, nil // only the new version has to accept the files
 }

@@ -26,6 +26,8 @@ type Consent struct {
 	Redirect  func(Redirect) bool // reports whether a redirect is confirmed; nil confirms none
 }
 
+func (c Consent) confirms(r Redirect) bool { return c.Redirect != nil && c.Redirect(r) }
+
 // ConfirmTokens returns the value of Consent.Redirect for an operator's list of [Redirect.Token].
 func ConfirmTokens(tokens []string) func(Redirect) bool {
 	confirmed := map[string]bool{}
@@ -51,6 +53,7 @@ type AppliedRedirect struct {
 // History is what a node remembers of earlier changes. Its JSON form passes to the new process of an upgrade.
 type History struct {
 	Addresses addressHistory    `json:"addresses,omitempty"`
+	Hosts     hostHistory       `json:"hosts,omitzero"`    // nil only before the first change, or before 0.16.0
 	Applied   []AppliedRedirect `json:"applied,omitempty"` // the latest first
 }
 
@@ -77,6 +80,13 @@ func (h History) with(next *Table, redirects []Redirect, now time.Time) History 
 	return h
 }
 
+// withAddresses returns the history with the previous addresses once next has replaced old.
+func (h History) withAddresses(old, next *Table) History {
+	h.Addresses = h.Addresses.after(old, next)
+	h.Hosts = h.Hosts.after(old, next)
+	return h
+}
+
 // guardState is immutable once it is stored.
 type guardState struct {
 	History
@@ -98,12 +108,35 @@ func (l *Live) Redirects() (refused []Redirect, applied []AppliedRedirect) {
 }
 
 // Inherit continues the history of the process that this one replaces. Call it before Run.
-func (l *Live) Inherit(h History) { l.guard.Store(&guardState{History: h}) }
+func (l *Live) Inherit(h History) {
+	if h.Hosts == nil {
+		h.Hosts = h.Addresses.hosts()
+	}
+	l.guard.Store(&guardState{History: h})
+}
 
-// Guarded reports whether a change needs confirmations. The running configuration counts too, because an outdated
-// file may lack both the key and a bucket's current address.
-func Guarded(old, next *configs.Config) bool {
-	return old.ConfirmRedirects || next.ConfirmRedirects
+// GuardingKey returns a key that makes a change need confirmations, or "" if none is set. The running configuration
+// counts too, because an outdated file may lack both the key and a bucket's current address.
+func GuardingKey(old, next *configs.Config) string {
+	switch {
+	case old.ConfirmRedirects || next.ConfirmRedirects:
+		return redirectsKey
+	case old.ConfirmNewHosts || next.ConfirmNewHosts:
+		return newHostsKey
+	}
+	return ""
+}
+
+// review returns the redirects that next would cause, and the redirects and new hosts that lack a required
+// confirmation. An address that is both needs only one.
+func (l *Live) review(ctx context.Context, next *Table, consent Consent) (redirects []Redirect, unconfirmed RedirectError) {
+	redirects, unconfirmed = l.findRedirects(ctx, next, consent, l.isPaused)
+	for _, r := range l.findNewHosts(ctx, next, consent, redirects) {
+		if !slices.ContainsFunc(unconfirmed, r.hasSameToken) {
+			unconfirmed = append(unconfirmed, r)
+		}
+	}
+	return redirects, unconfirmed
 }
 
 // findRedirects returns the redirects that next would cause, and those of them that lack a required confirmation.
@@ -117,7 +150,7 @@ func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent, 
 	if old.Router != next.Router {
 		all = addressRedirects(old, next, state.Addresses)
 	}
-	scope, guarded := scopeOf(old, next), Guarded(old.Router.Config(), next.Router.Config())
+	scope, guarded := scopeOf(old, next), GuardingKey(old.Router.Config(), next.Router.Config()) == redirectsKey
 	if len(all) == 0 && scope.IsEmpty() {
 		return nil, nil
 	}
@@ -136,7 +169,7 @@ func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent, 
 	all = append(all, nameRedirects(old, next, census.Groups)...)
 	for i, r := range all {
 		all[i].OneNode = census.OneNode
-		if guarded && !r.Returns && (consent.Redirect == nil || !consent.Redirect(r)) {
+		if guarded && !r.Returns && !consent.confirms(r) {
 			unconfirmed = append(unconfirmed, all[i])
 		}
 	}
@@ -181,7 +214,7 @@ func (l *Live) Plan(ctx context.Context, c *configs.Config, consent Consent) (Pl
 
 func (l *Live) check(ctx context.Context, next *Table, consent Consent) (p Plan, unconfirmed RedirectError, err error) {
 	if p.Table, p.Rerouted, err = Succeed(l.Table(), next, consent.Fallbacks); err == nil {
-		p.Redirects, unconfirmed = l.findRedirects(ctx, p.Table, consent, l.isPaused)
+		p.Redirects, unconfirmed = l.review(ctx, p.Table, consent)
 	}
 	return p, unconfirmed, err
 }
@@ -196,7 +229,7 @@ func (l *Live) Refuse(why RedirectError) {
 // Apply makes a plan's table the current one. The caller must Publish before it releases the lock.
 func (l *Live) Apply(p Plan) {
 	g := l.guardAfter(p)
-	g.Addresses = g.Addresses.after(l.Table(), p.Table)
+	g.History = g.withAddresses(l.Table(), p.Table)
 	g.refusedFiles = nil
 	l.guard.Store(&g)
 	l.commit(p.Table)
@@ -225,7 +258,7 @@ func (l *Live) planRefresh(ctx context.Context, next *Table) Plan {
 	old := l.Table().Directory
 	var why error = unconfirmed
 	// Keep the error while only the numbers of clients change, because each new error is logged.
-	if earlier, ok := errors.AsType[RedirectError](old.Err); ok && slices.EqualFunc(earlier, unconfirmed, func(a, b Redirect) bool { return a.Token() == b.Token() }) {
+	if earlier, ok := errors.AsType[RedirectError](old.Err); ok && slices.EqualFunc(earlier, unconfirmed, Redirect.hasSameToken) {
 		why = earlier
 	}
 	return Plan{Table: next.withDirectory(old.Rejecting(next.Directory, why)), refusedMapping: unconfirmed}
@@ -240,14 +273,12 @@ func (l *Live) PlanUpgrade(ctx context.Context, c *configs.Config) ([]Redirect, 
 		return nil, h, err
 	}
 	next = next.keeping(maps.Clone(old.kept))
-	redirects, unconfirmed := l.findRedirects(ctx, next, Consent{}, l.isPaused)
+	redirects, unconfirmed := l.review(ctx, next, Consent{})
 	if unconfirmed != nil {
 		l.Refuse(unconfirmed)
 		return nil, h, unconfirmed
 	}
-	h = h.with(next, redirects, time.Now())
-	h.Addresses = h.Addresses.after(old, next)
-	return redirects, h, nil
+	return redirects, h.with(next, redirects, time.Now()).withAddresses(old, next), nil
 }
 
 // History returns what the node remembers of earlier changes.

@@ -26,6 +26,9 @@ type Redirect struct {
 	// OneNode means that Clients omits the other nodes of the fleet.
 	OneNode bool          `json:"one_node,omitempty"`
 	Example configs.Login `json:"example"` // the login of one of the name's clients
+
+	// newHost means that confirm_new_hosts has refused the address. To is then "", unless another bucket has it.
+	newHost bool
 }
 
 // ClientGroup counts the connected clients that have the same login. Its JSON form passes between nodes.
@@ -42,6 +45,9 @@ type Census struct {
 	Groups   []ClientGroup  `json:"groups,omitempty"`    // only those that a Scope covers, and that are not paused
 	ByBucket map[string]int `json:"by_bucket,omitempty"` // all clients, by case-folded bucket id
 	OneNode  bool           `json:"-"`                   // the other nodes of the fleet were not asked
+	// Unpaused counts the clients whose own process has not paused their bucket, by case-folded bucket id. It is nil
+	// unless the Scope asks for it, and in a reply of a version before 0.16.0.
+	Unpaused map[string]int `json:"unpaused,omitzero"`
 }
 
 // addressHistory has the addresses that each bucket had before its last change, by case-folded name in the ledger.
@@ -277,6 +283,8 @@ func (r Redirect) Token() string {
 	}
 	return r.Name + "=" + r.To
 }
+
+func (r Redirect) hasSameToken(other Redirect) bool { return r.Token() == other.Token() }
 
 // inEffect reports whether t still has the change that r describes.
 func (r Redirect) inEffect(t *Table) bool {

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -16,6 +17,9 @@ func (r Redirect) String() string {
 	}
 	if r.OneNode {
 		clients += " on this node"
+	}
+	if r.To == "" {
+		return fmt.Sprintf("bucket %s, with %s, gets the new address %s without a pause of that bucket", r.From, clients, r.Address)
 	}
 	if r.Name == "" {
 		return fmt.Sprintf("bucket %s, with %s, gets the address %s of bucket %s", r.From, clients, r.Address, r.To)
@@ -34,13 +38,18 @@ func DescribeRedirects(prefix string, all []Redirect) (lines []string) {
 	return lines
 }
 
-// refusalText begins the text of a RedirectError.
-const refusalText = "confirm_redirects is set, and clients could write to the wrong server"
+const (
+	redirectsKey = "confirm_redirects"
+	newHostsKey  = "confirm_new_hosts"
+	// refusalText follows the key at the start of a RedirectError.
+	refusalText = " is set, and clients could write to the wrong server"
+)
 
 // IsRefusal reports whether a message, which may be another node's, includes a [RedirectError].
 func IsRefusal(message string) bool { return strings.Contains(message, refusalText) }
 
-// RedirectError means that confirm_redirects has stopped a change. It lists the unconfirmed redirects.
+// RedirectError means that confirm_redirects or confirm_new_hosts has stopped a change. It lists the unconfirmed
+// redirects and new hosts.
 type RedirectError []Redirect
 
 // Error suggests a reload of the whole fleet, because a confirmation on one node would split a tenant between servers.
@@ -50,8 +59,15 @@ func (e RedirectError) Error() string {
 		flags = append(flags, "--redirect "+shellWord(r.Token()))
 		arguments = append(arguments, "'"+strings.ReplaceAll(r.Token(), "'", "''")+"'")
 	}
-	return fmt.Sprintf("%s: %s. Correct that, or run `sluice reload --fleet` with %s added (in the console: FLEET RELOAD REDIRECT %s)",
-		refusalText, strings.Join(DescribeRedirects("", e), "; "), strings.Join(flags, " "), strings.Join(arguments, ", "))
+	key, others := newHostsKey, ""
+	if slices.ContainsFunc(e, func(r Redirect) bool { return !r.newHost }) {
+		key = redirectsKey
+	}
+	if len(e) > maxShownRedirects {
+		others = ". Add every other value in the column confirmation of SHOW REDIRECTS to the same command"
+	}
+	return fmt.Sprintf("%s%s: %s. Correct that, or run `sluice reload --fleet` with %s added (in the console: FLEET RELOAD REDIRECT %s)%s",
+		key, refusalText, strings.Join(DescribeRedirects("", e), "; "), strings.Join(flags, " "), strings.Join(arguments, ", "), others)
 }
 
 // shellWord quotes a text for a POSIX shell, if necessary.

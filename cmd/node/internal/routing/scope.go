@@ -14,6 +14,8 @@ type Scope struct {
 	All   bool                 `json:"all,omitempty"`
 	Key   configs.DirectoryKey `json:"key,omitempty"`
 	Names map[string]bool      `json:"names,omitempty"` // case-folded names in the directory
+	// Unpaused asks for Census.Unpaused. It selects no login.
+	Unpaused bool `json:"unpaused,omitempty"`
 }
 
 // maxScopeNames keeps a Scope well below the size limit of a call between nodes.

@@ -20,7 +20,7 @@ type Host interface {
 	Files() (limit, used int)
 
 	// CheckRedirects returns the redirects that a new process would cause with the present files, and the history
-	// for that process. It fails if confirm_redirects forbids the upgrade.
+	// for that process. It fails if confirm_redirects or confirm_new_hosts forbids the upgrade.
 	CheckRedirects(context.Context) ([]routing.Redirect, routing.History, error)
 	// ReloadReplaced reloads a process that an upgrade has replaced. It leaves min_idle to the serving process, and
 	// returns only the warnings about this process's own connections.

@@ -62,7 +62,7 @@ var commands = []struct {
 	{"KILL", "KILL BLOCKER 'ticket'", configs.RoleOperator, "disconnect a client in SHOW BLOCKERS, unless it has continued since"},
 	{"RELOAD", "RELOAD", configs.RoleAdmin, "reload this node's configuration"},
 	{"RELOAD", "RELOAD FALLBACKS count", configs.RoleAdmin, "the same, and confirm that this many names fall back to another server"},
-	{"RELOAD", "RELOAD REDIRECT 'name=target', ...", configs.RoleAdmin, "the same, and confirm these redirects; it may follow FALLBACKS count"},
+	{"RELOAD", "RELOAD REDIRECT 'name=target', ...", configs.RoleAdmin, "the same, and confirm these redirects or new hosts; it may follow FALLBACKS count"},
 	{"CONFIRM", "CONFIRM REMOVAL name", configs.RoleAdmin, "on this node, let a name in SHOW REMOVALS go to another server"},
 	{"CONFIRM", "CONFIRM REMOVALS count", configs.RoleAdmin, "the same for all names in SHOW REMOVALS, if there are that many"},
 	{"CONFIRM", "CONFIRM SERVER bucket 'address'", configs.RoleAdmin, "on this node, declare a bucket's new address a different server, so that it can use the slots that a hung server holds"},

@@ -39,7 +39,7 @@ type Health struct {
 
 	CertificateExpired time.Time `json:"certificate_expired,omitzero"`
 	ReloadRefused      bool      `json:"reload_refused,omitempty"`
-	ReloadUnconfirmed  bool      `json:"reload_unconfirmed,omitempty"` // confirm_redirects caused ReloadRefused
+	ReloadUnconfirmed  bool      `json:"reload_unconfirmed,omitempty"` // a missing confirmation caused ReloadRefused
 	// RemovedDatabases describes the databases that no bucket lists, but that keep their last bucket until CONFIRM.
 	RemovedDatabases string `json:"removed_databases,omitempty"`
 

@@ -110,6 +110,7 @@ func (s preset) settings(p *plan, dir string) ([]setting, error) {
 		{"pool.inspect_transactions", false, "for autocommit off; set to true only after sluice verify has passed"},
 		{"routes", []any{map[string]any{"ignores_errors": true}}, "only the first matching route applies, so repeat ignores_errors in any that you add"},
 		{"confirm_redirects", true, "a reload asks before it sends programs to another bucket's server"},
+		{"confirm_new_hosts", true, "a reload asks before it changes the host of a bucket that is in use"},
 	}
 	var missing []error
 	if s.fleet.isSet() || slices.ContainsFunc(p.buckets, func(b *plannedBucket) bool { return rds.IsEndpoint(b.servers[0].Host) }) {

@@ -26,6 +26,8 @@ type siblings struct {
 	hosts   [2]int // the index of each bucket's server
 	routes  []configs.Route
 	aliases string // the path of the directory
+
+	newHosts bool // confirm_new_hosts
 }
 
 func startSiblings(t *testing.T, guarded bool, routes ...configs.Route) *siblings {
@@ -55,6 +57,7 @@ func (s *siblings) config(node int) *configs.Config {
 	c := s.fleet.Config(fmt.Sprint("node-", node+1))
 	c.Buckets = []configs.Bucket{nodetest.Bucket("bucket-001", s.servers[s.hosts[0]], 6), nodetest.Bucket("bucket-002", s.servers[s.hosts[1]], 6)}
 	c.Proxy.Pooling, c.Admin.Token, c.ConfirmRedirects, c.Routes = configs.PoolingTransaction, operatorToken, s.guarded, s.routes
+	c.ConfirmNewHosts = s.newHosts
 	c.Directory.Key, c.Directory.File = configs.DirectoryByServerName, s.aliases
 	return c
 }
@@ -181,6 +184,7 @@ func TestMovesBetweenServersWithTheSameDatabaseAndLogin(t *testing.T) {
 	t.Parallel()
 	s := startSiblings(t, true,
 		configs.Route{Database: "own1", Bucket: "bucket-001"}, configs.Route{Database: "own2", Bucket: "bucket-001"}, configs.Route{User: "acme", Bucket: "bucket-001"})
+	s.newHosts = true
 	node, erp1, erp2 := s.fleet.Nodes[1], s.sites[0].programs, s.sites[1].programs
 	own1, own2 := node.Conn(t, "own1"), node.Conn(t, "own2")
 	acme := nodetest.Conn(t, strings.Replace(nodetest.DSN(node.TDS(), "app1"), "//"+nodetest.User+":", "//acme:", 1))

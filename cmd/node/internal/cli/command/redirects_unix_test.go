@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// This test uses the files of docs/aws.md, which set confirm_redirects.
+// This test uses the files of docs/aws.md, which set confirm_redirects and confirm_new_hosts.
 func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
 	t.Parallel()
 	o := operator{t, t.TempDir()}
@@ -52,6 +52,21 @@ func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
 	o.do(0, upgrade)
 	o.expect(0, []string{"status"}, "redirect: bucket bucket-001, with 4 clients")
 	exchange()
+	o.do(0, []string{"reload"})
+	checkWrites()
+
+	t.Log("a new host, and the return from it after an upgrade")
+	host, renamed := "host: 127.0.0.1", "host: localhost"
+	edit(t, buckets, host, renamed)
+	if err := syscall.Kill(p.status().PID, syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	o.expect(2, []string{"status"}, "refused redirect: bucket bucket-001, with 4 clients, gets the new address")
+	newHost := "bucket-001=localhost:" + port(sites[0])
+	o.do(1, upgrade, "confirm_new_hosts is set", "--redirect "+newHost, "and then upgrade")
+	o.do(0, []string{"reload", "--fleet", "--redirect", newHost})
+	o.do(0, upgrade)
+	edit(t, buckets, renamed, host)
 	o.do(0, []string{"reload"})
 	checkWrites()
 

@@ -44,10 +44,11 @@ type reply struct {
 
 // Counter implements routing.Clients.
 type Counter struct {
-	Sessions *session.Server
-	CallAll  func(ctx context.Context, topic string, payload []byte) []fleet.Result
-	Alone    bool // the node has no fleet
-	Log      *slog.Logger
+	Sessions      *session.Server
+	PausedBuckets func() []string // returns the ids of the buckets that this process has paused
+	CallAll       func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	Alone         bool // the node has no fleet
+	Log           *slog.Logger
 }
 
 // Paused implements routing.Clients.
@@ -75,7 +76,11 @@ func LoginOf(n resident.Names) configs.Login {
 func (c *Counter) local(scope routing.Scope) routing.Census {
 	census := routing.Census{ByBucket: map[string]int{}}
 	groups := map[routing.ClientGroup]int{}
-	for _, client := range c.Sessions.Residents() {
+	clients := c.Sessions.Residents()
+	if scope.Unpaused {
+		census.Unpaused = c.countUnpaused(clients)
+	}
+	for _, client := range clients {
 		for i, l := range client.Logins() {
 			if i == 0 {
 				census.ByBucket[configs.FoldName(l.Bucket)]++
@@ -94,6 +99,28 @@ func (c *Counter) local(scope routing.Scope) routing.Census {
 		}
 	}
 	return census
+}
+
+// countUnpaused returns Census.Unpaused for this process. Only the pause of a bucket counts. That of a database or a
+// user applies on every server, so it does not show which bucket the operator means.
+func (c *Counter) countUnpaused(clients []resident.Client) map[string]int {
+	groups := map[routing.ClientGroup]int{}
+	for _, client := range clients {
+		if !client.Console {
+			groups[routing.ClientGroup{Login: LoginOf(client.Login.Names), Bucket: client.Login.Bucket}]++
+		}
+	}
+	counts, awaitsMove := map[string]int{}, c.pauseTest()
+	for g, count := range groups {
+		if !awaitsMove(g) { // an idle client follows a finished move only at its next request
+			g.Bucket = cmp.Or(c.Sessions.BucketOf(clientOf(g.Login)), g.Bucket)
+		}
+		counts[configs.FoldName(g.Bucket)] += count
+	}
+	for _, id := range c.PausedBuckets() {
+		delete(counts, configs.FoldName(id))
+	}
+	return counts
 }
 
 // Serve handles Topic.
@@ -117,6 +144,7 @@ func page(all routing.Census, r request) reply {
 	})
 	if r.Page > 0 {
 		all.ByBucket = nil
+		all.Unpaused = nil
 	}
 	return reply{Census: all}
 }
@@ -147,12 +175,15 @@ func (c *Counter) Census(ctx context.Context, scope routing.Scope, everywhere bo
 	for id, count := range own.ByBucket {
 		census.ByBucket[id] = max(census.ByBucket[id], count)
 	}
+	for id, count := range own.Unpaused {
+		census.Unpaused[id] = max(census.Unpaused[id], count)
+	}
 	return census
 }
 
 // gather asks all processes for each page. needed is the number of pages that some process requires instead, or 0.
 func (c *Counter) gather(ctx context.Context, scope routing.Scope, pages int) (census routing.Census, needed int, failures string) {
-	census.ByBucket = map[string]int{}
+	census = routing.Census{ByBucket: map[string]int{}, Unpaused: map[string]int{}}
 	for page := range pages {
 		payload, _ := json.Marshal(request{scope, page, pages}) // encoding plain values cannot fail
 		calling, cancel := context.WithTimeout(ctx, callTimeout)
@@ -167,6 +198,12 @@ func (c *Counter) gather(ctx context.Context, scope routing.Scope, pages int) (c
 			census.Groups = append(census.Groups, r.Groups...)
 			for id, count := range r.ByBucket {
 				census.ByBucket[id] += count
+			}
+			if scope.Unpaused && r.Unpaused == nil { // an older version does not report its pauses
+				r.Unpaused = r.ByBucket
+			}
+			for id, count := range r.Unpaused {
+				census.Unpaused[id] += count
 			}
 		}
 		failures = cmp.Or(failures, fleet.Failures(results))
