@@ -138,6 +138,9 @@ func (c *Coordinator) reloadOnePrevious(p *previousProcess, before *configs.Conf
 	} else {
 		err = console.ReloadPrevious(ctx, c.fleet, p.sibling.Process, before.Admin, fallbacks)
 	}
+	if c.fleet.RedisTLSChanged() && !outcome.ReloadsRedisTLS {
+		outcome.Warnings = append(outcome.Warnings, keepsRedisTLS)
+	}
 	switch {
 	case p.Ended():
 		return nil, nil
@@ -146,6 +149,8 @@ func (c *Coordinator) reloadOnePrevious(p *previousProcess, before *configs.Conf
 	}
 	return outcome.Warnings, err
 }
+
+const keepsRedisTLS = "the previous process runs a version before 0.16.0, which cannot reload the TLS settings for Redis"
 
 func describeFailedReload(failure string) string {
 	return "the previous process cannot apply the configuration, and holds any clients whose routes differ: " + failure

@@ -47,8 +47,9 @@ type Fleet struct {
 	overlap    overlap
 	life       *lifecycle.Process
 
-	redis         redisSettings // those in use
-	redisUntested bool          // a reload applied them while Redis was unreachable, so the next reload tests them
+	redis           redisSettings // those in use
+	redisUntested   bool          // a reload applied them while Redis was unreachable, so the next reload tests them
+	redisTLSChanged atomic.Bool   // see RedisTLSChanged
 
 	declareMu sync.Mutex
 	declared  limits.Counts // the limits last sent to the keeper
