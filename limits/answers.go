@@ -239,6 +239,7 @@ func (n *Node) handleJoinReply(op Join, sent time.Duration, r Reply) {
 		return
 	}
 	n.phase = phaseJoined
+	n.heartbeats.majorityAt = n.now
 	n.renew(sent)
 	n.members.updateFrom(r)
 	n.applyShares(r.Buckets, true)

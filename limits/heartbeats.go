@@ -12,6 +12,7 @@ type heartbeats struct {
 	seq             uint64
 	next            time.Duration
 	until           time.Duration            // when the promises of a quorum of witnesses end; see updateExpiry
+	majorityAt      time.Duration            // when a quorum was last heard, or the session joined; for reports only
 	sent            map[uint64]time.Duration // send time of each heartbeat that may still be acknowledged
 	acked           map[string]time.Duration // by witness: send time of the latest heartbeat that it acknowledged
 	reportedBootIDs map[string]string        // by witness: the boot ID that it reported last
@@ -42,7 +43,25 @@ func (b *heartbeats) updateExpiry(p Params) {
 	if q > 0 && len(at) >= q {
 		slices.Sort(at)
 		b.until = at[len(at)-q] + minusDrift(p.Hold)
+		b.majorityAt = max(b.majorityAt, at[len(at)-q])
 	}
+}
+
+// hasHeard reports whether the session relies on a witness, and has its promise from within the slot timeout.
+func (n *Node) hasHeard(witness string, now time.Duration) bool {
+	_, pinned := n.heartbeats.pins[witness]
+	at, acked := n.heartbeats.acked[witness]
+	return pinned && acked && now-at < n.p.Hold
+}
+
+// missingWitnesses returns the witnesses that the session does not hear, if it has not heard a quorum for the slot
+// timeout since it joined. It does not simply count promises: an upgrade of a witness voids its promise until the
+// next heartbeat.
+func (n *Node) missingWitnesses(now time.Duration) []string {
+	if n.phase != phaseJoined || now-n.heartbeats.majorityAt < n.p.Hold {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(slices.Values(n.p.Witnesses)), func(w string) bool { return n.hasHeard(w, now) })
 }
 
 // heartbeat sends a heartbeat to all witnesses when one is due, whether or not the

@@ -25,6 +25,10 @@ type View struct {
 	Conflicts []string      `json:"conflicts,omitempty"`
 	Buckets   []BucketView  `json:"buckets"`
 	Lending   bool          `json:"-"` // a peer may be using slots that this node has lent
+
+	// MissingWitnesses names the witnesses that do not respond. It is empty until the session has
+	// not heard a majority for the slot timeout. The session then depends on the ledger alone.
+	MissingWitnesses []string `json:"witnesses_missing,omitempty"`
 }
 
 // BucketView describes a node's slots in one bucket.
@@ -60,10 +64,11 @@ func (n *Node) View(now time.Duration) View {
 		v.HeardAgo = now - n.ledger.lastReplyAt
 	}
 	for w := range n.heartbeats.pins {
-		if at, ok := n.heartbeats.acked[w]; ok && now-at < n.p.Hold {
+		if n.hasHeard(w, now) {
 			v.Witnesses++
 		}
 	}
+	v.MissingWitnesses = n.missingWitnesses(now)
 	v.Lending = n.lentUntil() > 0 && n.lentUntil()-n.p.KeepAlive > now
 	v.Buckets = slices.Grow(v.Buckets, len(n.names))
 	for _, name := range n.names {

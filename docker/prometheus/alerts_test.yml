@@ -889,6 +889,33 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceWitnessesMissing fires
+    interval: 15s
+    input_series:
+      - series: 'proxy_problems{instance="n1:9090",kind="witnesses"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceWitnessesMissing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', kind: witnesses, severity: warning}
+            exp_annotations:
+              summary: 'n1:9090 lacks a majority of the witnesses'
+              description: 'A Redis outage would fence the node, and roll back its open transactions. Run sluice status to see which witnesses are missing.'
+              runbook_url: docs/runbook.md#sluicewitnessesmissing
+
+  - name: SluiceWitnessesMissing does not fire
+    interval: 15s
+    input_series:
+      - series: 'proxy_problems{instance="n1:9090",kind="witnesses"}'
+        values: '0x50 1x10'
+      - series: 'proxy_problems{instance="n1:9090",kind="fleet"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceWitnessesMissing
+        eval_time: 15m
+        exp_alerts: []
+
   - name: SluiceNodeCrashed fires
     interval: 15s
     input_series:

@@ -146,6 +146,15 @@ groups:
           description: 'Redis lost data. {{ $labels.instance }} reports that the ledger has granted no slots for two minutes.'
           runbook_url: docs/runbook.md#sluiceledgerlost
 
+      - alert: SluiceWitnessesMissing
+        expr: proxy_problems{kind="witnesses"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} lacks a majority of the witnesses'
+          description: 'A Redis outage would fence the node, and roll back its open transactions. Run sluice status to see which witnesses are missing.'
+          runbook_url: docs/runbook.md#sluicewitnessesmissing
+
       - alert: SluiceNodeOutsideFleet
         expr: proxy_fleet_inside == 0
         for: 1m
@@ -328,7 +337,7 @@ groups:
 
       # The excluded kinds have more specific alerts, and SluiceProblemPersists as a fallback.
       - alert: SluiceProblem
-        expr: proxy_problems{kind!~"node|ledger|fleet|certificate|reload|directory|server|queue|pool_keys|cpu|memory|requests|crash"} > 0
+        expr: proxy_problems{kind!~"node|ledger|fleet|certificate|reload|directory|server|queue|pool_keys|cpu|memory|requests|crash|witnesses"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -29,6 +29,7 @@ func symptomsByKind() map[string]status.Symptoms {
 		"node":        health(status.Health{Why: "draining"}),
 		"ledger":      health(status.Health{Fleet: &fleet.Health{}, Ledger: "unreachable"}),
 		"fleet":       health(status.Health{Fleet: &fleet.Health{Problems: []string{"a conflict"}}, Ledger: "open"}),
+		"witnesses":   health(status.Health{Fleet: &fleet.Health{MissingWitnesses: []string{"node-2", "node-3"}}, Ledger: "open"}),
 		"certificate": health(status.Health{CertificateExpired: time.Unix(1, 0)}),
 		"reload":      health(status.Health{ReloadRefused: true}),
 		"directory":   health(status.Health{Directory: &status.DirectoryHealth{Warning: "a warning"}}),

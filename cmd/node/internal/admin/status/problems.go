@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/clienterrors"
@@ -43,7 +44,7 @@ const KindIdleHolders = "idle_holders"
 // ProblemKinds are the labels of the metric proxy_problems.
 var ProblemKinds = []string{
 	KindNode, "ledger", KindFleet, "certificate", "reload", "directory", "kerberos", KindMoves, "min_idle", "stored_code", KindServer, "client_errors", "cpu", "memory",
-	KindFailedNode, KindPause, KindQueue, KindPoolKeys, KindRequests, "bucket_login", kindCrash,
+	KindFailedNode, KindPause, KindQueue, KindPoolKeys, KindRequests, "bucket_login", kindCrash, "witnesses",
 }
 
 // bucketErrorsPrefix is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
@@ -142,6 +143,7 @@ func (h Health) ProblemList() (all []Problem) {
 			add("ledger", "the ledger is ", h.Ledger)
 		}
 		add(KindFleet, "", h.Fleet.Problems...)
+		add("witnesses", "", fleet.WitnessProblem(h.Fleet.MissingWitnesses))
 	}
 	if !h.CertificateExpired.IsZero() {
 		add("certificate", "the TLS certificate expired at ", h.CertificateExpired.UTC().Format(time.RFC3339)+"; replace tls.cert_file and reload")

@@ -64,5 +64,8 @@ func Check(ctx context.Context, cfg *configs.Config, out io.Writer) error {
 	default:
 		_, err = fmt.Fprintf(out, "redis: ok: the ledger for gossip.cluster_name %s matches this node's configuration\n", cfg.Gossip.ClusterName)
 	}
+	if warning := witnessWarning(ctx, cfg, l); warning != "" {
+		fmt.Fprintln(out, "warning:", warning)
+	}
 	return err
 }

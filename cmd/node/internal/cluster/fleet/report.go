@@ -20,6 +20,8 @@ type Health struct {
 	ValidMS  int64    `json:"valid_for_ms"`
 	Members  int      `json:"members"` // nodes that are alive according to gossip, including this one
 	Problems []string `json:"problems,omitempty"`
+
+	MissingWitnesses []string `json:"witnesses_missing,omitempty"` // see limits.View
 }
 
 // View returns the state of the node and its slots.
@@ -47,6 +49,7 @@ func (f *Fleet) Health() *Health {
 	v := f.slots.View()
 	return &Health{
 		Ledger: v.Ledger, Error: f.slots.LedgerError(), Phase: v.Phase, ValidMS: v.ValidFor.Milliseconds(), Members: f.Members(), Problems: f.problems(),
+		MissingWitnesses: v.MissingWitnesses,
 	}
 }
 
