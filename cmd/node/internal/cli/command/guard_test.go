@@ -28,6 +28,7 @@ type program struct {
 	binary string
 	config string
 	flags  []string // more flags of serve
+	env    []string // the environment of serve; nil for the test's own
 	health string
 	cmd    *exec.Cmd
 	log    string
@@ -48,6 +49,7 @@ func (p *program) start() {
 	defer nodetest.MustClose(p.t, log)
 	p.exited = make(chan error, 1)
 	p.cmd = exec.Command(p.binary, append([]string{"serve", "--config", p.config}, p.flags...)...)
+	p.cmd.Env = p.env
 	if p.socket != nil {
 		// As with systemd, LISTEN_PID names the process that the socket is meant for.
 		p.cmd = exec.Command("sh", "-c", `LISTEN_PID=$$ exec "$0" "$@"`, p.binary, "serve", "--config", p.config)
