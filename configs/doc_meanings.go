@@ -190,7 +190,7 @@ var meanings = map[string]string{
 	"buckets[].failover_hosts":                     "Up to 8 other servers that can [become primary](../failover.md), each as `host` (with the bucket's `port`), `host:port` or `host\\instance`.",
 	"buckets[].database":                           "One database in addition to `databases`.",
 	"buckets[].databases":                          "List of databases whose logins are routed to this bucket.",
-	"buckets[].username":                           "The bucket's own login, for `min_idle` backends, mapped users without a `backend_user`, and [reading stored code](stored-code.md#when-code-is-read), which needs [`CONNECT ANY DATABASE` and `VIEW ANY DEFINITION`](../pooling.md#evaluate).",
+	"buckets[].username":                           "The bucket's own login, for `min_idle` backends, mapped users without a `backend_user`, and [reading stored code](stored-code.md#when-code-is-read), which needs [`VIEW DEFINITION` in each database](stored-code.md#permissions).",
 	"buckets[].password":                           "Password of `username`.",
 	"buckets[].keytab_file":                        "Keytab to use instead of `password`. `username` is then needed only if it has several accounts.",
 	"buckets[].max_connections":                    "Maximum number of connections from all nodes to the instance, including idle ones, from 1 to 32767.",
