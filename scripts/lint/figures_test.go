@@ -143,27 +143,48 @@ func TestGuideTimesCoverAllRuns(t *testing.T) {
 	}
 }
 
-// readmeFigures returns the README's tables of results.
+// variantVersion returns the version with which a variant of a section was measured. A variant that was measured
+// separately has a stamp of its own. The others have the section's first stamp.
+func (p resultsPage) variantVersion(variant string) string {
+	p.t.Helper()
+	var stamp string
+	for line := range strings.Lines(p.text) {
+		variants, _, stamped := strings.Cut(line, "Written by ")
+		if stamped && (stamp == "" || strings.Contains(variants, "`"+variant+"`")) {
+			stamp = line
+		}
+	}
+	p.text = stamp
+	return p.versions()
+}
+
+func TestVariantHasTheVersionOfItsStamp(t *testing.T) {
+	page := resultsPage{t, "page.md", "Written by `mission`, with Sluice 0.13.0.\n\n" +
+		"Measured separately: `guide-share`. Written by `mission`, with Sluice 0.14.0.\n"}
+	for variant, want := range map[string]string{"guide": "0.13.0", "guide-share": "0.14.0"} {
+		if got := page.variantVersion(variant); got != want {
+			t.Errorf("%s has the version %q, want %q", variant, got, want)
+		}
+	}
+}
+
+// readmeFigures returns the README's results: the main benchmark, and the run with the most clients.
 func readmeFigures(t *testing.T) string {
 	t.Helper()
-	row := func(title string, p resultsPage, conclude func(resultsPage) string) string {
-		return fmt.Sprintf("| [%s](docs/results/%s) | %s | %s |\n", title, p.name, conclude(p), p.versions())
-	}
-	mission := readResults(t, "mission.md")
+	guide := readResults(t, "mission.md").section("The recommended setup")
 	times := func(title, variant string) string {
-		median, directMedian := mission.guideTimes(variant, "Median")
-		p99, directP99 := mission.guideTimes(variant, "p99")
-		return fmt.Sprintf("| %s | %d | %s ms | %s ms | %s ms | %s ms |\n", title, len(mission.cells(variant, "Calls")), median, directMedian, p99, directP99)
+		sizes := guide.cells(variant, "Programs / connections / open edits")
+		median, directMedian := guide.guideTimes(variant, "Median")
+		p99, directP99 := guide.guideTimes(variant, "p99")
+		return fmt.Sprintf("| %s | %s | %s ms | %s ms | %s ms | %s ms | %d | %s |\n",
+			title, sizes[0], median, directMedian, p99, directP99, len(sizes), guide.variantVersion(variant))
 	}
-	return "| Time of a call | Runs | Median | Median, directly | p99 | p99, directly |\n|---|--:|--:|--:|--:|--:|\n" +
+	tenants := readResults(t, "tenants-full.md")
+	return "| Setup | Programs / connections / open edits | Median call | Median, directly | p99 | p99, directly | Runs | Version |\n" +
+		"|---|--:|--:|--:|--:|--:|--:|---|\n" +
 		times("Three nodes", "guide") +
 		times("One node's share", "guide-share") +
-		"\n| Other tests | Result | Version |\n|---|---|---|\n" +
-		row("Many clients", readResults(t, "tenants-full.md"), concludeTenants) +
-		row("Overload", readResults(t, "overload.md"), concludeOverload) +
-		row("Upgrades", readResults(t, "upgrades.md"), concludeUpgrades) +
-		row("A database per tenant", mission.section("Realistic workload"), concludeRealistic) +
-		row("Compared with HAProxy", readResults(t, "pooling.md"), concludePooling)
+		fmt.Sprintf("\n[Many clients](docs/results/%s), measured with version %s: %s\n", tenants.name, tenants.versions(), concludeTenants(tenants))
 }
 
 func TestReadmeQuotesTheResults(t *testing.T) {
