@@ -25,7 +25,8 @@ func TestOutputDisprovesARefusal(t *testing.T) {
 func TestRefusalIsNotProvedLate(t *testing.T) {
 	tokens := [][]byte{
 		message(18456, 14, ""), message(18056, 20, ""), message(596, 21, ""), message(55555, 16, ""),
-		tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil), {byte(tds.TokenReturnStatus), 0, 0, 0, 0},
+		tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil),
+		{byte(tds.TokenReturnStatus), 0, 0, 0, 0},
 	}
 	done := tds.Done{Status: tds.DoneError}.Append(nil, tds.V74)
 	random := rand.New(rand.NewPCG(1, 2))

@@ -32,8 +32,11 @@ func TestUntestedReleaseIsNoted(t *testing.T) {
 		on                  bool
 		note                string
 	}{
-		{3, 0, 0, false, "released and inspected none"}, {3, 9, 0, true, "has inspected none"},
-		{0, 0, 0, true, ""}, {3, 9, 0, false, ""}, {3, 0, 3, true, ""},
+		{3, 0, 0, false, "released and inspected none"},
+		{3, 9, 0, true, "has inspected none"},
+		{0, 0, 0, true, ""},
+		{3, 9, 0, false, ""},
+		{3, 0, 3, true, ""},
 	} {
 		o := measurement("b1")
 		o.InspectTransactions = tc.on
