@@ -27,18 +27,36 @@ func (s *state) lastReservedFree() bool {
 	return s.keepsLastReserved() && s.headroom() > 0 && s.clientConns() > 0
 }
 
-// lacksReserve reports whether a process that holds a connection is stalled, and so needs a slot before any
-// other request does. That is not so while a process has another connection that it got in this stall: threads
-// that all block would otherwise use up the reserve of the whole fleet.
+// lacksReserve reports whether, during a stall, a client process that holds a connection is queued for another one.
+// That process may be the head blocker, so the node needs a slot for it before any other request does.
+//
+// The node claims such a slot for one process at a time. Otherwise, programs whose threads all block would use up
+// the reserve of the whole fleet.
 func (s *state) lacksReserve() bool {
 	if s.settings.Reserve == 0 || s.paused || !s.stalledAt(s.now) {
 		return false
 	}
 	oldest := s.oldestLeases()
+	if s.stallHasExtraLease(oldest) {
+		return false
+	}
+	return slices.ContainsFunc(s.queuedRequests(), func(r *Request) bool {
+		holdsConnection := oldest[r.Process] != 0
+		return holdsConnection && !r.Pins
+	})
+}
+
+// stallHasExtraLease reports whether a process still holds a connection that it got during the current stall, in
+// addition to an older one. oldest is the result of oldestLeases.
+func (s *state) stallHasExtraLease(oldest map[uint32]uint64) bool {
+	if !s.stall.active {
+		return false
+	}
 	for _, l := range s.conns.leases {
-		if l.process != 0 && l.ID != oldest[l.process] && l.ID > s.stall.lastLease && s.stall.active {
-			return false
+		isExtra := l.process != 0 && l.ID != oldest[l.process]
+		if isExtra && l.ID > s.stall.lastLease {
+			return true
 		}
 	}
-	return slices.ContainsFunc(s.queuedRequests(), func(r *Request) bool { return oldest[r.Process] != 0 && !r.Pins })
+	return false
 }

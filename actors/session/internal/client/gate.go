@@ -131,19 +131,23 @@ func (g *Pass) OnFormerServer() bool {
 	return v != nil && v.Moved != "" && !v.SameServer && !v.Lapsed
 }
 
-// ConfirmTransaction precedes CheckTransaction if a former server has identified the transaction of a TDS 7.1 client,
-// whose descriptor is only an estimate. serverID is 0 if no transaction is open. Once the server has answered twice, its
-// answers override the descriptors.
+// ConfirmTransaction returns an error unless the transaction that is open on a former server is the one that the
+// client may finish. Call it before CheckTransaction.
+//
+// TDS 7.1 has no transaction descriptors, so descriptor is only the node's estimate, which can change while the
+// transaction stays the same. serverID is the server's own ID of the open transaction, or 0 if none is open.
 func (g *Pass) ConfirmTransaction(descriptor uint64, serverID int64) *refusal.Error {
 	v, w := g.Check(), g.loadPlaces()
-	switch known := w.finishing.serverID; {
-	case v == nil || v.Moved == "":
+	if v == nil || v.Moved == "" {
 		return nil
-	case serverID == 0:
+	}
+	if serverID == 0 {
 		return g.CannotFollow(v, "the client's transaction on the old server has ended")
-	case known == 0:
+	}
+	switch w.finishing.serverID {
+	case 0: // the server's first answer, with which later answers are compared
 		w.finishing.serverID = serverID
-	case known == serverID:
+	case serverID: // still the same transaction, so CheckTransaction must accept the current estimate
 		w.finishing.descriptor = descriptor
 	default:
 		return g.CannotFollow(v, anotherTransaction)

@@ -82,8 +82,8 @@ func (h History) with(next *Table, redirects []Redirect, now time.Time) History 
 
 // withAddresses returns the history with the previous addresses once next has replaced old.
 func (h History) withAddresses(old, next *Table) History {
-	h.Addresses = h.Addresses.after(old, next)
-	h.Hosts = h.Hosts.after(old, next)
+	h.Addresses = h.Addresses.afterChange(old, next)
+	h.Hosts = h.Hosts.afterChange(old, next)
 	return h
 }
 
@@ -150,7 +150,7 @@ func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent, 
 	if old.Router != next.Router {
 		all = addressRedirects(old, next, state.Addresses)
 	}
-	scope, guarded := scopeOf(old, next), GuardingKey(old.Router.Config(), next.Router.Config()) == redirectsKey
+	scope, guarded := scopeOfChange(old, next), GuardingKey(old.Router.Config(), next.Router.Config()) == redirectsKey
 	if len(all) == 0 && scope.IsEmpty() {
 		return nil, nil
 	}

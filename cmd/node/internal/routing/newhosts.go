@@ -36,9 +36,9 @@ func (c hostChange) isNew(h hostHistory) bool {
 	return !slices.Contains(addresses(*c.was), c.address) && h[configs.FoldName(c.was.SlotsID)] != c.address
 }
 
-// after returns the history once next has replaced old. A bucket that returns to its previous address has none
+// afterChange returns the history once next has replaced old. A bucket that returns to its previous address has none
 // afterwards, so that the mistake which it has undone needs a confirmation again.
-func (h hostHistory) after(old, next *Table) hostHistory {
+func (h hostHistory) afterChange(old, next *Table) hostHistory {
 	before, now := indexBuckets(old), hostHistory{}
 	for _, b := range next.Router.Config().EffectiveBuckets() {
 		was := before.find(&b)

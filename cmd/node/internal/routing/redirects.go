@@ -196,26 +196,30 @@ func (t *Table) takesReaders(r configs.Route, primary string) bool {
 	return false
 }
 
-// after returns the history once next has replaced old. A bucket that returns to its previous address has none
-// afterwards, so that the mistake which it has undone needs a confirmation again.
-func (h addressHistory) after(old, next *Table) addressHistory {
-	before, after, now := indexBuckets(old), indexBuckets(next), addressHistory{}
+// afterChange returns the history that applies once next has replaced old. It omits buckets that next adds or removes.
+func (h addressHistory) afterChange(old, next *Table) addressHistory {
+	before, after, updated := indexBuckets(old), indexBuckets(next), addressHistory{}
 	for _, b := range after.all {
 		was := before.find(&b)
 		if was == nil {
 			continue
 		}
-		previous, current := h[configs.FoldName(was.SlotsID)], addresses(*was)
-		gained := slices.DeleteFunc(addresses(b), func(a string) bool { return slices.Contains(current, a) })
-		switch {
-		case slices.ContainsFunc(gained, func(a string) bool { return slices.Contains(previous.Addresses, a) }):
+		entry, oldAddresses := h[configs.FoldName(was.SlotsID)], addresses(*was)
+		gained := slices.DeleteFunc(addresses(b), func(a string) bool { return slices.Contains(oldAddresses, a) })
+		returns := slices.ContainsFunc(gained, func(a string) bool { return slices.Contains(entry.Addresses, a) })
+		switch name := configs.FoldName(b.SlotsID); {
+		case returns:
+			// The change undoes the previous one. The bucket gets no entry, so that repeating the mistake needs a
+			// confirmation again.
 		case len(gained) > 0:
-			now[configs.FoldName(b.SlotsID)] = formerAddresses{current, before.ledgerNames(current), after.ledgerNames(current)}
-		case previous.Addresses != nil:
-			now[configs.FoldName(b.SlotsID)] = previous
+			updated[name] = formerAddresses{
+				Addresses: oldAddresses, Sharers: before.ledgerNames(oldAddresses), Successors: after.ledgerNames(oldAddresses),
+			}
+		case entry.Addresses != nil: // the bucket has no new address, and keeps its entry
+			updated[name] = entry
 		}
 	}
-	return now
+	return updated
 }
 
 // nameRedirects returns the names of groups that next maps to a bucket on another server.

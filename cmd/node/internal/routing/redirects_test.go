@@ -77,7 +77,7 @@ func TestAddressRedirects(t *testing.T) {
 		steps := strings.Split(tc.steps, "|")
 		for i := range steps[1:] {
 			old, next := tableOf(steps[i]), tableOf(steps[i+1])
-			got, history = addressRedirects(old, next, history), history.after(old, next)
+			got, history = addressRedirects(old, next, history), history.afterChange(old, next)
 		}
 		if summarize(got) != tc.want {
 			t.Errorf("%s: got %q, want %q", name, summarize(got), tc.want)
@@ -123,7 +123,7 @@ func TestNameRedirects(t *testing.T) {
 		}, ""},
 	} {
 		next := start(t, tc.rows, nil, tc.change)
-		scope := scopeOf(old, next)
+		scope := scopeOfChange(old, next)
 		covered := slices.DeleteFunc(slices.Clone(groups), func(g ClientGroup) bool { return !scope.Covers(g.Login) })
 		if got := summarize(nameRedirects(old, next, covered)); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
@@ -136,8 +136,8 @@ func TestNameThatReturnsWithAnotherBucket(t *testing.T) {
 	strict := func(c *configs.Config) { c.DefaultBucket = "" }
 	old, next := start(t, "y,sql2\n", nil, strict), start(t, "x,sql2\ny,sql2\n", nil, strict)
 	g := group("x", "sql1", 2)
-	if got := summarize(nameRedirects(old, next, []ClientGroup{g})); got != "x=sql2 sql1>sql2 2" || !scopeOf(old, next).Covers(g.Login) {
-		t.Error(got, scopeOf(old, next))
+	if got := summarize(nameRedirects(old, next, []ClientGroup{g})); got != "x=sql2 sql1>sql2 2" || !scopeOfChange(old, next).Covers(g.Login) {
+		t.Error(got, scopeOfChange(old, next))
 	}
 }
 
@@ -147,13 +147,13 @@ func TestScopeIsBounded(t *testing.T) {
 		fmt.Fprintf(&rows, "t%d,sql1\n", i)
 	}
 	old := start(t, rows.String(), nil, nil)
-	if s := scopeOf(old, start(t, rows.String(), nil, func(c *configs.Config) { c.Buckets[0].MaxConnections = 9 })); !s.IsEmpty() {
+	if s := scopeOfChange(old, start(t, rows.String(), nil, func(c *configs.Config) { c.Buckets[0].MaxConnections = 9 })); !s.IsEmpty() {
 		t.Errorf("a new limit selects %+v", s)
 	}
-	if s := scopeOf(old, start(t, rows.String()+"new,sql2\n", nil, nil)); s.All || len(s.Names) != 1 {
+	if s := scopeOfChange(old, start(t, rows.String()+"new,sql2\n", nil, nil)); s.All || len(s.Names) != 1 {
 		t.Errorf("a new tenant selects %+v", s)
 	}
-	if s := scopeOf(old, start(t, strings.ReplaceAll(rows.String(), "sql1", "sql2"), nil, nil)); !s.All || s.Names != nil {
+	if s := scopeOfChange(old, start(t, strings.ReplaceAll(rows.String(), "sql1", "sql2"), nil, nil)); !s.All || s.Names != nil {
 		t.Errorf("a change of all tenants selects %d names", len(s.Names))
 	}
 }

@@ -29,9 +29,9 @@ func (s Scope) Covers(l configs.Login) bool {
 	return s.All || s.Names[directory.Fold(s.Key.Of(l))] || s.Key == configs.DirectoryByUser && s.Names[directory.Fold(l.UserAlias)]
 }
 
-// scopeOf returns the logins that next may route differently than old. If only the directory has changed, it takes
-// time in proportion to the changes.
-func scopeOf(old, next *Table) Scope {
+// scopeOfChange returns the logins that next may route differently than old. If the routing rules have changed, those
+// are all logins. Otherwise they are the logins whose directory entries have changed, unless there are too many to list.
+func scopeOfChange(old, next *Table) Scope {
 	if old.Router != next.Router && !sameRules(old, next) {
 		return Scope{All: true}
 	}
@@ -39,19 +39,27 @@ func scopeOf(old, next *Table) Scope {
 	if was == now {
 		return Scope{}
 	}
-	s := Scope{Key: next.Router.Config().Directory.Key, Names: map[string]bool{}}
-	for _, pair := range [][2]*directory.Mapping{{was, now}, {now, was}} {
-		for name, bucket := range pair[0].ChangedIn(pair[1]) {
-			if other, found := pair[1].Lookup(name); found && other == bucket { // its removal is not confirmed
-				continue
-			}
-			s.Names[name] = true
-			if len(s.Names) > maxScopeNames {
-				return Scope{All: true}
-			}
+	names := map[string]bool{}
+	// One direction finds the removed names, and the other the added ones.
+	if !addRemappedNames(names, was, now) || !addRemappedNames(names, now, was) {
+		return Scope{All: true}
+	}
+	return Scope{Key: next.Router.Config().Directory.Key, Names: names}
+}
+
+// addRemappedNames adds the names of m that other lacks, or maps to another bucket. It takes time in proportion to the
+// changes. It stops and returns false once names exceeds maxScopeNames.
+func addRemappedNames(names map[string]bool, m, other *directory.Mapping) (fits bool) {
+	for name, bucket := range m.ChangedIn(other) {
+		if otherBucket, found := other.Lookup(name); found && otherBucket == bucket {
+			continue // the name keeps its bucket while its removal is not confirmed
+		}
+		names[name] = true
+		if len(names) > maxScopeNames {
+			return false
 		}
 	}
-	return s
+	return true
 }
 
 // sameRules reports whether two tables choose the same buckets, apart from the entries of their directories.
