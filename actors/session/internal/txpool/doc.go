@@ -57,4 +57,10 @@
 // Attentions, disconnects and timeouts reach a running request through control.go.
 //
 // Observe mode runs a Client without sockets (shadow.go).
+//
+// # Tests
+//
+// Most tests of this package are in actors/session, in the files transaction_*_test.go. They drive a
+// Client through a session.Server, as a real client does. The few tests in this directory cover single
+// types, and most subpackages have tests of their own.
 package txpool
