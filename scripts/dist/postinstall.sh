@@ -9,7 +9,7 @@ if [ -d /run/systemd/system ]; then
 fi
 if [ "${1:-}" = 1 ] || { [ "${1:-}" = configure ] && [ -z "${2:-}" ]; }; then
   if [ -f /etc/sluice/buckets.yaml ]; then # from an installation without packages
-    echo "sluice: a running node is the former version until: systemctl restart sluice"
+    echo "sluice: a running node keeps the old version until a restart, which disconnects its clients: systemctl restart sluice"
     if [ -f /etc/systemd/system/sluice.service ]; then
       echo "sluice: /etc/systemd/system/sluice.service hides the unit of the package; remove it, unless you have changed it"
     fi
@@ -18,5 +18,5 @@ if [ "${1:-}" = 1 ] || { [ "${1:-}" = configure ] && [ -z "${2:-}" ]; }; then
   echo "sluice: now name your SQL Server: sluice init --admin-token --dir /etc/sluice"
   echo "sluice: then: systemctl enable --now sluice"
 else
-  echo "sluice: a running node keeps the old version until you run: sluice upgrade"
+  echo "sluice: a running node keeps the old version until you run: sluice upgrade --keep-clients"
 fi
