@@ -4,8 +4,7 @@ name: release-check
 on:
   schedule:
     - cron: "17 2 * * *"
-  push:
-    tags: ["*"]
+  workflow_call: # release.yml runs it for a tag
   workflow_dispatch:
 
 permissions:
