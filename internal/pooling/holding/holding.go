@@ -16,6 +16,7 @@ const (
 	Pin              // an idle client that is pinned
 	Other            // any other hold that a waiting request would not end, including session pooling
 	Inspectable      // an idle transaction that an inspection may release
+	Uninspected      // like Inspectable, but it has kept the connection across requests, so it may never be inspected
 	Available        // a waiting request would get the connection at once
 	ended            // the lease is over
 )

@@ -10,38 +10,61 @@ import (
 type Backlog struct {
 	// Stuck means that no answers can be expected, so that every such transaction keeps its connection.
 	Stuck bool
-	// NotEmpty is how many will keep their connection after the answer.
+	// NotEmpty is how many will keep their connection after the answer, or will get no answer.
 	NotEmpty int
 	// Recent is how many of the others an urgent round would not have answered yet.
 	Recent int
 }
 
-// answerDecay is the weight that earlier answers keep at each round with new ones.
+// answerDecay is the weight that earlier outcomes keep after a second.
 const answerDecay = 0.8
 
-// recentAnswers describes the last few rounds. A round answers all pending questions, so its answers are a sample of them.
+// recentAnswers describes how the latest questions have ended. Each is weighted by how long it was pending, so that
+// they are a sample of the questions that are pending at any time.
 type recentAnswers struct {
 	all, empty float64
+	at         time.Time     // of the last outcome
 	took       time.Duration // the duration of the last round's slowest query
 }
 
-func (r *recentAnswers) record(answered map[*Question]State, took time.Duration) {
-	if len(answered) == 0 {
+func (r *recentAnswers) record(answered map[*Question]State, took time.Duration, now time.Time) {
+	for q, state := range answered {
+		r.took = took
+		r.add(q, state, now)
+	}
+}
+
+// add records the end of a question. One that is withdrawn while Pending counts as not empty.
+func (r *recentAnswers) add(q *Question, state State, now time.Time) {
+	if q.omitted {
 		return
 	}
-	r.took = took
-	r.all *= answerDecay
-	r.empty *= answerDecay
-	for _, state := range answered {
-		r.all++
-		if state == Empty {
-			r.empty++
-		}
+	kept, weight := math.Pow(answerDecay, now.Sub(r.at).Seconds()), now.Sub(q.askedAt).Seconds()
+	r.at = now
+	r.all = r.all*kept + weight
+	r.empty *= kept
+	if state == Empty {
+		r.empty += weight
 	}
 }
 
 // emptyShare is 0 before the first answer.
-func (r *recentAnswers) emptyShare() float64 { return r.empty / max(r.all, 1) }
+func (r *recentAnswers) emptyShare() float64 {
+	if r.all == 0 {
+		return 0
+	}
+	return r.empty / r.all
+}
+
+// OmitFromBacklog leaves the question and its answer out of the estimate, because the caller counts the transaction.
+func (q *Question) OmitFromBacklog() {
+	if q == nil {
+		return
+	}
+	q.inspector.mu.Lock()
+	defer q.inspector.mu.Unlock()
+	q.omitted = true
+}
 
 // Backlog returns the current estimate. It visits only the pending questions.
 func (in *Inspector) Backlog(now time.Time) Backlog {
@@ -56,6 +79,9 @@ func (in *Inspector) Backlog(now time.Time) Backlog {
 	urgentWait := (pauseFactor + 1) * in.recent.took
 	var missed, fresh, recent int
 	for q := range in.pending {
+		if q.omitted {
+			continue
+		}
 		if q.misses > 0 {
 			missed++
 			continue

@@ -35,3 +35,21 @@ func TestBacklogCountsOnlyTheWaitOfAFullPool(t *testing.T) {
 		want("while the query fails", Backlog{Stuck: true})
 	})
 }
+
+// Transactions that end before a routine round must not take the share of the readers before them.
+func TestBacklogCountsWithdrawnQuestionsAsNotEmpty(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fakeServer) {
+		f.Ask(51, false, 0, nil)
+		advance(time.Minute)
+		for range 10 {
+			q := f.Ask(52, false, 0, nil)
+			advance(routineIdle / 2)
+			q.Withdraw()
+		}
+		f.Ask(52, false, 0, nil)
+		f.Ask(52, false, 0, nil).OmitFromBacklog()
+		if got := f.Backlog(time.Now()); got != (Backlog{NotEmpty: 1}) {
+			t.Errorf("%+v", got)
+		}
+	})
+}

@@ -51,6 +51,7 @@ type Question struct {
 
 	// The inspector's mutex guards these fields.
 	answer  Answer
+	omitted bool      // see OmitFromBacklog
 	misses  int       // how many results had no row, or several, for the session
 	retryAt time.Time // the question causes no query before this time
 }
@@ -76,6 +77,9 @@ func (q *Question) Withdraw() {
 	defer in.mu.Unlock()
 	if q.answer.State == Empty {
 		q.answer = Answer{}
+	}
+	if _, pending := in.pending[q]; pending {
+		in.recent.add(q, Pending, time.Now())
 	}
 	delete(in.pending, q)
 	if len(in.pending) == 0 {

@@ -125,7 +125,7 @@ func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed 
 			in.problem = fmt.Errorf("%w (%v)", errSlow, o.slowest.Round(time.Millisecond))
 		}
 		answered = in.answerQuestions(o, now)
-		in.recent.record(answered, o.slowest)
+		in.recent.record(answered, o.slowest, now)
 	}
 	if len(o.asked) > 0 || o.slowest > 0 {
 		in.pace.recordQuery(now, o.slowest, o.sharers)

@@ -13,13 +13,17 @@ type Demand struct {
 	Edits   int `json:"open_edits"`       // idle transactions that cannot be released
 	Pins    int `json:"pins"`
 	Other   int `json:"other_holds"`
+
+	// Uninspected is the part of Edits that may only have read, and Delayed is the part of Other that waits for an inspection.
+	Uninspected int `json:"uninspected_edits,omitempty"`
+	Delayed     int `json:"inspection_waits,omitempty"`
 }
 
 // Total returns the number of connections.
 func (d Demand) Total() int { return d.Running + d.Edits + d.Pins + d.Other }
 
 func (d Demand) plus(o Demand) Demand {
-	return Demand{d.Running + o.Running, d.Edits + o.Edits, d.Pins + o.Pins, d.Other + o.Other}
+	return Demand{d.Running + o.Running, d.Edits + o.Edits, d.Pins + o.Pins, d.Other + o.Other, d.Uninspected + o.Uninspected, d.Delayed + o.Delayed}
 }
 
 // SampleInterval is the intended time between samples.

@@ -43,7 +43,7 @@ func TestPeakIsTheSustainedDemand(t *testing.T) {
 			}
 		}
 		u := m.Use()
-		if d := u.PeakParts; d.Running < tc.least || d.Running > tc.most || d != (Demand{d.Running, 25, 2, 1}) || u.Peak != d.Total() || u.Burst != highest+28 {
+		if d := u.PeakParts; d.Running < tc.least || d.Running > tc.most || d != (Demand{Running: d.Running, Edits: 25, Pins: 2, Other: 1}) || u.Peak != d.Total() || u.Burst != highest+28 {
 			t.Errorf("%s: %+v", name, u)
 		}
 	}

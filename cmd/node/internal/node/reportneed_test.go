@@ -64,6 +64,40 @@ func TestMeasuredLimitIsTheNeed(t *testing.T) {
 	}
 }
 
+// Programs that continue before a routine inspection may hold locks, whatever the answers for earlier readers were.
+func TestBusyTransactionsCountInFull(t *testing.T) {
+	t.Parallel()
+	const programs = 20
+	for _, name := range []string{"FreeTDS", "implicit 7.1", "manager"} {
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
+			n := startPilot(t, func(c *configs.Config) {
+				c.Proxy.Pooling = configs.PoolingTransaction
+				c.Pool.InspectTransactions = true
+				c.Buckets[0].MaxConnections = 120
+			})
+			var desks []*pilotClient
+			for range programs {
+				desks = append(desks, commitStyles[name].dial(t, n, tds.Login7{}))
+			}
+			work := func(rounds int, period time.Duration) {
+				for i := range rounds * programs {
+					desks[i%programs].run(browseGoods)
+					testwait.Pause(t.Context(), period/programs)
+				}
+			}
+			work(3, 3*time.Second)
+			work(16, 500*time.Millisecond)
+
+			r := fetchReport(t, n, "")
+			b := r.Buckets[0]
+			// A sample can find one of the programs in a request.
+			if d := b.Measured.PeakParts; d.Edits < programs-1 || d.Edits > programs || d.Uninspected != d.Edits || b.Measured.Inspected == 0 || b.RecommendedConnections <= programs {
+				t.Errorf("%+v\n%s", b.Measured, r.Text())
+			}
+		}))
+	}
+}
+
 func TestReportIsNotReadyWhileALoginWaits(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
 		const limit = 10

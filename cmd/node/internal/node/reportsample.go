@@ -51,6 +51,8 @@ func (rb *runningBucket) sampleUse(now time.Time) {
 func (rb *runningBucket) demand(held *holding.Counts, now time.Time) readiness.Demand {
 	g := &rb.metrics.Governor.Gauges
 	d := readiness.Demand{Edits: held.Of(holding.Edit), Pins: held.Of(holding.Pin), Other: held.Of(holding.Other)}
+	d.Uninspected = held.Of(holding.Uninspected)
+	d.Edits += d.Uninspected
 	inspectable := held.Of(holding.Inspectable)
 	d.Running = max(int(g.InUse())-d.Total()-inspectable-held.Of(holding.Available), 0)
 	if rb.isServing() {
@@ -64,7 +66,9 @@ func (rb *runningBucket) demand(held *holding.Counts, now time.Time) readiness.D
 		backlog.NotEmpty = inspectable
 	}
 	d.Edits += backlog.NotEmpty
+	d.Uninspected += backlog.NotEmpty
 	d.Other += backlog.Recent
+	d.Delayed = backlog.Recent
 	return d
 }
 

@@ -50,7 +50,14 @@ func (s *State) Arrived(reset bool) (intact bool) {
 }
 
 // Finished records that the client has the whole response.
-func (s *State) Finished(age time.Duration) { s.idleSince = age }
+func (s *State) Finished(age time.Duration) {
+	s.idleSince = age
+	if s.server != nil && s.machine.Open() {
+		open := &s.server.Open
+		open.Continued = open.WasIdle
+		open.WasIdle = true
+	}
+}
 
 // IdleSince returns the connection's age at the end of the last request.
 func (s *State) IdleSince() time.Duration { return s.idleSince }
@@ -99,6 +106,7 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		s.offerInspection(&c)
 		c.LastValue = s.lastValue()
 		c.InDoubt = s.InDoubt()
+		c.Continued = s.server.Open.Continued
 		c.LastingPin = s.hasLastingPin()
 		c.AskAfter = s.tranCountDelay()
 		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && c.LastValue == idlepolicy.NoLastValue {

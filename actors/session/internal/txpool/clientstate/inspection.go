@@ -108,6 +108,9 @@ func (s *State) Inspect(by *inspect.Inspector, spid uint16, age time.Duration, w
 	open := &s.server.Open
 	mayHaveCommittedTable := open.UnwatchedTable && open.Reads.Hazards()&(readonly.Unbalanced|readonly.UnknownCode) != 0
 	open.Question = by.Ask(spid, !open.BeganPinned && !mayHaveCommittedTable, age-s.idleSince, wake)
+	if open.Continued {
+		open.Question.OmitFromBacklog()
+	}
 }
 
 // EndInspection discards the inspection of the transaction, because the next request will invalidate its result.

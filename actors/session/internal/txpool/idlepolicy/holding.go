@@ -43,6 +43,8 @@ func holdingInDoubt(c *Client, idle time.Duration) holding.Kind {
 
 func holdingInTransaction(c *Client, idle time.Duration, asked bool) holding.Kind {
 	switch {
+	case asked && !c.InspectionOff && c.Continued:
+		return holdingUninspected(c)
 	case asked && !c.InspectionOff:
 		return holding.Inspectable
 	case c.Obstacle.Temporary():
@@ -65,10 +67,13 @@ func holdingOfReader(c *Client, idle time.Duration) holding.Kind {
 	return holding.Other
 }
 
-// holdingUninspected classifies a transaction that is inspected only once a request waits, because its backend has
-// the only copy of a value. No answer will show whether it has written, so its SQL decides.
+// holdingUninspected classifies a transaction for which no answer can be expected in a pool with room: its client
+// continues before a routine inspection, or its backend has the only copy of a value.
 func holdingUninspected(c *Client) holding.Kind {
-	if c.Obstacle == readonly.Writes || c.Obstacle == readonly.LockHint {
+	switch {
+	case c.Continued:
+		return holding.Uninspected
+	case c.Obstacle == readonly.Writes, c.Obstacle == readonly.LockHint:
 		return holding.Edit
 	}
 	return holding.Inspectable

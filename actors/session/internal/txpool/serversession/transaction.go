@@ -13,6 +13,8 @@ type Transaction struct {
 	// Question asks the server whether the transaction has written or holds locks (package inspect). It is
 	// nil if no such inspection has started since the last request.
 	Question *inspect.Question
+	// WasIdle means that a request has ended in the transaction, and Continued that a further one has.
+	WasIdle, Continued bool
 	// BeganPinned means that the session may have had a #table when the transaction began.
 	BeganPinned bool
 	// Unwatched means that a request may have ended or begun a transaction without the node's noticing. UnwatchedTable

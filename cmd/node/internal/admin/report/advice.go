@@ -24,7 +24,7 @@ func withHeadroom(n int) int { return n + (n+3)/4 + 1 }
 func (b *Bucket) conclude(s settings, now time.Time) {
 	for _, a := range b.Apps {
 		for i := range a.Findings {
-			a.Findings[i].Remedy = remedyFor(&a, a.Findings[i].Reason)
+			a.Findings[i].Remedy = b.remedyFor(&a, a.Findings[i])
 		}
 	}
 	b.Notes = nil
@@ -41,11 +41,11 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 	b.addInspectionNote()
 }
 
-func remedyFor(a *readiness.App, reason string) string {
-	if reason == readiness.ReasonIdleTransaction && a.Programs.Transactions.Unproven > 0 {
-		return "inspect_transactions can release those without a write or lock. For the others: " + remedy.For(reason)
+func (b *Bucket) remedyFor(a *readiness.App, f readiness.Finding) string {
+	if f.Reason == readiness.ReasonIdleTransaction && a.Programs.Transactions.Unproven > 0 {
+		return "inspect_transactions can release those without a write or lock. For the others: " + remedy.For(f.Reason)
 	}
-	return remedy.For(reason)
+	return remedy.ForFinding(f, b.HasLogin)
 }
 
 // overhead estimates how many connections Sluice's own queries would occupy in transaction pooling, in
@@ -103,10 +103,15 @@ const briefPeak = "The peak was brief: %d connections would have served 99%% of 
 // connections, and raises the sum to at least min_idle. The result never exceeds the current
 // max_connections, because only the DBA knows whether the server can take more.
 func (b *Bucket) clampWithReserve(n int, s settings) int {
-	if b.InspectTransactions || b.wantsInspection() { // each node reserves one connection for inspection; withHeadroom has counted the first
-		n += max(s.nodes-1, 0)
+	return max(min(max(n+b.furtherInspectors(s)+b.reserved(s), b.MinIdle), b.MaxConnections), 1)
+}
+
+// furtherInspectors returns the connections that nodes reserve for inspection. withHeadroom has counted the first.
+func (b *Bucket) furtherInspectors(s settings) int {
+	if b.InspectTransactions || b.wantsInspection() {
+		return max(s.nodes-1, 0)
 	}
-	return max(min(max(n+b.reserved(s), b.MinIdle), b.MaxConnections), 1)
+	return 0
 }
 
 // needsSharing reports whether to recommend pool.share_databases. Two things must be true: a

@@ -27,6 +27,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 		keys = m.SharedKeys
 	}
 	limit := b.clampWithReserve(withHeadroom(m.Peak)+max(keys-1, 0), s)
+	b.Calculation = b.describeLimit(max(keys-1, 0), limit, s)
 	switch b.Status, b.RecommendedConnections = Measured, b.MaxConnections; {
 	case b.isShort():
 		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
@@ -38,6 +39,9 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
 	b.addNoteIf(b.olderNodes > 0, "The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
 	b.addReleaseNote()
+	b.addNoteIf(m.PeakParts.Uninspected > 0, "The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
+		"Such transactions count as open edits, but may only have read. If so, a lower limit is enough.", count(int64(m.PeakParts.Uninspected), "transaction"))
+	b.addNoteIf(m.PeakParts.Delayed > 1, "Of the other holds, %d waited for the inspection query. If the server answers it faster, a lower limit is enough.", m.PeakParts.Delayed)
 	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
 	b.addNoteIf(m.Burst > b.RecommendedConnections && !b.isShort(), "Use reached %d in a burst or a stall, which was too short to set the peak. Requests wait briefly at such times.", m.Burst)
 	b.addNoteIf(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, host name or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
@@ -55,6 +59,30 @@ func (b *Bucket) addReleaseNote() {
 		b.addNoteIf(true, "Programs left transactions open, but Sluice has inspected none. So this measurement has not tested inspection on your server. "+
 			"SHOW POOLING says whether inspection is active.")
 	}
+}
+
+// describeLimit lists the terms of the limit. kinds is the number of kinds of connection after the first.
+func (b *Bucket) describeLimit(kinds, limit int, s settings) string {
+	peak := b.Measured.Peak
+	text, sum := fmt.Sprintf("peak %d", peak), peak
+	add := func(n int, purpose string) {
+		if n > 0 {
+			text += fmt.Sprintf(" + %d %s", n, purpose)
+			sum += n
+		}
+	}
+	add(withHeadroom(peak)-peak-1, "headroom (25%)")
+	add(1+b.furtherInspectors(s), "for inspection and lookups")
+	add(kinds, "for further kinds of connection")
+	add(b.reserved(s), "reserve")
+	text += fmt.Sprintf(" = %d", sum)
+	switch {
+	case limit > sum:
+		text += fmt.Sprintf(", raised to %d for min_idle", limit)
+	case limit < sum:
+		text += ", but the report never advises more than the current limit"
+	}
+	return text
 }
 
 // describePeak breaks the measured peak down.

@@ -88,3 +88,39 @@ func TestBurstsDoNotMakeALimitTooLow(t *testing.T) {
 		t.Error(r.Text())
 	}
 }
+
+func TestLimitAndUninspectedTransactionsAreExplained(t *testing.T) {
+	o := measurement("b1")
+	o.Reserve = 2
+	o.Measured.Keys = 2
+	o.Measured.PeakParts = readiness.Demand{Edits: 5, Uninspected: 4, Other: 3, Delayed: 3}
+	r := build(o)
+	for _, want := range []string{
+		"Limit: peak 8 + 2 headroom (25%) + 1 for inspection and lookups + 1 for further kinds of connection + 2 reserve = 14", "max_connections: 14",
+		"4 transactions that Sluice had not inspected", "3 waited for the inspection query",
+	} {
+		if !strings.Contains(unwrapped(r), want) {
+			t.Errorf("%q is missing:\n%s", want, r.Text())
+		}
+	}
+}
+
+func TestRemedyTellsDynamicSQLFromMissingPermission(t *testing.T) {
+	dynamic, hidden := readiness.Example{Object: "dynamic SQL"}, readiness.Example{Object: "dbo.p"}
+	for _, tc := range []struct {
+		examples   []readiness.Example
+		hasLogin   bool
+		want, omit string
+	}{
+		{[]readiness.Example{dynamic}, false, "read dynamic SQL. Add unseen_code", "VIEW DEFINITION"},
+		{[]readiness.Example{hidden}, false, "Set the bucket's username", "No login"},
+		{[]readiness.Example{hidden}, true, "Check that the bucket's login", "username"},
+		{[]readiness.Example{dynamic, hidden}, true, "For the other code: Check", "username"},
+	} {
+		b := Bucket{Observation: Observation{HasLogin: tc.hasLogin}}
+		got := b.remedyFor(&readiness.App{}, readiness.Finding{Reason: "unseen_code", Examples: tc.examples})
+		if !strings.Contains(got, tc.want) || strings.Contains(got, tc.omit) {
+			t.Errorf("%+v: %s", tc, got)
+		}
+	}
+}

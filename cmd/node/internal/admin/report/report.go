@@ -120,6 +120,8 @@ type Bucket struct {
 	// Ready it is only a forecast. With status Measured it is the value to configure.
 	RecommendedConnections int       `json:"recommended_max_connections,omitempty"`
 	ServerLogins           LoginCost `json:"server_logins,omitzero"`
+	// Calculation says in words how the measured peak becomes a limit.
+	Calculation string `json:"limit_calculation,omitempty"`
 	// InspectedConnections is the forecast if inspection releases every transaction that it might. It is 0 unless that
 	// is lower than RecommendedConnections.
 	InspectedConnections int `json:"max_connections_with_inspection,omitempty"`

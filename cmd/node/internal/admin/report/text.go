@@ -78,7 +78,9 @@ func (r *Report) writeMeasured(w *page) {
 		rows = append(rows, fmt.Sprintf("%s\t%d\t%d\t%d\t%s", status.Printable(b.ID), m.Requests, m.Peak, m.P99, b.Summary))
 	}
 	writeTable(w, "", rows)
-	w.WriteString("\nThese buckets have transaction pooling. USE is the connections that clients need, or wait for.\n")
+	w.WriteString("\nThese buckets have transaction pooling. USE is the connections that clients need, or wait for.\n" +
+		"PEAK USE lasted 5 seconds in 30, and sets the limit. 99% USE includes shorter bursts, so it can\n" +
+		"exceed the limit. Such bursts only make requests wait briefly.\n")
 
 	measured = slices.DeleteFunc(measured, func(b Bucket) bool { return b.Status != Measured })
 	slices.SortStableFunc(measured, func(a, b Bucket) int { return b.Measured.Peak - a.Measured.Peak })
@@ -86,6 +88,9 @@ func (r *Report) writeMeasured(w *page) {
 		fmt.Fprintf(w, "\nBucket %s: measured since %s, peak at %s\n", status.Printable(b.ID), timestamp(b.Measured.Since), timestamp(b.Measured.PeakAt))
 		w.WriteString(w.wrap("  Peak use: ", "    ", b.describePeak()))
 		w.WriteString(w.wrap("  Idle transactions: ", "    ", b.describeReleases()))
+		if b.Calculation != "" { // an older node sends none
+			w.WriteString(w.wrap("  Limit: ", "    ", b.Calculation))
+		}
 		b.writeNotes(w)
 	})
 }
