@@ -49,7 +49,8 @@ func (b Blocker) Remedy() string {
 	case b.Finding == Unidentified:
 		return "Sluice could not check every connection, as when a node is older or does not respond. If its host is a node, FLEET SHOW BACKENDS has the client with that spid."
 	case !b.Unchanged:
-		return "It is still working. Wait, or ask its user to finish."
+		return "It is still working, or keeps sending requests. Wait, or ask its user to finish. " +
+			"If it stays the head blocker, FLEET KILL it by the client and client_node in SHOW BLOCKERS."
 	}
 	return "Ask its user to finish, or disconnect it and roll back its work."
 }

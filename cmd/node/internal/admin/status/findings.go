@@ -84,7 +84,7 @@ var remedies = map[Diagnosis]string{
 	ledgerRecovering:    "Redis is new or has lost data. The nodes rebuild the ledger automatically, and get no new slots until then.",
 	ledgerLoginRejected: "Redis is running, but rejects the login. Correct redis.username and redis.password, and reload.",
 	ledgerNeededToJoin:  "Restore Redis, or check the redis settings. The node cannot serve clients until then, and joins automatically.",
-	ledgerUnreachable:   "Restore Redis, and do not restart nodes until then. Unless a majority of limits.witnesses is up, nodes disconnect their clients after limits.hold_time.",
+	ledgerUnreachable:   "Restore Redis, or correct the redis settings and reload. Do not restart nodes until then. Unless a majority of limits.witnesses is up, nodes disconnect their clients after limits.hold_time.",
 }
 
 // Remedy returns the advice for a diagnosis of SHOW BUCKETS or SHOW HEALTH. The advice for one of SHOW POOLING

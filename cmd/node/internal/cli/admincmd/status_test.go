@@ -108,7 +108,7 @@ func TestWhatIsAProblem(t *testing.T) {
 			a.Health[1]["status"], a.Health[1]["problems"] = "degraded", "the ledger is recovering"
 		},
 		"node-2: the node is draining": func(a *answers) { a.Versions[1]["draining"] = "true" },
-		"all nodes: the ledger is unreachable. Restore Redis, and do not restart nodes until then. Unless a majority of limits.witnesses is up, nodes disconnect their clients after limits.hold_time. all nodes: no route": func(a *answers) {
+		"all nodes: the ledger is unreachable. Restore Redis, or correct the redis settings and reload. Do not restart nodes until then. Unless a majority of limits.witnesses is up, nodes disconnect their clients after limits.hold_time. all nodes: no route": func(a *answers) {
 			for _, r := range a.Health {
 				r["status"], r["problems"] = "degraded", status.JoinList([]string{"the ledger is unreachable", "no route"})
 			}
