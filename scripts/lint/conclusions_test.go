@@ -146,7 +146,11 @@ func withConclusion(p resultsPage, conclude func(resultsPage) string) string {
 	if fallsShort(body) {
 		text += " [Not every target was met](README.md#failures-and-missed-targets)."
 	}
-	return fmt.Sprintf("%s\n\n%s%s Measured with Sluice %s.\n\n%s", title, label, text, p.versions(), body)
+	measured := "Measured with Sluice " + p.versions() + "."
+	if strings.Contains(p.versions(), " and ") {
+		measured = "Each section names the version that was measured."
+	}
+	return fmt.Sprintf("%s\n\n%s%s %s\n\n%s", title, label, text, measured, body)
 }
 
 func TestResultsBeginWithTheirConclusion(t *testing.T) {
