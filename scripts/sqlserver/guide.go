@@ -24,7 +24,8 @@ CREATE DATABASE sluice_scratch;
 ALTER DATABASE sluice_scratch SET ALLOW_SNAPSHOT_ISOLATION ON;
 USE sluice_scratch;
 CREATE USER sluice FOR LOGIN sluice;
-ALTER ROLE db_owner ADD MEMBER sluice;`
+ALTER ROLE db_owner ADD MEMBER sluice;
+USE master;`
 
 // verifyAsBucket follows the AWS guide: it creates the bucket's login, and verifies inspection with it.
 func (r *runner) verifyAsBucket(ctx context.Context) result {
