@@ -2,8 +2,12 @@ package session
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
@@ -59,5 +63,45 @@ func TestChainedBeginNeedsNoConnection(t *testing.T) {
 			query(t, other, "SELECT 1")
 			expectTrue(t, c, "@@ERROR = 0 AND @@TRANCOUNT = 1")
 		}
+	}))
+}
+
+// In TDS 7.1, the node asks whether a transaction is still open before it defers a chained BEGIN.
+func TestChainedBeginSurvivesAFailedQuery(t *testing.T) {
+	t.Parallel()
+	const chained = "IF @@TRANCOUNT > 0 COMMIT BEGIN TRANSACTION"
+	start := func(t *testing.T, first string, fails func(text string) bool) (*erring, *tdstest.Client) {
+		e := startErring(t, 2)
+		query(t, connectDirectly(t, e.srv), "CREATE TABLE chained (n int)")
+		c := manualCommit{version: tds.V71, begin: "BEGIN TRANSACTION"}.connect(t, e.node)
+		query(t, c, first)
+		e.fail(func(m tds.Message, text string) int32 {
+			if m.Type == tds.PacketSQLBatch && !strings.HasPrefix(chained, text) && fails(text) {
+				return outOfMemory
+			}
+			return 0
+		})
+		query(t, c, chained)
+		testwait.Pause(t.Context(), time.Second)
+		e.recover()
+		if e.failed.Load() == 0 {
+			t.Fatal("no query has failed")
+		}
+		return e, c
+	}
+	for first, stored := range map[string]string{"INSERT chained VALUES (1)": "1", "BEGIN TRAN INSERT chained VALUES (1)": "0"} {
+		t.Run(first, virtual(func(t *testing.T) {
+			e, c := start(t, first, func(text string) bool { return text != "BEGIN TRANSACTION" })
+			query(t, c, "INSERT chained VALUES (2)")
+			query(t, c, "IF @@TRANCOUNT > 0 ROLLBACK BEGIN TRANSACTION")
+			expectTrue(t, connectDirectly(t, e.srv), "(SELECT COUNT(*) FROM chained) = "+stored)
+		}))
+	}
+	t.Run("the BEGIN fails too", virtual(func(t *testing.T) {
+		e, c := start(t, "INSERT chained VALUES (1)", func(string) bool { return true })
+		if r, err := c.Query("INSERT chained VALUES (2)"); err == nil && r.Err() == nil {
+			t.Error("a write has run outside the client's transaction")
+		}
+		expectTrue(t, connectDirectly(t, e.srv), "(SELECT COUNT(*) FROM chained) = 1")
 	}))
 }

@@ -187,14 +187,15 @@ func (w *conclusion) record() {
 // SET options.
 //
 // The flag "nests" means that the client asked to end its transaction and begin the next, but a
-// transaction is still open. runProbes then begins the next one inside it.
+// transaction may still be open. Unless the server shows that none is, runProbes sends that BEGIN, which is right
+// in either case. Without it, the client's next statements would commit one by one.
 func (w *conclusion) runProbes(questions clientstate.Question, nests bool) (err error) {
 	if questions&clientstate.AskTranCount != 0 {
 		w.respondEarly()
 		err = w.AskTransaction(w.r.prober())
 	}
 	switch {
-	case err == nil && w.Open() && nests:
+	case query.Answered(err) && w.Open() && nests:
 		w.RecordNestedBegin()
 		return w.nestNext()
 	case err != nil || w.Open():

@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -59,15 +60,18 @@ func (r *request) mustBeginNext() bool {
 	return r.next.wanted && !r.response.summary.Failed && !r.response.unparsable && !r.client.machine.Left()
 }
 
-// nestNext begins the next transaction on the server, nested in a transaction that is still open.
+// errNextNotBegun ends the session, whatever the cause, because its client believes that it is in a transaction.
+var errNextNotBegun = errors.New("failed to begin the transaction that the client chained to its commit or rollback")
+
+// nestNext begins the next transaction on the server, nested in any transaction that is still open.
 func (w *conclusion) nestNext() error {
 	c, next := w.c, &w.r.next.tran
-	err := next.Nest(w.r.link(), c.machine.Transaction(), c.conn.Version())
-	if err == nil {
-		c.session().SetSettings(next.ApplyIsolation(c.session().Settings(), c.conn.Version()))
-		c.state.SetIsolation(next.Isolation(), w.Now)
+	if err := next.Nest(w.r.link(), c.machine.Transaction(), c.conn.Version()); err != nil {
+		return fmt.Errorf("%w: %s", errNextNotBegun, w.r.describeFailure(err))
 	}
-	return err
+	c.session().SetSettings(next.ApplyIsolation(c.session().Settings(), c.conn.Version()))
+	c.state.SetIsolation(next.Isolation(), w.Now)
+	return nil
 }
 
 // collects reports whether the response is buffered, because the node changes it.

@@ -118,9 +118,11 @@ var drivers = []driver{
 	},
 }
 
-// isDriverText reports whether some driver sends the text to end a transaction or to set an option.
+// isDriverText reports whether some driver sends the text to end a transaction or to set an option. The node
+// forwards a chained commit or rollback without its BEGIN.
 func isDriverText(text string) bool {
+	ends := func(q request) bool { return text == q.text || text+"BEGIN TRANSACTION" == q.text }
 	return text == implicitOn.text || slices.ContainsFunc(drivers, func(d driver) bool {
-		return text == d.commit.text || text == d.rollback.text || d.on.send != nil && text == d.on.text
+		return ends(d.commit) || ends(d.rollback) || d.on.send != nil && text == d.on.text
 	})
 }

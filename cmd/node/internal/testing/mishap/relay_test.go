@@ -77,6 +77,7 @@ func (r *relay) serve(node, server net.Conn) {
 		_, _ = io.Copy(node, server)
 	})
 	var version tds.Version
+	var chain chain
 	for {
 		m, err := tds.ReadMessage(node, nil, 1<<20)
 		if err != nil {
@@ -87,7 +88,7 @@ func (r *relay) serve(node, server net.Conn) {
 			version = login.Version
 		}
 		errors := r.errorsFor(m, version)
-		if errors == nil {
+		if chain.continuesWith(m, version, errors != nil) || errors == nil {
 			_, _ = server.Write(tds.AppendMessage(nil, m.Type, m.Status&^tds.StatusEOM, 0, tds.DefaultPacketSize, m.Payload))
 			continue
 		}
@@ -101,6 +102,23 @@ func (r *relay) serve(node, server net.Conn) {
 			return
 		}
 	}
+}
+
+// A chain follows a program's commit or rollback that the node has sent without its BEGIN.
+type chain struct{ ended, queryFailed bool }
+
+// continuesWith reports whether m is that BEGIN. The node sends it if its queries between them fail. It is the
+// program's own, so it must not fail.
+func (c *chain) continuesWith(m tds.Message, v tds.Version, fails bool) bool {
+	var text string
+	if m.Type == tds.PacketSQLBatch {
+		b, _ := tds.DecodeSQLBatch(m.Payload, v)
+		text = b.Text
+	}
+	isBegin := c.queryFailed && text == "BEGIN TRANSACTION"
+	c.queryFailed = (c.ended || c.queryFailed) && fails && !isBegin
+	c.ended = text+"BEGIN TRANSACTION" == freeTDS.commit.text || text+"BEGIN TRANSACTION" == freeTDS.rollback.text
+	return isBegin
 }
 
 func (r *relay) errorsFor(m tds.Message, v tds.Version) []tds.ServerError {
