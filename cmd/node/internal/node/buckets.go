@@ -53,12 +53,13 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	}
 	t.Connecting, t.LoggedIn = n.fleet.RecordServerPort, n.agreement.Servers.Track(b)
 	m := n.metrics.Bucket(b.ID)
+	p := n.newPool(b.ID, m, n.learnedFor(cfg, b))
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
 		Target: t, Warm: n.minIdleLogin(b), Metrics: m.Governor, Log: n.log.Logger, Panics: n.metrics.Sessions.Panics, FileCeiling: n.fileCeiling,
-		Revoked: func(r bucket.Revoked) { n.announceRevoked(revocation{r, b.ID}) },
+		Revoked: func(r bucket.Revoked) { n.announceRevoked(revocation{r, p.bucketID()}) },
 	}
-	rb := &runningBucket{metrics: m, target: t, pool: n.newPool(b.ID, m, n.learnedFor(cfg, b)), Bucket: session.Bucket{
+	rb := &runningBucket{metrics: m, target: t, pool: p, Bucket: session.Bucket{
 		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Holder: n.keytabs.Bucket(b), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),
 	}}
 	rb.CodeChanges = &rb.pool.changes
@@ -70,7 +71,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	n.fleet.Attach(b, rb.Governor, func() bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		now := n.buckets[b.ID]
+		now := n.buckets[p.bucketID()]
 		return now != nil && now.Governor == rb.Governor
 	})
 	n.buckets[b.ID] = rb

@@ -22,11 +22,11 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	}
 	code.Queried = func(awaited bool) { p.metrics.Session.RoundTrips.Count(roundtrip.Catalog, awaited) }
 	p.checks.node = n
-	p.checks.bucket = bucketID
+	p.checks.bucketID = p.bucketID
 	p.checks.gauges = gauges
 	code.Budget, code.Paused = p.checks.budget, p.checks.paused
 	code.Sharers = p.sharers
-	code.Announce = func(change storedcode.Change) { n.changes.Announce(bucketID, change) }
+	code.Announce = func(change storedcode.Change) { n.changes.Announce(p.bucketID(), change) }
 	code.AwaitAnnounced = func() { n.changes.AwaitDelivery() }
 	p.changes.ChangedObject = code.ChangedByClient
 	// In a fleet, always detect code changes, because other nodes may cache the code.

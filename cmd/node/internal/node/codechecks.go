@@ -14,9 +14,9 @@ import (
 // codeChecks decides how often and where a bucket's stored code gets routine checks. The
 // storedcode.Library calls it with the library's lock held, so nothing here takes Node.mu.
 type codeChecks struct {
-	node   *Node
-	bucket string
-	gauges *bucket.Gauges
+	node     *Node
+	bucketID func() string
+	gauges   *bucket.Gauges
 
 	perSecond  atomic.Int64 // checks per second for the whole fleet
 	byDatabase atomic.Bool  // a database's name alone decides whether logins go to the bucket
@@ -25,7 +25,7 @@ type codeChecks struct {
 func (k *codeChecks) configure(c *configs.Config) {
 	k.perSecond.Store(int64(c.Pool.CodeChecksPerSecond))
 	byOthers := slices.ContainsFunc(c.Routes, func(r configs.Route) bool {
-		return strings.EqualFold(r.Bucket, k.bucket) && (r.User != "" || r.ServerName != "" || r.AppName != "" || r.ReadOnly != nil)
+		return strings.EqualFold(r.Bucket, k.bucketID()) && (r.User != "" || r.ServerName != "" || r.AppName != "" || r.ReadOnly != nil)
 	})
 	k.byDatabase.Store(!byOthers && c.Directory.Key != configs.DirectoryByUser && c.Directory.Key != configs.DirectoryByServerName)
 }
@@ -41,7 +41,7 @@ func (k *codeChecks) paused(database string) bool {
 	if r == nil || k.node.life.Phase().Drains() || k.gauges.Paused.Load() != 0 {
 		return true
 	}
-	b := r.Buckets[k.bucket]
+	b := r.Buckets[k.bucketID()]
 	return b == nil || b.Disabled.Load() || k.node.sessions.Held(database) || k.byDatabase.Load() && r.Left(database, b)
 }
 

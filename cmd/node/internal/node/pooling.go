@@ -20,6 +20,7 @@ import (
 
 // pool holds the state that all sessions of a bucket share, whatever their route.
 type pool struct {
+	id         atomic.Pointer[string] // of the bucket; see Node.renameBuckets
 	metrics    *telemetry.BucketMetrics
 	statements *prepared.Store // shared by all sessions, because they share their backends
 	code       storedcode.Library
@@ -37,10 +38,14 @@ type pool struct {
 
 func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics, l *learned) *pool {
 	p := &pool{metrics: m, statements: prepared.NewStore(prepared.Limits{}), texts: n.texts, learned: l}
+	p.id.Store(&bucketID)
 	n.connectLibrary(bucketID, p)
 	p.inspector = p.newInspector(n.log.With("bucket", bucketID))
 	return p
 }
+
+// bucketID returns the current id of the pool's bucket.
+func (p *pool) bucketID() string { return *p.id.Load() }
 
 // settingsFor returns the settings that a session needs in a pooling mode. The first result is set
 // only in transaction pooling, and the second only in observe mode. As a side effect, it registers the

@@ -185,6 +185,9 @@ func (n *Node) apply(cfg *configs.Config, accounts *keytabs.Set) console.Reloade
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.keytabs = accounts
+	if n.life.Phase().Retired() {
+		n.cfg = n.renameBuckets(cfg)
+	}
 	changes := configs.Compare(n.cfg, cfg)
 	cfg = n.routing.Table().Router.Config() // the configuration in effect, without the changes that need a restart
 	r := console.Reloaded{Changed: describeChanges(n.cfg, cfg, changes), NeedsRestart: changes.Restart}

@@ -191,3 +191,31 @@ func TestProgramLosesOnlyTheClientsOfAKilledRelay(t *testing.T) {
 	p.awaitNoProcess()
 	p.checkPeak(limit)
 }
+
+// This test follows "Rename a bucket" in docs/fleet.md. The process with the pooled clients has no pinned client, so
+// none of its connections is in use for long.
+func TestProgramKeepsItsClientsWhenABucketIsRenamed(t *testing.T) {
+	t.Parallel()
+	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
+		idle, _ := startWithResident(t, p, port)
+		busy := []*resident{newResident(t, port, 1, "disable"), newResident(t, port, 2, "true")}
+		edit(t, p.config, "id: bucket-001", "id: second, former_id: bucket-001")
+		p.upgradeWhileWriting(busy...)
+
+		pinned := pinnedClient(t, port)
+		wantMatch(t, p.output("upgrade", "--keep-clients"), "stay connected.*error: <nil>")
+		edit(t, p.config, "id: second", "id: third")
+		wantMatch(t, p.output("upgrade", "--keep-clients"), "stay connected.*error: <nil>")
+		for _, r := range append(busy, idle) {
+			r.check(t)
+		}
+		wantMatch(t, useCart(t, pinned), "<nil>")
+		wantMatch(t, p.mustCommand("SHOW PREVIOUS"), "#cart")
+
+		_, err := pinned.ExecContext(t.Context(), "DROP TABLE #cart")
+		wantMatch(t, err, "<nil>")
+		p.awaitEndOfOverlap()
+		wantMatch(t, nodetest.One[int](t, pinned, "SELECT 1"), "^1$")
+		p.stop()
+	})
+}
