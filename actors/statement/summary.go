@@ -173,7 +173,9 @@ func (s *summary) release(c *change, n int) {
 	}
 	c.acquisitions -= n
 	if c.acquisitions == 0 {
-		c.cond, c.optional, c.uncounted = false, false, false
+		c.cond = false
+		c.optional = false
+		c.uncounted = false
 	}
 }
 

@@ -88,7 +88,8 @@ func (l *Live) findNewHosts(ctx context.Context, next *Table, consent Consent, r
 		if i := slices.IndexFunc(redirects, r.hasSameToken); i >= 0 {
 			r.To = redirects[i].To
 		}
-		if r.Clients = census.Unpaused[configs.FoldName(c.was.ID)]; r.Clients > 0 {
+		r.Clients = census.Unpaused[configs.FoldName(c.was.ID)]
+		if r.Clients > 0 {
 			unconfirmed = append(unconfirmed, r)
 		}
 	}

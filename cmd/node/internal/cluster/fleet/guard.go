@@ -36,7 +36,9 @@ func instructionsFor(cfg *configs.Config, s *stateFile) guardInstructions {
 
 // with returns o with the given settings for Redis.
 func (o guardInstructions) with(s redisSettings) guardInstructions {
-	o.Redis, o.Cluster, o.Authorities = s.redis, s.clusterName, s.authorities
+	o.Redis = s.redis
+	o.Cluster = s.clusterName
+	o.Authorities = s.authorities
 	o.Secrets = [2]string{s.redis.Password.Reveal(), s.redis.SentinelPassword.Reveal()}
 	return o
 }

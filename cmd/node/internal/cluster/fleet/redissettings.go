@@ -106,8 +106,11 @@ const reloadableRedisKeys = "redis.username, redis.password, redis.tls_server_na
 // withReloadableRedisKeys returns a copy of cfg that has the reloadable keys of r.
 func withReloadableRedisKeys(cfg *configs.Config, r configs.Redis) *configs.Config {
 	c := *cfg
-	c.Redis.Username, c.Redis.Password, c.Redis.PasswordFile = r.Username, r.Password, r.PasswordFile
-	c.Redis.TLSServerName, c.Redis.TLSCAFile = r.TLSServerName, r.TLSCAFile
+	c.Redis.Username = r.Username
+	c.Redis.Password = r.Password
+	c.Redis.PasswordFile = r.PasswordFile
+	c.Redis.TLSServerName = r.TLSServerName
+	c.Redis.TLSCAFile = r.TLSCAFile
 	return &c
 }
 
