@@ -175,6 +175,8 @@ func (r *relay) forward(id int, messages <-chan tds.Message, server net.Conn, re
 		case tds.PacketSQLBatch, tds.PacketRPC, tds.PacketTransMgr:
 			text := describe(m, version)
 			responses.inspection.Store(strings.Contains(text, inspectionMark) && !strings.Contains(text, selfTestMark))
+			var writer int
+			r.locked(func() { writer = r.writer })
 			trip, early := r.observe(id, m, text)
 			if trip != "" {
 				r.stall(trip)
@@ -182,6 +184,9 @@ func (r *relay) forward(id int, messages <-chan tds.Message, server net.Conn, re
 			// Only an attention can follow an unanswered request. Let it interrupt the first statement.
 			if early && len(messages) > 0 && (m.Type == tds.PacketSQLBatch || m.Type == tds.PacketRPC && trip == heldRequest) {
 				r.trace.add("    connection %d: interrupted", id)
+				if trip == heldRequest { // the program's request does not run, so it neither writes nor locks
+					r.locked(func() { r.writer = writer })
+				}
 				headers, _ := tds.DecodeAllHeaders(m.Payload, version)
 				b := tds.SQLBatch{Headers: headers, Text: "WAITFOR DELAY '01:00:00'"}
 				m.Type, m.Payload = tds.PacketSQLBatch, b.Append(nil, version)
