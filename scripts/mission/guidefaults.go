@@ -124,7 +124,7 @@ func (f *fleet) reloadWrongPort(ctx context.Context, d time.Duration) error {
 	reload := func(port any) error {
 		return loop.All(f.nodes, func(_ int, n *node) error {
 			n.Buckets[0]["port"] = port
-			return n.Reload(ctx, fmt.Sprintf("%s=%s:%v", n.Buckets[0]["id"], n.Buckets[0]["host"], port))
+			return n.ReloadConfirming(ctx, fmt.Sprintf("%s=%s:%v", n.Buckets[0]["id"], n.Buckets[0]["host"], port))
 		})
 	}
 	right := f.nodes[0].Buckets[0]["port"]

@@ -163,8 +163,11 @@ func (l *Launcher) Launch(ctx context.Context) (*Process, error) {
 	return p, nil
 }
 
-// Reload writes the configuration, and reloads the running node. redirects are confirmations, which contain no quote.
-func (l *Launcher) Reload(ctx context.Context, redirects ...string) error {
+// Reload writes the configuration, and reloads the running node.
+func (l *Launcher) Reload(ctx context.Context) error { return l.ReloadConfirming(ctx) }
+
+// ReloadConfirming is Reload with confirmations of redirects, which must contain no quote.
+func (l *Launcher) ReloadConfirming(ctx context.Context, redirects ...string) error {
 	if err := l.write(); err != nil {
 		return err
 	}
