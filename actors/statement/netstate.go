@@ -72,7 +72,7 @@ var namedObjects = SetOf(TempTable, GlobalTemp, Cursor)
 // succeeds. left has the state that the request creates and does not end. ended has the state that it ends without
 // having created it. Unlike the request's pins, neither set has what the analysis only suspects.
 func (v *Verdict) NetState() (left, ended ReasonSet) {
-	for _, c := range summarize(v.events, 0) {
+	for _, c := range summarize(ignoringCase(v.events), 0) {
 		switch {
 		case !c.isKnownState(), c.optional:
 		case v.keepsKey(&c): // this still replaces a value that pins the client, because such a value is not tracked
@@ -84,6 +84,16 @@ func (v *Verdict) NetState() (left, ended ReasonSet) {
 		}
 	}
 	return left, ended
+}
+
+// ignoringCase returns a copy of events in which the names of namedObjects match in any case. A DROP TABLE IF EXISTS with
+// another case keeps the table only under a case-sensitive collation, so the table is not known to remain.
+func ignoringCase(events []event) []event {
+	events = slices.Clone(events)
+	for i := range events {
+		events[i].exact = events[i].exact && !namedObjects.Has(events[i].reason)
+	}
+	return events
 }
 
 // isKnownState reports whether c is state that later SQL text can rely on. Other pins stand for a gap in the analysis,

@@ -17,6 +17,7 @@ func TestNetState(t *testing.T) {
 		"BEGIN TRY CREATE TABLE #t (n int) END TRY BEGIN CATCH END CATCH": {SetOf(TempTable)},
 		"CREATE TABLE #t (n int) DROP TABLE #t CREATE TABLE #t (n int)":   {SetOf(TempTable)},
 		"CREATE TABLE #t (n int) DROP TABLE #other":                       {SetOf(TempTable), SetOf(TempTable)},
+		"CREATE TABLE #t (n int) DROP TABLE IF EXISTS #T":                 {},
 		"CREATE TABLE #t (n int) IF 1 = 1 DROP TABLE #t":                  {},
 		"EXECUTE AS USER = 'u'":                                           {SetOf(ExecuteAs)},
 		"EXECUTE AS USER = 'u' REVERT":                                    {},
