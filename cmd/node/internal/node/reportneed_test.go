@@ -40,9 +40,12 @@ func TestMeasuredLimitIsTheNeed(t *testing.T) {
 					} else {
 						c.fail("SELECT 1 / 0")
 					}
-					testwait.Pause(t.Context(), 110*time.Millisecond)
+					testwait.Pause(t.Context(), readiness.SampleInterval)
 				}
 			}
+			// Each request is midway between two samples, so a sample sees only the holds that last. If a brief hold began
+			// or ended at the virtual time of a sample, the order of goroutines would decide whether it counts.
+			testwait.Pause(t.Context(), readiness.SampleInterval/2)
 			work()
 			resetReport(t, n)
 			work()
@@ -50,7 +53,6 @@ func TestMeasuredLimitIsTheNeed(t *testing.T) {
 			r := fetchReport(t, n, "")
 			b := r.Buckets[0]
 			m, want := b.Measured, readiness.Demand{Running: 1, Edits: edits, Pins: 1}
-			want.Other = min(m.PeakParts.Other, 1)
 			if m.PeakParts != want || m.Keys > 2 || m.Released == 0 || m.Inspected == 0 || b.RecommendedConnections > 10 || n.InUse() < readers/2 {
 				t.Fatalf("%d connections in use, %+v\n%s", n.InUse(), m, r.Text())
 			}
