@@ -171,6 +171,26 @@ func (m *Conn) passTurn(l *Lane) {
 
 // Write sends whole packets of the login response or of the current turn's response.
 func (l *Lane) Write(b []byte) (n int, err error) {
+	return l.writeWhile(b, func() bool { return true })
+}
+
+// TrySend sends packets of the current turn's response until the stream's window closes, and returns the rest.
+func (l *Lane) TrySend(b []byte) (rest []byte, err error) {
+	n, err := l.writeWhile(b, l.windowIsOpen)
+	return b[n:], err
+}
+
+// windowIsOpen reports whether the next packet can be sent or discarded without waiting for the client.
+func (l *Lane) windowIsOpen() bool {
+	m := l.mars
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := l.stream
+	return s == nil || s.closed || len(s.out) == 0 && m.state.Sendable(s.id, smp.Server)
+}
+
+// writeWhile sends the packets of b. Once the client uses frames, it stops when proceed returns false.
+func (l *Lane) writeWhile(b []byte, proceed func() bool) (n int, err error) {
 	l.mars.mu.Lock()
 	framed := l.mars.framed
 	l.mars.mu.Unlock()
@@ -179,7 +199,7 @@ func (l *Lane) Write(b []byte) (n int, err error) {
 	}
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
-	for n < len(b) {
+	for n < len(b) && proceed() {
 		h, err := tds.ParseHeader(b[n:])
 		if err == nil && h.Length > len(b)-n {
 			err = tds.ErrShort

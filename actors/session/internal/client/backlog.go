@@ -13,7 +13,7 @@ import (
 // only a client that reads slowly. A pause does not wait for it (Conn.Served).
 
 // maxNonblockingResponse is the size up to which a response is assumed to fit the socket's buffers. It
-// applies to connections that have no nonblocking write, as on systems other than Linux.
+// applies to connections that have no nonblocking write, as with MARS or on systems other than Linux.
 const maxNonblockingResponse = 64 << 10
 
 // responseBacklog is the backlog of the current response.
@@ -25,20 +25,18 @@ type responseBacklog struct {
 // Relay is Wire.Forward, but may return before a stalled client has the packets. The service must then
 // call AwaitBacklog before EndRequest or an orderly Close. size is the length of the response so far,
 // including these packets.
-//
-// A MARS client has no backlog, because its streams have their own flow control.
 func (c *Conn) Relay(packets []byte, eom bool, size int, from backlog.Sender) error {
 	w := &c.Wire
-	if c.host.Unread == nil || c.Lane() != nil || size <= maxNonblockingResponse && !w.canTrySend() && !w.Backlogged() {
+	if c.host.Unread == nil {
 		return w.Forward(packets, eom)
 	}
 	packets, ok := w.outgoing(packets, eom)
 	if !ok {
 		return nil
 	}
-	if w.canTrySend() && !w.Backlogged() {
+	if !w.Backlogged() {
 		var err error
-		if packets, err = w.trySend(packets); err != nil || len(packets) == 0 && w.withUnsent() == nil {
+		if packets, err = w.trySend(packets, size); err != nil || len(packets) == 0 && w.withUnsent() == nil {
 			return err
 		}
 	}
@@ -50,15 +48,24 @@ func (c *Conn) Relay(packets []byte, eom bool, size int, from backlog.Sender) er
 	return b.Send(packets)
 }
 
-func (w *Wire) canTrySend() bool { return w.stream.CanTrySend() || w.belowTLS() != nil }
-
 // trySend writes packets without blocking, and returns the rest. Over TLS, the rest is already encrypted, and
-// stays in the socket of withUnsent until the next write, which may be empty.
-func (w *Wire) trySend(packets []byte) (rest []byte, err error) {
+// stays in the socket of withUnsent until the next write, which may be empty. With MARS, a closed window counts
+// as a full socket. size is as in Relay.
+func (w *Wire) trySend(packets []byte, size int) (rest []byte, err error) {
 	if w.stream.CanTrySend() {
 		return w.stream.TrySend(packets)
 	}
-	return nil, w.belowTLS().WithoutBlocking(func() error { return w.stream.Send(packets) })
+	if below := w.belowTLS(); below != nil {
+		return nil, below.WithoutBlocking(func() error { return w.stream.Send(packets) })
+	}
+	if size > maxNonblockingResponse {
+		return packets, nil
+	}
+	defer w.endWrite(w.beginWrite()) // timeouts must apply if the socket is full after all
+	if lane := w.profile.Lane(); lane != nil {
+		return lane.TrySend(packets)
+	}
+	return nil, w.stream.Send(packets)
 }
 
 // belowTLS returns the socket of a client with TLS and without MARS, if it allows nonblocking writes.

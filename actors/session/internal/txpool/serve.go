@@ -206,7 +206,6 @@ func (c *Client) endRequest(r *request) bool {
 		c.acknowledgeAttention()
 	}
 	c.inheritsExtension = r.nextInheritsExtension()
-	c.stopBranches()
 	r.plan.End()
 	c.settleReset(r)
 	at, found := r.response.writtenAt, &r.response.summary
@@ -219,6 +218,7 @@ func (c *Client) endRequest(r *request) bool {
 	if c.conn.Wire.Backlogged() {
 		at = c.idleUntilClientReads(at)
 	}
+	c.stopBranches() // not earlier, because other MARS requests may need a branch to get past the backlog
 	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: c.beginIdle(at), Stateful: c.withholdsContext() || c.machine.Incomplete().Set()}
 	result.AwaitsRows = c.state.PinnedBy(statement.BulkLoad)
 	if c.conn.Tracing() {
