@@ -169,7 +169,7 @@ func TestRunningQueryAnswersOnlyEarlierQuestions(t *testing.T) {
 		wantState(t, early, Empty)
 		wantState(t, withdrawn, Pending)
 		wantState(t, late, NotEmpty)
-		f.wantQueriesAt(t, 0, 5) // the pause is in proportion to the duration
+		f.wantQueriesAt(t, 0, 1) // one slow query causes no pause
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 // A round is urgent while a client or another node waits for a connection, and otherwise routine.
 
 const (
-	// pauseFactor is the pause before an urgent round, as a multiple of the duration of the last query.
+	// pauseFactor is the pause before an urgent round, as a multiple of the query's duration.
 	pauseFactor = 4
 	// minPause is the shortest pause before a routine round, and after a failure.
 	minPause = time.Second
@@ -32,14 +32,21 @@ func backoff(n int) time.Duration {
 // pace decides when a round may start.
 type pace struct {
 	othersWait  bool
-	nextUrgent  time.Time // the earliest start of an urgent round
-	nextRoutine time.Time // the earliest start of a routine round, if nextUrgent allows it
+	nextUrgent  time.Time     // the earliest start of an urgent round
+	nextRoutine time.Time     // the earliest start of a routine round, if nextUrgent allows it
+	lastTook    time.Duration // the duration of the last successful query; 0 before the first
 	bottleneck  bottleneck
 }
 
-// recordQuery starts the pauses after a round whose slowest query took the given time.
-func (p *pace) recordQuery(now time.Time, took time.Duration, sharers int) {
-	p.holdUntil(now.Add(pauseFactor * took))
+// startUrgentPause follows a successful round whose slowest query took the given time. One slow query may have met a
+// stall of the server or the network, which a long pause would prolong. So the shorter of the last two queries counts.
+func (p *pace) startUrgentPause(now time.Time, took time.Duration) {
+	p.holdUntil(now.Add(pauseFactor * min(took, p.lastTook)))
+	p.lastTook = took
+}
+
+// startRoutinePause follows every round that has sent a query, even if the round has failed.
+func (p *pace) startRoutinePause(now time.Time, took time.Duration, sharers int) {
 	p.nextRoutine = later(p.nextRoutine, now.Add(max(storedcode.RoutinePause(took, sharers), minPause)))
 }
 

@@ -49,8 +49,10 @@ func TestPauseAfterAQuery(t *testing.T) {
 				f.script.delay = c.took
 				f.script.sharers = c.sharers
 				f.SetOthersWait(true)
-				f.Ask(51, false, 0, nil)
-				advance(c.took)
+				for range 2 {
+					f.Ask(51, false, 0, nil)
+					advance(c.took)
+				}
 				f.SetOthersWait(c.othersWait)
 				q := f.Ask(51, false, time.Hour, nil)
 				advance(c.pause + c.took - 1)
@@ -58,6 +60,57 @@ func TestPauseAfterAQuery(t *testing.T) {
 				advance(1)
 				wantState(t, q, Empty)
 			})
+		})
+	}
+}
+
+func TestUrgentPauseFollowsTheShorterOfTwoQueries(t *testing.T) {
+	const fast, slow, late = 2 * time.Millisecond, 3 * time.Second, queryTimeout + time.Second
+	for name, c := range map[string]struct {
+		queries []time.Duration
+		pause   time.Duration
+	}{
+		"a stall":                        {[]time.Duration{fast, slow}, 4 * fast},
+		"a stall of the first query":     {[]time.Duration{slow}, 0},
+		"after a stall":                  {[]time.Duration{slow, fast}, 4 * fast},
+		"two separate stalls":            {[]time.Duration{slow, fast, slow}, 4 * fast},
+		"a scan that stays slow":         {[]time.Duration{fast, slow, slow}, 4 * slow},
+		"a timeout":                      {[]time.Duration{slow, late}, minPause},
+		"a stall that outlasts a query":  {[]time.Duration{fast, late, slow}, 4 * fast},
+		"a timeout between slow queries": {[]time.Duration{slow, late, slow}, 4 * slow},
+	} {
+		inBubble(t, func(t *testing.T, f *fakeServer) {
+			f.SetOthersWait(true)
+			for _, took := range c.queries {
+				advance(time.Minute)
+				f.with(func() { f.script.delay = took })
+				q := f.Ask(51, false, 0, nil)
+				advance(took)
+				q.Withdraw()
+			}
+			ended := time.Since(f.began)
+			f.with(func() { f.script.delay = fast })
+			f.Ask(51, false, 0, nil)
+			advance(time.Minute)
+			f.with(func() {
+				if got := f.sent[len(c.queries)] - ended; got != c.pause {
+					t.Errorf("%s: the pause is %v, want %v", name, got, c.pause)
+				}
+			})
+		})
+	}
+}
+
+func TestRoutinePauseFollowsOneSlowQuery(t *testing.T) {
+	for _, err := range []error{nil, errors.New("connection lost")} {
+		inBubble(t, func(t *testing.T, f *fakeServer) {
+			f.script.delay = time.Second
+			f.script.err = err
+			f.Ask(51, false, routineIdle, nil)
+			advance(time.Second)
+			f.Ask(51, false, routineIdle, nil)
+			advance(30 * time.Second)
+			f.wantQueriesAt(t, 0, 21)
 		})
 	}
 }

@@ -127,12 +127,7 @@ func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed 
 		answered = in.answerQuestions(o, now)
 		in.recent.record(answered, o.slowest, now)
 	}
-	if len(o.asked) > 0 || o.slowest > 0 {
-		in.pace.recordQuery(now, o.slowest, o.sharers)
-	}
-	if o.err != nil {
-		in.pace.holdUntil(now.Add(backoff(in.failures)))
-	}
+	in.startPauses(o, now)
 	in.running = false
 	in.selfTestWanted = false
 	in.schedule()
@@ -143,6 +138,20 @@ func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed 
 		in.reportedReason = reason
 	}
 	return answered, changed
+}
+
+// startPauses sets the earliest times of the next round. mu is held.
+func (in *Inspector) startPauses(o outcome, now time.Time) {
+	queried := len(o.asked) > 0 || o.slowest > 0
+	if queried {
+		in.pace.startRoutinePause(now, o.slowest, o.sharers)
+	}
+	switch {
+	case o.err != nil:
+		in.pace.holdUntil(now.Add(backoff(in.failures)))
+	case queried:
+		in.pace.startUrgentPause(now, o.slowest)
+	}
 }
 
 // answerQuestions applies a valid report to the questions that are still pending. mu is held.
