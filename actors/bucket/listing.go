@@ -15,6 +15,7 @@ func (ListConnections) bucketMsg() {}
 // Listing is the reply to ListConnections.
 type Listing struct {
 	Waiting     int // clients that wait for a connection; 0 during a pause
+	AtOwnLimit  int // those of Waiting whose tenant or user has reached its connection limit
 	Connections []ListedConnection
 }
 
@@ -31,6 +32,7 @@ func (g *Governor) listConnections(now time.Time) (all Listing) {
 	s := g.state
 	if !s.paused {
 		all.Waiting = max(s.queue.waiting-len(s.queue.background), 0)
+		all.AtOwnLimit = s.countWaitersAtOwnLimit()
 	}
 	inUse := make(map[*backend.Conn]*Lease, len(s.conns.leases))
 	for _, l := range s.conns.leases {
@@ -48,4 +50,14 @@ func (g *Governor) listConnections(now time.Time) (all Listing) {
 		all.Connections = append(all.Connections, listed)
 	}
 	return all
+}
+
+// countWaitersAtOwnLimit counts the clients that would wait for their tenant or user even if a connection were free.
+func (s *state) countWaitersAtOwnLimit() (n int) {
+	for _, r := range s.pending {
+		if r.queued && !r.Background && s.atTenantLimit(r) {
+			n++
+		}
+	}
+	return n
 }

@@ -37,11 +37,15 @@ type Census struct {
 	Elsewhere   int          `json:"elsewhere"` // connections in use that are not in the Scope
 	Connections []Connection `json:"connections"`
 	Partial     bool         `json:"-"` // a process has not responded
+	// AtOwnLimit counts those of Waiting whose tenant or user has reached its connection limit. Releases before 0.17.0
+	// omit it, so all of their waiters count as waiting for the pool.
+	AtOwnLimit int `json:"at_own_limit,omitempty"`
 }
 
 // Add adds the census of another process.
 func (c *Census) Add(other Census) {
 	c.Waiting += other.Waiting
+	c.AtOwnLimit += other.AtOwnLimit
 	c.Inactive += other.Inactive
 	c.Running += other.Running
 	c.Elsewhere += other.Elsewhere
@@ -104,6 +108,7 @@ func (b Blocker) isRoutine(running int) bool {
 type Report struct {
 	At, AskedAt                time.Time
 	Waiting, Inactive, Running int
+	AtOwnLimit                 int       // as in Census
 	Blockers                   []Blocker // the one with the most connections first
 	Partial                    bool      // a process has not responded
 	Problem                    string    // why it is unknown whether anything is blocked; else ""
@@ -111,7 +116,7 @@ type Report struct {
 
 // NewReport matches an answer with a census that was taken after it, and before now.
 func NewReport(a *Answer, c Census, now time.Time) *Report {
-	r := &Report{At: now, Waiting: c.Waiting, Inactive: c.Inactive, Running: c.Running, Partial: c.Partial}
+	r := &Report{At: now, Waiting: c.Waiting, AtOwnLimit: c.AtOwnLimit, Inactive: c.Inactive, Running: c.Running, Partial: c.Partial}
 	if !a.ValidAt(now) {
 		r.Problem = "no node has a recent answer from the server"
 		return r

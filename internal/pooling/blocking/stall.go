@@ -22,7 +22,7 @@ func (r *Report) Candidates(limit int) []Blocker {
 	}
 	idle := selectBlockers(r.Blockers, Blocker.MayTimeOut)
 	all := selectBlockers(idle, func(b Blocker) bool { return Stalls(b.Connections, limit) })
-	if len(all) == 0 && r.isStalledBy(idle) {
+	if len(all) == 0 && !r.allWaitForOwnLimits() && r.isStalledBy(idle) {
 		longest := idle[0].Connections
 		all = selectBlockers(idle, func(b Blocker) bool { return 2*b.Connections >= longest })
 	}
@@ -31,6 +31,10 @@ func (r *Report) Candidates(limit int) []Blocker {
 	})
 	return all
 }
+
+// allWaitForOwnLimits reports whether every waiting client is at its tenant's or user's limit. The pool may then be
+// nearly empty, and one blocked request may be the only one that runs.
+func (r *Report) allWaitForOwnLimits() bool { return r.AtOwnLimit >= r.Waiting }
 
 // isStalledBy reports whether the blockers together block three quarters of the running requests. That needs every
 // process's census, because a silent process may be running many requests.

@@ -1,6 +1,7 @@
 package blocking
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -43,6 +44,8 @@ func (s *scene) candidates() (places []int) {
 	return places
 }
 
+func atOwnLimit(s *scene) { s.census.AtOwnLimit = s.census.Waiting }
+
 func TestCandidates(t *testing.T) {
 	silent := func(s *scene) { s.census.Partial = true }
 	for name, tc := range map[string]struct {
@@ -61,6 +64,8 @@ func TestCandidates(t *testing.T) {
 		"a silent node":                       {newStall(0, 10, 12).with(silent), nil},
 		"a silent node, and a quarter":        {newStall(0, 13).with(silent), []int{0}},
 		"nobody waits":                        {newStall(0, 10, 12).with(func(s *scene) { s.census.Waiting = 0 }), nil},
+		"a tenant's limit":                    {newStall(0, 10, 12).with(atOwnLimit), nil},
+		"a tenant's limit, and a quarter":     {newStall(0, 13).with(atOwnLimit), []int{0}},
 		"one blocker is working":              {newStall(0, 10, 12).with(func(s *scene) { s.head().Client.InactiveSince = 0 }), nil},
 		"one blocker delays a schema change":  {newStall(0, 10, 12).with(func(s *scene) { s.waits[0].Type = "LCK_M_SCH_M" }), nil},
 		"a working blocker has a small chain": {newStall(0, 2, 12).with(func(s *scene) { s.head().Client.InactiveSince = 0 }), []int{1}},
@@ -73,6 +78,34 @@ func TestCandidates(t *testing.T) {
 		if got := tc.candidates(); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)
 		}
+	}
+}
+
+func TestWaitersOfOtherProcesses(t *testing.T) {
+	for reply, want := range map[string][]int{
+		`{"waiting":2,"at_own_limit":2}`: nil,
+		`{"waiting":2,"at_own_limit":1}`: {0},
+		// The replies of 0.16.0:
+		`{"waiting":0,"inactive":0,"running":0,"elsewhere":0,"connections":null}`: nil,
+		`{"waiting":2,"inactive":0,"running":0,"elsewhere":0,"connections":null}`: {0},
+	} {
+		var other Census
+		if err := json.Unmarshal([]byte(reply), &other); err != nil {
+			t.Fatal(err)
+		}
+		s := newStall(0, 12).with(atOwnLimit)
+		s.census.Add(other)
+		if got := s.candidates(); !slices.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", reply, got, want)
+		}
+	}
+}
+
+// Older processes read "waiting" as the number of all waiters, and ignore unknown fields.
+func TestCensusKeepsItsReleasedFields(t *testing.T) {
+	const want = `{"waiting":3,"inactive":0,"running":0,"elsewhere":0,"connections":null,"at_own_limit":2}`
+	if got, err := json.Marshal(Census{Waiting: 3, AtOwnLimit: 2}); err != nil || string(got) != want {
+		t.Errorf("%s, %v", got, err)
 	}
 }
 
@@ -121,6 +154,7 @@ func TestDescriptionFollowsTheRule(t *testing.T) {
 		"spid 1000 first":                    {newStall(0, 10, 12), 1, 10 * time.Second},
 		"could do that":                      {newStall(0, 10, 12), 1, 0},
 		"too few":                            {newStall(0, 2, 12), 0, 10 * time.Second},
+		"tenant's or user's limit":           {newStall(0, 10, 12).with(atOwnLimit), 0, 10 * time.Second},
 		"does not respond":                   {newStall(0, 10, 12).with(func(s *scene) { s.census.Partial = true }), 0, 10 * time.Second},
 	} {
 		r := tc.report(0)

@@ -64,6 +64,8 @@ func (r *Report) DescribeTimeout(b Blocker, limit int, timeout time.Duration) st
 		return ""
 	case len(candidates) == 0 && r.Partial:
 		return " idle_blocker_timeout does not apply below a quarter of max_connections while a node does not respond."
+	case len(candidates) == 0 && r.allWaitForOwnLimits():
+		return " idle_blocker_timeout does not apply below a quarter of max_connections while clients wait only for their tenant's or user's limit."
 	case place < 0:
 		return " idle_blocker_timeout does not apply, because this client blocks too few requests."
 	case timeout == 0:

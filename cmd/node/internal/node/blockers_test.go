@@ -207,6 +207,39 @@ func TestIdleBlockerTimeoutEndsOneOfTwoBlockers(t *testing.T) {
 	})
 }
 
+// The only running request is blocked, but the pool has room, and ending the blocker would not help the waiter.
+func TestIdleBlockerTimeoutIgnoresWaitsForOwnLimits(t *testing.T) {
+	t.Parallel()
+	for name, limit := range map[string]func(*configs.Config){
+		"tenant": func(c *configs.Config) {
+			c.Fairness.Tenant = "user"
+			c.Fairness.Tenants = []configs.TenantRule{{Tenant: "reports", Weight: 1, MaxConnections: new(1)}}
+		},
+		"user": func(c *configs.Config) { c.Users = []configs.UserRule{{User: "reports", MaxConnections: 1}} },
+	} {
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
+			login := sandbox.Login{Password: nodetest.Password}
+			c := inspectingConfig(nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{nodetest.User: login, "reports": login}}), 50, true)
+			c.Proxy.QueueTimeout = time.Hour
+			c.Proxy.IdleBlockerTimeout = 3 * time.Second
+			limit(c)
+			n := nodetest.Start(t, c)
+			editor, blocked := n.Conn(t, "app1"), n.Conn(t, "app1")
+			holder, waiter := n.Conn(t, "app1", "user", "reports"), n.Conn(t, "app1", "user", "reports")
+			executeAll(t, editor, editRecord(1))
+			executeAll(t, holder, editRecord(2))
+			wait := startAll(t, []*sql.Conn{blocked, waiter}, editRecord(1)+"COMMIT")
+			testwait.Pause(t.Context(), 20*time.Second)
+			if rows := fmt.Sprint(nodetest.Rows(t, n.Console(t, configs.RoleAdmin), "SHOW BLOCKERS")); !strings.Contains(rows, "only for their tenant's or user's limit") {
+				t.Errorf("SHOW BLOCKERS returns %s", rows)
+			}
+			executeAll(t, editor, "COMMIT")
+			executeAll(t, holder, "COMMIT")
+			wait()
+		}))
+	}
+}
+
 func TestStallsThatEndNobody(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

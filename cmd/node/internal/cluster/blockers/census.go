@@ -51,7 +51,8 @@ func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.A
 	return totals
 }
 
-// ServeCensus is the fleet.Handler of CensusTopic. Its cost depends on the number of connections, not of clients.
+// ServeCensus is the fleet.Handler of CensusTopic. Its cost depends on the number of connections and waiters,
+// not of idle clients.
 func (m *Monitor) ServeCensus(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	var requests map[string]censusRequest
 	if err := json.Unmarshal(payload, &requests); err != nil {
@@ -76,7 +77,7 @@ func (m *Monitor) ServeCensus(ctx context.Context, _ string, payload []byte) ([]
 }
 
 func (m *Monitor) censusOf(l bucket.Listing, r censusRequest) blocking.Census {
-	c := blocking.Census{Waiting: l.Waiting}
+	c := blocking.Census{Waiting: l.Waiting, AtOwnLimit: l.AtOwnLimit}
 	for _, listed := range l.Connections {
 		info, found := m.Sessions.Look(listed.Session)
 		conn := blocking.Connection{SPID: blocking.SPID(listed.SPID), InUse: found && info.BackendPID == listed.SPID, Held: listed.Held}
