@@ -61,7 +61,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 	if net.ParseIP(host) != nil {
 		return dial(ctx, "tcp", host)
 	}
-	ips, err := d.target.lookup(ctx, host)
+	ips, err := d.target.resolve(ctx, host)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,11 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 		}
 		return dial(ctx, network, ip)
 	}
-	return dialParallel(ctx, ips, dialWithinLimit, func(c net.Conn) { d.closeUnwanted(c.(socket)) })
+	c, err := dialParallel(ctx, ips, dialWithinLimit, func(c net.Conn) { d.closeUnwanted(c.(socket)) })
+	if err != nil && !hasEnded(ctx) && !errors.Is(err, census.ErrFull) {
+		d.target.Servers.withName(host, func(h *hostName) { h.lastKnown.recordUnreachable(ips) })
+	}
+	return c, err
 }
 
 // connect opens a TCP connection for t. An address that does not respond may belong

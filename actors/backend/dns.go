@@ -3,7 +3,6 @@ package backend
 import (
 	"context"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +19,6 @@ const (
 	// minIdenticalLookups is the number of consecutive identical DNS responses that rules
 	// out fast round-robin rotation.
 	minIdenticalLookups = 10
-	lookupTimeout       = 5 * time.Second
 	// demotionWindow is how long after a "not primary" refusal one DNS response suffices to retire a missing address.
 	demotionWindow = time.Minute
 
@@ -38,9 +36,10 @@ const (
 
 // hostName is the recent history of a name's addresses.
 type hostName struct {
-	latestIPs  []string // the addresses from the latest lookup, sorted
+	latestIPs  []string // the addresses from the latest successful lookup, sorted
 	repeats    int      // number of consecutive lookups that returned latestIPs
 	lookedUpAt time.Time
+	lastKnown  lastKnown
 	addresses  map[string]*hostAddress
 	demotedAt  time.Time // when the host last refused a login because it was not primary
 
@@ -120,8 +119,11 @@ func (h *hostName) address(ip string) *hostAddress {
 	return h.addresses[ip]
 }
 
-// interval returns how often to look the name up, 0 if no connection depends on it.
+// interval returns how often to look the name up, 0 if nothing depends on it.
 func (h *hostName) interval() (every time.Duration) {
+	if h.lastKnown.unconfirmed {
+		every = dnsLookupInterval
+	}
 	for _, a := range h.addresses {
 		switch {
 		case a.cohort == nil:
@@ -155,18 +157,10 @@ func (s *Servers) ipCohort(host, ip string, now time.Time) *cohort {
 
 // recordDemotion records that a host has refused a login because it was not primary.
 func (s *Servers) recordDemotion(host string, now time.Time) {
-	if s == nil {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if h, ok := s.names.Peek(strings.ToLower(host)); ok {
-		h.demotedAt = now
-	}
+	s.withName(host, func(h *hostName) { h.demotedAt = now })
 }
 
-// recordLookup records the result of a lookup. A failed lookup has no addresses, and retires nothing.
-// It returns the addresses that now count as gone.
+// recordLookup records the result of a successful lookup. It returns the addresses that now count as gone.
 func (s *Servers) recordLookup(host string, ips []string, now time.Time) (gone []string) {
 	if s == nil {
 		return nil
@@ -174,9 +168,8 @@ func (s *Servers) recordLookup(host string, ips []string, now time.Time) (gone [
 	s.mu.Lock()
 	h := getOrAdd(s.names, strings.ToLower(host))
 	h.lookedUpAt = now
-	if len(ips) > 0 {
-		gone = h.observe(ips, now)
-	}
+	h.lastKnown = lastKnown{ips: ips}
+	gone = h.observe(ips, now)
 	if len(gone) > 0 { // a DNS failover explains the host's earlier "not primary" errors
 		for _, p := range s.placements.Values() {
 			if strings.EqualFold(hostOf(p.demotion.instance.address), host) {
@@ -215,16 +208,13 @@ func (t *Target) NamesDue(now time.Time) bool {
 	return len(due) > 0
 }
 
-// CheckNames looks up the host names of open connections, and retires the connections to addresses
-// that are gone. It returns when no change remains to be confirmed.
+// CheckNames looks up the host names of open connections, and those whose lookups fail. It retires the
+// connections to addresses that are gone. It returns when no change remains to be confirmed.
 func (t *Target) CheckNames(ctx context.Context) {
 	for {
 		due, _ := t.Servers.dueNames(time.Now())
 		for _, host := range due {
-			one, cancel := context.WithTimeout(ctx, lookupTimeout)
-			_, err := t.lookup(one, host)
-			cancel()
-			if err != nil {
+			if t.checkName(ctx, host) != nil {
 				return // a later call looks up the remaining names
 			}
 		}
@@ -237,22 +227,4 @@ func (t *Target) CheckNames(ctx context.Context) {
 		case <-time.After(dnsConfirmInterval):
 		}
 	}
-}
-
-// lookup resolves a host name, and records the result.
-func (t *Target) lookup(ctx context.Context, host string) ([]string, error) {
-	lookup := t.LookupHost
-	if lookup == nil {
-		lookup = net.DefaultResolver.LookupHost
-	}
-	ips, err := lookup(ctx, host)
-	if err == nil && len(ips) == 0 {
-		err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
-	}
-	ips = ips[:min(len(ips), maxAddresses)]
-	gone := t.Servers.recordLookup(host, ips, time.Now())
-	if t.Census != nil && len(ips) > 0 {
-		t.Census.Resolved(host, ips, gone)
-	}
-	return ips, err
 }

@@ -49,6 +49,20 @@ func (g *Governor) checkNames(now time.Time) {
 	}
 }
 
+// publishOldAddresses updates Gauges.OldAddresses, and logs when their use begins and ends.
+func (g *Governor) publishOldAddresses() {
+	gauge := &g.cfg.Metrics.Gauges.OldAddresses
+	hosts, err := g.failovers.servers.OldAddresses()
+	switch was := gauge.Load(); {
+	case err != nil && (was == nil || *was != hosts):
+		g.cfg.Log.Warn("DNS lookup failed; using the last known addresses", "bucket", g.cfg.ID, "hosts", hosts, "err", err)
+		gauge.Store(new(hosts))
+	case err == nil && was != nil:
+		g.cfg.Log.Info("no longer using the last known addresses", "bucket", g.cfg.ID, "hosts", *was)
+		gauge.Store(nil)
+	}
+}
+
 // closeRetired closes the retired connections that are not in use. The others are closed when they are
 // released. All spare connections are closed, because they may lead to the old server.
 func (s *state) closeRetired(now time.Time) []effect {

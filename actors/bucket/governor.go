@@ -270,6 +270,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.failovers.checking = false
 	case tick:
 		g.checkNames(now)
+		g.publishOldAddresses()
 		g.detectUnresponsiveServers(now)
 		g.sampleInspection()
 		g.run(c, g.state.tick(now, g.minIdleKey()))

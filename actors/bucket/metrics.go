@@ -58,6 +58,8 @@ func (m *Metrics) closed(why string) {
 type Gauges struct {
 	// Primary is the address of the server in use, if that is not the configured one.
 	Primary atomic.Pointer[string]
+	// OldAddresses lists the host names, if any, whose last known addresses are used because DNS lookups fail.
+	OldAddresses atomic.Pointer[string]
 	// Census counts the connections by server. It is set once Spawn has returned.
 	Census atomic.Pointer[backend.Census]
 

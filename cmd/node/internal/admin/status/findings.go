@@ -29,6 +29,7 @@ const (
 	bucketLoginDenied   Diagnosis = "bucket_login_denied"
 	bucketLoginShared   Diagnosis = "bucket_login_shared"
 	hostNameLogins      Diagnosis = "host_name_logins"
+	oldAddresses        Diagnosis = "old_addresses"
 
 	idleHolders        Diagnosis = "idle_holders"
 	inspectionInactive Diagnosis = "inspection_inactive"
@@ -68,6 +69,7 @@ var headings = map[Diagnosis]string{
 	bucketLoginDenied:   "bucket login denied: ",
 	bucketLoginShared:   "bucket login shared: ",
 	hostNameLogins:      "host name logins: ",
+	oldAddresses:        "old addresses: ",
 
 	idleHolders:        "idle holders: ",
 	inspectionInactive: "inspection is inactive: ",
@@ -94,7 +96,7 @@ func (d Diagnosis) Remedy() string { return remedies[d] }
 // IsIndependent reports whether the advice for d applies even if the bucket has a likely blocker.
 func (d Diagnosis) IsIndependent() bool {
 	return d == idleSessions || d == bucketLoginRejected || d == bucketLoginDenied || d == bucketLoginShared || d == inspectionInactive || d == unconverted || d == limitLowered ||
-		d == hostNameLogins || d == slowInspection
+		d == hostNameLogins || d == slowInspection || d == oldAddresses
 }
 
 // IsIdleHolders reports whether d says that clients keep a node's connections without using them.

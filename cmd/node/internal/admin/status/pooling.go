@@ -167,6 +167,9 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		if why, help := n.SharedLogins.explain(b.ID); why.text != "" {
 			all[key{b.ID, why}] = &group{help: help}
 		}
+		if why, help := explainOldAddresses(b); why.text != "" {
+			all[key{b.ID, why}] = &group{help: help}
+		}
 		if why, help := n.explainHostLogins(b); why.text != "" {
 			all[key{b.ID, why}] = &group{help: help}
 		}
