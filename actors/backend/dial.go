@@ -269,6 +269,7 @@ func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn
 			return nil, "", &DialError{StageLogin, address, fmt.Errorf("more than %d redirects", maxRedirects)}
 		}
 		address, sharingQuery = Redirect(&login, r), redirectedShareableQuery
+		t.redirected = true
 		probe = probe && login.Database == l.Database
 	}
 }

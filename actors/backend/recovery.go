@@ -55,16 +55,14 @@ func cannotOpenDatabase(err error) bool {
 
 // masterLoginDenied reports whether repeating a login to master would not help.
 func masterLoginDenied(err error) bool {
-	const noAccess, logonTrigger, azureFirewall = 916, 17892, 40615
-	return rejectsCredentials(err) || isCredentialError(err) || cannotOpenDatabase(err) || refusedWith(err, noAccess, logonTrigger, azureFirewall)
+	return rejectsCredentials(err) || isCredentialError(err) || cannotOpenDatabase(err) || deniesClient(err)
 }
 
-// runDetectingRecovery is Search.run, but it adds ErrRecovering to a refusal if Target.DetectRecovery is
-// set.
-func (s *Search) runDetectingRecovery(ctx context.Context, key Key) (*Conn, error) {
-	c, err := s.run(ctx, key)
+// detectRecovery examines err, the error of Search.run, if Target.DetectRecovery is set. It adds ErrRecovering if the
+// database is recovering, and logs in again if the database is online.
+func (s *Search) detectRecovery(ctx context.Context, key Key, err error) (*Conn, error) {
 	if !s.target.DetectRecovery || !cannotOpenDatabase(err) || errors.Is(err, ErrNoPrimary) || strings.EqualFold(s.login.Database, NeutralDatabase) {
-		return c, err
+		return nil, err
 	}
 	online := false
 	for _, f := range s.failures {

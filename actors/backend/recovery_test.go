@@ -8,22 +8,32 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
+// refuse is a connection that refuses its login with the given errors.
+func refuse(numbers ...int32) tdstest.Script {
+	var b []byte
+	for _, number := range numbers {
+		b = (&tds.ServerError{Number: number, Class: 14}).Append(b, tds.V74)
+	}
+	return tdstest.Script{plain(), tdstest.Send(tds.Done{Status: tds.DoneError}.Append(b, tds.V74))}
+}
+
+// accept is a connection that accepts its login, and answers all batches alike.
+func accept(answer tdstest.Answer) tdstest.Script {
+	return tdstest.Script{plain(), tdstest.LoginOK(), tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: answer})}
+}
+
+// report is a connection to master that answers databaseStateQuery.
+func report(state databaseState) tdstest.Script {
+	return accept(func(c *tdstest.ServerConn, _ tds.Message) []byte {
+		// One unnamed nvarchar(20) column, and one row (MS-TDS 2.2.7.4).
+		b := []byte{byte(tds.TokenColMetadata), 1, 0, 0, 0, 0, 0, 0, 0, byte(tds.TypeNVarChar), 40, 0, 9, 4, 0xD0, 0, 0x34, 0}
+		b = append(b, byte(tds.TokenRow), byte(2*len(state)), 0)
+		return tds.Done{}.Append(tds.AppendUTF16(b, string(state)), c.Version)
+	})
+}
+
 func TestRefusedLoginAsksMaster(t *testing.T) {
 	t.Parallel()
-	refuse := func(number int32) tdstest.Script {
-		return tdstest.Script{plain(), tdstest.LoginFail(tds.ServerError{Number: number, Class: 14})}
-	}
-	accept := func(answer tdstest.Answer) tdstest.Script {
-		return tdstest.Script{plain(), tdstest.LoginOK(), tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: answer})}
-	}
-	report := func(state databaseState) tdstest.Script {
-		return accept(func(c *tdstest.ServerConn, _ tds.Message) []byte {
-			// One unnamed nvarchar(20) column, and one row (MS-TDS 2.2.7.4).
-			b := []byte{byte(tds.TokenColMetadata), 1, 0, 0, 0, 0, 0, 0, 0, byte(tds.TypeNVarChar), 40, 0, 9, 4, 0xD0, 0, 0x34, 0}
-			b = append(b, byte(tds.TokenRow), byte(2*len(state)), 0)
-			return tds.Done{}.Append(tds.AppendUTF16(b, string(state)), c.Version)
-		})
-	}
 	for name, tc := range map[string]struct {
 		connections []tdstest.Script
 		number      int32 // 0 if the login succeeds

@@ -39,8 +39,9 @@ type Search struct {
 }
 
 type failure struct {
-	address string
-	err     error
+	address    string
+	err        error
+	redirected bool // err comes from a server to which address has redirected the login
 }
 
 // Search begins the search for the server of a login.
@@ -74,6 +75,9 @@ func (s *Search) mayContinue() bool {
 
 func isFull(f failure) bool { return errors.Is(f.err, census.ErrFull) }
 
+// isWithheld reports whether the node itself did not send the login, in order to keep the connection limit.
+func isWithheld(f failure) bool { return isFull(f) || errors.Is(f.err, errNotClosed) }
+
 // mayBeWritable reports whether the database may be writable at a server that the search skipped.
 func (s *Search) mayBeWritable() bool {
 	return slices.ContainsFunc(s.failures, func(f failure) bool { return isFull(f) || s.plan.wasWritable && errors.Is(f.err, census.ErrSilent) })
@@ -103,7 +107,7 @@ func (s *Search) targetAt(address string) *Target {
 
 // Failed records the error of an attempt.
 func (s *Search) Failed(at *Target, err error) {
-	s.failures = append(s.failures, failure{at.Address, err})
+	s.failures = append(s.failures, failure{at.Address, err, at.redirected})
 	if hasRoleError(err) {
 		s.target.Servers.recordDemotion(hostOf(at.Address), time.Now())
 	}
@@ -143,7 +147,7 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 		return dialNeutral(ctx, t, l, key)
 	}
 	s := t.Search(l)
-	c, err := s.runDetectingRecovery(ctx, key)
+	c, err := s.runDetectingDenial(ctx, key)
 	if err != nil {
 		return nil, err
 	}
@@ -180,10 +184,18 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 			return nil, s.Err()
 		}
 	}
-	if f := s.firstFailure(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !s.mayBeWritable() && !(s.plan.wasWritable && s.noPrimaryWithinGrace(readOnlyGrace)) {
+	if f := s.firstFailure(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayUseSecondary() {
 		return s.attempt(ctx, s.targetAt(f.address), key, s.readOnlyAccess())
 	}
 	return nil, s.Err()
+}
+
+// mayUseSecondary reports whether a search that has found no writable database may settle for a read-only one.
+func (s *Search) mayUseSecondary() bool {
+	if !s.mayContinue() || s.mayBeWritable() {
+		return false
+	}
+	return !s.plan.wasWritable || s.explicitDenial() == nil && !s.noPrimaryWithinGrace(readOnlyGrace)
 }
 
 // readOnlyAccess classifies a database that the search found only read-only. It returns
@@ -253,8 +265,11 @@ func (s *Search) Err() error {
 		answered    = s.firstFailure(func(f failure) bool { return !isUnreachable(f.err, f.address) })
 		demoted     = s.firstFailure(func(f failure) bool { return hasRoleError(f.err) })
 		full        = s.firstFailure(isFull)
+		denial      = s.explicitDenial()
 	)
 	switch {
+	case denial != nil:
+		return denial
 	case credentials != nil:
 		return credentials.err
 	case full != nil:
@@ -289,7 +304,7 @@ func (e *searchError) Is(target error) bool { return e.noPrimary && target == Er
 // Incomplete reports whether a server was not tried because it was at its connection limit, or had not
 // closed the previous connection.
 func (e *searchError) Incomplete() bool {
-	return slices.ContainsFunc(e.failures, func(f failure) bool { return isFull(f) || errors.Is(f.err, errNotClosed) })
+	return slices.ContainsFunc(e.failures, isWithheld)
 }
 
 func (e *searchError) Error() string {

@@ -272,6 +272,13 @@ func (s *Servers) recordNoPrimary(l *tds.Login7, now time.Time) time.Duration {
 	return now.Sub(p.noPrimarySince)
 }
 
+// clearNoPrimary undoes recordNoPrimary, so that a denied login does not use up the grace periods of a later failover.
+func (s *Servers) clearNoPrimary(l *tds.Login7) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	getOrAdd(s.placements, placementOf(l.Database, l.UserName, l.ReadOnly())).noPrimarySince = time.Time{}
+}
+
 func (s *Servers) skip(l *tds.Login7, address string) {
 	if s == nil {
 		return

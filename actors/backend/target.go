@@ -104,6 +104,7 @@ type Target struct {
 	origin         string
 	searching      bool // the search covers more than one server
 	untriedServers int  // number of servers that have not been tried yet
+	redirected     bool // the attempt has followed a routing redirect
 }
 
 func (t *Target) reportProgress() {
