@@ -59,6 +59,7 @@ func (s *session) reset(status tds.Status) {
 	s.recovery.reset()
 	if s.version.AtLeast(tds.V72) { // TDS 7.1 has no acknowledgement
 		s.out.buf = tds.EnvChange{Type: tds.EnvResetConnection}.Append(s.out.buf)
+		s.out.buf = s.conn.srv.appendPartner(s.out.buf)
 	}
 	if open != 0 && s.engine.Transaction() == 0 {
 		s.resetTransaction = open

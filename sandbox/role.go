@@ -33,7 +33,7 @@ func (s *Server) SetRole(r Role) {
 // SetSecondary makes the server a readable secondary for the given databases only.
 func (s *Server) SetSecondary(databases ...string) { s.replica.Secondary.Store(&databases) }
 
-// SetPartner sets the mirroring partner that logins announce in ENVCHANGE 13, as
+// SetPartner sets the mirroring partner that logins and resets announce in ENVCHANGE 13, as
 // host or host,port.
 func (s *Server) SetPartner(name string) { s.partner.Store(&name) }
 

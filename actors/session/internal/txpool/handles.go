@@ -134,13 +134,8 @@ func (f *relayedResponse) planToken(t tds.Token, body []byte, at int) error {
 	if err := f.r.plan.Token(t, body, at); err != nil {
 		return err
 	}
-	from, to, omit := f.r.plan.Omit()
-	if !omit {
-		return nil
-	}
-	f.omitted.cuts = append(f.omitted.cuts, cut{max(from, 0), to})
-	for i := len(f.held) - 1; i >= 0 && from < 0; i-- {
-		from = -f.held[i].Trim(-from)
+	if from, to, omit := f.r.plan.Omit(); omit {
+		f.omitted.omit(from, to, f.held)
 	}
 	return nil
 }

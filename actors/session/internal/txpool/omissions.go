@@ -8,15 +8,50 @@ import (
 )
 
 // omissions tracks the bytes to delete from a response before the client gets it. They are the
-// server's SESSIONSTATE tokens, and any reset acknowledgement or prepared statement handle that the
-// client did not ask for.
+// server's SESSIONSTATE tokens, the name of its standby, and any reset acknowledgement or prepared
+// statement handle that the client did not ask for.
 type omissions struct {
 	cuts              []cut // ranges to remove from the current payload
 	partialStateBytes int   // bytes of an unfinished SESSIONSTATE that were removed from earlier packets
+	heldEnvBytes      int   // bytes of an unfinished ENVCHANGE that are in held packets
 }
 
 // cut is a byte range to remove from a packet's payload.
 type cut struct{ from, to int }
+
+// omit omits a range of the current payload. A negative start reaches back into the held packets.
+func (o *omissions) omit(from, to int, held heldPackets) {
+	o.cuts = append(o.cuts, cut{max(from, 0), to})
+	for i := len(held) - 1; i >= 0 && from < 0; i-- {
+		from = -held[i].Trim(-from)
+	}
+}
+
+// omitEnvChange omits an ENVCHANGE token, given the size and offset of its body.
+func (o *omissions) omitEnvChange(size, at int, held heldPackets) {
+	const head = 1 + 2 // bytes of the token's type and length fields
+	from := at - head
+	if from < 0 { // the token began in an earlier packet
+		from = -o.heldEnvBytes
+	}
+	o.omit(from, from+head+size, held)
+}
+
+// notePartialEnvChange reports whether the payload that w has just parsed ends inside an ENVCHANGE. Its packet must
+// then be held, because the token may have to be omitted or translated.
+func (o *omissions) notePartialEnvChange(w *tds.Walker) (hold bool) {
+	o.heldEnvBytes = 0
+	if t, fed, ok := w.Gathering(); ok && t == tds.TokenEnvChange {
+		o.heldEnvBytes = 1 + fed
+	}
+	return o.heldEnvBytes > 0
+}
+
+// namesPartner reports whether the body of an ENVCHANGE names the server's standby. A server repeats that token
+// after a reset. A client could bypass the node with the name, and tedious throws if the token follows the login.
+func namesPartner(body []byte) bool {
+	return len(body) > 0 && tds.EnvType(body[0]) == tds.EnvMirrorPartner
+}
 
 // omitSessionState omits a SESSIONSTATE token, given the size and offset of its body.
 func (o *omissions) omitSessionState(size, at int) {

@@ -195,7 +195,8 @@ func (f *relayedResponse) walk(payload []byte) (hold bool) {
 	}
 	f.checkParsed(err)
 	f.omitted.omitPartialState(&f.walker, len(payload))
-	return (hold || f.translator.Unfinished(&f.walker)) && err == nil
+	inEnvChange := f.omitted.notePartialEnvChange(&f.walker)
+	return (hold || inEnvChange) && err == nil
 }
 
 // Token implements tds.Handler.
@@ -213,9 +214,13 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 		f.omitted.omitSessionState(len(body), at)
 		return nil
 	case tds.TokenEnvChange:
+		hidden = namesPartner(body)
 		if serversession.IsResetAck(t, body) {
 			_ = r.client.session().Report(t, body) // Report fails only for SESSIONSTATE
-			hidden = f.resetAcknowledged(len(body), at)
+			hidden = f.resetAcknowledged()
+		}
+		if hidden {
+			f.omitted.omitEnvChange(len(body), at, f.held)
 		}
 		f.translator.EnvChange(body, at, f.held)
 	}
@@ -230,8 +235,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 
 // resetAcknowledged handles ENVCHANGE 18 (reset acknowledgement), and reports whether it is hidden
 // from the client.
-func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
-	const head = 3 // bytes of the token's type and length fields
+func (f *relayedResponse) resetAcknowledged() (hidden bool) {
 	r := f.r
 	// The node's own reset ends no transaction: none is open when a backend changes clients.
 	if !r.msg.keepsTransaction() && !r.carriesNodeReset() {
@@ -240,9 +244,6 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	if !r.carriesNodeReset() && !f.needsPrefix {
 		r.client.recovery.Reset() // the driver discards its recovery data at this token
 		return false
-	}
-	if at >= head {
-		f.omitted.cuts = append(f.omitted.cuts, cut{at - head, at + size})
 	}
 	return true
 }

@@ -37,15 +37,6 @@ func (d *Translator) Packet(w *tds.Walker, payload []byte) {
 	}
 }
 
-// Unfinished reports whether the last packet ends inside an ENVCHANGE, and so must be held back.
-func (d *Translator) Unfinished(w *tds.Walker) bool {
-	if d.client == 0 {
-		return false
-	}
-	t, n, ok := w.Gathering()
-	return ok && t == tds.TokenEnvChange && n >= 0
-}
-
 // EnvChange translates the body of an ENVCHANGE in place. A negative offset (at) means that the token
 // began in earlier packets, which are passed in held.
 func (d *Translator) EnvChange(body []byte, at int, held []packets.Held) {
