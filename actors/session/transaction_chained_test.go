@@ -97,11 +97,9 @@ func TestChainedBeginSurvivesAFailedQuery(t *testing.T) {
 			expectTrue(t, connectDirectly(t, e.srv), "(SELECT COUNT(*) FROM chained) = "+stored)
 		}))
 	}
-	t.Run("the BEGIN fails too", virtual(func(t *testing.T) {
+	t.Run("the BEGIN would fail too", virtual(func(t *testing.T) {
 		e, c := start(t, "INSERT chained VALUES (1)", func(string) bool { return true })
-		if r, err := c.Query("INSERT chained VALUES (2)"); err == nil && r.Err() == nil {
-			t.Error("a write has run outside the client's transaction")
-		}
+		runSteps(t, c, "INSERT chained VALUES (2)", "IF @@TRANCOUNT > 0 ROLLBACK BEGIN TRANSACTION")
 		expectTrue(t, connectDirectly(t, e.srv), "(SELECT COUNT(*) FROM chained) = 1")
 	}))
 }

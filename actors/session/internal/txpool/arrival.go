@@ -17,7 +17,7 @@ func (r *request) dependsOnTransaction() bool {
 	switch {
 	case !c.state.InDoubt(), r.msg.ignored || r.msg.abandoned:
 		return false
-	case r.msg.reset:
+	case r.msg.reset, c.state.BlocksRequests():
 		return true
 	case !c.state.Values().SurvivesQuery():
 		return !r.mayReadUnsavedValue() || r.mayWriteOnFormerServer()

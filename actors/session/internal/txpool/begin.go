@@ -117,10 +117,13 @@ func (c *Client) endDeferred(dst []byte, how tds.EnvType) []byte {
 // An application's own BEGIN is a statement of its transaction, so a drain must not end that
 // transaction as an empty one. It counts as a released transaction instead.
 func (r *request) deferBegin(dst []byte, t deferred.Transaction) []byte {
-	c := r.client
+	return r.client.deferBegin(dst, t, r.msg.typ == tds.PacketSQLBatch)
+}
+
+func (c *Client) deferBegin(dst []byte, t deferred.Transaction, inBatch bool) []byte {
 	c.tran = t
 	dst = c.tran.Announce(dst, c.conn.Version())
-	if r.msg.typ == tds.PacketSQLBatch && (!c.conn.Quirks().BeginsByText || !t.Unnamed()) {
+	if inBatch && (!c.conn.Quirks().BeginsByText || !t.Unnamed()) {
 		c.tran.Release(0)
 		c.conn.SetTransaction(client.NewTransaction)
 	}

@@ -85,16 +85,18 @@ func (r *request) applyCancel() (tokens []byte) {
 }
 
 // abortTransaction rolls back the transaction on the server, and appends any token that reports it. If
-// that fails, it ends the session.
+// the server fails the rollback, the node closes the backend instead. That ends the session of a pinned client.
 func (r *request) abortTransaction(tokens []byte) []byte {
 	c := r.client
 	link := c.untimedLink()
 	defer link.close()
+	var failure error
 	if !r.run.rolledBack {
-		if err := link.RollBack(c.machine.Transaction()); err != nil {
-			c.conn.BackendFailed(c.conn.Loss(c.lease, err), false)
-			return tokens
-		}
+		failure = link.RollBack(c.machine.Transaction())
+	}
+	if failure != nil && (!query.IsServerError(failure) || c.state.PinnedBeyondTransaction() || c.resets.pending != 0) {
+		c.conn.BackendFailed(c.conn.Loss(c.lease, failure), false)
+		return tokens
 	}
 	if c.machine.Incomplete().HidesRollback() && !r.run.rolledBack {
 		c.tran.Release(c.machine.Transaction())
@@ -104,6 +106,10 @@ func (r *request) abortTransaction(tokens []byte) []byte {
 		c.tran = deferred.Transaction{}
 	}
 	c.state.TransactionEnded(true)
+	if failure != nil {
+		c.saveAndRelease(c.stepKind(txstate.EvAbandoned).How)
+		return tokens
+	}
 	c.stepKind(txstate.EvFoundEnded)
 	if err := c.state.SettleEnded(&link.prober, c.conn.Now()); !query.Answered(err) {
 		c.conn.BackendFailed(c.conn.Loss(c.lease, err), false)

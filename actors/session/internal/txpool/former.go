@@ -51,6 +51,9 @@ func (w preparation) confirmTransaction() error {
 		return nil
 	}
 	found, err := values.IdentifyTransaction(&w.s.Values, r.prober(), version)
+	if err == nil {
+		err = w.awaitTranCount()
+	}
 	if err != nil || !found.Known {
 		return err
 	}

@@ -101,8 +101,12 @@ func (w preparation) serverHandle(number int32) (real int32, ok bool, err error)
 	}
 	defer r.plan.End()
 	r.plan.Prepare(b, &rpc, &c.handles, s.Prepared, r.scope(), c.machine.Transaction())
-	if answer, _, err := w.prepareMissing(b, &rpc); err != nil || answer != nil {
+	switch answer, rolledBack, err := w.prepareMissing(b, &rpc); {
+	case err != nil:
 		return 0, false, err
+	case answer != nil: // the client does not get this error
+		c.state.QueryFailed(rolledBack)
+		return 0, false, w.resourceError()
 	}
 	return int32(binary.LittleEndian.Uint32(b[rpc.First.Handle.At:])), true, nil
 }

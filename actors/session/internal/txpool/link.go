@@ -99,6 +99,7 @@ func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 // End implements serversession.Supervisor.
 func (s *requestSupervisor) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	s.client.control.endQuery()
+	s.client.noteQueryResult(kind, result)
 	if result.Transaction.RolledBack && s.client.machine.Open() {
 		s.run.rolledBack = true
 	}
@@ -175,6 +176,7 @@ func (l *idleLink) Overdue(cancelled bool) (cancel bool, err error) {
 // End implements serversession.Supervisor.
 func (l *idleLink) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	_ = l.client.lease.Conn.Net.SetReadDeadline(time.Time{})
+	l.client.noteQueryResult(kind, result)
 	if !l.inCatalogQuery { // storedcode.Library reports failed catalog queries itself
 		l.client.reportQuery(kind.Purpose(), result, resets, err)
 	}

@@ -8,9 +8,12 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -63,14 +66,32 @@ func (r *request) mustBeginNext() bool {
 // errNextNotBegun ends the session, whatever the cause, because its client believes that it is in a transaction.
 var errNextNotBegun = errors.New("failed to begin the transaction that the client chained to its commit or rollback")
 
-// nestNext begins the next transaction on the server, nested in any transaction that is still open.
+// nestNext begins the next transaction on the server, nested in the transaction that is still open.
 func (w *conclusion) nestNext() error {
-	c, next := w.c, &w.r.next.tran
-	if err := next.Nest(w.r.link(), c.machine.Transaction(), c.conn.Version()); err != nil {
-		return fmt.Errorf("%w: %s", errNextNotBegun, w.r.describeFailure(err))
+	return w.c.nest(w.r.link(), serversession.ChainedBegin{Transaction: w.r.next.tran, InBatch: w.r.msg.typ == tds.PacketSQLBatch})
+}
+
+// nest sends a chained BEGIN once the server has shown that a transaction is open. After a failed query, the BEGIN is owed
+// until Client.askTransaction gets an answer. From TDS 7.2 that is too late, because the response announces the transaction.
+func (c *Client) nest(link *serversession.Link, b serversession.ChainedBegin) error {
+	next, v := &b.Transaction, c.conn.Version()
+	mayOwe := !v.AtLeast(tds.V72)
+	c.state.SetOwedBegin(&b)
+	switch {
+	case mayOwe && c.state.InDoubt():
+		return nil
+	case c.state.Aborted(), c.state.MayBeAborted():
+		return errNextNotBegun
 	}
-	c.session().SetSettings(next.ApplyIsolation(c.session().Settings(), c.conn.Version()))
-	c.state.SetIsolation(next.Isolation(), w.Now)
+	switch err := next.Nest(link, c.machine.Transaction(), v); {
+	case mayOwe && query.IsServerError(err) && c.state.InDoubt():
+		return nil
+	case err != nil:
+		return fmt.Errorf("%w: %s", errNextNotBegun, roundtrip.Failure{Err: err}.Describe())
+	}
+	c.state.SetOwedBegin(nil)
+	c.session().SetSettings(next.ApplyIsolation(c.session().Settings(), v))
+	c.state.SetIsolation(next.Isolation(), c.conn.Now())
 	return nil
 }
 

@@ -27,6 +27,15 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	r.run.queryFailure = roundtrip.Failure{}
 	w := preparation{c, r, c.session(), r.link()}
 	answer, rolledBack, err := w.makeReady()
+	if err == nil && answer == nil {
+		err = w.awaitTranCount()
+	}
+	switch {
+	case c.state.Aborted():
+		return w.abandonTransaction(errAborted)
+	case errors.Is(err, errNoTranCount):
+		return w.abandonTransaction(err)
+	}
 	if err == nil && answer == nil && w.s.Foreign() && !w.inDatabase() {
 		err = serversession.ErrNotEntered
 	}
@@ -113,7 +122,10 @@ type preparation struct {
 func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	r := w.r
 	r.run.substituted, r.run.otherPayload = 0, nil
-	if err = w.updateAnalysis(); err == nil {
+	if err = w.awaitTranCount(); err == nil {
+		err = w.updateAnalysis()
+	}
+	if err == nil {
 		err = w.restoreSession()
 	}
 	if err == nil && r.run.analysisGaps.Unread {
@@ -143,6 +155,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	err = w.link.DropSpare()
 	if err == nil && r.needs.Any(clientstate.NeedsEarlierValues) {
 		err = w.restoreIdentity()
+	}
+	if err == nil {
+		err = w.awaitTranCount() // before a prepare can begin another implicit transaction
 	}
 	if err == nil && r.needs.Any(clientstate.NeedsHandles) {
 		answer, rolledBack, err = w.prepareStatements()

@@ -16,10 +16,7 @@ import (
 // a connection. The node then runs the lookup's catalog queries in those clients' sessions. A storedcode.SessionQuery
 // is one such query.
 
-var (
-	errLookupEndedTransaction = errors.New("session: a failed catalog query has ended the client's transaction")
-	errUnexpectedResult       = errors.New("session: the client's options have changed the result of a catalog query")
-)
+var errUnexpectedResult = errors.New("session: the client's options have changed the result of a catalog query")
 
 // runLookup runs a catalog query that has no other connection, if that cannot disturb the client. next is
 // the request that waits for the result, or nil. open means that the server has a transaction.
@@ -55,13 +52,8 @@ func (c *Client) runLookup(next *request, open bool) error {
 	link.timeout = offered.Timeout
 	rows, whole, err := server.Texts(offered.Query.Kind, transaction, batch(offered.Query), storedcode.MaxResponse)
 	offered.Return(rows, lookupError(err, whole))
-	switch {
-	case errors.Is(err, query.ErrCancelled) && next == nil:
+	if errors.Is(err, query.ErrCancelled) && next == nil {
 		return link.WithdrawCancelReport()
-	case query.IsServerError(err) && open && transaction == 0: // TDS 7.1 does not announce the rollback of a deadlock victim
-		if state, failure := link.prober.InTransaction(false); failure != nil || !state.Open {
-			return errLookupEndedTransaction
-		}
 	}
 	return err
 }

@@ -148,10 +148,10 @@ type repeatable struct{ error }
 func (e repeatable) Unwrap() error { return e.error }
 
 // keepsStateAfter reports whether the setup can be repeated on a backend that has state of the client. The failure
-// must not have ended a transaction.
+// must not have ended a transaction. If the server would not announce that, the next attempt asks first.
 func (w preparation) keepsStateAfter(err error) bool {
 	_, inSync := errors.AsType[repeatable](err)
-	return inSync && w.c.machine.Kept() && !w.r.run.rolledBack && !w.c.machine.Unannounced()
+	return inSync && w.c.machine.Kept() && !w.r.run.rolledBack
 }
 
 // repeatHere waits on the client's backend, and then repeats the setup.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
@@ -154,21 +155,37 @@ func (v *review) perform(d idlepolicy.Decision) {
 		}
 	case idlepolicy.Abandon:
 		if fate := c.stepKind(txstate.EvDied); fate.Act == txstate.ActCut {
-			c.conn.BackendFailed(c.conn.Loss(c.lease, v.err), false)
+			c.conn.BackendFailed(v.loss(), false)
 		} else if fate.Release {
 			c.saveAndRelease(fate.How)
 		}
 	}
 }
 
-// askTransaction queries @@TRANCOUNT for a transaction that is only assumed to be open.
+// loss returns why the step Abandon disconnects the client.
+func (v *review) loss() *refusal.Error {
+	if v.c.state.Aborted() {
+		return v.c.transactionLost(errAborted)
+	}
+	return v.c.conn.Loss(v.c.lease, v.err)
+}
+
+// askTransaction queries @@TRANCOUNT for a transaction that is only assumed to be open. It then sends or defers any
+// chained BEGIN that has waited for the answer.
 func (c *Client) askTransaction() error {
 	link := c.untimedLink()
 	defer link.close()
-	if open, err := c.state.AskTransaction(&link.prober); open {
+	owed := c.state.OwedBegin()
+	switch open, err := c.state.AskTransaction(&link.prober); {
+	case open && owed != nil && query.Answered(err):
+		return c.nest(&link.Link, *owed)
+	case open:
 		return err
 	}
 	c.stepKind(txstate.EvFoundEnded)
+	if owed != nil {
+		c.deferBegin(nil, owed.Transaction, owed.InBatch)
+	}
 	defer c.conn.ResumeDrain()
 	return c.state.SettleEnded(&link.prober, c.conn.Now())
 }

@@ -45,6 +45,9 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	if r.dependsOnTransaction() && !c.survivesReview(idlepolicy.Dependent) {
 		return false
 	}
+	if proceeds, alive := r.awaitTranCount(); !proceeds {
+		return alive && c.endRequest(r)
+	}
 	if err := r.awaitAdmission(); err != nil {
 		return r.answerWithdrawn(err) && c.endRequest(r)
 	}

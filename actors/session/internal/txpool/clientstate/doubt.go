@@ -1,6 +1,7 @@
 package clientstate
 
 import (
+	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/response"
@@ -24,7 +25,7 @@ const (
 	probablyOpen             // the transaction is probably open, so a query would not free the backend
 	constraintViolated       // the error was a constraint violation, which ends only its statement, except in a trigger
 	mayHaveRolledBack        // a request has failed or rolled back since the state was last certain
-	queryFailed              // the query has failed, as under FMTONLY; it is repeated after the next request
+	noCount                  // the query has returned no count, as under FMTONLY; it is repeated after the next request
 )
 
 // leavesDoubt reports whether a transaction may have begun or ended without an announcement.
@@ -118,11 +119,10 @@ func (c *Conclusion) nextDoubt() doubt {
 		d |= mayHaveRolledBack
 	}
 	wasOpen := c.Event.Unannounced && (s.doubt == 0 || s.doubt&probablyOpen != 0)
-	began := t.Nesting.Begun() > 0 || c.Effects&statement.Implicit != 0 && !c.Response.NotCompiled(c.Type) && !response.IsUnknownName(c.Response.Number())
 	onlyWrote := c.Effects&(statement.Writes|statement.Commits|statement.RollsBack) == statement.Writes && d&mayHaveRolledBack == 0
 	// After a successful read, probablyOpen is not set, so @@TRANCOUNT is queried immediately. Without that
 	// result, the transaction could not be released, or survive a failover.
-	if (wasOpen || began) && !c.probablyEnded() && (onlyWrote || !s.values.SurvivesQuery()) {
+	if (wasOpen || c.probablyBegan()) && !c.probablyEnded() && (onlyWrote || !s.values.SurvivesQuery()) {
 		d |= probablyOpen
 		if response.ViolatesConstraint(c.Response.Number()) && c.Effects&statement.Unseen == 0 {
 			d |= constraintViolated
@@ -131,9 +131,17 @@ func (c *Conclusion) nextDoubt() doubt {
 	return d
 }
 
+// probablyBegan reports whether the response suggests that the request has begun a transaction.
+func (c *Conclusion) probablyBegan() bool {
+	found := c.Response
+	return found.Transaction.Nesting.Begun() > 0 || c.Effects&statement.Implicit != 0 && !found.NotCompiled(c.Type) && !response.IsUnknownName(found.Number())
+}
+
+// firstUserError is the lowest number of RAISERROR, which ignores XACT_ABORT.
+const firstUserError = 50000
+
 // probablyEnded reports whether the response suggests that the request has ended its transaction.
 func (c *Conclusion) probablyEnded() bool {
-	const firstUserError = 50000 // RAISERROR ignores XACT_ABORT
 	found := c.Response
 	aborted := c.Failed() && found.Number() < firstUserError && c.state.session.Settings.MayBe(statement.XactAbort, false)
 	return aborted || found.Transaction.Ended || response.EndsTransaction(found.Number())
@@ -191,7 +199,7 @@ func (s *State) tranCountDelay() idlepolicy.Delay {
 
 // InDoubt reports whether the transaction is only assumed to be open, and AskTransaction can check that.
 func (s *State) InDoubt() bool {
-	return s.doubt&(inDoubt|queryFailed) == inDoubt && !s.parseFailed && !s.PinnedBy(statement.BulkLoad)
+	return s.doubt&(inDoubt|noCount) == inDoubt && !s.parseFailed && !s.PinnedBy(statement.BulkLoad)
 }
 
 // DoubtTransaction records that an error or a cancel outside a request may have ended an unannounced
@@ -202,15 +210,21 @@ func (s *State) DoubtTransaction() {
 	}
 }
 
-// AskTransaction reads @@TRANCOUNT. If the query fails, the transaction still counts as open.
+// AskTransaction reads @@TRANCOUNT. If the query fails, or finds the transaction Aborted, the transaction still counts as open.
 func (s *State) AskTransaction(server *query.Prober) (open bool, err error) {
 	open, err = s.values.InTransaction(&s.server.Values, server, s.probesKeepRowCount())
-	if err != nil {
-		s.doubt |= queryFailed
+	switch {
+	case query.IsServerError(err), errors.Is(err, query.ErrCancelled), !query.Answered(err):
 		return true, err
+	case err != nil:
+		s.doubt |= noCount
+		return true, err
+	case !open && s.MayBeAborted():
+		s.server.Open.Aborted = true
+		return true, nil
 	}
 	rolledBack := s.doubt&mayHaveRolledBack != 0
-	s.doubt = 0
+	s.clearDoubt()
 	if open {
 		s.session.TransactionDone(rolledBack, true) // the old transaction may have ended, and another begun
 	} else {

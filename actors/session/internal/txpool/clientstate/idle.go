@@ -106,10 +106,12 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		s.offerInspection(&c)
 		c.LastValue = s.lastValue()
 		c.InDoubt = s.InDoubt()
+		c.QueryFailed = s.mustAskAgain()
+		c.Aborted = s.Aborted()
 		c.Continued = s.server.Open.Continued
 		c.LastingPin = s.hasLastingPin()
 		c.AskAfter = s.tranCountDelay()
-		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && c.LastValue == idlepolicy.NoLastValue {
+		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {
 			c.Obstacle = readonly.None
 		}
 	default:

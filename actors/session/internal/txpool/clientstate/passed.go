@@ -36,7 +36,7 @@ func (s *State) Import(p *passed.Session) error {
 	s.login.Policy.Habits.valueUsers.Add(&s.login.Key, statement.LoginValues(p.PoolValues))
 	s.announces = announcements{seen: p.Announced, missed: p.NotAnnounced}
 	if p.AnnounceUnknown {
-		s.doubt = inDoubt | queryFailed
+		s.doubt = inDoubt | noCount
 	}
 	s.reclaimed = p.Reclaimed
 	if u := p.Unconverted; u != nil {

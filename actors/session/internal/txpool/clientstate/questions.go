@@ -71,10 +71,11 @@ func (c *Conclusion) Questions() (q Question) {
 	case c.certainlyOpen():
 		// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
 		// transaction. So the node asks only once the transaction may have ended.
-		s.doubt = 0
+		s.clearDoubt()
 		c.assumeOpen()
 	default:
 		s.doubt = c.nextDoubt()
+		c.recordExpectation()
 		if c.postponesTranCount() {
 			c.assumeOpen()
 		} else {

@@ -79,7 +79,7 @@ func (c *Conclusion) obstacle(wasOpen bool, before *statement.Settings) readonly
 	if o == readonly.CodeNotYetRead {
 		o = readonly.None
 	}
-	if s.doubt&queryFailed != 0 {
+	if s.doubt&noCount != 0 {
 		o = o.Or(readonly.Failed)
 	}
 	if !readsKeepNoLocks(before) || !readsKeepNoLocks(&s.session.Settings) {
@@ -143,6 +143,7 @@ func (s *State) currentObstacle() readonly.Obstacle {
 		return readonly.CodeNotYetRead
 	case s.hasLastingPin(), s.parseFailed, !s.session.Settings.Executes():
 		return readonly.Pinned
+	case (s.Aborted() || s.MayBeAborted()) && s.OwedBegin() == nil: // the transaction can be begun again, whether or not it is open
 	case s.doubt != 0 && s.lastValue() == idlepolicy.ExpectedLastValue:
 		return readonly.UnrestorableValue
 	case s.doubt != 0:
@@ -199,7 +200,7 @@ func (s *State) CheckCode(c *idlepolicy.Client) (condition string) {
 // The transaction must have no obstacle. condition is the result of CheckCode.
 func (s *State) EndTransaction(server *query.Prober, condition string) (ended bool, err error) {
 	saved, err := s.values.SaveAll(&s.server.Values, server, s.machine.Transaction())
-	if !saved {
+	if !saved || s.Aborted() || s.mustAskAgain() {
 		return false, err
 	}
 	ended, err = server.EndReadOnly(s.machine.Transaction(), condition)

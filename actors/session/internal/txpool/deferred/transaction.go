@@ -117,10 +117,15 @@ func (t *Transaction) Begin(server query.Runner, s *statement.Settings, v tds.Ve
 // new one must nest in it.
 func (t *Transaction) Nest(server query.Runner, outer uint64, v tds.Version) error {
 	r, err := server.Run(t.request(outer, v))
-	if err == nil && (r.Error != nil || r.Transaction.Began) {
+	switch {
+	case err != nil:
+		return err
+	case r.Transaction.Began:
 		return errNotBegun
+	case r.Error != nil:
+		return r.Error
 	}
-	return err
+	return nil
 }
 
 func (t *Transaction) request(outer uint64, v tds.Version) query.Request {

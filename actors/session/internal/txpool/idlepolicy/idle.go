@@ -65,8 +65,10 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	d := Decision{Reason: c.Reason}
 	switch {
 	case c.Reason == NotKept:
-	case cause == Lost:
+	case cause == Lost, c.Aborted:
 		d.Step = stepAfterLoss(c)
+	case c.QueryFailed:
+		return decideAfterFailedQuery(c, cause)
 	case c.Reason == InTransaction && c.InDoubt:
 		return decideInDoubt(c, cause, demand, idle)
 	case c.Reason == InTransaction:
@@ -91,13 +93,29 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 
 func stepAfterLoss(c *Client) Step {
 	switch {
-	case c.Reason != InTransaction || c.InDoubt || c.Obstacle != readonly.None:
+	case c.Reason != InTransaction || c.InDoubt && !c.QueryFailed && !c.Aborted || c.Obstacle != readonly.None:
 	case !c.Done.Has(CheckCode):
 		return CheckCode
 	case c.SurvivesLoss:
 		return DropTransaction
 	}
 	return Abandon
+}
+
+// decideAfterFailedQuery asks for @@TRANCOUNT once in each review. A request does not wait for the answer if its
+// transaction can be begun again on another backend.
+func decideAfterFailedQuery(c *Client, cause Cause) Decision {
+	d := Decision{Reason: InTransaction, Obstacle: cmp.Or(c.Obstacle, readonly.Failed)}
+	switch step := stepAfterLoss(c); {
+	case cause == Request, cause == NeedsOther: // the request asks if it needs the answer
+	case !c.Done.Has(AskTransaction):
+		d.Step = AskTransaction
+	case cause != Timer && step != Abandon:
+		d.Step = step
+	default:
+		d.After = MaxInterval
+	}
+	return d
 }
 
 func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {

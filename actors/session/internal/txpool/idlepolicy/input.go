@@ -96,6 +96,8 @@ type Client struct {
 	AwaitsLookup bool // a lookup is pending, although the server could confirm a release without it
 	SurvivesLoss bool // the client could continue if its backend failed; set once CheckCode is done
 	InDoubt      bool // the transaction may not be open; Obstacle is None if it has otherwise only read
+	QueryFailed  bool // a query of the node has failed, and the server has not returned @@TRANCOUNT since
+	Aborted      bool // a failed query of the node has ended the transaction
 	Continued    bool // the transaction has kept its backend from one request to the next
 	LastingPin   bool // a pin would outlast the transaction; in TDS 7.1, Pinned can be for the transaction itself
 	AskAfter     Delay

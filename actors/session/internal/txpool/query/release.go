@@ -1,6 +1,7 @@
 package query
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -37,17 +38,13 @@ func (p Prober) EndReadOnly(transaction uint64, confirmation string) (ended bool
 	if err == nil && !r.Failed && (answer == "0" || answer == "1") {
 		return answer == "1", nil
 	}
-	// The batch has failed, and its error may have ended the transaction even if the IF test was false.
-	open := !r.Transaction.Changed
-	if transaction == 0 {
-		state, err := p.InTransaction(false)
-		open = state.Open && err == nil
+	if r.Error == nil {
+		return false, errUnknownOutcome
 	}
-	if !open {
-		return false, errRolledBack
-	}
-	return false, r.Err()
+	return false, r.Error // the error may have ended the transaction, even if the IF test was false
 }
+
+var errUnknownOutcome = errors.New("session: the server did not report whether it has released the transaction")
 
 // maxRestoredRowCount bounds the server's work for PeekRowCount.
 const maxRestoredRowCount = 100_000_000

@@ -2,6 +2,7 @@ package serversession
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/internal/pooling/inspect"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
@@ -25,6 +26,20 @@ type Transaction struct {
 	// BeyondReads means that the text of a request has done more than read and take locks. HasCalls means that a request
 	// has called a procedure.
 	BeyondReads, HasCalls bool
+
+	// QueryFailed means that the server has failed a query of the node since it last returned @@TRANCOUNT. Aborted means
+	// that such a failure has ended the transaction.
+	QueryFailed, Aborted bool
+	// NotExpected means that the transaction is only assumed to be open, and that the client does not rely on it.
+	NotExpected bool
+	// OwedBegin is a BEGIN that has been acknowledged, but neither sent nor deferred, because a query has failed.
+	OwedBegin *ChainedBegin
+}
+
+// ChainedBegin is the BEGIN of a request that also ends a transaction.
+type ChainedBegin struct {
+	Transaction deferred.Transaction
+	InBatch     bool // the client has sent it as SQL text
 }
 
 // WithdrawQuestion discards the inspection, and any answer.

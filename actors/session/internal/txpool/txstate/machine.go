@@ -120,6 +120,7 @@ const (
 	EvClosed                    // the session was ended for a reason outside this machine
 	EvMarked                    // the transaction has become incomplete, or the client has given it up
 	EvDiscarded                 // the client's attention has made the node tell the server to discard the request
+	EvAbandoned                 // the node ends the transaction by closing the backend, on which the client has no other state
 )
 
 // Event is an input to the state machine.

@@ -41,6 +41,8 @@ func (m *Machine) Step(e Event) Decision {
 		m.onDeferredAgain()
 	case EvFoundEnded:
 		m.onFoundEnded()
+	case EvAbandoned:
+		return m.onAbandoned()
 	case EvReset:
 		return m.onReset()
 	case EvWritten:
@@ -330,6 +332,17 @@ func (m *Machine) onFoundEnded() {
 	m.tran = 0
 	m.unannounced = false
 	m.pinned = true
+}
+
+// onAbandoned forgets the server's transaction, and closes its backend. In the prepare step, EvUnready must follow to close it.
+func (m *Machine) onAbandoned() Decision {
+	m.onFoundEnded()
+	m.pinned = false
+	m.begun = false
+	if m.stage == Preparing {
+		return Decision{}
+	}
+	return m.release(bucket.Broken, ActNone)
 }
 
 // onPostponed releases a backend that holds no state of the client, and asks for another.
