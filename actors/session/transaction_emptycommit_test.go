@@ -173,3 +173,48 @@ func TestSuccessfulCommitWithNothingToStoreIsLogged(t *testing.T) {
 		}
 	})
 }
+
+// No token shows that a ROLLBACK has returned to a procedure's savepoint, so the session seems to have no transaction.
+func TestLegacyCommitHasNothingToStoreOnlyAfterReads(t *testing.T) {
+	t.Parallel()
+	const save, undo, commit = "EXEC saves", "ROLLBACK TRAN line", "IF @@TRANCOUNT > 0 COMMIT TRAN"
+	const on, off = "SET IMPLICIT_TRANSACTIONS ON", "SET IMPLICIT_TRANSACTIONS OFF"
+	for name, test := range map[string]struct {
+		requests []string
+		survives bool
+		stored   int
+	}{
+		"savepoint":                   {[]string{addStock, save, undo}, false, 0},
+		"savepoint, then a read":      {[]string{addStock, save, undo, readStock}, false, 0},
+		"savepoint in one batch":      {[]string{addStock + " " + save + " " + undo}, false, 0},
+		"nested commit":               {[]string{addStock, "BEGIN TRAN", save, undo, commit}, false, 0},
+		"write after a commit":        {[]string{readStock, "COMMIT " + addStock + " " + save, undo}, false, 0},
+		"write, then the option off":  {[]string{addStock + " " + off, on}, false, 0},
+		"read":                        {[]string{readStock}, true, 0},
+		"commit":                      {[]string{addStock, save, undo, commit, readStock}, true, 1},
+		"commit after a write":        {[]string{addStock + " COMMIT"}, true, 1},
+		"commit, then the option off": {[]string{addStock, commit + " " + off, on}, true, 1},
+		"whole rollback":              {[]string{addStock, save, undo, "ROLLBACK", readStock}, true, 0},
+		"write in autocommit":         {[]string{off, addStock, on}, true, 1},
+	} {
+		t.Run(name, virtual(func(t *testing.T) {
+			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction = nil })
+			s := skipping{n, t, connectDirectly(t, srv)}
+			query(t, s.direct, createStock)
+			query(t, s.direct, "CREATE PROCEDURE saves AS SET NOCOUNT ON SAVE TRAN line")
+			n.setIgnoresErrors(true)
+			c := pausable["implicit 7.1"].connect(t, n)
+			for _, text := range test.requests {
+				query(t, c, text)
+			}
+			s.timeOutPaused(c, addStock)
+			sendBatch(t, c, commit)
+			if test.survives {
+				expectOrdinaryCommit(t, c)
+			} else {
+				expectIncomplete(t, c, "canceled")
+			}
+			s.expectStored(test.stored)
+		}))
+	}
+}

@@ -28,6 +28,7 @@ func (p *Pool) timeoutMark(m client.Message) unserved.Mark {
 	if t.Transaction == unserved.Autocommit && p.legacy.implicit {
 		t.Transaction = unserved.Implicit
 	}
+	mayHaveWritten := p.legacy.uncommitted.possible()
 	p.mu.Unlock()
 	if !t.Marks() && !p.incomplete.Set() {
 		return 0
@@ -36,7 +37,7 @@ func (p *Pool) timeoutMark(m client.Message) unserved.Mark {
 	open := p.conn.Transaction() == client.OpenTransaction // only after a stall, because no pause delays such a transaction
 	return p.incomplete.After(unserved.Canceled, unserved.Skip{
 		Request: t.Request, MayWrite: p.mayWrite(m), Controls: p.mayControl(m, &v), Opens: t.Transaction == unserved.Autocommit,
-		Savepoints: open, AfterWrite: open,
+		Savepoints: open, AfterWrite: open || mayHaveWritten,
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
@@ -14,6 +15,7 @@ import (
 // transaction counts as open.
 type legacyState struct {
 	nesting          response.Nesting
+	uncommitted      uncommittedWork
 	implicit         bool                // IMPLICIT_TRANSACTIONS may be on
 	mayHaveSavepoint bool                // the transaction may have a savepoint
 	mayHaveError     bool                // @@ERROR may be nonzero
@@ -22,10 +24,11 @@ type legacyState struct {
 
 // legacyRequest is what the first packet of a TDS 7.1 request shows.
 type legacyRequest struct {
-	verdict  statement.Verdict
-	guarded  bool // see response.EndsIfOpen
-	executes bool // it may run a prepared statement
-	hasText  bool // it is a batch or an RPC of one packet, which the server will not discard
+	verdict    statement.Verdict
+	guarded    bool // see response.EndsIfOpen
+	usesNoData bool // it only begins or ends a transaction, or runs no statement, like sp_unprepare
+	executes   bool // it may run a prepared statement
+	hasText    bool // it is a batch or an RPC of one packet, which the server will not discard
 }
 
 func readLegacyRequest(h tds.Header, payload []byte) (r legacyRequest) {
@@ -33,12 +36,14 @@ func readLegacyRequest(h tds.Header, payload []byte) (r legacyRequest) {
 	switch h.Type {
 	case tds.PacketSQLBatch:
 		r.verdict = judge.Batch(payload, h.EOM(), statement.Settings{})
-		text, ok := statement.ReadTransactionText(payload)
+		text, ok := statement.ReadTransactionBatch(payload)
+		r.usesNoData = ok
 		r.guarded = ok && text.Guarded && h.EOM()
 	case tds.PacketRPC:
 		r.verdict = judge.RPC(payload, h.EOM(), statement.Settings{})
 		rpc, err := prepared.Inspect(payload, h.EOM(), tds.V71)
 		r.executes = err != nil || rpc.First.Proc == tds.ProcExecute
+		r.usesNoData = err == nil && unserved.ExecutesNothing(&rpc)
 	default:
 		return r
 	}
@@ -57,15 +62,30 @@ func (r *legacyRequest) mayNeedError() bool {
 	return r.mayKeepError() || r.executes || r.verdict.Effects&mayRead != 0
 }
 
+// work describes the request for uncommittedWork. The arguments say whether IMPLICIT_TRANSACTIONS may be on before and
+// after the request.
+func (r *legacyRequest) work(wasImplicit, implicit bool) workRequest {
+	// Drivers turn the option off in the same batch as their last commit. That batch begins no transaction.
+	implicit = implicit || wasImplicit && r.verdict.Effects&(statement.Writes|statement.Unseen|statement.Cut) != 0
+	onlyReads := r.hasText && (r.usesNoData || readsOrLocks(r.verdict))
+	return workRequest{
+		implicit: implicit, mayWrite: implicit && !onlyReads, guarded: r.guarded,
+		namesRollback: !r.hasText || r.verdict.RollsBackToName(),
+	}
+}
+
 // inspectLegacyRequest inspects the first packet of a TDS 7.1 request.
-func (p *Pool) inspectLegacyRequest(h tds.Header, payload []byte) {
+func (p *Pool) inspectLegacyRequest(h tds.Header, payload []byte, pipelined bool) {
 	r := readLegacyRequest(h, payload)
 	v := &r.verdict
 	p.updateLegacy(func(t *legacyState) {
 		if h.Status&tds.StatusReset != 0 {
 			t.nesting.Set(0)
+			t.uncommitted.nesting.Set(0)
 		}
-		t.implicit = v.Settings.MayBe(statement.ImplicitTransactions, t.implicit && h.Status&resetBits == 0)
+		wasImplicit := t.implicit && h.Status&resetBits == 0
+		t.implicit = v.Settings.MayBe(statement.ImplicitTransactions, wasImplicit)
+		t.uncommitted.recordRequest(r.work(wasImplicit, t.implicit), pipelined)
 		t.mayHaveSavepoint = t.mayHaveSavepoint && t.nesting.Depth() > 0 || v.Effects&statement.Saves != 0
 		t.mayHaveError = t.mayHaveError && r.mayKeepError()
 		t.nesting.Begin(response.Implicit.If(t.implicit) | response.EndsIfOpen.If(r.guarded) |
@@ -82,13 +102,19 @@ func (p *Pool) inspectLegacyToken(token tds.Token, body []byte) error {
 		if err != nil {
 			return err
 		}
-		p.updateLegacy(func(t *legacyState) { t.nesting.Done(d) })
+		p.updateLegacy(func(t *legacyState) {
+			t.nesting.Done(d)
+			t.uncommitted.recordDone(d)
+		})
 	case tds.TokenError:
 		e, err := tds.DecodeServerError(body, p.format.Version)
 		if err != nil {
 			return err
 		}
-		p.updateLegacy(func(t *legacyState) { t.nesting.Error(e) })
+		p.updateLegacy(func(t *legacyState) {
+			t.nesting.Error(e)
+			t.uncommitted.nesting.Error(e)
+		})
 	}
 	return nil
 }

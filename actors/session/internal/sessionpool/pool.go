@@ -54,6 +54,10 @@ type Pool struct {
 
 	observer *observer // nil: transaction pooling is not observed
 
+	changes changeWatch
+
+	paused atomic.Pointer[pausedRequest] // the request that waits at the pause gate, or is being sent after that wait
+
 	// Owned by the goroutine that reads the client.
 	words           stateWordScanner
 	pendingReset    tds.Status    // reset bits of a dropped request, which the next request must carry
@@ -61,28 +65,24 @@ type Pool struct {
 	namedRollback   bool          // the last request has sent a ROLLBACK with a name in an open, incomplete transaction
 	forwardingBytes uint16        // bytes of the client's buffer that are being sent to the server
 
-	changes changeWatch
-
-	paused atomic.Pointer[pausedRequest] // the request that waits at the pause gate, or is being sent after that wait
-
 	mu            sync.Mutex
-	backend       *backend.Conn      // the lease's pooled connection, or a dedicated one opened in its slot
-	unanswered    packets.Unanswered // the messages that the server has not answered yet
-	handles       *handleShapes      // nil until the client prepares a statement
-	laterMessages uint8              // number of further client messages since the exchange began
-	busy          bool               // a login or exchange is in progress, so its reader will detect a lost server
-	sent          bool               // the server has the whole request that began the exchange
-	onlyBegins    bool               // the last request does nothing but begin a transaction
-	outOfSync     bool               // an attention was sent with several requests outstanding, so it is unknown which it cancelled
-	dead          bool               // the bucket has reported that the server closed the connection
-	discard       bool               // the client is gone: the rest of the response is read and dropped
-	used          bool               // something was sent to the backend
-	succeeded     bool               // at least one request has succeeded
-	failed        bool               // at least one request has failed
-	opening       bool               // a relayed login holds a socket that Close cannot close; implies login != nil
+	laterMessages uint8 // number of further client messages since the exchange began
+	busy          bool  // a login or exchange is in progress, so its reader will detect a lost server
+	sent          bool  // the server has the whole request that began the exchange
+	onlyBegins    bool  // the last request does nothing but begin a transaction
+	outOfSync     bool  // an attention was sent with several requests outstanding, so it is unknown which it cancelled
+	dead          bool  // the bucket has reported that the server closed the connection
+	discard       bool  // the client is gone: the rest of the response is read and dropped
+	used          bool  // something was sent to the backend
+	succeeded     bool  // at least one request has succeeded
+	failed        bool  // at least one request has failed
+	opening       bool  // a relayed login holds a socket that Close cannot close; implies login != nil
 	closed        bool
 	legacy        legacyState // used only before TDS 7.2
 	prior         priorState
+	backend       *backend.Conn      // the lease's pooled connection, or a dedicated one opened in its slot
+	unanswered    packets.Unanswered // the messages that the server has not answered yet
+	handles       *handleShapes      // nil until the client prepares a statement
 }
 
 // New returns the service of a client that was granted a lease. A lease without a connection

@@ -137,7 +137,7 @@ func (p *Pool) inspect(m client.Message) {
 		during, onlyBegins = transactionOf(h, payload, headers, v, c.Quirks().BeginsByText)
 		c.SetTransaction(during)
 	} else {
-		p.inspectLegacyRequest(h, payload)
+		p.inspectLegacyRequest(h, payload, pipelined)
 	}
 	p.recordStatement(c.Describe(h.Type, payload[headers.Size:]), m.At, onlyBegins)
 }
