@@ -226,8 +226,6 @@ func (w preparation) updateAnalysis() error {
 // readBeforeRunning waits for the request's stored code to be read. It applies when a transaction
 // or pin ties the client to its backend, and the code might use a login value that is wrong there,
 // such as HOST_NAME(). It also applies in an incomplete transaction, in which the code must only read.
-// In a transaction that may lack a savepoint, checkSavepoint needs the code's transaction names. That wait
-// ends before codeTimeout can refuse the request.
 //
 // Requests that wait here could hold every connection of the pool. So each of them also runs
 // catalog queries that can get no other connection.
@@ -236,8 +234,7 @@ func (w preparation) readBeforeRunning() error {
 	begun := time.Now()
 	awaits := func() bool {
 		mayBeWrong := !c.machine.Free() && c.state.AwaitsLookup(r.run.analysisGaps)
-		needsNames := c.tran.MayLackSavepoint() && r.mayAwaitCode() && time.Since(begun) < storedcode.MaxWait-lookupRetryInterval
-		return (mayBeWrong || (needsNames || r.mustOnlyRead()) && r.run.analysisGaps.Unread) && r.analysis.want.Executes()
+		return (mayBeWrong || r.mustOnlyRead() && r.run.analysisGaps.Unread) && r.analysis.want.Executes()
 	}
 	if !awaits() {
 		return nil

@@ -3,6 +3,7 @@ package txpool
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
@@ -129,14 +130,34 @@ func (w *conclusion) recordTimeout() {
 // The client's COMMIT would otherwise store the writes that it has tried to undo. A ROLLBACK to the name of a nested
 // transaction gets the same error on a direct connection, so the client continues after it.
 func (w *conclusion) checkSavepoint() {
+	if !w.c.tran.MayLackSavepoint() || len(w.Response.UnknownSavepoints) == 0 {
+		return
+	}
+	w.awaitTransactionNames()
 	mayBeLost := func(text string) bool { return !w.Verdict.RollsBackToOwnBegin(text, w.c.code.Known) }
-	if !w.c.tran.MayLackSavepoint() || !slices.ContainsFunc(w.Response.UnknownSavepoints, mayBeLost) {
+	if !slices.ContainsFunc(w.Response.UnknownSavepoints, mayBeLost) {
 		return
 	}
 	who := w.c.conn.Client()
 	w.c.conn.Host().Log.Warn("disconnecting client: rollback to an unknown savepoint in a transaction that was released after an inspection",
 		"bucket", who.Bucket, "user", who.User, "app", who.App, "remedy", "send SAVE TRANSACTION as a statement")
 	w.Event.OutOfSync = true
+}
+
+// awaitTransactionNames waits until the stored code that the request has run is read, for at most storedcode.MaxWait.
+// The lookup does not get the client's backend, because a catalog query would clear @@ERROR there. A cancel does not end
+// the wait, because the client would then be disconnected.
+func (w *conclusion) awaitTransactionNames() {
+	c, unread := w.c, w.Verdict.Unread()
+	if len(unread) == 0 || c.shadow() != nil || !w.r.mayRunCode() {
+		return
+	}
+	defer c.code.Unfollow()
+	woken, deadline := newSignal(), time.Now().Add(storedcode.MaxWait)
+	for time.Now().Before(deadline) && !c.conn.Closed() && c.code.Precede(unread, woken.notify) {
+		woken.await(min(lookupRetryInterval, time.Until(deadline)), nil)
+	}
+	w.Now = c.conn.Now()
 }
 
 // assessBackend records the backend's response time, and in the event any reason not to reuse it.

@@ -104,6 +104,7 @@ var habitEnds = []string{"DROP TABLE #t", "CLOSE c DEALLOCATE c"}
 type habitRig struct {
 	*nodetest.Node
 	config func(queueTimeout time.Duration) *configs.Config
+	server *sandbox.Server
 }
 
 func habitNode(t *testing.T, inspects bool, moreObjects ...string) (n habitRig, direct *sql.Conn) {
@@ -119,6 +120,7 @@ func habitNode(t *testing.T, inspects bool, moreObjects ...string) (n habitRig, 
 		config.Proxy.QueueTimeout = queueTimeout
 		return config
 	}
+	n.server = s
 	n.Node = nodetest.Start(t, n.config(time.Minute))
 	return n, direct
 }
