@@ -63,7 +63,7 @@ const (
 	// WrongHostName means that a request calls HOST_NAME(), APP_NAME() or HOST_ID()
 	// on a shared backend, and the client cannot switch to another backend.
 	WrongHostName   Cause = 50038
-	NodeUnavailable Cause = 50039 // the node cannot serve clients, but listens because of proxy.keep_port_open
+	NodeUnavailable Cause = 50039 // the node cannot serve clients, but listens because of proxy.keep_port_open; or its tenant directory is too slow
 	CodeUnread      Cause = 50040 // the request timed out waiting for stored code that must be analyzed before it may run
 
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable

@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/tds"
@@ -19,21 +20,50 @@ type Directory interface {
 	BucketOf(database string) string
 }
 
+// TimedDirectory is a Directory that reports whether a wait has timed out.
+type TimedDirectory interface {
+	Directory
+	// TimedReread is like Reread. If wait returns false, the login is refused with a retryable error, because the
+	// current Routing might send a new tenant to the wrong server.
+	TimedReread(*tds.Login7) (wait func() (mayRoute bool))
+}
+
+// timedReread is TimedReread for any Directory.
+func timedReread(d Directory, l *tds.Login7) func() (mayRoute bool) {
+	if timed, ok := d.(TimedDirectory); ok {
+		return timed.TimedReread(l)
+	}
+	wait := d.Reread(l)
+	if wait == nil {
+		return nil
+	}
+	return func() bool {
+		wait()
+		return true
+	}
+}
+
 // awaitDirectory reports whether a login must wait for the tenant directory to be read again,
 // because its tenant may be new. If so, a goroutine waits and then sends the login back to the
-// actor to be routed. A login waits at most once.
+// actor to be routed or refused. A login waits at most once.
 func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
 	if r.Directory == nil || m.waitedForDirectory {
 		return false
 	}
-	wait := r.Directory.Reread(m.login)
+	wait := timedReread(r.Directory, m.login)
 	if wait == nil {
 		return false
 	}
 	m.waitedForDirectory = true
 	s.conn.Go(func() {
-		wait()
-		s.tell(loginResumed{login: m}, nil)
+		resumed := loginResumed{login: m}
+		if !wait() {
+			resumed.err = &refusal.Error{
+				Cause: refusal.NodeUnavailable, Node: s.srv.Node,
+				Detail: "the login may belong to a new tenant, and the tenant directory was not read within login_wait",
+			}
+		}
+		s.tell(resumed, nil)
 	})
 	return true
 }

@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
 )
 
 // directoryConfig returns a configuration with the buckets b1 and b2, and a directory file that
@@ -62,6 +64,26 @@ func TestDirectoryChangesArePublished(t *testing.T) {
 	if l := (&tds.Login7{Database: "app1"}); first.Route(l) != "b2" || second.Route(l) != "b1" {
 		t.Error("a published Routing has changed")
 	}
+}
+
+func TestNewTenantIsRefusedUntilTheDirectoryIsRead(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		c := directoryConfig(t, "other,b1\n")
+		c.DefaultBucket = "b1"
+		c.Directory.RefreshInterval = time.Hour
+		c.Proxy.LoginWait = new(100 * time.Millisecond) // shorter than the wait for a file that has just changed
+		n := nodetest.Start(t, c)
+		replaceDirectory(t, c, "other,b1\napp1,b2\n")
+		if err := os.Chtimes(c.Directory.File, time.Now(), time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		err := n.Dial(t).Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login("app1")})
+		if e, ok := errors.AsType[*tds.ServerError](err); !ok || e.Number != int32(refusal.NodeUnavailable) || !strings.Contains(e.Text, "login_wait") {
+			t.Fatalf("the login returned %v", err)
+		}
+		nodetest.Eventually(t, "the read has ended", func() bool { return routedTo(n, "app1") == "b2" })
+		loginTo(t, n, login("app1"))
+	})
 }
 
 func TestDirectoryOutage(t *testing.T) {

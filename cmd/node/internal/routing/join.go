@@ -24,8 +24,8 @@ func (l *Live) Join(ctx context.Context, fetch func(context.Context, directory.O
 	if !l.joining.Load() {
 		return nil
 	}
-	l.updating.Lock()
-	defer l.updating.Unlock()
+	l.Lock()
+	defer l.Unlock()
 	t := l.Table()
 	c, state := t.Router.Config(), t.Directory
 	own := directory.Offer{Key: c.Directory.Key}

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -39,11 +40,10 @@ type Live struct {
 
 	// updating is locked from the start of a directory read until its result is in effect, so that
 	// a slow read never replaces the result of a later one.
-	updating     sync.Mutex
-	reloaded     chan struct{} // wakes the refresh loop
-	rereader     *directory.Rereader
-	cancelReread atomic.Pointer[context.CancelFunc]
-	unlisted     directory.Unlisted
+	updating *updateLock
+	reloaded chan struct{} // wakes the refresh loop
+	rereader *directory.Rereader
+	unlisted directory.Unlisted
 }
 
 // Open reads the directory at startup. In a fleet, the caller must also call Join.
@@ -61,7 +61,10 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 		o.Log.Warn("saved removals cannot be used; databases that were removed from buckets[].databases may go to another server", "file", keptPath(c), "err", keptErr)
 	}
 	t := NewTable(c, state).keeping(maps.Clone(kept))
-	l := &Live{o: o, startupRouter: t.Router, startErr: err, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
+	l := &Live{
+		o: o, startupRouter: t.Router, startErr: err,
+		updating: newUpdateLock(), reloaded: make(chan struct{}, 1), rereader: directory.NewRereader(),
+	}
 	l.table.Store(t)
 	l.guard.Store(new(guardState))
 	l.joining.Store(joining)
@@ -72,17 +75,12 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 // Table returns the current routing table.
 func (l *Live) Table() *Table { return l.table.Load() }
 
-// Lock excludes other updates, for an operator's command. It cancels a directory read that logins
-// have triggered, so that clients cannot make an operator wait for a hung query.
-func (l *Live) Lock() {
-	if cancel := l.cancelReread.Load(); cancel != nil {
-		(*cancel)()
-	}
-	l.updating.Lock()
-}
+// Lock excludes other updates, for an operator's command. It cancels a periodic read of the directory, or one that
+// logins have caused. That read is repeated afterwards.
+func (l *Live) Lock() { l.updating.lockForOperator() }
 
 // Unlock undoes Lock.
-func (l *Live) Unlock() { l.updating.Unlock() }
+func (l *Live) Unlock() { l.updating.unlock() }
 
 // prepare reads the directory, and returns the table for a reload to c.
 func (l *Live) prepare(ctx context.Context, c *configs.Config) (*Table, error) {
@@ -167,6 +165,7 @@ func (l *Live) publish(r session.Routing) {
 	}
 	l.o.Sessions.Routing.Store(&r)
 	l.rereader.Update(t.Mapping(), t.loginWait)
+	l.rereader.RecordRead(t.directoryErr())
 }
 
 // Run rereads the directory, periodically and for logins with unknown names, until ctx ends.
@@ -184,7 +183,7 @@ func (l *Live) Run(ctx context.Context) {
 		}
 		select {
 		case <-due:
-			l.refresh(ctx)
+			l.refreshUntilComplete(ctx)
 		case <-l.reloaded: // the interval may have changed
 		case <-ctx.Done():
 			return
@@ -194,27 +193,33 @@ func (l *Live) Run(ctx context.Context) {
 
 func (l *Live) rereadForLogins(ctx context.Context) {
 	outdated := func() bool {
-		l.updating.Lock() // wait for any update, during which the sessions do not have the new table yet
+		l.updating.lockInBackground(ctx) // wait for any update, during which the sessions do not have the new table yet
 		t := l.Table()
-		l.updating.Unlock()
+		l.updating.unlock()
 		return t.Directory.Outdated(ctx, t.Router.Config().Directory)
 	}
-	l.rereader.Run(ctx, outdated, func() error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		l.cancelReread.Store(&cancel)
-		l.refresh(ctx)
-		if s := l.Table().Directory; s != nil && ctx.Err() == nil {
-			return s.Err
-		}
-		return ctx.Err()
-	})
+	l.rereader.Run(ctx, outdated, func() error { return l.refresh(ctx) })
 }
 
-func (l *Live) refresh(ctx context.Context) {
-	l.updating.Lock()
-	defer l.updating.Unlock()
+// refreshUntilComplete repeats a read that an operator's command has canceled, because the command may fail or only check
+// the directory. The table records any other error.
+func (l *Live) refreshUntilComplete(ctx context.Context) {
+	for ctx.Err() == nil {
+		if !errors.Is(l.refresh(ctx), directory.ErrInterrupted) {
+			return
+		}
+	}
+}
+
+// refresh reads the directory in the background.
+func (l *Live) refresh(ctx context.Context) error {
+	ctx = l.updating.lockInBackground(ctx)
+	defer l.updating.unlock()
 	l.readDirectory(ctx)
+	if ctx.Err() != nil {
+		return directory.ErrInterrupted
+	}
+	return l.Table().directoryErr()
 }
 
 // ConfirmRemovals allows names that are missing from the directory or a database list to be routed to
@@ -268,11 +273,22 @@ func (l *Live) readDirectory(ctx context.Context) {
 	if p.Table.Mapping() != t.Mapping() {
 		l.publish(*l.o.Sessions.Routing.Load())
 	}
+	l.rereader.RecordRead(p.Table.directoryErr())
 }
 
-// sessionDirectory implements session.Directory.
+// sessionDirectory adapts directory.Logins to the sessions.
 type sessionDirectory struct{ directory.Logins }
 
-func (d sessionDirectory) Reread(l *tds.Login7) func() { return d.Logins.Reread(Login(l)) }
+var _ session.TimedDirectory = sessionDirectory{}
+
+func (d sessionDirectory) TimedReread(l *tds.Login7) func() bool { return d.Logins.Reread(Login(l)) }
+
+func (d sessionDirectory) Reread(l *tds.Login7) func() {
+	wait := d.TimedReread(l)
+	if wait == nil {
+		return nil
+	}
+	return func() { wait() }
+}
 
 func (d sessionDirectory) Accepted(l *tds.Login7) { d.Logins.Accepted(Login(l)) }

@@ -98,3 +98,11 @@ func WithName(l configs.Login, key configs.DirectoryKey, name string) configs.Lo
 	}
 	return l
 }
+
+// directoryErr returns why the latest read of the directory failed, or nil.
+func (t *Table) directoryErr() error {
+	if t.Directory == nil {
+		return nil
+	}
+	return t.Directory.Err
+}

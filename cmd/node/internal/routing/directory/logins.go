@@ -28,17 +28,17 @@ func (d Logins) unknownName(l configs.Login) (name string, refused bool) {
 }
 
 // Reread requests a new read of the directory if l may belong to a new tenant. It returns a function
-// that waits for that read, or nil if the login need not wait.
-func (d Logins) Reread(l configs.Login) (wait func()) {
+// that waits for that read, or nil if the login need not wait. See Rereader.Request for the result.
+func (d Logins) Reread(l configs.Login) (wait func() (mayRoute bool)) {
 	name, refused := d.unknownName(l)
 	if name == "" {
 		return nil
 	}
-	found, common := d.Unlisted.Has(name)
-	if found && !refused {
+	hasFallback := !refused
+	if hasFallback && d.Unlisted.Has(name) {
 		return nil
 	}
-	return d.Rereader.Request(common && !refused, func(m *Mapping) bool {
+	return d.Rereader.Request(hasFallback, func(m *Mapping) bool {
 		now := d.Router.Route(l, m.Lookup)
 		return now.By == configs.ByDirectory && now.Bucket != ""
 	})

@@ -3,14 +3,13 @@ package directory
 import (
 	"context"
 	"errors"
-	"math"
 	"sync"
 	"time"
 )
 
 const (
-	// maxWaiting is how many logins may wait at once. Waiting logins count as clients, so without this
-	// limit a flood of unknown names could crowd out real clients.
+	// maxWaiting is how many logins without a fallback may wait at once. Waiting logins count as clients, so without this
+	// limit a flood of unknown names could crowd out real clients. A login with a fallback would count as a client anyway.
 	maxWaiting = 256
 	// A pause follows each read. It is normally pauseFactor times as long as the read, within these bounds.
 	pauseFactor          = 4
@@ -19,27 +18,35 @@ const (
 	maxPause             = 30 * time.Second
 )
 
+// ErrInterrupted is the result of a read that was canceled. It says nothing about the source.
+var ErrInterrupted = errors.New("the read of the directory was interrupted")
+
 // Rereader reads the source for logins with unknown names. A login waits for a read that begins
 // after it has arrived, and shares that read with all others. No method but Run does I/O.
 type Rereader struct {
 	requested chan struct{} // signals Run that a read has been requested
-	expedited chan struct{} // signals Run that an operator waits for that read
+	expedited chan struct{} // signals Run that an operator waits for that read, or that the source has recovered
+	stopped   chan struct{} // closed when Run has returned
 
 	mu                   sync.Mutex
 	mapping              *Mapping      // the mapping by which logins are routed
 	maxWait              time.Duration // how long a login may wait
 	progress             chan struct{} // closed and replaced when mapping or lastEnded changes
 	lastBegun, lastEnded int64         // numbers of the latest reads that have begun and ended
-	waiting              int
-	readStart            time.Time // start of the read in progress; zero if there is none
-	notBefore            time.Time // end of the pause after the last read
-	expeditedNotBefore   time.Time // replaces notBefore if the next read is expedited
-	failed               bool      // the last read failed
+	waiting              int           // the logins that count toward maxWaiting
+	readStart            time.Time     // start of the read in progress; zero if there is none
+	notBefore            time.Time     // end of the pause after the last read
+	expeditedNotBefore   time.Time     // replaces notBefore if the next read is expedited
+	failed               bool          // the last read for logins failed, and no other has succeeded since
+	stale                bool          // the last read failed, whatever caused it
 }
 
-// NewRereader returns a Rereader. The caller must call Update and Run.
+// NewRereader returns a Rereader. The caller must call Update, RecordRead and Run.
 func NewRereader() *Rereader {
-	return &Rereader{requested: make(chan struct{}, 1), expedited: make(chan struct{}, 1), progress: make(chan struct{})}
+	return &Rereader{
+		requested: make(chan struct{}, 1), expedited: make(chan struct{}, 1),
+		stopped: make(chan struct{}), progress: make(chan struct{}),
+	}
 }
 
 // Update reports that logins are now routed by m, and may wait for maxWait.
@@ -48,6 +55,22 @@ func (r *Rereader) Update(m *Mapping, maxWait time.Duration) {
 	defer r.mu.Unlock()
 	r.mapping, r.maxWait = m, maxWait
 	r.wakeLogins()
+}
+
+// RecordRead reports the result of any read, including a periodic one and that of a reload. A success ends the pause
+// after a failure, because logins now wait again, and would time out during that pause.
+func (r *Rereader) RecordRead(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stale = err != nil
+	if r.stale || !r.failed {
+		return
+	}
+	r.failed = false
+	if now := time.Now(); now.Before(r.notBefore) {
+		r.expeditedNotBefore = now
+		r.Expedite()
+	}
 }
 
 func (r *Rereader) wakeLogins() {
@@ -74,26 +97,34 @@ func pauseAfter(took, maxWait time.Duration) time.Duration {
 }
 
 // Request schedules a directory read. It returns a function that waits until that read has ended, or until routes
-// returns true for the current mapping. The caller must call that function unless it is nil.
+// returns true for the current mapping. The caller must call that function unless it is nil. After a timeout, the
+// function returns false, and the login must be refused. But if the last read has failed, it returns true, so that
+// unlisted tenants can log in during an outage of the source.
 //
-// The function is nil if maxWaiting logins are already waiting, or if the read in progress has already lasted longer
-// than a login may wait. It is also nil if the read cannot begin now, and either hurry is set or the last read
-// failed. The read stays scheduled in all of these cases.
-func (r *Rereader) Request(hurry bool, routes func(*Mapping) bool) (wait func()) {
+// The function is nil if the last read for logins failed, and the next cannot begin now. For a login without a fallback,
+// which cannot reach a wrong server, it is also nil if maxWaiting such logins are waiting, or if the read in progress has
+// already lasted longer than a login may wait. The read stays scheduled in all of these cases.
+func (r *Rereader) Request(hasFallback bool, routes func(*Mapping) bool) (wait func() (mayRoute bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.schedule()
 	reading := !r.readStart.IsZero()
-	if r.waiting == maxWaiting || reading && time.Since(r.readStart) > r.maxWait || (hurry || r.failed) && (reading || time.Now().Before(r.notBefore)) {
+	read, deadline := r.lastBegun+1, time.Now().Add(r.maxWait)
+	switch {
+	case r.failed && (reading || time.Now().Before(r.notBefore)):
+		return nil
+	case hasFallback:
+		return func() bool { return r.await(read, deadline, routes) }
+	case r.waiting == maxWaiting, reading && time.Since(r.readStart) > r.maxWait:
 		return nil
 	}
 	r.waiting++
-	read, deadline := r.lastBegun+1, time.Now().Add(r.maxWait)
-	return func() {
-		r.await(read, deadline, routes)
+	return func() bool {
+		mayRoute := r.await(read, deadline, routes)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.waiting--
+		return mayRoute
 	}
 }
 
@@ -111,7 +142,9 @@ func (r *Rereader) awaitEndOfPause(ctx context.Context) bool {
 	for end := r.notBefore; ; {
 		select {
 		case <-r.expedited:
+			r.mu.Lock()
 			end = r.expeditedNotBefore
+			r.mu.Unlock()
 		case <-time.After(time.Until(end)):
 			return true
 		case <-ctx.Done():
@@ -120,32 +153,35 @@ func (r *Rereader) awaitEndOfPause(ctx context.Context) bool {
 	}
 }
 
-func (r *Rereader) await(read int64, deadline time.Time, routes func(*Mapping) bool) {
+func (r *Rereader) await(read int64, deadline time.Time, routes func(*Mapping) bool) (mayRoute bool) {
 	for {
 		r.mu.Lock()
 		ended, m, progress := r.lastEnded, r.mapping, r.progress
 		r.mu.Unlock()
 		if ended >= read || m != nil && routes(m) {
-			return
+			return true
 		}
 		select {
 		case <-progress:
+		case <-r.stopped:
+			return false
 		case <-time.After(time.Until(deadline)):
-			return
+			return r.lastReadFailed()
 		}
 	}
 }
 
+func (r *Rereader) lastReadFailed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stale
+}
+
 // Run serves requests until ctx ends. The outdated function cheaply tests whether the source
 // may have changed, and is not rate-limited. The read function must return only once its
-// result is in effect. If it returns context.Canceled, the logins wait for another read.
+// result is in effect. If it returns ErrInterrupted, the logins wait for another read.
 func (r *Rereader) Run(ctx context.Context, outdated func() bool, read func() error) {
-	defer func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.lastEnded = math.MaxInt64
-		r.wakeLogins()
-	}()
+	defer close(r.stopped)
 	for {
 		select {
 		case <-r.requested:
@@ -177,7 +213,8 @@ func (r *Rereader) serve(outdated func() bool, read func() error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if errors.Is(err, context.Canceled) {
+	if errors.Is(err, ErrInterrupted) {
+		pause = minPause // only operators interrupt reads, so clients cannot cause a load this way
 		r.schedule()
 	} else {
 		r.lastEnded, r.failed = r.lastBegun, err != nil

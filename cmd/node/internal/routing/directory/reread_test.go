@@ -45,7 +45,7 @@ func startSource(t *testing.T, takes time.Duration, result error) *slowSource {
 	return s
 }
 
-func measureWait(wait func()) time.Duration {
+func measureWait(wait func() bool) time.Duration {
 	began := time.Now()
 	if wait != nil {
 		wait()
@@ -108,7 +108,7 @@ func TestLoginStopsWaitingOnceItsNameIsKnown(t *testing.T) {
 
 func TestLoginOutlastsACanceledRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, results := newRereader(), []error{context.Canceled, nil}
+		r, results := newRereader(), []error{ErrInterrupted, nil}
 		go r.Run(t.Context(), func() bool { return true }, func() (err error) {
 			err, results = results[0], results[1:]
 			return err
@@ -171,19 +171,80 @@ func TestWhichLoginsReread(t *testing.T) {
 	}
 }
 
-func TestCommonUnlistedNamesDoNotWaitForTheRateLimit(t *testing.T) {
+func TestEachNewUnlistedNameGetsItsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := testLogins(t, startSource(t, 10*time.Millisecond, nil).Rereader, func(*configs.Config) {})
-		var total time.Duration
-		for i := range 1000 {
+		s := startSource(t, 10*time.Millisecond, nil)
+		d := testLogins(t, s.Rereader, func(*configs.Config) {})
+		for i := range int64(20) {
 			l := configs.Login{Database: fmt.Sprint("db", i)}
-			total += measureWait(d.Reread(l))
+			if wait := d.Reread(l); wait == nil || !wait() || s.ended.Load() != i+1 {
+				t.Fatalf("login %d was not routed after its own read", i)
+			}
 			d.Accepted(l)
 		}
-		if total > commonThreshold*minPause {
-			t.Errorf("the logins waited for %s", total)
+	})
+}
+
+func TestFallbackIsNeverUsedDuringASlowRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startSource(t, time.Hour, nil)
+		for range 2 { // in the second round, the read has already lasted longer than maxWait
+			var logins sync.WaitGroup
+			for range 2 * maxWaiting {
+				logins.Go(func() {
+					began := time.Now()
+					if wait := s.Request(true, never); wait == nil || wait() || time.Since(began) != maxWait {
+						t.Error("the login was not refused after its whole wait")
+					}
+				})
+			}
+			logins.Wait()
+			<-time.After(time.Second)
 		}
 	})
+}
+
+func TestFallbackIsUsedOnlyWhileTheLastReadHasFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startSource(t, time.Hour, nil)
+		for _, periodic := range []error{nil, errors.New("login failed"), nil} {
+			s.RecordRead(periodic)
+			if mayRoute := s.Request(true, never)(); mayRoute != (periodic != nil) {
+				t.Errorf("after the result %v, the login may be routed: %v", periodic, mayRoute)
+			}
+		}
+	})
+}
+
+func TestSuccessfulReloadEndsThePauseAfterAHungRead(t *testing.T) {
+	for _, result := range []error{errors.New("timeout"), ErrInterrupted} {
+		synctest.Test(t, func(t *testing.T) {
+			r, results := newRereader(), make(chan error)
+			go r.Run(t.Context(), func() bool { return true }, func() error { return <-results })
+			r.Request(true, never)()
+			results <- result
+			close(results)
+			synctest.Wait()
+			if waits := r.Request(true, never) != nil; waits != errors.Is(result, ErrInterrupted) {
+				t.Errorf("%v: a login waits: %v", result, waits)
+			}
+			synctest.Wait()
+			r.RecordRead(nil)
+			if wait := r.Request(true, never); wait == nil || !wait() {
+				t.Errorf("%v: after the reload, a login got no read", result)
+			}
+		})
+	}
+}
+
+func TestStoppedRereaderAllowsNoFallback(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r := newRereader()
+	r.Run(ctx, nil, nil)
+	if r.Request(true, never)() {
+		t.Error("the login may be routed without a read")
+	}
 }
 
 func TestOnlyAChangedFileIsOutdated(t *testing.T) {
