@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-func catalogConfig(t *testing.T, at net.Addr, password string) *configs.Config {
+func catalogConfig(t testing.TB, at net.Addr, password string) *configs.Config {
 	c := fileConfig(t)
 	c.Directory.File, c.Directory.Query = "", "SELECT 'a', 'b1'"
 	c.Directory.ConnectionString = configs.Secret(fmt.Sprintf("Server=127.0.0.1,%d;Database=catalog;User Id=sa;Password=%s;Encrypt=disable", at.(*net.TCPAddr).Port, password))
