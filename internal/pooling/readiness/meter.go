@@ -14,6 +14,9 @@ type Use struct {
 	Peak      int       `json:"peak"`
 	PeakAt    time.Time `json:"peak_at,omitzero"`
 	PeakParts Demand    `json:"peak_parts"`
+	// BusiestAverage is the highest 10-second average of the connections in use. It omits waiting requests, which do
+	// no work. A node before report.PartVersion 6 sends none.
+	BusiestAverage int `json:"busiest_average"`
 	// Burst is the highest demand of any sample.
 	Burst int `json:"burst"`
 	// Released and Inspected count idle transactions.
@@ -36,6 +39,7 @@ type Use struct {
 type Sample struct {
 	At                  time.Time
 	Demand              Demand
+	Waiting             int // the part of Demand.Running that has no connection
 	Keys, SharedKeys    int
 	Requests            uint64 // cumulative number of requests
 	Logins              int64  // cumulative number of server logins
@@ -55,6 +59,7 @@ func (u *Use) Add(o Use) {
 	u.Requests += o.Requests
 	u.Peak += o.Peak
 	u.PeakParts = u.PeakParts.plus(o.PeakParts)
+	u.BusiestAverage += o.BusiestAverage
 	u.Burst += max(o.Burst, o.Peak)
 	u.Released += o.Released
 	u.Inspected += o.Inspected
@@ -70,9 +75,10 @@ func (u *Use) Add(o Use) {
 // is ready for concurrent use.
 type Meter struct {
 	mu          sync.Mutex
-	use         Use // the measurement so far, without P99 and the peak
+	use         Use // the measurement so far, without P99, the peak and the average
 	levels      demandHistogram
 	filter      needFilter
+	average     movingAverage
 	first, last Sample
 }
 
@@ -98,6 +104,7 @@ func (m *Meter) Record(s Sample) {
 		m.levels.add(s.Demand.Total(), n)
 	}
 	m.filter.add(level{s.Demand, s.At})
+	m.average.add(s.At.Sub(m.use.Since), s.Demand.Total()-s.Waiting)
 	m.use.Burst = max(m.use.Burst, s.Demand.Total())
 	m.use.Keys, m.use.SharedKeys = max(m.use.Keys, s.Keys), max(m.use.SharedKeys, s.SharedKeys)
 }
@@ -109,6 +116,7 @@ func (m *Meter) Reset() {
 	m.use = Use{}
 	m.levels = nil
 	m.filter = needFilter{}
+	m.average = movingAverage{}
 }
 
 // Use returns the current measurement.
@@ -117,6 +125,7 @@ func (m *Meter) Use() Use {
 	defer m.mu.Unlock()
 	u := m.use
 	u.P99 = m.levels.p99(u.Requests)
+	u.BusiestAverage = m.average.busiest()
 	if need := m.filter.need(); need.Total() > 0 {
 		u.PeakAt = need.at
 		u.PeakParts = need.Demand

@@ -2,7 +2,6 @@ package readiness
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 )
@@ -33,8 +32,6 @@ const (
 	// A level is sustained if one in sustainedShare samples of a window reaches it: 5 seconds in 30.
 	windowSamples  = 300
 	sustainedShare = 6
-	// meanSamples is the time constant of the mean: a minute.
-	meanSamples = 600
 
 	// A gap of stallGap between samples means that the node has stalled. The requests that have piled up are then
 	// ignored for recoveryFactor times the gap, but at most for maxRecovery.
@@ -43,15 +40,13 @@ const (
 	maxRecovery    = 15 * time.Second
 )
 
-// needFilter finds the peak demand that a limit must cover. A shorter burst only queues requests. In a pool with
-// room, each request that arrives during a stall takes a connection, so the highest sample would measure the stall.
+// needFilter finds the highest demand that lasts, which describes the usual use. In a pool with room, each request
+// that arrives during a stall takes a connection, so the highest sample would measure the stall.
 type needFilter struct {
 	window []level // the latest samples, as a ring
 	taken  int     // samples so far
-	// meanRunning is the moving average of Demand.Running. It covers bursts that are too short to be sustained, but
-	// bring more work than the sustained level could do before the next burst.
-	meanRunning float64
-	peak        level
+	peak   level
+	above  int // the samples in the window that exceed the peak
 
 	lastAt, recoveredAt time.Time
 }
@@ -74,21 +69,41 @@ func (f *needFilter) add(l level) {
 		return
 	}
 	if last := (f.taken + windowSamples - 1) % windowSamples; f.taken > 0 && l.at.Sub(f.window[last].at) < SampleInterval/2 {
-		f.window[last].Demand = higher(f.window[last], l).Demand // a report takes an extra sample
+		previous := f.window[last]
+		f.replace(last, level{higher(previous, l).Demand, previous.at}) // a report takes an extra sample
 		return
 	}
 	if f.taken < windowSamples {
-		f.window = append(f.window, l)
-	} else {
-		f.window[f.taken%windowSamples] = l
+		f.window = append(f.window, level{})
 	}
+	f.replace(f.taken%windowSamples, l)
 	f.taken++
-	f.meanRunning += (float64(l.Running) - f.meanRunning) / meanSamples
-	if f.taken < windowSamples {
-		return
+	if f.taken >= windowSamples && f.above*sustainedShare >= windowSamples {
+		f.raisePeak()
 	}
-	if f.exceedsPeak() {
-		f.peak = f.sustained()
+}
+
+// replace overwrites one sample of the window.
+func (f *needFilter) replace(index int, l level) {
+	if f.exceedsPeak(f.window[index]) {
+		f.above--
+	}
+	if f.exceedsPeak(l) {
+		f.above++
+	}
+	f.window[index] = l
+}
+
+func (f *needFilter) exceedsPeak(l level) bool { return l.Total() > f.peak.Total() }
+
+// raisePeak makes the sustained level the peak. It sorts the window, so it runs only when that level is known to be higher.
+func (f *needFilter) raisePeak() {
+	f.peak = f.sustained()
+	f.above = 0
+	for _, l := range f.window {
+		if f.exceedsPeak(l) {
+			f.above++
+		}
 	}
 }
 
@@ -103,33 +118,14 @@ func (f *needFilter) recovering(at time.Time) bool {
 	return at.Before(f.recoveredAt)
 }
 
-// exceedsPeak reports whether the result of sustained is above the peak, without the cost of sorting.
-func (f *needFilter) exceedsPeak() bool {
-	above, peak := 0, f.peak.Total()
-	for _, l := range f.window {
-		if f.withMean(l).Total() > peak {
-			above++
-		}
-	}
-	return above*sustainedShare >= len(f.window)
-}
-
 // sustained returns the highest level that the window has sustained.
 func (f *needFilter) sustained() level {
 	if len(f.window) == 0 {
 		return level{}
 	}
-	levels := make([]level, len(f.window))
-	for i, l := range f.window {
-		levels[i] = f.withMean(l)
-	}
+	levels := slices.Clone(f.window)
 	slices.SortStableFunc(levels, func(a, b level) int { return cmp.Compare(b.Total(), a.Total()) })
 	return levels[(len(levels)-1)/sustainedShare]
-}
-
-func (f *needFilter) withMean(l level) level {
-	l.Running = max(l.Running, int(math.Round(f.meanRunning)))
-	return l
 }
 
 // need returns the peak. Until the window is full, that can also fall.

@@ -70,18 +70,18 @@ func TestMeter(t *testing.T) {
 	start := time.Unix(1000, 0)
 	m.Record(Sample{At: start, Requests: 500})
 	m.Record(Sample{At: start, Requests: 510})
-	if m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, PeakParts: Demand{Running: 1}, Burst: 1, P99: 1}) {
+	if m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, PeakParts: Demand{Running: 1}, BusiestAverage: 1, Burst: 1, P99: 1}) {
 		t.Errorf("requests between samples: %+v", m.Use())
 	}
 	stall := start.Add(time.Minute)
 	m.Record(Sample{At: start, Demand: Demand{Running: 6}, Requests: 1500})
 	m.Record(Sample{At: stall, Demand: Demand{Running: 90}, Requests: 1502})
-	if m.Use() != (Use{Since: start, Requests: 1002, Peak: 6, PeakAt: start, PeakParts: Demand{Running: 6}, Burst: 90, P99: 6}) {
+	if m.Use() != (Use{Since: start, Requests: 1002, Peak: 6, PeakAt: start, PeakParts: Demand{Running: 6}, BusiestAverage: 7, Burst: 90, P99: 6}) {
 		t.Errorf("after a stall: %+v", m.Use())
 	}
 	m.Reset()
 	m.Record(Sample{At: stall, Demand: Demand{Pins: 2}, Requests: 1600})
-	if m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall, PeakParts: Demand{Pins: 2}, Burst: 2}) {
+	if m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall, PeakParts: Demand{Pins: 2}, BusiestAverage: 1, Burst: 2}) {
 		t.Errorf("after a reset: %+v", m.Use())
 	}
 }

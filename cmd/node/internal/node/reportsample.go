@@ -41,23 +41,26 @@ func (rb *runningBucket) sampleUse(now time.Time) {
 		p.measured.Reset()
 		return
 	}
+	waiting := 0
+	if rb.isServing() {
+		waiting = int(g.Waiting.Load())
+	}
 	p.measured.Record(readiness.Sample{
-		At: now, Demand: rb.demand(held, now), Keys: int(g.Keys.Load()), SharedKeys: int(g.SharedKeys.Load()), Requests: rb.Traffic.Requests.Load(),
+		At: now, Demand: rb.demand(held, waiting, now), Waiting: waiting,
+		Keys: int(g.Keys.Load()), SharedKeys: int(g.SharedKeys.Load()), Requests: rb.Traffic.Requests.Load(),
 		Logins: rb.metrics.Logins.Total().Count, HostLogins: g.HostEvictions.Load(), Released: held.Released(), Inspected: p.inspector.Answers(),
 	})
 }
 
-// demand returns the connections that the bucket's clients would need now in a full pool.
-func (rb *runningBucket) demand(held *holding.Counts, now time.Time) readiness.Demand {
+// demand returns the connections that the bucket's clients would need now in a full pool, with one for each waiting request.
+func (rb *runningBucket) demand(held *holding.Counts, waiting int, now time.Time) readiness.Demand {
 	g := &rb.metrics.Governor.Gauges
 	d := readiness.Demand{Edits: held.Of(holding.Edit), Pins: held.Of(holding.Pin), Other: held.Of(holding.Other)}
 	d.Uninspected = held.Of(holding.Uninspected)
 	d.Edits += d.Uninspected
 	inspectable := held.Of(holding.Inspectable)
 	d.Running = max(int(g.InUse())-d.Total()-inspectable-held.Of(holding.Available), 0)
-	if rb.isServing() {
-		d.Running += int(g.Waiting.Load())
-	}
+	d.Running += waiting
 	if inspectable == 0 {
 		return d
 	}

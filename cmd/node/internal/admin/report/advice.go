@@ -97,7 +97,7 @@ func (b *Bucket) limitFor(needed int, s settings) int {
 	return b.clampWithReserve(limit, s)
 }
 
-const briefPeak = "The peak was brief: %d connections would have served 99%% of the requests without a wait. A lower limit queues requests only during such peaks."
+const briefPeak = "The peak was brief: %d connections would have served 99%% of the requests without a wait. But with that limit, requests can time out during such a peak."
 
 // clampWithReserve turns a need of n connections into a value for max_connections. It adds the reserve
 // connections, and raises the sum to at least min_idle. The result never exceeds the current

@@ -7,7 +7,7 @@ import (
 )
 
 // concludeMeasured sets the status, summary and notes of a bucket that already uses transaction
-// pooling. With enough data, it also recommends max_connections: the measured peak with headroom, plus
+// pooling. With enough data, it also recommends max_connections: the measured need with headroom, plus
 // one connection for each kind after the first.
 func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	m := b.Measured
@@ -26,7 +26,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	if s.sharesDatabasesNow {
 		keys = m.SharedKeys
 	}
-	limit := b.clampWithReserve(withHeadroom(m.Peak)+max(keys-1, 0), s)
+	limit := b.clampWithReserve(withHeadroom(b.measuredNeed())+max(keys-1, 0), s)
 	b.Calculation = b.describeLimit(max(keys-1, 0), limit, s)
 	switch b.Status, b.RecommendedConnections = Measured, b.MaxConnections; {
 	case b.isShort():
@@ -38,15 +38,19 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	}
 	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
 	b.addNoteIf(b.olderNodes > 0, "The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
+	b.addNoteIf(b.nodesWithoutAverage > 0, "For %s with a version before 0.17.0, the highest use takes the place of the busiest 10 seconds. So a lower limit may be enough.", count(int64(b.nodesWithoutAverage), "node"))
 	b.addReleaseNote()
 	b.addNoteIf(m.PeakParts.Uninspected > 0, "The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
 		"Such transactions count as open edits, but may only have read. If so, a lower limit is enough.", count(int64(m.PeakParts.Uninspected), "transaction"))
 	b.addNoteIf(m.PeakParts.Delayed > 1, "Of the other holds, %d waited for the inspection query. If the server answers it faster, a lower limit is enough.", m.PeakParts.Delayed)
 	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
-	b.addNoteIf(m.Burst > b.RecommendedConnections && !b.isShort(), "Use reached %d in a burst or a stall, which was too short to set the peak. Requests wait briefly at such times.", m.Burst)
+	b.addNoteIf(m.Burst > b.RecommendedConnections && !b.isShort(), "Use reached %d in a wave or a stall. With a limit of %d, requests wait at such times.", m.Burst, b.RecommendedConnections)
 	b.addNoteIf(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, host name or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
 	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
 }
+
+// measuredNeed returns the connections that serve both the usual use and the waves that are too short to set the peak.
+func (b *Bucket) measuredNeed() int { return max(b.Measured.Peak, b.Measured.BusiestAverage) }
 
 // addReleaseNote says if programs left transactions open, and the measurement has not tested their release.
 func (b *Bucket) addReleaseNote() {
@@ -63,15 +67,18 @@ func (b *Bucket) addReleaseNote() {
 
 // describeLimit lists the terms of the limit. kinds is the number of kinds of connection after the first.
 func (b *Bucket) describeLimit(kinds, limit int, s settings) string {
-	peak := b.Measured.Peak
-	text, sum := fmt.Sprintf("peak %d", peak), peak
+	need, basis := b.measuredNeed(), "peak"
+	if need > b.Measured.Peak {
+		basis = "busiest 10-second average"
+	}
+	text, sum := fmt.Sprintf("%s %d", basis, need), need
 	add := func(n int, purpose string) {
 		if n > 0 {
 			text += fmt.Sprintf(" + %d %s", n, purpose)
 			sum += n
 		}
 	}
-	add(withHeadroom(peak)-peak-1, "headroom (25%)")
+	add(withHeadroom(need)-need-1, "headroom (25%)")
 	add(1+b.furtherInspectors(s), "for inspection and lookups")
 	add(kinds, "for further kinds of connection")
 	add(b.reserved(s), "reserve")
@@ -95,6 +102,14 @@ func (b *Bucket) describePeak() string {
 		parts = append(parts, fmt.Sprintf("%d on older nodes", rest))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// describeAverage gives the busiest average. The command line can also print the report of an older node, which has none.
+func (b *Bucket) describeAverage() string {
+	if b.Measured.BusiestAverage == 0 {
+		return "unknown to a node before 0.17.0, so this limit may be too low for a wave of requests"
+	}
+	return count(int64(b.Measured.BusiestAverage), "connection") + " in use on average"
 }
 
 // describeReleases says how many idle transactions were released and inspected.

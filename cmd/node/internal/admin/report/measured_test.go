@@ -124,3 +124,40 @@ func TestRemedyTellsDynamicSQLFromMissingPermission(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitCoversTheBusiestAverage(t *testing.T) {
+	o := measurement("b1")
+	o.Measured.BusiestAverage = 12
+	o.Measured.Burst = 40
+	text := unwrapped(Build([]Part{partOf(PartVersion, o), partOf(PartVersion, o)}, now))
+	for _, want := range []string{
+		"Busiest 10 seconds: 24 connections", "Limit: busiest 10-second average 24 + 6 headroom", "max_connections: 32",
+		"With a limit of 32, requests wait", "A stall inflates", "as the server can afford",
+	} {
+		if !strings.Contains(text, want) || strings.Contains(text, "briefly") || strings.Contains(text, "0.17.0") {
+			t.Errorf("want %q: %s", want, text)
+		}
+	}
+}
+
+// The peak of version 5 omits waves, so only the highest sample is a safe substitute for the average.
+func TestMeasurementOfVersion5(t *testing.T) {
+	const reply = `{"version":5,"node":"node-2","buckets":[{"id":"b1","pooling":"transaction","max_connections":100,"has_login":true,"unobserved_connections":1,
+		"measured":{"since":"2026-02-01T00:00:00Z","requests":900,"peak":1,"peak_parts":{"running_requests":1},"burst":42,"p99":40,"pool_keys":1,"shared_pool_keys":1}}]}`
+	var older Part
+	if err := json.Unmarshal([]byte(reply), &older); err != nil {
+		t.Fatal(err)
+	}
+	current := partOf(PartVersion, measurement("b1"))
+	for _, parts := range [][]Part{{older, current}, {current, older}} {
+		r := Build(parts, now)
+		if b := r.Buckets[0]; b.Measured.Peak != 9 || b.Measured.BusiestAverage != 48 || b.RecommendedConnections != 62 ||
+			!strings.Contains(unwrapped(r), "For 1 node with a version before 0.17.0") {
+			t.Error(r.Text())
+		}
+	}
+	fromOlderNode := Report{Buckets: []Bucket{{Observation: older.Buckets[0], Status: Measured}}}
+	if text := unwrapped(fromOlderNode); !strings.Contains(text, "may be too low for a wave") {
+		t.Error(text)
+	}
+}

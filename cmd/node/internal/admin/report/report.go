@@ -24,8 +24,9 @@ type Query struct {
 // measurement. Nodes that know only version 1 ignore those fields. Version 3 added Callers and the server logins,
 // and its estimates use the same code as transaction pooling. Version 4 added the programs' behavior, and the logins
 // that host names cause. Version 5 added the waiting clients, the parts of the measured peak and the counts of
-// transactions, and its peak omits bursts and the connections that a waiting request would get.
-const PartVersion = 5
+// transactions, and its peak omits bursts and the connections that a waiting request would get. Version 6 added the
+// busiest average, and its peak no longer includes the mean of the running requests.
+const PartVersion = 6
 
 // Part is one node's contribution to a report.
 type Part struct {
@@ -120,7 +121,7 @@ type Bucket struct {
 	// Ready it is only a forecast. With status Measured it is the value to configure.
 	RecommendedConnections int       `json:"recommended_max_connections,omitempty"`
 	ServerLogins           LoginCost `json:"server_logins,omitzero"`
-	// Calculation says in words how the measured peak becomes a limit.
+	// Calculation says in words how the measured use becomes a limit.
 	Calculation string `json:"limit_calculation,omitempty"`
 	// InspectedConnections is the forecast if inspection releases every transaction that it might. It is 0 unless that
 	// is lower than RecommendedConnections.
@@ -133,9 +134,10 @@ type Bucket struct {
 
 	lowestReserve int // among the nodes' reserve_connections
 
-	olderNodes     int  // the nodes whose measurement is from before version 5
-	observingNodes int  // the nodes that have observed clients
-	unmeasured     bool // at least one node has no measurement for the bucket
+	olderNodes          int  // the nodes whose measurement is from before version 5
+	nodesWithoutAverage int  // the nodes whose measurement is from before version 6
+	observingNodes      int  // the nodes that have observed clients
+	unmeasured          bool // at least one node has no measurement for the bucket
 }
 
 // Status is the conclusion for a bucket.
@@ -172,6 +174,10 @@ func Build(parts []Part, now time.Time) Report {
 		s.ignoresHostName = s.ignoresHostName || p.IgnoresHostName
 		s.codeChecksPerSecond = max(s.codeChecksPerSecond, p.CodeChecks)
 		for _, o := range p.Buckets {
+			lacksAverage := p.Version < 6 && !o.Measured.Since.IsZero()
+			if lacksAverage { // no average exceeds the highest sample, which is Peak before version 5
+				o.Measured.BusiestAverage = max(o.Measured.Burst, o.Measured.Peak)
+			}
 			if i, ok := index[o.ID]; ok {
 				r.Buckets[i].merge(o)
 			} else {
@@ -181,6 +187,9 @@ func Build(parts []Part, now time.Time) Report {
 			b.unmeasured = b.unmeasured || o.Measured.Since.IsZero()
 			if p.Version < 5 && !o.Measured.Since.IsZero() {
 				b.olderNodes++
+			}
+			if lacksAverage {
+				b.nodesWithoutAverage++
 			}
 			if o.Clients > 0 {
 				b.observingNodes++

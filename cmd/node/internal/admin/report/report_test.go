@@ -70,7 +70,7 @@ func TestRecommendation(t *testing.T) {
 
 func measurement(id string) Observation {
 	return Observation{ID: id, Pooling: "transaction", MaxConnections: 100, Measured: readiness.Use{
-		Since: now.Add(-48 * time.Hour), Requests: 5000, Peak: 8, PeakParts: readiness.Demand{Running: 8}, P99: 7, Keys: 1, SharedKeys: 1,
+		Since: now.Add(-48 * time.Hour), Requests: 5000, Peak: 8, PeakParts: readiness.Demand{Running: 8}, BusiestAverage: 6, P99: 7, Keys: 1, SharedKeys: 1,
 	}}
 }
 

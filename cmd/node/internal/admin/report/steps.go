@@ -54,7 +54,7 @@ func (r *Report) recommend(s settings) {
 	}
 	r.addPreparations(s)
 	add(pool.Len() > 0, "Add this key on every node. Then, on one node at a time, "+startupkey.Action()+".", section("pool", pool.String()))
-	add(limits.Len() > 0, "Lower these limits on every node, and run: "+reload, section("buckets", limits.String()))
+	add(limits.Len() > 0, "Lower these limits on every node, but keep more room if the server can afford it. Then run: "+reload, section("buckets", limits.String()))
 	add(modes.Len() > 0, "Add these keys to the existing entries on every node. Do not lower their limits yet. Then run: "+reload, section("buckets", modes.String()))
 	switching = switching || modes.Len() > 0
 	add(switching, "Restart the application instances one at a time. Connected clients keep session pooling until then. To see which remain, run: sluice console 'FLEET SHOW POOLING'", "")

@@ -79,8 +79,11 @@ func (r *Report) writeMeasured(w *page) {
 	}
 	writeTable(w, "", rows)
 	w.WriteString("\nThese buckets have transaction pooling. USE is the connections that clients need, or wait for.\n" +
-		"PEAK USE lasted 5 seconds in 30, and sets the limit. 99% USE includes shorter bursts, so it can\n" +
-		"exceed the limit. Such bursts only make requests wait briefly.\n")
+		"PEAK USE lasted 5 seconds in 30. The limit covers it, and the average of the busiest 10 seconds.\n" +
+		"99% USE includes shorter waves, so it can exceed the limit. Requests then wait for a connection.\n" +
+		"A stall inflates these figures. After a stall, measure again with sluice report --reset.\n" +
+		"\nRoom above the recommended limit absorbs waves of requests and queues for locks. A stall fills\n" +
+		"that room, so allow as many connections as the server can afford.\n")
 
 	measured = slices.DeleteFunc(measured, func(b Bucket) bool { return b.Status != Measured })
 	slices.SortStableFunc(measured, func(a, b Bucket) int { return b.Measured.Peak - a.Measured.Peak })
@@ -88,6 +91,7 @@ func (r *Report) writeMeasured(w *page) {
 		fmt.Fprintf(w, "\nBucket %s: measured since %s, peak at %s\n", status.Printable(b.ID), timestamp(b.Measured.Since), timestamp(b.Measured.PeakAt))
 		w.WriteString(w.wrap("  Peak use: ", "    ", b.describePeak()))
 		w.WriteString(w.wrap("  Idle transactions: ", "    ", b.describeReleases()))
+		w.WriteString(w.wrap("  Busiest 10 seconds: ", "    ", b.describeAverage()))
 		if b.Calculation != "" { // an older node sends none
 			w.WriteString(w.wrap("  Limit: ", "    ", b.Calculation))
 		}
