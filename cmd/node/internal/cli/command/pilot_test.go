@@ -101,7 +101,7 @@ func TestProgramFollowsThePilot(t *testing.T) {
 	variable, password, _ := strings.Cut(p.next("export")[0], "=")
 	t.Setenv(variable, password)
 	var verdict strings.Builder
-	if err := run(t.Context(), p.next("sluice verify"), &verdict, &verdict); err != nil || !regexp.MustCompile(`Inspection: +safe`).MatchString(verdict.String()) {
+	if err := run(t.Context(), p.next("sluice verify"), &verdict, &verdict); err != nil || !regexp.MustCompile(`Inspection: +safe.*\nCheck head-blocker: +passed`).MatchString(verdict.String()) {
 		t.Fatal(err, &verdict)
 	}
 

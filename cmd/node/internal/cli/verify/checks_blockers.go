@@ -9,10 +9,13 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/inspect"
 )
 
+// headBlocker is the ID of the check on which idle_blocker_timeout depends.
+const headBlocker = "head-blocker"
+
 const riskOfGuessedBlocker = "sluice status cannot confirm a head blocker, and idle_blocker_timeout does not work."
 
 func blockerCheck() check {
-	c := inspectionCheck("head-blocker", "", riskOfGuessedBlocker, checkHeadBlocker)
+	c := inspectionCheck(headBlocker, "", riskOfGuessedBlocker, checkHeadBlocker)
 	c.title = "The server names the session for whose lock a request waits"
 	c.remedy = noBlockerTimeout
 	return c

@@ -88,6 +88,7 @@ func (p Printer) Summary(report Report) {
 	p.mode("Session pooling:     ", v.Session)
 	p.mode("Transaction pooling: ", v.Transaction)
 	p.printInspection(v.Inspection)
+	p.printHeadBlocker(report.Results)
 	if len(v.Kerberos) > 0 {
 		p.line("Kerberos:            ", terminal.Red, "not ready; see "+formatIDs(v.Kerberos))
 	}
@@ -198,6 +199,25 @@ func (p Printer) printInspection(v ModeVerdict) {
 		return
 	}
 	p.mode(heading, v)
+}
+
+// printHeadBlocker prints the result of the check that an operator needs before setting idle_blocker_timeout.
+func (p Printer) printHeadBlocker(results []Result) {
+	const heading, advice = "Check head-blocker:  ", ", so leave idle_blocker_timeout off"
+	status := Skipped
+	if i := slices.IndexFunc(results, func(r Result) bool { return r.ID == headBlocker }); i >= 0 {
+		status = results[i].Status
+	}
+	switch status {
+	case Passed:
+		p.line(heading, terminal.Green, "passed")
+	case Failed:
+		p.line(heading, terminal.Red, "failed"+advice)
+	case Skipped:
+		p.line(heading, terminal.Yellow, "skipped"+advice)
+	default:
+		p.line(heading, terminal.Yellow, "inconclusive"+advice)
+	}
 }
 
 // line prints a label in a color, and text that is wrapped to the right of it. The text can come from

@@ -19,3 +19,24 @@ func TestProgressContinuesDuringASlowCheck(t *testing.T) {
 		}
 	})
 }
+
+func TestSummarySaysWhetherHeadBlockerHasPassed(t *testing.T) {
+	const advice = ", so leave idle_blocker_timeout off"
+	for _, tc := range []struct {
+		result Result
+		want   string
+	}{
+		{Result{ID: headBlocker, Status: Passed}, "passed"},
+		{Result{ID: headBlocker, Status: Failed}, "failed" + advice},
+		{Result{ID: headBlocker, Status: Skipped}, "skipped" + advice},
+		{Result{ID: headBlocker, Status: Inconclusive}, "inconclusive" + advice},
+		{Result{ID: "another", Status: Passed}, "skipped" + advice},
+	} {
+		var out strings.Builder
+		results := []Result{tc.result}
+		Printer{Out: &out}.Summary(Report{Results: results, Verdict: verdictOn(results)})
+		if !strings.Contains(out.String(), "\nCheck head-blocker:  "+tc.want+"\n") {
+			t.Errorf("want %q:\n%s", tc.want, &out)
+		}
+	}
+}
