@@ -47,7 +47,8 @@ func initCommand() *cobra.Command {
 		Use:   "init [flags] [CONNECTION_STRING | FILE]...",
 		Short: "Create a configuration from connection strings or interactively",
 		Long: `Create buckets.yaml with one bucket per server, and proxy.yaml if it does not
-exist. Existing files are never overwritten.
+exist. Also create recovery.key for session recovery, unless proxy.yaml sets a
+recovery or gossip key. Existing files are never overwritten.
 
 Each argument is a connection string, a server name, or a file: web.config,
 appsettings.json, a Compose file, an .env, .properties or .ini file, a CSV

@@ -19,7 +19,7 @@ import (
 // maxListedBuckets is how many buckets init and check list one by one.
 const maxListedBuckets = 10
 
-// writeConfiguration writes buckets.yaml, its password files and directory, and proxy.yaml if there is none. It
+// writeConfiguration writes buckets.yaml, the files that it refers to, and proxy.yaml if there is none. It
 // never changes an existing file.
 func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error {
 	proxy, buckets := filepath.Join(dir, "proxy.yaml"), filepath.Join(dir, "buckets.yaml")
@@ -41,6 +41,15 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 	token := filepath.Join(dir, adminTokenFile)
 	if o.adminToken {
 		setting, err := adminTokenSetting(token, proxy)
+		if err != nil {
+			return err
+		}
+		text = setting + text
+	}
+	recoveryKey := filepath.Join(dir, recoveryKeyFile)
+	needsRecoveryKey := !o.preset.fleet.isSet() && !setsRecoveryKey(proxy) // a fleet's preset includes the key
+	if needsRecoveryKey {
+		setting, err := recoveryKeySetting(recoveryKey)
 		if err != nil {
 			return err
 		}
@@ -78,6 +87,12 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 		if err := writeAdminToken(token, secrets, out); err != nil {
 			return err
 		}
+	}
+	if needsRecoveryKey {
+		if err := createOrKeep(recoveryKey, newKey(), secrets, out); err != nil {
+			return err
+		}
+		p.note("", recoveryKeyFile+" lets drivers recover idle connections. If you run several nodes, give them all the same file.")
 	}
 	if o.preset.fleet.isSet() {
 		if err := writeFleetFiles(dir, settings, secrets, out); err != nil {

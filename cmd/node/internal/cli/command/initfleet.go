@@ -1,8 +1,6 @@
 package command
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -126,9 +124,7 @@ func (f fleetPreset) settings(dir string) []setting {
 // writeFleetFiles writes the keys and the stop timeout. It keeps existing keys, which other nodes may use.
 func writeFleetFiles(dir string, settings, secrets fileaccess.Readers, out io.Writer) error {
 	for _, name := range []string{gossipKeyFile, recoveryKeyFile} {
-		key := make([]byte, 32)
-		rand.Read(key)
-		if err := createOrKeep(filepath.Join(dir, name), base64.StdEncoding.EncodeToString(key)+"\n", secrets, out); err != nil {
+		if err := createOrKeep(filepath.Join(dir, name), newKey(), secrets, out); err != nil {
 			return err
 		}
 	}
