@@ -9,5 +9,5 @@ func Action() string {
 	if runtime.GOOS == "windows" {
 		return "restart the node"
 	}
-	return "run sluice upgrade"
+	return "run sluice upgrade --keep-clients"
 }

@@ -142,7 +142,7 @@ func (h upgradeHost) CheckRedirects(ctx context.Context) ([]routing.Redirect, ro
 	}
 	switch _, unconfirmed := errors.AsType[routing.RedirectError](err); {
 	case unconfirmed:
-		return nil, history, fmt.Errorf("%w, and then upgrade", err)
+		return nil, history, fmt.Errorf("%w, and then run sluice upgrade --keep-clients", err)
 	case err != nil && routing.GuardingKey(running, cfg) != "":
 		return nil, history, fmt.Errorf("%s is set, and the running version cannot check the files; make this change after the upgrade: %w", routing.GuardingKey(running, cfg), err)
 	}

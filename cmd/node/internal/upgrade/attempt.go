@@ -18,6 +18,7 @@ type Attempt struct {
 	mode           status.UpgradeMode
 	timeout        time.Duration   // how long the caller waits; 0 if unknown
 	canKeepClients bool            // the new version lets this process go on serving its clients
+	drainsAnyone   bool            // a note announces a drain of some clients, in any process
 	drainedClients int64           // clients of an earlier upgrade's process whose drain has begun
 	notes          []string        // for the operator
 	history        routing.History // for the new process
@@ -38,6 +39,7 @@ func (a *Attempt) allowDrain(clients string) error {
 	if a.mode == status.UpgradeKeepingClients {
 		return fmt.Errorf("%w %s", errWouldDrain, clients)
 	}
+	a.drainsAnyone = true
 	a.notes = append(a.notes, "the upgrade drains "+clients)
 	return nil
 }
@@ -59,18 +61,27 @@ var (
 func (c *Coordinator) Run(ctx context.Context, mode status.UpgradeMode, timeout time.Duration) (lines []string, err error) {
 	attempt := &Attempt{coordinator: c, mode: mode, timeout: timeout}
 	err = c.runAttempt(ctx, attempt)
-	outcome := "the new version cannot run beside the running one (see the log); logins wait until the node has drained"
 	switch {
 	case err != nil && attempt.drainedClients > 0:
 		return nil, fmt.Errorf("%w; the process of an earlier upgrade, with %s, has been told to drain", err, formatClientCount(attempt.drainedClients))
 	case err != nil:
 		return nil, err
-	case attempt.canKeepClients && mode != status.UpgradeWithDrain:
-		outcome = AcceptsClients + "; existing clients stay connected"
-	case c.life.Phase().Replaced():
-		outcome = AcceptsClients + "; the previous version drains in the background"
 	}
-	return append([]string{outcome}, attempt.notes...), nil
+	return append([]string{attempt.describeOutcome(c.life.Phase().Replaced())}, attempt.notes...), nil
+}
+
+// describeOutcome summarizes a successful upgrade. replaced means that the new process has taken over the ports.
+func (a *Attempt) describeOutcome(replaced bool) string {
+	keepsServing := a.canKeepClients && a.mode != status.UpgradeWithDrain
+	switch {
+	case keepsServing && a.drainsAnyone:
+		return AcceptsClients + "; the upgrade disconnects the clients that it cannot keep"
+	case keepsServing:
+		return AcceptsClients + "; existing clients stay connected"
+	case replaced:
+		return AcceptsClients + "; the previous version drains in the background"
+	}
+	return "the new version cannot run beside the running one (see the log); logins wait until the node has drained"
 }
 
 func (c *Coordinator) runAttempt(ctx context.Context, attempt *Attempt) error {

@@ -28,7 +28,7 @@ const (
 
 // errPreviousStillRunning fails an upgrade. An upgrade never kills a previous process instead, because that process
 // may be the main process, or may relay TLS.
-var errPreviousStillRunning = errors.New("the process of the previous upgrade has not ended; repeat the upgrade, or restart the node if that process hangs")
+var errPreviousStillRunning = errors.New("the process of the previous upgrade has not ended; run sluice upgrade --keep-clients later. If that process hangs, restart the node, which disconnects its clients")
 
 // Prepare drains the previous processes that cannot run concurrently with a new process of the given layout.
 // Call it only once the new binary has passed its checks.

@@ -25,9 +25,9 @@ func (s *summary) addAdvice(rows []status.Row, matches func(status.Diagnosis) bo
 // addFailedUpgrade adds the failed upgrade in a row of SHOW HEALTH, if it has one.
 func (s *summary) addFailedUpgrade(r status.Row) {
 	if failure := r["failed_upgrade"]; failure != "" {
-		remedy := "The previous version keeps serving, but a restart may fail. Correct the cause and run sluice upgrade, or reinstall that version."
+		remedy := "The previous version keeps serving, but a restart may fail. Correct the cause and run sluice upgrade --keep-clients, or reinstall that version."
 		if routing.IsRefusal(failure) {
-			remedy = "The previous version keeps serving, but a restart would apply the redirect. Correct or confirm it, and run sluice upgrade."
+			remedy = "The previous version keeps serving, but a restart would apply the redirect. Correct or confirm it, and run sluice upgrade --keep-clients."
 		}
 		s.Advice = append(s.Advice, Advice{Node: r["node"], Text: "the upgrade failed at " + failure, Remedy: remedy})
 	}

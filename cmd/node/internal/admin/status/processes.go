@@ -35,7 +35,7 @@ func (l *Lag) problems() []Problem {
 		return nil
 	}
 	return []Problem{{Kind: "reload", Text: fmt.Sprintf(
-		"clients that are held because the routes of the previous process are out of date: %d. Correct the files and reload, or drain that process with sluice upgrade --drain", l.Held)}}
+		"clients that are held because the routes of the previous process are out of date: %d. Correct the files and reload, or find those clients in SHOW PREVIOUS and disconnect them with KILL", l.Held)}}
 }
 
 func showProcesses(_ context.Context, n *Node, _ Query) Table {

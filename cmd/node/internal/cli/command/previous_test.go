@@ -78,7 +78,7 @@ func TestProgramKeepsClientsInThePreviousProcess(t *testing.T) {
 			t.Errorf("RELOAD has not reached all processes:\n%s", rows)
 		}
 
-		wantMatch(t, p.output("upgrade"), "drains 1 client that an earlier upgrade left.*error: <nil>")
+		wantMatch(t, p.output("upgrade"), "cannot keep.*drains 1 client that an earlier upgrade left.*error: <nil>")
 		if useCart(t, old) == nil {
 			t.Error("the client of the oldest process is still served")
 		}
@@ -98,7 +98,7 @@ func TestProgramUpgradeDrainsOnlyWhomItMust(t *testing.T) {
 	edit(t, p.config, "tls: {mode: optional}", "tls: {mode: required}")
 	wantMatch(t, p.output("upgrade", "--keep-clients"), "would drain 1 client that the new configuration refuses .tls.mode")
 	wantMatch(t, useCart(t, plain), "<nil>")
-	wantMatch(t, p.output("upgrade"), "drains 1 client that the new configuration refuses.*error: <nil>")
+	wantMatch(t, p.output("upgrade"), "cannot keep.*drains 1 client that the new configuration refuses.*error: <nil>")
 	nodetest.Eventually(t, "the unencrypted client is disconnected", func() bool { return useCart(t, plain) != nil })
 	wantMatch(t, useCart(t, encrypted), "<nil>")
 	wantMatch(t, p.mustCommand("KILL WHERE app = 'till'"), "clients killed: 1")

@@ -150,7 +150,7 @@ func TestReloadAFleet(t *testing.T) {
 	}
 	edit(1) // node-2 has no configuration to reload
 	o.do(1, []string{"reload", "--fleet"}, "node-1: reloaded\n", "  bucket bucket-001: max_connections 4 -> 6\n", "  log.level debug -> info\n",
-		"  admin.metrics_token \"\" -> ********\n", "  not applied until you run sluice upgrade: admin.statements\n", "node-2: failed\n  RELOAD failed", "not all nodes confirmed")
+		"  admin.metrics_token \"\" -> ********\n", "  not applied until you run sluice upgrade --keep-clients: admin.statements\n", "node-2: failed\n  RELOAD failed", "not all nodes confirmed")
 	edit(2)
 	o.do(0, []string{"reload", "--fleet"}, "node-2: reloaded\n", "max_connections 4 -> 6")
 	f.Nodes[0].Next = config(1)

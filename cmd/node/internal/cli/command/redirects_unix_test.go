@@ -44,7 +44,7 @@ func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.expect(2, []string{"status"}, "refused redirect: bucket bucket-001, with 4 clients")
-	o.do(1, upgrade, "--redirect "+first, "and then upgrade")
+	o.do(1, upgrade, "--redirect "+first, "and then run sluice upgrade --keep-clients")
 	checkWrites()
 
 	t.Log("the new process allows the return to the previous addresses")
@@ -63,7 +63,7 @@ func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
 	}
 	o.expect(2, []string{"status"}, "refused redirect: bucket bucket-001, with 4 clients, gets the new address")
 	newHost := "bucket-001=localhost:" + port(sites[0])
-	o.do(1, upgrade, "confirm_new_hosts is set", "--redirect "+newHost, "and then upgrade")
+	o.do(1, upgrade, "confirm_new_hosts is set", "--redirect "+newHost, "and then run sluice upgrade --keep-clients")
 	o.do(0, []string{"reload", "--fleet", "--redirect", newHost})
 	o.do(0, upgrade)
 	edit(t, buckets, renamed, host)

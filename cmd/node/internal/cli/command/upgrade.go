@@ -21,16 +21,20 @@ func upgradeCommand() *cobra.Command {
 		Use:   "upgrade",
 		Short: byPlatform("Upgrade a running node to the newly installed binary", "Upgrade a running node in place (not for nodes on Windows)"),
 		Long: `Upgrade a running node in place, and wait until the new version is ready.
-Clients stay connected, and all versions share one max_connections. If the new
-version fails to start, the old one keeps serving. The command then watches the
-node while clients pass to the new version, and fails if a process crashes.
+All versions share one max_connections. If the new version fails to start, the
+old one keeps serving. The command then watches the node while clients pass to
+the new version, and fails if a process crashes.
 
-The upgrade drains the clients that it cannot keep, and prints their number:
-those that the new configuration refuses, and those in the older of two previous
-processes. To or from a version before 0.11.0, it drains everyone.` + byPlatform("", `
+Use --keep-clients: clients then stay connected, or nothing is upgraded.
+
+Without that flag, the upgrade disconnects the clients that it cannot keep, and
+prints their number: those that the new configuration refuses, and those in the
+older of two previous processes. To or from a version before 0.11.0, and for
+some startup keys, it disconnects everyone.` + byPlatform("", `
 
 A node on Windows cannot do this. Stop it, replace sluice.exe, and start it.`),
-		Args: rejectArguments,
+		Example: "  sluice upgrade --keep-clients",
+		Args:    rejectArguments,
 	}
 	n := addConnectionFlags(c, 3*time.Minute)
 	c.Flags().StringVar(&n.HealthAddress, "health", "", "`host:port` of the node's health endpoint, if it differs from --address")
