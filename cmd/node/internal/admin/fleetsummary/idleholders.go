@@ -21,8 +21,9 @@ func (s *summary) addIdleHolderAdvice(rows []status.Row) {
 			continue
 		}
 		usual, specific := status.SplitTransactionRemedy(a.Remedy)
+		hasOnlyUsualRemedy := usual != "" && specific == ""
 		for _, r := range byBucket[b.ID] {
-			if r["what_helps"] == status.AwaitsSlowInspection && usual != "" && specific == "" {
+			if r["what_helps"] == status.AwaitsSlowInspection && hasOnlyUsualRemedy {
 				a.Remedy = status.AwaitsSlowInspection // not every node has noticed it
 			}
 			if status.PoolingDiagnosis(r).IsOverload() {

@@ -6,51 +6,82 @@ import (
 	"time"
 )
 
-// concludeMeasured sets the status, summary and notes of a bucket that already uses transaction
-// pooling. With enough data, it also recommends max_connections: the measured need with headroom, plus
-// one connection for each kind after the first.
+// concludeMeasured sets the status and summary of a bucket that already uses transaction pooling. If the measurement
+// is complete, it also recommends max_connections, and adds notes on how far to trust that value.
 func (b *Bucket) concludeMeasured(s settings, now time.Time) {
-	m := b.Measured
+	observedClients := b.Connections // they logged in during observe mode, and each still has its own connection
 	switch {
-	case b.Connections > 0:
-		b.Status, b.Summary = Switching, fmt.Sprintf("keep max_connections %d: %d clients still have session pooling", b.MaxConnections, b.Connections)
-		return
+	case observedClients > 0:
+		b.Status = Switching
+		b.Summary = fmt.Sprintf("keep max_connections %d: %d clients still have session pooling", b.MaxConnections, observedClients)
 	case b.unmeasured || s.partial:
-		b.Status, b.Summary = TooLittleData, "too little data: not every node has measured this bucket"
-		return
-	case m.Requests < minRequests:
-		b.setTooFewRequests(m.Requests)
-		return
-	}
-	keys := m.Keys
-	if s.sharesDatabasesNow {
-		keys = m.SharedKeys
-	}
-	limit := b.clampWithReserve(withHeadroom(b.measuredNeed())+max(keys-1, 0), s)
-	b.Calculation = b.describeLimit(max(keys-1, 0), limit, s)
-	switch b.Status, b.RecommendedConnections = Measured, b.MaxConnections; {
-	case b.isShort():
-		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
-	case 10*limit > 9*b.MaxConnections:
-		b.Summary = fmt.Sprintf("keep max_connections %d", b.MaxConnections)
+		b.Status = TooLittleData
+		b.Summary = "too little data: not every node has measured this bucket"
+	case b.Measured.Requests < minRequests:
+		b.setTooFewRequests(b.Measured.Requests)
 	default:
-		b.RecommendedConnections, b.Summary = limit, fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
+		b.Status = Measured // set first, because isShort depends on it
+		b.recommendMeasuredLimit(s)
+		b.addMeasurementNotes(s, now)
 	}
-	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
-	b.addNoteIf(b.olderNodes > 0, "The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
-	b.addNoteIf(b.nodesWithoutAverage > 0, "For %s with a version before 0.17.0, the highest use takes the place of the busiest 10 seconds. So a lower limit may be enough.", count(int64(b.nodesWithoutAverage), "node"))
-	b.addReleaseNote()
-	b.addNoteIf(m.PeakParts.Uninspected > 0, "The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
-		"Such transactions count as open edits, but may only have read. If so, a lower limit is enough.", count(int64(m.PeakParts.Uninspected), "transaction"))
-	b.addNoteIf(m.PeakParts.Delayed > 1, "Of the other holds, %d waited for the inspection query. If the server answers it faster, a lower limit is enough.", m.PeakParts.Delayed)
-	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
-	b.addNoteIf(m.Burst > b.RecommendedConnections && !b.isShort(), "Use reached %d in a wave or a stall. With a limit of %d, requests wait at such times.", m.Burst, b.RecommendedConnections)
-	b.addNoteIf(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, host name or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
-	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
+}
+
+// recommendMeasuredLimit calculates the limit that the measured use needs. It recommends that limit only if no requests
+// wait, and the change saves at least 10%. Otherwise RecommendedConnections is the current limit.
+func (b *Bucket) recommendMeasuredLimit(s settings) {
+	furtherKinds := max(b.connectionKinds(s)-1, 0)
+	limit := b.clampWithReserve(withHeadroom(b.measuredNeed())+furtherKinds, s)
+	b.Calculation = b.describeLimit(furtherKinds, limit, s)
+
+	savesTenPercent := 10*limit <= 9*b.MaxConnections
+	switch {
+	case b.isShort():
+		b.RecommendedConnections = b.MaxConnections // only the DBA knows whether the server can take more
+		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
+	case savesTenPercent:
+		b.RecommendedConnections = limit
+		b.Summary = fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
+	default:
+		b.RecommendedConnections = b.MaxConnections
+		b.Summary = fmt.Sprintf("keep max_connections %d", b.MaxConnections)
+	}
+}
+
+// connectionKinds returns the most kinds of connection that were open at once. Connections of different kinds, such as
+// those of two logins, cannot serve each other's clients.
+func (b *Bucket) connectionKinds(s settings) int {
+	if s.sharesDatabasesNow {
+		return b.Measured.SharedKeys
+	}
+	return b.Measured.Keys
 }
 
 // measuredNeed returns the connections that serve both the usual use and the waves that are too short to set the peak.
 func (b *Bucket) measuredNeed() int { return max(b.Measured.Peak, b.Measured.BusiestAverage) }
+
+// addMeasurementNotes adds a note for each reason why the recommended limit may be too low or too high.
+func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
+	m, kinds := b.Measured, b.connectionKinds(s)
+	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod,
+		"Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
+	b.addNoteIf(b.olderNodes > 0,
+		"The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
+	b.addNoteIf(b.nodesWithoutAverage > 0,
+		"For %s with a version before 0.17.0, the highest use takes the place of the busiest 10 seconds. So a lower limit may be enough.", count(int64(b.nodesWithoutAverage), "node"))
+	b.addReleaseNote()
+	b.addNoteIf(m.PeakParts.Uninspected > 0,
+		"The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
+			"Such transactions count as open edits, but may only have read. If so, a lower limit is enough.", count(int64(m.PeakParts.Uninspected), "transaction"))
+	b.addNoteIf(m.PeakParts.Delayed > 1,
+		"Of the other holds, %d waited for the inspection query. If the server answers it faster, a lower limit is enough.", m.PeakParts.Delayed)
+	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
+	b.addNoteIf(m.Burst > b.RecommendedConnections && !b.isShort(),
+		"Use reached %d in a wave or a stall. With a limit of %d, requests wait at such times.", m.Burst, b.RecommendedConnections)
+	b.addNoteIf(kinds > m.Peak,
+		"Clients use %d kinds of connection, which differ in login, database, host name or driver. The limit allows one of each, to avoid a server login for most requests.", kinds)
+	b.addNoteIf(b.SessionClients > 0,
+		"The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
+}
 
 // addReleaseNote says if programs left transactions open, and the measurement has not tested their release.
 func (b *Bucket) addReleaseNote() {

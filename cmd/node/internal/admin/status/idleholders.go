@@ -147,13 +147,20 @@ const AwaitsSlowInspection = "Those that have only read wait for the slow inspec
 // ReadersAreReleased precedes the usual remedy for idle transactions that Sluice may yet release.
 const ReadersAreReleased = "Sluice releases those without a write or lock. For the others: "
 
-// SplitTransactionRemedy returns the usual remedy for idle transactions in help, and the more specific advice that
-// follows it. Both are empty if help is about something else.
+// SplitTransactionRemedy takes apart a text that transactionRemedy has built. It has to parse the text, because other
+// nodes send only that, in the column what_helps of SHOW POOLING.
+//
+// usual is the advice for every idle transaction, which begins with "Commit sooner." specific is what follows it, if
+// anything: the advice for one cause, such as "To release those that have only read, ...". Any text before the usual
+// advice, such as ReadersAreReleased, is dropped. Both results are empty if help does not contain the usual advice.
 func SplitTransactionRemedy(help string) (usual, specific string) {
-	for _, applied := range []remedy.Applied{{}, {IdleTimeout: true}} { // the longer text first
-		usual = applied.For(remedy.IdleInTransaction)
-		if _, specific, found := strings.Cut(help, usual); found {
-			return usual, strings.TrimSpace(specific)
+	// The usual advice also suggests idle_transaction_timeout, unless the bucket already has one. The short form is a
+	// prefix of the long form, so the long form must be tried first.
+	longForm := remedy.For(remedy.IdleInTransaction)
+	shortForm := remedy.Applied{IdleTimeout: true}.For(remedy.IdleInTransaction)
+	for _, form := range []string{longForm, shortForm} {
+		if _, rest, found := strings.Cut(help, form); found {
+			return form, strings.TrimSpace(rest)
 		}
 	}
 	return "", ""
