@@ -43,7 +43,7 @@ except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
 
 # `make test` leaves these to `make test-rest`: packages whose tests start many whole nodes, and what
 # is not the product. Package command stays, and runs the demo through a node.
-REST := $(addprefix ./cmd/node/internal/,node testing/leak testing/mishap cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
+REST := $(addprefix ./cmd/node/internal/,node testing/brief testing/leak testing/mishap cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
 	./docker/... ./scripts/...
 
 # The packages of the sluice binary on a system, as directories.

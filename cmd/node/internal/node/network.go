@@ -17,6 +17,9 @@ type Network interface {
 	kerberos.Network
 }
 
+// lookupFunc is net.Resolver's LookupHost.
+type lookupFunc = func(ctx context.Context, host string) ([]string, error)
+
 // newPoller returns nil if the node has no sockets to watch.
 func newPoller(o Options) (*idle.Poller, error) {
 	if o.Network != nil {
@@ -36,8 +39,12 @@ func (n *Node) listen(lc *net.ListenConfig, address string) (net.Listener, error
 // newTarget returns the settings with which a running bucket connects to its server.
 func (n *Node) newTarget(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
 	t, err := newBackendTarget(c, b)
-	if err == nil && n.network != nil {
+	if err != nil {
+		return nil, err
+	}
+	t.LookupHost = n.lookupHost
+	if n.network != nil {
 		t.DialContext = n.network.DialContext
 	}
-	return t, err
+	return t, nil
 }

@@ -94,6 +94,7 @@ type Node struct {
 	http          httpServers
 	sockets       *sockets.Sockets
 	network       Network             // nil means the system's network
+	lookupHost    lookupFunc          // nil means the system's resolver
 	addrs         map[string]net.Addr // listening addresses by port name; see Addr
 	life          lifecycle.Process
 	crashes       *crashes.Record
@@ -124,6 +125,8 @@ type Options struct {
 	BlindAnalyzer bool
 	// Network is nil, except in tests in virtual time.
 	Network Network
+	// LookupHost replaces the resolver for the names of servers. It is for tests.
+	LookupHost lookupFunc
 
 	origin upgrade.Origin // set by TakeOver
 }
@@ -140,7 +143,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	n := &Node{
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets, tls: new(clientTLS),
-		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer, network: o.Network,
+		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer, network: o.Network, lookupHost: o.LookupHost,
 		ledgerRecoveryTime: firstStartTime(cfg),
 	}
 	n.metrics.RegisterPanics(o.Log.Logger)
