@@ -30,7 +30,10 @@ func (p *Pool) confirmTransaction(m client.Message) (why *refusal.Error, ok bool
 	p.mu.Unlock()
 	server := query.Prober{Server: (*queryRunner)(p), Format: p.format}
 	found, err := server.IdentifyTransaction(p.legacy.server)
-	if err == nil && found.ClearedError && needsError {
+	if err == nil && found.Failed {
+		err = requireTransaction(server)
+	}
+	if err == nil && (found.ClearedError || found.Failed) && needsError {
 		err = server.RaiseError()
 	}
 	if err != nil {
@@ -44,6 +47,16 @@ func (p *Pool) confirmTransaction(m client.Message) (why *refusal.Error, ok bool
 		p.updateLegacy(func(t *legacyState) { t.nesting.Set(found.Depth) })
 	}
 	return p.conn.Pass.ConfirmTransaction(p.transactionID(nil), found.ID), true
+}
+
+var errMayBeAborted = errors.New("the server failed an internal query, and may have rolled back the transaction")
+
+// requireTransaction returns an error unless the server shows that a transaction is open.
+func requireTransaction(server query.Prober) error {
+	if state, err := server.InTransaction(true); err != nil || !state.Open {
+		return errMayBeAborted
+	}
+	return nil
 }
 
 // shouldQueryBefore reports whether to ask before the request, and whether the request may need a nonzero @@ERROR,

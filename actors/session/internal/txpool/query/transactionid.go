@@ -41,6 +41,7 @@ type TransactionIdentity struct {
 	ID           int64 // CURRENT_TRANSACTION_ID(); 0 if no transaction is open
 	KeptRowCount bool  // the session still has its @@ROWCOUNT
 	ClearedError bool  // @@ERROR was not 0 before the query
+	Failed       bool  // the server has failed the last query, and may have rolled the transaction back
 }
 
 // MustIdentifyBefore reports whether a request may write, call, commit or replace the transaction. On a former server,
@@ -59,7 +60,7 @@ func (p Prober) IdentifyTransaction(v ServerVersion) (TransactionIdentity, error
 	}
 	last, err := p.Last(0)
 	if err != nil {
-		return TransactionIdentity{}, unlessAnswered(err)
+		return TransactionIdentity{Failed: IsServerError(err)}, unlessAnswered(err)
 	}
 	found, err := p.identifyIfSupported(v, last.Rows)
 	found.ClearedError = last.Error != 0
@@ -86,6 +87,7 @@ func (p Prober) identifyIfSupported(v ServerVersion, rows int64) (_ TransactionI
 		}
 	}
 	found, err := p.identify("0", rows)
+	found.Failed = IsServerError(err)
 	return found, unlessAnswered(err)
 }
 
