@@ -102,6 +102,7 @@ var importers = map[string][]string{
 	"internal/testing/testdriver":         {"cmd/node/internal/testing/nodetest"},
 	"internal/testing/testleak":           {"cmd/node/internal/testing/nodetest"},
 	"internal/testing/testwait":           {"cmd/node/internal/testing/nodetest", "internal/testing/realmtest"},
+	"internal/testing/queryfault":         {},
 	"internal/testing/realmtest":          {}, // only tests may import it
 	"internal/testing/testnet":            {"cmd/node/internal/testing/nodetest"},
 	"internal/auth/kerberos/kerberostest": {"cmd/node/internal/testing/nodetest"},

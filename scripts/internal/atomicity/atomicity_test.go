@@ -50,11 +50,14 @@ func TestProgramStoresWholeTransactions(t *testing.T) {
 			t.Skip("not run: set -atomicity.limit to the binary's limit, which is 5m in a release")
 		})
 	}
+	if !*external && *seeds >= defaultSeeds { // each script would need another database
+		t.Run("each query fails", func(t *testing.T) { failEachQuery(t, binary) })
+	}
 	for _, inspects := range []bool{false, true} {
 		for _, ignoresErrors := range []bool{true, false} {
 			t.Run(fmt.Sprintf("ignores_errors=%t,inspect_transactions=%t", ignoresErrors, inspects), func(t *testing.T) {
 				t.Parallel()
-				runSeeds(t, binary, settings{ignoresErrors, inspects, limit})
+				runSeeds(t, binary, settings{ignoresErrors: ignoresErrors, inspects: inspects, limit: limit})
 			})
 		}
 	}
@@ -120,7 +123,7 @@ func runSeeds(t *testing.T, binary string, with settings) {
 // disconnects its clients would store no partial transaction either.
 func required() []string {
 	all := []string{
-		"a neighbor's write", "an upgrade during a wait",
+		"a neighbor's write", "an upgrade during a wait", "a commit after " + failedQuery,
 		"@@ERROR in TDS 7.1", "@@ERROR in TDS 7.4",
 	}
 	committed := []string{"a pin", "XACT_ABORT", "nesting", "a savepoint", "a cursor", "a handover", "an upgrade", writeAfterSwitch}

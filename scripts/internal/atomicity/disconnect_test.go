@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/tds"
 )
@@ -48,6 +49,18 @@ func (p *program) noteSkipped(q request, r result) {
 	}
 }
 
+var reportedWait = regexp.MustCompile(`waited ([\w.]+)\)`)
+
+// refusedBefore reports whether the node's error states a shorter wait. On a busy machine, result.waited can be much longer.
+func (r result) refusedBefore(limit time.Duration) bool {
+	m := reportedWait.FindStringSubmatch(r.err.Error())
+	if m == nil {
+		return false
+	}
+	waited, err := time.ParseDuration(m[1])
+	return err == nil && waited < limit
+}
+
 // restarts reports whether q is a request with which the program leaves a failed transaction behind.
 func (p *program) restarts(q request) bool {
 	return q.name == p.mode.rollback.name || q.name == p.mode.begin.name && !p.transfer.begun
@@ -61,6 +74,8 @@ func (p *program) causeOfDisconnect(q request, r result) string {
 		return "a program that continues after " + p.skipped
 	case (number == backendLost || number == 0) && p.metOutage:
 		return "the loss of a server connection"
+	case (number == backendLost || number == 0) && p.relay.failedQueries.Load() > 0:
+		return failedQuery
 	case (number == draining || number == 0) && p.upgrades >= drainingUpgrade:
 		return "a drain"
 	case number == cannotFollow && p.formerServer:

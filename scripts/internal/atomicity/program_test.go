@@ -73,6 +73,7 @@ func runProgram(s *site, seed uint64) {
 		}
 		transfers = append(transfers, t)
 	}
+	p.relay.failedQueries.Store(0)
 	p.logIn(version)
 	for i, t := range transfers {
 		// Fresh streams keep the timing of one transfer from changing the next.

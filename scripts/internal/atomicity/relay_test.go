@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/queryfault"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -41,13 +43,16 @@ var roundTrips = []struct {
 	{"setup", 10, regexp.MustCompile(``)},
 }
 
-// A relay is the network between the node and the server. It can fail, stall one of the node's own
+// A relay is the network between the node and the server. It can go down, stall or fail one of the node's own
 // requests, and observe what happens to the connection that has the program's uncommitted writes.
 type relay struct {
 	listener net.Listener
 	trace    *trace
 	stalls   chan stall // unbuffered, so the program receives a stall only while it lasts
 	answers  chan stall // answers to inspections; only a program that is waiting for one delays it
+
+	injector      queryfault.Injector
+	failedQueries atomic.Int64 // since the program has logged in
 
 	mu      sync.Mutex
 	network context.Context // canceled during an outage
@@ -173,6 +178,7 @@ func (r *relay) forward(id int, messages <-chan tds.Message, server net.Conn, re
 		case tds.PacketAttention:
 			r.trace.add("    connection %d: attention", id)
 		case tds.PacketSQLBatch, tds.PacketRPC, tds.PacketTransMgr:
+			r.failQuery(id, &m, version)
 			text := describe(m, version)
 			responses.inspection.Store(strings.Contains(text, inspectionMark) && !strings.Contains(text, selfTestMark))
 			var writer int
@@ -206,7 +212,7 @@ func (r *relay) observe(id int, m tds.Message, text string) (trip string, early 
 		delete(r.foreign, id)
 	}
 	r.trace.add("    connection %d: %s", id, text)
-	if r.current.suffix != nil && bytes.HasSuffix(m.Payload, r.current.suffix) {
+	if r.isCurrent(m) {
 		if r.current.writes {
 			r.writer = id
 		}
@@ -218,7 +224,7 @@ func (r *relay) observe(id int, m tds.Message, text string) (trip string, early 
 	if strings.Contains(text, "ROLLBACK") {
 		r.noteRollback(id, text)
 	}
-	if strings.HasSuffix(text, neighborComment) || strings.HasPrefix(text, neighborSetup) {
+	if isNeighbors(text) {
 		r.foreign[id] = true
 	}
 	kind := 0
@@ -230,6 +236,14 @@ func (r *relay) observe(id int, m tds.Message, text string) (trip string, early 
 	}
 	r.trap.names = nil
 	return "node's " + roundTrips[kind].name, r.trap.early
+}
+
+func (r *relay) isCurrent(m tds.Message) bool {
+	return r.current.suffix != nil && bytes.HasSuffix(m.Payload, r.current.suffix)
+}
+
+func isNeighbors(text string) bool {
+	return strings.HasSuffix(text, neighborComment) || strings.HasPrefix(text, neighborSetup)
 }
 
 func (r *relay) noteRollback(id int, cause string) {

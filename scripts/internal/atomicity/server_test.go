@@ -20,7 +20,7 @@ type server struct{ address, user, password, database string }
 func embeddedServer(t *testing.T, releases *atomic.Int64) server {
 	const database = "bank"
 	s, err := sandbox.Start(sandbox.Options{
-		Addr: "127.0.0.1:0", Databases: []string{database}, Encryption: sandbox.EncryptionOff,
+		Addr: "127.0.0.1:0", Databases: []string{database, otherDatabase}, Encryption: sandbox.EncryptionOff,
 		Logins: map[string]sandbox.Login{rig.User: {Password: rig.Password}},
 		OnRollback: func(batch string, _ []string) {
 			if strings.Contains(batch, releaseMark) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/queryfault"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
@@ -34,7 +35,8 @@ var schema = []string{
 // settings are the node's settings that differ between runs.
 type settings struct {
 	ignoresErrors, inspects bool
-	limit                   time.Duration // of extended waits; 0: no fault is meant to reach it
+	limit                   time.Duration      // of extended waits; 0: no fault is meant to reach it
+	script                  *queryfault.Script // if not nil, the site runs only this script
 }
 
 // A site is a node with its own relay and database. It runs one program at a time.
@@ -43,7 +45,6 @@ type site struct {
 	t        *testing.T
 	server   server
 	node     *rig.Launcher
-	ports    rig.PortPicker
 	relay    *relay
 	auditor  *tdstest.Client // connected directly to the server
 	accounts int             // the number of accounts in use
@@ -69,16 +70,30 @@ func startSite(t *testing.T, binary string, with settings, seen *coverage) *site
 	for _, text := range slices.Concat(schema, opaqueProcedures) {
 		s.direct(text)
 	}
+	if s.script != nil {
+		for _, text := range queryfault.Schema() {
+			s.direct(text)
+		}
+	}
 	s.relay = startRelay(t, s.server.address, &s.trace)
 	s.mistakes = s.prepareMistakes()
 	s.startNode(binary)
 	return s
 }
 
+// ports serves all sites, because each picker reserves one of the machine's few blocks of ports.
+var ports struct {
+	sync.Mutex
+	rig.PortPicker
+}
+
 func (s *site) startNode(binary string) {
 	t := s.t
 	var err error
-	s.node, err = s.ports.Launcher(binary, t.TempDir(), "node")
+	dir := t.TempDir()
+	ports.Lock()
+	s.node, err = ports.Launcher(binary, dir, "node")
+	ports.Unlock()
 	must(t, err)
 	s.node.Settings.Add(rig.Settings{
 		"proxy.pooling": "transaction", "proxy.queue_timeout": queueTimeout.String(), "pool.server_keep_alive": "1s",
@@ -94,6 +109,9 @@ func (s *site) startNode(binary string) {
 	if s.inspects {
 		s.node.Settings["pool.inspect_transactions"] = true
 		bucket["max_connections"] = poolSize + 1
+	}
+	if s.script != nil {
+		s.configureForScript(bucket)
 	}
 	s.node.Buckets = []rig.Settings{bucket}
 	process, err := s.node.Launch(t.Context())

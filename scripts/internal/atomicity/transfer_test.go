@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"sluice.internal/sluice.git/internal/testing/queryfault"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 )
@@ -69,7 +70,12 @@ func (p *program) runTransfer() {
 	t := p.transfer
 	p.trace.add("the transfer from account %d", t.account)
 	t.calm = p.inspects && !p.oneIn(3)
-	if !t.calm {
+	switch f := p.chooseQueryFault(); {
+	case t.calm:
+	case f.Queries > 0:
+		p.relay.injector.Arm(f)
+		defer p.relay.injector.Arm(queryfault.Fault{})
+	default:
 		p.relay.setTrap(p.chooseTrap())
 	}
 	defer p.relay.setTrap(trap{})
@@ -134,7 +140,7 @@ func (p *program) step(q request) result {
 		t.usedTable = true
 	}
 	ignoredTimeout := r.timeout != "" && p.policy == ignoresTimeouts
-	refusedAtLimit := p.skipped == errorAtLimit && p.policy == rollsBack && r.err != nil
+	refusedAtLimit := p.skipped == errorAtLimit && p.policy == rollsBack && r.err != nil && !r.refusedBefore(p.limit)
 	if q.writes && (ignoredTimeout || refusedAtLimit) && p.oneIn(2) {
 		t.failed = false
 		t.cutShort = true
@@ -196,6 +202,9 @@ func (p *program) commit(q request) {
 	}
 	for _, feature := range append(p.habits(), t.features...) {
 		p.seen.add("a commit with " + feature)
+	}
+	if p.relay.failedQueries.Load() > 0 {
+		p.seen.add("a commit after " + failedQuery)
 	}
 	for _, event := range p.survived {
 		p.seen.add("a commit after " + event)

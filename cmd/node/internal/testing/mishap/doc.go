@@ -17,5 +17,8 @@
 //   - each program that is still connected then stores a whole transaction;
 //   - the mishap has delayed each combination, or made it time out, at the request that characterizes the habit.
 //
+// Further trials need no seed. They fail each query that the node sends for the scripts of package queryfault, with and
+// without a rollback, and require that every kind of query has failed in both ways.
+//
 // -mishap.seed and -mishap.seeds select other seeds. The same programs measure docs/results/timeouts.md.
 package mishap

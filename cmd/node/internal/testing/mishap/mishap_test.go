@@ -21,6 +21,7 @@ var (
 func TestMain(m *testing.M) { nodetest.Main(m) }
 
 func TestMishapsAndHabits(t *testing.T) {
+	t.Run("each query fails", failEachQuery)
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		for i, m := range mishaps {
 			r := rand.New(rand.NewPCG(seed, uint64(i)))

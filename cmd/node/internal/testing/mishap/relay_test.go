@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"sluice.internal/sluice.git/internal/testing/queryfault"
 	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/tds"
 )
@@ -18,6 +19,7 @@ type failure func(tds.Message, tds.Version) []tds.ServerError
 // A relay is the network between the node and the server. It can go down, and answer in the server's place.
 type relay struct {
 	listener net.Listener
+	injector queryfault.Injector
 
 	mu      sync.Mutex
 	network context.Context // canceled while the relay is down
@@ -77,7 +79,6 @@ func (r *relay) serve(node, server net.Conn) {
 		_, _ = io.Copy(node, server)
 	})
 	var version tds.Version
-	var chain chain
 	for {
 		m, err := tds.ReadMessage(node, nil, 1<<20)
 		if err != nil {
@@ -88,7 +89,8 @@ func (r *relay) serve(node, server net.Conn) {
 			version = login.Version
 		}
 		errors := r.errorsFor(m, version)
-		if chain.continuesWith(m, version, errors != nil) || errors == nil {
+		if errors == nil {
+			r.injector.Apply(&m, version)
 			_, _ = server.Write(tds.AppendMessage(nil, m.Type, m.Status&^tds.StatusEOM, 0, tds.DefaultPacketSize, m.Payload))
 			continue
 		}
@@ -102,23 +104,6 @@ func (r *relay) serve(node, server net.Conn) {
 			return
 		}
 	}
-}
-
-// A chain follows a program's commit or rollback that the node has sent without its BEGIN.
-type chain struct{ ended, queryFailed bool }
-
-// continuesWith reports whether m is that BEGIN. The node sends it if its queries between them fail. It is the
-// program's own, so it must not fail.
-func (c *chain) continuesWith(m tds.Message, v tds.Version, fails bool) bool {
-	var text string
-	if m.Type == tds.PacketSQLBatch {
-		b, _ := tds.DecodeSQLBatch(m.Payload, v)
-		text = b.Text
-	}
-	isBegin := c.queryFailed && text == "BEGIN TRANSACTION"
-	c.queryFailed = (c.ended || c.queryFailed) && fails && !isBegin
-	c.ended = text+"BEGIN TRANSACTION" == freeTDS.commit.text || text+"BEGIN TRANSACTION" == freeTDS.rollback.text
-	return isBegin
 }
 
 func (r *relay) errorsFor(m tds.Message, v tds.Version) []tds.ServerError {

@@ -67,6 +67,14 @@ type site struct {
 // startSite needs virtual time.
 func startSite(t *testing.T, seed uint64, m mishap, length time.Duration, connections int) *site {
 	s := &site{t: t, seed: seed, mishap: m, length: length, started: time.Now(), begun: make(chan struct{}), ended: make(chan struct{})}
+	s.startServer(schema)
+	s.node = nodetest.Start(t, nodeConfig(s.relay.listener.Addr().(*net.TCPAddr), connections))
+	return s
+}
+
+// startServer starts the server with its auditor and relay, and returns the server's own address.
+func (s *site) startServer(schema []string) net.Addr {
+	t := s.t
 	var releases nodetest.Releases
 	server := nodetest.Server(t, releases.Watch(t, sandbox.Options{Databases: []string{"app1", "app2"}, Encryption: sandbox.EncryptionOff}))
 	s.auditor = s.connect(server.Addr(), tds.V74)
@@ -74,7 +82,10 @@ func startSite(t *testing.T, seed uint64, m mishap, length time.Duration, connec
 		s.direct(text)
 	}
 	s.relay = startRelay(t, server.Addr().String())
-	at := s.relay.listener.Addr().(*net.TCPAddr)
+	return server.Addr()
+}
+
+func nodeConfig(at *net.TCPAddr, connections int) *configs.Config {
 	c := nodetest.ConsoleConfig(configs.Bucket{
 		ID: "main", Host: at.IP.String(), Port: at.Port, MaxConnections: connections, IgnoresErrors: true,
 		Databases: []string{"app1", "app2"}, Username: nodetest.User, Password: nodetest.Password,
@@ -84,14 +95,17 @@ func startSite(t *testing.T, seed uint64, m mishap, length time.Duration, connec
 	c.Pool.InspectTransactions = true
 	c.BackendTLS.Mode = configs.BackendTLSOff
 	c.Log.Level = "error"
-	s.node = nodetest.Start(t, c)
-	return s
+	return c
 }
 
 func (s *site) connect(address net.Addr, v tds.Version) *tdstest.Client {
+	return s.connectTo("app1", address, v)
+}
+
+func (s *site) connectTo(database string, address net.Addr, v tds.Version) *tdstest.Client {
 	c := tdstest.NewClient(testnet.Dial(s.t, address.String()))
 	s.t.Cleanup(func() { _ = c.Close() })
-	login := tds.Login7{Version: v, OptionFlags2: tds.LoginODBC, UserName: nodetest.User, Password: nodetest.Password, Database: "app1"}
+	login := tds.Login7{Version: v, OptionFlags2: tds.LoginODBC, UserName: nodetest.User, Password: nodetest.Password, Database: database}
 	s.must(c.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login}))
 	return c
 }
