@@ -27,7 +27,7 @@ var meanings = map[string]string{
 	"proxy.admin_addr": "See [Ports](../security.md#ports).",
 
 	"proxy.client_keep_alive": "It also sets how soon a [vanished client](guarantees.md#vanished-clients) is detected.",
-	"proxy.mars_memory":       "It also applies without MARS. One MARS client can use [25%](guarantees.md#mars) of this total. [Unread results](guarantees.md#unread-results) of other clients and [large requests](guarantees.md#large-requests) together can use 50%, and large requests alone 25%. A [memory limit](../sizing.md#memory) changes the default.",
+	"proxy.mars_memory":       "It also applies without MARS. [MARS commands](guarantees.md#mars), [unread results](guarantees.md#unread-results) and [large requests](guarantees.md#large-requests) each have a share. A [memory limit](../sizing.md#memory) changes the default.",
 
 	"proxy.address_as_host": "A shared backend keeps its first client's address, unless `pool.match_host_name` separates the addresses.",
 
@@ -128,7 +128,7 @@ var meanings = map[string]string{
 	"pool.reserve_connections":      "Like PgBouncer's `reserve_pool_size`, the reserve resolves [pool deadlocks](../pooling.md#pool-deadlock). It opens after a stall of 2 seconds, first for processes that already hold a connection. Each node reserves its share, rounded up.",
 	"buckets[].reserve_connections": "Number of reserved connections, which must be less than `max_connections`.",
 
-	"pool.inspect_transactions":      "See [Idle transactions](idle-transactions.md). The bucket's `username` needs `VIEW SERVER STATE`, or `VIEW SERVER PERFORMANCE STATE` from SQL Server 2022, so it must not be an application's login. Each node with two or more slots reserves one of them for these queries. Run [`sluice verify`](verify.md) first.",
+	"pool.inspect_transactions":      "[Inspection](idle-transactions.md#inspection) needs a permission and reserves a connection, so follow its steps first.",
 	"buckets[].inspect_transactions": "Whether the server is asked about idle transactions.",
 
 	"proxy.idle_blocker_timeout":     "Sluice rolls back only a [confirmed head blocker](blockers.md#end-idle-blockers-automatically), which then gets error 50045. It needs `pool.inspect_transactions`.",

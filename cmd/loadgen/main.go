@@ -1,5 +1,5 @@
 // Command loadgen puts load on a Sluice node, or on a SQL Server itself, with
-// clients that check what they read. docs/reference/loadgen.md explains it.
+// clients that check what they read. README.md explains it.
 package main
 
 import (

@@ -19,7 +19,7 @@ func markdownTable() string {
 	for _, d := range table[1:] {
 		text := d.Text
 		if d.Format != "" {
-			text = placeholders.Replace(d.Format) + ". In a trace: " + d.Text
+			text = placeholders.Replace(d.Format)
 		}
 		number := "The server's"
 		if d.Error != 0 {
