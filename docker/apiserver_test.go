@@ -210,7 +210,7 @@ func testKustomizeOverRelease(t *testing.T, c *cluster) {
 		c.apply("", "-k", dir)
 	}
 
-	applyWith(example(t, "../CHANGELOG.md", "patches:"))
+	applyWith(example(t, "../docs/upgrades/earlier-versions.md", "patches:"))
 	if after := c.field(namespace, "service/sluice", service); after != before {
 		t.Errorf("with the patch, the Service changes from %s to %s", before, after)
 	}
