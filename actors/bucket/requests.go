@@ -153,6 +153,7 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	l := s.conns.lease(r, c, warm)
 	l.Granted = s.now
 	l.Code.Set(r.Code)
+	s.needs.recordGrant(l, r)
 	s.loans.starving = false
 	if c != nil && !r.isOptional() {
 		s.keyUsage.recordGrant(c, r, s.now)

@@ -93,7 +93,7 @@ func (l *Lease) Rest(now time.Time) bool {
 	if r == nil || r.wanted.Load() || l.Lost() || l.Claim(now) != Unclaimed {
 		return false
 	}
-	l.Holding.Set(holding.Running) // only restingCount counts a resting lease
+	l.Holding.Set(holding.Resting)
 	l.restsSince.Store(int64(now.Sub(restEpoch)))
 	r.restingCount.Add(1)
 	l.phase.Store(resting)
@@ -123,6 +123,7 @@ func (l *Lease) Resume(now time.Time) bool {
 	}
 	r := l.rests
 	r.restingCount.Add(-1)
+	l.Holding.Set(holding.Running)
 	l.resumedAt.Store(int64(now.Sub(restEpoch)))
 	if m := r.metrics; m != nil {
 		m.Acquired.Inc()

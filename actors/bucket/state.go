@@ -181,6 +181,7 @@ type state struct {
 	pace      pace
 	sparePlan sparePlan
 	keyUsage  keyUse
+	needs     keyNeeds
 	loginAt   time.Time // when the latest loginDue timer fires
 	demandAt  time.Time // when the demandDue timer fires
 
@@ -250,6 +251,7 @@ func newState(set Settings) *state {
 		conns:       newConnections(),
 		queue:       waitList{runOnQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
 		keyUsage:    keyUse{byKey: map[backend.Key]*keyRate{}},
+		needs:       keyNeeds{},
 		accounts:    newAccounts(),
 		entitlement: entitlement{acked: true},
 		logins:      logins.NewCache(),

@@ -17,8 +17,8 @@ func untilTick(now time.Time) time.Duration {
 }
 
 // tick does the bucket's periodic work. It closes idle connections that are too old, retired or
-// over the limit. It also closes those that were idle too long, but keeps MinIdle of them. It
-// starts health checks, expires cached state and checks for a stall. If warm is not nil, it opens
+// over the limit. It also closes those that are unneeded or were idle too long, but keeps MinIdle of them.
+// It starts health checks, expires cached state and checks for a stall. If warm is not nil, it opens
 // connections with that pool key to reach MinIdle.
 func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
@@ -33,6 +33,8 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.reach.expireBreakers(now)
 	out := append(s.recallAll(now), s.refuseOverdueLogins(now)...)
 	out = append(out, s.cancelSlowLogin()...)
+	s.needs.tick(&s.conns, now, s.settings.MaxIdleTime)
+	out = append(out, s.closeUnneeded()...)
 	for _, c := range s.conns.idle.oldestFirst() {
 		stale := s.settings.MaxIdleTime > 0 && now.Sub(c.IdleSince) >= s.settings.MaxIdleTime && s.conns.idle.len() > s.settings.MinIdle
 		why := ""
