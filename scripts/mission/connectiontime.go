@@ -48,6 +48,14 @@ type poolSample struct {
 	backends []backendRow
 }
 
+// open returns the node's server connections, including those that are being opened or closed.
+func (s poolSample) open() (n int) {
+	for _, b := range s.buckets {
+		n += b.Open
+	}
+	return n
+}
+
 type bucketRow struct {
 	Held, Idle, Cleaning, Open, Waiting int
 	InUse                               int `json:"in_use"`
@@ -63,7 +71,7 @@ type backendRow struct {
 // follow the nodes' timers.
 const meanSamplePause = 200 * time.Millisecond
 
-// sampleConnections measures connectionTime during a load that begins at start.
+// sampleConnections measures connectionTime and meanOpen during a load that begins at start.
 func (r *legacyRun) sampleConnections(ctx context.Context, start time.Time) error {
 	if r.guide == nil || r.hasFaults() {
 		return nil
@@ -85,6 +93,7 @@ func (r *legacyRun) sampleConnections(ctx context.Context, start time.Time) erro
 	for _, ofNode := range samples {
 		for _, s := range ofNode {
 			r.connectionTime.add(s, r.engine.requests, 1/float64(len(ofNode)))
+			r.meanOpen += float64(s.open()) / float64(len(ofNode))
 		}
 	}
 	return err

@@ -22,12 +22,16 @@ type guideTargets struct {
 	latency   float64 // median, relative to the direct run
 	slowCalls float64 // per 1,000 calls, beyond those of the direct run
 	logins    float64 // per 1,000 calls
+	open      float64 // average of the open connections, relative to the report's measured peak
 }
 
 const (
 	guideFlags = "--nodes 3 --warm-up 10s --duration 90s --grace 10s "
 	// shareFlags are one node's share of the connections and the load. The whole fleet can saturate two cores.
 	shareFlags = thirdFlags + "--nodes 1 "
+	// roomFlags give that share a generous limit. All programs start at once, so the warm-up outlasts the idle timeout
+	// of the connections that their start opens.
+	roomFlags = shareFlags + "--connections 1000 --edits 24 --warm-up 65s --skip-direct "
 )
 
 func guideVariants() []legacyVariant {
@@ -39,12 +43,13 @@ func guideVariants() []legacyVariant {
 			day: day, thin: &thinPlan{editTime: 30 * time.Second}, guide: &plan,
 		}
 	}
-	recommended := guidePlan{repeated: true, targets: guideTargets{latency: 1.5, slowCalls: 0, logins: 3}}
+	recommended := guidePlan{repeated: true, targets: guideTargets{latency: 1.5, slowCalls: 0, logins: 3, open: noTarget}}
 	return []legacyVariant{
 		variant("guide", "", 0, recommended),
 		variant("guide-share", shareFlags, 0, recommended),
-		variant("guide-third", thirdFlags, 0, guidePlan{targets: guideTargets{latency: 3, slowCalls: 1, logins: 10}}),
-		variant("guide-built", shareFlags, 5, guidePlan{targets: guideTargets{latency: 3, slowCalls: noTarget, logins: noTarget}}),
+		variant("guide-room", roomFlags, 0, guidePlan{targets: guideTargets{latency: noTarget, slowCalls: noTarget, logins: 3, open: 1.5}}),
+		variant("guide-third", thirdFlags, 0, guidePlan{targets: guideTargets{latency: 3, slowCalls: 1, logins: 10, open: noTarget}}),
+		variant("guide-built", shareFlags, 5, guidePlan{targets: guideTargets{latency: 3, slowCalls: noTarget, logins: noTarget, open: noTarget}}),
 		variant("guide-faults", "--grace 1m", 0, guidePlan{faults: true}),
 	}
 }

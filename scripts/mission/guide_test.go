@@ -58,6 +58,25 @@ func TestGuideTargets(t *testing.T) {
 	}
 }
 
+func TestOpenConnectionsArePublished(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		open float64
+		want string
+	}{
+		{"guide-room", 42, "| `guide-room` | 42.0 / 28 (target met) |"},
+		{"guide-room", 42.5, "| `guide-room` | 42.5 / 28 (target missed) |"},
+		{"guide", 50, "| `guide` | 50.0 / 28 |"},
+	} {
+		r := guideResultOf(t, c.name)
+		r.meanOpen = c.open
+		r.advice.Measured.Peak = 28
+		if page := guideSection(r.options, []guideResult{r}); !strings.Contains(page, c.want) {
+			t.Errorf("%s\nwant the row %s", page, c.want)
+		}
+	}
+}
+
 func TestRunsReplaceAllPublishedRowsOfTheirVariant(t *testing.T) {
 	page, err := os.ReadFile("../../docs/results/mission.md")
 	if err != nil {
@@ -205,7 +224,7 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 		if len(r.total().out.samples) != calls || len(r.baseline.total().out.samples) != calls || r.dayCounts.habits != len(habits()) {
 			t.Errorf("%d calls, and %d directly; want %d; %+v", len(r.total().out.samples), len(r.baseline.total().out.samples), calls, r.dayCounts)
 		}
-		if r.connectionTime == (connectionTime{}) {
+		if r.connectionTime == (connectionTime{}) || r.meanOpen == 0 {
 			t.Error("no connection was sampled")
 		}
 	})

@@ -51,6 +51,14 @@ func (r guideResult) speed() []figure {
 
 func (r legacyResult) perThousandCalls(n int) float64 { return 1000 * r.total().perCall(float64(n)) }
 
+// poolSize compares the open connections with the need that the readiness report has measured.
+func (r guideResult) poolSize() []figure {
+	peak := r.advice.Measured.Peak
+	return []figure{
+		{"Open connections / measured peak", fmt.Sprintf("%.1f / %d", r.meanOpen, peak) + r.verdict(r.meanOpen/float64(max(peak, 1)), r.guide.targets.open)},
+	}
+}
+
 // details are figures for finding causes.
 func (r guideResult) details() []figure {
 	bucket := r.last.bucketLogins - r.first.bucketLogins
@@ -86,7 +94,7 @@ func (r guideResult) text() string {
 	if r.hasFaults() {
 		return figureText(r.name, r.survival())
 	}
-	return figureText(r.name, slices.Concat(r.speed(), r.details())) +
+	return figureText(r.name, slices.Concat(r.speed(), r.poolSize(), r.details())) +
 		figureText("  Connections on average (of those, while a request waits on their node)", r.connectionTime.figures())
 }
 

@@ -22,12 +22,14 @@ func guideSection(o options, results []guideResult) string {
 		text = append(text,
 			"Each row is one run, with its own direct run of the same calls. `guide` is short of CPU on two cores, so its calls also wait for CPU time. "+
 				"`guide-share` is one node with its share of the connections and the load, so no slots move between nodes. "+
+				"`guide-room` is that share with a generous limit and more edits, to show how many connections stay open; it has no direct run. "+
 				"`guide-built` is that share, with dynamic SQL in a fifth of the calls. `guide-third` is three nodes of a nine-node fleet.",
 			legacyTable(steady, func(r guideResult) []figure { return append(r.size(), r.speed()...) }),
 			guideTargetsText(),
-			"The next table shows what the connections were used for, as average numbers of connections. The part in parentheses occurred while a request waited on the same node.",
+			"The next table shows how many connections were open and what they were used for, as averages. The measured peak is that of `sluice report`. "+
+				"The part in parentheses occurred while a request waited on the same node.",
 			legacyTable(steady, func(r guideResult) []figure {
-				return append(r.connectionTime.figures(), figure{"Cores used", r.cpuUse()})
+				return slices.Concat(r.poolSize(), r.connectionTime.figures(), []figure{{"Cores used", r.cpuUse()}})
 			}))
 	}
 	if len(faulty) > 0 {
@@ -48,17 +50,25 @@ func (r guideResult) size() []figure {
 func guideTargetsText() string {
 	all := []string{"`Correctness` covers errors, lost writes, disconnects and the connection limit. The targets for speed are separate:\n"}
 	for _, v := range slices.DeleteFunc(guideVariants(), legacyVariant.hasFaults) {
-		t := v.guide.targets
-		text := fmt.Sprintf("- `%s`: at most %g times the direct median", v.name, t.latency)
-		if t.logins != noTarget {
-			text += fmt.Sprintf("; at most %g logins per 1,000 calls", t.logins)
-		}
-		if t.slowCalls == 0 {
-			text += "; no more calls over 1 s than in the direct run"
-		} else if t.slowCalls != noTarget {
-			text += fmt.Sprintf("; at most %g%% of the calls over 1 s, beyond those of the direct run", t.slowCalls/10)
-		}
-		all = append(all, text+".")
+		all = append(all, fmt.Sprintf("- `%s`: %s.", v.name, strings.Join(v.guide.targets.phrases(), "; ")))
 	}
 	return strings.Join(all, "\n")
+}
+
+func (t guideTargets) phrases() (all []string) {
+	if t.latency != noTarget {
+		all = append(all, fmt.Sprintf("at most %g times the direct median", t.latency))
+	}
+	if t.logins != noTarget {
+		all = append(all, fmt.Sprintf("at most %g logins per 1,000 calls", t.logins))
+	}
+	if t.slowCalls == 0 {
+		all = append(all, "no more calls over 1 s than in the direct run")
+	} else if t.slowCalls != noTarget {
+		all = append(all, fmt.Sprintf("at most %g%% of the calls over 1 s, beyond those of the direct run", t.slowCalls/10))
+	}
+	if t.open != noTarget {
+		all = append(all, fmt.Sprintf("on average, at most %g times as many open connections as the measured peak", t.open))
+	}
+	return all
 }

@@ -40,6 +40,7 @@ type legacyResult struct {
 
 	// In the variants of the AWS guide:
 	connectionTime connectionTime
+	meanOpen       float64 // average number of open server connections, sampled like connectionTime
 	disconnects    disconnectCounts
 }
 
