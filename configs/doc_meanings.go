@@ -20,7 +20,7 @@ var meanings = map[string]string{
 	"proxy.session_timeout": "It applies once the client is idle outside a transaction.",
 	"proxy.query_timeout":   "Queuing does not count. Sluice closes the backend if the cancel outlasts `pool.clean_timeout`.",
 
-	"proxy.idle_timeout":        "`pool.max_idle_time` overrides it.",
+	"proxy.idle_timeout":        "In transaction pooling, backends that are older than this also close if the pool does not need them, even if clients use them in turn. `pool.max_idle_time` overrides it.",
 	"proxy.proxy_protocol_from": "The header supplies the client's address.",
 
 	"proxy.pooling":    "A changed [mode](../concepts.md#pooling-modes) applies to new logins. Leaving `transaction` can also [convert connected clients](../pooling.md#return-to-session-pooling).",
