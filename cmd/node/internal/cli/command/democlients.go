@@ -76,10 +76,12 @@ type demoClients struct {
 func (d *demoClients) run(ctx context.Context, count int, server *sandbox.Server, out io.Writer) {
 	var all sync.WaitGroup
 	defer all.Wait()
+	start := time.Now()
 	for id := range count {
+		first := start.Add(demoThinkTime * time.Duration(id) / time.Duration(count))
 		all.Go(func() {
-			for delay := demoThinkTime * time.Duration(id) / time.Duration(count); pauseFor(ctx, delay); delay = demoThinkTime {
-				if err := d.session(ctx, id); err != nil && ctx.Err() == nil {
+			for delay := time.Until(first); pauseFor(ctx, delay); delay = demoThinkTime {
+				if err := d.session(ctx, id, first); err != nil && ctx.Err() == nil {
 					d.failed.Add(1)
 				}
 			}
@@ -96,8 +98,12 @@ func (d *demoClients) run(ctx context.Context, count int, server *sandbox.Server
 	}
 }
 
+// untilNextTurn returns a client's pause, given the time since its first turn. With a fixed pause, the clients that one
+// stall has delayed would send all later requests together, and the pool would keep a connection for each of them.
+func untilNextTurn(elapsed time.Duration) time.Duration { return demoThinkTime - elapsed%demoThinkTime }
+
 // session uses one connection until a request fails or ctx ends. Every fifth request writes.
-func (d *demoClients) session(ctx context.Context, id int) error {
+func (d *demoClients) session(ctx context.Context, id int, first time.Time) error {
 	conn, err := d.db.Conn(ctx)
 	if err != nil {
 		return err
@@ -114,7 +120,7 @@ func (d *demoClients) session(ctx context.Context, id int) error {
 			return err
 		}
 		d.served.Add(1)
-		pauseFor(ctx, demoThinkTime)
+		pauseFor(ctx, untilNextTurn(time.Since(first)))
 	}
 	return nil
 }

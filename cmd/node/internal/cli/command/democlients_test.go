@@ -41,3 +41,11 @@ func TestDemoClientsFitTheFileLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestDelayedDemoClientReturnsToItsSchedule(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Second, demoThinkTime + time.Second} {
+		if pause := untilNextTurn(delay); pause <= 0 || pause > demoThinkTime || (delay+pause)%demoThinkTime != 0 {
+			t.Errorf("after a delay of %v, the pause is %v", delay, pause)
+		}
+	}
+}
