@@ -21,14 +21,19 @@ import (
 // changes it.
 type Protocol struct {
 	packetSize [2]byte
-	encoding   byte // the minor TDS version, followed by one bit for each feature
+	encoding   byte // the minor TDS version, followed by featureBits bits
 }
+
+// featureBits is the number of low bits in Protocol.encoding that stand for features. Upgrades pass that byte between
+// processes, so this number and the order of the features are a released format. The byte is full: another feature needs
+// a new field, and a new version of the format of passed clients.
+const featureBits = 5
 
 // ProtocolOf returns the Protocol of a login response.
 func ProtocolOf(a *backend.Answer) (p Protocol) {
-	features := [...]tds.FeatureID{tds.FeatureColumnEncryption, tds.FeatureDataClassification, tds.FeatureUTF8Support, tds.FeatureJSONSupport, tds.FeatureVectorSupport}
+	features := [featureBits]tds.FeatureID{tds.FeatureColumnEncryption, tds.FeatureDataClassification, tds.FeatureUTF8Support, tds.FeatureJSONSupport, tds.FeatureVectorSupport}
 	binary.BigEndian.PutUint16(p.packetSize[:], uint16(a.PacketSize))
-	p.encoding = byte(a.Ack.Version.Tokens()>>24) << len(features)
+	p.encoding = byte(a.Ack.Version.Tokens()>>24) << featureBits
 	for _, f := range a.Features {
 		if i := slices.Index(features[:], f.ID); i >= 0 {
 			p.encoding |= 1 << i
