@@ -85,7 +85,7 @@ packages_with = $(sort $(dir $(call files_with,$(1))))
 releases = $(shell awk '$$3 == "$(1)" { print $$2 }' internal/testing/releasetest/releases.txt)
 
 # The stages of `make release-check`. scripts/lint checks that they run every test at its full length.
-RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race program-rigs program-load releases-older releases-interim lint-ports
+RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race program-rigs program-load releases-older lint-ports
 
 .DEFAULT_GOAL := help
 .PHONY: help targets build generate demo test lint release-check $(RELEASE_STAGES) \
@@ -208,13 +208,8 @@ program-load: ## run the load tests, with chaos and failovers, one package at a 
 	$(TEST) -shuffle=on -p 1 $(PROGRAM) $(FLEET_LOAD_TESTS)
 
 # With earlier releases, the race detector would see only the code that the latest one uses too.
-test_releases = $(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram.*EarlierRelease/^$(1)_' ./cmd/node/internal/cli/command ./scripts/rig
-
-releases-older: apidiff-older ## test upgrades, mixed fleets and the Go API with a release of each format version
-	$(call test_releases,older)
-
-releases-interim: apidiff-interim ## the same with the releases between those
-	SLUICE_TEST_ALL_RELEASES=1 $(call test_releases,interim)
+releases-older: apidiff-older apidiff-interim ## test upgrades and mixed fleets with a release of each format version, and the Go API of all
+	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
 
 # The tests need Linux, and some declarations are used only there.
 lint-ports: $(LINT) ## run the same linters, with go vet, on the Windows and macOS builds
@@ -254,7 +249,7 @@ test-full: test-race test-norace ## the three stages that run package tests at f
 test-race: test-race-core test-race-node
 program: program-race program-rigs program-load releases-older ## the four stages that test the binary
 program-older: releases-older
-releases: releases-older releases-interim ## the two stages with earlier releases
+releases: releases-older
 apidiff: apidiff-older apidiff-latest ## check the exported Go API against all but the interim releases
 
 # The database is at vuln.go.dev, or at a copy: VULNDB=https://... or file:///...

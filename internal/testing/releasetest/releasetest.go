@@ -4,7 +4,6 @@ package releasetest
 import (
 	_ "embed"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -30,19 +29,17 @@ type Release struct {
 	ClosesByLogin bool
 	// PassesClients means that an upgrade from or to the release keeps clients connected.
 	PassesClients bool
-	// group is "latest", "older" or "interim": see releases.txt.
+	// group is "latest", "older" or "-": see releases.txt.
 	group string
 }
 
 //go:embed releases.txt
 var list string
 
-// All returns the releases that tests compare with, oldest first. It omits the interim ones unless
-// SLUICE_TEST_ALL_RELEASES is set, because each takes a minute to build.
+// All returns the releases that tests compare with, oldest first. It omits the interim ones, which have no
+// format of their own, because each takes a minute to build.
 func All() []Release {
-	return slices.DeleteFunc(releases(), func(r Release) bool {
-		return r.group == "-" || r.group == "interim" && os.Getenv("SLUICE_TEST_ALL_RELEASES") == ""
-	})
+	return slices.DeleteFunc(releases(), func(r Release) bool { return r.group == "-" })
 }
 
 // Commit returns the commit of a release, or "" if the version is not listed.
