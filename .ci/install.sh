@@ -52,10 +52,19 @@ download_nested_modules() {
   done
 }
 
-# install_from_conda installs programs that Debian does not have. Their tests are skipped without them.
+# not_installed reports optional programs that are missing. With REQUIRE_ALL_SUITES, that ends the job.
+not_installed() {
+  if [[ -n ${REQUIRE_ALL_SUITES:-} ]]; then
+    echo "Not installed, although REQUIRE_ALL_SUITES is set: $*" >&2
+    exit 1
+  fi
+  echo "Not installed, so their tests will be skipped: $*" >&2
+}
+
+# install_from_conda installs programs that Debian does not have.
 install_from_conda() {
   if ! command -v micromamba >/dev/null || ! retry micromamba create -y -q -p "$PWD/bin/.conda" -c conda-forge "$@"; then
-    echo "Not installed, so their tests will be skipped: $*" >&2
+    not_installed "$@"
   fi
 }
 
@@ -117,10 +126,12 @@ install_for_release() {
   done
   if command -v cargo >/dev/null; then
     retry cargo build -q --locked --manifest-path scripts/drivers/tiberius/Cargo.toml
+  else
+    not_installed cargo
   fi
   if has_dotnet; then
     retry dotnet build -c Release -v quiet --disable-build-servers scripts/drivers/dotnet
   else
-    echo "No .NET SDK 10 with access to NuGet: the .NET suite will be skipped." >&2
+    not_installed ".NET SDK 10 with access to NuGet"
   fi
 }

@@ -17,6 +17,7 @@ jobs:
     timeout-minutes: 300
     env:
       ACCEPT_EULA: ${{ vars.ACCEPT_EULA }}
+      REQUIRE_ALL_SUITES: "1" # a suite that cannot be installed fails the job
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 } # tests build earlier releases
@@ -24,5 +25,6 @@ jobs:
         with: { node-version: 22 }
       - uses: mamba-org/setup-micromamba@v2 # for Valkey, Kubernetes and .NET
         with: { init-shell: none }
+      - uses: dtolnay/rust-toolchain@stable # for the Rust driver
       - name: make release-check
         run: chown -R root:root . && .ci/run release-check
