@@ -43,19 +43,30 @@ func (v *Verdict) assignmentsOf(t target) (all []assignment) {
 	return all
 }
 
-// currentValues returns the values that t may have before the current statement takes effect.
+// currentValues returns the values that t may have before the current statement takes effect. There are several
+// if earlier branches have assigned different ones.
 func (r *reader) currentValues(t target) []assignment {
-	s := &r.v.Settings
-	switch listed := r.v.assignmentsOf(t); {
-	case listed != nil && (t.option == SessionKeys || s.unknown.Has(t.option)):
+	// An option's entries are outdated once a later SET has made its value known.
+	listApplies := t.option == SessionKeys || r.v.Settings.unknown.Has(t.option)
+	if listed := r.v.assignmentsOf(t); listApplies && listed != nil {
 		return listed
-	case !diff(&r.v.initial, s).Has(t.option):
-		return []assignment{{target: t, restores: true}}
-	case t.option == SessionKeys:
-		literal, readOnly := s.keyValue(t.key)
-		return []assignment{{target: t, literal: literal, readOnly: readOnly}}
 	}
-	return []assignment{{target: t, value: Settings{}.Adopt(*s, 1<<t.option)}}
+	return []assignment{r.v.valueInSettings(t)}
+}
+
+// valueInSettings returns the one value that the verdict's Settings have for t.
+func (v *Verdict) valueInSettings(t target) assignment {
+	a := assignment{target: t}
+	changed := diff(&v.initial, &v.Settings).Has(t.option)
+	switch {
+	case !changed:
+		a.restores = true
+	case t.option == SessionKeys:
+		a.literal, a.readOnly = v.Settings.keyValue(t.key)
+	default:
+		a.value = Settings{}.Adopt(v.Settings, 1<<t.option)
+	}
+	return a
 }
 
 // noteAssignment records that the current statement gives one of the values to their common target. It copies the

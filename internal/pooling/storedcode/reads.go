@@ -217,37 +217,52 @@ func (s *readSet) resolve() (conditions []Query) {
 	s.attempt = progress{}
 	refuted := s.wasRefuted()
 	s.pending = slices.DeleteFunc(s.pending, func(p nameRead) bool {
-		if s.settled() {
-			return true
-		}
-		if p.view == nil {
-			conditions = append(conditions, tableConditions("", p.Name)...)
-			return false
-		}
-		w := p.walk(requestAll, s.full)
-		switch {
-		case w.refused && !w.obstacle.Final():
-			s.refused = true
-			s.refusal = Cause{p.statement, w.module}
-			s.awaitsLookup = s.awaitsLookup || w.incomplete()
-		case !w.incomplete():
-			s.noteFrom(w.obstacle, Cause{p.statement, w.module})
-			s.hazards |= w.hazards
-			for _, called := range w.procedures {
-				condition := callCondition(called.name, called.code)
-				conditions = append(conditions, condition)
-				s.addCall(called, condition)
-			}
-			return len(w.procedures) == 0 || s.obstacle != readonly.None
-		case !w.inSourceList && !refuted && s.obstacle == readonly.None && p.mayConfirmAsTable():
-			conditions = append(conditions, tableConditions(p.view.place.Database, p.Name)...)
-		default:
-			s.awaitsLookup = true
-		}
-		s.unreadDatabases = append(s.unreadDatabases, w.unreadDatabases...)
-		s.attempt = s.attempt.or(w.pending)
-		return false
+		more, done := s.resolveName(p, refuted)
+		conditions = append(conditions, more...)
+		return done
 	})
+	return conditions
+}
+
+// resolveName records what is known of the code behind one name, and returns the conditions for the server to
+// confirm. done means that later checks can omit the name. refuted means that an earlier confirmation has failed.
+func (s *readSet) resolveName(p nameRead, refuted bool) (conditions []Query, done bool) {
+	if s.settled() {
+		return nil, true
+	}
+	if p.view == nil { // no code can be looked up, so the name must be a plain table
+		return tableConditions("", p.Name), false
+	}
+	w := p.walk(requestAll, s.full)
+	cause := Cause{p.statement, w.module}
+	switch {
+	case w.refused && !w.obstacle.Final(): // the code may become readable
+		s.refused = true
+		s.refusal = cause
+		s.awaitsLookup = s.awaitsLookup || w.incomplete()
+	case !w.incomplete():
+		conditions = s.recordCode(&w, cause)
+		return conditions, len(conditions) == 0 || s.obstacle != readonly.None
+	case !w.inSourceList && !refuted && s.obstacle == readonly.None && p.mayConfirmAsTable(): // the lookup is overdue
+		conditions = tableConditions(p.view.place.Database, p.Name)
+	default:
+		s.awaitsLookup = true
+	}
+	s.unreadDatabases = append(s.unreadDatabases, w.unreadDatabases...)
+	s.attempt = s.attempt.or(w.pending)
+	return conditions, false
+}
+
+// recordCode records the findings of a walk that has seen all code. For each procedure that was called, it returns
+// the condition that the procedure is unchanged.
+func (s *readSet) recordCode(w *readWalk, cause Cause) (conditions []Query) {
+	s.noteFrom(w.obstacle, cause)
+	s.hazards |= w.hazards
+	for _, called := range w.procedures {
+		condition := callCondition(called.name, called.code)
+		conditions = append(conditions, condition)
+		s.addCall(called, condition)
+	}
 	return conditions
 }
 

@@ -95,6 +95,8 @@ func ParseLenient(text string) (Connection, error) {
 	return c, nil
 }
 
+// parse reads a connection string as far as it can. err means that there is no usable result. mistake means that the
+// result may not be what the user meant, which Parse and ParseLenient treat differently.
 func parse(text string) (c Connection, mistake, err error) {
 	if text, err = unwrap(text); err != nil {
 		return c, nil, err
@@ -102,23 +104,46 @@ func parse(text string) (c Connection, mistake, err error) {
 	s := settings{}
 	mistake = s.read(text)
 	mistake = cmp.Or(mistake, s.readODBCProvider())
-	// Detect other products and database files. A host name can also end in .db, but then the string has
-	// a login or a database too.
-	if otherProvider.MatchString(s["provider"]) || databaseFile.MatchString(s[literalPrefix+"server"]) && s["user"]+s["database"]+s["integratedsecurity"] == "" {
+	if s.isOtherProduct() {
 		return c, nil, errProduct
 	}
-	if host, dedicated := strings.CutPrefix(s["server"], "admin:"); dedicated && !isNumber(host) {
-		s["server"] = host
-		s["port"] = "1434"
+	if s.replaceAdminPrefix() {
 		mistake = errNotTCP
 	}
-	if partner := s["failoverpartner"]; partner != "" {
-		if c.FailoverPartner, err = parseServer(partner, "", ""); err != nil {
-			mistake = cmp.Or(mistake, fmt.Errorf("in Failover Partner: %w", err))
-		}
+	partner, partnerErr := s.failoverPartner()
+	c, err = s.connection(partner)
+	return c, cmp.Or(mistake, partnerErr), err
+}
+
+// isOtherProduct reports whether the settings name another product's driver, or a database file. A host name can
+// also end in .db, but then the string has a login or a database too.
+func (s settings) isOtherProduct() bool {
+	hasLoginOrDatabase := s["user"] != "" || s["database"] != "" || s["integratedsecurity"] != ""
+	return otherProvider.MatchString(s["provider"]) || databaseFile.MatchString(s[literalPrefix+"server"]) && !hasLoginOrDatabase
+}
+
+// replaceAdminPrefix turns admin:HOST into that host with the port of the dedicated administrator connection, and
+// reports whether it did. In admin:1433, "admin" is the host.
+func (s settings) replaceAdminPrefix() bool {
+	host, found := strings.CutPrefix(s["server"], "admin:")
+	if !found || isNumber(host) {
+		return false
 	}
-	c, err = s.connection(c.FailoverPartner)
-	return c, mistake, err
+	s["server"] = host
+	s["port"] = "1434"
+	return true
+}
+
+// failoverPartner returns the zero Server if the settings name no partner.
+func (s settings) failoverPartner() (Server, error) {
+	if s["failoverpartner"] == "" {
+		return Server{}, nil
+	}
+	partner, err := parseServer(s["failoverpartner"], "", "")
+	if err != nil {
+		err = fmt.Errorf("in Failover Partner: %w", err)
+	}
+	return partner, err
 }
 
 func (s settings) connection(partner Server) (c Connection, err error) {
