@@ -39,9 +39,9 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 					}
 					upgradesOverlap(t, p, port, current, earlier)
 					pause := "PAUSE DATABASE shop"
-					// Without FORCE, these versions refuse to pause a database that only a fallback route
+					// Without FORCE, this version refuses to pause a database that only a fallback route
 					// matches.
-					if r.Version == "0.4.0" || r.Version == "0.5.0" {
+					if r.Version == "0.5.0" {
 						pause += " FORCE"
 					}
 					pausesOutlastRestarts(t, p, pause, current, earlier)
