@@ -77,8 +77,8 @@ func (w *conclusion) conclude() txstate.Decision {
 	w.record()
 	c.nextStartsIdentityHold = false
 	questions := w.Questions()
-	if nests := w.Open() && r.mustBeginNext() && !w.Response.Cancelled && !w.Event.OutOfSync; nests || questions != 0 {
-		if err := w.runProbes(questions, nests); !query.Answered(err) {
+	if questions != 0 || w.owesNestedBegin() {
+		if err := w.runProbes(questions); !query.Answered(err) {
 			c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
 			w.Event.OutOfSync, w.probeErr = true, fmt.Errorf("session state probe failed: %w", err)
 		}
@@ -206,23 +206,33 @@ func (w *conclusion) record() {
 
 // runProbes asks the server about state that the response left uncertain, such as @@TRANCOUNT or
 // SET options.
-//
-// The flag "nests" means that the client asked to end its transaction and begin the next, but a
-// transaction may still be open. Unless the server shows that none is, runProbes sends that BEGIN, which is right
-// in either case. Without it, the client's next statements would commit one by one.
-func (w *conclusion) runProbes(questions clientstate.Question, nests bool) (err error) {
+func (w *conclusion) runProbes(questions clientstate.Question) (err error) {
+	owesBegin := w.owesNestedBegin()
 	if questions&clientstate.AskTranCount != 0 {
 		w.respondEarly()
 		err = w.AskTransaction(w.r.prober())
 	}
-	switch {
-	case query.Answered(err) && w.Open() && nests:
+	if owesBegin && w.Open() && query.Answered(err) {
 		w.RecordNestedBegin()
 		return w.nestNext()
-	case err != nil || w.Open():
-		return err
 	}
-	if err = w.readCode(); query.Answered(err) {
+	if err != nil || w.Open() {
+		return err // the other probes wait for the end of the transaction
+	}
+	return w.probeOutsideTransaction()
+}
+
+// owesNestedBegin reports whether the client asked to end its transaction and begin the next, while a transaction
+// may still be open. Unless the server shows that none is, the node must send that BEGIN, which is right in either
+// case. Without it, the client's next statements would commit one by one.
+func (w *conclusion) owesNestedBegin() bool {
+	return w.Open() && w.r.mustBeginNext() && !w.Response.Cancelled && !w.Event.OutOfSync
+}
+
+// probeOutsideTransaction determines the state that decides whether the client can release its backend.
+func (w *conclusion) probeOutsideTransaction() error {
+	err := w.readCode()
+	if query.Answered(err) {
 		err = w.Settle(w.r.prober())
 	}
 	if err == nil && w.MarkedByCancel() {

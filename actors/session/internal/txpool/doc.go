@@ -31,7 +31,7 @@
 // SELECT 1 on a backend that another client has used: in step 2, serversession.Session.Claim marks
 // the session for a reset. The next message carries the reset bit. That message is the setup batch
 // of step 3 if settings must be restored, and otherwise the request itself. In the latter case,
-// checkReset (relay.go) forwards no result until the server has acknowledged the reset. The previous
+// checkReset (resetcheck.go) forwards no result until the server has acknowledged the reset. The previous
 // client may also have sent the reset in advance (serversession.Link.SendAhead).
 //
 // INSERT with autocommit off: answerTransaction (begin.go) has answered the driver's BEGIN with a

@@ -275,38 +275,6 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	return chunk, nil
 }
 
-// maxUndecidedChunks limits the chunks that are withheld while a response may be the refusal of a reset. A
-// refusal has about 600 bytes, which is two of the smallest packets.
-const maxUndecidedChunks = 16
-
-// checkReset verifies the request's reset, if it has one, before the client gets any of the
-// response. undecided means that the packets must be withheld until more have arrived. errNotRun means that
-// the reset failed and the request did not run, so another backend can serve it. ErrNotReset means that the
-// acknowledgement is missing, so the request may have seen another client's state.
-func (f *relayedResponse) checkReset(eom bool) (undecided bool, err error) {
-	r, c, found, v := f.r, f.r.client, &f.summary, f.r.client.conn.Version()
-	if found.Reset || !r.run.resetsFirst && !r.msg.reset {
-		return false, nil
-	}
-	c.reportRefusedReset(found)
-	refused := found.RefusedReset(v)
-	switch {
-	case refused && !r.run.long && r.run.fresh && f.forwardedBytes == 0:
-		return false, errNotRun
-	case !eom && found.MayRefuseReset(v) && f.walker.Err() == nil && len(f.held) < maxUndecidedChunks:
-		return true, nil
-	case !refused && !response.AcknowledgesResets(v) && !r.msg.ignored:
-		found.Reset = true
-	case !r.run.resetsFirst:
-	case found.Killed(): // the client gets nothing but the server's error, and the backend is closed
-	case c.control.cancelling(): // an attention can make the reset fail; a canceled request is not sent again
-		return false, errNotRun
-	default:
-		return false, serversession.ErrNotReset
-	}
-	return false, nil
-}
-
 // Send implements relay.Follower.
 func (f *relayedResponse) Send(chunk relay.Chunk) bool {
 	if c := f.r.client; f.write(c.serverWire().Buffered()[chunk.From:chunk.To], chunk.EOM, false) != nil {
