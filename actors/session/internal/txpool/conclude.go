@@ -223,8 +223,8 @@ func (w *conclusion) runProbes(questions clientstate.Question) (err error) {
 }
 
 // owesNestedBegin reports whether the client asked to end its transaction and begin the next, while a transaction
-// may still be open. Unless the server shows that none is, the node must send that BEGIN, which is right in either
-// case. Without it, the client's next statements would commit one by one.
+// may still be open. Unless the server shows that none is, nestNext must send that BEGIN, now or after a later
+// answer. Without it, the client's next statements would commit one by one.
 func (w *conclusion) owesNestedBegin() bool {
 	return w.Open() && w.r.mustBeginNext() && !w.Response.Cancelled && !w.Event.OutOfSync
 }
