@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -110,7 +111,7 @@ func (l *Learnt) noteCleanupRefused(a *Answer) {
 
 // detectTraits sets the traits of a new connection, and probes the server if
 // necessary. It returns false if the connection is unusable afterwards. The
-// next connection then uses the cached result.
+// next connection then uses the cached result, if there is one.
 func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 	c.behaviorCache = t.Learnt
 	if c.behaviorCache == nil {
@@ -124,7 +125,7 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	err := c.probeTraits(&traits)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || errors.Is(err, errTransientProbe) {
 		return false
 	}
 	c.Answer.Traits = traits
@@ -172,11 +173,15 @@ const (
 	beginTran        = "BEGIN TRAN"
 )
 
+// errTransientProbe means that a probe has shown the server's current condition, such as a lack of memory, and not its traits.
+var errTransientProbe = errors.New("backend: a probe has failed temporarily")
+
 // probeTraits tests how the server handles T-SQL, a reset and dynamic SQL. A
-// server error is a result too. Where a result is inconclusive, the worst case
-// is assumed.
+// server error is a result too, unless it is transient. Where a result is
+// inconclusive, the worst case is assumed.
 func (c *Conn) probeTraits(t *Traits) error {
 	*t = Traits{Silent: true, Keeps: true}
+	const fatalClass = 20 // a server that disconnects at a probe may do so every time
 	var failed error
 	send := func(typ tds.PacketType, status tds.Status, body []byte) probeReply {
 		if failed != nil {
@@ -184,6 +189,9 @@ func (c *Conn) probeTraits(t *Traits) error {
 		}
 		r, err := c.query(roundtrip.Traits, typ, status, body)
 		failed = err
+		if e := r.firstError; e != nil && e.Class < fatalClass && roundtrip.Transient(e) {
+			failed = fmt.Errorf("%w: %w", errTransientProbe, e)
+		}
 		return r
 	}
 	ask := func(text string, status tds.Status) probeReply {

@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"sluice.internal/sluice.git/tds"
@@ -12,9 +13,10 @@ import (
 // serverQuirks are the quirks of a scripted server.
 type serverQuirks struct {
 	announces, keeps, lasting, inside bool
-	guid                              bool     // CONTEXT_INFO() is never NULL
-	unknown                           []string // the server refuses batches that contain any of these strings
-	hangsUp                           string   // the server disconnects when it receives this text
+	guid                              bool                   // CONTEXT_INFO() is never NULL
+	unknown                           []string               // the server refuses batches that contain any of these strings
+	hangsUp                           string                 // the server disconnects when it receives this text
+	lacksMemory                       func(text string) bool // may be nil
 }
 
 // serve responds to requests like a server session with these quirks.
@@ -46,6 +48,8 @@ func (h *serverQuirks) serve(c *tdstest.ServerConn) error {
 		}
 		answer := tdstest.Answer(tdstest.DoneAnswer)
 		switch {
+		case h.lacksMemory != nil && h.lacksMemory(q.Text):
+			answer = tdstest.ErrorAnswer(tds.ServerError{Number: 701, Class: 17, Text: "insufficient memory"})
 		case h.refuses(q.Text):
 			answer = tdstest.ErrorAnswer(tds.ServerError{Number: 15871, Class: 16, Text: "not supported"})
 		case q.Text == tranCountQuery:
@@ -221,5 +225,23 @@ func TestTraitsOfAServerThatHangsUp(t *testing.T) {
 	}
 	if n := len(received(s, tds.PacketLogin7)); n != 2 {
 		t.Errorf("%d logins", n)
+	}
+}
+
+func TestTransientErrorIsNoTrait(t *testing.T) {
+	t.Parallel()
+	for _, probe := range []string{tranCountQuery, setReadCommitted, contextInfoQuery, beginTran} {
+		var failed atomic.Bool
+		h := serverQuirks{lacksMemory: func(text string) bool { return text == probe && !failed.Swap(true) }}
+		l := login()
+		l.Version = tds.V71
+		c, err := Dial(context.Background(), target(h.start(t)), l, Key{Transaction: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Abort()
+		if got := c.Answer.Traits; got != (Traits{Silent: true}) || !failed.Load() {
+			t.Errorf("after a failure of %q: %+v", probe, got)
+		}
 	}
 }
