@@ -33,8 +33,10 @@ func BenchmarkBriefFaults(b *testing.B) {
 			b.ReportMetric(slowestCall(fl.programs).took.Seconds(), "s/slowest-call")
 		})
 	}
+	// If the control fails, the machine is too slow for the load, and the other results mean nothing.
+	control := fault{name: "no fault", trigger: programRequest, limit: margin}
 	redisStall := fault{name: "Redis stall", trigger: redisCall, affects: redisCall, limit: delayLimit}
-	for _, f := range []fault{redisStall, serverStall, catalogStall, error701} {
+	for _, f := range []fault{control, redisStall, serverStall, catalogStall, error701} {
 		measure(f, func(fl *fleet) { fl.run(func() {}) })
 	}
 	measure(fault{name: "peer stall", trigger: programRequest, limit: delayLimit}, (*fleet).runWithStalledPeer)
