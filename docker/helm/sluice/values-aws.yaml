@@ -1,5 +1,5 @@
 # Values for Amazon EKS with the AWS Load Balancer Controller, for a release named sluice.
-# docs/aws.md explains them. Replace the names with example.internal, and the clients' networks.
+# docs/kubernetes.md explains them. Replace the names with example.internal, and the clients' networks.
 image: registry.example.internal/sluice:VERSION
 existingSecret: sluice-secret
 secretMounts: [rds-ca]

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// The operator follows "Moves" in docs/aws.md, but first gives the new server to the wrong bucket.
+// The operator follows "Move a database to a new RDS instance" in docs/moves.md, but first gives the new server to the
+// wrong bucket.
 func TestNewHostForTheWrongBucketIsRefused(t *testing.T) {
 	t.Parallel()
 	s := startSiblings(t, true)
@@ -49,7 +50,7 @@ func TestNewHostForTheWrongBucketIsRefused(t *testing.T) {
 	s.wantNoRedirect()
 }
 
-// This test follows "Rename a host" in docs/operations.md, and then undoes the change.
+// This test follows "Rename a host" in docs/moves.md, and then undoes the change.
 func TestRenameAHost(t *testing.T) {
 	t.Parallel()
 	s := startSiblings(t, true)

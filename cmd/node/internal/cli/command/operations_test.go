@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
-// The tests in this file follow the numbered steps of docs/operations.md.
+// The tests in this file follow the numbered steps of docs/operations.md and docs/fleet.md.
 
 func TestProgramOperations(t *testing.T) {
 	t.Parallel()

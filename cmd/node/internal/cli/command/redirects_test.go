@@ -178,7 +178,7 @@ func TestRedirectWithoutTheKeyIsReported(t *testing.T) {
 	wantServerName(t, "SQL2", s.sites[0].programs...)
 }
 
-// This test follows "Moves" in docs/aws.md, and each move in docs/moves.md. None needs a confirmation, and none stops
+// This test follows each move in docs/moves.md. None needs a confirmation, and none stops
 // the programs of the other server.
 func TestMovesBetweenServersWithTheSameDatabaseAndLogin(t *testing.T) {
 	t.Parallel()
