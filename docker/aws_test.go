@@ -3,6 +3,7 @@ package docker
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,6 +13,8 @@ import (
 )
 
 const awsValues = chart + "/values-aws.yaml"
+
+const awsGuide = "../docs/aws.md"
 
 // loadEC2 loads the settings for EC2, with the files that the manual puts beside them.
 func loadEC2(t *testing.T) *configs.Config {
@@ -74,6 +77,30 @@ func TestEC2Settings(t *testing.T) {
 	if group["Port"] != cfg.Proxy.ListenPort || group["HealthCheckPort"] != strconv.Itoa(cfg.Proxy.HealthCheckPort) || group["HealthCheckProtocol"] != "HTTP" {
 		t.Errorf("the target group does not match the node's ports: %v", group)
 	}
+}
+
+// This test uses the values of "Patch the nodes" in docs/aws.md.
+func TestDrainOverAWeekendFits(t *testing.T) {
+	t.Parallel()
+	cfg := loadEC2(t)
+	m := regexp.MustCompile("`shutdown_patience` .* to `(\\w+)`").FindSubmatch(read(t, awsGuide))
+	if m == nil {
+		t.Fatal("the guide does not change shutdown_patience")
+	}
+	patience, err := time.ParseDuration(string(m[1]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.ShutdownPatience = patience
+	checkDrainFits(t, cfg, secondsInFile(t, awsGuide, `TimeoutStopSec=(\d+)`), "target_health_state.unhealthy.draining_interval_seconds")
+}
+
+// This test follows steps 2 to 4 of "Install the alerts" in docs/aws.md.
+func TestPrometheusAcceptsTheGuidesConfig(t *testing.T) {
+	t.Parallel()
+	config := tempFile(t, "prometheus.yml", example(t, awsGuide, "global:"))
+	write(t, filepath.Join(filepath.Dir(config), "alerts.yml"), string(read(t, "prometheus/alerts.yml")))
+	mustRun(t, nil, requireProgram(t, "promtool"), "check", "config", config)
 }
 
 // TestRollingRestartBehindAnNLB uses the files for EC2. This test extends its result to EKS.

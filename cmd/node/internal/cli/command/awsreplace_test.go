@@ -79,6 +79,17 @@ type instance struct {
 	node                                   *program
 }
 
+// newInstances reserves the ports of a fleet whose nodes are all witnesses.
+func newInstances(t *testing.T) (instances []*instance) {
+	t.Helper()
+	for _, name := range nodetest.Names(witnessCount) {
+		instances = append(instances, &instance{
+			name: name, clients: nodetest.Port(t), health: nodetest.Port(t), metrics: nodetest.Port(t), gossip: gossipPort(t), peer: nodetest.Port(t),
+		})
+	}
+	return instances
+}
+
 // copyFiles gives the instance an empty disk with another directory's configuration, and sets the node's name.
 func (in *instance) copyFiles(from operator) {
 	in.operator = operator{from.t, from.t.TempDir()}
@@ -138,18 +149,30 @@ type editor struct {
 	site *site
 }
 
-func (in *instance) connect(s *site) editor {
+// logIn connects a TDS 7.1 program to the instance, and returns the error of its login.
+func (in *instance) logIn(s *site, user, password string) (editor, error) {
 	in.t.Helper()
 	c, err := tdstest.Dial(fmt.Sprint("127.0.0.1:", in.clients))
 	if err != nil {
 		in.t.Fatal(err)
 	}
 	in.t.Cleanup(func() { _ = c.Close() })
-	login := tds.Login7{Version: tds.V71, UserName: nodetest.User, Password: nodetest.Password, Database: "app1", ServerName: s.alias, PacketSize: 4096}
-	if err := c.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login}); err != nil {
+	login := tds.Login7{Version: tds.V71, UserName: user, Password: password, Database: "app1", ServerName: s.alias, PacketSize: 4096}
+	return editor{c, s}, c.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login})
+}
+
+func (in *instance) connect(s *site) editor {
+	in.t.Helper()
+	return in.connectAs(s, nodetest.User, nodetest.Password)
+}
+
+// connectAs starts a program, which begins an edit.
+func (in *instance) connectAs(s *site, user, password string) editor {
+	in.t.Helper()
+	e, err := in.logIn(s, user, password)
+	if err != nil {
 		in.t.Fatal(err)
 	}
-	e := editor{c, s}
 	e.run("SET IMPLICIT_TRANSACTIONS ON")
 	e.edit()
 	return e
@@ -200,15 +223,10 @@ routes: [%s]
 	return o
 }
 
-// This test follows "Replace the ElastiCache cluster" and "Replace an instance" in docs/aws.md.
+// This test follows "Replace the ElastiCache cluster" and "Replace an instance" in docs/fleet.md.
 func TestProgramReplacesRedisAndEveryInstance(t *testing.T) {
 	t.Parallel()
-	var instances []*instance
-	for _, name := range nodetest.Names(witnessCount) {
-		instances = append(instances, &instance{
-			name: name, clients: nodetest.Port(t), health: nodetest.Port(t), metrics: nodetest.Port(t), gossip: gossipPort(t), peer: nodetest.Port(t),
-		})
-	}
+	instances := newInstances(t)
 	sites, _, serverCA := startSites(t, len(instances)) // one for each editor, because the emulator locks whole databases
 	alias := fmt.Sprint("127.0.0.1:", nodetest.Port(t))
 	redisCA, deleteCache := startCache(t, alias, firstEndpoint)
