@@ -100,7 +100,7 @@ var meanings = map[string]string{
 	"users[].transaction_timeout":      timeoutOverride,
 	"users[].session_timeout":          timeoutOverride,
 
-	"fairness.tenant":                    "The queue first serves the tenant that has used the least connection time. With `off`, it is FIFO [unless requests are timing out](../concepts.md#order-under-overload).",
+	"fairness.tenant":                    "The queue first serves the tenant that has used the least connection time. With `off`, it is FIFO [unless requests are timing out](../overload.md#order-under-overload).",
 	"fairness.max_connections":           "Further requests [wait](../tenants.md#fair-queuing). Each node enforces its share, rounded up.",
 	"fairness.tenants[].tenant":          "Tenant name or pattern.",
 	"fairness.tenants[].weight":          "Relative share of connection time, from 1 to 1000.",
