@@ -51,6 +51,21 @@ func (s *state) idleForBackground(r *Request) (best *idleStack) {
 	return best
 }
 
+// recallForBackground takes back the resting leases with r's login, so that idleForBackground can choose among them.
+// Each routine check would otherwise open another connection, until the pool is full. A single resting lease stays
+// with its client.
+func (s *state) recallForBackground(r *Request, now time.Time) (out []effect) {
+	login := r.Key.Login()
+	leases := slices.DeleteFunc(s.conns.restingLeases(), func(l *Lease) bool { return l.Conn.Key.Login() != login })
+	if len(leases) < 2 {
+		return nil
+	}
+	for _, l := range leases {
+		out = append(out, s.recall(l, now)...)
+	}
+	return out
+}
+
 func (s *state) hasFreeSlotFor(r *Request) bool {
 	return s.conns.open < s.limit() && s.mayOpen(r) && !s.rateLimited()
 }

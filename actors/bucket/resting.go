@@ -216,8 +216,11 @@ func (s *state) recall(l *Lease, now time.Time) []effect {
 // connection may have to be closed to make room for r.
 func (s *state) recallFor(r *Request, now time.Time) []effect {
 	if s.conns.rests.restingCount.Load() == 0 || s.hasIdleFor(r, now) && !s.blockedByBackgroundSlot(r) ||
-		r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
+		s.idleForBackground(r) != nil {
 		return nil
+	}
+	if r.Background && s.hasFreeSlotFor(r) {
+		return s.recallForBackground(r, now)
 	}
 	var longest *Lease
 	for _, l := range s.conns.leases {

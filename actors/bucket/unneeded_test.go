@@ -153,6 +153,18 @@ func TestPoolShrinksAfterALongBurst(t *testing.T) {
 	})
 }
 
+func TestBackgroundRequestOpensNoConnectionBesideRestingLeases(t *testing.T) {
+	withBurst(t, Settings{Limit: 1000}, func(_ *testing.T, r *rig, d *desktops) {
+		check := r.session(16)
+		check.transaction = true
+		check.trusted = true
+		check.background = true
+		d.call(30)
+		d.take(check)
+		r.expectOpenAndLogins(30, 30)
+	})
+}
+
 func TestEachPoolKeyKeepsItsNeed(t *testing.T) {
 	withBurst(t, Settings{Limit: 1000, MaxIdleTime: testIdleTime}, func(_ *testing.T, r *rig, d *desktops) {
 		rare := newDesktops(r, "bob", 4)
