@@ -46,22 +46,34 @@ func TestMARSBrowsesOfFewRowsShareAConnection(t *testing.T) {
 	var grids []*browse
 	for range 3 {
 		b := &browse{Client: openStream(t, n.connectMux())}
-		if err := b.Batch("SELECT CAST(REPLICATE('x', 3000) AS varchar(3000)) FROM digits", 0); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.CopyN(&b.head, b.Conn(), 1); err != nil {
-			t.Fatal(err)
-		}
+		b.begin(t, "SELECT CAST(REPLICATE('x', 3000) AS varchar(3000)) FROM digits")
 		grids = append(grids, b)
 	}
 	for _, b := range grids {
-		m, err := tds.ReadMessage(io.MultiReader(&b.head, b.Conn()), nil, 1<<20)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r, err := tdstest.ParseResponse(m, b.Version); err != nil || r.Rows != 20 {
-			t.Errorf("%d rows, %v", r.Rows, err)
-		}
+		b.expectRows(t, 20)
+	}
+}
+
+// begin sends a query, and reads the first byte of its response.
+func (b *browse) begin(t *testing.T, text string) {
+	t.Helper()
+	if err := b.Batch(text, 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.CopyN(&b.head, b.Conn(), 1); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// expectRows reads the rest of the response.
+func (b *browse) expectRows(t *testing.T, want int) {
+	t.Helper()
+	m, err := tds.ReadMessage(io.MultiReader(&b.head, b.Conn()), nil, 16<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r, err := tdstest.ParseResponse(m, b.Version); err != nil || r.Rows != want {
+		t.Errorf("%d rows, %v", r.Rows, err)
 	}
 }
 
@@ -76,22 +88,22 @@ func TestMARSBrowseThatIsBufferedAdmitsOtherRequests(t *testing.T) {
 	expectTrue(t, b.Client, "@@DATEFIRST = 3")
 }
 
+// With little memory, the first result cannot be buffered, so the second query needs a branch.
 func TestMARSBrowseOnABranchIsBuffered(t *testing.T) {
 	t.Parallel()
-	b, mux := startMARSBrowse(t, func(o *setup) { o.limit = 2 })
-	second := openStream(t, mux)
-	if err := second.Batch(browseQuery, 0); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the second query runs", func() bool {
-		s := b.conn.Status(time.Now())
-		return s.Unread > 250*time.Millisecond && (s.Branches == 1 || s.Requests == 2)
+	b, mux := startMARSBrowse(t, func(o *setup) {
+		o.limit = 2
+		o.mars = 4 << 20
 	})
+	second := &browse{Client: openStream(t, mux)}
+	second.begin(t, browseQuery)
+	if got := b.conn.Status(time.Now()).Branches; got != 1 {
+		t.Fatalf("%d branches", got)
+	}
+	b.n.srv.SetLimits(generousTimeout, 0, 256<<20)
 	b.n.completePause(pausedDatabase)
 	eventually(t, "the connections are free", func() bool { return b.n.governor.Gauges.InUse() == 0 })
-	if r, err := second.Read(); err != nil || r.Rows != browseRows {
-		t.Errorf("%d rows, %v", r.Rows, err)
-	}
+	second.expectRows(t, browseRows)
 	b.finish()
 	b.n.expectPaused(b.Client, pausedDatabase)
 }
