@@ -202,7 +202,7 @@ func TestRefreshKeepsTheMappingUntilConfirmed(t *testing.T) {
 		if err := errors.Join(os.WriteFile(c.Directory.File, []byte("x,"+bucket+"\ny,sql2\nz,sql2\n"), 0o600), os.Chtimes(c.Directory.File, past, past)); err != nil {
 			t.Fatal(err)
 		}
-		l.refresh(t.Context())
+		l.refreshUntilComplete(t.Context())
 	}
 	reload := func(c *configs.Config, tokens ...string) {
 		t.Helper()
