@@ -181,3 +181,22 @@ func (l *inheritedLedger) Do(ctx context.Context, op limits.Op) (reply limits.Re
 	}
 	return l.own.Do(ctx, op)
 }
+
+func (l *inheritedLedger) hasOlderHost() bool {
+	return slices.ContainsFunc(l.older, func(s Sibling) bool { return !s.Link.Ended() })
+}
+
+var errLedgerMoving = errors.New("the ledger is passing to another process of the node")
+
+// serveSiblingOp runs a newer process's call of the ledger.
+//
+// That process calls this one only after the older ones have ended, which this process may notice a moment later. A
+// list from the ending host would show an open ledger. So reclaimSlots would stop too early, and the next ledger would
+// wait for a session that no process removes.
+func serveSiblingOp(ctx context.Context, ledger keeper.Ledger, op limits.Op) (limits.Reply, error) {
+	_, lists := op.(limits.List)
+	if inherited, ok := ledger.(*inheritedLedger); ok && lists && inherited.hasOlderHost() {
+		return limits.Reply{}, errLedgerMoving
+	}
+	return ledger.Do(ctx, op)
+}

@@ -127,7 +127,7 @@ func (f *Fleet) attachSibling(s *sibling) {
 		if err != nil {
 			return nil, err
 		}
-		return f.ledger.Do(ctx, op)
+		return serveSiblingOp(ctx, f.ledger, op)
 	})
 	handover.Handle(l, kindCall, func(ctx context.Context, request []byte) (any, error) {
 		return f.serveTrustedCall(ctx, string(p), request), nil

@@ -2,11 +2,14 @@ package fleet
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"net"
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/gossip"
+	"sluice.internal/sluice.git/limits"
 )
 
 // A previous process exits with its last client, which may be during any console command.
@@ -48,5 +51,32 @@ func TestSiblingEndsDuringACall(t *testing.T) {
 				t.Errorf("results: %+v", results)
 			}
 		})
+	}
+}
+
+// Of three processes, the newest may notice the end of the oldest before the middle one does.
+func TestNewerSiblingGetsNoListFromAnEndingLedger(t *testing.T) {
+	near, far := net.Pipe()
+	toOldest, oldest := handover.NewLink(near), handover.NewLink(far)
+	defer oldest.Close()
+	handover.Handle(oldest, kindLedger, func(context.Context, json.RawMessage) (any, error) {
+		return limits.Reply{Status: limits.OK, Open: true}, nil
+	})
+	middle := memoryLedger(&Predecessor{Link: toOldest})
+	request, err := limits.EncodeOp(limits.List{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := limits.DecodeOp(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if reply, err := serveSiblingOp(t.Context(), middle, list); !errors.Is(err, errLedgerMoving) {
+		t.Errorf("while the oldest process is linked: %+v, %v", reply, err)
+	}
+	toOldest.Close()
+	if reply, err := serveSiblingOp(t.Context(), middle, list); err != nil || reply.Open {
+		t.Errorf("after its end: %+v, %v", reply, err)
 	}
 }
