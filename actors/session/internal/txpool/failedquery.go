@@ -29,7 +29,7 @@ var (
 // noteQueryResult is called with the result of every query of the node. An error in preparing a statement is the client's
 // own, because it becomes the response to the request.
 func (c *Client) noteQueryResult(kind roundtrip.Kind, result *query.Result) {
-	if result.Error != nil && kind != roundtrip.PrepareStatements {
+	if result.Error != nil && kind != roundtrip.PrepareStatements && query.MayHaveRolledBack(result.Error) {
 		c.state.QueryFailed(result.Transaction.RolledBack && !result.Reset)
 	}
 }

@@ -214,7 +214,7 @@ func (s *State) DoubtTransaction() {
 func (s *State) AskTransaction(server *query.Prober) (open bool, err error) {
 	open, err = s.values.InTransaction(&s.server.Values, server, s.probesKeepRowCount())
 	switch {
-	case query.IsServerError(err), errors.Is(err, query.ErrCancelled), !query.Answered(err):
+	case query.MayHaveRolledBack(err), errors.Is(err, query.ErrCancelled), !query.Answered(err):
 		return true, err
 	case err != nil:
 		s.doubt |= noCount

@@ -92,3 +92,12 @@ func IsServerError(err error) bool {
 	serverErr := (*tds.ServerError)(nil)
 	return errors.As(err, &serverErr)
 }
+
+// MayHaveRolledBack reports whether err is an error with which the server may have ended a transaction. That excludes
+// the refusal to start a query that lacks the transaction's descriptor. The client's own requests get that refusal too,
+// until it resets its session, so waiting would not help.
+func MayHaveRolledBack(err error) bool {
+	const missingDescriptor = 3989
+	e, ok := errors.AsType[*tds.ServerError](err)
+	return ok && e.Number != missingDescriptor
+}

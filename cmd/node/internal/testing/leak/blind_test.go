@@ -265,3 +265,26 @@ func firstColumn(r tdstest.Response, v tds.Version) (rows []string, err error) {
 	}
 	return rows, err
 }
+
+// The emulator does not announce a transaction that a trigger leaves open, and then refuses every request without its
+// descriptor. That includes the node's own queries, whose failure must not hold back the client's reset.
+func TestResetEndsATransactionWithoutADescriptor(t *testing.T) {
+	needsEmbedded(t, "it relies on a transaction that the server does not announce")
+	cfg := nodetest.Config(nodetest.Bucket("bucket-001", ownedServer(t, 1, true), 2, "app1"))
+	cfg.Proxy.Pooling = configs.PoolingTransaction
+	cfg.BackendTLS.Mode = configs.BackendTLSOff
+	c := owningClient{side: side{addr: nodetest.Start(t, cfg).TDS().String()}}
+	if err := c.reconnect(); err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	if _, err := c.response(asBatch(c.client, "INSERT app1.dbo.fired VALUES (N'BEGIN TRAN')")); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := c.response(asBatch(c.client, "SELECT 1")); err != nil || len(r.Errors()) != 1 || r.Errors()[0].Number != 3989 {
+		t.Fatalf("got %v, %v, want the server's error 3989", r.Err(), err)
+	}
+	if r, err := c.response(c.client.Batch("SELECT 1", tds.StatusReset)); err != nil || r.Rows != 1 {
+		t.Errorf("after a reset: %d rows, %v, %v", r.Rows, r.Err(), err)
+	}
+}
