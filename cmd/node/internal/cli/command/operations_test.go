@@ -37,7 +37,7 @@ func TestProgramOperations(t *testing.T) {
 	// Procedure "Pause a bucket".
 	mustSucceed(t, "a client is served", query(t, port))
 	nodetest.Eventually(t, "the old version has left the ledger", func() bool {
-		_, err := p.command("FLEET PAUSE bucket-001 30")
+		_, err := p.command("FLEET PAUSE bucket-001 10")
 		return err == nil
 	})
 	nodetest.Eventually(t, "the server has no connections", func() bool { return p.server.Stats().Connections == 0 })
