@@ -112,13 +112,13 @@ func TestSilentTransactionsUntold(t *testing.T) {
 	s := &unannouncingServer{}
 	n := startQuiet(t, s, AskWhereDoubtful)
 	c := s.connect(n)
-	s.deny = true
+	s.deny.Store(true)
 	query(t, c, "BEGIN TRAN")
 	query(t, c, "COMMIT")
 	if got := pinReasons(n); got != "transaction" {
 		t.Errorf("pinned by %q", got)
 	}
-	s.deny = false
+	s.deny.Store(false)
 	query(t, c, "COMMIT")
 	_ = c.Close()
 	n.awaitNoClients()

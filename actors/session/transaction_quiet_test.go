@@ -3,6 +3,7 @@ package session
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"sluice.internal/sluice.git/tds"
@@ -15,9 +16,9 @@ type unannouncingServer struct {
 	node *node
 	mu   sync.Mutex
 	ran  []string
-	deny bool   // the query for @@TRANCOUNT is refused
-	ack  []byte // extra tokens in the login response
-	keep bool   // a reset keeps CONTEXT_INFO
+	deny atomic.Bool // the query for @@TRANCOUNT is refused
+	ack  []byte      // extra tokens in the login response
+	keep bool        // a reset keeps CONTEXT_INFO
 	// babelfish sets CurCmd to 2 in the DONE token of a BEGIN, as recorded from Babelfish 4.3.
 	babelfish bool
 }
@@ -53,7 +54,7 @@ func (s *unannouncingServer) script() tdstest.Script {
 			switch {
 			case m.Type == tds.PacketAttention:
 				return tdstest.AcknowledgeAttention(c)
-			case text == "SELECT @@TRANCOUNT" && s.deny:
+			case text == "SELECT @@TRANCOUNT" && s.deny.Load():
 				e := tds.ServerError{Number: 195, Class: 15, Text: "not a recognized function"}
 				return c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(b, c.Version), c.Version))
 			case text == "SELECT @@TRANCOUNT":
