@@ -50,7 +50,7 @@ REST := $(addprefix ./cmd/node/internal/,node testing/brief testing/leak testing
 PORTED = $(shell GOOS=$(1) $(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/node/sluice)
 
 # Packages whose tests give the race detector nothing to find.
-SEQUENTIAL := . ./actors/prepared ./actors/statement ./cmd/node/internal/cli/connstring ./configs ./docker \
+SEQUENTIAL := . ./actors/prepared ./actors/statement ./cmd/node/internal/cli/connstring ./configs ./docker ./docker/internal/tests \
 	./internal/pooling/readiness ./scripts/plot ./scripts/stats ./tds
 
 # Packages that run both ways. Without the race detector, sessions use other system
@@ -114,7 +114,7 @@ build: ## build bin/sluice and bin/loadgen
 	$(GO) build -o bin/loadgen ./cmd/loadgen
 
 generate: ## write the generated references, manual page, chart schema and figures; with helm, also docker/kubernetes
-	$(GO) generate ./configs ./cmd/node/internal/cli/command ./docker ./internal/wait
+	$(GO) generate ./configs ./cmd/node/internal/cli/command ./docker/internal/tests ./internal/wait
 	$(TEST) -count=1 ./scripts/lint -run 'TestReadmeQuotesTheResults|TestResultsBeginWithTheirConclusion' -update
 
 release-check: $(RELEASE_STAGES) ## run every test at its full length

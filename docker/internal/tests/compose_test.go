@@ -1,4 +1,4 @@
-package docker
+package tests
 
 import (
 	"fmt"
@@ -57,7 +57,7 @@ func read(t *testing.T, path string) []byte {
 
 // compose.yaml matches the schema of the Compose Specification, and has no unknown keys.
 func TestComposeSchema(t *testing.T) {
-	schema, err := jsonschema.NewCompiler().Compile("testdata/compose-spec.json")
+	schema, err := jsonschema.NewCompiler().Compile("internal/tests/testdata/compose-spec.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package docker
+package tests
 
 import (
 	"debug/elf"
@@ -228,17 +228,6 @@ func sluice(t *testing.T) string {
 
 // scratch is a directory for files that several tests share.
 var scratch string
-
-func TestMain(m *testing.M) {
-	var err error
-	if scratch, err = os.MkdirTemp("", "sluice-stack-"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	_ = os.RemoveAll(scratch)
-	os.Exit(code)
-}
 
 func TestProgramOfTheImage(t *testing.T) {
 	out, err := exec.Command(sluice(t), "version").CombinedOutput()

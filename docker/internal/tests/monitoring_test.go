@@ -1,4 +1,4 @@
-package docker_test
+package tests_test
 
 import (
 	"encoding/json"
