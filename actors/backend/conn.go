@@ -18,6 +18,7 @@ type Conn struct {
 	tcp     socket   // nil in tests over pipes
 	raw     syscall.RawConn
 	closer  *closer
+	onClose closeHook
 	Answer  *Answer
 	Key     Key
 	Version tds.Version // determines the layout of tokens
@@ -72,7 +73,7 @@ func (c *Conn) SingleClient() bool { return c.ResetCheck.Failure != "" }
 // second for the server to close its side. If the server does not,
 // Target.Unanswered is called before Close returns.
 func (c *Conn) Close() {
-	c.forget()
+	c.beginClose()
 	if c.tcp == nil {
 		_ = c.Net.Close()
 		return
@@ -84,7 +85,7 @@ func (c *Conn) Close() {
 // close_notify and without waiting. It is safe to call from any goroutine. A
 // later Close waits for the server.
 func (c *Conn) Abort() {
-	c.forget()
+	c.beginClose()
 	if c.tcp == nil {
 		_ = c.Net.Close()
 		return
@@ -112,17 +113,20 @@ func (c *Conn) Watch(p *idle.Poller, died func()) {
 		c.poller, c.ticket = p, t
 	}
 	c.getCloser().watchdog.wrap(func(abort func()) {
-		c.forget()
+		c.beginClose()
 		abort()
 		died()
 	})
 }
 
-func (c *Conn) forget() {
+// beginClose is the first step of every way to end the connection. It ends Watch, and runs the callback
+// of OnClose.
+func (c *Conn) beginClose() {
 	if s, ok := c.tcp.(simulatedSocket); ok {
 		s.OnHangUp(nil)
 	}
 	c.poller.Remove(c.ticket)
+	c.onClose.run()
 }
 
 // ErrUnsynced means that a connection's reader and the server disagree on where

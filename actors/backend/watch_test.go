@@ -134,5 +134,5 @@ func TestWatcherClosed(t *testing.T) {
 	var none *idle.Poller
 	c.Watch(none, nil)
 	none.Close()
-	c.forget()
+	c.beginClose()
 }

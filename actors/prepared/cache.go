@@ -24,6 +24,7 @@ type key struct {
 
 // entry is a statement that a connection has prepared.
 type entry struct {
+	reference    reference // guarded by Store.mu
 	serverHandle int32
 	used         uint64 // the value of Cache.request when the statement was last used
 }
@@ -39,9 +40,10 @@ const (
 const maxCachedBytes = 2 * maxStatementBytes
 
 // Cache records the statements prepared on one connection. Only the connection's
-// current holder may use it, from one goroutine at a time.
+// current holder may use it, from one goroutine at a time. Close is the exception.
 type Cache struct {
 	store         *Store
+	references    cacheReferences             // guarded by Store.mu
 	entries       *simplelru.LRU[key, *entry] // each entry holds a reference to its statement
 	request       uint64                      // sequence number of the current request
 	handlesToFree []int32                     // handles to free on the server; those of prepared cursors are negated
@@ -58,9 +60,9 @@ func (s *Store) NewCache() *Cache {
 	return c
 }
 
-func (c *Cache) onRemove(k key, _ *entry) {
+func (c *Cache) onRemove(k key, e *entry) {
 	c.bytes -= k.stmt.size()
-	c.store.releaseCached(k.stmt)
+	c.store.releaseCached(&c.references, &e.reference)
 }
 
 // Len returns the number of cached statements.
@@ -69,7 +71,7 @@ func (c *Cache) Len() int { return c.entries.Len() }
 // Garbage returns the number of handles that are waiting to be freed with sp_unprepare.
 func (c *Cache) Garbage() int { return len(c.handlesToFree) }
 
-// Forget empties the cache because the connection is about to be reset or has closed.
+// Forget empties the cache because the connection is about to be reset.
 // Call it before Prepare for a request that is sent with or after the reset. Waiting
 // for the server to confirm the reset would be too late: by then the cache may contain
 // new statements.
@@ -80,6 +82,10 @@ func (c *Cache) Forget() {
 	c.handlesToFree = nil
 	c.untranslated = untranslatedHandles{}
 }
+
+// Close releases the statements of a connection that has closed. Any goroutine may call it at any time.
+// The connection's holder can still use the cache, which then keeps no statement in the Store.
+func (c *Cache) Close() { c.store.closeReferences(&c.references) }
 
 // use returns the connection's handle of a statement and keeps it from being
 // evicted while the current request runs.
@@ -96,9 +102,10 @@ func (c *Cache) use(k key) (real int32, ok bool) {
 func (c *Cache) put(k key, real int32) {
 	e, ok := c.entries.Get(k)
 	if !ok {
-		c.store.retain(k.stmt)
+		e = &entry{reference: reference{stmt: k.stmt}, serverHandle: real, used: c.request}
+		c.store.retain(&c.references, &e.reference)
 		c.bytes += k.stmt.size()
-		c.entries.Add(k, &entry{real, c.request})
+		c.entries.Add(k, e)
 		return
 	}
 	if e.serverHandle != real {

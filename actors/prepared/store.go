@@ -192,14 +192,6 @@ func (s *Store) hash(params, stmt Text) uint64 {
 	return h.Sum64()
 }
 
-// retain adds a connection's reference to a statement that already has one.
-func (s *Store) retain(st *Statement) *Statement {
-	s.mu.Lock()
-	st.refs++
-	s.mu.Unlock()
-	return st
-}
-
 // release drops a reference that intern has returned.
 func (s *Store) release(st *Statement) {
 	s.mu.Lock()
@@ -208,13 +200,6 @@ func (s *Store) release(st *Statement) {
 	if st.sessionRefs == 0 {
 		s.chargedBytes -= st.size()
 	}
-	s.unref(st)
-}
-
-// releaseCached drops a reference that retain has added.
-func (s *Store) releaseCached(st *Statement) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.unref(st)
 }
 

@@ -77,6 +77,7 @@ func Of(c *backend.Conn, statements *prepared.Store) *Session {
 	if !ok {
 		s = &Session{conn: c, Prepared: statements.NewCache(), Reports: serverstate.NewTracker(c.Answer.Features)}
 		c.Session.State = s
+		c.OnClose(s.Prepared.Close)
 	}
 	return s
 }
