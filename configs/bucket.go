@@ -145,7 +145,7 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 		e.Pooling = b.Pooling
 	}
 	if e.BackendTLS.Mode.Verifies() {
-		e.authorities = c.caDigests[e.BackendTLS.CAFile]
+		e.authorities = c.caFiles[e.BackendTLS.CAFile].digest
 	}
 	e.setAddresses(b)
 	return e

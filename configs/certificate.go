@@ -109,11 +109,30 @@ func LoadCertPool(path string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, err
 	}
+	return poolOf(all), nil
+}
+
+// CertPool is like [LoadCertPool], but returns the certificates that [Load] has read for this configuration. All callers
+// share the result, and must not change it. A file that Load has not read is read at each call.
+func (c *Config) CertPool(path string) (*x509.CertPool, error) {
+	if f, read := c.caFiles[path]; read {
+		return f.pool, nil
+	}
+	return LoadCertPool(path)
+}
+
+func poolOf(certificates []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
-	for _, c := range all {
+	for _, c := range certificates {
 		pool.AddCert(c)
 	}
-	return pool, nil
+	return pool
+}
+
+// caFile is the content of a ca_file. A bundle may have over a hundred certificates, and as many buckets may use it.
+type caFile struct {
+	pool   *x509.CertPool
+	digest caDigest
 }
 
 // caDigest identifies the certificates of a ca_file, so that a reload notices a file that was replaced.

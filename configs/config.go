@@ -43,8 +43,8 @@ type Config struct {
 	Warnings []string
 
 	origins        origins
-	caDigests      map[string]caDigest // of each CA file, by its path
-	leftoverBucket bool                // the only bucket is the last one left after others were removed; see Follow
+	caFiles        map[string]caFile // as Load has read them, by path
+	leftoverBucket bool              // the only bucket is the last one left after others were removed; see Follow
 }
 
 // PoolingMode is how long a client keeps its backend connection.

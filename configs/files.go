@@ -27,16 +27,17 @@ func (c *Config) checkFiles(ps *problems) {
 			ps.add(*p)
 		}
 	}
-	c.caDigests = map[string]caDigest{}
+	c.caFiles = map[string]caFile{}
 	checkCA := func(key, path string) {
-		if path == "" {
+		if _, read := c.caFiles[path]; read || path == "" {
 			return
 		}
 		authorities, err := LoadCertificates(path)
 		if err != nil {
 			report(key, path, "must be a file of certificates", err)
+			return
 		}
-		c.caDigests[path] = digestOf(authorities)
+		c.caFiles[path] = caFile{pool: poolOf(authorities), digest: digestOf(authorities)}
 	}
 	checkCA("tls.client_ca_file", c.TLS.ClientCAFile)
 	if c.TLS.ClientCRLFile != "" {

@@ -52,7 +52,7 @@ func newBackendTarget(c *configs.Config, b configs.EffectiveBucket) (*backend.Ta
 	}
 	t.TLS = &tls.Config{MinVersion: b.BackendTLS.MinTLSVersion(), ServerName: name, InsecureSkipVerify: !b.BackendTLS.Mode.Verifies()}
 	if b.BackendTLS.CAFile != "" {
-		pool, err := configs.LoadCertPool(b.BackendTLS.CAFile)
+		pool, err := c.CertPool(b.BackendTLS.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("bucket %s: backend_tls.ca_file: %w", b.ID, err)
 		}

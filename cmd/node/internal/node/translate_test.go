@@ -1,11 +1,16 @@
 package node
 
 import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds/tdstest"
 )
 
 // A target has one server name for the login and one for the certificate. Neither comes from the
@@ -45,6 +50,46 @@ func TestOldServersAreAllowed(t *testing.T) {
 		}
 		if now := os.Getenv("GODEBUG"); strings.Contains(now, "tlssha1=1") != allowed || !strings.HasPrefix(now, "http2client=1") || strings.Count(now, "tlssha1") > 1 {
 			t.Errorf("GODEBUG=%s", now)
+		}
+	}
+}
+
+// The bundle of Amazon RDS has over a hundred certificates.
+func TestBucketsShareTheirCAFile(t *testing.T) {
+	dir := t.TempDir()
+	bundle, file := filepath.Join(dir, "bundle.pem"), filepath.Join(dir, "sluice.yaml")
+	write := func(path string, content []byte) {
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(file, fmt.Appendf(nil, `
+backend_tls: {mode: verify-full, ca_file: %[1]q}
+buckets:
+  - {id: a, host: a, max_connections: 1, databases: [a]}
+  - {id: b, host: b, max_connections: 1, databases: [b], backend_tls: {ca_file: %[1]q}}
+`, bundle))
+	for range 2 { // the second load must see the replaced file
+		authority := tdstest.Certificate(t, 0).Certificate[0]
+		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority})
+		write(bundle, text)
+		c, err := configs.Load(configs.Sources{Files: []string{file}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var pools []*x509.CertPool
+		for _, b := range c.EffectiveBuckets() {
+			target, err := newBackendTarget(c, b)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pools = append(pools, target.TLS.RootCAs)
+		}
+		if pools[0] != pools[1] {
+			t.Error("each bucket has parsed the file")
+		}
+		if want := x509.NewCertPool(); !want.AppendCertsFromPEM(text) || !want.Equal(pools[0]) {
+			t.Error("the buckets do not trust the file's certificate")
 		}
 	}
 }
