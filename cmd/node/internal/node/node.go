@@ -368,9 +368,10 @@ func (n *Node) config() *configs.Config {
 // Close shuts the node down immediately. It may be called at any stage of startup.
 func (n *Node) Close() {
 	n.port.close()
+	n.cancelRun()
+	n.awaitReload()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	n.cancelRun()
 	endClose := n.Upgrades.BeginClose()
 	defer endClose()
 	n.sessions.KillAll(refusal.Draining)
@@ -395,6 +396,15 @@ func (n *Node) Close() {
 	n.http.close()
 	n.background.Wait()
 	n.log.Flush()
+}
+
+// awaitReload waits for a reload in progress. Operators and other nodes can ask for one until the end of Close, but it
+// changes nothing once runCtx has ended. So the buckets are final when awaitReload returns.
+func (n *Node) awaitReload() {
+	if n.routing != nil {
+		n.routing.Lock()
+		defer n.routing.Unlock()
+	}
 }
 
 const (

@@ -83,6 +83,9 @@ func (n *Node) serversToTest(before *configs.Config) map[string]bool {
 func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, redisErr, err error) {
 	n.routing.Lock()
 	defer n.routing.Unlock()
+	if n.runCtx.Err() != nil { // nothing would stop a bucket that was added now; see awaitReload
+		return r, nil, nil
+	}
 	old := n.routing.Table()
 	p, err := prepareReload(n, consent)
 	n.metrics.CountReload(errors.Join(err, p.redis.Rejection))
