@@ -281,7 +281,8 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// open does the part of Start that can fail. Nothing is accepted yet.
+// open does the part of Start that can fail. No client or HTTP request is accepted yet. Other nodes can call this one
+// from fleet.Start on, so anything that their calls use must exist before that.
 func (n *Node) open() error {
 	if err := n.openHTTP(); err != nil {
 		return err
@@ -304,13 +305,13 @@ func (n *Node) open() error {
 	return nil
 }
 
+// activate begins to serve. The HTTP ports come last, because a request for an upgrade uses the sockets.
 func (n *Node) activate() {
 	n.crashes.Enter(n.status.Version) // not earlier, because an upgrade that fails kills its new process
 	n.life.Enter(lifecycle.Serving)
 	n.sessions.StartParking(parkAfter)
 	n.sessions.KeepTime()
 	n.port.serve()
-	n.http.serve(n.sessions.Trusts, n.log.Logger)
 	if idle := n.sockets.CloseUnused(slices.Collect(maps.Values(n.addrs))...); len(idle) > 0 {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
@@ -328,6 +329,7 @@ func (n *Node) activate() {
 	n.background.Go(func() { n.measureUse(n.runCtx) })
 	n.background.Go(func() { n.runConversionReviews(n.runCtx) })
 	n.background.Go(func() { n.status.Audit(n.runCtx, n.log.Logger) })
+	n.http.serve(n.sessions.Trusts, n.log.Logger)
 	n.logStart()
 }
 

@@ -44,6 +44,7 @@ func TestSuccessorGivesUpWhenTheOldProcessDies(t *testing.T) {
 	defer old.Close()
 	defer next.Close()
 	handover.Handle(old, "ledger", func(context.Context, any) (any, error) { return nil, near.Close() })
+	old.Serve()
 	go func() { _ = old.Step(t.Context(), "prepare", map[string]any{"layout": upgrade.LayoutOf(c)}) }()
 	ctx, cancel := context.WithTimeout(t.Context(), upgrade.StartTimeout/2)
 	defer cancel()

@@ -18,6 +18,7 @@ type Attempt struct {
 	mode           status.UpgradeMode
 	timeout        time.Duration   // how long the caller waits; 0 if unknown
 	canKeepClients bool            // the new version lets this process go on serving its clients
+	nextHoldsCalls bool            // Layout.HoldsCalls of the new version
 	drainsAnyone   bool            // a note announces a drain of some clients, in any process
 	drainedClients int64           // clients of an earlier upgrade's process whose drain has begun
 	notes          []string        // for the operator

@@ -23,17 +23,20 @@ type Layout struct {
 	// Attaches means that the process can connect to and control the previous process of an earlier upgrade, which is
 	// not its parent. If the new process lacks this, the upgrade drains such a process first.
 	Attaches bool `json:"attaches,omitempty"`
+	// HoldsCalls means that a new process lets calls wait until its node is complete. Without this, a call can crash
+	// it, so the old process makes none until stepPrepare has succeeded.
+	HoldsCalls bool `json:"holds_calls,omitempty"`
 }
 
 // LayoutOf returns the layout of a process that starts with cfg.
 func LayoutOf(cfg *configs.Config) Layout {
-	return Layout{handover.Version, fleet.AccountingOf(cfg), listenHosts(cfg), true, true}
+	return Layout{handover.Version, fleet.AccountingOf(cfg), listenHosts(cfg), true, true, true}
 }
 
 // Layout returns the layout of the running node.
 func (c *Coordinator) Layout() Layout {
 	cfg := c.config()
-	return Layout{handover.Version, c.fleet.Accounting(cfg), listenHosts(cfg), true, true}
+	return Layout{handover.Version, c.fleet.Accounting(cfg), listenHosts(cfg), true, true, true}
 }
 
 func listenHosts(cfg *configs.Config) map[string]string {

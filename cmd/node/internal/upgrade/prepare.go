@@ -37,6 +37,7 @@ func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
 	if err := a.checkRedirects(ctx); err != nil {
 		return err
 	}
+	a.nextHoldsCalls = next.HoldsCalls
 	previous := c.previousProcesses()
 	if len(previous) > 0 && c.Layout().Conflict(next) == nil {
 		if err := c.host.CheckNewPorts(next.Listen); err != nil {

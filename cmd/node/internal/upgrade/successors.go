@@ -149,6 +149,7 @@ func (r *retirement) acceptSuccessors(first *handover.Successor) {
 			continue
 		}
 		r.successors.add(s)
+		s.Serve()
 		r.tasks.Go(func() {
 			_ = s.Step(r.untilClosed, stepAttached, nil) // watchSuccessor notices if either process has ended
 			r.watchSuccessor(s)

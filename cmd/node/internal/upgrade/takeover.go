@@ -72,6 +72,10 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, create CreateFunc)
 	}
 	c.attachPrevious(direct)
 	if err = node.Open(); err == nil {
+		// The older processes have been calling this one since the offer, but only now is its node complete.
+		for _, p := range c.previous {
+			p.Serve()
+		}
 		err = awaitAdmission(ctx, node, old.Link)
 	}
 	var state runtimeState

@@ -18,11 +18,19 @@ import (
 
 // Start joins the other nodes. In an upgrade it only verifies that joining is possible, because the
 // old process owns the ports until TakePeers.
+//
+// Other nodes can call every handler once the ports are open, so the node must be complete. For the same reason the
+// guard starts first: a FLEET RELOAD sends it new settings.
 func (f *Fleet) Start(cfg *configs.Config) error {
 	if f.standalone {
 		return nil
 	}
 	var err error
+	if cfg.Limits.Guard {
+		if f.guard, err = startGuard(instructionsFor(cfg, f.state).with(f.redis), f.state); err != nil {
+			f.log.Warn("failed to start watchdog process; after a crash, slots stay reserved for limits.hold_time", "err", err)
+		}
+	}
 	if p := f.overlap.predecessor; p != nil {
 		err = f.tryPeerPorts(cfg.Gossip, p.Offer)
 	} else {
@@ -33,11 +41,6 @@ func (f *Fleet) Start(cfg *configs.Config) error {
 		return err
 	}
 	f.state.reportPredecessorExit(f.ctx, f)
-	if cfg.Limits.Guard {
-		if f.guard, err = startGuard(instructionsFor(cfg, f.state).with(f.redis), f.state); err != nil {
-			f.log.Warn("failed to start watchdog process; after a crash, slots stay reserved for limits.hold_time", "err", err)
-		}
-	}
 	return nil
 }
 

@@ -31,6 +31,7 @@ func TestSiblingEndsDuringACall(t *testing.T) {
 			other := handover.NewLink(far)
 			defer other.Close()
 			handover.Handle(other, kindCall, func(context.Context, []byte) (any, error) { return nil, far.Close() })
+			other.Serve()
 
 			calls := &Calls{self: "a#2", overlap: new(overlap), callSemaphore: make(chan struct{}, 1), links: func() *gossip.Links { return nil }}
 			calls.overlap.add(previous)
@@ -62,6 +63,7 @@ func TestNewerSiblingGetsNoListFromAnEndingLedger(t *testing.T) {
 	handover.Handle(oldest, kindLedger, func(context.Context, json.RawMessage) (any, error) {
 		return limits.Reply{Status: limits.OK, Open: true}, nil
 	})
+	oldest.Serve()
 	middle := memoryLedger(&Predecessor{Link: toOldest})
 	request, err := limits.EncodeOp(limits.List{})
 	if err != nil {

@@ -24,6 +24,8 @@ func newLinkPair(t *testing.T) (a, b *Link) {
 	a, b = NewLink(near), NewLink(far)
 	t.Cleanup(a.Close)
 	t.Cleanup(b.Close)
+	a.Serve()
+	b.Serve()
 	return a, b
 }
 

@@ -17,6 +17,8 @@ type Handler func(ctx context.Context, request json.RawMessage) (reply any, err 
 
 // Link connects the old and the new process of an upgrade. Either side can call a handler of the other,
 // or ask it to perform a step of the upgrade. The other side receives steps in order, with Await.
+//
+// A link runs no handler before Serve, so that the other process never reaches one that is still being set up.
 type Link struct {
 	conn     io.ReadWriteCloser
 	ctx      context.Context // canceled when the link ends
@@ -25,6 +27,10 @@ type Link struct {
 	steps    chan frame
 	handlers sync.Map // maps each kind of message to its Handler
 	workers  sync.WaitGroup
+
+	serving   chan struct{} // closed by Serve
+	serveOnce sync.Once
+	callable  chan struct{} // closed when this process may make calls; nil without HoldOwnCalls
 
 	mu      sync.Mutex
 	lastID  uint64
@@ -47,7 +53,10 @@ const queueCapacity = 256
 
 // NewLink returns a link that owns conn.
 func NewLink(conn io.ReadWriteCloser) *Link {
-	l := &Link{conn: conn, out: make(chan frame, queueCapacity), steps: make(chan frame, queueCapacity), pending: map[uint64]chan frame{}}
+	l := &Link{
+		conn: conn, out: make(chan frame, queueCapacity), steps: make(chan frame, queueCapacity),
+		serving: make(chan struct{}), pending: map[uint64]chan frame{},
+	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.workers.Go(l.read)
 	l.workers.Go(l.write)
@@ -84,7 +93,11 @@ func Handle[Request any](l *Link, kind string, h func(context.Context, Request) 
 	})
 }
 
-// Notify sends a message without waiting. It is dropped if the other process does not keep up.
+// Serve begins to run the handlers. Until then, the other process's calls wait, and its notifications are dropped.
+// Steps, and the calls of this process, do not depend on it.
+func (l *Link) Serve() { l.serveOnce.Do(func() { close(l.serving) }) }
+
+// Notify sends a message without waiting. It is dropped if the other process does not serve yet, or does not keep up.
 func (l *Link) Notify(kind string, message any) {
 	if body, err := json.Marshal(message); err == nil {
 		select {
@@ -94,8 +107,24 @@ func (l *Link) Notify(kind string, message any) {
 	}
 }
 
+// HoldOwnCalls makes Call wait until release is called or the link ends. It protects a process of a version whose links
+// do not wait for Serve. Call it before any other goroutine uses the link.
+func (l *Link) HoldOwnCalls() (release func()) {
+	l.callable = make(chan struct{})
+	return func() { close(l.callable) }
+}
+
 // Call runs a handler of the other process, and decodes its result into reply unless that is nil.
 func (l *Link) Call(ctx context.Context, kind string, request, reply any) error {
+	if l.callable != nil {
+		select {
+		case <-l.callable:
+		case <-l.Done():
+			return ErrClosed
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 	return l.exchange(ctx, frame{Kind: kind}, request, reply)
 }
 
@@ -233,7 +262,7 @@ func (l *Link) read() {
 			to = l.pending[f.ID]
 			l.mu.Unlock()
 		case !f.Step:
-			l.workers.Go(func() { l.serve(f) })
+			l.workers.Go(func() { l.dispatch(f) })
 			continue
 		}
 		select {
@@ -243,7 +272,26 @@ func (l *Link) read() {
 	}
 }
 
-func (l *Link) serve(f frame) {
+// awaitServing reports whether f may be handled. For a call, it waits until Serve or the end of the link.
+func (l *Link) awaitServing(f frame) bool {
+	if f.ID != 0 {
+		select {
+		case <-l.serving:
+		case <-l.Done():
+		}
+	}
+	select {
+	case <-l.serving:
+		return true
+	default:
+		return false
+	}
+}
+
+func (l *Link) dispatch(f frame) {
+	if !l.awaitServing(f) {
+		return
+	}
 	h, ok := l.handlers.Load(f.Kind)
 	if !ok {
 		l.reply(f, nil, fmt.Errorf("unknown call %q", f.Kind))
