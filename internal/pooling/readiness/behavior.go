@@ -35,7 +35,7 @@ type process struct {
 }
 
 // holding has a 1 for each gauge in which a client counts.
-type holding struct{ transactions, inspected, edits, editsAtMost, pins int }
+type holding struct{ transactions, inspected, edits, editsAtMost, pins, holders int }
 
 // programCollector collects a Programs.
 type programCollector struct {
@@ -134,6 +134,10 @@ func (c *Client) updateHolding() {
 		editsAtMost:  oneIf(t.idle == openEdit || t.idle == possibleEdit),
 		pins:         oneIf(c.need == Pinned || t.idle == pinnedInTransaction),
 	}
+	// A client remains a holder during its requests, until it would release its connection, at best after an inspection.
+	holds := c.holding.pins > 0 || t.edited || t.kept || was.holders > 0
+	c.holding.holders = oneIf(holds && c.holding.inspected > 0)
+	c.period.addHolders(c.holding.holders - was.holders)
 	for _, u := range c.usages() {
 		u.programs.inspected.add(c.holding.inspected - was.inspected)
 		u.programs.edits.add(c.holding.edits - was.edits)

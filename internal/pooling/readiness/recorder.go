@@ -71,6 +71,9 @@ type period struct {
 
 	inspectedLevels demandHistogram // like levels, for programCollector.inspected
 	processes       map[processKey]*process
+
+	holders   holderAverage
+	holdersAt time.Time // the time up to which holders has advanced
 }
 
 type gauge struct{ now, peak int }
@@ -188,6 +191,7 @@ func (c *Client) join(p *period) {
 	c.app = p.app(clip(c.login.App))
 	c.pool, c.key = p.pools.gaugeFor(c.login, c.origin.Host)
 	c.lastEpisode = 0
+	p.advanceHolders()
 	for _, u := range c.usages() {
 		u.clients++
 		u.connected.add(1)
@@ -345,6 +349,8 @@ func (c *Client) Close() {
 		if c.closed {
 			return
 		}
+		c.period.advanceHolders()
+		c.period.holders.departed += c.holding.holders
 		c.move(Idle)
 		c.leavePrograms()
 		for _, u := range c.usages() {

@@ -12,12 +12,16 @@ type Snapshot struct {
 	Usage
 	// NeededP99 is how many connections would have served 99% of the requests without a wait. One
 	// stall of the server raises Needed, but not NeededP99.
-	NeededP99 int      `json:"needed_p99"`
-	Pools     Pools    `json:"pools"`
-	Overhead  Overhead `json:"overhead"`
-	Reuse     Reuse    `json:"reuse,omitzero"`
-	Programs  Programs `json:"programs,omitzero"`
-	Apps      []App    `json:"applications,omitempty"`
+	NeededP99 int `json:"needed_p99"`
+	// IdleHolders is the highest one-minute average of the clients whose pin or transaction would keep a connection
+	// between requests, even with inspection. A node before report.PartVersion 7 sends none.
+	IdleHolders int `json:"idle_holders"`
+
+	Pools    Pools    `json:"pools"`
+	Overhead Overhead `json:"overhead"`
+	Reuse    Reuse    `json:"reuse,omitzero"`
+	Programs Programs `json:"programs,omitzero"`
+	Apps     []App    `json:"applications,omitempty"`
 }
 
 // Usage describes the clients of a bucket or an application. In observe mode each client uses one
@@ -102,6 +106,8 @@ func (r *Recorder) copy() Snapshot {
 	s.Reuse = p.reuse.snapshot(time.Since(p.since))
 	s.Programs = p.total.programsSnapshot()
 	s.Programs.InspectionSavesP99 = s.NeededP99 - p.inspectedLevels.p99(p.total.requests)
+	p.advanceHolders()
+	s.IdleHolders = p.holders.lasting()
 	for name, a := range p.apps {
 		s.Apps = append(s.Apps, a.snapshot(name, false))
 	}
@@ -155,6 +161,7 @@ func (s *Snapshot) Add(o Snapshot) {
 	}
 	s.add(o.Usage)
 	s.NeededP99 += o.NeededP99
+	s.IdleHolders += o.IdleHolders
 	s.Overhead.add(o.Overhead)
 	s.Reuse.add(o.Reuse)
 	s.Programs.add(o.Programs)

@@ -67,8 +67,8 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 		b.setTooFewRequests(b.Requests)
 	case b.ResetCheckFailed:
 		b.Status, b.Summary = NoBenefit, "keep session pooling: the server failed the reset check (see sluice verify)"
-	case 10*b.bestP99() > 9*b.PeakConnections:
-		b.Status, b.Summary = NoBenefit, "keep session pooling: transaction pooling would save less than 10%"
+	case b.savesLittle(b.IdleHolders):
+		b.setNoSaving()
 	default:
 		b.setReady(b.limitFor(b.NeededAtMost, s), b.limitFor(b.NeededAtMost-b.inspectionSaves(), s))
 	}
@@ -80,10 +80,29 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 	b.addNoteIf(b.PeakConnections >= b.MaxConnections && b.isObserved(), "The bucket reached max_connections (%d). Clients that were queued or rejected are not included, so the real need may be higher.", b.MaxConnections)
 	b.addNoteIf(b.Unobserved > 1 && b.isObserved(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
 	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
+	b.addNoteIf(b.Status == Ready && b.savesLittle(b.bestP99()),
+		"Nearly all clients were busy at the same time, which sets the estimate. Idle clients would keep only %s, so a lower limit may be enough if requests can wait at such times.",
+		count(int64(b.IdleHolders), "connection"))
 	b.addNoteIf(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The need is %d if they leave no session state and Sluice can read them, and %d otherwise.", b.Needed, b.NeededAtMost)
 	b.addNoteIf(b.HasLogin && b.hasFinding(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
 	b.addNoteIf(b.Status == Ready && b.Pools.Connections > b.RecommendedConnections,
 		"A connection serves only one login and database. With fewer than %d connections, Sluice may have to reconnect when clients of different logins or databases take turns.", b.Pools.Connections)
+}
+
+// savesLittle reports whether the given number of connections is less than 10% below those of session pooling.
+func (b *Bucket) savesLittle(connections int) bool { return 10*connections > 9*b.PeakConnections }
+
+// setNoSaving concludes that idle clients would keep nearly all connections. Busy clients are no reason to keep session
+// pooling, because their requests can wait for each other.
+func (b *Bucket) setNoSaving() {
+	b.Status = NoBenefit
+	b.Summary = "keep session pooling: transaction pooling would save less than 10%"
+	if b.nodesWithoutHolders == 0 {
+		b.addNoteIf(true, "Idle clients would keep %d of %d connections, for pins or open transactions.", b.IdleHolders, b.PeakConnections)
+		return
+	}
+	b.addNoteIf(true, "This verdict includes %s with an older version, which cannot distinguish a wave of work from pins and open transactions. "+
+		"If the report lists few of those, upgrade and observe again.", count(int64(b.nodesWithoutHolders), "node"))
 }
 
 // limitFor returns the estimated limit for the observed clients' need.

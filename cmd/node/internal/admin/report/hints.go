@@ -184,7 +184,7 @@ func (b *Bucket) describeHolders(settings) (Evidence, string) {
 	if p.PeakEditsAtMost+p.PeakPins == 0 {
 		return NotSeen, fmt.Sprintf("Not seen in %s. Each would keep one of max_connections.", count(p.Clients, "client"))
 	}
-	return Seen, fmt.Sprintf("Open edits peaked at %s, and pinned clients at %d. Each keeps a connection, so max_connections must exceed their sum. If you observed a sample, scale it to all programs.",
+	return Seen, fmt.Sprintf("Open edits peaked at %s, and pinned clients at %d. Each keeps a connection, so max_connections must exceed their sum.",
 		span(p.PeakEdits, p.PeakEditsAtMost), p.PeakPins)
 }
 

@@ -83,6 +83,7 @@ func TestInspectionFollowsVerify(t *testing.T) {
 	for _, on := range []bool{false, true} {
 		o := observation("b1", 40, 40)
 		o.InspectTransactions = on
+		o.IdleHolders = 4
 		o.Programs = readiness.Programs{Clients: 40, InspectionSaves: 36, InspectionSavesP99: 36, Transactions: readiness.Transactions{OpenAfterRead: 40, Unproven: 40}}
 		r := build(o)
 		b := r.Buckets[0]

@@ -22,11 +22,11 @@ func (b *Bucket) inspectionSaves() int {
 }
 
 // bestP99 returns NeededP99 without the transactions that the recommended inspection might release.
-func (b *Bucket) bestP99() int {
-	if !b.wantsInspection() {
-		return b.NeededP99
+func (o *Observation) bestP99() int {
+	if !o.wantsInspection() {
+		return o.NeededP99
 	}
-	return b.NeededP99 - b.Programs.InspectionSavesP99
+	return o.NeededP99 - o.Programs.InspectionSavesP99
 }
 
 // addInspectionNote recommends pool.inspect_transactions from the findings where no Hint covers all clients: in a fleet

@@ -33,9 +33,9 @@ func (b *Bucket) missingReserve(s settings) int {
 }
 
 // wantsInspection reports whether the observed programs leave transactions open after a read, which can be released.
-func (b *Bucket) wantsInspection() bool {
-	t := b.Programs.Transactions
-	return !b.Measures() && (t.OpenAfterRead > t.Kept || t.Unproven > 0)
+func (o *Observation) wantsInspection() bool {
+	t := o.Programs.Transactions
+	return !o.Measures() && (t.OpenAfterRead > t.Kept || t.Unproven > 0)
 }
 
 func (b *Bucket) lacksInspection() bool {

@@ -25,8 +25,8 @@ type Query struct {
 // and its estimates use the same code as transaction pooling. Version 4 added the programs' behavior, and the logins
 // that host names cause. Version 5 added the waiting clients, the parts of the measured peak and the counts of
 // transactions, and its peak omits bursts and the connections that a waiting request would get. Version 6 added the
-// busiest average, and its peak no longer includes the mean of the running requests.
-const PartVersion = 6
+// busiest average, and its peak no longer includes the mean of the running requests. Version 7 added the idle holders.
+const PartVersion = 7
 
 // Part is one node's contribution to a report.
 type Part struct {
@@ -136,6 +136,7 @@ type Bucket struct {
 
 	olderNodes          int  // the nodes whose measurement is from before version 5
 	nodesWithoutAverage int  // the nodes whose measurement is from before version 6
+	nodesWithoutHolders int  // the nodes whose observation is from before version 7
 	observingNodes      int  // the nodes that have observed clients
 	unmeasured          bool // at least one node has no measurement for the bucket
 }
@@ -178,6 +179,10 @@ func Build(parts []Part, now time.Time) Report {
 			if lacksAverage { // no average exceeds the highest sample, which is Peak before version 5
 				o.Measured.BusiestAverage = max(o.Measured.Burst, o.Measured.Peak)
 			}
+			lacksHolders := p.Version < 7 && o.Clients > 0
+			if lacksHolders { // the figure on which that node bases its own verdict
+				o.IdleHolders = o.bestP99()
+			}
 			if i, ok := index[o.ID]; ok {
 				r.Buckets[i].merge(o)
 			} else {
@@ -190,6 +195,9 @@ func Build(parts []Part, now time.Time) Report {
 			}
 			if lacksAverage {
 				b.nodesWithoutAverage++
+			}
+			if lacksHolders {
+				b.nodesWithoutHolders++
 			}
 			if o.Clients > 0 {
 				b.observingNodes++

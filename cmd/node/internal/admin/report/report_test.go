@@ -20,7 +20,7 @@ var now = time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
 func observation(id string, peak, needed int, findings ...readiness.Finding) Observation {
 	u := readiness.Usage{Connections: peak, PeakConnections: peak, Needed: needed, NeededAtMost: needed, Clients: int64(peak), Requests: 5000}
 	return Observation{ID: id, Pooling: "observe", MaxConnections: 100, Snapshot: readiness.Snapshot{
-		Since: now.Add(-48 * time.Hour), Usage: u, NeededP99: needed, Apps: []readiness.App{{Name: "shop", Usage: u, Findings: findings}},
+		Since: now.Add(-48 * time.Hour), Usage: u, NeededP99: needed, IdleHolders: needed, Apps: []readiness.App{{Name: "shop", Usage: u, Findings: findings}},
 	}}
 }
 
@@ -41,7 +41,7 @@ func TestRecommendation(t *testing.T) {
 		"no clients":  {func(o *Observation) { o.Snapshot = readiness.Snapshot{} }, TooLittleData, 0, "No clients observed yet"},
 		"few":         {func(o *Observation) { o.Requests = 99 }, TooLittleData, 0, "too little data: 99"},
 		"short":       {func(o *Observation) { o.Since = now.Add(-time.Minute) }, Ready, 11, "Observed for only 1m0s"},
-		"pinned":      {func(o *Observation) { o.Needed, o.NeededAtMost, o.NeededP99 = 78, 78, 75 }, NoBenefit, 0, "keep session pooling"},
+		"pinned":      {func(o *Observation) { o.Needed, o.NeededAtMost, o.NeededP99, o.IdleHolders = 78, 78, 75, 75 }, NoBenefit, 0, "keep session pooling"},
 		"stall":       {func(o *Observation) { o.Needed, o.NeededAtMost = 80, 80 }, Ready, 100, "8 connections would have served 99%"},
 		"reset check": {func(o *Observation) { o.ResetCheckFailed = true }, NoBenefit, 0, "reset check"},
 		"unread":      {func(o *Observation) { o.NeededAtMost = 40 }, Ready, 51, "8 to 40"},
