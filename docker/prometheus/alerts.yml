@@ -1,5 +1,6 @@
 # Prometheus rules for Sluice. They assume that the nodes' scrape job is named
-# sluice. Each alert has a section in docs/runbook.md and tests in alerts_test.yml.
+# sluice, and that its interval is 15 seconds or less. Each alert has a section in
+# docs/runbook.md and tests in alerts_test.yml.
 groups:
   - name: sluice-limits
     rules:
@@ -19,8 +20,9 @@ groups:
           description: 'Clients wait for a connection to {{ $labels.bucket_id }}. Run sluice status, which names the head blocker or what else holds the connections.'
           runbook_url: docs/runbook.md#sluicepoolstalled
 
+      # A full pool can always have a queue, although each request waits only for a moment.
       - alert: SluiceQueueBuildingUp
-        expr: min_over_time(proxy_queue_length[1m]) > 0
+        expr: min_over_time(proxy_queue_length[1m]) > 0 unless max_over_time(proxy_queue_oldest_wait_seconds[1m]) < 1
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -36,6 +38,15 @@ groups:
           summary: 'Transactions of bucket {{ $labels.bucket_id }} wait beyond queue_timeout'
           description: 'Requests for {{ $labels.bucket_id }} on {{ $labels.instance }} keep waiting instead of failing. With ignores_errors, they wait without a limit.{{ range printf "sort_desc(topk(3, proxy_extended_wait_holder_seconds{bucket_id=%q}))" $labels.bucket_id | query }} Idle holder: spid {{ .Labels.spid }} ({{ .Labels.app }}) on {{ .Labels.instance }}, for {{ .Value | humanizeDuration }}.{{ end }} Run sluice status.'
           runbook_url: docs/runbook.md#sluicetransactionswaiting
+
+      - alert: SluiceEmptyCommit
+        expr: increase(proxy_empty_commits_total[10m]) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A commit in bucket {{ $labels.bucket_id }} has stored nothing'
+          description: 'A client of {{ $labels.instance }} ignored the timeout of a write, and committed. Its user must repeat the change. The log names the client.'
+          runbook_url: docs/runbook.md#sluiceemptycommit
 
       - alert: SluiceQueueNearlyFull
         expr: proxy_queue_length > 0.8 * (proxy_queue_max > 0)
@@ -64,8 +75,11 @@ groups:
           description: 'Clients of {{ $labels.bucket_id }} have been getting {{ $labels.error_type }} more than once every 10 seconds.'
           runbook_url: docs/runbook.md#sluiceerrors
 
+      # A full pool is normal if its connections pass to other clients every few seconds. Each such pass is a reset.
       - alert: SluiceLimitNearlyUsed
-        expr: sluice:connections_active:ratio > 0.9
+        expr: >-
+          sluice:connections_active:ratio > 0.9
+          unless sum by (bucket_id) (rate(proxy_backend_resets_total[5m])) > sum by (bucket_id) (proxy_connections_active) / 10
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -73,15 +87,16 @@ groups:
           description: 'The share of max_connections in use for {{ $labels.bucket_id }} is {{ printf "%.2f" $value }} across all nodes.'
           runbook_url: docs/runbook.md#sluicelimitnearlyused
 
-      # As in sluice status. The average bridges the moments in which a holder runs a request.
+      # At the limit that sluice report recommends, idle clients keep less than 80%. The average bridges the
+      # moments in which a holder runs a request.
       - alert: SluiceIdleHolders
         expr: >-
           (sum by (bucket_id) (sum_over_time(proxy_idle_holders[2m])) / max by (bucket_id) (count_over_time(proxy_idle_holders[2m])) > 1)
-          / max by (bucket_id) (proxy_fleet_limit > 0) >= 0.5
+          / max by (bucket_id) (proxy_fleet_limit > 0) >= 0.8
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: 'Idle clients keep half of the connections of bucket {{ $labels.bucket_id }}'
+          summary: 'Idle clients keep most connections of bucket {{ $labels.bucket_id }}'
           description: 'The share of max_connections that idle clients keep in {{ $labels.bucket_id }} is {{ printf "%.2f" $value }} across all nodes. Run sluice status for the reason and the remedy.'
           runbook_url: docs/runbook.md#sluiceidleholders
 
@@ -96,13 +111,20 @@ groups:
           runbook_url: docs/runbook.md#sluicetoomanypoolkeys
 
       # The limit applies to each server. Nodes before 0.6.0 report only their total.
+      # Nodes are scraped seconds apart while slots move between them, so a single sum proves nothing: in a
+      # full pool, a quarter of the sums can be above the limit. The first condition adds up each node's
+      # minimum. The second finds a small excess that those moves hide, from 45 of the last 60 sums.
       - alert: SluiceLimitExceeded
-        expr: sum by (bucket_id) (proxy_connections_counted or proxy_connections_open) > max by (bucket_id) (proxy_fleet_limit > 0)
+        expr: >-
+          sum by (bucket_id) (min_over_time(proxy_connections_counted[1m]) or min_over_time(proxy_connections_open[1m]))
+          > max by (bucket_id) (proxy_fleet_limit > 0)
+          or sum_over_time((sum by (bucket_id) (proxy_connections_counted or proxy_connections_open)
+          > bool max by (bucket_id) (proxy_fleet_limit > 0))[10m:10s]) >= 45
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'Bucket {{ $labels.bucket_id }} exceeds its connection limit'
-          description: 'The nodes have {{ printf "%.0f" $value }} connections open to {{ $labels.bucket_id }}, more than max_connections. This is expected only after the limit was lowered.'
+          description: 'The nodes together have more connections open to {{ $labels.bucket_id }} than max_connections. This is expected only after the limit was lowered.'
           runbook_url: docs/runbook.md#sluicelimitexceeded
 
       - alert: SluiceBackendDown
@@ -228,8 +250,13 @@ groups:
           description: '{{ $labels.instance }} has {{ printf "%.0f" $value }} connections to {{ $labels.bucket_id }} in use, more than it has clients for that bucket.'
           runbook_url: docs/runbook.md#sluiceleaseswithoutsessions
 
+      # A busy pool always closes or resets some connections, but each takes far less than a second.
       - alert: SluiceConnectionsStuck
-        expr: min_over_time(proxy_connections_closing[10m]) > 0 or min_over_time(proxy_connections_cleaning[10m]) > 0
+        expr: >-
+          min_over_time(proxy_connections_closing[10m]) > 0
+          unless min_over_time(proxy_connections_closing[10m]) < sum without (reason) (rate(proxy_backend_closes_total[10m]))
+          or min_over_time(proxy_connections_cleaning[10m]) > 0
+          unless min_over_time(proxy_connections_cleaning[10m]) < sum without (kind, result) (rate(proxy_backend_cleans_total[10m]))
         for: 5m
         labels: {severity: warning}
         annotations:

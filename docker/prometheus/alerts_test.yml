@@ -156,6 +156,88 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceQueueBuildingUp does not fire for short waits
+    interval: 15s
+    input_series:
+      - series: 'proxy_queue_length{bucket_id="b1",instance="n1:9090"}'
+        values: '3x60'
+      - series: 'proxy_queue_oldest_wait_seconds{bucket_id="b1",instance="n1:9090"}'
+        values: '0.9x60'
+    alert_rule_test:
+      - alertname: SluiceQueueBuildingUp
+        eval_time: 15m
+        exp_alerts: []
+
+  - name: SluiceQueueBuildingUp fires for waits of a second
+    interval: 15s
+    input_series:
+      - series: 'proxy_queue_length{bucket_id="b1",instance="n1:9090"}'
+        values: '3x60'
+      - series: 'proxy_queue_oldest_wait_seconds{bucket_id="b1",instance="n1:9090"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceQueueBuildingUp
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {bucket_id: b1, instance: 'n1:9090', severity: warning}
+            exp_annotations:
+              summary: 'Requests are queuing for bucket b1'
+              description: 'The queue for b1 on n1:9090 has not been empty for several minutes. Run SHOW POOLING to see what holds the connections.'
+              runbook_url: docs/runbook.md#sluicequeuebuildingup
+
+  - name: SluiceEmptyCommit fires for one commit, for ten minutes
+    interval: 15s
+    input_series:
+      - series: 'proxy_empty_commits_total{bucket_id="b1",instance="n1:9090"}'
+        values: '0x19 1x80'
+    alert_rule_test:
+      - alertname: SluiceEmptyCommit
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: SluiceEmptyCommit
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {bucket_id: b1, instance: 'n1:9090', severity: critical}
+            exp_annotations:
+              summary: 'A commit in bucket b1 has stored nothing'
+              description: 'A client of n1:9090 ignored the timeout of a write, and committed. Its user must repeat the change. The log names the client.'
+              runbook_url: docs/runbook.md#sluiceemptycommit
+      - alertname: SluiceEmptyCommit
+        eval_time: 20m
+        exp_alerts: []
+
+  - name: SluiceEmptyCommit does not fire when an upgrade resets the counter
+    interval: 15s
+    input_series:
+      - series: 'proxy_empty_commits_total{bucket_id="b1",instance="n1:9090"}'
+        values: '3x19 0x40'
+    alert_rule_test:
+      - alertname: SluiceEmptyCommit
+        eval_time: 6m
+        exp_alerts: []
+
+  - name: SluiceLimitNearlyUsed fires only while the connections rarely pass to other clients
+    interval: 15s
+    input_series:
+      - series: 'proxy_connections_active{bucket_id="b1",instance="n1:9090"}'
+        values: '50x120'
+      - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'
+        values: '50x120'
+      - series: 'proxy_backend_resets_total{bucket_id="b1",instance="n1:9090"}'
+        values: '0+90x60 5460+60x60'
+    alert_rule_test:
+      - alertname: SluiceLimitNearlyUsed
+        eval_time: 15m
+        exp_alerts: []
+      - alertname: SluiceLimitNearlyUsed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {bucket_id: b1, severity: warning}
+            exp_annotations:
+              summary: 'Bucket b1 is above 90% of its connection limit'
+              description: 'The share of max_connections in use for b1 is 1.00 across all nodes.'
+              runbook_url: docs/runbook.md#sluicelimitnearlyused
+
   - name: SluiceLimitNearlyUsed fires
     interval: 15s
     input_series:
@@ -211,8 +293,69 @@ tests:
           - exp_labels: {bucket_id: b1, severity: critical}
             exp_annotations:
               summary: 'Bucket b1 exceeds its connection limit'
-              description: 'The nodes have 101 connections open to b1, more than max_connections. This is expected only after the limit was lowered.'
+              description: 'The nodes together have more connections open to b1 than max_connections. This is expected only after the limit was lowered.'
               runbook_url: docs/runbook.md#sluicelimitexceeded
+
+  - name: SluiceLimitExceeded fires two minutes after a steady excess begins
+    interval: 15s
+    input_series:
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n1:9090"}'
+        values: '25x20 26x40'
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n2:9090"}'
+        values: '25x60'
+      - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'
+        values: '50x60'
+    alert_rule_test:
+      - alertname: SluiceLimitExceeded
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: SluiceLimitExceeded
+        eval_time: 7m15s
+        exp_alerts:
+          - exp_labels: {bucket_id: b1, severity: critical}
+            exp_annotations:
+              summary: 'Bucket b1 exceeds its connection limit'
+              description: 'The nodes together have more connections open to b1 than max_connections. This is expected only after the limit was lowered.'
+              runbook_url: docs/runbook.md#sluicelimitexceeded
+
+  - name: SluiceLimitExceeded fires for a small excess while slots move
+    interval: 15s
+    input_series:
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n1:9090"}'
+        values: '28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23 28 28 23 23 23'
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n2:9090"}'
+        values: '23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23 23 28 28 28 23'
+      - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'
+        values: '50x60'
+    alert_rule_test:
+      - alertname: SluiceLimitExceeded
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {bucket_id: b1, severity: critical}
+            exp_annotations:
+              summary: 'Bucket b1 exceeds its connection limit'
+              description: 'The nodes together have more connections open to b1 than max_connections. This is expected only after the limit was lowered.'
+              runbook_url: docs/runbook.md#sluicelimitexceeded
+
+  - name: SluiceLimitExceeded does not fire when late scrapes count moving slots twice
+    interval: 15s
+    input_series:
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n1:9090"}'
+        values: '25x20 27 25 28 24 27 26 29 25 25x30'
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n2:9090"}'
+        values: '25x20 24 26 23 27 24 25 22 26 25x30'
+      - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'
+        values: '50x60'
+    alert_rule_test:
+      - alertname: SluiceLimitExceeded
+        eval_time: 6m30s
+        exp_alerts: []
+      - alertname: SluiceLimitExceeded
+        eval_time: 7m
+        exp_alerts: []
+      - alertname: SluiceLimitExceeded
+        eval_time: 14m
+        exp_alerts: []
 
   - name: SluiceLimitExceeded does not fire
     interval: 15s
@@ -578,6 +721,30 @@ tests:
               description: 'For ten minutes, n1:9090 has always had connections to b1 that were being closed or reset.'
               runbook_url: docs/runbook.md#sluiceconnectionsstuck
 
+  - name: SluiceConnectionsStuck fires for resets, but not for a high turnover
+    interval: 15s
+    input_series:
+      - series: 'proxy_connections_closing{bucket_id="b1",instance="n1:9090"}'
+        values: '2x160'
+      - series: 'proxy_backend_closes_total{bucket_id="b1",instance="n1:9090",reason="evicted"}'
+        values: '0+1500x160'
+      - series: 'proxy_connections_cleaning{bucket_id="b1",instance="n1:9090"}'
+        values: '2x160'
+      - series: 'proxy_backend_cleans_total{bucket_id="b1",instance="n1:9090",kind="clean",result="ok"}'
+        values: '0+1500x80 120015+15x80'
+    alert_rule_test:
+      - alertname: SluiceConnectionsStuck
+        eval_time: 19m
+        exp_alerts: []
+      - alertname: SluiceConnectionsStuck
+        eval_time: 39m
+        exp_alerts:
+          - exp_labels: {bucket_id: b1, instance: 'n1:9090', severity: warning}
+            exp_annotations:
+              summary: 'Connections of bucket b1 are stuck closing or resetting'
+              description: 'For ten minutes, n1:9090 has always had connections to b1 that were being closed or reset.'
+              runbook_url: docs/runbook.md#sluiceconnectionsstuck
+
   - name: SluiceConnectionsStuck does not fire
     interval: 15s
     input_series:
@@ -798,7 +965,7 @@ tests:
     interval: 15s
     input_series:
       - series: 'proxy_idle_holders{bucket_id="b1",instance="n1:9090",reason="transaction_writes"}'
-        values: '15x60'
+        values: '30x60'
       - series: 'proxy_idle_holders{bucket_id="b1",instance="n2:9090",reason="pin_temp_table"}'
         values: '10x60'
       - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'
@@ -809,15 +976,15 @@ tests:
         exp_alerts:
           - exp_labels: {bucket_id: b1, severity: warning}
             exp_annotations:
-              summary: 'Idle clients keep half of the connections of bucket b1'
-              description: 'The share of max_connections that idle clients keep in b1 is 0.50 across all nodes. Run sluice status for the reason and the remedy.'
+              summary: 'Idle clients keep most connections of bucket b1'
+              description: 'The share of max_connections that idle clients keep in b1 is 0.80 across all nodes. Run sluice status for the reason and the remedy.'
               runbook_url: docs/runbook.md#sluiceidleholders
 
   - name: SluiceIdleHolders does not fire
     interval: 15s
     input_series:
       - series: 'proxy_idle_holders{bucket_id="b1",instance="n1:9090",reason="transaction_writes"}'
-        values: '14x60'
+        values: '29x60'
       - series: 'proxy_idle_holders{bucket_id="b1",instance="n2:9090",reason="pin_temp_table"}'
         values: '10x60'
       - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'

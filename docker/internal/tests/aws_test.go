@@ -100,26 +100,7 @@ func TestPrometheusAcceptsTheGuidesConfig(t *testing.T) {
 	t.Parallel()
 	config := tempFile(t, "prometheus.yml", example(t, awsGuide, "global:"))
 	write(t, filepath.Join(filepath.Dir(config), "alerts.yml"), string(read(t, "prometheus/alerts.yml")))
-	write(t, filepath.Join(filepath.Dir(config), "writes.yml"), example(t, awsGuide, "groups:"))
 	mustRun(t, nil, requireProgram(t, "promtool"), "check", "config", config)
-}
-
-// This test uses the rule of step 2 of "Install the alerts" in docs/aws.md.
-func TestGuidesRuleReportsOneEmptyCommit(t *testing.T) {
-	t.Parallel()
-	cases := tempFile(t, "cases.yml", `
-rule_files: [writes.yml]
-tests:
-  - interval: 1m
-    input_series:
-      - {series: 'proxy_empty_commits_total{bucket_id="sql1"}', values: 0+0x4 1+0x20}
-    alert_rule_test:
-      - {eval_time: 4m, alertname: EmptyCommit}
-      - {eval_time: 5m, alertname: EmptyCommit, exp_alerts: [{exp_labels: {bucket_id: sql1, severity: critical}}]}
-      - {eval_time: 20m, alertname: EmptyCommit}
-`)
-	write(t, filepath.Join(filepath.Dir(cases), "writes.yml"), example(t, awsGuide, "groups:"))
-	mustRun(t, nil, requireProgram(t, "promtool"), "test", "rules", cases)
 }
 
 // TestRollingRestartBehindAnNLB uses the files for EC2. This test extends its result to EKS.

@@ -253,7 +253,7 @@ func TestChartAlerts(t *testing.T) {
 	file := tempFile(t, "alerts.json", toJSON(t, spec))
 
 	// An identifier is a metric unless it is a keyword or a function, or is in brackets or a label list.
-	notMetrics := regexp.MustCompile(`[\w:]+\{fleet="a\.sluice"[^}]*\}|\[\w+\]|\b(by|on|ignoring|without|group_left) \([^)]*\)|\w+\(|\b(sum|max|min|count|and|or|unless)\b`)
+	notMetrics := regexp.MustCompile(`[\w:]+\{fleet="a\.sluice"[^}]*\}|\[[\w:]+\]|\b(by|on|ignoring|without|group_left) \([^)]*\)|\w+\(|\b(sum|max|min|count|and|or|unless|bool)\b`)
 	for _, g := range spec.Groups {
 		for _, r := range g.Rules {
 			expr, ruleLabels := r["expr"].(string), r["labels"].(object)

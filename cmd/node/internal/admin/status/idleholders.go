@@ -108,7 +108,7 @@ func (h *IdleHolders) AddRow(r Row) int64 {
 }
 
 // HaveHalfOf reports whether the idle holders have at least half of limit connections. It is false for a single idle
-// holder, which is normal in a tiny pool. The alert SluiceIdleHolders has the same rule.
+// holder, which is normal in a tiny pool.
 func (h *IdleHolders) HaveHalfOf(limit int64) bool {
 	return h.total > 1 && limit > 0 && 2*h.total >= limit
 }
