@@ -15,6 +15,9 @@ type guidePlan struct {
 	targets  guideTargets
 	faults   bool // see injectFaults
 	repeated bool // --runs applies
+
+	// operator, if set, runs beside the load.
+	operator func(context.Context, *fleet) error
 }
 
 // guideTargets are upper limits. A missed target is reported, and does not fail the run.

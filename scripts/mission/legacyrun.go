@@ -193,7 +193,7 @@ func (r *legacyRun) offer(ctx context.Context, w workload) (err error) {
 		l := load{o, w, tenants, r.byVersion[version], start}
 		wg.Go(func() { l.offer(ctx) })
 	}
-	for _, task := range []func(context.Context, time.Time) error{r.runEditsAndOutage, r.injectFaults, r.sampleConnections} {
+	for _, task := range []func(context.Context, time.Time) error{r.runEditsAndOutage, r.injectFaults, r.runOperator, r.sampleConnections} {
 		ended := make(chan error, 1)
 		go func() { ended <- task(ctx, start) }()
 		defer func() { err = errors.Join(err, <-ended) }()
@@ -204,6 +204,13 @@ func (r *legacyRun) offer(ctx context.Context, w workload) (err error) {
 	}
 	r.last, err = r.countersAt(ctx, start, r.measured().to)
 	return err
+}
+
+func (r *legacyRun) runOperator(ctx context.Context, _ time.Time) error {
+	if r.guide == nil || r.guide.operator == nil {
+		return nil
+	}
+	return r.guide.operator(ctx, r.fleet)
 }
 
 func (r *legacyRun) countersAt(ctx context.Context, start time.Time, at time.Duration) (counters, error) {

@@ -66,6 +66,22 @@ func Record(ctx context.Context, nodes int, scrape Scrape) (h History) {
 	}
 }
 
+// Staggered returns the history as if each node had been scraped lag scrapes after the previous node. Prometheus
+// spreads its scrapes over the interval, so a rule that adds up nodes sees each at another moment.
+func (h History) Staggered(lag int) (staggered History) {
+	for at, pages := range h {
+		if at+lag*(len(pages)-1) >= len(h) {
+			break
+		}
+		row := make([]map[string]float64, len(pages))
+		for node := range row {
+			row[node] = h[at+lag*node][node]
+		}
+		staggered = append(staggered, row)
+	}
+	return staggered
+}
+
 // series returns promtool's input for the metrics that the rules mention.
 func (h History) series(rules string) (input []map[string]string) {
 	values, started := map[string][]string{}, map[int]bool{}
