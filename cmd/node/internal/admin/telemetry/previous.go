@@ -7,26 +7,8 @@ import (
 	"sync"
 )
 
-// After an upgrade, the serving process's metrics include those of the previous processes. Counters and histograms
-// are summed. The lists below name the gauges that are summed, and those whose maximum is taken. Other gauges keep
-// the serving process's value: they describe the node's configuration or membership, or one process's resources.
-var (
-	addedGauges = []string{
-		"proxy_connections_active", "proxy_connections_idle", "proxy_connections_opening", "proxy_connections_spare",
-		"proxy_connections_cleaning", "proxy_connections_closing", "proxy_connections_unanswered", "proxy_connections_open",
-		"proxy_connections_counted", "proxy_connections_pinned", "proxy_queue_length", "proxy_extended_waits", "proxy_admission_waiting",
-		"proxy_clients_connected", "proxy_clients_relayed", "proxy_sessions", "proxy_transactions_open", "proxy_code_holds", "proxy_actors",
-		"proxy_slots_usable", "proxy_slots_owned", "proxy_slots_borrowed", "proxy_slots_lent", "proxy_slots_owed", "proxy_unread_result_bytes",
-		"proxy_idle_holders",
-	}
-	highestGauges = []string{
-		"proxy_queue_oldest_wait_seconds", "proxy_queue_newest_first", "proxy_transaction_oldest_seconds", "proxy_pin_oldest_seconds",
-		"proxy_code_check_delay_seconds", "proxy_code_problems", "proxy_backend_reset_check_failed", "proxy_moves_held", "proxy_problems",
-		"proxy_inspection_inactive", "proxy_extended_wait_holder_seconds", "proxy_blocked_connections",
-	}
-)
-
-// combiningRule is how the values of a series from two processes are merged.
+// combiningRule is how the values of a series from two processes are merged. After an upgrade, the serving process's
+// metrics include those of the previous processes.
 type combiningRule int
 
 const (
@@ -35,19 +17,6 @@ const (
 	sumGauges
 	maxGauges
 )
-
-func combiningRuleOf(f family) combiningRule {
-	switch {
-	case !strings.HasPrefix(f.Name, "proxy_"), f.Name == "proxy_config_reloads_total": // both processes count each reload
-	case f.Kind == "counter", f.Kind == "histogram":
-		return sumCounters
-	case slices.Contains(addedGauges, f.Name):
-		return sumGauges
-	case slices.Contains(highestGauges, f.Name):
-		return maxGauges
-	}
-	return keepOwn
-}
 
 type sample struct {
 	series string // the name with the labels
@@ -60,7 +29,7 @@ func parseSamples(text string) (all []sample) {
 	for line := range strings.Lines(text) {
 		at := strings.LastIndexByte(line, ' ')
 		if value, err := strconv.ParseFloat(strings.TrimSpace(line[at+1:]), 64); at > 0 && err == nil {
-			all = append(all, sample{line[:at], value, combiningRuleOf(known[familyOf(known, sampleName([]byte(line)))])})
+			all = append(all, sample{line[:at], value, known[familyOf(known, sampleName([]byte(line)))].rule})
 		}
 	}
 	return all

@@ -2,7 +2,6 @@ package telemetry
 
 import (
 	"io"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -34,12 +33,4 @@ func TestMetricsIncludeThePreviousProcess(t *testing.T) {
 	want("proxy_clients_accepted_total 3", "proxy_clients_connected 8", "proxy_clients_max 4")
 	ended = io.EOF
 	want("proxy_clients_accepted_total 3", "proxy_clients_connected 4")
-}
-
-func TestCombinedGaugesExist(t *testing.T) {
-	for _, name := range slices.Concat(addedGauges, highestGauges) {
-		if familiesByName()[name].Kind != "gauge" {
-			t.Errorf("%s is not a gauge", name)
-		}
-	}
 }
