@@ -73,6 +73,7 @@ func bucketChanges(ch configs.BucketChange) (changes []string) {
 		{"server", o.Addr(), n.Addr()},
 		{"failover_hosts", o.FailoverHosts, n.FailoverHosts},
 		{"username", o.Username, n.Username},
+		{"keytab_file", o.KeytabFile, n.KeytabFile},
 		{"max_connections", o.MaxConnections, n.MaxConnections},
 		{"reserve_connections", o.ReserveConnections, n.ReserveConnections},
 		{"inspect_transactions", o.InspectTransactions, n.InspectTransactions},
@@ -86,7 +87,7 @@ func bucketChanges(ch configs.BucketChange) (changes []string) {
 		{"queue_timeout", o.QueueTimeout, n.QueueTimeout},
 		{"login_wait", o.LoginWait, n.LoginWait},
 		{"max_queue_size", o.MaxQueueSize, n.MaxQueueSize},
-		{"login rate", o.LoginRate, n.LoginRate},
+		{"login_rate", o.LoginRate, n.LoginRate},
 		{"databases", o.Databases, n.Databases},
 	} {
 		if fmt.Sprint(v.before) != fmt.Sprint(v.after) {
