@@ -217,6 +217,7 @@ type Error struct {
 	Bucket string
 	Node   string
 	Waited time.Duration // time spent in the queue
+	Text   string        // replaces the Cause's usual text, if that does not apply
 	Detail string
 	Remedy string // replaces the Cause's usual advice, if that does not apply
 	Err    error  // the underlying error, for logs only; clients see Detail
@@ -254,7 +255,7 @@ func (e *Error) Unwrap() error { return e.Err }
 func (e *Error) Error() string {
 	var b strings.Builder
 	b.WriteString("Sluice: ")
-	b.WriteString(e.Cause.Describe().Text)
+	b.WriteString(cmp.Or(e.Text, e.Cause.Describe().Text))
 	if e.Detail != "" {
 		b.WriteString(": ")
 		b.WriteString(e.Detail)

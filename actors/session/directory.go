@@ -60,7 +60,9 @@ func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
 		if !wait() {
 			resumed.err = &refusal.Error{
 				Cause: refusal.NodeUnavailable, Node: s.srv.Node,
-				Detail: "the login may belong to a new tenant, and the tenant directory was not read within login_wait",
+				Text:   "the tenant directory is too slow",
+				Detail: "the login may belong to a new tenant, and the directory was not read within login_wait",
+				Remedy: "Retry later. Make directory.query faster, or raise proxy.login_wait.",
 			}
 		}
 		s.tell(resumed, nil)

@@ -78,7 +78,8 @@ func TestNewTenantIsRefusedUntilTheDirectoryIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := n.Dial(t).Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login("app1")})
-		if e, ok := errors.AsType[*tds.ServerError](err); !ok || e.Number != int32(refusal.NodeUnavailable) || !strings.Contains(e.Text, "login_wait") {
+		if e, ok := errors.AsType[*tds.ServerError](err); !ok || e.Number != int32(refusal.NodeUnavailable) || !strings.Contains(e.Text, "login_wait") ||
+			!strings.HasPrefix(e.Text, "Sluice: the tenant directory is too slow") {
 			t.Fatalf("the login returned %v", err)
 		}
 		nodetest.Eventually(t, "the read has ended", func() bool { return routedTo(n, "app1") == "b2" })
