@@ -71,7 +71,7 @@ func (c *Config) tlsWarnings() []string {
 	t := c.TLS
 	if !c.origins.has("tls.mode") {
 		w = append(w, "tls.mode is not set, so clients that do not request encryption send queries and receive results unencrypted; "+
-			"set it to on or required to encrypt them as version 0.1.0 did, or to optional to keep this behavior")
+			"set it to on or required to encrypt them, or to optional to keep this behavior")
 	}
 	if t.MinTLSVersion() < tls.VersionTLS12 {
 		w = append(w, fmt.Sprintf("tls.min_version %s allows insecure TLS versions; use 1.2 if possible", t.MinVersion))

@@ -115,7 +115,7 @@ func (a *Attempt) drainPrevious(ctx context.Context, previous []*previousProcess
 func (a *Attempt) planDrain(next Layout) error {
 	why := a.coordinator.Layout().Conflict(next)
 	if why == nil && !next.KeepsClients {
-		why = errors.New("the installed version is older than 0.11.0")
+		why = errors.New("the installed version is too old to take over clients")
 	}
 	a.canKeepClients = why == nil
 	if why == nil && a.mode == status.UpgradeWithDrain {

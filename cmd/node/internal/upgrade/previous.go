@@ -150,7 +150,7 @@ func (c *Coordinator) reloadOnePrevious(p *previousProcess, before *configs.Conf
 	return outcome.Warnings, err
 }
 
-const keepsRedisTLS = "the previous process runs a version before 0.16.0, which cannot reload the TLS settings for Redis"
+const keepsRedisTLS = "the previous process runs an older version, which cannot reload the TLS settings for Redis"
 
 func describeFailedReload(failure string) string {
 	return "the previous process cannot apply the configuration, and holds any clients whose routes differ: " + failure

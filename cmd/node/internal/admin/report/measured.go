@@ -67,7 +67,7 @@ func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
 	b.addNoteIf(b.olderNodes > 0,
 		"The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
 	b.addNoteIf(b.nodesWithoutAverage > 0,
-		"For %s with a version before 0.17.0, the highest use takes the place of the busiest 10 seconds. So a lower limit may be enough.", count(int64(b.nodesWithoutAverage), "node"))
+		"For %s with an older version, the highest use takes the place of the busiest 10 seconds. So a lower limit may be enough.", count(int64(b.nodesWithoutAverage), "node"))
 	b.addReleaseNote()
 	b.addNoteIf(m.PeakParts.Uninspected > 0,
 		"The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
@@ -138,7 +138,7 @@ func (b *Bucket) describePeak() string {
 // describeAverage gives the busiest average. The command line can also print the report of an older node, which has none.
 func (b *Bucket) describeAverage() string {
 	if b.Measured.BusiestAverage == 0 {
-		return "unknown to a node before 0.17.0, so this limit may be too low for a wave of requests"
+		return "unknown to a node with an older version, so this limit may be too low for a wave of requests"
 	}
 	return count(int64(b.Measured.BusiestAverage), "connection") + " in use on average"
 }

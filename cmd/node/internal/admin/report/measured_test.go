@@ -152,7 +152,7 @@ func TestMeasurementOfVersion5(t *testing.T) {
 	for _, parts := range [][]Part{{older, current}, {current, older}} {
 		r := Build(parts, now)
 		if b := r.Buckets[0]; b.Measured.Peak != 9 || b.Measured.BusiestAverage != 48 || b.RecommendedConnections != 62 ||
-			!strings.Contains(unwrapped(r), "For 1 node with a version before 0.17.0") {
+			!strings.Contains(unwrapped(r), "For 1 node with an older version, the highest use") {
 			t.Error(r.Text())
 		}
 	}

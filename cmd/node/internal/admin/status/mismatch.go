@@ -41,7 +41,7 @@ func (m Mismatch) explainUnconverted() cause {
 	case m.Missing != "":
 		return cause{
 			unconverted.newFinding("%s, because not all nodes have reported their clients (%s)", keep, m.Missing),
-			"They are converted once all nodes respond and run 0.12.0 or later, if they fit. Or restart the applications.",
+			"They are converted once all nodes respond and run the current version, if they fit. Or restart the applications.",
 		}
 	case !m.Settled:
 		return cause{

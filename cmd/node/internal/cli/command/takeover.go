@@ -86,7 +86,7 @@ func checkBinary(ctx context.Context, path string, args []string) (layout upgrad
 }
 
 var (
-	errFirstRelease = errors.New("the first release does not support upgrades in place; restart the node instead")
+	errFirstRelease = errors.New("the installed version does not support upgrades in place; restart the node instead")
 	errNotSluice    = errors.New("it is not a Sluice binary")
 )
 

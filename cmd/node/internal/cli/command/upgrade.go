@@ -29,8 +29,8 @@ Use --keep-clients: clients then stay connected, or nothing is upgraded.
 
 Without that flag, the upgrade disconnects the clients that it cannot keep, and
 prints their number: those that the new configuration refuses, and those in the
-older of two previous processes. To or from a version before 0.11.0, and for
-some startup keys, it disconnects everyone.` + byPlatform("", `
+older of two previous processes. For some startup keys, and if either version
+cannot pass clients, it disconnects everyone.` + byPlatform("", `
 
 A node on Windows cannot do this. Stop it, replace sluice.exe, and start it.`),
 		Example: "  sluice upgrade --keep-clients",
@@ -76,9 +76,9 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, f upgradeFl
 	}
 	switch _, missing := adminclient.HasStatus(err, http.StatusNotFound); {
 	case missing && f.keepClients:
-		return fmt.Errorf("nothing was upgraded, because %s does not support --keep-clients: it runs a version before 0.11.0, or is not the address of admin.debug_addr", client.Address())
+		return fmt.Errorf("nothing was upgraded, because %s does not support --keep-clients: its version is too old, or it is not the address of admin.debug_addr", client.Address())
 	case missing:
-		return fmt.Errorf("%s has no /debug/upgrade: use the address of admin.debug_addr; a node of the first release must be restarted instead", client.Address())
+		return fmt.Errorf("%s has no /debug/upgrade: use the address of admin.debug_addr; a node whose version cannot upgrade in place must be restarted instead", client.Address())
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return fmt.Errorf("upgrade cancelled: the new version was not ready within %v (--timeout)", timeout)
 	case err != nil:
