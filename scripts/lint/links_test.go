@@ -63,3 +63,19 @@ func hasHeading(t *testing.T, path, id string) bool {
 	}
 	return false
 }
+
+func TestIndexListsEveryFolderOfScripts(t *testing.T) {
+	index, err := os.ReadFile("scripts/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := os.ReadDir("scripts")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if e.IsDir() && !strings.Contains(string(index), "["+e.Name()+"](") {
+			t.Errorf("scripts/README.md does not list %s", e.Name())
+		}
+	}
+}
