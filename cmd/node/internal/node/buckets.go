@@ -122,6 +122,7 @@ func (n *Node) removeBucket(id string) {
 	delete(n.buckets, id)
 	n.sortedBuckets = nil
 	n.metrics.UnregisterBucket(id)
+	n.agreement.Servers.Remove(id)
 }
 
 // minIdleLogin returns the login for a bucket's min_idle connections, or nil if the bucket has no

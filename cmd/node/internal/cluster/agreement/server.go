@@ -65,8 +65,24 @@ func remember(list []uint64, v uint64) []uint64 {
 // Servers collects the endpoints and names of each bucket's server from logins. The zero value is
 // ready for concurrent use.
 type Servers struct {
-	mu   sync.Mutex
-	byID map[string]*Server
+	mu      sync.Mutex
+	byID    map[string]*Server
+	removed []string // the IDs in byID whose buckets were removed, oldest first
+}
+
+// maxRemoved bounds the removed buckets that Servers remembers.
+const maxRemoved = 128
+
+// Remove records that a reload has removed a bucket. The latest removed buckets keep their records, because adding one
+// again with another host is a change of host that other nodes may have missed.
+func (s *Servers) Remove(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removed = append(s.removed, id)
+	if len(s.removed) > maxRemoved {
+		delete(s.byID, s.removed[0])
+		s.removed = slices.Delete(s.removed, 0, 1)
+	}
 }
 
 // Track records a bucket's current address, and returns the function to call after each login there.
@@ -76,6 +92,7 @@ func (s *Servers) Track(b configs.EffectiveBucket) (loggedIn func(remote, name s
 	if s.byID == nil {
 		s.byID = map[string]*Server{}
 	}
+	s.removed = slices.DeleteFunc(s.removed, func(id string) bool { return id == b.ID })
 	at := new(serverOf(b))
 	if old := s.byID[b.ID]; old != nil && old.Host == at.Host {
 		at = old
