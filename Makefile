@@ -43,7 +43,7 @@ except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
 
 # `make test` leaves these to `make test-rest`: packages whose tests start many whole nodes, and what
 # is not the product. Package command stays, and runs the demo through a node.
-REST := $(addprefix ./cmd/node/internal/,node testing/brief testing/leak testing/mishap cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
+REST := $(addprefix ./cmd/node/internal/,node testing/brief testing/churn testing/leak testing/mishap cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
 	./docker/... ./scripts/...
 
 # The packages of the sluice binary on a system, as directories.
@@ -55,7 +55,8 @@ SEQUENTIAL := . ./actors/prepared ./actors/statement ./cmd/node/internal/cli/con
 
 # Packages that run both ways. Without the race detector, sessions use other system
 # calls, and the simulations of buckets, pauses, stored code and limits are ten times as long.
-BOTH_WAYS := ./actors/bucket ./actors/session ./cmd/node/internal/cluster/pause ./internal/pooling/storedcode ./limits ./limits/redisledger
+# The churn test measures memory only without it.
+BOTH_WAYS := ./actors/bucket ./actors/session ./cmd/node/internal/cluster/pause ./cmd/node/internal/testing/churn ./internal/pooling/storedcode ./limits ./limits/redisledger
 
 # These variants of the leak oracle run without the race detector, which makes them several times as
 # long. It still sees the oracle, its faults and restarts, and the ordinary day.
