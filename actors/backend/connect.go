@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/backend/internal/census"
+	"sluice.internal/sluice.git/internal/dnscache"
 	"sluice.internal/sluice.git/internal/panics"
 )
 
@@ -76,7 +77,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 		return dial(ctx, network, ip)
 	}
 	c, err := dialParallel(ctx, ips, dialWithinLimit, func(c net.Conn) { d.closeUnwanted(c.(socket)) })
-	if err != nil && !hasEnded(ctx) && !errors.Is(err, census.ErrFull) {
+	if err != nil && !dnscache.HasEnded(ctx) && !errors.Is(err, census.ErrFull) {
 		d.target.Servers.withName(host, func(h *hostName) { h.lastKnown.recordUnreachable(ips) })
 	}
 	return c, err

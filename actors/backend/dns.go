@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/internal/dnscache"
 )
 
 // A failover by DNS leaves the old server running, so the names of open connections are looked up
@@ -15,7 +17,7 @@ import (
 const (
 	// dnsLookupInterval is the usual interval between lookups. dnsConfirmInterval applies while an address is missing.
 	dnsLookupInterval  = 2 * time.Second
-	dnsConfirmInterval = 200 * time.Millisecond
+	dnsConfirmInterval = dnscache.Interval
 	// minIdenticalLookups is the number of consecutive identical DNS responses that rules
 	// out fast round-robin rotation.
 	minIdenticalLookups = 10
@@ -36,12 +38,14 @@ const (
 
 // hostName is the recent history of a name's addresses.
 type hostName struct {
-	latestIPs  []string // the addresses from the latest successful lookup, sorted
-	repeats    int      // number of consecutive lookups that returned latestIPs
-	lookedUpAt time.Time
-	lastKnown  lastKnown
-	addresses  map[string]*hostAddress
-	demotedAt  time.Time // when the host last refused a login because it was not primary
+	latestIPs []string         // the addresses from the latest successful lookup, sorted
+	repeats   int              // number of consecutive lookups that returned latestIPs
+	answer    *dnscache.Answer // the result of the latest lookup, or nil
+	dialedAt  time.Time        // the start of the latest dial that got addresses
+	lastKnown lastKnown
+	addresses map[string]*hostAddress
+	demotedAt time.Time // when the host last refused a login because it was not primary
+	refusing  bool      // it has accepted no login since demotedAt
 
 	reappearances int
 	reappearedAt  time.Time
@@ -53,6 +57,16 @@ type hostAddress struct {
 	// since the address was last retired.
 	cohort       *cohort
 	missingSince time.Time // zero while lookups return the address
+}
+
+// advanceTo makes a the latest answer, and reports whether it is new. Dials share answers, and each must count only
+// once toward minIdenticalLookups.
+func (h *hostName) advanceTo(a *dnscache.Answer) bool {
+	if h.answer != nil && (a == h.answer || a.At.Before(h.answer.At)) {
+		return false
+	}
+	h.answer = a
+	return true
 }
 
 // observe records the IP addresses from a successful lookup. It returns the addresses that now
@@ -121,6 +135,9 @@ func (h *hostName) address(ip string) *hostAddress {
 
 // interval returns how often to look the name up, 0 if nothing depends on it.
 func (h *hostName) interval() (every time.Duration) {
+	if h.answer != nil && h.dialedAt.After(h.answer.At) { // make up for the lookup that the dial has skipped
+		return dnsConfirmInterval
+	}
 	if h.lastKnown.unconfirmed {
 		every = dnsLookupInterval
 	}
@@ -137,8 +154,12 @@ func (h *hostName) interval() (every time.Duration) {
 }
 
 // ipCohort returns the group of connections to one IP address of a host, for a new connection to join. The
-// group is retired if DNS has removed the address during the login. s.mu is held.
+// group is retired if DNS has removed the address during the login. ipCohort is called for every accepted
+// login, with s.mu held.
 func (s *Servers) ipCohort(host, ip string, now time.Time) *cohort {
+	if h, ok := s.names.Peek(strings.ToLower(host)); ok {
+		h.refusing = false
+	}
 	if ip == "" {
 		return nil
 	}
@@ -157,19 +178,23 @@ func (s *Servers) ipCohort(host, ip string, now time.Time) *cohort {
 
 // recordDemotion records that a host has refused a login because it was not primary.
 func (s *Servers) recordDemotion(host string, now time.Time) {
-	s.withName(host, func(h *hostName) { h.demotedAt = now })
+	s.withName(host, func(h *hostName) {
+		h.demotedAt = now
+		h.refusing = true
+	})
 }
 
 // recordLookup records the result of a successful lookup. It returns the addresses that now count as gone.
-func (s *Servers) recordLookup(host string, ips []string, now time.Time) (gone []string) {
+func (s *Servers) recordLookup(host string, a *dnscache.Answer) (gone []string) {
 	if s == nil {
 		return nil
 	}
 	s.mu.Lock()
 	h := getOrAdd(s.names, strings.ToLower(host))
-	h.lookedUpAt = now
-	h.lastKnown = lastKnown{ips: ips}
-	gone = h.observe(ips, now)
+	if h.advanceTo(a) {
+		h.lastKnown = lastKnown{ips: a.IPs}
+		gone = h.observe(a.IPs, a.At)
+	}
 	if len(gone) > 0 { // a DNS failover explains the host's earlier "not primary" errors
 		for _, p := range s.placements.Values() {
 			if strings.EqualFold(hostOf(p.demotion.instance.address), host) {
@@ -179,12 +204,12 @@ func (s *Servers) recordLookup(host string, ips []string, now time.Time) (gone [
 	}
 	s.mu.Unlock()
 	for _, ip := range gone {
-		s.emit(Event{Kind: AddressChanged, From: ip, To: strings.Join(ips, ",")})
+		s.emit(Event{Kind: AddressChanged, From: ip, To: strings.Join(a.IPs, ",")})
 	}
 	return gone
 }
 
-// dueNames returns the names to look up now, and whether an address change still
+// dueNames returns the names to look up now, and whether an address change or a reused answer still
 // needs lookups to confirm it.
 func (s *Servers) dueNames(now time.Time) (due []string, confirming bool) {
 	s.mu.Lock()
@@ -192,7 +217,7 @@ func (s *Servers) dueNames(now time.Time) (due []string, confirming bool) {
 	for _, name := range s.names.Keys() {
 		h, _ := s.names.Peek(name)
 		every := h.interval()
-		if confirming = confirming || every == dnsConfirmInterval; every > 0 && now.Sub(h.lookedUpAt) >= every {
+		if confirming = confirming || every == dnsConfirmInterval; every > 0 && (h.answer == nil || now.Sub(h.answer.At) >= every) {
 			due = append(due, name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/dnscache"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -92,13 +93,13 @@ func TestConnectionIsRetiredByDNSButNotByFailedLookups(t *testing.T) {
 	defer c.Close()
 	answer, failure = nil, errors.New("server misbehaving")
 	for range 2 * minIdenticalLookups {
-		_, _ = tg.lookup(t.Context(), "primary.test")
+		_, _ = tg.lookup(t.Context(), "primary.test", 0)
 	}
 	if _, confirming := tg.Servers.dueNames(time.Now()); confirming || c.Retired() {
 		t.Fatal("failed lookups count as a change")
 	}
 	answer, failure = []string{"127.0.0.9"}, nil
-	_, _ = tg.lookup(t.Context(), "primary.test")
+	_, _ = tg.lookup(t.Context(), "primary.test", 0)
 	tg.CheckNames(t.Context())
 	if want := (Event{Kind: AddressChanged, From: ip, To: "127.0.0.9"}); !c.Retired() || len(events) != 1 || events[0] != want {
 		t.Errorf("retired: %v, events %v", c.Retired(), events)
@@ -122,13 +123,13 @@ func TestRoleErrorConfirmsDNSChange(t *testing.T) {
 	} {
 		s, now := NewServers(nil), time.Now()
 		for _, ip := range append(tc.earlier, 0) {
-			s.recordLookup(host, oneOf(ip), now)
+			s.recordLookup(host, &dnscache.Answer{IPs: oneOf(ip), At: now})
 		}
 		search := (&Target{Address: host + ":1433", Servers: s}).Search(login())
 		search.Failed(search.Next(), &LoginError{Errors: []*tds.ServerError{{Number: tc.number}}})
 		early := s.ipCohort(host, "0", now)
 		now = now.Add(tc.after)
-		s.recordLookup(host, oneOf(1), now)
+		s.recordLookup(host, &dnscache.Answer{IPs: oneOf(1), At: now})
 		late, moved := s.ipCohort(host, "0", now), s.ipCohort(host, "1", now)
 		if early.isRetired() != tc.want || late.isRetired() != tc.want || moved.isRetired() {
 			t.Errorf("%s: retired: early login %t, late login %t, new address %t", name, early.isRetired(), late.isRetired(), moved.isRetired())

@@ -8,10 +8,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/internal/dnscache"
 )
 
 // A direct client needs DNS only when it connects, but a pool keeps replacing its connections. So while a name's
 // latest lookup has failed, dials use its last known addresses, and only CheckNames waits for the resolver.
+// Target.DNSCache keeps the number of lookups independent of the number of dials.
 
 // lookupTimeout limits a lookup of CheckNames. It allows for a resolver that asks another name server every 5 s.
 const lookupTimeout = 15 * time.Second
@@ -91,7 +94,7 @@ func (t *Target) resolve(ctx context.Context, host string) ([]string, error) {
 	if old := t.Servers.fallbackIPs(host); old != nil {
 		return old, nil
 	}
-	ips, err := t.lookup(ctx, host)
+	ips, err := t.lookupForDial(ctx, host)
 	if err != nil {
 		if old := t.Servers.fallbackIPs(host); old != nil {
 			return old, nil
@@ -100,39 +103,63 @@ func (t *Target) resolve(ctx context.Context, host string) ([]string, error) {
 	return ips, err
 }
 
-// lookup resolves a host name, and records the result.
-func (t *Target) lookup(ctx context.Context, host string) ([]string, error) {
-	ips, err := t.askResolver(ctx, host)
-	switch {
-	case err == nil:
-		gone := t.Servers.recordLookup(host, ips, time.Now())
-		if t.Census != nil {
-			t.Census.Resolved(host, ips, gone)
+// lookupForDial reuses a recent answer, unless the host is refusing logins because it is not primary. Such a server
+// may become a readable secondary just as its name moves, and would then accept the login and fail its writes.
+func (t *Target) lookupForDial(ctx context.Context, host string) ([]string, error) {
+	began, maxAge := time.Now(), dnsConfirmInterval
+	t.Servers.withName(host, func(h *hostName) {
+		if h.refusing {
+			maxAge = 0
 		}
-	case hasEnded(ctx):
-		t.Servers.withName(host, func(h *hostName) { h.lastKnown.recordAbandoned() })
-	default:
-		t.Servers.recordFailedLookup(host, err, time.Now())
-	}
+	})
+	ips, err := t.lookup(ctx, host, maxAge)
+	t.Servers.withName(host, func(h *hostName) {
+		if err == nil && began.After(h.dialedAt) {
+			h.dialedAt = began
+		}
+	})
 	return ips, err
 }
 
-// checkName is a lookup that counts as failed after lookupTimeout.
+// lookup resolves a host name, and records the result. It reuses an answer that is younger than maxAge.
+func (t *Target) lookup(ctx context.Context, host string, maxAge time.Duration) ([]string, error) {
+	a, err := t.DNSCache.Get(ctx, host, maxAge, t.askResolver)
+	if err != nil {
+		t.Servers.withName(host, func(h *hostName) { h.lastKnown.recordAbandoned() })
+		return nil, err
+	}
+	t.record(host, a)
+	return a.IPs, a.Err
+}
+
+func (t *Target) record(host string, a *dnscache.Answer) {
+	if a.Err != nil {
+		t.Servers.recordFailedLookup(host, a)
+		return
+	}
+	gone := t.Servers.recordLookup(host, a)
+	if t.Census != nil {
+		t.Census.Resolved(host, a.IPs, gone)
+	}
+}
+
+// checkName is a lookup that counts as failed after lookupTimeout. It reuses a recent answer of another bucket.
 func (t *Target) checkName(ctx context.Context, host string) error {
 	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	_, err := t.lookup(limited, host)
-	if err != nil && hasEnded(limited) && !hasEnded(ctx) {
-		t.Servers.recordFailedLookup(host, err, time.Now())
+	_, err := t.lookup(limited, host, dnsConfirmInterval)
+	if err != nil && dnscache.HasEnded(limited) && !dnscache.HasEnded(ctx) {
+		t.record(host, &dnscache.Answer{Err: err, At: time.Now()})
 	}
 	return err
 }
 
 // recordFailedLookup records a lookup's error, which retires no connections.
-func (s *Servers) recordFailedLookup(host string, err error, now time.Time) {
+func (s *Servers) recordFailedLookup(host string, a *dnscache.Answer) {
 	s.withName(host, func(h *hostName) {
-		h.lookedUpAt = now
-		h.lastKnown.recordFailure(err)
+		if h.advanceTo(a) {
+			h.lastKnown.recordFailure(a.Err)
+		}
 	})
 }
 
@@ -166,10 +193,4 @@ func lookUpHost(ctx context.Context, r *net.Resolver, host string) ([]string, er
 func isNoSuchHost(err error) bool {
 	failed, ok := errors.AsType[*net.DNSError](err)
 	return ok && failed.IsNotFound
-}
-
-// hasEnded reports whether ctx is canceled or past its deadline. A socket can report that deadline before ctx does.
-func hasEnded(ctx context.Context) bool {
-	by, bounded := ctx.Deadline()
-	return ctx.Err() != nil || bounded && !time.Now().Before(by)
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"sluice.internal/sluice.git/internal/dnscache"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
@@ -33,7 +34,7 @@ type lookupFixture struct {
 func withMovedName(t *testing.T, test func(*lookupFixture)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := &lookupFixture{Target: &Target{Address: "db.test:1", Servers: NewServers(nil)}, t: t, ip: oldIP}
+		f := &lookupFixture{Target: &Target{Address: "db.test:1", Servers: NewServers(nil), DNSCache: new(dnscache.Cache)}, t: t, ip: oldIP}
 		f.LookupHost = func(ctx context.Context, _ string) ([]string, error) {
 			f.lookups++
 			testwait.Pause(ctx, f.delay)
@@ -50,6 +51,7 @@ func withMovedName(t *testing.T, test func(*lookupFixture)) {
 		}
 		f.reaches(oldIP)
 		f.ip = newIP
+		f.expireAnswer()
 		test(f)
 	})
 }
@@ -77,6 +79,8 @@ func (f *lookupFixture) reports(want string) {
 	}
 }
 
+func (f *lookupFixture) expireAnswer() { testwait.Pause(f.t.Context(), dnsConfirmInterval) }
+
 func (f *lookupFixture) checkLater() {
 	testwait.Pause(f.t.Context(), dnsLookupInterval)
 	f.CheckNames(f.t.Context())
@@ -87,6 +91,7 @@ func TestLastKnownAddressesServeUntilDNSRecovers(t *testing.T) {
 		f.failure = errNameServer
 		f.lookups = 0
 		f.reaches(oldIP)
+		f.expireAnswer()
 		f.reaches(oldIP)
 		if f.lookups != 1 {
 			f.t.Errorf("the dials made %d lookups, want 1", f.lookups)
@@ -116,6 +121,7 @@ func TestSlowLookupIsNoFailure(t *testing.T) {
 		f.reports("")
 		f.checkLater()
 		f.reports("")
+		f.expireAnswer()
 		f.delay = 0
 		f.failure = errNameServer
 		f.reaches(newIP)
@@ -128,6 +134,7 @@ func TestDeletedNameIsForgotten(t *testing.T) {
 		f.reaches(oldIP)
 		f.failure = &net.DNSError{IsNotFound: true}
 		f.checkLater()
+		f.expireAnswer()
 		f.failure = errNameServer
 		f.reaches("")
 		f.reports("")
@@ -143,8 +150,10 @@ func TestUnreachableAddressesAreForgotten(t *testing.T) {
 				f.reaches("")
 				f.dial = nil // another server takes the address
 				f.failure = errNameServer
+				f.expireAnswer()
 				f.reaches("")
 				f.failure = nil
+				f.expireAnswer()
 				f.reaches(newIP)
 			})
 		})
@@ -168,11 +177,12 @@ func TestFailedDialKeepsNewerAddresses(t *testing.T) {
 	withMovedName(t, func(f *lookupFixture) {
 		f.failure = errNameServer
 		f.dial = func(context.Context) error {
-			f.Servers.recordLookup("db.test", []string{newIP}, time.Now())
+			f.Servers.recordLookup("db.test", &dnscache.Answer{IPs: []string{newIP}, At: time.Now()})
 			return errors.New("connection refused")
 		}
 		f.reaches("")
 		f.dial = nil
+		f.expireAnswer()
 		f.reaches(newIP)
 	})
 }

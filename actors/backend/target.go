@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"net"
 	"time"
+
+	"sluice.internal/sluice.git/internal/dnscache"
 )
 
 // Encryption is the encryption mode that is requested from a server.
@@ -61,7 +63,7 @@ type Target struct {
 	SkipResetCheck bool
 
 	// DeadServerTimeout is how long a server may leave packets unacknowledged before its
-	// connections are aborted; 0 leaves that to KeepAlive and the system.
+	// connections are aborted; 0 leaves that to KeepAlive and the system. See also SuspectAfter.
 	DeadServerTimeout time.Duration
 	// Servers tracks which server is primary for each database. If it is nil, each
 	// login starts at Address.
@@ -71,6 +73,9 @@ type Target struct {
 	Census *Census
 	// LookupHost resolves host names. The default is the system's resolver.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// DNSCache shares lookups among dials and among a node's targets, which must have the same LookupHost. If it is
+	// nil, each dial looks its host name up.
+	DNSCache *dnscache.Cache
 	// DialContext, if set, replaces the TCP handshake, for tests in virtual time. Its connections must
 	// have the methods of simulatedSocket.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)

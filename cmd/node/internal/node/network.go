@@ -43,6 +43,7 @@ func (n *Node) newTarget(c *configs.Config, b configs.EffectiveBucket) (*backend
 		return nil, err
 	}
 	t.LookupHost = n.lookupHost
+	t.DNSCache = n.dnsCache
 	if n.network != nil {
 		t.DialContext = n.network.DialContext
 	}

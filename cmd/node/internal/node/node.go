@@ -45,6 +45,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/auth/throttle"
+	"sluice.internal/sluice.git/internal/dnscache"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
@@ -95,6 +96,7 @@ type Node struct {
 	sockets       *sockets.Sockets
 	network       Network             // nil means the system's network
 	lookupHost    lookupFunc          // nil means the system's resolver
+	dnsCache      *dnscache.Cache     // shared by all buckets
 	addrs         map[string]net.Addr // listening addresses by port name; see Addr
 	life          lifecycle.Process
 	crashes       *crashes.Record
@@ -144,7 +146,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets, tls: new(clientTLS),
 		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer, network: o.Network, lookupHost: o.LookupHost,
-		ledgerRecoveryTime: firstStartTime(cfg),
+		ledgerRecoveryTime: firstStartTime(cfg), dnsCache: new(dnscache.Cache),
 	}
 	n.metrics.RegisterPanics(o.Log.Logger)
 	n.files.limit = fileLimit()
