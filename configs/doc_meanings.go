@@ -115,7 +115,7 @@ var meanings = map[string]string{
 	"pool.match_host_name":        "With `false`, SQL Server sees the node's name. If unset, [Sluice chooses](pins.md#host-name).",
 	"pool.share_databases":        "See [A database per tenant](../pooling.md#a-database-per-tenant).",
 	"pool.enclaves":               "This applies only if the server supports enclaves. Microsoft.Data.SqlClient always announces them, so set `false` if no application uses them.",
-	"pool.dead_server_timeout":    "The range is 3s to 1h. It detects a [vanished host](../failover.md), only on Linux, and does not limit slow queries.",
+	"pool.dead_server_timeout":    "The range is 3s to 1h. It needs Linux, and does not limit slow queries. [Failover detection](../failover.md) uses at most 12s.",
 	"pool.server_keep_alive":      "The [connection limit](guarantees.md#connection-limit) depends on it. The default matches SQL Server's. Use the same value on all nodes.",
 	"pool.reset_check":            "With `false`, [surviving state](guarantees.md#reset-check) can reach the login's next client.",
 	"pool.procedures":             "`read`: Sluice [analyzes them](stored-code.md#procedures-and-triggers). `trust`: it assumes that they leave no session state. `pin`: it pins every client that runs a procedure or dynamic SQL.",

@@ -5,18 +5,31 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend/internal/census"
 	"sluice.internal/sluice.git/internal/liveness"
 )
 
 // A server whose host has vanished is recognized by its TCP stack (package liveness). TCP_USER_TIMEOUT would also
 // destroy the socket, after which nothing shows that the server may still have the connection (see Ending).
 
-const minKeepAliveProbes = 10
+const (
+	minKeepAliveProbes = 10
+	// maxSuspectAfter is the default of pool.dead_server_timeout.
+	maxSuspectAfter = 12 * time.Second
+)
+
+// SuspectAfter is how long a server may be silent before the pool looks for its successor; 0 means never. That
+// search disconnects no client, so it does not wait for a long DeadServerTimeout.
+func (t *Target) SuspectAfter() time.Duration { return min(t.DeadServerTimeout, maxSuspectAfter) }
 
 // probeAfter is how long a connection may be silent before keep-alive probes begin.
-func (t *Target) probeAfter() time.Duration {
-	return max((t.DeadServerTimeout / 3).Truncate(time.Second), time.Second)
-}
+func (t *Target) probeAfter() time.Duration { return thirdOf(t.SuspectAfter()) }
+
+// maxBackoff limits the interval of retransmissions. The system's own timeout is a multiple of that interval, so the
+// limit must grow with DeadServerTimeout. Otherwise the system would drop the connection before the watchdog fires.
+func (t *Target) maxBackoff() time.Duration { return thirdOf(t.DeadServerTimeout) }
+
+func thirdOf(d time.Duration) time.Duration { return max((d / 3).Truncate(time.Second), time.Second) }
 
 // systemTimeout returns how long the operating system must keep a connection whose server sends no
 // packets. The slot is freed as soon as the system drops the connection, so the server must have
@@ -42,6 +55,9 @@ func unanswered(s liveness.Silence) bool { return s.Unanswered >= 2 }
 type watchdog struct {
 	tcp     socket
 	timeout time.Duration
+	// After suspectAfter without an acknowledgement, the entry tells the census that the server is unreachable.
+	suspectAfter time.Duration
+	entry        *census.Entry
 	// maxHealthySilence is the longest silence of a healthy peer with an open receive window.
 	maxHealthySilence time.Duration
 	timer             *time.Timer
@@ -54,7 +70,10 @@ func (c *closer) startWatchdog(t *Target) {
 	if !tuneTimeouts(c.tcp, t) {
 		return
 	}
-	w := &watchdog{tcp: c.tcp, timeout: t.DeadServerTimeout, maxHealthySilence: t.probeAfter() + time.Second}
+	w := &watchdog{
+		tcp: c.tcp, timeout: t.DeadServerTimeout, suspectAfter: t.SuspectAfter(), entry: c.entry,
+		maxHealthySilence: t.probeAfter() + time.Second,
+	}
 	servers, address := t.Servers, t.Address // copied, so that the watchdog does not retain a request and its login through t.Progress
 	onDead := func() {
 		servers.emit(Event{Kind: Unresponsive, From: address})
@@ -71,12 +90,17 @@ func (w *watchdog) check() {
 	if !ok || w.onDead.Load() == nil {
 		return
 	}
-	w.suspect.Store(unanswered(s))
-	if !unanswered(s) || s.Length < w.timeout {
-		w.timer.Reset(max(w.maxHealthySilence-s.Length, time.Second/2))
-	} else if onDead := w.onDead.Swap(nil); onDead != nil {
-		(*onDead)()
+	wasSuspect := w.suspect.Swap(unanswered(s))
+	if unanswered(s) && s.Length >= w.timeout {
+		if onDead := w.onDead.Swap(nil); onDead != nil {
+			(*onDead)()
+		}
+		return
 	}
+	if wasSuspect || unanswered(s) { // a healthy connection takes no lock
+		w.entry.SetUnreachable(unanswered(s) && s.Length >= w.suspectAfter, time.Now())
+	}
+	w.timer.Reset(max(w.maxHealthySilence-s.Length, time.Second/2))
 }
 
 // wrap replaces the dead-peer handler with f, which receives the previous

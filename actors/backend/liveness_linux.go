@@ -4,5 +4,5 @@ import "sluice.internal/sluice.git/internal/liveness"
 
 // tuneTimeouts prepares a socket for a watchdog, and reports whether one can run.
 func tuneTimeouts(tcp socket, t *Target) bool {
-	return t.DeadServerTimeout > 0 && liveness.LimitBackoff(tcp, t.probeAfter())
+	return t.DeadServerTimeout > 0 && liveness.LimitBackoff(tcp, t.maxBackoff())
 }

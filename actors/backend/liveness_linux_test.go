@@ -84,11 +84,58 @@ func TestOnlyDeadServersAreAborted(t *testing.T) {
 	}
 }
 
+// With a long timeout, the census learns of a vanished server while the connection stays open.
+func TestUnreachableServerIsSilentBeforeTheAbort(t *testing.T) {
+	testcap.SocketFilter(t)
+	t.Parallel()
+	const address, suspectAfter = "db:1", 3 * time.Second
+	ours, theirs := tdstest.Pair(t)
+	if err := ours.SetKeepAliveConfig((&Target{DeadServerTimeout: suspectAfter}).keepAliveConfig()); err != nil {
+		t.Fatal(err)
+	}
+	counts := new(Census)
+	counts.SetLimit(1)
+	entry := counts.Add(address, time.Now())
+	w := &watchdog{tcp: ours, timeout: time.Hour, suspectAfter: suspectAfter, entry: entry}
+	w.onDead.Store(new(func() { t.Error("the connection was aborted") }))
+	w.timer = time.AfterFunc(time.Hour, w.check)
+	w.timer.Reset(0)
+	defer w.stop()
+	silentLater := func() bool {
+		counts.ForgetStates()
+		counts.Review(false, suspectAfter, time.Now().Add(suspectAfter))
+		return entry.Silent()
+	}
+	if silentLater() {
+		t.Fatal("a server that answers probes is silent")
+	}
+	tdstest.Deafen(t, theirs, true)
+	testwait.Until(t, "the server is silent", silentLater)
+	tdstest.Deafen(t, theirs, false)
+	testwait.Until(t, "the server answers probes again", func() bool { return !silentLater() })
+}
+
+func TestLongTimeoutDelaysOnlyTheAbort(t *testing.T) {
+	t.Parallel()
+	for timeout, want := range map[time.Duration]struct{ suspect, probe, backoff time.Duration }{
+		3 * time.Second:  {3 * time.Second, time.Second, time.Second},
+		12 * time.Second: {12 * time.Second, 4 * time.Second, 4 * time.Second},
+		40 * time.Second: {12 * time.Second, 4 * time.Second, 13 * time.Second},
+		2 * time.Minute:  {12 * time.Second, 4 * time.Second, 40 * time.Second},
+	} {
+		tg := &Target{DeadServerTimeout: timeout, ServerKeepAlive: 40 * time.Second}
+		k := tg.keepAliveConfig()
+		if tg.SuspectAfter() != want.suspect || k.Idle != want.probe || k.Interval != time.Second || tg.maxBackoff() != want.backoff {
+			t.Errorf("timeout %v: suspected after %v, back-off %v, %+v", timeout, tg.SuspectAfter(), tg.maxBackoff(), k)
+		}
+	}
+}
+
 // When the operating system drops a connection, its slot is free at once, so the
 // server's keep-alive must expire first.
 func TestSystemKeepAliveOutlastsTheServers(t *testing.T) {
 	t.Parallel()
-	for _, tg := range []Target{{DeadServerTimeout: 12 * time.Second, ServerKeepAlive: 40 * time.Second}, {DeadServerTimeout: time.Hour}, {DeadServerTimeout: 3 * time.Second, ServerKeepAlive: 2 * time.Hour}} {
+	for _, tg := range []Target{{DeadServerTimeout: 12 * time.Second, ServerKeepAlive: 40 * time.Second}, {DeadServerTimeout: 40 * time.Second, ServerKeepAlive: 40 * time.Second}, {DeadServerTimeout: time.Hour}, {DeadServerTimeout: 3 * time.Second, ServerKeepAlive: 2 * time.Hour}} {
 		k := tg.keepAliveConfig()
 		if total := k.Idle + time.Duration(k.Count)*k.Interval; total < tg.ServerKeepAlive || total <= tg.DeadServerTimeout || k.Count > maxKeepAliveProbes {
 			t.Errorf("timeout %v, server's keep-alive %v: %+v", tg.DeadServerTimeout, tg.ServerKeepAlive, k)

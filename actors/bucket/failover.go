@@ -80,7 +80,7 @@ func (s *state) closeRetired(now time.Time) []effect {
 // name. Slow logins may hang at such an address, and would use up MaxParallelLogins, so they are
 // restarted.
 func (g *Governor) detectStuckIPs(now time.Time) {
-	timeout := g.cfg.Target.DeadServerTimeout
+	timeout := g.cfg.Target.SuspectAfter()
 	if timeout <= 0 {
 		return
 	}

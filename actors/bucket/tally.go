@@ -78,8 +78,8 @@ func (g *Governor) recountExemptConnections() {
 // with one address only checks whether DNS has moved its host name.
 func (g *Governor) detectUnresponsiveServers(now time.Time) {
 	g.detectStuckIPs(now)
-	t, target := &g.counts, g.cfg.Target
-	if len(t.addresses) < 2 || target.DeadServerTimeout <= 0 {
+	t, timeout := &g.counts, g.cfg.Target.SuspectAfter()
+	if len(t.addresses) < 2 || timeout <= 0 {
 		t.census.ForgetStates()
 		return
 	}
@@ -89,8 +89,8 @@ func (g *Governor) detectUnresponsiveServers(now time.Time) {
 	// A request for a dedicated connection does not count as stalled, because it
 	// cannot wait for a server to have capacity.
 	first := g.state.queue.head
-	stalled := first != nil && !first.Dedicated && now.Sub(t.progressAt) >= target.DeadServerTimeout
-	for _, address := range t.census.Review(stalled, target.DeadServerTimeout, now) {
+	stalled := first != nil && !first.Dedicated && now.Sub(t.progressAt) >= timeout
+	for _, address := range t.census.Review(stalled, timeout, now) {
 		g.cfg.Log.Warn("server is not responding; looking for a primary among the other hosts", "bucket", g.cfg.ID, "server", address)
 	}
 	g.recountExemptConnections()

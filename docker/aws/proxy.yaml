@@ -7,6 +7,9 @@ proxy:
   queue_timeout: 3m       # longer than a Multi-AZ failover
 
 # If programs use two connections at once, also set pool.reserve_connections to 2 per node.
+pool:
+  dead_server_timeout: 40s   # open edits survive a brief network outage
+
 # Only the first matching route applies, so repeat this option in routes that you add above it.
 routes:
   - ignores_errors: true  # the programs may continue after an error

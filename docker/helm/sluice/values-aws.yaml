@@ -27,6 +27,8 @@ config:
   proxy:
     pooling: transaction
     queue_timeout: 3m                     # longer than a Multi-AZ failover
+  pool:
+    dead_server_timeout: 40s              # open edits survive a brief network outage
   tls:
     mode: optional                        # each client chooses, as on RDS without rds.force_ssl
   backend_tls:

@@ -72,6 +72,9 @@ func TestEC2Settings(t *testing.T) {
 	if len(cfg.Warnings) > 0 {
 		t.Errorf("warnings: %q", cfg.Warnings)
 	}
+	if got := cfg.Pool.DeadServerTimeout; got != 40*time.Second {
+		t.Errorf("a network outage of %s disconnects open edits", got)
+	}
 	checkDrainFits(t, cfg, secondsInFile(t, "aws/stop-timeout.conf", `TimeoutStopSec=(\d+)`), "target_health_state.unhealthy.draining_interval_seconds")
 	group := decodeAll[object](t, string(read(t, "aws/target-group.json")))[0]
 	if group["Port"] != cfg.Proxy.ListenPort || group["HealthCheckPort"] != strconv.Itoa(cfg.Proxy.HealthCheckPort) || group["HealthCheckProtocol"] != "HTTP" {

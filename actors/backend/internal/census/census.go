@@ -74,6 +74,7 @@ type Entry struct {
 	preLoginDone    bool                 // PRELOGIN was answered, so a login may have been sent
 	loggedIn        bool                 // the login response has arrived
 	closeTimedOutAt time.Time            // when the wait for the server's close timed out; zero until then
+	unreachableAt   time.Time            // see SetUnreachable; zero while the server acknowledges packets
 	lastData        func() time.Duration // returns the time since the connection received data; negative if unknown
 }
 

@@ -243,3 +243,19 @@ func TestDeclarationLastsAsLongAsTheOldConnections(t *testing.T) {
 	old.Release()
 	refuses(t, c, "hung", epoch, ErrFull) // the hung server's address may now lead to the standby
 }
+
+func TestUnreachableConnectionsMakeAFullServerSilent(t *testing.T) {
+	t.Parallel()
+	for _, recovers := range []bool{false, true} {
+		c := &Census{limit: 1}
+		e := loggedIn(t, c, "a", "A", epoch)
+		e.SetUnreachable(true, epoch.Add(time.Hour))
+		e.SetUnreachable(!recovers, epoch.Add(time.Hour+time.Second))
+		if stopped := c.Review(false, timeout, epoch.Add(time.Hour+timeout-1)); stopped != nil {
+			t.Errorf("stopped early: %v", stopped)
+		}
+		if c.Review(false, timeout, epoch.Add(time.Hour+timeout)); e.Silent() == recovers {
+			t.Errorf("the network recovers: %t; silent: %t", recovers, e.Silent())
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package census
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -15,7 +16,7 @@ const (
 	// Stalled means that the connections have long been waiting for a response. The server may
 	// hang, or its queries may be slow.
 	Stalled
-	// Silent means that the server does not respond even when a connection is closed.
+	// Silent means that the server does not respond even to a close or to keep-alive probes.
 	Silent
 )
 
@@ -31,6 +32,24 @@ func (s *server) recordResponse(at time.Time) {
 
 // Silent reports whether the connection's server is in the Silent state.
 func (e *Entry) Silent() bool { return e != nil && e.server.is(Silent) }
+
+// SetUnreachable records whether the server has left the connection's packets unacknowledged for the timeout of Review.
+// That is the same evidence as an unanswered close, but the connection stays open in case the network recovers.
+func (e *Entry) SetUnreachable(unreachable bool, now time.Time) {
+	e.update(func() {
+		if !unreachable {
+			e.unreachableAt = time.Time{}
+		} else if e.unreachableAt.IsZero() {
+			e.unreachableAt = now
+		}
+	})
+}
+
+// ignoredFor reports whether the connection has been unreachable, or its close unanswered, for at least d.
+func (e *Entry) ignoredFor(d time.Duration, now time.Time) bool {
+	since := cmp.Or(e.unreachableAt, e.closeTimedOutAt)
+	return !since.IsZero() && now.Sub(since) >= d
+}
 
 // Responsive reports whether the server at an address is responsive.
 func (c *Census) Responsive(address string) bool {
@@ -78,14 +97,14 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 // and the close that followed.
 //
 // A server at its limit cannot be tested with a new connection. If such a server has sent nothing
-// for two timeouts, its existing connections decide: an unanswered close makes it Silent, and
-// stalled requests make it Stalled.
+// for two timeouts, its existing connections decide: an unanswered close or an unreachable
+// connection makes it Silent, and stalled requests make it Stalled.
 func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
 	quiet := now.Sub(s.respondedAt) >= 2*timeout && c.connectionsAt(s) >= c.limit
 	for e := range c.entries {
 		switch {
 		case e.server != s:
-		case e.abandoned() && s.respondedAt.Before(e.admittedAt), quiet && e.closed() && now.Sub(e.closeTimedOutAt) >= timeout:
+		case e.abandoned() && s.respondedAt.Before(e.admittedAt), quiet && e.ignoredFor(timeout, now):
 			return Silent
 		case quiet && e.loggedIn && stalled:
 			state = Stalled

@@ -108,6 +108,7 @@ func (s preset) settings(p *plan, dir string) ([]setting, error) {
 		{"proxy.pooling", string(configs.PoolingObserve), "change to transaction when sluice report recommends it"},
 		{"proxy.queue_timeout", "3m", "longer than a Multi-AZ failover"},
 		{"pool.inspect_transactions", false, "for autocommit off; set to true only after sluice verify has passed"},
+		{"pool.dead_server_timeout", "40s", "open edits survive a brief network outage"},
 		{"routes", []any{map[string]any{"ignores_errors": true}}, "only the first matching route applies, so repeat ignores_errors in any that you add"},
 		{"confirm_redirects", true, "a reload asks before it sends programs to another bucket's server"},
 		{"confirm_new_hosts", true, "a reload asks before it changes the host of a bucket that is in use"},
