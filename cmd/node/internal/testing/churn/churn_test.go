@@ -97,7 +97,11 @@ func (s *site) measure(rounds int) *walker {
 		name, _, _ := strings.Cut(series, "{")
 		w.counts["metric "+name]++
 	}
-	for _, creator := range goroutineCreators() {
+	creators := goroutineCreators()
+	if len(creators) == 0 {
+		s.t.Fatal("no goroutine was found: the format of stack traces has changed")
+	}
+	for _, creator := range creators {
 		w.counts["the number of goroutines created by "+creator]++
 	}
 	return w

@@ -17,13 +17,13 @@ type statedLimits map[string]int
 func limitsFor(bucketIDs, series int) statedLimits {
 	const (
 		appLabels    = 100 + 1                           // telemetry.maxApps, and "other"
-		cachedCode   = storedcode.DefaultCacheBytes / 96 // each value costs at least slotBytes
+		cachedCode   = storedcode.DefaultCacheBytes / 96 // each value costs at least storedcode.slotBytes
 		observedKeys = 4096                              // readiness.maxPools
 	)
 	statementsPerShard := configs.Defaults().Admin.Statements/16 + 1
 	return statedLimits{
-		"clienterrors.Log.entries":             100,   // maxEntriesPerCause
-		"codeevents.journal.entries":           16384, // maxEntries
+		"clienterrors.Log.entries":             100,   // clienterrors.maxEntriesPerCause
+		"codeevents.journal.entries":           16384, // codeevents.maxEntries
 		"codeevents.journal.index":             16384,
 		"readiness.period.apps":                readiness.MaxApps,
 		"readiness.period.other":               1,
@@ -31,17 +31,17 @@ func limitsFor(bucketIDs, series int) statedLimits {
 		"readiness.pools.databases":            observedKeys,
 		"readiness.pools.users":                observedKeys,
 		"readiness.recentKeys.keys":            observedKeys,
-		"reclaim.Clients.habits":               1024, // maxApplications
-		"serverstate.Cache.known":              2048, // cacheSize
-		"statement.textSlot.text":              1,    // in an array of textSlots
+		"reclaim.Clients.habits":               1024, // reclaim.maxApplications
+		"serverstate.Cache.known":              2048, // serverstate.cacheSize
+		"statement.textSlot.text":              1,    // in an array of statement.textSlots
 		"status.cachedOverview.last":           1,
-		"storedcode.Library.popular":           28, // maxPopular
+		"storedcode.Library.popular":           28, // storedcode.maxPopular
 		"storedcode.Library.views":             cachedCode,
 		"storedcode.partition.lru":             cachedCode,
-		"storedcode.searchOverlap.changed":     16384, // maxDiffObjects
-		"tenantstats.topSketch.byKey":          512,   // capacity
+		"storedcode.searchOverlap.changed":     2 * 16384, // storedcode.maxDiffObjects, and one more diff
+		"tenantstats.topSketch.byKey":          512,       // tenantstats.capacity
 		"tenantstats.topSketch.lightest":       512,
-		"workload.shapeCacheShard.byHash":      256, // maxTexts
+		"workload.shapeCacheShard.byHash":      256, // workload.maxTexts
 		"workload.statsShard.cells":            statementsPerShard,
 		"workload.statsShard.currentCells":     statementsPerShard,
 		"workload.statsShard.previousCells":    statementsPerShard,
@@ -59,7 +59,7 @@ func limitsFor(bucketIDs, series int) statedLimits {
 		"telemetry.Metrics.set":         series,
 		"telemetry.counterCache.byName": series,
 
-		"agreement.Servers.byID":    1 + 128, // the remaining bucket, and maxRemoved
+		"agreement.Servers.byID":    1 + 128, // the remaining bucket, and agreement.maxRemoved
 		"agreement.Servers.removed": 128,
 
 		// The slot protocol keeps a record of each bucket ID that the process has served (see limits/DESIGN.md).

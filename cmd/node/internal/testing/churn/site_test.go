@@ -44,7 +44,7 @@ func startSite(t *testing.T, rounds int) *site {
 	s.main = nodetest.Server(t, sandbox.Options{Logins: logins, Databases: []string{mainDatabase}})
 	s.added = nodetest.Server(t, sandbox.Options{Logins: logins, Databases: []string{addedDatabase}, ServerName: "ADDED"})
 	s.must(os.WriteFile(s.caFile, append(s.main.CertificatePEM(), s.added.CertificatePEM()...), 0o600))
-	s.node = nodetest.Start(t, s.config(), func(o *node.Options) { o.LookupHost = s.lookupHost })
+	s.node = nodetest.Start(t, s.config(), resolver(nodetest.Bucket("", s.main, 0).Host, nodetest.Bucket("", s.added, 0).Host))
 	return s
 }
 
@@ -55,12 +55,16 @@ func (s *site) must(err error) {
 	}
 }
 
-func (s *site) lookupHost(_ context.Context, host string) ([]string, error) {
-	server := s.added
-	if strings.HasPrefix(host, "main.") {
-		server = s.main
+// resolver resolves the main bucket's host name to mainIP, and all others to addedIP.
+func resolver(mainIP, addedIP string) nodetest.Option {
+	return func(o *node.Options) {
+		o.LookupHost = func(_ context.Context, host string) ([]string, error) {
+			if strings.HasPrefix(host, "main.") {
+				return []string{mainIP}, nil
+			}
+			return []string{addedIP}, nil
+		}
 	}
-	return []string{nodetest.Bucket("", server, 0).Host}, nil
 }
 
 func newBucket(id string, server *sandbox.Server, database string) configs.Bucket {
