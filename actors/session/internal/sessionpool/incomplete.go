@@ -14,31 +14,52 @@ import (
 // incomplete (package unserved). Nothing more is written until the client rolls back, and any rollback that it sends
 // clears the mark.
 
-// timeoutMark returns the mark that the transaction would have if a delayed request were canceled now.
+// timeoutMark returns the mark that the transaction would have if the request were canceled now.
 func (p *Pool) timeoutMark(m client.Message) unserved.Mark {
-	if !p.delayed(m) {
+	if !p.delayed(m) { // the client could have canceled just as early on a direct connection
 		return p.incomplete
 	}
-	step, v := p.stepOf(m.Header, m.Packet), p.verdictOf(m)
+	legacy := p.currentLegacy()
+	timeout := p.timeoutOf(m, legacy.implicit)
+	if !timeout.Marks() && !p.incomplete.Set() { // any skipped request can change the flags of an existing mark
+		return 0
+	}
+	skip := p.skipOf(m, timeout.Request, legacy.uncommitted.possible())
+	return p.incomplete.After(unserved.Canceled, skip)
+}
+
+// timeoutOf describes a canceled request for the decision whether its transaction is incomplete. implicit means that
+// a TDS 7.1 session may have IMPLICIT_TRANSACTIONS on.
+//
+// XactAbort stays false, because the node drops a canceled read of one packet, and so the server rolls nothing back.
+func (p *Pool) timeoutOf(m client.Message, implicit bool) unserved.Timeout {
+	step := p.stepOf(m.Header, m.Packet)
 	t := unserved.Timeout{Request: p.conn.UnanalyzedRequest(), Loss: unserved.Work, Opens: p.opens(m.Header, m.Packet, step)}
 	if step == unserved.Reads && !p.preparesWork(m.Header, m.Packet) {
 		t.Loss = unserved.Nothing
 	}
-	p.mu.Lock()
-	if t.Transaction == unserved.Autocommit && p.legacy.implicit {
+	if implicit && t.Transaction == unserved.Autocommit { // the request would have begun a transaction
 		t.Transaction = unserved.Implicit
 	}
-	mayHaveWritten := p.legacy.uncommitted.possible()
-	p.mu.Unlock()
-	if !t.Marks() && !p.incomplete.Set() {
-		return 0
+	return t
+}
+
+// skipOf describes a canceled request for the flags of its mark, which decide how the client can continue. uncommitted
+// means that a TDS 7.1 session may have writes, even if its transaction does not count as open.
+func (p *Pool) skipOf(m client.Message, r unserved.Request, uncommitted bool) unserved.Skip {
+	v := p.verdictOf(m)
+	r.XactAbort = p.words.has(foundXactAbort) || v.Settings.MayBe(statement.XactAbort, false)
+	// Only a stall delays a request in an open transaction; a pause does not. Session pooling does not record what
+	// such a transaction has done, so it may have writes and savepoints.
+	open := p.conn.Transaction() == client.OpenTransaction
+	return unserved.Skip{
+		Request:    r,
+		MayWrite:   p.mayWrite(m),
+		Controls:   p.mayControl(m, &v),
+		Opens:      r.Transaction == unserved.Autocommit, // in that mode, only a skipped BEGIN sets a mark
+		Savepoints: open,
+		AfterWrite: open || uncommitted,
 	}
-	t.XactAbort = p.words.has(foundXactAbort) || v.Settings.MayBe(statement.XactAbort, false)
-	open := p.conn.Transaction() == client.OpenTransaction // only after a stall, because no pause delays such a transaction
-	return p.incomplete.After(unserved.Canceled, unserved.Skip{
-		Request: t.Request, MayWrite: p.mayWrite(m), Controls: p.mayControl(m, &v), Opens: t.Transaction == unserved.Autocommit,
-		Savepoints: open, AfterWrite: open || mayHaveWritten,
-	})
 }
 
 // delayed reports whether the node has delayed the request, so that its cancel counts as a timeout.

@@ -119,6 +119,13 @@ func (p *Pool) inspectLegacyToken(token tds.Token, body []byte) error {
 	return nil
 }
 
+// currentLegacy returns a copy of the state.
+func (p *Pool) currentLegacy() legacyState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.legacy
+}
+
 // updateLegacy applies a change, and records whether it began or ended the transaction.
 func (p *Pool) updateLegacy(change func(*legacyState)) {
 	p.mu.Lock()

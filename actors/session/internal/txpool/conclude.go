@@ -76,9 +76,8 @@ func (w *conclusion) conclude() txstate.Decision {
 	w.checkSavepoint()
 	w.record()
 	c.nextStartsIdentityHold = false
-	questions := w.Questions()
-	if questions != 0 || w.owesNestedBegin() {
-		if err := w.runProbes(questions); !query.Answered(err) {
+	if probes := w.PlanProbes(); probes.Any() || w.owesNestedBegin() {
+		if err := w.runProbes(probes); !query.Answered(err) {
 			c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
 			w.Event.OutOfSync, w.probeErr = true, fmt.Errorf("session state probe failed: %w", err)
 		}
@@ -204,22 +203,25 @@ func (w *conclusion) record() {
 	c.conn.NoteRequest(wrote, w.Response.Transaction.Ended)
 }
 
-// runProbes asks the server about state that the response left uncertain, such as @@TRANCOUNT or
-// SET options.
-func (w *conclusion) runProbes(questions clientstate.Question) (err error) {
-	owesBegin := w.owesNestedBegin()
-	if questions&clientstate.AskTranCount != 0 {
+// runProbes first determines whether a transaction is open, because that decides what else the backend needs. If the
+// result is not query.Answered, the session must end.
+func (w *conclusion) runProbes(probes clientstate.Probes) error {
+	owesBegin := w.owesNestedBegin() // before the query, which may change Open
+	if probes.TranCount {
 		w.respondEarly()
-		err = w.AskTransaction(w.r.prober())
+		// If the server fails the query, the transaction counts as open, and the node asks again later.
+		if err := w.AskTransaction(w.r.prober()); !query.Answered(err) {
+			return err
+		}
 	}
-	if owesBegin && w.Open() && query.Answered(err) {
+	switch {
+	case !w.Open():
+		return w.probeOutsideTransaction()
+	case owesBegin:
 		w.RecordNestedBegin()
 		return w.nestNext()
 	}
-	if err != nil || w.Open() {
-		return err // the other probes wait for the end of the transaction
-	}
-	return w.probeOutsideTransaction()
+	return nil // the transaction keeps the backend anyway, so the other probes wait for its end
 }
 
 // owesNestedBegin reports whether the client asked to end its transaction and begin the next, while a transaction

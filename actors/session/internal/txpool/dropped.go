@@ -84,20 +84,42 @@ func (r *request) applyCancel() (tokens []byte) {
 	return tokens
 }
 
-// abortTransaction rolls back the transaction on the server, and appends any token that reports it. If
-// the server fails the rollback, the node closes the backend instead. That ends the session of a pinned client.
+// abortTransaction rolls back the client's transaction, as a cancel does under XACT_ABORT, and appends any token that
+// reports it. The transaction never survives: if the server fails the rollback, the node closes the backend.
 func (r *request) abortTransaction(tokens []byte) []byte {
 	c := r.client
 	link := c.untimedLink()
 	defer link.close()
-	var failure error
-	if !r.run.rolledBack {
-		failure = link.RollBack(c.machine.Transaction())
+	var err error
+	if !r.run.rolledBack { // otherwise a query of the node has already ended the transaction
+		err = link.RollBack(c.machine.Transaction())
 	}
-	if failure != nil && (!query.IsServerError(failure) || c.state.PinnedBeyondTransaction() || c.resets.pending != 0) {
-		c.conn.BackendFailed(c.conn.Loss(c.lease, failure), false)
-		return tokens
+	switch {
+	case err == nil:
+		tokens = r.recordAbort(tokens)
+		c.settleAfterAbort(&link.prober)
+	case c.survivesFailedRollback(err):
+		tokens = r.recordAbort(tokens)
+		c.saveAndRelease(c.stepKind(txstate.EvAbandoned).How) // closes the backend
+	default:
+		c.conn.BackendFailed(c.conn.Loss(c.lease, err), false) // disconnects the client too
 	}
+	return tokens
+}
+
+// survivesFailedRollback reports whether closing the backend can take the place of a rollback that has failed with err.
+// The client must have nothing but its transaction on that backend.
+func (c *Client) survivesFailedRollback(err error) bool {
+	backendHasOtherState := c.state.PinnedBeyondTransaction() || c.resets.pending != 0
+	return query.IsServerError(err) && !backendHasOtherState
+}
+
+// recordAbort records that the server's transaction is rolled back, and appends any token that reports it.
+//
+// After the timeout of a write, the node hides its own rollback, and the client keeps a deferred transaction. A driver
+// that saw the rollback would begin the next transaction by itself, and omit the ROLLBACK that clears the mark.
+func (r *request) recordAbort(tokens []byte) []byte {
+	c := r.client
 	if c.machine.Incomplete().HidesRollback() && !r.run.rolledBack {
 		c.tran.Release(c.machine.Transaction())
 		c.stepKind(txstate.EvDeferred)
@@ -106,15 +128,15 @@ func (r *request) abortTransaction(tokens []byte) []byte {
 		c.tran = deferred.Transaction{}
 	}
 	c.state.TransactionEnded(true)
-	if failure != nil {
-		c.saveAndRelease(c.stepKind(txstate.EvAbandoned).How)
-		return tokens
-	}
+	return tokens
+}
+
+// settleAfterAbort runs the probes that had to wait for the end of the transaction, so that the backend can be released.
+func (c *Client) settleAfterAbort(server *query.Prober) {
 	c.stepKind(txstate.EvFoundEnded)
-	if err := c.state.SettleEnded(&link.prober, c.conn.Now()); !query.Answered(err) {
+	if err := c.state.SettleEnded(server, c.conn.Now()); !query.Answered(err) {
 		c.conn.BackendFailed(c.conn.Loss(c.lease, err), false)
 	}
-	return tokens
 }
 
 // appendServerRollback appends the rollback token of the announced transaction, if there is one, with

@@ -12,7 +12,7 @@ import (
 )
 
 // Conclusion tracks a request from the end of its response until the decision to keep or release
-// its backend. The caller sets the exported fields, and calls State.Apply, Questions and Decide in
+// its backend. The caller sets the exported fields, and calls State.Apply, PlanProbes and Decide in
 // that order.
 type Conclusion struct {
 	lastvalues.Outcome

@@ -13,14 +13,14 @@ import (
 // An idle client outside a transaction keeps its backend only for state that really exists. Probe
 // queries check any uncertain state. They run at the end of a request, once no transaction is open.
 
-// Question is a set of follow-up queries.
-type Question uint8
+// Probes lists the probe queries that must follow a response.
+type Probes struct {
+	TranCount    bool // a transaction may be open: call Conclusion.AskTransaction
+	SessionState bool // other state is uncertain, or unanalyzed code has run: call Conclusion.Settle
+}
 
-// The follow-up queries.
-const (
-	AskState     Question = 1 << iota // some session state is uncertain, or unanalyzed code has run: call Conclusion.Settle
-	AskTranCount                      // a transaction may be open: call Conclusion.AskTransaction to read @@TRANCOUNT
-)
+// Any reports whether a probe is needed.
+func (p Probes) Any() bool { return p.TranCount || p.SessionState }
 
 // unannouncedTransactionPin names the pin for a transaction whose end the server would not report.
 const unannouncedTransactionPin = "transaction not announced"
@@ -53,39 +53,57 @@ func (s *State) Announces() bool {
 // NotAnnounced records that the server did not announce a setup batch's transaction.
 func (s *State) NotAnnounced() { s.announces.missed = true }
 
-// Questions returns the follow-up queries that are needed to determine the session state. If an
-// unannounced transaction is certainly open, or the query for it can wait or cannot be sent, Questions
-// pins the client instead, and returns none.
-func (c *Conclusion) Questions() (q Question) {
-	s, e := c.state, &c.Event
-	if c.Unparsed || s.machine.Left() || s.machine.Transaction() != 0 {
-		return 0
+// PlanProbes records what the request has left uncertain, and returns the probes that must run now. Call it once for
+// each response.
+func (c *Conclusion) PlanProbes() Probes {
+	if !c.mayProbe() {
+		return Probes{}
 	}
-	if s.PinnedBy(statement.BulkLoad) {
-		return 0 // a server that waits for bulk rows accepts no query
+	var p Probes
+	if c.leavesDoubt() {
+		p.TranCount = c.planTranCount()
 	}
+	p.SessionState = c.mustProbeSessionState() // after planTranCount, which may assume that a transaction is open
+	return p
+}
+
+// mayProbe reports whether a probe is possible, and could let the client release its backend.
+func (c *Conclusion) mayProbe() bool {
+	s := c.state
+	inAnnouncedTransaction := s.machine.Transaction() != 0 // the server will announce its end too
+	awaitsBulkRows := s.PinnedBy(statement.BulkLoad)       // the server accepts no query
+	return !c.Unparsed && !s.machine.Left() && !inAnnouncedTransaction && !awaitsBulkRows
+}
+
+// planTranCount handles a request that may have begun or ended a transaction without an announcement. It returns true
+// if the node must query @@TRANCOUNT now. Otherwise the transaction counts as open, because the release of its backend
+// would roll it back.
+func (c *Conclusion) planTranCount() (queryNow bool) {
 	switch {
-	case !c.leavesDoubt():
-	case e.OutOfSync: // the session ends, and its driver must not resume it without the transaction
-		c.assumeOpen()
+	case c.Event.OutOfSync:
+		// The session ends, and its driver must not resume it without the transaction.
 	case c.certainlyOpen():
 		// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
 		// transaction. So the node asks only once the transaction may have ended.
-		s.clearDoubt()
-		c.assumeOpen()
+		c.state.clearDoubt()
 	default:
-		s.doubt = c.nextDoubt()
+		c.state.doubt = c.nextDoubt()
 		c.recordExpectation()
-		if c.postponesTranCount() {
-			c.assumeOpen()
-		} else {
-			q |= AskTranCount
+		if !c.postponesTranCount() {
+			return true
 		}
 	}
-	if !e.OutOfSync && !e.Unannounced && (s.calls.anyUnread() || c.needsReadBack() || c.MarkedByCancel()) {
-		q |= AskState
+	c.assumeOpen()
+	return false
+}
+
+// mustProbeSessionState reports whether the client may be pinned for state that it does not have.
+func (c *Conclusion) mustProbeSessionState() bool {
+	sessionEnds, inTransaction := c.Event.OutOfSync, c.Event.Unannounced
+	if sessionEnds || inTransaction { // no answer could free the backend
+		return false
 	}
-	return q
+	return c.state.calls.anyUnread() || c.needsReadBack() || c.MarkedByCancel()
 }
 
 // MarkedByCancel reports whether the client would be pinned only because the server marked its session
