@@ -34,6 +34,9 @@ func TestDenialOrFailover(t *testing.T) {
 		_, err := c.Receive()
 		return err
 	}}
+	closedAt := func(server string) tdstest.Script {
+		return tdstest.Script{plain(), tdstest.LoginFail(tds.ServerError{Number: 4060, Class: 14, Server: server})}
+	}
 	for name, tc := range map[string]struct {
 		primary, standby scripts
 		want             int32
@@ -59,6 +62,8 @@ func TestDenialOrFailover(t *testing.T) {
 		"resolving at first":        {scripts{closed, online, closed}, scripts{refuse(4060, 983), refuse(976)}, waits},
 		"resolving later":           {scripts{closed, online, closed}, scripts{refuse(976), refuse(983)}, waits},
 		"another error later":       {scripts{closed, online, refuse(942)}, nil, waits},
+		"the same server later":     {scripts{closedAt("A"), online, closedAt("A")}, nil, 4060},
+		"another server later":      {scripts{closedAt("A"), online, closedAt("B")}, nil, waits},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testnet.Virtual(t, func(t *testing.T) {

@@ -82,6 +82,46 @@ func TestRequestWaitsForTranCount(t *testing.T) {
 	}
 }
 
+// The node answers sp_unprepare itself. Its success would suggest that the transaction is intact.
+func TestLocalAnswerWaitsForTranCount(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		e := startErring(t, 1)
+		query(t, connectDirectly(t, e.srv), "CREATE TABLE entries (n int)")
+		c := manualCommit{version: tds.V71, begin: "SET IMPLICIT_TRANSACTIONS ON"}.connect(t, e.node)
+		handle := rpc(t, c, tds.ProcPrepare, prepareParams("@a int", "UPDATE entries SET n = @a"))
+		e.fail(failBatches("@@TRANCOUNT"))
+		query(t, c, firstEntry)
+		pause(errorWait)
+		if err := c.RPC(tds.RPCHeader{ProcID: tds.ProcUnprepare}, intParam(nil, handle), 0); err != nil {
+			t.Fatal(err)
+		}
+		r, _ := c.Read()
+		if got := r.Errors(); len(got) == 0 || got[0].Number != int32(refusal.BackendLost) {
+			t.Errorf("errors %v, want %d", got, refusal.BackendLost)
+		}
+	})
+}
+
+// The node gives up the backend of a transaction that has only read before it analyzes the next request. So it can
+// answer a commit itself, although the server still fails every query.
+func TestReaderCommitsWithoutTranCount(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		e := startErring(t, 1)
+		c := manualCommit{version: tds.V71, begin: "BEGIN TRAN"}.connect(t, e.node)
+		query(t, c, "SELECT 1")
+		e.fail(failBatches(""))
+		pause(time.Second) // the release of the transaction fails
+		if e.failed.Load() == 0 {
+			t.Fatal("no query has failed")
+		}
+		start := time.Now()
+		query(t, c, "COMMIT")
+		if waited := time.Since(start); waited > 0 {
+			t.Errorf("the commit has waited for %v of virtual time", waited)
+		}
+	})
+}
+
 func TestFailedRequestKeepsNoBackendAfterTheFault(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		e := startErring(t, 1)

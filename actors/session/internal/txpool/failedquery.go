@@ -34,9 +34,10 @@ func (c *Client) noteQueryResult(kind roundtrip.Kind, result *query.Result) {
 	}
 }
 
-// awaitTranCount delays a new request while a failed query blocks it. If proceeds is false, the request is over, and
-// alive says whether the session continues.
-func (r *request) awaitTranCount() (proceeds, alive bool) {
+// waitWhileBlocked delays a new request while a failed query blocks it. It precedes the analysis, because the node may
+// answer the request itself, and that answer depends on the transaction too. If proceeds is false, the request is over,
+// and alive says whether the session continues.
+func (r *request) waitWhileBlocked() (proceeds, alive bool) {
 	c := r.client
 	if !c.state.BlocksRequests() || r.msg.ignored || r.msg.abandoned {
 		return true, true
@@ -67,7 +68,8 @@ func (r *request) untilNextTranCount() time.Duration {
 	return min(askAgainAfter, r.client.settings.QueueTimeout-time.Since(r.msg.start))
 }
 
-// awaitTranCount is request.awaitTranCount for a query that has failed after the request was analyzed.
+// awaitTranCount waits for @@TRANCOUNT after a query that has failed since request.waitWhileBlocked. It asks the server
+// itself, because a review runs only before the request has started.
 func (w preparation) awaitTranCount() error {
 	c, r := w.c, w.r
 	for c.machine.Open() && c.state.MayBeAborted() {

@@ -45,7 +45,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	if r.dependsOnTransaction() && !c.survivesReview(idlepolicy.Dependent) {
 		return false
 	}
-	if proceeds, alive := r.awaitTranCount(); !proceeds {
+	if proceeds, alive := r.waitWhileBlocked(); !proceeds {
 		return alive && c.endRequest(r)
 	}
 	if err := r.awaitAdmission(); err != nil {
