@@ -69,13 +69,14 @@ func (p *program) restarts(q request) bool {
 // causeOfDisconnect returns the cause for which the node may have disconnected the program at a request, or "".
 func (p *program) causeOfDisconnect(q request, r result) string {
 	number := errorNumber(r.Response) // 0 for an idle client, which gets no error
+	failure := p.justifyingFailure(r.waited)
 	switch {
 	case number == incompleteTransaction && p.skipped != "" && !p.restarts(q) && !onlyReads.MatchString(q.name):
 		return "a program that continues after " + p.skipped
 	case (number == backendLost || number == 0) && p.metOutage:
 		return "the loss of a server connection"
-	case (number == backendLost || number == 0) && p.relay.failedQueries.Load() > 0:
-		return failedQuery
+	case (number == backendLost || number == 0) && failure != "":
+		return failure
 	case (number == draining || number == 0) && p.upgrades >= drainingUpgrade:
 		return "a drain"
 	case number == cannotFollow && p.formerServer:

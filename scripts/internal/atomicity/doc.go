@@ -18,8 +18,9 @@
 // alone must not cost it its connection. No check depends on the node's analyzer or on the emulator, so `make external`
 // runs the same checks on any server.
 //
-// In some transfers, the relay makes the server fail a few of the node's own queries, with or without a rollback. On the
-// emulator, the scripts of package queryfault also run, until every kind of query has failed in both ways.
+// In some transfers, the relay makes the server fail a few of the node's own queries, with or without a rollback. Only some
+// of those failures permit a disconnect (failure_test.go). On the emulator, the scripts of package queryfault also run,
+// until every kind of query has failed in both ways.
 //
 // Some faults outlast the limit of extended waits. The test links its node with a limit of one second. With
 // another binary, such faults are reported as not run, unless -atomicity.limit states that binary's limit.

@@ -201,6 +201,7 @@ func (p *program) receive() result {
 func (p *program) cancel(when string) {
 	p.trace.add("program: cancels %s", when)
 	p.seen.add("a cancel " + when)
+	p.inTransaction = true // the request may have begun one
 	if p.xactAbort {
 		p.permitRollback()
 	}

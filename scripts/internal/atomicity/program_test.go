@@ -49,7 +49,8 @@ type program struct {
 	skipped       string   // what may have made the transaction incomplete, until the program rolls back
 	survived      []string // such events since the last commit
 	autocommitOff bool
-	prepared      int // the handle of update; 0: none
+	inTransaction bool // see noteTransaction
+	prepared      int  // the handle of update; 0: none
 	transfer      *transfer
 	undone        string // what rolled back an acknowledged write; no request may succeed afterwards
 	violations    []error
@@ -73,7 +74,7 @@ func runProgram(s *site, seed uint64) {
 		}
 		transfers = append(transfers, t)
 	}
-	p.relay.failedQueries.Store(0)
+	p.relay.forgetFailures()
 	p.logIn(version)
 	for i, t := range transfers {
 		// Fresh streams keep the timing of one transfer from changing the next.
@@ -150,6 +151,7 @@ func (p *program) send(q request) result {
 		return result{err: os.ErrClosed}
 	}
 	start := time.Now()
+	earlierFailures := len(p.relay.unresolvedFailures())
 	r := p.exchange(q)
 	r.waited = time.Since(start)
 	number := errorNumber(r.Response)
@@ -171,6 +173,10 @@ func (p *program) send(q request) result {
 		p.violate("the program is still connected, although %s rolled back its write", p.undone)
 		p.undone = ""
 	}
+	if r.succeeded() { // a failure during the request may have followed its response, so it remains
+		p.relay.resolveFailures(earlierFailures)
+	}
+	p.noteTransaction(q, r)
 	p.noteSkipped(q, r)
 	return r
 }

@@ -21,10 +21,13 @@ import (
 
 // Parts of the node's own requests.
 const (
+	nodeRollback   = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION"
 	releaseMark    = "release read-only"
 	inspectionMark = "sluice: inspect transactions"
 	selfTestMark   = "CURRENT_TRANSACTION_ID()" // a self-test also contains the query of an inspection
 )
+
+var tranCountQuery = regexp.MustCompile(`SELECT .*@@TRANCOUNT`)
 
 // roundTrips classifies the node's own requests by their text. The first match applies.
 var roundTrips = []struct {
@@ -37,7 +40,7 @@ var roundTrips = []struct {
 	{"BEGIN", 15, regexp.MustCompile(`BEGIN TRANSACTION|TM BEGIN`)},
 	{"read-back", 30, regexp.MustCompile(`@@OPTIONS|OBJECT_ID`)},
 	{"restoring of values", 50, regexp.MustCompile(`DEFAULT VALUES|SELECT TOP \(\d`)},
-	{"query for @@TRANCOUNT", 20, regexp.MustCompile(`SELECT .*@@TRANCOUNT`)},
+	{"query for @@TRANCOUNT", 20, tranCountQuery},
 	{"saving of values", 20, regexp.MustCompile(`@@IDENTITY|@@ROWCOUNT`)},
 	{"preparing of a statement", 50, regexp.MustCompile(`^RPC.*UPDATE`)},
 	{"setup", 10, regexp.MustCompile(``)},
@@ -63,6 +66,8 @@ type relay struct {
 	hold    *trap  // if not nil, the program's request in progress is stalled too
 	writer  int    // the connection with the program's uncommitted writes; 0: none
 	undone  string // what has rolled them back
+
+	failures []queryFailure // see unresolvedFailures
 }
 
 // A trap selects the next round trip to stall.

@@ -121,6 +121,7 @@ const writeAfterSwitch = "a write after turning autocommit on"
 func (p *program) moveMoneyAtOnce() {
 	from := p.transfer.account
 	p.commit(batch(fmt.Sprintf("INSERT entries (account, amount) VALUES (%d, %d), (%d, %d)", from, -amount, from+1, amount)))
+	p.inTransaction = false
 }
 
 // step runs a statement of the transfer, unless an earlier one has failed.
