@@ -254,7 +254,8 @@ func TestUnreachableConnectionsMakeAFullServerSilent(t *testing.T) {
 		if stopped := c.Review(false, timeout, epoch.Add(time.Hour+timeout-1)); stopped != nil {
 			t.Errorf("stopped early: %v", stopped)
 		}
-		if c.Review(false, timeout, epoch.Add(time.Hour+timeout)); e.Silent() == recovers {
+		c.Review(false, timeout, epoch.Add(time.Hour+timeout))
+		if e.Silent() == recovers {
 			t.Errorf("the network recovers: %t; silent: %t", recovers, e.Silent())
 		}
 	}
