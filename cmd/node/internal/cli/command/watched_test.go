@@ -151,21 +151,24 @@ func (n *watchedNode) connect(database string) oldClient {
 	return oldClient{c, database}
 }
 
-func (c oldClient) run(t *testing.T, batch string) (ok bool) {
+func (c oldClient) run(t *testing.T, batch string) {
 	t.Helper()
 	deadlineErr := c.Conn().SetDeadline(time.Now().Add(testwait.Timeout))
 	r, err := c.Query(batch)
 	if err = errors.Join(deadlineErr, err, r.Err()); err != nil {
 		t.Errorf("client of %s: %s: %v", c.database, batch, err)
 	}
-	return err == nil
 }
 
-// busyClients are one client of each bucket. They take turns to send requests.
+// roundPause is the time between two rounds of requests. It leaves most of the CPU time to the watchers.
+const roundPause = 500 * time.Millisecond
+
+// busyClients are one client of each bucket. In each round, all of them send a request at once, because a bucket's
+// first request after an upgrade waits for a slot of the replaced process.
 type busyClients struct {
-	t      *testing.T
-	served atomic.Int64
-	leave  func()
+	t               *testing.T
+	begun, finished atomic.Int64 // rounds
+	leave           func()
 }
 
 func (n *watchedNode) startBusyClients() *busyClients {
@@ -184,25 +187,41 @@ func (n *watchedNode) startBusyClients() *busyClients {
 		}
 	}}
 	running.Go(func() {
-		for i := 0; ctx.Err() == nil && all[i%len(all)].run(n.t, "SELECT 1"); i++ {
-			b.served.Add(1)
+		for ctx.Err() == nil && !n.t.Failed() {
+			b.runRound(all)
+			select {
+			case <-ctx.Done():
+			case <-time.After(roundPause):
+			}
 		}
 	})
 	n.t.Cleanup(b.leave)
 	return b
 }
 
+func (b *busyClients) runRound(all []oldClient) {
+	b.begun.Add(1)
+	var requests sync.WaitGroup
+	for _, c := range all {
+		requests.Go(func() { c.run(b.t, "SELECT 1") })
+	}
+	requests.Wait()
+	b.finished.Add(1)
+}
+
 // awaitRound waits until every client has been served once more.
 func (b *busyClients) awaitRound() {
 	b.t.Helper()
-	before := b.served.Load()
-	for i := range int64(watchedBuckets) {
-		nodetest.Eventually(b.t, "the next client is served", func() bool { return b.served.Load() > before+i })
+	before := b.begun.Load()
+	nodetest.Eventually(b.t, "all clients are served", func() bool { return b.t.Failed() || b.finished.Load() > before })
+	if b.t.Failed() {
+		b.t.FailNow()
 	}
 }
 
 // Monitoring reaches a process at every moment of its life. Each upgrade leaves a client with an open transaction in
-// the replaced process, so the node drains with three processes.
+// the replaced process, so the node drains with three processes. The rollback is a second upgrade to the same binary;
+// TestProgramIsWatchedWithAnEarlierRelease changes the version.
 func TestProgramIsWatched(t *testing.T) {
 	for name, alone := range map[string]bool{"alone": true, "redis": false} {
 		t.Run(name, func(t *testing.T) {
@@ -259,7 +278,7 @@ func TestProgramIsWatched(t *testing.T) {
 				t.Errorf("after SIGTERM: %v", err)
 			}
 			n.awaitNoProcess()
-			t.Logf("%d answers to %d different requests; %d requests of clients", watchers.answers(), len(watchers.polls), clients.served.Load())
+			t.Logf("%d answers to %d different requests; %d rounds of clients", watchers.answers(), len(watchers.polls), clients.finished.Load())
 		})
 	}
 }
