@@ -211,11 +211,13 @@ func (l *Live) refreshUntilComplete(ctx context.Context) {
 	}
 }
 
-// refresh reads the directory in the background.
+// refresh reads the directory in the background. During the pause after a refused login, it repeats that error.
 func (l *Live) refresh(ctx context.Context) error {
 	ctx = l.updating.lockInBackground(ctx)
 	defer l.updating.unlock()
-	l.readDirectory(ctx)
+	if !l.Table().Directory.Paused(time.Now()) {
+		l.readDirectory(ctx)
+	}
 	if ctx.Err() != nil {
 		return directory.ErrInterrupted
 	}

@@ -58,7 +58,7 @@ func readQuery(ctx context.Context, c *configs.Config, earlier *Mapping) (*Mappi
 	var dialer mssql.Dialer = closingDialer{ctx}
 	if UsesKeytab(settings) {
 		if dialer, settings, err = windowsLogin(ctx, c, settings); err != nil {
-			return nil, err
+			return nil, markRefusal(err)
 		}
 	}
 	connector := mssql.NewConnectorConfig(settings)
@@ -75,7 +75,7 @@ func readQuery(ctx context.Context, c *configs.Config, earlier *Mapping) (*Mappi
 func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []string, earlier *Mapping) (*Mapping, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
-		return nil, err
+		return nil, markRefusal(err)
 	}
 	defer func() { _ = conn.Close() }()
 	// Only closingDialer interrupts the query, so that every timeout is handled the same way.

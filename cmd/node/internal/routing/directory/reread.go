@@ -12,6 +12,7 @@ const (
 	// limit a flood of unknown names could crowd out real clients. A login with a fallback would count as a client anyway.
 	maxWaiting = 256
 	// A pause follows each read. It is normally pauseFactor times as long as the read, within these bounds.
+	// Otherwise logins with unknown names could keep the source busy all the time.
 	pauseFactor          = 4
 	minPause             = time.Second
 	minPauseAfterFailure = 5 * time.Second

@@ -33,6 +33,7 @@ type State struct {
 	savedCopyErr      error       // why the saved copy was unusable at startup; nil if it was usable or absent
 	latest            *Mapping    // the result of the last read without a parse error, even if accept rejected it
 	saved             savedCopy
+	pause             loginPause
 	unsaved           bool
 	noPreviousMapping bool // no earlier mapping was known at the latest read
 }
@@ -64,6 +65,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	}
 	next.file, _ = os.Stat(d.File) // Read reports the error
 	m, err := read(ctx, c, next.latest)
+	next.pause.record(err, time.Now())
 	if err == nil {
 		next.latest = new(*m) // copy m, because accept adds the missing names to it
 		previous := next.Mapping
@@ -119,6 +121,7 @@ func (s *State) Rejecting(read *State, err error) *State {
 	next.changes = Changes{}
 	if s.SameSource(read) {
 		next.file, next.latest = read.file, read.latest
+		next.pause = read.pause
 	}
 	return &next
 }
