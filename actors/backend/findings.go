@@ -5,10 +5,14 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"sluice.internal/sluice.git/internal/retry"
 )
 
 const (
-	// resetCheckRetry is how long a reset check that could not be completed counts as failed.
+	// resetCheckRetry is the longest time for which a reset check that could not be completed counts as failed. Each
+	// check delays a client's login and then closes its connection, and each of its queries may add an error to the
+	// server's log. So a lasting failure must not cause a check per second.
 	resetCheckRetry = 15 * time.Second
 	// maxFindings bounds the results kept for one target.
 	maxFindings = 4096
@@ -20,6 +24,8 @@ type finding struct {
 	stateSurvived bool          // some state survived a reset
 	allLogins     bool          // the result applies to all logins, not only to the one that ran the check
 	validFor      time.Duration // 0 means that the result is valid until the server becomes unreachable
+	incomplete    bool          // the check could not be completed; findings.finish then sets validFor
+	took          time.Duration // the duration of the check
 	at            time.Time
 	err           error // why the check could not be completed
 }
@@ -37,6 +43,7 @@ type findings struct {
 	results map[findingKey]finding
 	running map[findingKey]chan struct{} // closed when the check ends
 	perUser bool                         // the last result depended on the login, so each user runs a separate check
+	backoff retry.Backoff                // of the incomplete checks since the last complete one
 }
 
 // claim returns the cached result of the reset check, and waits if another connection is running
@@ -90,6 +97,12 @@ func (fs *findings) finish(turn, server, login findingKey, f *finding) {
 		fs.results = map[findingKey]finding{}
 	}
 	f.at, fs.perUser = time.Now(), !f.allLogins
+	if f.incomplete {
+		pause := fs.backoff.Next(resetCheckRetry)
+		f.validFor = min(max(pause, f.took), resetCheckRetry) // checks that hang must not run without a break
+	} else {
+		fs.backoff = retry.Backoff{}
+	}
 	if f.allLogins {
 		fs.results[server] = *f
 	} else {
@@ -102,6 +115,7 @@ func (fs *findings) forget() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.results, fs.perUser = nil, false
+	fs.backoff = retry.Backoff{}
 }
 
 func (c *Conn) isPooled(t *Target) bool { return t.Learnt != nil && c.Key != (Key{}) }
@@ -139,7 +153,9 @@ func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
 func (c *Conn) runResetCheck(ctx context.Context, finish func(*finding)) (result *finding) {
 	defer func() { finish(result) }()
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
+	began := time.Now()
 	f := c.checkIsolation(ctx)
+	f.took = time.Since(began)
 	if !stop() && !errors.Is(context.Cause(ctx), ErrConnectTimeout) {
 		return nil
 	}

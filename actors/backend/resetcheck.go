@@ -198,13 +198,15 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 	f := finding{ResetCheck: ResetCheck{Cleaned: strings.Join(cleaned, ", ")}, stateSurvived: len(p.survivedStates) > 0, err: p.err}
 	switch {
 	case p.err != nil:
-		f.Failure, f.validFor = "the connection failed or timed out during the reset check", resetCheckRetry
+		f.Failure = "the connection failed or timed out during the reset check"
+		f.incomplete = true
 	case len(kept) > 0:
 		f.Failure = "a reset does not clear " + strings.Join(kept, ", ")
 		f.validFor = recheckAfter
 		f.allLogins = true
 	case len(p.untested) > 0:
-		f.Failure, f.validFor = "cannot test whether a reset clears "+strings.Join(p.untested, ", "), resetCheckRetry
+		f.Failure = "cannot test whether a reset clears " + strings.Join(p.untested, ", ")
+		f.incomplete = true
 	case p.denied:
 		f.validFor = recheckAfter
 	default:
