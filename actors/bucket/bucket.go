@@ -86,6 +86,9 @@ type Configure struct {
 	Recycle bool
 }
 
+// RetryMinIdle ends the pause after a refusal of the Warm login, because an operator may have corrected its cause.
+type RetryMinIdle struct{}
+
 // Warm is the login, with the bucket's own credentials, that opens MinIdle connections.
 type Warm struct {
 	Login  *tds.Login7
@@ -154,25 +157,26 @@ type (
 	retry struct{ breaker *breaker }
 )
 
-func (Acquire) bucketMsg()     {}
-func (Withdraw) bucketMsg()    {}
-func (Release) bucketMsg()     {}
-func (Configure) bucketMsg()   {}
-func (Shut) bucketMsg()        {}
-func (Forget) bucketMsg()      {}
-func (Left) bucketMsg()        {}
-func (dialed) bucketMsg()      {}
-func (closed) bucketMsg()      {}
-func (cleaned) bucketMsg()     {}
-func (waitExpired) bucketMsg() {}
-func (queueDown) bucketMsg()   {}
-func (queueLost) bucketMsg()   {}
-func (resendReply) bucketMsg() {}
-func (down) bucketMsg()        {}
-func (gone) bucketMsg()        {}
-func (died) bucketMsg()        {}
-func (tick) bucketMsg()        {}
-func (retry) bucketMsg()       {}
+func (Acquire) bucketMsg()      {}
+func (Withdraw) bucketMsg()     {}
+func (Release) bucketMsg()      {}
+func (Configure) bucketMsg()    {}
+func (RetryMinIdle) bucketMsg() {}
+func (Shut) bucketMsg()         {}
+func (Forget) bucketMsg()       {}
+func (Left) bucketMsg()         {}
+func (dialed) bucketMsg()       {}
+func (closed) bucketMsg()       {}
+func (cleaned) bucketMsg()      {}
+func (waitExpired) bucketMsg()  {}
+func (queueDown) bucketMsg()    {}
+func (queueLost) bucketMsg()    {}
+func (resendReply) bucketMsg()  {}
+func (down) bucketMsg()         {}
+func (gone) bucketMsg()         {}
+func (died) bucketMsg()         {}
+func (tick) bucketMsg()         {}
+func (retry) bucketMsg()        {}
 
 // Discarded fails a request that a stopped governor did not read.
 func (a Acquire) Discarded() {

@@ -249,6 +249,8 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case Configure:
 		g.configure(c, m)
 		g.publishPrimary()
+	case RetryMinIdle:
+		g.state.minIdle.retryAt = now
 	case Entitle:
 		g.entitle(c, m)
 	case Pause:

@@ -20,7 +20,8 @@ type minIdle struct {
 
 // Back-off after the server refuses a MinIdle login. Bad credentials count
 // toward an account lockout, which would affect clients too, so they back off
-// longer. Other refusals cost the server very little.
+// longer. Other refusals only add to the server's error log. No client waits
+// for these logins.
 const (
 	minCredentialBackoff, maxCredentialBackoff = 5 * time.Minute, time.Hour
 	minRefusalBackoff, maxRefusalBackoff       = time.Second, time.Minute

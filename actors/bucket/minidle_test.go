@@ -71,3 +71,27 @@ func TestMinIdleWithNewCredentials(t *testing.T) {
 		r.end()
 	})
 }
+
+func TestRetryMinIdleAllowsOneAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		warm := request(0, "ann", "db", "p")
+		r := newRig(t, Settings{Limit: 4, MinIdle: 2}, QueueSettings{}, func(c *Config) {
+			c.Warm = &Warm{Login: warm.Login, Key: warm.Key, Digest: warm.Digest}
+		})
+		rejection := error(errPassword)
+		r.srv.refuse.Store(&rejection)
+		<-time.After(time.Minute)
+		_ = r.gov.Tell(RetryMinIdle{})
+		<-time.After(time.Minute)
+		if n := r.srv.logins.Load(); n != 2 {
+			t.Errorf("%d logins, want 2", n)
+		}
+		r.srv.refuse.Store(nil)
+		_ = r.gov.Tell(RetryMinIdle{})
+		<-time.After(2 * time.Second)
+		if i := r.info(); i.Idle != 2 || i.MinIdle != "" {
+			t.Errorf("after the repair: %d idle, %q", i.Idle, i.MinIdle)
+		}
+		r.end()
+	})
+}

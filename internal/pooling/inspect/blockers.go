@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/blocking"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/internal/retry"
 )
 
 // ErrNotAsked means that no query for blockers was sent, for a reason that is routine or that Status reports.
@@ -25,6 +27,9 @@ func (in *Inspector) AskBlockers(ctx context.Context) (*blocking.Answer, error) 
 	if !in.Enabled() || in.options.ConnectNow == nil || in.checkPreconditions() != nil {
 		return nil, ErrNotAsked
 	}
+	if err := in.recentBlockersFailure(); err != nil {
+		return nil, err
+	}
 	in.connection.acquire()
 	defer in.connection.release()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -42,6 +47,7 @@ func (in *Inspector) AskBlockers(ctx context.Context) (*blocking.Answer, error) 
 	if err == nil && server != in.lastTestedServer {
 		err = errOtherServer
 	}
+	in.recordBlockersResult(err)
 	if err != nil {
 		if refutesSelfTest(err) {
 			in.distrustServer(err)
@@ -50,6 +56,23 @@ func (in *Inspector) AskBlockers(ctx context.Context) (*blocking.Answer, error) 
 	}
 	a.Scope.Address = conn.ServerAddress()
 	return a, nil
+}
+
+// recentBlockersFailure returns the error of the last query for blockers while the pause after it lasts, or nil.
+func (in *Inspector) recentBlockersFailure() error {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.blockersGate.Err(time.Now())
+}
+
+func (in *Inspector) recordBlockersResult(err error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if err == nil {
+		in.blockersGate = retry.Gate{}
+		return
+	}
+	in.blockersGate.Failed(err, time.Now(), maxBackoff)
 }
 
 // requestSelfTest starts a round even if no question is pending.

@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/internal/retry"
 )
 
 // Options configure an Inspector. Any function may be nil. None is called with a lock held, and none may
@@ -54,9 +55,9 @@ type Inspector struct {
 	running        bool
 	selfTestWanted bool // AskBlockers needs a round
 	pace           pace
-	failures       int    // consecutive rounds that have failed
-	problem        error  // the error of the last round
-	reportedReason Reason // the last Reason that was passed to OnStatus
+	blockersGate   retry.Gate // paces AskBlockers while its query fails
+	problem        error      // the error of the last round
+	reportedReason Reason     // the last Reason that was passed to OnStatus
 	emptyCount     uint64
 	notEmptyCount  uint64
 	recent         recentAnswers
@@ -91,6 +92,18 @@ func (in *Inspector) SetEnabled(on bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.enabled.Store(on && in.ctx.Err() == nil)
+	in.schedule()
+}
+
+// Retry ends the pauses after failures, because an operator may have corrected their cause.
+func (in *Inspector) Retry() {
+	if in == nil {
+		return
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.pace.endFailurePause()
+	in.blockersGate.EndPause()
 	in.schedule()
 }
 

@@ -197,14 +197,16 @@ func TestInspectionResumesWhenItsSlotReturns(t *testing.T) {
 	})
 }
 
-func TestFailuresBackOff(t *testing.T) {
+func TestSlowFailuresBackOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fakeServer) {
 		f.script.err = errors.New("connection lost")
+		f.script.delay = 2 * time.Second
+		f.SetOthersWait(true)
 		q := f.Ask(51, false, routineIdle, nil)
-		advance(100 * time.Second)
+		advance(120 * time.Second)
 		q.Withdraw()
 		advance(time.Hour)
-		f.wantQueriesAt(t, 0, 1, 3, 7, 15, 31, 61, 91)
+		f.wantQueriesAt(t, 0, 3, 7, 13, 23, 41, 73, 105)
 		if f.selfTests != 8*len(selfChecks()) || f.Status().Mode != Active {
 			t.Errorf("%d self-tests, %+v", f.selfTests, f.Status())
 		}

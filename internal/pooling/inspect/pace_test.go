@@ -1,9 +1,13 @@
 package inspect
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/tds"
 )
 
 func TestBriefPausesCauseNoQuery(t *testing.T) {
@@ -120,7 +124,77 @@ func TestWaitersDoNotShortenABackoff(t *testing.T) {
 		f.script.err = errors.New("connection lost")
 		f.SetOthersWait(true)
 		f.Ask(51, false, 0, nil)
-		advance(10 * time.Second)
-		f.wantQueriesAt(t, 0, 1, 3, 7)
+		advance(3500 * time.Millisecond)
+		f.wantQueriesAt(t, 0, 1, 2, 3)
+	})
+}
+
+func TestInspectionResumesSoonAfterCheapFailures(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault script
+		lasts time.Duration
+	}{
+		"query errors":   {script{err: &tds.ServerError{Number: 701}}, 110 * time.Second},
+		"refused logins": {script{connectErr: storedcode.ErrDatabase}, time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, f *fakeServer) {
+				healthy := f.script
+				f.script.err = c.fault.err
+				f.script.connectErr = c.fault.connectErr
+				f.SetOthersWait(true)
+				q := f.Ask(51, false, 0, nil)
+				advance(c.lasts)
+				wantState(t, q, Pending)
+				f.with(func() { f.script = healthy })
+				advance(2 * time.Second)
+				wantState(t, q, Empty)
+			})
+		})
+	}
+}
+
+func TestEndlessErrorsAreBoundedUntilRetry(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fakeServer) {
+		f.script.err = &tds.ServerError{Number: 701}
+		f.SetOthersWait(true)
+		q := f.Ask(51, false, 0, nil)
+		advance(time.Hour)
+		f.with(func() {
+			if len(f.sent) > 330 {
+				t.Errorf("%d failed queries in an hour", len(f.sent))
+			}
+			f.script.err = nil
+		})
+		f.Retry()
+		advance(0)
+		wantState(t, q, Empty)
+	})
+}
+
+func TestEndlessErrorsOfBlockerQueriesAreBounded(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fakeServer) {
+		f.options.ConnectNow = func(ctx context.Context) (ServerConn, error) {
+			_, err := f.connect(ctx)
+			return f, err
+		}
+		f.script.err = &tds.ServerError{Number: 701}
+		for range 3600 {
+			if _, err := f.AskBlockers(t.Context()); err == nil {
+				t.Fatal("no error")
+			}
+			advance(time.Second)
+		}
+		f.with(func() {
+			if len(f.sent) > 350 {
+				t.Errorf("%d failed queries in an hour", len(f.sent))
+			}
+			f.script.err = nil
+			f.script.rows = lockWaitRows
+		})
+		f.Retry()
+		if _, err := f.AskBlockers(t.Context()); err != nil {
+			t.Errorf("after Retry: %v", err)
+		}
 	})
 }

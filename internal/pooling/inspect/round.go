@@ -20,6 +20,8 @@ type outcome struct {
 	slowest time.Duration
 	sharers int
 	err     error
+
+	connected bool // the round got a connection
 }
 
 // runRound runs the query once, and delivers its answers.
@@ -60,6 +62,7 @@ func (in *Inspector) inspect(o *outcome) error {
 		return err
 	}
 	defer conn.Release()
+	o.connected = true
 	query := QueryFunc(func(q storedcode.Query) ([]string, error) {
 		defer func(began time.Time) { o.slowest = max(o.slowest, time.Since(began)) }(time.Now())
 		return in.send(conn, q)
@@ -111,16 +114,11 @@ func (in *Inspector) endRound(o outcome) (answered map[*Question]State, changed 
 	now := time.Now()
 	in.problem = nil
 	switch {
-	case errors.Is(o.err, errOneSlot): // the pause does not grow: no query was sent, and Status tests the pool size itself
-		in.failures = 0
-	case errors.As(o.err, new(storedcode.WaitError)): // nor while the slot is lent, so that inspection resumes when it returns
-		in.failures = 0
-		in.problem = o.err
+	case errors.Is(o.err, errOneSlot): // Status tests the pool size itself
 	case o.err != nil:
-		in.failures++
 		in.problem = o.err
 	default:
-		in.failures = 0
+		in.pace.forgetFailures()
 		if o.slowest > minPause {
 			in.problem = fmt.Errorf("%w (%v)", errSlow, o.slowest.Round(time.Millisecond))
 		}
@@ -147,8 +145,10 @@ func (in *Inspector) startPauses(o outcome, now time.Time) {
 		in.pace.startRoutinePause(now, o.slowest, o.sharers)
 	}
 	switch {
+	case !o.connected:
+		in.pace.startConnectPause(now)
 	case o.err != nil:
-		in.pace.holdUntil(now.Add(backoff(in.failures)))
+		in.pace.startFailurePause(now, o.slowest)
 	case queried:
 		in.pace.startUrgentPause(now, o.slowest)
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // ErrNoLogin is what Options.Connect returns if the bucket has no login of its own.
@@ -149,6 +151,10 @@ func (in *Inspector) reasonFor(err error) (r Reason, detail string) {
 		return NoPermission, PermissionAdvice(in.login.Load().Name)
 	case errors.Is(err, errSelfTest), errors.Is(err, ErrUnsupported):
 		return SelfTestFailed, err.Error() + "; run sluice verify"
+	case errors.Is(err, storedcode.ErrCredentials):
+		return BackingOff, "backing off: " + err.Error() + "; correct the bucket's login, then reload"
+	case errors.Is(err, storedcode.ErrDatabase):
+		return BackingOff, "backing off: " + err.Error() + "; make master the default database of the bucket's login"
 	}
 	return BackingOff, "backing off: " + err.Error()
 }

@@ -18,7 +18,7 @@ var (
 )
 
 // ErrLoginFailed means that the server has refused a login with an error that may pass, as a failing logon trigger
-// does. Other logins are tried, but this one does not back off, because its account cannot be locked that way.
+// does. Other logins are tried. No account can be locked that way, so only a lasting failure causes a pause.
 var ErrLoginFailed = errors.New("the server failed the login")
 
 // ErrNotReset means that the server refused to reset a connection that a client had used. The query is

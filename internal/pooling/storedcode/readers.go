@@ -4,23 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // A catalog is read with a login that can read all definitions: preferably the bucket's, or else a
 // client's. A client without such a login gets a private catalog of the code that it can see.
 
-const (
-	// The backoff after rejected credentials is long, because each attempt counts towards the
-	// lockout of the account.
-	firstLockout, maxLockout = 5 * time.Minute, time.Hour
-	// The bucket's login normally connects to its default database, and reads other databases by
-	// three-part names. If that fails, it connects directly to the database that it reads.
-	// directLoginDuration is how long it does so before it tries the normal way again.
-	directLoginDuration = 15 * time.Minute
-)
+// The bucket's login normally connects to its default database, and reads other databases by three-part names.
+// If that fails, it connects directly to the database that it reads, which serves as well. directLoginDuration is how
+// long it does so before it tries the normal way again. On Azure SQL Database, each such try is a failed query.
+const directLoginDuration = 15 * time.Minute
 
 // reader is a login with which a database's code can be read, and how that
 // login connects.
@@ -32,7 +25,8 @@ type reader struct {
 	partial  bool         // accept the result even if the login cannot read all definitions
 }
 
-// readerChoice records which logins can read a catalog. The library's lock guards it.
+// readerChoice records which logins can read a catalog. The library's lock guards it. Without refusedUntil, a bucket
+// login that lacks a user would add a failed login to the server's error log with each check.
 type readerChoice struct {
 	lastView       *View     // the view that used the catalog last, preferring views with a login
 	lastFullReader *View     // the view whose login read all definitions last time
@@ -129,6 +123,9 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 	if try(clients) || len(limited) == 0 {
 		return err
 	}
+	if b := c.lib.login.Load(); b != nil {
+		b.databaseIsOnline(c.key.Database, time.Now())
+	}
 	if again, _ := c.candidates(time.Now()); try(again) {
 		return err
 	}
@@ -221,68 +218,4 @@ func (c *catalog) assignPrivateCatalogs(limited []reader, bucketRefused bool) {
 		v.private = true
 		v.use(nil).readers.refusedUntil = choice.refusedUntil
 	}
-}
-
-// bucketLogin is the bucket's own login, with protection against the lockout of its account.
-type bucketLogin struct {
-	Login
-	attemptSem chan struct{} // serializes login attempts until the server has accepted one
-	conceded   atomic.Bool   // Client.Concede has ended pins since the credentials were rejected
-
-	mu          sync.Mutex
-	accepted    bool      // the server accepted the last attempt
-	lockedUntil time.Time // no login attempts before this time, because the credentials were rejected
-	lockouts    int
-	directUntil time.Time // until this time, logins must name a database, as for a contained user
-}
-
-func newBucketLogin(l Login) *bucketLogin {
-	return &bucketLogin{Login: l, attemptSem: make(chan struct{}, 1)}
-}
-
-// allows reports whether a login to a database may be attempted.
-func (b *bucketLogin) allows(database string, now time.Time) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return !now.Before(b.lockedUntil) && (database != "" || !now.Before(b.directUntil))
-}
-
-// rejected reports whether the server has rejected the credentials, and has not accepted them since.
-func (b *bucketLogin) rejected() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.lockouts > 0
-}
-
-func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error) {
-	b.mu.Lock()
-	accepted := b.accepted
-	b.mu.Unlock()
-	if !accepted {
-		select {
-		case b.attemptSem <- struct{}{}:
-			defer func() { <-b.attemptSem }()
-		case <-ctx.Done():
-			return nil, WaitError{ctx.Err()}
-		}
-	}
-	if !b.allows(database, time.Now()) {
-		return nil, ErrCredentials
-	}
-	conn, err := b.Connect(ctx, database)
-	now := time.Now()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	switch {
-	case err == nil:
-		b.accepted, b.lockouts = true, 0
-		b.conceded.Store(false)
-	case !isLoginRejected(err):
-	case database == "":
-		b.accepted, b.directUntil = false, now.Add(directLoginDuration)
-	case errors.Is(err, ErrCredentials) && !now.Before(b.lockedUntil):
-		b.accepted, b.lockedUntil = false, now.Add(backoff(firstLockout, b.lockouts, maxLockout))
-		b.lockouts++
-	}
-	return conn, err
 }

@@ -16,7 +16,8 @@ const (
 	targetDelay   = 30 * time.Second
 	// useGrace is the time allowed for the request that caused a check to finish; see discountUse.
 	useGrace = 500 * time.Millisecond
-	// checkPauseFactor spaces out slow checks. After a check that took d, the next routine check
+	// checkPauseFactor spaces out slow checks, which would load the server.
+	// After a check that took d, the next routine check
 	// starts at least checkPauseFactor*d after that one started. This pause is capped at
 	// targetDelay.
 	checkPauseFactor = 20

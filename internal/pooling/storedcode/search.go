@@ -22,7 +22,7 @@ const (
 	// search is repeated, requests wait for it only if the previous run was quick.
 	maxQuickSearchTime = 250 * time.Millisecond
 	// searchPauseFactor sets the pause before a slow search is repeated, as a multiple of
-	// its duration.
+	// its duration. Without it, frequent DDL would keep one of the server's cores busy with searches.
 	searchPauseFactor = 10
 )
 

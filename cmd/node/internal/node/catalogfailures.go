@@ -56,7 +56,7 @@ func (c *catalogFailures) warn(p storedcode.Problem) bool {
 		if c.rejectedAt.IsZero() || p.At.Sub(c.rejectedAt) > rejectionLogInterval {
 			c.rejectedAt = p.At
 			c.log.Warn("the bucket's login was rejected; clients without VIEW DEFINITION stay pinned after procedure calls",
-				"user", p.User, "err", p.Err, "remedy", "correct the bucket's username and password, then reload")
+				"user", p.User, "err", p.Err, "remedy", "correct the bucket's username and password, or the login on the server, then reload")
 		}
 	case !errors.Is(p.Err, storedcode.ErrDatabase) && !errors.Is(p.Err, storedcode.ErrPermission):
 		return false

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/pooling/catalogconn"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
@@ -65,4 +66,14 @@ func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
 		// login its own digest, so that its options are not copied.
 		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
 	})
+}
+
+// retryRefusedLogins ends the pauses after refusals of the buckets' own logins, and after inspection's errors.
+// Their cause may have been corrected on the server, so every reload calls it. mu must be held.
+func (n *Node) retryRefusedLogins() {
+	for _, rb := range n.buckets {
+		rb.pool.code.RetryLogin()
+		rb.pool.inspector.Retry()
+		_ = rb.Governor.Tell(bucket.RetryMinIdle{}) // on failure, the pause ends by itself
+	}
 }

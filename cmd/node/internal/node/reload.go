@@ -222,6 +222,7 @@ func (n *Node) apply(cfg *configs.Config, accounts *keytabs.Set) console.Reloade
 		}
 	}
 	n.applyPoolLimits(n.cfg, cfg)
+	n.retryRefusedLogins()
 	n.fleet.Reload(cfg, changes)
 	n.cfg = cfg
 	n.publishRouting()

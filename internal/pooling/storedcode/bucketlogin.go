@@ -1,0 +1,143 @@
+package storedcode
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/internal/retry"
+)
+
+const (
+	// firstDefaultLockout replaces retry.FirstLockout for logins that name no database. Their rejections also count
+	// toward the lockout of the account, and a contained user gets nothing else.
+	firstDefaultLockout = 15 * time.Minute
+	// maxRefusedDatabases bounds bucketLogin.refusals.
+	maxRefusedDatabases = 4096
+)
+
+// bucketLogin is the bucket's own login, with protection for its account and for the server's error log.
+type bucketLogin struct {
+	Login
+	attemptSem chan struct{} // serializes login attempts until the server has accepted one
+	conceded   atomic.Bool   // Client.Concede has ended pins since the credentials were rejected
+
+	mu             sync.Mutex
+	accepted       bool                   // the server accepted the last attempt
+	lockout        retry.Lockout          // of all logins, because the credentials were rejected in a named database
+	defaultLockout retry.Lockout          // of logins that name no database, as for a contained user
+	refusals       map[string]*retry.Gate // the pauses after other refusals, by database; "" is the default
+}
+
+func newBucketLogin(l Login) *bucketLogin {
+	return &bucketLogin{Login: l, attemptSem: make(chan struct{}, 1), refusals: map[string]*retry.Gate{}}
+}
+
+// allows reports whether the credentials may be tried in a database.
+func (b *bucketLogin) allows(database string, now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.lockout.Active(now) && (database != "" || !b.defaultLockout.Active(now))
+}
+
+// rejected reports whether the server has rejected the credentials, and has not accepted them since.
+func (b *bucketLogin) rejected() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lockout.Rejected()
+}
+
+// recentRefusal returns the server's last refusal for a database while the pause after it lasts, or nil.
+func (b *bucketLogin) recentRefusal(database string, now time.Time) error {
+	if !b.allows(database, now) {
+		return ErrCredentials
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if gate := b.refusals[database]; gate != nil {
+		return gate.Err(now)
+	}
+	return nil
+}
+
+func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error) {
+	b.mu.Lock()
+	accepted := b.accepted
+	b.mu.Unlock()
+	if !accepted {
+		select {
+		case b.attemptSem <- struct{}{}:
+			defer func() { <-b.attemptSem }()
+		case <-ctx.Done():
+			return nil, WaitError{ctx.Err()}
+		}
+	}
+	if err := b.recentRefusal(database, time.Now()); err != nil {
+		return nil, err
+	}
+	conn, err := b.Connect(ctx, database)
+	b.record(database, err, time.Now())
+	return conn, err
+}
+
+// record notes the result of an attempt.
+func (b *bucketLogin) record(database string, err error, now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case err == nil:
+		b.recordSuccess(database)
+	case errors.Is(err, ErrCredentials) && database == "":
+		b.accepted = false
+		b.defaultLockout.Reject(firstDefaultLockout, now)
+	case errors.Is(err, ErrCredentials):
+		b.accepted = false
+		b.lockout.Reject(retry.FirstLockout, now)
+	case isLoginRefused(err):
+		b.gateFor(database).Failed(err, now, retry.MaxRefusalPause)
+	}
+}
+
+// recordSuccess forgets the refusals that a login to the database has refuted. mu is held.
+func (b *bucketLogin) recordSuccess(database string) {
+	b.accepted = true
+	b.conceded.Store(false)
+	b.lockout.Accept()
+	delete(b.refusals, database)
+	if database == "" {
+		b.defaultLockout.Accept()
+	}
+}
+
+// gateFor returns the entry of refusals for a database, and adds it if necessary. mu is held.
+func (b *bucketLogin) gateFor(database string) *retry.Gate {
+	if b.refusals[database] == nil {
+		if len(b.refusals) >= maxRefusedDatabases {
+			clear(b.refusals)
+		}
+		b.refusals[database] = new(retry.Gate)
+	}
+	return b.refusals[database]
+}
+
+// databaseIsOnline ends the pause after the login could not open a database, because another login has opened it.
+func (b *bucketLogin) databaseIsOnline(database string, now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if gate := b.refusals[database]; gate != nil && errors.Is(gate.Err(now), ErrDatabase) {
+		gate.EndPause()
+	}
+}
+
+// endPauses allows the next attempt for every database.
+func (b *bucketLogin) endPauses() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.lockout.EndPause()
+	b.defaultLockout.EndPause()
+	for _, gate := range b.refusals {
+		gate.EndPause()
+	}
+}
