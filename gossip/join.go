@@ -26,7 +26,8 @@ const (
 )
 
 // keepJoined periodically contacts missing seed members and failed members. After a
-// partition, memberlist forgets the other side and would never contact it again.
+// partition, memberlist forgets the other side and would never contact it again. The pauses
+// grow, because a node that is gone for good would otherwise cause constant DNS queries and dials.
 func (g *Gossip) keepJoined() {
 	pause := firstRetry
 	failing := map[string]bool{}

@@ -14,7 +14,8 @@ const errorReadOnly = 3906
 
 // A "database is read-only" error can mean a failover, or a database that is read-only on purpose.
 // Only a new login can tell which, so the error retires the database's connections. If the errors
-// continue, the time between retirements doubles within these limits.
+// continue, the time between retirements doubles within these limits. Otherwise a database that is
+// read-only on purpose would lose its connections with each failed write.
 const (
 	minRetirementInterval = 10 * time.Second
 	maxRetirementInterval = 10 * time.Minute

@@ -18,7 +18,7 @@ var ErrNoPrimary = errors.New("no server is primary for the database")
 
 // During a failover a database may appear absent or read-only on every server.
 // For a database that was in use, such a result is trusted only after these
-// grace periods.
+// grace periods, so that clients wait instead of getting an error.
 const (
 	refusedGrace  = 30 * time.Second
 	readOnlyGrace = 10 * time.Second

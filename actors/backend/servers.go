@@ -40,6 +40,7 @@ const (
 	maxPlacements     = 32 << 10
 	maxTrackedServers = 256
 	// unreachableFor is how long a server stays last in the search order after it could not be reached.
+	// Otherwise each search could begin with a connection timeout.
 	unreachableFor = time.Minute
 )
 

@@ -66,7 +66,8 @@ type detectedTraits struct {
 	at     time.Time
 }
 
-// recheckAfter is the age after which a cached result may be checked again.
+// recheckAfter is the age after which a cached result may be checked again. Such results rarely change, and each check
+// delays a client's login.
 const recheckAfter = 10 * time.Minute
 
 func (a *Answer) kind() serverKind {

@@ -16,6 +16,7 @@ const (
 	marginWait = time.Second
 	// lastConnectionWait is the longest that a pinning request waits before it may take the last
 	// unpinned connection. The wait restarts whenever another pinning request is served.
+	// Once every connection is pinned, all other clients are locked out.
 	lastConnectionWait = 10 * time.Second
 )
 

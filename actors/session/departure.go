@@ -26,7 +26,7 @@ const (
 	scanDelayPerClient = 20 * time.Microsecond
 
 	resumeRetryDelay  = time.Second      // delay before a client is offered again after Departure.Resume
-	declineRetryDelay = 30 * time.Second // the same delay after Departure.Decline
+	declineRetryDelay = 30 * time.Second // the same delay after Departure.Decline; each futile offer stops the client
 )
 
 // Departures offers a Server's clients to another process of the node, in an upgrade. A client is first

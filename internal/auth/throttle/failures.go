@@ -6,7 +6,7 @@ import "time"
 
 const (
 	minBackoff = time.Second
-	// MaxBackoff is the longest time between two attempts that a throttle allows.
+	// MaxBackoff is the longest time between two attempts that a throttle allows. It slows down password guessing.
 	MaxBackoff = 16 * time.Second
 	// CountTTL is the time after the end of a back-off at which failures are forgotten.
 	CountTTL = time.Minute

@@ -22,7 +22,8 @@ var (
 
 const (
 	// silentProbeInterval is how long an unanswered connection attempt to a Silent server delays the
-	// next one, measured from the attempt's start.
+	// next one, measured from the attempt's start. A hung server may accept the abandoned attempts
+	// when it wakes, and they must not exceed its limit.
 	silentProbeInterval = 30 * time.Second
 	// maxServers limits how many addresses without connections the census remembers.
 	maxServers = 256

@@ -3,7 +3,7 @@ package census
 import "time"
 
 // A server that is down is asked for its name again, with a back-off that doubles between these
-// limits.
+// limits. No client needs these logins, and each one that fails adds to the server's error log.
 const (
 	minNameLookupInterval = time.Minute
 	maxNameLookupInterval = 16 * time.Minute

@@ -28,7 +28,8 @@ import (
 
 // After a failure on a neutral backend, a client avoids such backends for sharingBackoff. If the
 // cause was a failover to another listed server, sharingBackoffAfterMove applies instead. It is
-// shorter, because one direct login finds the new server for all clients.
+// shorter, because one direct login finds the new server for all clients. The client is served meanwhile.
+// Without the pause, a lasting failure would add a failed attempt to each of its requests.
 const (
 	sharingBackoff          = time.Minute
 	sharingBackoffAfterMove = 2 * time.Second

@@ -2,7 +2,8 @@ package serversession
 
 import "time"
 
-// The pause after a failed read-back doubles from the first of these values to the second.
+// The pause after a failed read-back doubles from the first of these values to the second. A lasting failure
+// would otherwise add a failed query to each request.
 const (
 	firstReadBackPause = 10 * time.Second
 	maxReadBackPause   = 5 * time.Minute

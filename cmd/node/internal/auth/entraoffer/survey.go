@@ -16,8 +16,9 @@ const (
 	// firstProbeWait is how long clients may wait for probe results, counted from the start of the first
 	// probes.
 	firstProbeWait = 2 * time.Second
-	retryAfter     = 10 * time.Second
-	resultTTL      = time.Hour
+	// retryAfter follows a failed probe. Without it, each new client would cause a dial to every server that is down.
+	retryAfter = 10 * time.Second
+	resultTTL  = time.Hour
 )
 
 // Survey asks each server whether it offers Entra ID, when a client first needs the result. The

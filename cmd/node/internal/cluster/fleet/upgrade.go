@@ -180,7 +180,8 @@ func (f *Fleet) ReleasePeers() (seeds []string) {
 const maxSeeds = 3
 
 // TakePeers opens the ports that the old process has released, and takes over its role as a witness.
-// It retries until ctx ends; meanwhile the process gets its slots from Redis alone.
+// It retries until ctx ends; meanwhile the process gets its slots from Redis alone. The pauses grow, so that a
+// port that stays taken does not flood the log.
 func (f *Fleet) TakePeers(ctx context.Context, c configs.Gossip, seeds []string) {
 	if f.standalone {
 		return

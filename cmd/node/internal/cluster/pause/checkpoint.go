@@ -14,7 +14,8 @@ const (
 	maxJournal = 1024
 	// checkpointAfter is the longest time for which a move is only in the journal.
 	checkpointAfter = 10 * time.Minute
-	// checkpointRetry is how long to wait after a checkpoint has failed.
+	// checkpointRetry is how long to wait after a checkpoint has failed. Each attempt may write all moves, and the
+	// journal keeps them meanwhile.
 	checkpointRetry = time.Minute
 )
 

@@ -46,6 +46,7 @@ func (i *Installed) Configure(drainTime time.Duration) (warnings []string, err e
 	change := func(level, value uint32) error { // each of these structures has a single DWORD
 		return windows.ChangeServiceConfig2(i.handle.Handle, level, (*byte)(unsafe.Pointer(&value)))
 	}
+	// The delays grow, so that a node that crashes at each start does not fill the event log.
 	var restarts []mgr.RecoveryAction
 	for _, delay := range []time.Duration{time.Second, 5 * time.Second, 15 * time.Second} { // the last delay repeats
 		restarts = append(restarts, mgr.RecoveryAction{Type: mgr.ServiceRestart, Delay: delay})
