@@ -25,7 +25,8 @@ func TestReloadEndsThePauseAfterALastingRefusal(t *testing.T) {
 		t.Run(name, nodetest.Virtual(func(t *testing.T) {
 			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "home"}})
 			direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "master"))
-			executeAll(t, direct, "CREATE LOGIN monitor WITH PASSWORD = 'new'", "ALTER LOGIN monitor WITH DEFAULT_DATABASE = home", c.fault)
+			executeAll(t, direct, "CREATE LOGIN monitor WITH PASSWORD = 'new'", "ALTER LOGIN monitor WITH DEFAULT_DATABASE = home")
+			executeAll(t, direct, "GRANT VIEW SERVER STATE TO monitor", c.fault)
 			config := func() *configs.Config {
 				cfg := inspectingConfig(s, 4, true)
 				cfg.Buckets[0].Username = "monitor"
