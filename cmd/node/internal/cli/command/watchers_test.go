@@ -66,7 +66,7 @@ func tdsConsolePolls(db *sql.DB, statements ...string) (all []*poll) {
 			if err != nil {
 				return "", err
 			}
-			defer c.Close()
+			defer func() { _ = c.Close() }()
 			rows, err := nodetest.QueryRows(ctx, c, arguments.Replace(s))
 			return fmt.Sprint(rows), err
 		}})
