@@ -11,46 +11,35 @@ import (
 )
 
 // refusedLogin is the server's refusal of the login for directory.query.
-type refusedLogin struct {
-	error
-	number int32 // the first error, because 18456 also follows others
-}
+type refusedLogin struct{ error }
 
 func (e refusedLogin) Unwrap() error { return e.error }
 
 // markRefusal wraps the error of a login in refusedLogin, if the server has sent it.
 func markRefusal(err error) error {
-	if e, ok := errors.AsType[mssql.Error](err); ok && len(e.All) > 0 {
-		return refusedLogin{err, e.All[0].Number}
-	}
-	if e, ok := errors.AsType[*backend.LoginError](err); ok && len(e.Errors) > 0 {
-		return refusedLogin{err, e.Errors[0].Number}
+	if errors.As(err, new(mssql.Error)) || errors.As(err, new(*backend.LoginError)) {
+		return refusedLogin{err}
 	}
 	return err
 }
 
-// loginPause keeps background reads from locking the account of directory.query, or filling the server's error log.
-type loginPause struct {
-	lockout  retry.Lockout
-	refusals retry.Gate
-}
+// loginPause keeps background reads from filling the server's error log during a refusal that never ends.
+//
+// A rejected password gets no longer pause than any other refusal, although further attempts can lock the account.
+// While the directory cannot be read, a new tenant goes to default_bucket, which may be the wrong server. So a brief
+// refusal must end with its cause.
+type loginPause struct{ refusals retry.Gate }
 
 // record notes the result of a read.
 func (p *loginPause) record(err error, now time.Time) {
-	refused, ok := errors.AsType[refusedLogin](err)
-	p.lockout.EndPause() // only an operator's command reads during a pause
-	p.refusals.EndPause()
+	p.refusals.EndPause() // only an operator's command reads during a pause
 	switch {
 	case err == nil:
 		*p = loginPause{}
-	case ok && retry.IsRejection(refused.number):
-		p.lockout.Reject(retry.FirstLockout, now)
-	case ok:
+	case errors.As(err, new(refusedLogin)):
 		p.refusals.Failed(err, now, retry.MaxRefusalPause)
 	}
 }
 
-// Paused reports whether background reads must wait, because the server has refused the source's login.
-func (s *State) Paused(now time.Time) bool {
-	return s != nil && (s.pause.lockout.Active(now) || s.pause.refusals.Err(now) != nil)
-}
+// Paused reports whether background reads must wait, because the server keeps refusing the source's login.
+func (s *State) Paused(now time.Time) bool { return s != nil && s.pause.refusals.Err(now) != nil }
