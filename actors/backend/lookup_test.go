@@ -67,6 +67,7 @@ func (f *lookupFixture) reaches(want string) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), 5*time.Second)
 	defer cancel()
 	c, err := f.connect(ctx, f.Address, nil)
+	synctest.Wait() // an abandoned lookup ends on its own goroutine
 	if got, _ := c.(connTo); got.ip != want {
 		f.t.Fatalf("reached %q, want %q: %v", got.ip, want, err)
 	}
@@ -84,6 +85,7 @@ func (f *lookupFixture) expireAnswer() { testwait.Pause(f.t.Context(), dnsConfir
 func (f *lookupFixture) checkLater() {
 	testwait.Pause(f.t.Context(), dnsLookupInterval)
 	f.CheckNames(f.t.Context())
+	synctest.Wait()
 }
 
 func TestLastKnownAddressesServeUntilDNSRecovers(t *testing.T) {
