@@ -57,7 +57,8 @@ func TestReloadEndsThePauseAfterALastingRefusal(t *testing.T) {
 	}
 }
 
-func TestRejectedDirectoryLoginWaitsForAReload(t *testing.T) {
+// While the directory is not read, a new tenant can go to the wrong server. So the reads must resume by themselves.
+func TestDirectoryReadsResumeAfterARejectedLogin(t *testing.T) {
 	t.Parallel()
 	catalog := nodetest.Server(t, sandbox.Options{})
 	runDirectly(t, catalog, "CREATE LOGIN reader WITH PASSWORD = 'right'")
@@ -67,14 +68,18 @@ func TestRejectedDirectoryLoginWaitsForAReload(t *testing.T) {
 	c.Directory.Query = "SELECT 'app1', 'b2'"
 	c.Directory.RefreshInterval = time.Millisecond
 	n := nodetest.Start(t, c)
+	began := time.Now()
 	runDirectly(t, catalog, "ALTER LOGIN reader WITH PASSWORD = 'other'")
-	nodetest.Eventually(t, "the login is rejected", func() bool { return strings.Contains(n.Log.String(), "failed to read directory") })
+	const beforeFirstPause = 21
+	nodetest.Eventually(t, "the pauses begin", func() bool { return catalog.Stats().FailedLogins >= beforeFirstPause })
 	testwait.Pause(t.Context(), 100*c.Directory.RefreshInterval)
-	if failed := catalog.Stats().FailedLogins; failed != 1 {
-		t.Errorf("%d failed logins, want 1", failed)
+	if failed := int(catalog.Stats().FailedLogins); failed > beforeFirstPause+int(time.Since(began)/time.Second) {
+		t.Errorf("%d failed logins in %v, want one per second after the first %d", failed, time.Since(began), beforeFirstPause)
 	}
 	runDirectly(t, catalog, "ALTER LOGIN reader WITH PASSWORD = 'right'")
-	n.ReloadWith(t, c)
 	logins := catalog.TotalLogins()
 	nodetest.Eventually(t, "periodic reads have resumed", func() bool { return catalog.TotalLogins() > logins+1 })
+	if !strings.Contains(n.Log.String(), "failed to read directory") {
+		t.Error("the failure was not logged")
+	}
 }
