@@ -62,7 +62,7 @@ func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
 				Cause: refusal.NodeUnavailable, Node: s.srv.Node,
 				Text:   "the tenant directory is too slow",
 				Detail: "the login may belong to a new tenant, and the directory was not read within login_wait",
-				Remedy: "Retry later. Make directory.query faster, or raise proxy.login_wait.",
+				Remedy: "Retry later. Make the directory's source faster, or raise proxy.login_wait.",
 			}
 		}
 		s.tell(resumed, nil)
