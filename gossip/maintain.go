@@ -20,9 +20,6 @@ var comparedKinds = []Kind{NameTaken, OtherWitnesses, OtherConfig}
 func (g *Gossip) maintain() {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
-	gap := time.NewTimer(0)
-	defer gap.Stop()
-	<-gap.C
 	for {
 		woken, look := false, false
 		select {
@@ -48,11 +45,10 @@ func (g *Gossip) maintain() {
 			continue
 		}
 		g.cfg.OnChange()
-		gap.Reset(minChangeInterval)
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-gap.C:
+		case <-time.After(minChangeInterval):
 		}
 	}
 }

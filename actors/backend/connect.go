@@ -137,37 +137,41 @@ func dialParallel(ctx context.Context, addresses []string, dial dialFunc, end fu
 		err  error
 	}
 	results := make(chan result)
-	next := time.NewTimer(0)
+	next := time.NewTimer(fallbackDelay)
 	defer next.Stop()
 	var (
 		won     net.Conn
 		errs    []error
 		running int
 	)
-	for len(addresses) > 0 || running > 0 {
+	dialNext := func() {
+		if len(addresses) == 0 {
+			return
+		}
+		address := addresses[0]
+		addresses = addresses[1:]
+		running++
+		go func() {
+			var c net.Conn
+			err := panics.Catch(func() (err error) {
+				c, err = dial(ctx, "tcp", address)
+				return err
+			})
+			results <- result{c, err}
+		}()
+		next.Reset(fallbackDelay)
+	}
+	dialNext()
+	for running > 0 {
 		select {
 		case <-next.C:
-			if len(addresses) == 0 {
-				continue
-			}
-			address := addresses[0]
-			addresses = addresses[1:]
-			running++
-			go func() {
-				var c net.Conn
-				err := panics.Catch(func() (err error) {
-					c, err = dial(ctx, "tcp", address)
-					return err
-				})
-				results <- result{c, err}
-			}()
-			next.Reset(fallbackDelay)
+			dialNext()
 		case r := <-results:
 			running--
 			switch {
 			case r.err != nil:
 				errs = append(errs, r.err)
-				next.Reset(0) // try the next address immediately
+				dialNext()
 			case won != nil:
 				end(r.conn)
 			default:

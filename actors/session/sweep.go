@@ -29,7 +29,7 @@ func startSweeper(slot *atomic.Pointer[sweeper], sweep func(now time.Time) time.
 		return
 	}
 	k.done.Go(func() {
-		timer := time.NewTimer(0)
+		timer := time.NewTimer(sweep(time.Now()))
 		defer timer.Stop()
 		for {
 			select {

@@ -55,6 +55,9 @@ func Returns(t testing.TB, what string, f func()) {
 // is the test's input: a client that idles, a paced load, a slow server, the length
 // of an outage. A test must still pass if the pause takes much longer.
 func Pause(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return // expired timers in a synctest bubble can crash the race detector
+	}
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():

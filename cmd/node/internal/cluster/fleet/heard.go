@@ -38,8 +38,6 @@ const gossipReadInterval = 200 * time.Millisecond
 
 // listen forwards the gossiped status of other nodes to the keeper.
 func (f *Fleet) listen(ctx context.Context) {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
 	var alive []limits.Process
 	for {
 		select {
@@ -50,11 +48,10 @@ func (f *Fleet) listen(ctx context.Context) {
 		before := alive
 		alive = f.livePeers()
 		f.readGossip(ctx, alive, !slices.Equal(alive, before))
-		pause.Reset(gossipReadInterval)
 		select {
 		case <-ctx.Done():
 			return
-		case <-pause.C:
+		case <-time.After(gossipReadInterval):
 		}
 	}
 }
