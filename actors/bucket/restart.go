@@ -65,7 +65,7 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 	}
 	g.newQueue = func() actor.Ref[queue.Msg[*Request]] {
 		return actor.Spawn(s, "queue", func() actor.Actor[queue.Msg[*Request]] {
-			return queue.New[*Request](g.cfg.Queue.MaxSize, func() error { return tell(governorTaggedMsg{g, waitExpired{}}) })
+			return newQueueActor(g.cfg, func() error { return tell(governorTaggedMsg{g, waitExpired{}}) })
 		}, nil)
 	}
 	g.state.queue.runOnQueue = func(f func(*queue.State[*Request])) { _ = g.queue.Ask(queue.Turn[*Request]{Do: f}) }

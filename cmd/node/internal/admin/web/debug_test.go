@@ -47,8 +47,9 @@ func TestDebugLists(t *testing.T) {
 		ID     uint64 `json:"id"`
 		Bucket string `json:"bucket"`
 		State  struct {
-			App  string `json:"app"`
-			Wait struct {
+			App     string `json:"app"`
+			Waiting int    `json:"waiting"`
+			Wait    struct {
 				For      string `json:"for"`
 				Why      string `json:"why"`
 				Position int    `json:"position"`
@@ -91,6 +92,11 @@ func TestDebugLists(t *testing.T) {
 		}
 		if got := fmt.Sprint(apps, left); got != want {
 			t.Errorf("%s: %s, want %s", query, got, want)
+		}
+	}
+	for id, want := range map[string]int{"bucket-001": 1, "bucket-002": 0} {
+		if _, _, queues := list("kind=queue&bucket=" + id); len(queues) != 1 || queues[0].Bucket != id || queues[0].State.Waiting != want {
+			t.Errorf("the queues of %s are %+v, want one with %d waiting", id, queues, want)
 		}
 	}
 	_, _, waiting := list("kind=session&sort=wait&n=1")
