@@ -1,10 +1,13 @@
 package backend
 
 import (
+	"errors"
 	"io"
 	"net"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -113,6 +116,55 @@ func TestUnreachableServerIsSilentBeforeTheAbort(t *testing.T) {
 	testwait.Until(t, "the server is silent", silentLater)
 	tdstest.Deafen(t, theirs, false)
 	testwait.Until(t, "the server answers probes again", func() bool { return !silentLater() })
+}
+
+// A few lost probes keep requests off the connection, but do not yet start the search for another server.
+func TestBriefSilenceIsNotReported(t *testing.T) {
+	testcap.SocketFilter(t)
+	t.Parallel()
+	ours, theirs := tdstest.Pair(t)
+	if err := ours.SetKeepAliveConfig((&Target{DeadServerTimeout: 3 * time.Second, ServerKeepAlive: time.Minute}).keepAliveConfig()); err != nil {
+		t.Fatal(err)
+	}
+	counts := new(Census)
+	counts.SetLimit(1)
+	w := &watchdog{tcp: ours, timeout: time.Hour, suspectAfter: time.Hour, entry: counts.Add("db:1", time.Now())}
+	w.onDead.Store(new(func() { t.Error("the connection was aborted") }))
+	w.timer = time.NewTimer(time.Hour) // only the test runs the checks
+	defer w.stop()
+	tdstest.Deafen(t, theirs, true)
+	testwait.Until(t, "probes are missed", func() bool {
+		w.check()
+		return w.missedProbes()
+	})
+	counts.Review(false, time.Second, time.Now().Add(time.Second))
+	if w.entry.Silent() {
+		t.Error("the server is reported before suspectAfter")
+	}
+}
+
+// With the short interval of the probes, the system would drop the connection before a long timeout has expired.
+func TestSocketBackoffGrowsWithTheTimeout(t *testing.T) {
+	t.Parallel()
+	const tcpRTOMax = 44 // TCP_RTO_MAX_MS
+	ours, _ := tdstest.Pair(t)
+	if !tuneTimeouts(ours, &Target{DeadServerTimeout: 2 * time.Minute}) {
+		t.Fatal("no watchdog can run")
+	}
+	raw, err := ours.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ms int
+	if err := raw.Control(func(fd uintptr) { ms, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, tcpRTOMax) }); err != nil {
+		t.Fatal(err)
+	}
+	if errors.Is(err, unix.ENOPROTOOPT) {
+		t.Skip("TCP_RTO_MAX_MS needs Linux 6.15")
+	}
+	if got := time.Duration(ms) * time.Millisecond; err != nil || got != 40*time.Second {
+		t.Errorf("retransmissions are up to %v apart, want 40s: %v", got, err)
+	}
 }
 
 func TestLongTimeoutDelaysOnlyTheAbort(t *testing.T) {
