@@ -26,14 +26,16 @@ type dashboard struct {
 }
 
 type panel struct {
-	ID         int
-	Type       string
-	Title      string
-	Datasource struct{ UID string }
-	GridPos    struct{ X, Y, W, H int }
-	Targets    []struct {
-		RefID, Expr string
-		Datasource  struct{ UID string }
+	ID          int
+	Type        string
+	Title       string
+	Description string
+	Datasource  struct{ UID string }
+	GridPos     struct{ X, Y, W, H int }
+	Targets     []struct {
+		RefID, Expr    string
+		Instant, Range bool
+		Datasource     struct{ UID string }
 	}
 }
 
@@ -169,6 +171,12 @@ func TestDashboardIsReadableWith120Buckets(t *testing.T) {
 			checks = append(checks, object{"expr": fmt.Sprintf("%s <= bool %d", strings.Join(counts, " + "), maxSeries), "eval_time": "5m", "exp_samples": []object{{"value": 1}}})
 		}
 	}
+	checkExpressions(t, series, checks)
+}
+
+// checkExpressions lets promtool evaluate the checks on series that have one sample per minute.
+func checkExpressions(t *testing.T, series, checks []object) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "test.yml")
 	text, err := json.Marshal(object{"tests": []object{{"interval": "1m", "input_series": series, "promql_expr_test": checks}}})
 	if err == nil {
