@@ -38,7 +38,9 @@ x-node: &node
     interval: 5s
     timeout: 5s
     retries: 3
-    start_period: 40s
+    # A new fleet is ready after about 50 s, once its ledger has waited for possible
+    # owners of slots. The first successful check ends this period.
+    start_period: 180s
   depends_on:
     redis: { condition: service_healthy }
     init: { condition: service_completed_successfully }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v3"
@@ -34,7 +35,10 @@ type service struct {
 	Restart     string
 	Grace       string                                `yaml:"stop_grace_period"`
 	DependsOn   map[string]struct{ Condition string } `yaml:"depends_on"`
-	Healthcheck struct{ Test []string }
+	Healthcheck struct {
+		Test        []string
+		StartPeriod time.Duration `yaml:"start_period"`
+	}
 }
 
 func loadCompose(t *testing.T) compose {

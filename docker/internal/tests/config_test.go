@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"sluice.internal/sluice.git/configs"
 )
 
 // requireProgram returns the path of a program, or skips the test.
@@ -182,6 +184,27 @@ func TestTimeToDrain(t *testing.T) {
 	} {
 		if c.grace < c.needed+toClose {
 			t.Errorf("%s kills a node after %d s, which may need %d", c.who, c.grace, c.needed+toClose)
+		}
+	}
+}
+
+// A node of a new fleet waits two heartbeats for its peers. The ledger then waits until the slots of any earlier
+// process have expired, and the servers have dropped that process's connections. Docker allows twice as long.
+func TestTimeToBecomeReady(t *testing.T) {
+	for _, variable := range environment(t, "node-1") {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	t.Setenv("SLUICE_LIMITS_STATE_DIR", t.TempDir())
+	c, err := configs.Load(configs.Sources{Files: []string{"node/proxy.yaml", "node/buckets.yaml"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	needed := 2*c.Redis.HeartbeatInterval + c.Limits.HoldTime + c.Pool.ServerKeepAlive + c.Limits.FailoverLag
+	services := loadCompose(t).Services
+	for _, node := range c.Limits.Witnesses {
+		if allowed := services[node].Healthcheck.StartPeriod; allowed < 2*needed {
+			t.Errorf("%s has a start_period of %v, but can need %v to become ready", node, allowed, needed)
 		}
 	}
 }
