@@ -19,7 +19,7 @@ require (
 	github.com/microsoft/go-mssqldb v1.12.0
 	github.com/oiweiwei/gokrb5.fork/v9 v9.0.8
 	github.com/pires/go-proxyproto v0.15.0
-	github.com/redis/go-redis/v9 v9.24.1
+	github.com/redis/go-redis/v9 v9.23.0
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.1.0
