@@ -306,8 +306,11 @@ sqlserver: ## test against SQL Server in Docker and write a report to bin (ACCEP
 
 ##@ Benchmarks
 
-mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY=all-guide, all-legacy, all-day, all-thin, all-realistic or all-simple rewrites that part
-	$(GO) run ./scripts/mission --runs 3 --document docs/results/mission.md --details scripts/mission/results.md$(if $(ONLY), --only $(ONLY))
+# The workloads of docs/results/mission.md.
+ONLY ?= all-guide,all-day,realistic
+
+mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY selects workloads, as in ONLY=all-guide
+	$(GO) run ./scripts/mission --runs 3 --document docs/results/mission.md$(if $(ONLY), --only $(ONLY))
 
 bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant with a call to Redis, and count those calls
 	scripts/bench/run.sh
@@ -322,8 +325,8 @@ bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant
 pooling: ## measure transaction pooling and write docs/results/pooling.md
 	scripts/bench/pooling.sh
 
-tenants: ## move 300 of 300,000 tenants while 30,000 clients write, and write docs/results/tenants.md
-	$(GO) run ./scripts/tenants --document docs/results/tenants.md
+tenants: ## move 300 of 300,000 tenants while 30,000 clients write
+	$(GO) run ./scripts/tenants
 
 tenants-full: ## the same with 300,000 connected clients on 16 nodes, one of which is upgraded, and write docs/results/tenants-full.md
 	$(GO) run ./scripts/tenants --nodes 16 --clients 300000 --writers 4000 --interval 20s --moves 250 --move-clients 16 \
@@ -338,7 +341,7 @@ failover: ## time server failovers, directly and through a node, and write docs/
 upgrades: ## upgrade a node three times under 15,000 clients, and write docs/results/upgrades.md
 	$(GO) run ./scripts/upgrades --document docs/results/upgrades.md
 
-scenarios: ## run the nine scenarios in their short form and write docs/results/scenarios.md
+scenarios: ## run the nine scenarios in their short form
 	scripts/scenarios/run.sh all --short
 
 pins: ## count the pins that each driver causes and write docs/results/pins.md

@@ -27,9 +27,7 @@ const (
 	classIdle   = "idle clients that ask once"
 )
 
-const measureManyPrefix = "requests that take "
-
-func manyTitle(takes time.Duration) string { return measureManyPrefix + takes.String() }
+func manyTitle(takes time.Duration) string { return "requests that take " + takes.String() }
 
 const (
 	measureManyMemory = "memory of the nodes, each idle plain client"

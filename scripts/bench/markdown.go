@@ -11,17 +11,15 @@ import (
 )
 
 // markdown writes the report's tables and a description of the run. part names a section of
-// docs/results/pooling.md, which determines the tables. For any other name, markdown writes every
+// docs/results/pooling.md, which determines the table. For any other name, markdown writes every
 // figure.
 func (r *report) markdown(w io.Writer, part string) {
-	tables := r.pageTables(part)
-	for _, p := range tables {
+	if p, published := r.pageTable(part); published {
 		if t := r.fill(p); len(t.rows) > 0 {
 			fmt.Fprintf(w, "\n**%s**\n", p.question)
 			t.markdown(w, p.rowHeading)
 		}
-	}
-	if tables == nil {
+	} else {
 		for _, measure := range r.measures() {
 			r.tableOf(measure).markdown(w, measure)
 		}

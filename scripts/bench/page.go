@@ -27,33 +27,18 @@ type pageColumn struct {
 	heading, measure, name string
 }
 
-// countNames are the figures that are whole numbers.
-var countNames = []string{"clients", "nodes", "backends", "pins", "errors", "errors 8179", "errors of the node"}
-
-// pageTables returns the tables for the named section of docs/results/pooling.md, or nil if the
+// pageTable returns the table for the named section of docs/results/pooling.md, or false if the
 // name is unknown.
-func (r *report) pageTables(part string) []pageTable {
+func (r *report) pageTable(part string) (pageTable, bool) {
 	switch part {
 	case "peer":
-		return []pageTable{peerTable()}
+		return peerTable(), true
 	case "roundtrip":
-		return []pageTable{r.roundTripTable()}
+		return r.roundTripTable(), true
 	case "trips":
-		return []pageTable{r.tripsTable("How many round trips and how much time does Sluice add?")}
-	case "trips-half":
-		return []pageTable{r.tripsTable("What does Sluice add on a slower link, where two cores can keep the pool half busy?")}
-	case "walk":
-		return []pageTable{r.walkTable()}
-	case "tls":
-		return []pageTable{r.tlsTable()}
-	case "storm":
-		return []pageTable{r.stormTable("How many statements per second does each method run on the emulated server?")}
-	case "storm-echo":
-		return []pageTable{r.stormTable("How many does it run if the server returns canned responses, so that the proxy's cost dominates?")}
-	case "many":
-		return r.manyTables()
+		return r.tripsTable(), true
 	}
-	return nil
+	return pageTable{}, false
 }
 
 // rowsOf returns a row for each target of a measurement.
@@ -90,8 +75,8 @@ func (r *report) roundTripTable() pageTable {
 	}}
 }
 
-func (r *report) tripsTable(question string) pageTable {
-	return pageTable{question, "Driver and load", r.rowsOf(measureTrips), []pageColumn{
+func (r *report) tripsTable() pageTable {
+	return pageTable{"How many round trips and how much time does Sluice add?", "Driver and load", r.rowsOf(measureTrips), []pageColumn{
 		{"Requests per operation", "", "requests per checkout"},
 		{"Round trips per request", "", "total"},
 		{"Waited for, per request", "", columnWaited},
@@ -105,59 +90,6 @@ func (r *report) tripsTable(question string) pageTable {
 	}}
 }
 
-func (r *report) walkTable() pageTable {
-	t := pageTable{question: "How fast does a large result pass?", rowHeading: "Path"}
-	for _, measure := range r.measures() {
-		_, kind, _ := strings.Cut(measure, ", ")
-		t.rows = r.rowsOf(measure)
-		t.columns = append(t.columns, pageColumn{"MB per second, " + kind, measure, "rate"}, pageColumn{"Proxy CPU (ms per MB), " + kind, measure, "its CPU"})
-	}
-	return t
-}
-
-func (r *report) stormTable(question string) pageTable {
-	rows := r.rowsOf(measureStorm)
-	if len(rows) > 0 {
-		rows = append(rows, pageRow{"All methods", measureStormPins, []string{targetTransaction}})
-	}
-	return pageTable{question, "Method", rows, []pageColumn{
-		{"Direct", "", targetDirect},
-		{"HAProxy", "", targetHAProxy},
-		{"Sluice", "", targetTransaction},
-		{"Sluice relative to HAProxy", "", targetTransaction + ", of " + targetHAProxy},
-		{"Pins", "", "pins"},
-		{"Unknown handles", "", "errors 8179"},
-		{"Node errors", "", "errors of the node"},
-	}}
-}
-
-func (r *report) manyTables() []pageTable {
-	load := pageTable{question: "How long do clients wait for a busy pool?", rowHeading: "Server time and path", columns: []pageColumn{
-		{"Server connections", "", "backends"},
-		{"Requests per second", "", "rate"},
-		{"Wait: p50 (ms)", "", "wait p50"},
-		{"Wait: p99 (ms)", "", "p99"},
-		{"Wait: maximum (ms)", "", "max"},
-	}}
-	for _, measure := range r.measures() {
-		if takes, ok := strings.CutPrefix(measure, measureManyPrefix); ok {
-			load.rows = append(load.rows,
-				pageRow{takes + ", direct", measure, []string{targetDirect}},
-				pageRow{takes + ", HAProxy", measure, []string{targetHAProxy}},
-				pageRow{takes + ", Sluice, active clients", measure, []string{targetTransaction, classActive}},
-				pageRow{takes + ", Sluice, mostly idle clients", measure, []string{classIdle}})
-		}
-	}
-	return []pageTable{load, {"What does an idle client cost?", "Pooling mode", r.rowsOf(measureManyMemory), []pageColumn{
-		{"Clients", "", "clients"},
-		{"Nodes", "", "nodes"},
-		{"Go heap and stacks per client (bytes)", "", "heap+stack"},
-		{"Resident memory per client (bytes)", "", "resident"},
-		{"Errors in the run", measureManyCheck, "errors"},
-		{"Pins in the run", measureManyCheck, "pins"},
-	}}}
-}
-
 // cell returns the text of a figure, or "" if the report does not have it.
 func (r *report) cell(row pageRow, column pageColumn) string {
 	measure := cmp.Or(column.measure, row.measure)
@@ -165,7 +97,7 @@ func (r *report) cell(row pageRow, column pageColumn) string {
 		if f.Measure != measure || f.Name != column.name || !slices.Contains(row.targets, f.Target) {
 			continue
 		}
-		if slices.Contains(countNames, f.Name) {
+		if f.Name == "errors" {
 			return fmt.Sprintf("%.0f", f.Median)
 		}
 		return f.text()

@@ -99,17 +99,6 @@ func tlsResult(ctx context.Context, r *report, targets []target, size, blocks in
 	return nil
 }
 
-func (r *report) tlsTable() pageTable {
-	return pageTable{
-		question: "What does a large result cost over TLS?", rowHeading: "Path", rows: r.rowsOf(measureTLSResult),
-		columns: []pageColumn{
-			{"MB per second", measureTLSResult, "rate"},
-			{"Proxy CPU (ms per MB)", measureTLSResult, "its CPU"},
-			{"CPU relative to HAProxy", measureTLSResult, cpuOfHAProxy},
-		},
-	}
-}
-
 // packetRecords makes the echo server send one packet per TLS record.
 type packetRecords struct{ net.Conn }
 

@@ -15,14 +15,11 @@ import (
 // a verdict.
 var conclusions = map[string]func(resultsPage) string{
 	"failover.md":     concludeFailover,
-	"fleet.md":        concludeFleet,
 	"mission.md":      concludeMission,
 	"overload.md":     concludeOverload,
 	"pins.md":         concludePins,
 	"pooling.md":      concludePooling,
 	"resources.md":    concludeResources,
-	"scenarios.md":    concludeScenarios,
-	"tenants.md":      concludeTenants,
 	"tenants-full.md": concludeTenants,
 	"timeouts.md":     concludeTimeouts,
 	"upgrades.md":     concludeUpgrades,
@@ -110,18 +107,8 @@ func concludeFailover(p resultsPage) string {
 	return text
 }
 
-func concludeScenarios(p resultsPage) string {
-	return p.share("verdict", "pass") + " load and failure scenarios passed."
-}
-
 func concludePins(p resultsPage) string {
 	return p.share("Pins", "0") + " combinations of driver and usage pattern never pinned their client."
-}
-
-func concludeFleet(p resultsPage) string {
-	const column = "Time until the slots are in use"
-	return fmt.Sprintf("In simulation, slots followed demand to another node in %.1f s, and a lost machine's slots were in use again after %.0f s.",
-		p.first("Demand moves to another node", column), p.first("A machine is lost", column))
 }
 
 func concludeResources(p resultsPage) string {

@@ -75,7 +75,7 @@ func (r legacyResult) dayCost() []figure {
 func daySection(o options, results []legacyResult) string {
 	r := results[0]
 	return strings.Join([]string{
-		fmt.Sprintf("%d programs of the [legacy workload](#legacy-workload) share `max_connections: %d`, and offer %g calls per second for %v after a warm-up of %v. "+
+		fmt.Sprintf("%d programs of the [legacy workload](../../scripts/mission/README.md#legacy-workload) share `max_connections: %d`, and offer %g calls per second for %v after a warm-up of %v. "+
 			"Half of them only read, and never commit. The others commit each write. One call in %d is a reporting procedure with a `#table` or a table variable. "+
 			"One call in %d has another habit: an error, a cancel, a large or half-read result, dynamic SQL, a write in a branch that does not run, or `sp_who`. "+
 			"Every %v, a deployment drops a view for %v and alters the reporting procedures.",

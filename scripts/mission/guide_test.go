@@ -83,7 +83,7 @@ func TestRunsReplaceAllPublishedRowsOfTheirVariant(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(page), guideHeading)
-	section, _, _ = strings.Cut(section, legacyHeading)
+	section, _, _ = strings.Cut(section, dayHeading)
 	o := testOptions(t, "--only guide,guide-share,guide-third")
 	selected, err := selectGuide(o)
 	if err != nil {

@@ -11,25 +11,14 @@ type summary struct {
 	rows, columns []string
 }
 
+// summaryOf returns false for a section that docs/results does not publish.
 func summaryOf(heading string) (summary, bool) {
 	const p50, p99, cpu, result = "p50 (ms)", "p99 (ms)", "Node CPU per call (ms)", "Result"
-	const tds74, tds71 = "TDS 7.4: p50 relative to direct", "TDS 7.1: p50 relative to direct"
 	s, ok := map[string]summary{
-		legacyHeading: {
-			"Half of the programs use TDS 7.4, and half TDS 7.1. `legacy-direct` runs without Sluice, and `legacy` has one node. " +
-				"The target is at most 1.25 times the direct median (p50) for TDS 7.4, and 1.2 times for TDS 7.1. The server is emulated.",
-			[]string{"legacy-direct", "legacy", "legacy-three-nodes"},
-			[]string{p50, p99, tds74, tds71, cpu, result},
-		},
 		dayHeading: {
 			"`legacy-day` sets `pool.inspect_transactions`, and `legacy-day-no-inspect` does not. A call that was not served counts as lasting until the end of the run.",
 			[]string{"legacy-day", "legacy-day-no-inspect"},
 			[]string{"Calls served", p50, p99, "Lost updates", result},
-		},
-		thinHeading: {
-			"`thin-third` is a third of a nine-node fleet, without open edits. `thin-direct` is its load without Sluice. The target is at most 1.3 times the direct median (p50).",
-			[]string{thinDirect, thinThird},
-			[]string{"TDS 7.4: p50 (ms)", tds74, "TDS 7.1: p50 (ms)", tds71, p99, result},
 		},
 		realisticHeading: {
 			"`direct` runs without Sluice, and `realistic` has one node.",
@@ -62,7 +51,7 @@ func summarize(heading, section, stamp string) (string, bool) {
 	anchor := strings.ToLower(strings.ReplaceAll(strings.Trim(heading, "#\n "), " ", "-"))
 	return strings.Join([]string{
 		paragraphs(section)[0],
-		s.explanation + " There are [more variants and figures](../../scripts/mission/results.md#" + anchor + ").",
+		s.explanation + " The server is emulated. [scripts/mission](../../scripts/mission/README.md#" + anchor + ") explains the method.",
 		stamp,
 		strings.Join(table, "\n"),
 	}, "\n\n") + "\n", true

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -56,7 +55,7 @@ func parse(args []string, out io.Writer) (*options, error) {
 	fs.StringVar(&o.pooling, "pooling", "transaction", "proxy.pooling of the nodes: transaction or session")
 	fs.StringVar(&o.dsn, "dsn", "", "sqlserver://user:password@host:port of a SQL Server with databases app1, app2 and so on, instead of embedded servers")
 	fs.StringVar(&o.backendTLS, "backend-tls", "required", "with --dsn: backend_tls.mode of the nodes")
-	fs.StringVar(&o.out, "out", "", "folder for the report; with all, docs/results if not given; - for none")
+	fs.StringVar(&o.out, "out", "", "folder for a report with charts and data; empty or - for none")
 	fs.StringVar(&o.keep, "keep", "", "folder for configurations and logs, which are kept")
 	fs.StringVar(&o.sluice, "sluice", "", "path of the node's program (default: build it)")
 	fs.Uint64Var(&o.seed, "seed", 1, "of what clients do at random")
@@ -77,9 +76,6 @@ func (o *options) complete(wanted []string) error {
 	all := scenarios()
 	if slices.Contains(wanted, "all") {
 		o.chosen = all
-		if o.out == "" && !o.injectDefect {
-			o.out = filepath.Join("docs", "results")
-		}
 	} else {
 		for _, name := range wanted {
 			i := slices.Index(names(all), name)

@@ -25,7 +25,7 @@ func writeReport(o *options, rows []row) error {
 	return errors.Join(writeSummary(o, rows), writeDetails(o, rows))
 }
 
-// writeSummary writes the page for users.
+// writeSummary writes the table of all scenarios.
 func writeSummary(o *options, rows []row) error {
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return err
@@ -35,8 +35,8 @@ func writeSummary(o *options, rows []row) error {
 	if o.short {
 		form = " This is the short form."
 	}
-	fmt.Fprintf(&b, "# Scenarios\n\n%s%s [scripts/scenarios](../../scripts/scenarios/README.md) explains the columns, and links to the conditions and charts of each scenario.\n\n",
-		o.stamp.Sentence(), form)
+	fmt.Fprintf(&b, "# Scenarios\n\n%s%s `scripts/scenarios/README.md` explains the columns. The [details](%s) have the conditions and charts of each scenario.\n\n",
+		o.stamp.Sentence(), form, detailsFile)
 	fmt.Fprintf(&b, "Clients, servers, nodes, Redis and HAProxy share these cores, so the throughput figures are comparable only within one run and do not show a node's capacity. The database is %s.\n\n", o.database())
 	heads := columnTitles().cells()
 	fmt.Fprintf(&b, "| %s |\n|%s\n", strings.Join(heads, " | "), strings.Repeat("---|", len(heads)))
@@ -52,7 +52,7 @@ func writeSummary(o *options, rows []row) error {
 
 // writeDetails writes each scenario's conditions, charts and data.
 func writeDetails(o *options, rows []row) error {
-	charts := filepath.Join(o.detailsDir(), chartsDir)
+	charts := filepath.Join(o.out, chartsDir)
 	if err := os.MkdirAll(charts, 0o755); err != nil {
 		return err
 	}
@@ -63,15 +63,7 @@ func writeDetails(o *options, rows []row) error {
 			return err
 		}
 	}
-	return errors.Join(o.stamp.WritePage(filepath.Join(o.detailsDir(), detailsFile), b.String()), writeData(o, rows))
-}
-
-// detailsDir returns the folder of the details. They stay out of the manual.
-func (o *options) detailsDir() string {
-	if filepath.Clean(o.out) == filepath.Join("docs", "results") {
-		return filepath.Join("scripts", "scenarios", "results")
-	}
-	return o.out
+	return errors.Join(o.stamp.WritePage(filepath.Join(o.out, detailsFile), b.String()), writeData(o, rows))
 }
 
 func (o *options) database() string {
@@ -199,7 +191,7 @@ func writeData(o *options, rows []row) error {
 		}
 		all = append(all, e)
 	}
-	return publish.WriteJSON(filepath.Join(o.detailsDir(), dataFile), all)
+	return publish.WriteJSON(filepath.Join(o.out, dataFile), all)
 }
 
 func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

@@ -36,10 +36,8 @@ func TestStampDescribesTheCheckout(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, dir := range []string{"docs/results", "scripts/rig/results"} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
+	if err := os.MkdirAll("docs/results", 0o700); err != nil {
+		t.Fatal(err)
 	}
 	publish("docs/results/a.md", "unknown")
 	if err := os.CopyFS(".", fstest.MapFS{versionFile: {Data: []byte("1.2.3\n")}}); err != nil {
@@ -50,8 +48,7 @@ func TestStampDescribesTheCheckout(t *testing.T) {
 	git("-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-m", "First")
 	head := git("rev-parse", "HEAD")[:8]
 	publish("docs/results/a.md", head)
-	publish("scripts/rig/results.md", head)
-	publish("scripts/rig/results/a.md", head)
+	publish("docs/results/b.md", head)
 	publish("other.md", head)
 	publish("other.md", head+" (dirty)")
 	if got := NewStamp(t.Context(), "rig").Sentence(); !strings.Contains(got, "with Sluice 1.2.3:") {

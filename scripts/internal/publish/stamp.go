@@ -56,14 +56,13 @@ func (s Stamp) Sentence() string {
 }
 
 // checkout returns the state of the working directory's repository. It ignores
-// docs/results and the results in a rig's folder, so that one published result does not make the next one dirty.
+// docs/results, so that one published result does not make the next one dirty.
 func checkout(ctx context.Context) (commit string, dirty bool) {
 	head, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
 	if err != nil {
 		return "unknown", false
 	}
-	changes, err := exec.CommandContext(ctx, "git", "--no-optional-locks", "status", "--porcelain", "--", ":/",
-		":(top,exclude)docs/results", ":(top,exclude)scripts/*/results.md", ":(top,exclude)scripts/*/results/*").Output()
+	changes, err := exec.CommandContext(ctx, "git", "--no-optional-locks", "status", "--porcelain", "--", ":/", ":(top,exclude)docs/results").Output()
 	return strings.TrimSpace(string(head)), err != nil || len(changes) > 0
 }
 
