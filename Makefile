@@ -115,7 +115,7 @@ build: ## build bin/sluice and bin/loadgen
 	$(GO) build -o bin/loadgen ./cmd/loadgen
 
 generate: ## write the generated references, manual page, chart schema and figures; with helm, also docker/kubernetes
-	$(GO) generate ./configs ./cmd/node/internal/cli/command ./docker/internal/tests ./internal/wait
+	$(GO) generate ./configs ./cmd/node/internal/admin/telemetry ./cmd/node/internal/cli/command ./docker/internal/tests ./internal/wait
 	$(TEST) -count=1 ./scripts/lint -run 'TestReadmeQuotesTheResults|TestResultsBeginWithTheirConclusion' -update
 
 release-check: $(RELEASE_STAGES) ## run every test at its full length

@@ -3,6 +3,7 @@ package configs
 import (
 	"bytes"
 	"os"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -70,6 +71,20 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 	for path := range meanings {
 		if !known[path] {
 			t.Errorf("doc_meanings.go explains %s, which is not a key", path)
+		}
+	}
+}
+
+// A key in a list has no flag, so nothing would show its usage tag.
+func TestKeysInListsHaveNoUsageTag(t *testing.T) {
+	for _, list := range schema() {
+		if !list.isGroup() || list.typ.Kind() != reflect.Slice {
+			continue
+		}
+		for _, f := range fieldsOf(reflect.New(list.typ.Elem()).Elem()) {
+			if f.Tag.Get("usage") != "" {
+				t.Errorf("%s[].%s has a usage tag; describe the key in doc_meanings.go instead", list.Path, f.name)
+			}
 		}
 	}
 }

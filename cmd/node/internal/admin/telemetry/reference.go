@@ -6,6 +6,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
+//go:generate go test -count=1 -vet=off -run ^TestReferenceIsDocumented$ . -update
+
 // family describes one metric: its HELP and TYPE lines, and its row in
 // docs/reference/metrics.md.
 type family struct {

@@ -80,7 +80,7 @@ func TestReferenceIsDocumented(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(doc) != want {
-		t.Error("docs/reference/metrics.md is not what the code says: run this test with -update")
+		t.Error("docs/reference/metrics.md is not what the code says: run make generate")
 	}
 	known := familiesByName()
 	for _, name := range regexp.MustCompile(`\b(proxy|go|process)_[a-z_]+`).FindAllString(head+tail, -1) {
