@@ -155,15 +155,15 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 	}
 }
 
-func TestReferenceListsEveryKindOfQuery(t *testing.T) {
+func TestDesignListsEveryKindOfQuery(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../../../docs/reference/verify.md")
+	page, err := os.ReadFile("DESIGN.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range queryChecks() {
 		if !bytes.Contains(page, []byte("`"+c.id+"`")) {
-			t.Errorf("%s is missing from the reference", c.id)
+			t.Errorf("%s is missing from DESIGN.md", c.id)
 		}
 	}
 }
