@@ -85,7 +85,7 @@ type Proxy struct {
 
 	// MaxClientConnections limits the clients of this node.
 	MaxClientConnections int           `mapstructure:"max_client_connections" live:"true" usage:"maximum number of client connections to this node (0: unlimited)"`
-	ClientKeepAlive      time.Duration `mapstructure:"client_keep_alive" usage:"idle time before TCP keep-alive probes on client and backend connections (0: 15 seconds)"`
+	ClientKeepAlive      time.Duration `mapstructure:"client_keep_alive" usage:"idle time before TCP keep-alive probes on client connections (0: 15 seconds)"`
 	PacketSizeLimit      int           `mapstructure:"packet_size_limit" usage:"maximum TDS packet size negotiated with a client, in bytes, from 512 to 32767"`
 	MARSMemory           int           `mapstructure:"mars_memory" live:"true" usage:"maximum memory, in MiB, for buffering the unread results of MARS and stalled clients (0: no buffering, and MARS is disabled)"`
 	ProxyProtocolFrom    []string      `mapstructure:"proxy_protocol_from" usage:"addresses or networks of load balancers that are trusted to send a PROXY protocol header, separated by commas"`

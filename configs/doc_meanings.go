@@ -26,7 +26,7 @@ var meanings = map[string]string{
 	"proxy.pooling":    "A changed [mode](../concepts.md#pooling-modes) applies to new logins. Leaving `transaction` can also [convert connected clients](../pooling.md#return-to-session-pooling).",
 	"proxy.admin_addr": "See [Ports](../security.md#ports).",
 
-	"proxy.client_keep_alive": "It also sets how soon a [vanished client](guarantees.md#vanished-clients) is detected.",
+	"proxy.client_keep_alive": "It also sets how soon a [vanished client](guarantees.md#vanished-clients) is detected. Backends use it only with `pool.dead_server_timeout: 0`.",
 	"proxy.mars_memory":       "It also applies without MARS. [MARS commands](guarantees.md#mars), [unread results](guarantees.md#unread-results) and [large requests](guarantees.md#large-requests) each have a share. A [memory limit](../sizing.md#memory) changes the default.",
 
 	"proxy.address_as_host": "A shared backend keeps its first client's address, unless `pool.match_host_name` separates the addresses.",
