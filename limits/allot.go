@@ -5,9 +5,7 @@ import (
 	"slices"
 )
 
-// allotment divides a bucket's slots among sessions with max-min fairness. Small demands are met in
-// full, and the other sessions split the rest equally. For example, with 10 slots, demands of 2, 7
-// and 9 give fair shares of 2, 4 and 4.
+// allotment is the division of a bucket's slots among sessions, from which grants and recalls follow.
 //
 // Slots that nobody needs are also handed out equally (R17). A node can then serve its next request
 // without a ledger call, even during a ledger outage.
@@ -18,40 +16,34 @@ type allotment struct {
 	held   map[Session]int
 	unmet  int // total shortfall of the sessions below their fair share
 	excess int // total excess of the sessions above their fair share
+
+	// A session above its fair share may return nothing for minutes: it may be dead, or its requests blocked.
+	// So each starved session gets one slot from the donors, even if those are below their fair shares.
+	starved []Session // their requests have waited long, and they own only fixed slots
+	donors  []Session // they own at least two slots that are not fixed
 }
 
-// allot computes the fair shares. The remainder of the division goes to the sessions
-// that have waited longest.
-func (p *pool) allot() *allotment {
+// allot computes the fair shares. fixed has the Item.Fixed of each session that reports it.
+func (p *pool) allot(fixed map[Session]int) *allotment {
 	a := &allotment{limit: p.limit.Max, free: p.limit.Max, fair: map[Session]int{}, held: map[Session]int{}}
-	order := sorted(p.shares)
-	slices.SortStableFunc(order, func(x, y Session) int { return cmp.Compare(p.shares[x].demand, p.shares[y].demand) })
-	rest, level := max(a.limit, 0), -1
-	for i, s := range order {
-		sh := p.shares[s]
+	a.divideByDemand(p)
+	a.divideBeyondFixed(p, fixed)
+	for s, sh := range p.shares {
 		a.held[s] = sh.held
 		a.free -= sh.held
-		if level < 0 && sh.demand > rest/(len(order)-i) {
-			level = rest / (len(order) - i) // this session and all later ones want more than an equal share of the rest
-		}
-		a.fair[s] = sh.demand
-		if level >= 0 {
-			a.fair[s] = level
-		}
-		rest -= a.fair[s]
-	}
-	slices.SortStableFunc(order, func(x, y Session) int {
-		return cmp.Or(cmp.Compare(p.shares[y].age, p.shares[x].age), cmp.Compare(x, y))
-	})
-	for _, s := range order {
-		if rest > 0 && a.fair[s] < p.shares[s].demand {
-			a.fair[s]++
-			rest--
-		}
-		a.unmet += max(a.fair[s]-a.held[s], 0)
-		a.excess += max(a.held[s]-a.fair[s], 0)
+		a.unmet += max(a.fair[s]-sh.held, 0)
+		a.excess += max(sh.held-a.fair[s], 0)
 	}
 	return a
+}
+
+// freeFor returns the free slots that s may take. One is left for each other starved session.
+func (a *allotment) freeFor(s Session) int {
+	free := a.free - len(a.starved)
+	if slices.Contains(a.starved, s) {
+		return min(max(free, 0)+1, a.free)
+	}
+	return free
 }
 
 // grant returns how many free slots session s gets. It adds three amounts:
@@ -63,14 +55,15 @@ func (p *pool) allot() *allotment {
 // The last two apply only if no other session lacks slots. The third shrinks as free slots run out,
 // so that the last slots are granted one at a time.
 func (a *allotment) grant(s Session, ahead int) int {
-	if a.free <= 0 {
+	free := a.freeFor(s)
+	if free <= 0 {
 		return 0
 	}
-	n := min(max(a.fair[s]-a.held[s], 0), a.free)
+	n := min(max(a.fair[s]-a.held[s], 0), free)
 	if a.unmet > max(a.fair[s]-a.held[s], 0) {
 		return n
 	}
-	free := a.free - n
+	free -= n
 	stock := min(max(ceil(a.limit, len(a.held))-a.held[s]-n, 0), free)
 	free -= stock
 	more := 0
@@ -83,14 +76,17 @@ func (a *allotment) grant(s Session, ahead int) int {
 // slotsToReturn returns how many slots s should give back as they become idle. The ledger recalls
 // slots when its free ones cannot bring every session up to its fair share, or when sessions own
 // more than a lowered limit. Each session above its fair share contributes in proportion to its
-// excess.
+// excess. A donor returns at least one slot while a starved session has no free one to take.
 func (a *allotment) slotsToReturn(s Session) int {
 	mine := max(a.held[s]-a.fair[s], 0)
 	deficit := a.unmet - a.free
-	if deficit <= 0 || mine == 0 {
-		return 0
+	switch {
+	case deficit > 0 && mine > 0:
+		return min(mine, ceil(deficit*mine, a.excess))
+	case len(a.starved) > max(a.free, 0) && slices.Contains(a.donors, s):
+		return 1
 	}
-	return min(mine, ceil(deficit*mine, a.excess))
+	return 0
 }
 
 func ceil(a, b int) int { return (a + b - 1) / b }

@@ -24,7 +24,7 @@ type bucketState struct {
 	useReportedAt time.Duration // when use arrived
 
 	claimed      int  // the node's fair share of the slots; see updateClaim
-	protected    int  // the part of claimed that the node keeps despite bursts on other nodes; see division.addStandby
+	protected    int  // the part of claimed that the node does not lend as idle; see division.addStandby
 	lendsReserve bool // see division.lendsReserve
 	claimExpiry  time.Duration
 
@@ -38,6 +38,7 @@ type bucketState struct {
 
 	urgent         bool // sync this bucket without waiting for the next heartbeat
 	reportedDemand int  // the demand in the last Sync that included this bucket
+	reportedFixed  int  // the fixed slots in that Sync
 	pollAfter      time.Duration
 	nextPoll       time.Duration
 	surplusSince   time.Duration // when the node began to own more than it needs; 0 if it does not

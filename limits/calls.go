@@ -236,7 +236,7 @@ const maxUnchangedPerSync = 32
 func (n *Node) newSync() *Sync {
 	l := &n.ledger
 	n.seq++
-	s := &Sync{Epoch: n.epoch, Session: n.session, Seq: n.seq, Ack: n.members.version, Pins: map[string]string{}, Forgets: true}
+	s := &Sync{Epoch: n.epoch, Session: n.session, Seq: n.seq, Ack: n.members.version, Pins: map[string]string{}, Forgets: true, ReportsFixed: true}
 	for w, boot := range n.heartbeats.reportedBootIDs {
 		s.Pins[w] = boot
 	}
@@ -253,7 +253,7 @@ func (n *Node) newSync() *Sync {
 	for i, name := range n.names {
 		b := n.buckets[name]
 		turn := (i-n.rotationStart+len(n.names))%len(n.names) < maxUnchangedPerSync
-		if turn || due(b) || b.reportedDemand != b.demand() || b.recalled > 0 {
+		if turn || due(b) || b.reportedDemand != b.demand() || b.reportedFixed != b.fixed() || b.recalled > 0 {
 			s.Items = append(s.Items, n.syncItem(b))
 		}
 	}
@@ -269,6 +269,7 @@ func (n *Node) syncItem(b *bucketState) Item {
 		i.Moves = append(i.Moves, b.loans.startMove(id))
 	}
 	i.Demand = b.demand()
+	i.Fixed = b.fixed()
 	n.deductReturned(b, i.Return)
 	disputed := min(b.disputed, i.Return)
 	b.disputed -= disputed
@@ -276,6 +277,7 @@ func (n *Node) syncItem(b *bucketState) Item {
 	b.surplus = 0
 	b.urgent = false
 	b.reportedDemand = i.Demand
+	b.reportedFixed = i.Fixed
 	if b.use.Waiting > 0 {
 		b.pollAfter = min(max(2*b.pollAfter, pollMin), pollMax)
 		b.nextPoll = n.now.Truncate(b.pollAfter) + b.pollAfter // aligned, so that buckets share a Sync

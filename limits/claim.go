@@ -66,7 +66,8 @@ func (n *Node) computeClaim(b *bucketState) (claimed, protected int, lendsReserv
 }
 
 // slotsOfDeadProcesses returns the slots that were last reported by processes that have left gossip and no
-// longer call the ledger. They stay unusable until those sessions are reaped.
+// longer call the ledger. They stay unusable until those sessions are reaped. The ledger divides them
+// nevertheless, and would let no node take turns with another for the few that remain.
 func (n *Node) slotsOfDeadProcesses(b *bucketState) (slots int) {
 	for _, s := range n.members.sessions {
 		if g := n.watching.seen[s]; g.last-g.since > 2*n.p.Heartbeat && !slices.Contains(n.peers, s.Process()) {
@@ -85,6 +86,9 @@ func (b *bucketState) demand() int {
 	}
 	return slots + b.loans.slotsInState(lentOut)
 }
+
+// fixed returns the part of the demand that cannot serve the node's waiting requests (Item.Fixed).
+func (b *bucketState) fixed() int { return b.use.Fixed + b.loans.slotsInState(lentOut) }
 
 // demandFell reports whether the ledger may be keeping slots for demand that has passed.
 func (b *bucketState) demandFell() bool { return b.demand() < b.reportedDemand }

@@ -129,8 +129,8 @@ func (d division) divide(slots int) int {
 			continue
 		}
 		rest--
-		// Until a slot's holder learns that it must give the slot up, two nodes claim it, and the ledger reduces the
-		// larger claim. So yield to a node with more kept connections, whose larger claim would otherwise always lose.
+		// Until a slot's holder learns that it must give the slot up, two nodes claim it. With so few slots, the ledger
+		// ignores Item.Fixed and reduces the larger claim. So yield to a node with more kept connections.
 		if level == 0 && p.Kept > mine.Kept && !holds(p) && !holds(mine) {
 			return 0
 		}

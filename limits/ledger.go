@@ -31,9 +31,24 @@ type account struct {
 	lastDeclare   uint64 // sequence number of the last applied Declare
 	eligible      bool   // every session has acknowledged a list that includes this one (R13)
 	booked        bool
-	forgets       bool // value of Sync.Forgets in the session's last Sync
+	forgets       bool   // value of Sync.Forgets in the session's last Sync
+	fixed         Counts // the latest Item.Fixed of each bucket; nil unless the last Sync had ReportsFixed
 	pins          map[string]string
 	moved         []string // loans moved to the session, to report in its next Sync reply
+}
+
+// recordFixed stores the Item.Fixed of a Sync, or forgets all such numbers if the Sync reports none.
+func (a *account) recordFixed(op Sync) {
+	if !op.ReportsFixed {
+		a.fixed = nil
+		return
+	}
+	if a.fixed == nil {
+		a.fixed = Counts{}
+	}
+	for _, i := range op.Items {
+		a.fixed[i.Bucket] = max(i.Fixed, 0)
+	}
 }
 
 // pool is the ledger's record of a bucket: its limit and each session's share.
@@ -155,9 +170,25 @@ func (l *Ledger) shares(s Session, names []string) map[string]Share {
 		if p == nil {
 			continue
 		}
-		out[b] = p.shareFor(s, p.allot(), false)
+		out[b] = p.shareFor(s, l.allotFor(s, b), false)
 	}
 	return out
+}
+
+// allotFor divides a bucket's slots for a reply to caller. If the caller does not report its fixed slots, those of
+// all sessions are ignored, as in the scripts of earlier releases.
+func (l *Ledger) allotFor(caller Session, bucket string) *allotment {
+	p := l.buckets[bucket]
+	if l.sessions[caller].fixed == nil {
+		return p.allot(nil)
+	}
+	fixed := make(map[Session]int, len(p.shares))
+	for s := range p.shares {
+		if a := l.sessions[s]; a != nil && a.fixed != nil {
+			fixed[s] = a.fixed[bucket]
+		}
+	}
+	return p.allot(fixed)
 }
 
 func (l *Ledger) sync(op Sync, replid string) Reply {
@@ -180,6 +211,7 @@ func (l *Ledger) sync(op Sync, replid string) Reply {
 	a.seq = op.Seq
 	a.pins = op.Pins
 	a.forgets = op.Forgets
+	a.recordFixed(op)
 	a.renewals++
 	a.ack = max(a.ack, min(op.Ack, l.version))
 	l.markEligible(a)
@@ -252,10 +284,10 @@ func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 		to.moved = append(to.moved, m.Loan)
 		moved = append(moved, m.Loan)
 	}
-	al := p.allot()
+	al := l.allotFor(s, i.Bucket)
 	if l.open && l.mayOwnSlots(a) && mine.declared >= 0 {
 		mine.held += al.grant(s, i.Ahead)
-		al = p.allot()
+		al = l.allotFor(s, i.Bucket)
 	}
 	out := p.shareFor(s, al, i.Return > 0)
 	out.Moved = moved

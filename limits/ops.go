@@ -29,10 +29,13 @@ type Sync struct {
 	// recovery, it will restore a bucket's limit only if it serves the bucket or owns slots in it.
 	// Nodes of the first release restore the other limits too.
 	Forgets bool `json:"forgets"`
+	// ReportsFixed means that the items have the field Fixed. Releases before 0.19.0 omit both, also when
+	// they relay the call.
+	ReportsFixed bool `json:"reports_fixed,omitempty"`
 }
 
-// Item is the part of a Sync for one bucket. Demand, Age and Ahead are absolute values
-// that replace earlier ones.
+// Item is the part of a Sync for one bucket. Demand, Fixed, Age and Ahead are absolute
+// values that replace earlier ones.
 type Item struct {
 	Bucket string `json:"b"`
 	Return int    `json:"ret,omitempty"`
@@ -40,6 +43,9 @@ type Item struct {
 	Age    int64  `json:"age,omitempty"` // how long the oldest queued request has waited, in milliseconds
 	Ahead  int    `json:"ahead,omitempty"`
 	Moves  []Move `json:"moves,omitempty"`
+	// Fixed is the part of Demand that does not turn over: slots that idle clients hold, and reserved or lent
+	// ones. It affects only fair shares.
+	Fixed int `json:"fixed,omitempty"`
 }
 
 // Move transfers ownership of lent slots to the borrower.

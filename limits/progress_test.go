@@ -126,8 +126,9 @@ func simulateProgress(seed uint64, setUp func(*world)) *progress {
 // It takes the flags -sim.seeds, -sim.first and -sim.seed.
 func TestSimulationProgress(t *testing.T) { checkProgress(t, func(*world) {}) }
 
-func checkProgress(t *testing.T, setUp func(*world)) {
-	first, seeds := *simFirst, *simSeeds
+// progressSeeds returns the first seed and the number of schedules for a test of progress.
+func progressSeeds() (first uint64, seeds int) {
+	first, seeds = *simFirst, *simSeeds
 	switch {
 	case *simSeed != 0:
 		first, seeds = *simSeed, 1
@@ -136,6 +137,11 @@ func checkProgress(t *testing.T, setUp func(*world)) {
 	case seeds == 0:
 		seeds = 21
 	}
+	return first, seeds
+}
+
+func checkProgress(t *testing.T, setUp func(*world)) {
+	first, seeds := progressSeeds()
 	var unused, wait time.Duration
 	for seed := first; seed < first+uint64(seeds); seed++ {
 		p := simulateProgress(seed, setUp)

@@ -57,7 +57,7 @@ func (n *Node) updateBucket(b *bucketState) {
 		b.urgent = true
 	}
 	n.updateClaim(b)
-	n.limitRecall(b)
+	n.cancelStaleRecall(b)
 	n.updateSurplus(b)
 	retire := b.loans.returnUnneeded(b.available()-max(b.need(), b.claimed), b.spare(), n.now)
 	at := n.sessionState()
@@ -75,16 +75,11 @@ func (n *Node) updateBucket(b *bucketState) {
 	b.resting = b.atRest(n.members.equalShare(b.limit.Max))
 }
 
-// limitRecall reduces the number of slots that the ledger has recalled for other sessions, so that the node keeps
-// b.protected. The ledger recalls from the session with the most slots, and does not know which connections are in long
-// use (Need.Kept).
-func (n *Node) limitRecall(b *bucketState) {
-	switch {
-	case b.overLimit:
-	case n.ledger.failures > 0: // the slots cannot be returned, and peers can borrow them instead
+// cancelStaleRecall forgets the ledger's recall for other sessions while the ledger is unreachable. The slots cannot
+// be returned, and peers can borrow them instead.
+func (n *Node) cancelStaleRecall(b *bucketState) {
+	if n.ledger.failures > 0 && !b.overLimit {
 		b.recalled = 0
-	case b.protected > 0:
-		b.recalled = min(b.recalled, max(b.entitled()-b.protected, 0))
 	}
 }
 

@@ -26,6 +26,8 @@ type gov struct {
 	reserve       ReserveState
 	retained      int // the limit that includes the unused slot of the reserve, or the inspection slot
 	inspection    inspection
+	keys          int     // pool keys in regular use
+	queries       []query // the requests in progress, in a world that calls runQueries
 }
 
 // want is how many connections clients would use.
@@ -179,6 +181,17 @@ func (g *gov) serve() {
 // kept is how many of the connections in use are not released.
 func (g *gov) kept() int { return min(g.p.h.kept[g.bucket], g.inUse) }
 
+// fixed returns the number of fixed slots that the governor reports, given the kept and reserved ones.
+func (g *gov) fixed(kept int) int {
+	switch w := g.p.h.w; {
+	case w.wrongFixed && !w.calm:
+		return w.rnd.IntN(3*w.size) - w.size
+	case g.inspection == running: // the kept connections run blocked requests
+		return kept - g.kept()
+	}
+	return kept
+}
+
 // freeReserve returns 1 if the governor keeps a slot unused for its reserve, and otherwise 0.
 func (g *gov) freeReserve() int {
 	if g.inspection != noInspection {
@@ -207,6 +220,9 @@ func (g *gov) report(always bool) {
 		u.Reserve = g.reserve
 	}
 	g.reportInspection(&u)
+	u.Keys = g.keys
+	u.Fixed = g.fixed(u.Kept)
+	u.Kept += g.slowQueries()
 	if !always && u == g.lastReported && (u.Waiting == 0 || g.lastServedAt-g.reportedAt < time.Second) {
 		return
 	}

@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"time"
@@ -46,20 +47,35 @@ func (p *proc) later(d time.Duration, f func()) {
 // gossip sends the process its list of peers and their needs and lendable slots, with some delay.
 func (p *proc) gossip() {
 	w := p.h.w
-	var peers []Process
+	var peers Peers
 	for _, o := range w.hosts {
-		if o == p.h || o.proc == nil || w.cut[[2]int{o.index, p.h.index}] {
+		if o == p.h || o.proc == nil || !o.proc.alive || w.cut[[2]int{o.index, p.h.index}] || !p.h.sees(o) {
 			continue
 		}
-		if o.proc.alive {
-			peers = append(peers, o.proc.node.self)
-			if !w.noReports {
-				p.step(o.proc.hintFor(p.h))
-			}
+		if o.name == p.h.name {
+			peers.Siblings = append(peers.Siblings, o.proc.node.self)
+		} else {
+			peers.Processes = append(peers.Processes, o.proc.node.self)
+		}
+		if !w.noReports && !p.h.outdated[o] {
+			p.step(o.proc.hintFor(p.h))
 		}
 	}
-	p.step(Peers{Processes: peers})
+	p.step(peers)
 	p.later(600*time.Millisecond+w.upTo(600*time.Millisecond), p.gossip)
+}
+
+// sees reports whether gossip shows o to h. Only its own node knows of a previous process.
+func (h *host) sees(o *host) bool { return !h.unseen[o] && (o.successor == nil || o.name == h.name) }
+
+// reaches reports whether h can send m to o. A successor passes all messages but loans between its previous process
+// and other nodes.
+func (h *host) reaches(o *host, m Msg) bool {
+	if h.name == o.name || h.successor == nil && o.successor == nil {
+		return !h.unseen[o]
+	}
+	_, borrows := m.(Borrow)
+	return !borrows && !h.unseen[cmp.Or(o.successor, o)]
 }
 
 // hintFor returns what gossip tells host h about the process.
@@ -101,7 +117,7 @@ func (p *proc) do(x Effect) {
 		p.deliverInOrder(&g.inbox, func() { g.entitle(x) })
 	case Send:
 		for _, o := range w.hosts {
-			if o.proc != nil && o.proc.node.self == x.To {
+			if o.proc != nil && o.proc.node.self == x.To && p.h.reaches(o, x.Msg) {
 				p.send(o, x.Msg)
 			}
 		}

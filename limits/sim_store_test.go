@@ -25,6 +25,7 @@ func (l *Ledger) clone() *Ledger {
 	for s, a := range l.sessions {
 		b := *a
 		b.pins, b.moved = maps.Clone(a.pins), slices.Clone(a.moved)
+		b.fixed = maps.Clone(a.fixed)
 		c.sessions[s] = &b
 	}
 	for n, p := range l.buckets {
@@ -65,6 +66,9 @@ func (p *proc) callLedger(c CallLedger) {
 	if by == nil {
 		return
 	}
+	if p.h.older || by.older || w.noFixed {
+		c.Op = withoutFixed(c.Op)
+	}
 	attempt := func(reply bool) {
 		st := w.storeFor(by)
 		if st == nil || !st.up {
@@ -84,6 +88,15 @@ func (p *proc) callLedger(c CallLedger) {
 	if !w.calm && w.chance(0.02) {
 		w.after(w.upTo(12*time.Second), func() { attempt(false) })
 	}
+}
+
+// withoutFixed returns an op as a release before 0.19.0 sends or relays it.
+func withoutFixed(op Op) Op {
+	if s, isSync := op.(Sync); isSync {
+		s.ReportsFixed = false
+		return s
+	}
+	return op
 }
 
 func (w *world) storeDelay() time.Duration {

@@ -55,6 +55,7 @@ func setupOf(seed uint64) simSetup {
 func simulate(seed uint64, length time.Duration, off ruleSet, pauses bool) *world {
 	w := newWorld(seed, setupOf(seed), off)
 	w.stopAtViolation = *simSeed == 0
+	w.wrongFixed = seed/8%2 == 0 && seed%2 == 1
 	w.enableTrace()
 	w.after(w.upTo(time.Second), w.changeDemand)
 	w.after(12*time.Second, func() { w.injectFaults(length, pauses) })

@@ -66,6 +66,8 @@ type world struct {
 	logins          int
 	calm            bool
 	noReports       bool    // gossip delivers no reports of spare slots
+	noFixed         bool    // the ledger never learns of fixed slots
+	wrongFixed      bool    // until the fleet is calm, governors report arbitrary numbers of fixed slots
 	cpu             float64 // the share of a core that each keeper gets; 0 means unlimited
 	stopAtViolation bool    // stop at the first violation
 	peak            map[string]int
@@ -95,6 +97,11 @@ type host struct {
 	name  string
 	rate  float64       // speed of the host's clock
 	base  time.Duration // offset of the host's clock
+
+	unseen    map[*host]bool // peers that gossip omits on this host, and that it cannot send to
+	outdated  map[*host]bool // peers whose reports no longer reach this host
+	successor *host          // if set, this host stands for a previous process of that one
+	queryTime time.Duration  // typical length of a request, in a world that calls runQueries
 
 	proc  *proc
 	want  map[string]int // demand by bucket

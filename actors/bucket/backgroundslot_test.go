@@ -7,6 +7,8 @@ import (
 
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
+
+	"sluice.internal/sluice.git/internal/pooling/holding"
 )
 
 func backgroundSlotTraffic(t *testing.T, limit int) *traffic {
@@ -253,6 +255,26 @@ func TestOptionalRequestNeedsTheBackgroundSlot(t *testing.T) {
 		out := x.st.acquire(r, x.st.now)
 		if _, dials := out[0].(doDial); dials != c.served || r.queued || !c.served && x.st.usage() != before {
 			t.Errorf("%+v: effects %#v, usage %+v", c, out, x.st.usage())
+		}
+	}
+}
+
+// A running request is not fixed, however slow it is. Nor is a connection that a waiter would get.
+func TestFixedConnections(t *testing.T) {
+	x := backgroundSlotTraffic(t, 30)
+	x.carryOut(x.st.entitle(Entitle{Version: 1, Slots: 3}))
+	x.holdConnections(2)
+	x.run(2 * longLeaseThreshold)
+	x.st.now = x.now
+	for kind, fixed := range map[holding.Kind]int{
+		holding.Running: 1, holding.Available: 1,
+		holding.Edit: 3, holding.Pin: 3, holding.Other: 3, holding.Inspectable: 3, holding.Uninspected: 3,
+	} {
+		for _, l := range x.st.conns.leases {
+			l.Holding.Set(kind)
+		}
+		if u := x.st.usage(); u.Kept != 3 || u.Fixed != fixed {
+			t.Errorf("kind %d: %d of %d kept connections are fixed, want %d of 3", kind, u.Fixed, u.Kept, fixed)
 		}
 	}
 }

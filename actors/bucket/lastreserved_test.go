@@ -65,7 +65,7 @@ func TestLastReservedConnectionOutlastsALowerLimit(t *testing.T) {
 	for slots := range 5 {
 		x := reservingTraffic(t, 5)
 		x.block()
-		if u := x.st.usage(); !u.ReserveFree || u.InUse != 5 || u.Kept != 5 {
+		if u := x.st.usage(); !u.ReserveFree || u.InUse != 5 || u.Kept != 5 || u.Fixed < 1 {
 			t.Errorf("the slot is not reported as kept: %+v", u)
 		}
 		x.grantSlots(Entitle{Slots: slots})

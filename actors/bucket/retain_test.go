@@ -95,7 +95,7 @@ func TestBackgroundSlotStaysKeptDuringAQuery(t *testing.T) {
 	x, _ := editingTraffic(t)
 	x.wantLookup("", true)
 	x.lookUp("")
-	if u := x.st.usage(); x.st.conns.backgroundLeases != 1 || u.InUse != 4 || u.Kept != 4 {
+	if u := x.st.usage(); x.st.conns.backgroundLeases != 1 || u.InUse != 4 || u.Kept != 4 || u.Fixed < 1 {
 		t.Errorf("usage: %+v", u)
 	}
 }

@@ -22,7 +22,7 @@ func fleet(b *testing.B, s *store, sessions, buckets int) limits.Epoch {
 	version := s.Do(b, limits.Hello{}).Version
 	for round := range 3 {
 		for i := range sessions {
-			op := limits.Sync{Epoch: e, Session: sessionName(i), Seq: uint64(round) + 1, Ack: version, Pins: benchPins}
+			op := limits.Sync{Epoch: e, Session: sessionName(i), Seq: uint64(round) + 1, Ack: version, Pins: benchPins, ReportsFixed: true}
 			if round == 2 {
 				op.Items = items(buckets, 3)
 			}
@@ -43,7 +43,7 @@ func bucketName(i int) string { return fmt.Sprintf("bucket-%03d", i) }
 func items(n, demand int) []limits.Item {
 	out := make([]limits.Item, n)
 	for i := range out {
-		out[i] = limits.Item{Bucket: bucketName(i), Demand: demand, Age: 12}
+		out[i] = limits.Item{Bucket: bucketName(i), Demand: demand, Fixed: 1, Age: 12}
 	}
 	return out
 }
@@ -89,7 +89,7 @@ func benchmark(b *testing.B, buckets int) {
 				}
 				for n := 0; b.Loop(); n++ {
 					st.Do(b, limits.Sync{
-						Epoch: e, Session: sessionName(n % sessions), Seq: uint64(4 + n/sessions), Ack: version, Pins: benchPins, Items: items(buckets, demand+n%3),
+						Epoch: e, Session: sessionName(n % sessions), Seq: uint64(4 + n/sessions), Ack: version, Pins: benchPins, ReportsFixed: true, Items: items(buckets, demand+n%3),
 					})
 				}
 				reportRedisTime(b, st)

@@ -47,6 +47,7 @@ func (b *bounds) limits(ls map[string]limits.Limit) {
 func (b *bounds) item(i limits.Item) {
 	b.slots("return", i.Return)
 	b.slots("demand", i.Demand)
+	b.slots("fixed", i.Fixed)
 	b.slots("ahead", i.Ahead)
 	if i.Age > maxNumber || i.Age < -maxNumber {
 		b.number("age", maxNumber+1)

@@ -271,6 +271,7 @@ func TestNumbersOutOfRange(t *testing.T) {
 		limits.Sync{Epoch: e, Session: "a", Seq: 5, Ack: 1 << 60},
 		limits.Sync{Epoch: e, Session: "a", Seq: 5, Items: []limits.Item{{Bucket: "db", Age: -1 << 62}}},
 		limits.Sync{Epoch: e, Session: "a", Seq: 5, Items: []limits.Item{{Bucket: "db", Moves: []limits.Move{{N: 1 << 40}}}}},
+		limits.Sync{Epoch: e, Session: "a", Seq: 5, Items: []limits.Item{{Bucket: "db", Fixed: 1 << 40}}},
 		limits.Recover{Have: limits.Epoch{N: 1<<64 - 1}},
 		limits.Join{Epoch: e, Session: "c", Declared: limits.Counts{"db": -1 << 62}},
 		limits.Reassert{Epoch: e, Owned: limits.Counts{"db": 1 << 30}},
@@ -283,4 +284,26 @@ func TestNumbersOutOfRange(t *testing.T) {
 			t.Errorf("%T: %v", op, err)
 		}
 	}
+}
+
+// Fixed slots affect only fairness, so a damaged number fails no call.
+func TestDamagedFixedSlots(t *testing.T) {
+	onBothServers(t, func(t *testing.T, s *server) {
+		for _, text := range []string{`7`, `null`, `"x"`, `[1]`, `{"db":"x"}`, `{"db":-4}`, `{"db":1.5}`, `{"db":1e300}`, `{"db":{}}`} {
+			st := s.open(t, text)
+			e := seedLedger(t, st)
+			account := s.client.HGet(t.Context(), st.key, "a:a").Val()
+			if err := s.client.HSet(t.Context(), st.key, "a:a", `{"fixed":`+text+`,`+account[1:]).Err(); err != nil {
+				t.Fatal(err)
+			}
+			st.Do(t, limits.Join{Epoch: e, Session: "b", Declared: limits.Counts{"db": 5}})
+			r := st.Do(t, limits.Sync{Epoch: e, Session: "b", Seq: 1, ReportsFixed: true, Items: []limits.Item{{Bucket: "db", Demand: 9}}})
+			if got := r.Buckets["db"]; r.Status != limits.OK || got.Held != 0 || got.Unmet < 2 {
+				t.Errorf("%s: %+v", text, r)
+			}
+			if r := st.Do(t, limits.Sync{Epoch: e, Session: "a", Seq: 2, ReportsFixed: true}); r.Status != limits.OK {
+				t.Errorf("%s: %+v", text, r)
+			}
+		}
+	})
 }

@@ -1,6 +1,9 @@
--- Who ought to have how much of a bucket, as in allot.go. It is worked out for
--- every bucket that a Sync names, so sorting is left out where the result does
--- not depend on the order.
+-- Who ought to have how much of a bucket, as in allot.go and fairshares.go. It is
+-- worked out for every bucket that a Sync names, so sorting is left out where the
+-- result does not depend on the order.
+
+local STARVED_AGE = 1000
+local ABOVE_ANY_AGE = 2 ^ 52 -- bounds.go limits ages to 2^50, so sums stay exact
 
 -- quotient divides as Go does, towards zero.
 local function quotient(a, b)
@@ -11,25 +14,23 @@ end
 
 local function ceil(a, b) return quotient(a + b - 1, b) end
 
--- fill shares out what is less than all want: fair by place in the list. Who
--- wants no more than the level gets it, and what that saves raises the level
--- for the others; what then does not divide goes to those who have waited
--- longest, and among equals to the first by name.
-local function fill(t, rest)
-  local fair, short = {}, {}
-  for o = FIRST, #t, WIDTH do
-    fair[o] = 0
-    if t[o + DEMAND] > 0 then short[#short + 1] = o end
-  end
+-- fill divides shared among the sessions at the places in short, beyond their
+-- bases, and writes their shares to fair. A session that wants no more than the
+-- level gets its demand, and what that saves raises the level for the others.
+-- The remainder goes to its holders if holdersFirst is set, then to the longest
+-- waits, and among equals to the first by name.
+local function fill(t, fair, shared, short, base, holdersFirst)
   local level
   repeat
-    level = quotient(rest, #short)
+    if #short == 0 then return end
+    level = quotient(shared, #short)
     local more = {}
     for i = 1, #short do
       local o = short[i]
-      local demand = t[o + DEMAND]
-      if demand <= level then
-        fair[o], rest = demand, rest - demand
+      local wants = t[o + DEMAND] - base[o]
+      if wants <= level then
+        fair[o] = t[o + DEMAND]
+        shared = shared - wants
       else
         more[#more + 1] = o
       end
@@ -37,66 +38,110 @@ local function fill(t, rest)
     local settled = #more == #short
     short = more
   until settled
-  local ages = {}
+  local ranks, sorted = {}, {}
   for i = 1, #short do
-    fair[short[i]] = level
-    ages[i] = t[short[i] + AGE]
+    local o = short[i]
+    fair[o] = base[o] + level
+    ranks[i] = t[o + AGE]
+    if holdersFirst and t[o + HELD] > fair[o] then ranks[i] = ranks[i] + ABOVE_ANY_AGE end
+    sorted[i] = ranks[i]
   end
-  rest = rest - level * #short
-  if rest == 0 then return fair end
-  table.sort(ages)
-  local least = ages[#ages - rest + 1]
-  for i = #ages - rest + 1, #ages do
-    if ages[i] > least then rest = rest - 1 end
+  local remainder = shared - level * #short
+  if remainder == 0 then return end
+  table.sort(sorted)
+  local least = sorted[#sorted - remainder + 1]
+  for i = #sorted - remainder + 1, #sorted do
+    if sorted[i] > least then remainder = remainder - 1 end
   end
   for i = 1, #short do
     local o = short[i]
-    local age = t[o + AGE]
-    if age > least then
+    if ranks[i] > least then
       fair[o] = fair[o] + 1
-    elseif age == least and rest > 0 then
-      fair[o], rest = fair[o] + 1, rest - 1
+    elseif ranks[i] == least and remainder > 0 then
+      fair[o] = fair[o] + 1
+      remainder = remainder - 1
     end
   end
-  return fair
 end
 
-local function allot(p)
-  local t = p.t
-  local limit = t[MAX]
-  local free, wanted, unmet, excess, conflict, sessions = limit, 0, 0, 0, false, 0
+local function divideByDemand(t, a)
+  local all, base = {}, {}
   for o = FIRST, #t, WIDTH do
-    local held, demand, declared = t[o + HELD], t[o + DEMAND], t[o + DECLARED]
-    free, wanted, sessions = free - held, wanted + demand, sessions + 1
-    if demand > held then unmet = unmet + demand - held else excess = excess + held - demand end
-    if declared > 0 and declared ~= limit then conflict = true end
+    all[#all + 1] = o
+    base[o] = 0
   end
-  local a = {limit = limit, free = free, unmet = unmet, excess = excess, conflict = conflict, sessions = sessions}
-  local rest = math.max(limit, 0)
-  if wanted > rest then
-    local fair = fill(t, rest)
-    a.fair, a.unmet, a.excess = fair, 0, 0
-    for o, f in pairs(fair) do
-      local held = t[o + HELD]
-      if f > held then a.unmet = a.unmet + f - held else a.excess = a.excess + held - f end
+  fill(t, a.fair, math.max(a.limit, 0), all, base, false)
+end
+
+local function divideBeyondFixed(p, a)
+  fetchAccounts()
+  local t, reporting, base = p.t, {}, {}
+  local shared, wanting = math.max(a.limit, 0), 0
+  for o = FIRST, #t, WIDTH do
+    local fixed = fixedOf(t[o], p.name)
+    if fixed then
+      reporting[#reporting + 1] = o
+      base[o] = math.min(fixed, t[o + DEMAND], t[o + HELD])
+      if t[o + DEMAND] > base[o] then wanting = wanting + 1 end
+    end
+    shared = shared - (base[o] or a.fair[o])
+  end
+  if shared < wanting then return end
+  fill(t, a.fair, shared, reporting, base, true)
+  for _, o in ipairs(reporting) do
+    local turning = t[o + HELD] - base[o]
+    if turning == 0 and t[o + DEMAND] > base[o] and t[o + AGE] >= STARVED_AGE then
+      a.starved[o] = true
+      a.starvedCount = a.starvedCount + 1
+    elseif turning > 1 then
+      a.donors[o] = true
     end
   end
+end
+
+-- allot divides a bucket's slots for a reply to caller. It reads the accounts only
+-- if fixed slots can matter: the demands exceed the limit, or a session may be starved.
+local function allot(p, caller)
+  local t = p.t
+  local fair, limit = {}, t[MAX]
+  local free, wanted, waitsLong, conflict, sessions = limit, 0, false, false, 0
+  for o = FIRST, #t, WIDTH do
+    local held, demand, declared = t[o + HELD], t[o + DEMAND], t[o + DECLARED]
+    fair[o] = demand
+    free = free - held
+    wanted = wanted + demand
+    sessions = sessions + 1
+    if demand > held and t[o + AGE] >= STARVED_AGE then waitsLong = true end
+    if declared > 0 and declared ~= limit then conflict = true end
+  end
+  local a = {limit = limit, free = free, fair = fair, conflict = conflict, sessions = sessions, starved = {}, starvedCount = 0, donors = {}}
+  local tight = wanted > math.max(limit, 0)
+  if tight then divideByDemand(t, a) end
+  if (tight or waitsLong) and fixedOf(caller, p.name) then divideBeyondFixed(p, a) end
+  local unmet, excess = 0, 0
+  for o = FIRST, #t, WIDTH do
+    local lack = fair[o] - t[o + HELD]
+    if lack > 0 then unmet = unmet + lack else excess = excess - lack end
+  end
+  a.unmet, a.excess = unmet, excess
   return a
 end
 
-local function fairOf(p, a, o)
-  if a.fair then return a.fair[o] end
-  return p.t[o + DEMAND]
+local function freeFor(a, o)
+  local free = a.free - a.starvedCount
+  if a.starved[o] then return math.min(math.max(free, 0) + 1, a.free) end
+  return free
 end
 
 -- grant is how many of the free slots the session at o gets.
 local function grant(p, a, o, ahead)
-  if a.free <= 0 then return 0 end
+  local free = freeFor(a, o)
+  if free <= 0 then return 0 end
   local held = p.t[o + HELD]
-  local lack = math.max(fairOf(p, a, o) - held, 0)
-  local n = math.min(lack, a.free)
+  local lack = math.max(a.fair[o] - held, 0)
+  local n = math.min(lack, free)
   if a.unmet > lack then return n end
-  local free = a.free - n
+  free = free - n
   local stock = math.min(math.max(ceil(a.limit, a.sessions) - held - n, 0), free)
   free = free - stock
   local more = 0
@@ -104,21 +149,12 @@ local function grant(p, a, o, ahead)
   return n + stock + more
 end
 
--- give adds granted slots and brings the allotment up to date.
-local function give(p, a, o, n)
-  if n == 0 then return end
-  local held, fair = p.t[o + HELD], fairOf(p, a, o)
-  set(p, o, HELD, held + n)
-  a.free = a.free - n
-  a.unmet = a.unmet - math.max(fair - held, 0) + math.max(fair - held - n, 0)
-  a.excess = a.excess - math.max(held - fair, 0) + math.max(held + n - fair, 0)
-end
-
 local function owe(p, a, o)
-  local mine = math.max(p.t[o + HELD] - fairOf(p, a, o), 0)
+  local mine = math.max(p.t[o + HELD] - a.fair[o], 0)
   local deficit = a.unmet - a.free
-  if deficit <= 0 or mine == 0 then return 0 end
-  return math.min(mine, ceil(deficit * mine, a.excess))
+  if deficit > 0 and mine > 0 then return math.min(mine, ceil(deficit * mine, a.excess)) end
+  if a.donors[o] and a.starvedCount > math.max(a.free, 0) then return 1 end
+  return 0
 end
 
 local PEERS = 3
@@ -128,7 +164,7 @@ local PEERS = 3
 local function peers(p, a, o, sign)
   local t, places, gaps = p.t, {}, {}
   for x = FIRST, #t, WIDTH do
-    local gap = sign * (t[x + HELD] - fairOf(p, a, x))
+    local gap = sign * (t[x + HELD] - a.fair[x])
     if x ~= o and gap > 0 then
       local i = #places + 1
       while i > 1 and gaps[i - 1] < gap do i = i - 1 end
@@ -153,7 +189,7 @@ local function answer(p, a, o, returned, moved)
     held, owes = t[o + HELD], owe(p, a, o)
     if returned then
       names = peers(p, a, o, -1)
-    elseif fairOf(p, a, o) > held then
+    elseif a.fair[o] > held then
       names = peers(p, a, o, 1)
     end
   end
@@ -170,7 +206,7 @@ local function shares(s, names)
   local out = {}
   for _, b in ipairs(names) do
     local p = pool(b)
-    if p then out[#out + 1] = quote(b) .. ':' .. answer(p, allot(p), place(p, s), false) end
+    if p then out[#out + 1] = quote(b) .. ':' .. answer(p, allot(p, s), place(p, s), false) end
   end
   return ',"buckets":{' .. concat(out, ',') .. '}'
 end

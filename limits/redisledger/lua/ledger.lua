@@ -91,6 +91,8 @@ local function quoted(names)
   return '[' .. concat(out, ',') .. ']'
 end
 
+local function quotedMap(t) return next(t) ~= nil and quote(t) or '{}' end
+
 -- fieldNames returns the rest of the names of all fields that begin with prefix.
 local function fieldNames(prefix)
   local out = {}

@@ -16,7 +16,7 @@ return main(function(op)
     local a = account(s)
     if not a then damaged('a:' .. s, 'is missing') end
     sessions[i] = format('%s:{"renewals":%.0f,"booked":%s,"clear":%s,"pins":%s,"held":{%s}}', quote(s), a.renewals,
-      tostring(a.booked), tostring(a.clear), next(a.pins) ~= nil and quote(a.pins) or '{}', concat(held[s] or {}, ','))
+      tostring(a.booked), tostring(a.clear), quotedMap(a.pins), concat(held[s] or {}, ','))
   end
   local missing = {}
   for s in pairs(known()) do

@@ -13,9 +13,20 @@ local function account(s)
     local field = 'a:' .. s
     local text = get(field)
     a = text and shape(field, parse(field, text), ACCOUNT)
+    if a and type(a.fixed) ~= 'table' then a.fixed = nil end
     accounts[s] = a
   end
   return a or nil
+end
+
+-- fixedOf returns a session's fixed slots in a bucket, nil if it reports none.
+-- They are kept in the account, because the scripts of earlier releases ignore
+-- further keys there, drop them when they write it, and delete it with the session.
+local function fixedOf(s, bucket)
+  local a = account(s)
+  if not (a and a.fixed) then return nil end
+  local n = a.fixed[bucket]
+  return type(n) == 'number' and n >= 1 and math.floor(n) or 0
 end
 
 local function changedAccount(s) touched[s] = true end
@@ -43,7 +54,11 @@ local function memberList()
   return get('members') or '[]'
 end
 
+local accountsFetched = false
+
 local function fetchAccounts()
+  if accountsFetched then return end
+  accountsFetched = true
   local fields = {}
   for i, s in ipairs(members()) do fields[i] = 'a:' .. s end
   fetch(fields)
@@ -133,10 +148,9 @@ end
 saves[#saves + 1] = function()
   for s in pairs(touched) do
     local a = accounts[s]
-    local pins = '{}'
-    if next(a.pins) ~= nil then pins = quote(a.pins) end
-    put('a:' .. s, format('{"seq":%.0f,"told":%.0f,"renewals":%.0f,"ack":%.0f,"joined":%.0f,"clear":%s,"booked":%s,"forgets":%s,"pins":%s,"moved":%s}',
-      a.seq, a.told, a.renewals, a.ack, a.joined, tostring(a.clear), tostring(a.booked), tostring(a.forgets == true), pins, quoted(a.moved)))
+    local fixed = a.fixed and ',"fixed":' .. quotedMap(a.fixed) or ''
+    put('a:' .. s, format('{"seq":%.0f,"told":%.0f,"renewals":%.0f,"ack":%.0f,"joined":%.0f,"clear":%s,"booked":%s,"forgets":%s,"pins":%s,"moved":%s%s}',
+      a.seq, a.told, a.renewals, a.ack, a.joined, tostring(a.clear), tostring(a.booked), tostring(a.forgets == true), quotedMap(a.pins), quoted(a.moved), fixed))
   end
   if listChanged then put('members', quoted(list)) end
   if knownChanged then

@@ -15,6 +15,18 @@ local function settle(a)
   a.clear = true
 end
 
+-- recordFixed omits zeros, which keeps the account short.
+local function recordFixed(a, op)
+  if op.reports_fixed ~= true then
+    a.fixed = nil
+    return
+  end
+  a.fixed = a.fixed or {}
+  for _, i in ipairs(some(op.items)) do
+    a.fixed[i.b] = (i.fixed or 0) > 0 and i.fixed or nil
+  end
+end
+
 local function move(p, s, moves)
   local moved = {}
   for _, m in ipairs(moves) do
@@ -44,8 +56,12 @@ local function item(p, s, a, i)
     moved = move(p, s, i.moves)
     o = place(p, s)
   end
-  local al = allot(p)
-  if l.open and a.clear and p.t[o + DECLARED] >= 0 then give(p, al, o, grant(p, al, o, i.ahead or 0)) end
+  local al = allot(p, s)
+  local granted = l.open and a.clear and p.t[o + DECLARED] >= 0 and grant(p, al, o, i.ahead or 0) or 0
+  if granted > 0 then
+    set(p, o, HELD, p.t[o + HELD] + granted)
+    al = allot(p, s)
+  end
   return answer(p, al, o, returned > 0, moved)
 end
 
@@ -67,6 +83,7 @@ return main(function(op)
     return last or '{"status":""}'
   end
   a.seq, a.pins, a.forgets = op.seq, some(op.pins), op.forgets == true
+  recordFixed(a, op)
   a.ack = math.max(a.ack, math.min(op.ack, l.version))
   settle(a)
   local said, names = {}, {}
