@@ -254,7 +254,8 @@ func TestSteadyWaveWithoutGossipMovesNoSlot(t *testing.T) {
 	}
 	w.run(w.now + 20*time.Second)
 	logins := w.logins
-	if w.run(w.now + time.Minute); w.logins > logins {
+	w.run(w.now + time.Minute)
+	if w.logins > logins {
 		t.Errorf("%d logins in a minute", w.logins-logins)
 	}
 }
@@ -291,7 +292,8 @@ func TestTurnsBesideALostMachine(t *testing.T) {
 	w.start(1, 12, 400*time.Millisecond)
 	w.start(2, 12, 400*time.Millisecond)
 	w.run(w.now + 15*time.Second)
-	if w.watchService(45*time.Second, 3*maxStarvedPerNode); len(w.violations) > 0 {
+	w.watchService(45*time.Second, 3*maxStarvedPerNode)
+	if len(w.violations) > 0 {
 		t.Error(w.report(1))
 	}
 }
