@@ -19,6 +19,20 @@ func (l *Library) ConnectAsBucket(ctx context.Context) (Conn, error) {
 	return b.connect(ctx, "")
 }
 
+// TestLogin logs in to a database with the bucket's login; "" is the login's default database. It shares the library's
+// pauses after refusals, so a wrong password causes no more failed logins than the library's own work does.
+func (l *Library) TestLogin(ctx context.Context, database string) error {
+	b := l.login.Load()
+	if b == nil {
+		return ErrNoBucketLogin
+	}
+	conn, err := b.connect(ctx, database)
+	if err == nil {
+		conn.Release()
+	}
+	return err
+}
+
 // RetryLogin ends the pauses that follow refusals of the bucket's login, because an operator may have corrected their
 // cause. It keeps what the library has read.
 func (l *Library) RetryLogin() {

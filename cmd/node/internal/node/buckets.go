@@ -109,6 +109,9 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	if ch.Reconnect() {
 		n.setCatalogLogin(rb, ch.New)
 	}
+	if ch.Login {
+		rb.pool.loginChanged.Store(ch.New.HasLogin())
+	}
 }
 
 // removeBucket takes a bucket out of service. mu must be held.

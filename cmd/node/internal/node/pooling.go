@@ -34,6 +34,8 @@ type pool struct {
 	observed   readiness.Recorder
 	measured   readiness.Meter
 	isMeasured atomic.Bool // the bucket's use is measured for the report; see report.Observation.Measures
+	// loginChanged means that a reload has changed the bucket's login, and no reload has seen the server accept it yet.
+	loginChanged atomic.Bool
 }
 
 func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics, l *learned) *pool {

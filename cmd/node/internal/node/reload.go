@@ -32,14 +32,18 @@ func (n *Node) Reload() error {
 
 // ReloadAndDescribe is like Reload, but also returns what changed. fallbacks is the number of tenant names that may
 // fall back to another server, and redirects has the tokens of the confirmed redirects. It waits a few seconds at most
-// for the changed servers, and warns of those that do not respond.
+// for the changed servers, and warns of those that do not respond or that reject a changed login.
 func (n *Node) ReloadAndDescribe(fallbacks int, redirects ...string) (console.Reloaded, error) {
 	r, untested, err := n.reloadAllProcesses(routing.Consent{Fallbacks: fallbacks, Redirect: routing.ConfirmTokens(redirects)})
 	r.Warnings = append(r.Warnings, n.changedServers.Test(n.runCtx, untested)...)
+	if untested != nil { // the configuration was applied
+		r.Warnings = append(r.Warnings, n.testChangedLogins()...)
+	}
 	return r, err
 }
 
-// reloadAllProcesses reloads the node, and returns the buckets whose servers should be tested.
+// reloadAllProcesses reloads the node, and returns the buckets whose servers should be tested, or nil if it has
+// applied nothing.
 //
 // The serving process passes a successful reload on to the previous processes. They do not reload on their own, so
 // that they never apply files that the serving process has refused.
