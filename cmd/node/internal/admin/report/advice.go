@@ -17,6 +17,9 @@ const (
 	minObservationPeriod = 24 * time.Hour
 )
 
+// coverWholeDay is the advice for a shorter observation or measurement.
+const coverWholeDay = "Make sure that this covers a busy day from the programs' start until they close, because pins peak at the end of the day."
+
 // withHeadroom returns n connections plus 25%, plus one for the bucket's own login.
 func withHeadroom(n int) int { return n + (n+3)/4 + 1 }
 
@@ -76,13 +79,16 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 		return
 	}
 	b.addNoteIf(!b.isObserved(), "The bucket is no longer in observe mode (pooling: %s). These figures are from the clients that logged in while it was.", b.Pooling)
-	b.addNoteIf(b.isObserved() && now.Sub(b.Since) < minObservationPeriod, "Observed for only %v. Make sure that this includes your busiest period.", age(b.Since, now))
+	b.addNoteIf(b.isObserved() && now.Sub(b.Since) < minObservationPeriod, "Observed for only %v. "+coverWholeDay, age(b.Since, now))
 	b.addNoteIf(b.PeakConnections >= b.MaxConnections && b.isObserved(), "The bucket reached max_connections (%d). Clients that were queued or rejected are not included, so the real need may be higher.", b.MaxConnections)
 	b.addNoteIf(b.Unobserved > 1 && b.isObserved(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
 	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
 	b.addNoteIf(b.Status == Ready && b.savesLittle(b.bestP99()),
 		"Nearly all clients were busy at the same time, which sets the estimate. Idle clients would keep only %s, so a lower limit may be enough if requests can wait at such times.",
 		count(int64(b.IdleHolders), "connection"))
+	b.addNoteIf(b.Status == Ready && b.savesLittle(b.bestLimit()) && 2*b.IdleHolders >= b.PeakConnections,
+		"Idle clients would keep %d of %d connections, for pins or open transactions. If you cannot change the programs, keep session pooling, which needs about as many connections.",
+		b.IdleHolders, b.PeakConnections)
 	b.addNoteIf(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The need is %d if they leave no session state and Sluice can read them, and %d otherwise.", b.Needed, b.NeededAtMost)
 	b.addNoteIf(b.HasLogin && b.hasFinding(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
 	b.addNoteIf(b.Status == Ready && b.Pools.Connections > b.RecommendedConnections,
@@ -90,7 +96,11 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 }
 
 // savesLittle reports whether the given number of connections is less than 10% below those of session pooling.
-func (b *Bucket) savesLittle(connections int) bool { return 10*connections > 9*b.PeakConnections }
+func (b *Bucket) savesLittle(connections int) bool {
+	return savesLittle(connections, b.PeakConnections)
+}
+
+func savesLittle(pooled, unpooled int) bool { return 10*pooled > 9*unpooled }
 
 // setNoSaving concludes that idle clients would keep nearly all connections. Busy clients are no reason to keep session
 // pooling, because their requests can wait for each other.

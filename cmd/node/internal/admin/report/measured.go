@@ -30,7 +30,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 // wait, and the change saves at least 10%. Otherwise RecommendedConnections is the current limit.
 func (b *Bucket) recommendMeasuredLimit(s settings) {
 	furtherKinds := max(b.connectionKinds(s)-1, 0)
-	limit := b.clampWithReserve(withHeadroom(b.measuredNeed())+furtherKinds, s)
+	limit := b.clampWithReserve(withHeadroom(b.measuredNeed())+b.expectedPins()+furtherKinds, s)
 	b.Calculation = b.describeLimit(furtherKinds, limit, s)
 
 	savesTenPercent := 10*limit <= 9*b.MaxConnections
@@ -59,11 +59,18 @@ func (b *Bucket) connectionKinds(s settings) int {
 // measuredNeed returns the connections that serve both the usual use and the waves that are too short to set the peak.
 func (b *Bucket) measuredNeed() int { return max(b.Measured.Peak, b.Measured.BusiestAverage) }
 
+// expectedPins returns how many more clients were pinned in observe mode than at the measured peak. Enabling pooling
+// restarts the programs, which ends their pins only until they repeat the same work.
+func (b *Bucket) expectedPins() int { return max(b.Programs.PeakPins-b.Measured.PeakParts.Pins, 0) }
+
 // addMeasurementNotes adds a note for each reason why the recommended limit may be too low or too high.
 func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
 	m, kinds := b.Measured, b.connectionKinds(s)
 	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod,
-		"Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
+		"Measured for only %v. "+coverWholeDay, age(m.Since, now))
+	b.addNoteIf(b.expectedPins() > 0,
+		"Observe mode saw %s, but the measured peak has %d. Pins can return later in the day, so the limit's calculation adds the other %d. "+
+			"If you have removed their cause, run sluice report --reset, and measure a whole day.", count(int64(b.Programs.PeakPins), "pin"), m.PeakParts.Pins, b.expectedPins())
 	b.addNoteIf(b.olderNodes > 0,
 		"The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
 	b.addNoteIf(b.nodesWithoutAverage > 0,
@@ -110,6 +117,7 @@ func (b *Bucket) describeLimit(kinds, limit int, s settings) string {
 		}
 	}
 	add(withHeadroom(need)-need-1, "headroom (25%)")
+	add(b.expectedPins(), "for pins that observe mode saw")
 	add(1+b.furtherInspectors(s), "for inspection and lookups")
 	add(kinds, "for further kinds of connection")
 	add(b.reserved(s), "reserve")

@@ -161,3 +161,29 @@ func TestMeasurementOfVersion5(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestLimitAllowsForObservedPins(t *testing.T) {
+	for _, tc := range []struct {
+		observed, limit int
+		texts           []string
+	}{
+		{32, 41, []string{"Observe mode saw 32 pins, but the measured peak has 2.", "+ 30 for pins that observe mode saw", "= 41"}},
+		{200, 100, []string{"Keep max_connections", "Observe mode saw 200 pins", "= 209, but"}},
+		{2, 11, nil},
+		{0, 11, nil},
+	} {
+		o := measurement("b1")
+		o.Measured.PeakParts = readiness.Demand{Running: 6, Pins: 2}
+		o.Programs.PeakPins = tc.observed
+		r := build(o)
+		text := unwrapped(r)
+		if r.Buckets[0].RecommendedConnections != tc.limit || strings.Contains(text, "mode saw") != (tc.texts != nil) {
+			t.Errorf("%d observed pins, want a limit of %d:\n%s", tc.observed, tc.limit, r.Text())
+		}
+		for _, want := range tc.texts {
+			if !strings.Contains(text, want) {
+				t.Errorf("%q is missing:\n%s", want, r.Text())
+			}
+		}
+	}
+}

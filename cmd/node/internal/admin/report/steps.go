@@ -58,7 +58,7 @@ func (r *Report) recommend(s settings) {
 	add(modes.Len() > 0, "Add these keys to the existing entries on every node. Do not lower their limits yet. Then run: "+reload, section("buckets", modes.String()))
 	switching = switching || modes.Len() > 0
 	add(switching, "Restart the application instances one at a time. Connected clients keep session pooling until then. To see which remain, run: sluice console 'FLEET SHOW POOLING'", "")
-	add(switching, "After your busiest period, run sluice report again. It then recommends the limit from measured use.", "")
+	add(switching, "Let the programs work for a busy day, until they close, and run sluice report again. It then recommends the limit from measured use.", "")
 	if len(r.Steps) > 0 && len(r.bucketsWhere((*Bucket).isShort)) > 0 { // without steps, it is Report.Next
 		r.Steps = slices.Insert(r.Steps, 0, Step{Text: waitAdvice})
 	}

@@ -9,6 +9,7 @@ import (
 type verdict struct {
 	applies    func(*Bucket) bool
 	text, next string
+	figures    func([]*Bucket) string // the sentences that follow text; may be nil
 }
 
 func hasStatus(s Status) func(*Bucket) bool { return func(b *Bucket) bool { return b.Status == s } }
@@ -17,16 +18,19 @@ const readyVerdict = "Ready for transaction pooling"
 
 const waitAdvice = "See what uses the connections, and raise max_connections if the server can take more. First run: sluice status"
 
+const noBenefitAdvice = "If you cannot change the programs, set pooling: session, allow one connection for each program in max_connections, and reload. " +
+	"Otherwise, remove the causes that are listed above. Then, to observe again, run: sluice report --reset"
+
 // verdicts is in order of precedence: those that call for an action come first.
 var verdicts = []verdict{
-	{(*Bucket).isShort, "Requests wait for connections", waitAdvice},
-	{hasStatus(Ready), readyVerdict, ""},
-	{hasStatus(Switching), "Restart the observed programs", ""},
-	{(*Bucket).mayShrink, "Lower max_connections", ""},
-	{hasStatus(NoBenefit), "Keep session pooling", "Remove the causes that are listed above. Then, to observe again, run: sluice report --reset"},
-	{hasStatus(Measured), "Keep max_connections", "When the load changes, run: sluice report"},
-	{hasStatus(TooLittleData), "Too little data", "Let the programs work through their busiest period. Then run: sluice report"},
-	{hasStatus(NotObserved), "Observe mode is off", "Set pooling: observe, reload, and restart the programs."},
+	{applies: (*Bucket).isShort, text: "Requests wait for connections", next: waitAdvice},
+	{applies: hasStatus(Ready), text: readyVerdict, figures: describeForecast},
+	{applies: hasStatus(Switching), text: "Restart the observed programs"},
+	{applies: (*Bucket).mayShrink, text: "Lower max_connections", figures: describeLowerLimit},
+	{applies: hasStatus(NoBenefit), text: "Keep session pooling", next: noBenefitAdvice, figures: describeIdleHolders},
+	{applies: hasStatus(Measured), text: "Keep max_connections", next: "When the load changes, run: sluice report"},
+	{applies: hasStatus(TooLittleData), text: "Too little data", next: "Let the programs work for a busy day, until they close. Then run: sluice report"},
+	{applies: hasStatus(NotObserved), text: "Observe mode is off", next: "Set pooling: observe, reload, and restart the programs."},
 }
 
 // isShort reports whether clients wait for the limit now, or the measured use regularly exceeds it.
@@ -54,6 +58,9 @@ func (r *Report) decide(s settings) {
 			r.Verdict += ", once sluice verify has found inspection safe"
 		}
 		r.Verdict += "."
+		if v.figures != nil {
+			r.Verdict += v.figures(buckets)
+		}
 		if s.partial {
 			r.Verdict += " Some nodes are not included."
 		}
