@@ -150,6 +150,7 @@ func (s Status) Standing() (st Standing, ok bool) {
 	st = Standing{
 		State: "busy", Tenant: s.Tenant, Asks: s.Usage.Waiting, InTransaction: s.Transaction,
 		Pinned: s.Pins.Oldest(s.At), Waited: s.Usage.Waited, Held: s.Usage.Held, IdleHold: s.idleHoldReason(),
+		KeepsBackend: s.Usage.Attached && !s.LeasesPerRequest,
 	}
 	if s.convertedToSessionPooling() {
 		st.Pinned = 0

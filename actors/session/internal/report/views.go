@@ -99,6 +99,8 @@ type Standing struct {
 	// current lease. They omit any time that Metrics.Tenants has already counted.
 	Waited, Held time.Duration
 	IdleHold     string // why the client keeps a backend that it is not using; see Doing.IdleHold
+	// KeepsBackend means that the client has its backend until it disconnects, because it logged in without transaction pooling.
+	KeepsBackend bool
 }
 
 // Doing describes why a client holds or waits for a backend.

@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
@@ -61,7 +62,7 @@ func (s *Shadow) completeOutcome() {
 	}
 	footprint, _ := v.Footprint()
 	calls := footprint.Has(readonly.Calls) || v.Effects&statement.Unseen != 0 // the verdict includes statements that may not be reached
-	o.Edits = !calls && (v.Obstacle() == readonly.Writes || v.Obstacle() == readonly.LockHint)
+	o.Edits = clientstate.EditsDirectly(v)
 	asked := v.TransactionControl() & (statement.Begins | statement.Commits | statement.RollsBack)
 	certain := !o.Failed && !calls && v.Effects&statement.Writes == 0 // a write may have a trigger
 	switch {

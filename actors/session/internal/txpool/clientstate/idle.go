@@ -109,6 +109,7 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		c.QueryFailed = s.mustAskAgain()
 		c.Aborted = s.Aborted()
 		c.Continued = s.server.Open.Continued
+		c.Edited = s.server.Open.Edited
 		c.LastingPin = s.hasLastingPin()
 		c.AskAfter = s.tranCountDelay()
 		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {

@@ -108,14 +108,18 @@ func (s *State) Inspect(by *inspect.Inspector, spid uint16, age time.Duration, w
 	open := &s.server.Open
 	mayHaveCommittedTable := open.UnwatchedTable && open.Reads.Hazards()&(readonly.Unbalanced|readonly.UnknownCode) != 0
 	open.Question = by.Ask(spid, !open.BeganPinned && !mayHaveCommittedTable, age-s.idleSince, wake)
-	if open.Continued {
+	if open.Continued || open.Edited {
 		open.Question.OmitFromBacklog()
 	}
 }
 
 // EndInspection discards the inspection of the transaction, because the next request will invalidate its result.
 func (s *State) EndInspection() {
-	if s.server != nil {
-		s.server.Open.WithdrawQuestion()
+	if s.server == nil {
+		return
 	}
+	if s.inspectionResult().State == inspect.NotEmpty {
+		s.server.Open.Edited = true
+	}
+	s.server.Open.WithdrawQuestion()
 }

@@ -31,6 +31,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 	}
 	c.recordNesting()
 	c.recordAccess()
+	c.recordEdit()
 	reads := &s.server.Open.Reads
 	recordedAll := s.obstacle == readonly.None || reads.Full()
 	s.KeepTransaction(c.obstacle(wasOpen, before))
@@ -49,6 +50,24 @@ func (c *Conclusion) recordAccess() {
 	footprint, _ := c.Verdict.Footprint()
 	open.BeyondReads = open.BeyondReads || !c.Analyzed || c.Unparsed || !c.Verdict.ReadsOrLocks()
 	open.HasCalls = open.HasCalls || footprint.Has(readonly.Calls)
+}
+
+// recordEdit notes a request that has evidently written or locked rows. The rows of a #table are no evidence, because
+// an inspection may ignore them.
+func (c *Conclusion) recordEdit() {
+	if c.Response.Rows > 0 && !c.Response.Failed && EditsDirectly(c.Verdict) && !c.state.PinnedBy(statement.TempTable) {
+		c.state.server.Open.Edited = true
+	}
+}
+
+// EditsDirectly reports whether a request's own SQL writes or locks rows. It is false for a request that calls other
+// code, whose verdict includes statements that may not be reached.
+func EditsDirectly(v *statement.Verdict) bool {
+	if o := v.Obstacle(); o != readonly.Writes && o != readonly.LockHint {
+		return false
+	}
+	footprint, _ := v.Footprint()
+	return !footprint.Has(readonly.Calls) && v.Effects&statement.Unseen == 0
 }
 
 // HasOnlyRead reports whether the open transaction is known to have only read and taken locks.

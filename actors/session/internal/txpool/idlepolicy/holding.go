@@ -19,6 +19,8 @@ func Holding(c *Client, idle time.Duration, asked bool) holding.Kind {
 		return holding.Pin
 	case c.Reason == InTransaction && c.InDoubt:
 		return holdingInDoubt(c, idle)
+	case c.Reason == InTransaction && c.Edited:
+		return holding.Edit
 	case c.Reason == InTransaction:
 		return holdingInTransaction(c, idle, asked)
 	case c.Reason == AwaitsNextRead && (c.LastValue == UnsavedLastValue || c.Due == 0):

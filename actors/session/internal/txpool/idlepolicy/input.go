@@ -99,6 +99,7 @@ type Client struct {
 	QueryFailed  bool // a query of the node has failed, and the server has not returned @@TRANCOUNT since
 	Aborted      bool // a failed query of the node has ended the transaction
 	Continued    bool // the transaction has kept its backend from one request to the next
+	Edited       bool // the transaction is known to have written or locked rows
 	LastingPin   bool // a pin would outlast the transaction; in TDS 7.1, Pinned can be for the transaction itself
 	AskAfter     Delay
 	ReadPauses   ReadPauses

@@ -16,6 +16,9 @@ type Transaction struct {
 	Question *inspect.Question
 	// WasIdle means that a request has ended in the transaction, and Continued that a further one has.
 	WasIdle, Continued bool
+	// Edited means that the transaction is known to have written or locked rows: from a request's own SQL and its row
+	// count, or from an earlier inspection. It serves only measurements, and prevents no further inspection.
+	Edited bool
 	// BeganPinned means that the session may have had a #table when the transaction began.
 	BeganPinned bool
 	// Unwatched means that a request may have ended or begun a transaction without the node's noticing. UnwatchedTable

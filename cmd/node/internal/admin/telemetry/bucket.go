@@ -222,7 +222,7 @@ func (m *Metrics) UnregisterBucket(id string) {
 // sessionCounts holds the counts of a bucket's sessions.
 type sessionCounts struct {
 	states, idleHolders          map[string]int
-	inTransaction                int
+	inTransaction, keepBackends  int
 	oldestTransaction, oldestPin time.Duration
 }
 
@@ -244,6 +244,9 @@ func writeSessions(w io.Writer, n *status.Node) {
 		if s.IdleHold != "" {
 			c.idleHolders[s.IdleHold]++
 		}
+		if s.KeepsBackend {
+			c.keepBackends++
+		}
 		if s.InTransaction > 0 {
 			c.inTransaction++
 		}
@@ -258,6 +261,7 @@ func writeSessions(w io.Writer, n *status.Node) {
 		for _, reason := range slices.Sorted(maps.Keys(c.idleHolders)) {
 			fmt.Fprintf(w, "proxy_idle_holders{bucket_id=%q,reason=%q} %d\n", b.ID, reason, c.idleHolders[reason])
 		}
+		fmt.Fprintf(w, "proxy_connections_held{bucket_id=%q} %d\n", b.ID, c.keepBackends+editsAndPins(b))
 		fmt.Fprintf(w, "proxy_transactions_open{bucket_id=%q} %d\n", b.ID, c.inTransaction)
 		fmt.Fprintf(w, "proxy_transaction_oldest_seconds{bucket_id=%q} %v\n", b.ID, c.oldestTransaction.Seconds())
 		fmt.Fprintf(w, "proxy_pin_oldest_seconds{bucket_id=%q} %v\n", b.ID, c.oldestPin.Seconds())

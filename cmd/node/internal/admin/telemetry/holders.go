@@ -8,7 +8,24 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/internal/pooling/inspect"
 )
+
+// editsAndPins returns how many connections idle clients in transaction pooling would keep even in a full pool. A pool
+// with room inspects transactions seconds later than a full one, so those that await an inspection count only if none
+// will come.
+func editsAndPins(b status.Bucket) int {
+	held := b.Gauges.Holdings.Load()
+	if held == nil {
+		return 0
+	}
+	n := held.Of(holding.Edit) + held.Of(holding.Pin)
+	if b.Inspector.Status().Mode != inspect.Active {
+		n += held.Of(holding.Inspectable) + held.Of(holding.Uninspected)
+	}
+	return n
+}
 
 // maxNamedHolders limits the series of proxy_extended_wait_holder_seconds for each bucket.
 const maxNamedHolders = 3
