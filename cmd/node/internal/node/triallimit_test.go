@@ -68,7 +68,7 @@ func TestGuideShowsWhetherALowerLimitIsEnough(t *testing.T) {
 		limit    = guideNumber(t, "set `max_connections: (\\d+)`")
 		series   = guideValue(t, `max\(max_over_time\((.+)\[1d\]\)\)`)
 		interval = time.Duration(guideNumber(t, `scrape_interval: (\d+)s`)) * s
-		allowed  = time.Duration(guideNumber(t, `The limit is enough if the result is at most (\d+)`)) * s
+		allowed  = time.Duration(guideNumber(t, `The longest safe wait is (\d+) seconds`)) * s
 	)
 	for name, tc := range map[string]struct {
 		length time.Duration
