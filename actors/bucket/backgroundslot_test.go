@@ -268,7 +268,7 @@ func TestFixedConnections(t *testing.T) {
 	x.st.now = x.now
 	for kind, fixed := range map[holding.Kind]int{
 		holding.Running: 1, holding.Available: 1,
-		holding.Edit: 3, holding.Pin: 3, holding.Other: 3, holding.Inspectable: 3, holding.Uninspected: 3,
+		holding.Edit: 3, holding.Pin: 3, holding.Other: 3, holding.Inspectable: 3, holding.Uninspected: 3, holding.Prolonged: 3,
 	} {
 		for _, l := range x.st.conns.leases {
 			l.Holding.Set(kind)

@@ -17,6 +17,7 @@ const (
 	Other            // any other hold that a waiting request would not end, including session pooling
 	Inspectable      // an idle transaction that an inspection may release
 	Uninspected      // like Inspectable, but it has kept the connection across requests, so it may never be inspected
+	Prolonged        // like Uninspected, but for longer than any wait for a routine inspection
 	Available        // a waiting request would get the connection at once
 	Resting          // the client has finished, and may resume the lease unless the bucket takes it back
 	ended            // the lease is over
@@ -27,27 +28,56 @@ func (k Kind) needed() bool { return k != Available && k != Resting && k != ende
 
 // Counts has the number of leases of each kind. It is safe for concurrent use.
 type Counts struct {
-	byKind   [ended]atomic.Int64
-	released atomic.Int64
+	byKind      tally
+	byLastPause tally
+	released    atomic.Int64
 }
 
 // Of returns the number of leases of a kind other than Running and Resting.
-func (c *Counts) Of(k Kind) int { return int(max(c.byKind[k].Load(), 0)) }
+func (c *Counts) Of(k Kind) int { return c.byKind.of(k) }
+
+// AtLastPause is like Of, but a lease that is running a request counts as the kind that it had before the request.
+func (c *Counts) AtLastPause(k Kind) int { return c.byLastPause.of(k) }
 
 // Released returns how many idle transactions have been released so far.
 func (c *Counts) Released() int64 { return c.released.Load() }
 
-func (c *Counts) add(k Kind, n int64) {
-	if k != Running && k != Resting && k != ended {
-		c.byKind[k].Add(n)
+// tally counts leases by kind.
+type tally [ended]atomic.Int64
+
+func (t *tally) of(k Kind) int { return int(max(t[k].Load(), 0)) }
+
+func (t *tally) move(from, to Kind) {
+	if from != to {
+		t.add(to, 1)
+		t.add(from, -1)
 	}
+}
+
+func (t *tally) add(k Kind, n int64) {
+	if k != Running && k != Resting && k != ended {
+		t[k].Add(n)
+	}
+}
+
+// state is a lease's kind, and its latest kind other than Running. They share a word, so that both change atomically.
+type state uint32
+
+func (s state) kind() Kind      { return Kind(s & 0xff) }
+func (s state) lastPause() Kind { return Kind(s >> 8) }
+
+func (s state) after(k Kind) state {
+	if k == Running {
+		return state(s.lastPause()<<8 | k)
+	}
+	return state(k<<8 | k)
 }
 
 // Mark is a lease's entry in Counts. Before Begin and after End, its methods have no effect.
 type Mark struct {
 	counts *Counts
 	meter  *Meter // may be nil
-	kind   atomic.Uint32
+	state  atomic.Uint32
 }
 
 // Begin adds the lease to counts as Running. It must precede any concurrent use of m.
@@ -62,14 +92,14 @@ func (m *Mark) Measure(meter *Meter) {
 // Set changes the lease's kind.
 func (m *Mark) Set(k Kind) {
 	for m.counts != nil {
-		was := Kind(m.kind.Load())
-		if was == k || was == ended {
+		was := state(m.state.Load())
+		if was.kind() == k || was.kind() == ended {
 			return
 		}
-		if m.kind.CompareAndSwap(uint32(was), uint32(k)) {
-			m.counts.add(k, 1)
-			m.counts.add(was, -1)
-			m.meter.change(was, k)
+		if now := was.after(k); m.state.CompareAndSwap(uint32(was), uint32(now)) {
+			m.counts.byKind.move(was.kind(), k)
+			m.counts.byLastPause.move(was.lastPause(), now.lastPause())
+			m.meter.change(was.kind(), k)
 			return
 		}
 	}
@@ -77,7 +107,7 @@ func (m *Mark) Set(k Kind) {
 
 // HeldIdle reports whether the lease keeps its connection from waiting requests without running a request.
 func (m *Mark) HeldIdle() bool {
-	k := Kind(m.kind.Load())
+	k := state(m.state.Load()).kind()
 	return k != Running && k.needed()
 }
 

@@ -18,6 +18,21 @@ func TestLeaseCountsAsItsLatestKind(t *testing.T) {
 	}
 }
 
+func TestRunningLeaseKeepsTheKindOfItsLastPause(t *testing.T) {
+	var counts Counts
+	var m Mark
+	m.Begin(&counts)
+	for i, step := range []struct {
+		kind           Kind
+		now, lastPause int
+	}{{Edit, 1, 1}, {Running, 0, 1}, {Other, 0, 0}, {Edit, 1, 1}, {Running, 0, 1}, {Resting, 0, 0}, {Running, 0, 0}} {
+		m.Set(step.kind)
+		if now, lastPause := counts.Of(Edit), counts.AtLastPause(Edit); now != step.now || lastPause != step.lastPause {
+			t.Errorf("step %d: %d edits, and %d at the last pause", i, now, lastPause)
+		}
+	}
+}
+
 func TestRevokedLeaseLeavesNoCount(t *testing.T) {
 	var counts Counts
 	for range 200 {
@@ -33,7 +48,7 @@ func TestRevokedLeaseLeavesNoCount(t *testing.T) {
 		session.Wait()
 	}
 	for k := range ended {
-		if n := counts.byKind[k].Load(); n != 0 {
+		if n := counts.byKind[k].Load() | counts.byLastPause[k].Load(); n != 0 {
 			t.Errorf("%d leases of kind %d remain", n, k)
 		}
 	}

@@ -80,6 +80,8 @@ func (v *review) decide(state *idlepolicy.Client, demand idlepolicy.Demand, idle
 	case d.Step != idlepolicy.Keep && d.Step != idlepolicy.CheckCode:
 		c.lease.Holding.Set(holding.Running)
 	case v.cause == idlepolicy.Timer:
+		since, _ := c.lease.Held()
+		state.Leased = c.conn.Now().Sub(since)
 		c.lease.Holding.Set(idlepolicy.Holding(state, idle, c.state.AwaitsInspection()))
 	}
 	return d

@@ -95,6 +95,48 @@ func TestHeldConnections(t *testing.T) {
 	}
 }
 
+// The programs never pause for a routine inspection, and half of the samples fall within their requests.
+func TestHeldConnectionsOfActivePrograms(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		first       string
+		early, late int
+	}{
+		"read":              {readGoods, 0, 0},
+		"write":             {changeGoods, 1, 1},
+		"pin":               {leftTable, 1, 1},
+		"lock in built SQL": {hiddenEdit, 0, 1},
+	} {
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
+			n := startInspectingNode(t)
+			c := commitStyles["FreeTDS"].dial(t, n, tds.Login7{})
+			c.run(tc.first)
+			const step = 250 * time.Millisecond
+			sample := func() (idle, running int) {
+				testwait.Pause(t.Context(), 2*step)
+				idle = heldConnections(t, n)
+				var request sync.WaitGroup
+				defer request.Wait()
+				request.Go(func() { c.run("WAITFOR DELAY '00:00:00.500'") })
+				testwait.Pause(t.Context(), step)
+				return idle, heldConnections(t, n)
+			}
+			for second := range 20 {
+				idle, running := sample()
+				if second < 9 && (idle != tc.early || running != tc.early) || second > 10 && (idle != tc.late || running != tc.late) {
+					t.Errorf("after %d s, %d connections are held in a pause and %d in a request", second, idle, running)
+				}
+			}
+			c.run("IF OBJECT_ID('tempdb..#left') IS NOT NULL DROP TABLE #left")
+			c.commit()
+			testwait.Pause(t.Context(), 5*time.Second)
+			if held := heldConnections(t, n); held != 0 {
+				t.Errorf("%d connections are held after the commit", held)
+			}
+		}))
+	}
+}
+
 // holdingPeriod is a minute of the day.
 type holdingPeriod struct {
 	holders [3]int // on each node

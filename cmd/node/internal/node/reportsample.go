@@ -56,7 +56,7 @@ func (rb *runningBucket) sampleUse(now time.Time) {
 func (rb *runningBucket) demand(held *holding.Counts, waiting int, now time.Time) readiness.Demand {
 	g := &rb.metrics.Governor.Gauges
 	d := readiness.Demand{Edits: held.Of(holding.Edit), Pins: held.Of(holding.Pin), Other: held.Of(holding.Other)}
-	d.Uninspected = held.Of(holding.Uninspected)
+	d.Uninspected = held.Of(holding.Uninspected) + held.Of(holding.Prolonged)
 	d.Edits += d.Uninspected
 	inspectable := held.Of(holding.Inspectable)
 	d.Running = max(int(g.InUse())-d.Total()-inspectable-held.Of(holding.Available), 0)

@@ -32,6 +32,8 @@ func TestHolding(t *testing.T) {
 		"inspection":      {Client{Reason: InTransaction, Obstacle: readonly.Writes, Inspection: InspectLater}, 0, true, holding.Inspectable},
 		"continued":       {Client{Reason: InTransaction, Obstacle: readonly.DynamicSQL, Inspection: InspectLater, Continued: true}, 0, true, holding.Uninspected},
 		"continued write": {Client{Reason: InTransaction, Obstacle: readonly.Writes, Inspection: InspectLater, Continued: true}, 0, true, holding.Uninspected},
+		"prolonged":       {Client{Reason: InTransaction, Obstacle: readonly.DynamicSQL, Inspection: InspectLater, Continued: true, Leased: prolongedHold}, 0, true, holding.Prolonged},
+		"slow search":     {Client{Reason: InTransaction, Obstacle: readonly.DynamicSQL, Inspection: InspectLater, Leased: prolongedHold}, 0, true, holding.Inspectable},
 		"known edit":      {Client{Reason: InTransaction, Obstacle: readonly.DynamicSQL, Inspection: InspectLater, Continued: true, Edited: true}, 0, true, holding.Edit},
 		"continued error": {Client{Reason: InTransaction, Obstacle: readonly.DynamicSQL, Inspection: InspectNow, LastValue: UnsavedLastValue, Continued: true}, MinIdle, false, holding.Uninspected},
 		"failed write":    {Client{Reason: InTransaction, Obstacle: readonly.Writes, Inspection: InspectNow, LastValue: UnsavedLastValue}, MinIdle, false, holding.Edit},

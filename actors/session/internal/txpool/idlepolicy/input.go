@@ -102,6 +102,7 @@ type Client struct {
 	Edited       bool // the transaction is known to have written or locked rows
 	LastingPin   bool // a pin would outlast the transaction; in TDS 7.1, Pinned can be for the transaction itself
 	AskAfter     Delay
+	Leased       time.Duration // how long the client has had its backend without a break; only Holding reads it
 	ReadPauses   ReadPauses
 
 	// InspectionOff means that Inspection only says whether one would be possible.

@@ -12,17 +12,17 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/inspect"
 )
 
-// editsAndPins returns how many connections idle clients in transaction pooling would keep even in a full pool. A pool
-// with room inspects transactions seconds later than a full one, so those that await an inspection count only if none
-// will come.
+// editsAndPins returns how many connections clients in transaction pooling would keep between their requests, even in a
+// full pool. A pool with room inspects transactions seconds later than a full one, so those that await an inspection
+// count only if none will come: inspection is inactive, or the client has long made no pause for it.
 func editsAndPins(b status.Bucket) int {
 	held := b.Gauges.Holdings.Load()
 	if held == nil {
 		return 0
 	}
-	n := held.Of(holding.Edit) + held.Of(holding.Pin)
+	n := held.AtLastPause(holding.Edit) + held.AtLastPause(holding.Pin) + held.AtLastPause(holding.Prolonged)
 	if b.Inspector.Status().Mode != inspect.Active {
-		n += held.Of(holding.Inspectable) + held.Of(holding.Uninspected)
+		n += held.AtLastPause(holding.Inspectable) + held.AtLastPause(holding.Uninspected)
 	}
 	return n
 }

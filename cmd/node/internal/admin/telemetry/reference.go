@@ -131,7 +131,7 @@ var reference = []section{
 		{"proxy_connections_pinned", summedGauge, "bucket_id pin_reason", "Clients that are pinned in transaction pooling, or have a dedicated connection in any pooling mode, by reason.", "event"},
 		{"proxy_pinning_duration_seconds", histogram, "bucket_id pin_reason", "Duration of pins that have ended.", "event"},
 		{"proxy_pin_oldest_seconds", highestGauge, "bucket_id", "Age of the oldest pin; 0 if there is none.", ""},
-		{"proxy_connections_held", summedGauge, "bucket_id", "Connections that open edits, pins and session pooling keep. It omits transactions that only await an inspection.", ""},
+		{"proxy_connections_held", summedGauge, "bucket_id", "Connections that open edits, pins and session pooling keep. It omits transactions that only await an inspection, unless their requests have prevented one for 10 seconds.", ""},
 		{"proxy_idle_holders", summedGauge, "bucket_id reason", "Clients that have kept a connection for a second or more and are not using it, by reason: unread_result, pin_ and the pin's reason, or transaction_ and why it cannot be released (writes, lock_hint, other_statement, linked_server, spid, id, nested, isolation, unreadable_code, unread_code, unconfirmed_code, begun_by_sql, failed, pinned, silenced_state, last_value, server, raised, not_analyzed, mentions_state, other).", ""},
 		{"proxy_inspected_transactions_total", counter, "bucket_id result", "Idle transactions about which the server has answered, by result: empty, not_empty (it has written or holds a lock).", "transaction"},
 		{"proxy_inspection_inactive", highestGauge, "bucket_id", "1 while `pool.inspect_transactions` is on but cannot work. `SHOW POOLING` shows the reason.", "transaction"},
