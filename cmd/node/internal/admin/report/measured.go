@@ -30,7 +30,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 // wait, and the change saves at least 10%. Otherwise RecommendedConnections is the current limit.
 func (b *Bucket) recommendMeasuredLimit(s settings) {
 	furtherKinds := max(b.connectionKinds(s)-1, 0)
-	limit := b.clampWithReserve(withHeadroom(b.measuredNeed())+b.expectedPins()+furtherKinds, s)
+	limit := b.clampWithReserve(withHeadroom(b.measuredNeed()+b.expectedPins())+furtherKinds, s)
 	b.Calculation = b.describeLimit(furtherKinds, limit, s)
 
 	savesTenPercent := 10*limit <= 9*b.MaxConnections
@@ -116,8 +116,8 @@ func (b *Bucket) describeLimit(kinds, limit int, s settings) string {
 			sum += n
 		}
 	}
-	add(withHeadroom(need)-need-1, "headroom (25%)")
 	add(b.expectedPins(), "for pins that observe mode saw")
+	add(withHeadroom(sum)-sum-1, "headroom (25%)")
 	add(1+b.furtherInspectors(s), "for inspection and lookups")
 	add(kinds, "for further kinds of connection")
 	add(b.reserved(s), "reserve")
