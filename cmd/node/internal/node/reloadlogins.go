@@ -54,7 +54,7 @@ func (n *Node) testChangedLogins() []string {
 func loginWarning(bucketID string, err error) string {
 	switch {
 	case errors.Is(err, storedcode.ErrCredentials):
-		return fmt.Sprintf("bucket %s: the server rejects the bucket's changed login, so inspection stops and the pool can stall; "+
+		return fmt.Sprintf("bucket %s: the server rejects the bucket's changed login, which inspection and lookups need, so the pool can stall; "+
 			"correct the login on the server or in the bucket's entry, and then reload again immediately (%v)", bucketID, err)
 	case errors.Is(err, storedcode.ErrDatabase), errors.Is(err, storedcode.ErrLoginFailed):
 		return fmt.Sprintf("bucket %s: the server refuses the bucket's changed login; correct the cause, and then reload again (%v)", bucketID, err)
