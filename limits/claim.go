@@ -87,8 +87,11 @@ func (b *bucketState) demand() int {
 	return slots + b.loans.slotsInState(lentOut)
 }
 
-// fixed returns the part of the demand that cannot serve the node's waiting requests (Item.Fixed).
-func (b *bucketState) fixed() int { return b.use.Fixed + b.loans.slotsInState(lentOut) }
+// fixed returns the part of the demand that cannot serve the node's waiting requests (Item.Fixed). A loan
+// counts for its lender, which owns the slots.
+func (b *bucketState) fixed() int {
+	return max(b.use.Fixed-b.loans.borrowed(), 0) + b.loans.slotsInState(lentOut)
+}
 
 // demandFell reports whether the ledger may be keeping slots for demand that has passed.
 func (b *bucketState) demandFell() bool { return b.demand() < b.reportedDemand }

@@ -41,7 +41,7 @@ type Usage struct {
 	Stalled time.Duration // how long requests have waited without any connection being released
 	Slots   int           // the governor's limit, which is above the Entitle's while it retains slots
 	Reserve ReserveState
-	Fixed   int // the part of Kept that idle clients hold, or that is reserved; see Item.Fixed
+	Fixed   int // the part of InUse and Waiting that idle clients hold, or that is reserved; see Item.Fixed
 }
 
 // Peers lists the other processes that gossip considers alive. Safety does not depend

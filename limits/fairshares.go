@@ -79,7 +79,7 @@ func (a *allotment) divideBeyondFixed(p *pool, fixed map[Session]int) {
 			shared -= a.fair[s]
 			continue
 		}
-		b := bid{s, sh, min(n, sh.demand, sh.held)}
+		b := bid{s, sh, min(n, sh.demand)}
 		bids = append(bids, b)
 		shared -= b.base
 		wanting += min(b.wants(), 1)
@@ -90,7 +90,7 @@ func (a *allotment) divideBeyondFixed(p *pool, fixed map[Session]int) {
 	a.divide(shared, bids, holdersFirst)
 	for _, b := range bids {
 		switch turning := b.held - b.base; {
-		case turning == 0 && b.wants() > 0 && b.age >= starvedAge:
+		case turning <= 0 && b.wants() > 0 && b.age >= starvedAge:
 			a.starved = append(a.starved, b.session)
 		case turning > 1:
 			a.donors = append(a.donors, b.session)

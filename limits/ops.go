@@ -44,7 +44,7 @@ type Item struct {
 	Ahead  int    `json:"ahead,omitempty"`
 	Moves  []Move `json:"moves,omitempty"`
 	// Fixed is the part of Demand that does not turn over: slots that idle clients hold, and reserved or lent
-	// ones. It affects only fair shares.
+	// ones. It includes reserved slots that the session still lacks, and affects only fair shares.
 	Fixed int `json:"fixed,omitempty"`
 }
 

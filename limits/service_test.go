@@ -191,6 +191,32 @@ func TestServiceBesidePreviousProcesses(t *testing.T) {
 	}
 }
 
+// Two slots turn over, and the third would only become the inspection slot of n0.
+func TestScarceSlotsStayInUse(t *testing.T) {
+	var calls [2][]int
+	for run, noFixed := range []bool{true, false} {
+		w := newWave(1, 3, 46)
+		w.noFixed = noFixed
+		for i := range 3 {
+			w.addPrevious(w.hosts[i])
+		}
+		for i := range w.hosts {
+			w.governor(i).inspection = editing
+		}
+		w.hold(16, 11, 8, 1, 1, 1)
+		for i := range 3 {
+			w.start(i, 12, 400*time.Millisecond)
+		}
+		w.run(w.now + 10*time.Second)
+		calls[run] = w.measure(time.Minute)
+	}
+	for i, without := range calls[0] {
+		if 10*calls[1][i] < 9*without {
+			t.Fatalf("the processes completed %v requests, and %v without fixed slots", calls[1], calls[0])
+		}
+	}
+}
+
 func TestServiceWithoutGossip(t *testing.T) {
 	for _, queryTime := range queryTimes {
 		w := newWave(1, 3, 50)

@@ -181,8 +181,12 @@ func (g *gov) serve() {
 // kept is how many of the connections in use are not released.
 func (g *gov) kept() int { return min(g.p.h.kept[g.bucket], g.inUse) }
 
-// fixed returns the number of fixed slots that the governor reports, given the kept and reserved ones.
-func (g *gov) fixed(kept int) int {
+// fixed returns the number of fixed slots that the governor reports with u.
+func (g *gov) fixed(u Usage) int {
+	kept := u.Kept
+	if g.inspection != noInspection && g.inspectionSlots() == 0 && u.Waiting > 1 {
+		kept++
+	}
 	switch w := g.p.h.w; {
 	case w.wrongFixed && !w.calm:
 		return w.rnd.IntN(3*w.size) - w.size
@@ -221,7 +225,7 @@ func (g *gov) report(always bool) {
 	}
 	g.reportInspection(&u)
 	u.Keys = g.keys
-	u.Fixed = g.fixed(u.Kept)
+	u.Fixed = g.fixed(u)
 	u.Kept += g.slowQueries()
 	if !always && u == g.lastReported && (u.Waiting == 0 || g.lastServedAt-g.reportedAt < time.Second) {
 		return

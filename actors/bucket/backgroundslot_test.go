@@ -278,3 +278,15 @@ func TestFixedConnections(t *testing.T) {
 		}
 	}
 }
+
+// A node needs its background slot before it can serve a waiter, so that slot is fixed before the node has it.
+func TestLackingBackgroundSlotIsFixed(t *testing.T) {
+	x := backgroundSlotTraffic(t, 30)
+	x.carryOut(x.st.entitle(Entitle{Version: 1, Slots: 1}))
+	x.holdConnections(2)
+	x.run(2 * longLeaseThreshold)
+	x.st.now = x.now
+	if u := x.st.usage(); u.InUse != 1 || u.Waiting != 2 || u.Fixed != 1 {
+		t.Errorf("usage: %+v", u)
+	}
+}

@@ -11,19 +11,13 @@ const localWait = 100 * time.Millisecond
 // that cannot expect a local connection soon. It adds the reserved connections, because those
 // requests may not use them. A paused bucket wants none, because it could not use them.
 func (s *state) demand() int {
-	kept := s.reserveSize()
-	if s.lastReservedFree() { // reported as in use
-		kept--
-	}
+	kept := s.reservedDemand()
 	if s.pins.full {
 		kept += marginOf(s.limit() + len(s.queue.pinning))
 	}
 	// Waiters that are blocked by the limit on callers of unread code (wait.CodeShare) count as one, because they could
 	// not use more slots.
 	waiting := s.queue.waiting - max(s.room.overShare-1, 0)
-	if s.room.blocked > 0 && s.backgroundSlots() == 0 || s.lacksBackgroundSlot() {
-		kept++ // one more for the connection that is reserved for lookups
-	}
 	switch {
 	case s.paused || s.shortOfDescriptors() || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
 		return 0
@@ -37,6 +31,18 @@ func (s *state) demand() int {
 	// short, and they would ask in turn.
 	waited := s.now.Sub(s.queue.head.arrived)
 	return kept + 1 + int(time.Duration(waiting-1)*(waited-localWait)/waited)
+}
+
+// reservedDemand returns the slots that the node needs for its reserves, beyond those that it reports as in use.
+func (s *state) reservedDemand() int {
+	slots := s.reserveSize()
+	if s.lastReservedFree() { // reported as in use
+		slots--
+	}
+	if s.room.blocked > 0 && s.backgroundSlots() == 0 || s.lacksBackgroundSlot() {
+		slots++ // one more for the connection that is reserved for lookups
+	}
+	return slots
 }
 
 // sharesConnections reports whether the queue's first request could reuse a

@@ -15,7 +15,7 @@ type Usage struct {
 	Open    int    // connections at the server that has the most, including those dialing or closing
 	InUse   int    // leases, and slots that are being prepared for a request; includes the background slot and the last reserved one if there are any
 	Kept    int    // the part of InUse that will not serve a waiter soon: long leases, and those two slots
-	Fixed   int    // the part of Kept that no request will release: long leases of idle clients, and those two slots
+	Fixed   int    // the part of InUse and Waiting that can serve no waiter: long leases of idle clients, and all reserved slots
 	Idle    int
 	Waiting int // additional slots wanted; 0 while paused, or while the node's connections may suffice
 	// Oldest is when the request that has waited longest arrived; zero if none waits.
@@ -50,7 +50,7 @@ func (s *state) usage() Usage {
 		u.InUse++
 		u.Kept++
 	}
-	u.Fixed = u.Kept
+	u.Fixed = u.Kept + min(s.reservedDemand(), max(u.Waiting-1, 0))
 	withheld := s.hasBackgroundSlot() && s.clientConns() > 0
 	u.RetainsInspection = withheld && s.backgroundNeed.exists()
 	u.LacksInspection = s.backgroundNeed.awaited && s.lacksBackgroundSlot()

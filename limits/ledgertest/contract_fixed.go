@@ -82,12 +82,8 @@ var fixedScenarios = []scenario{
 	}},
 	{"an older session keeps its share", converges(tight.with(0, older), 17, 18, 15)},
 	{"and gets no larger one", converges(tight.with(2, older), 19, 15, 16)},
-	{"a wrong number counts only up to the session's slots", func(s *scene) {
-		s.beginFull(tight.with(2, func(u *use) { u.fixed, u.demand = 1000, 1000 }))
-		if got := s.report(b, tight[1], 0); got.Owe != 3 || got.Held != 17 || got.Free != 0 {
-			s.Errorf("%+v", got)
-		}
-	}},
+	{"a reserved slot counts before the session has it", converges(tight.with(0, func(u *use) { u.fixed = 20 }), 23, 15, 12)},
+	{"an absurd number is ignored", converges(tight.with(2, func(u *use) { u.fixed, u.demand = 1000, 1000 }), 17, 17, 16)},
 	{"a number ends with a sync that has none", func(s *scene) {
 		s.beginFull(tight)
 		s.sync(a) // relayed by an older node, and without this bucket

@@ -81,7 +81,7 @@ local function divideBeyondFixed(p, a)
     local fixed = fixedOf(t[o], p.name)
     if fixed then
       reporting[#reporting + 1] = o
-      base[o] = math.min(fixed, t[o + DEMAND], t[o + HELD])
+      base[o] = math.min(fixed, t[o + DEMAND])
       if t[o + DEMAND] > base[o] then wanting = wanting + 1 end
     end
     shared = shared - (base[o] or a.fair[o])
@@ -90,7 +90,7 @@ local function divideBeyondFixed(p, a)
   fill(t, a.fair, shared, reporting, base, true)
   for _, o in ipairs(reporting) do
     local turning = t[o + HELD] - base[o]
-    if turning == 0 and t[o + DEMAND] > base[o] and t[o + AGE] >= STARVED_AGE then
+    if turning <= 0 and t[o + DEMAND] > base[o] and t[o + AGE] >= STARVED_AGE then
       a.starved[o] = true
       a.starvedCount = a.starvedCount + 1
     elseif turning > 1 then
