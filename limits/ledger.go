@@ -32,7 +32,7 @@ type account struct {
 	eligible      bool   // every session has acknowledged a list that includes this one (R13)
 	booked        bool
 	forgets       bool   // value of Sync.Forgets in the session's last Sync
-	fixed         Counts // the latest Item.Fixed of each bucket; nil unless the last Sync had ReportsFixed
+	fixed         Counts // the latest Item.Fixed of each bucket, except zeros; nil unless the last Sync had ReportsFixed
 	pins          map[string]string
 	moved         []string // loans moved to the session, to report in its next Sync reply
 }
@@ -47,7 +47,11 @@ func (a *account) recordFixed(op Sync) {
 		a.fixed = Counts{}
 	}
 	for _, i := range op.Items {
-		a.fixed[i.Bucket] = max(i.Fixed, 0)
+		if i.Fixed > 0 {
+			a.fixed[i.Bucket] = i.Fixed
+		} else {
+			delete(a.fixed, i.Bucket) // the bucket may have been removed
+		}
 	}
 }
 

@@ -6,9 +6,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
-	"sluice.internal/sluice.git/internal/wait"
-
 	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/internal/wait"
 )
 
 func backgroundSlotTraffic(t *testing.T, limit int) *traffic {
