@@ -9,7 +9,7 @@ require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/VictoriaMetrics/metrics v1.45.1
 	github.com/alicebob/miniredis/v2 v2.41.0
-	github.com/antchfx/xpath v1.4.1
+	github.com/antchfx/xpath v1.3.9
 	github.com/go-viper/mapstructure/v2 v2.6.0
 	github.com/golang-sql/sqlexp v0.1.0
 	github.com/hashicorp/go-sockaddr v1.0.7
