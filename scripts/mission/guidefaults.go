@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -70,11 +71,15 @@ func (r *legacyRun) failOver(ctx context.Context) (err error) {
 }
 
 // awaitOpenLedger waits until no node finds the ledger recovering or unreachable. If a previous process has ended
-// during the outage of Redis, the ledger grants no slots for limits.hold_time and limits.failover_lag. If it stays
-// closed for longer, the check of the pool fails.
+// during the outage of Redis, the ledger grants no slots for the sum of limits.hold_time, pool.server_keep_alive and
+// limits.failover_lag. If it stays closed for longer, the check of the pool fails.
 func (f *fleet) awaitOpenLedger(ctx context.Context) {
-	const open = 1
-	rig.Eventually(ctx, time.Minute, func() bool {
+	const (
+		open   = 1
+		margin = 25 * time.Second // the guide's failover_lag, and the heartbeats that begin and end a recovery
+	)
+	defaults := configs.Defaults()
+	rig.Eventually(ctx, defaults.Limits.HoldTime+defaults.Pool.ServerKeepAlive+margin, func() bool {
 		return !slices.ContainsFunc(f.nodes, func(n *node) bool {
 			page, err := n.Get(ctx, n.Ports.Metrics, "/metrics")
 			return err != nil || rig.ParseMetrics(page)["proxy_ledger_state"] != open
