@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures the cost of pooling and writes docs/results/pooling.md; see README.md.
-# Takes seven minutes, and needs an otherwise idle machine.
+# Takes about five minutes, and needs an otherwise idle machine.
 #
 #   pooling.sh [--short]
 set -euo pipefail
