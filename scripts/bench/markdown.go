@@ -24,12 +24,26 @@ func (r *report) markdown(w io.Writer, part string) {
 			r.tableOf(measure).markdown(w, measure)
 		}
 	}
+	r.listMissedGoals(w)
 	fmt.Fprintf(w, "\n%s Server: %s; %s.\n", r.Sentence(), r.Backend, r.Took)
 	for _, name := range slices.Sorted(maps.Keys(r.Skipped)) {
 		fmt.Fprintf(w, "\nWithout %s: %s.\n", name, r.Skipped[name])
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(w, "\nWarning: %s.\n", warning)
+	}
+}
+
+// listMissedGoals writes the goals that the run has missed. scripts/lint finds them by the word in bold.
+func (r *report) listMissedGoals(w io.Writer) {
+	missed := slices.DeleteFunc(slices.Clone(r.Goals), func(g goal) bool { return g.Met })
+	if len(missed) == 0 {
+		return
+	}
+	fmt.Fprint(w, "\nThese targets were **missed**:\n\n")
+	for _, g := range missed {
+		sign, _ := g.signAndVerdict()
+		fmt.Fprintf(w, "- %s: %s (target %s %s)\n", g.Text, number(g.Value), sign, number(g.Bound))
 	}
 }
 
