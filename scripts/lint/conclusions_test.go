@@ -57,7 +57,7 @@ func concludeGuide(p resultsPage) string {
 	}
 	median, directMedian := p.guideTimes("guide", "Median")
 	p99, directP99 := p.guideTimes("guide", "p99")
-	return fmt.Sprintf("With the recommended setup, 2,500 simulated desktop programs shared 50 connections, and none was disconnected. "+
+	return fmt.Sprintf("With the recommended setup and no faults, 2,500 simulated desktop programs shared 50 connections, and none was disconnected. "+
 		"The median call took %s ms instead of %s ms directly, and the 99th percentile was %s ms instead of %s ms.", median, directMedian, p99, directP99)
 }
 
@@ -118,8 +118,9 @@ func concludeResources(p resultsPage) string {
 
 func concludeTimeouts(p resultsPage) string {
 	const programs = "Write twice, and ignore errors"
-	return fmt.Sprintf("Of programs that have a 30 s command timeout, write twice per transaction and ignore errors, a failover of 90 s disconnected %.0f%%, and a pause of that length %.0f%%.",
-		p.first(programs, "Failover of 90 s"), p.first(programs, "Pause of 90 s"))
+	return fmt.Sprintf("Of programs that have a 30 s command timeout, write twice per transaction and ignore errors, a failover of 90 s disconnected %.0f%%, and a pause of that length %.0f%%. "+
+		"If they also call a procedure, that failover disconnected %.0f%%. Programs that write only once stay connected, but can lose that write.",
+		p.first(programs, "Failover of 90 s"), p.first(programs, "Pause of 90 s"), p.first("The same, and call a procedure", "Failover of 90 s"))
 }
 
 // withConclusion returns the page with a new conclusion below its title.
