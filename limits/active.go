@@ -38,7 +38,7 @@ func (a *activeBuckets) dropResting() {
 // slots above that can become surplus.
 func (b *bucketState) atRest(equalShare int) bool {
 	return b.use.Waiting == 0 && !b.urgent && b.recalled == 0 && b.surplus == 0 && b.disputed == 0 &&
-		b.surplusSince == 0 && b.owned <= equalShare && b.loans.none() && !b.demandFell()
+		b.surplusSince == 0 && b.owned <= equalShare && b.loans.none() && !b.demandOutdated()
 }
 
 // Active returns the buckets that the last Step may have changed, and all that have loans. For any

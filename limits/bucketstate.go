@@ -25,6 +25,7 @@ type bucketState struct {
 
 	claimed      int  // the node's fair share of the slots; see updateClaim
 	protected    int  // the part of claimed that the node does not lend as idle; see division.addStandby
+	withHeadroom int  // the claim with the free slots that the node asks for in advance, or 0; see headroom.go
 	lendsReserve bool // see division.lendsReserve
 	claimExpiry  time.Duration
 

@@ -33,19 +33,25 @@ const claimLifetime = 250 * time.Millisecond
 // updateClaim computes the node's claim: its fair share of the bucket's slots, given the needs of all
 // nodes.
 func (n *Node) updateClaim(b *bucketState) {
-	if n.now >= b.claimExpiry {
-		b.claimed, b.protected, b.lendsReserve = n.computeClaim(b)
-		b.claimExpiry = n.now + claimLifetime
+	if n.now < b.claimExpiry {
+		return
 	}
+	b.claimExpiry = n.now + claimLifetime
+	if b.need() == 0 && b.use.Keys == 0 {
+		b.claimed, b.protected, b.withHeadroom, b.lendsReserve = 0, 0, 0, false
+		return
+	}
+	d := n.divisionOf(b)
+	b.setHeadroom(d.shareWithHeadroom())
+	forKeys := d.shareForKeys()
+	b.protected = d.addStandby()
+	b.claimed, b.lendsReserve = max(d.shareForRequests(), forKeys), d.lendsReserve()
 }
 
-// computeClaim returns the values for b.claimed, b.protected and b.lendsReserve. If the ledger cannot grant slots,
-// the nodes can divide only those that they can use. A slot whose transfer is unanswered has an owner, but may have no user.
-func (n *Node) computeClaim(b *bucketState) (claimed, protected int, lendsReserve bool) {
-	if b.need() == 0 && b.use.Keys == 0 {
-		return 0, 0, false
-	}
-	d := division{nodes: make([]nodeNeed, 0, 32)}
+// divisionOf returns the needs of all nodes, and the slots to divide. If the ledger cannot grant slots, the nodes can
+// divide only those that they can use. A slot whose transfer is unanswered has an owner, but may have no user.
+func (n *Node) divisionOf(b *bucketState) division {
+	d := division{nodes: make([]nodeNeed, 0, 1+len(n.peers))}
 	d.add(n.self, Need{
 		Slots: b.need(), Tenants: b.use.Tenants, Keys: b.use.Keys, Kept: b.use.Kept, Owned: b.owned, Usable: b.entitled(),
 		Waited: b.oldestWait(n.now), Stalled: b.stalledFor(n.now), Reserve: b.use.Reserve,
@@ -60,9 +66,7 @@ func (n *Node) computeClaim(b *bucketState) (claimed, protected int, lendsReserv
 			d.slots += p.Usable
 		}
 	}
-	forKeys := d.shareForKeys()
-	protected = d.addStandby()
-	return max(d.shareForRequests(), forKeys), protected, d.lendsReserve()
+	return d
 }
 
 // slotsOfDeadProcesses returns the slots that were last reported by processes that have left gossip and no
@@ -80,7 +84,7 @@ func (n *Node) slotsOfDeadProcesses(b *bucketState) (slots int) {
 // demand returns the number of slots that the node reports to the ledger. The ledger counts lent slots as
 // the lender's. Slots that no node has asked for may go to any node that needs them.
 func (b *bucketState) demand() int {
-	slots := b.claimed
+	slots := max(b.claimed, b.withHeadroom)
 	if b.freeAfterDemand > 0 {
 		slots = max(slots, min(b.need(), b.entitled()+b.freeAfterDemand))
 	}
@@ -93,5 +97,8 @@ func (b *bucketState) fixed() int {
 	return max(b.use.Fixed-b.loans.borrowed(), 0) + b.loans.slotsInState(lentOut)
 }
 
-// demandFell reports whether the ledger may be keeping slots for demand that has passed.
-func (b *bucketState) demandFell() bool { return b.demand() < b.reportedDemand }
+// demandOutdated reports whether the ledger should soon learn the demand, although no request may be waiting: it may
+// be keeping slots for demand that has passed, or the node lacks headroom.
+func (b *bucketState) demandOutdated() bool {
+	return b.demand() < b.reportedDemand || b.lacksHeadroom()
+}

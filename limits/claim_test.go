@@ -51,8 +51,8 @@ func TestClaimsGoByTenantsAndKeys(t *testing.T) {
 			inUse := max(mine.Slots/2, mine.Kept)
 			b := &bucketState{name: "b", limit: Limit{Max: 20}, owned: mine.Usable, loans: n.lending.newLoans("b")}
 			b.use = Usage{InUse: inUse, Waiting: mine.Slots - inUse, Tenants: mine.Tenants, Keys: mine.Keys, Kept: mine.Kept, Age: mine.Waited, Stalled: mine.Stalled}
-			claimed, _, _ := n.computeClaim(b)
-			got = append(got, claimed)
+			n.updateClaim(b)
+			got = append(got, b.claimed)
 		}
 		if fmt.Sprint(got) != c.want {
 			t.Errorf("%s: %v, want %s", c.what, got, c.want)

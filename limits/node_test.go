@@ -195,9 +195,9 @@ func TestFallingDemand(t *testing.T) {
 	before := r.n.seq
 	for inUse := 99; inUse >= 50; inUse-- {
 		r.reportUsage(inUse, 0)
-		r.wait(demandFallSyncInterval / 10)
+		r.wait(demandSyncInterval / 10)
 	}
-	r.wait(demandFallSyncInterval)
+	r.wait(demandSyncInterval)
 	if demand, syncs := r.l.buckets[bucketB].shares[a1].demand, r.n.seq-before; demand != 50 || syncs > 6 {
 		t.Errorf("the ledger has a demand of %d after %d Syncs, want 50 after at most 6", demand, syncs)
 	}

@@ -114,7 +114,7 @@ const surplusHeartbeats = 3
 // equal share of the limit, whichever is more. The rest becomes surplus after surplusHeartbeats
 // heartbeats.
 func (n *Node) updateSurplus(b *bucketState) {
-	keep := max(b.need(), b.claimed, n.members.equalShare(b.limit.Max))
+	keep := max(b.need(), b.claimed, b.withHeadroom, n.members.equalShare(b.limit.Max))
 	b.surplus = 0
 	if n.configured.limits[b.name] < 0 { // this node no longer serves the bucket
 		b.surplus = b.owned
