@@ -44,6 +44,7 @@ const (
 type spidQuery struct {
 	depth    int32
 	cases    int32 // open CASE expressions in the select list
+	tests    int32 // the depth of the outermost CASE whose condition is being read, or 0
 	clause   queryClause
 	stored   bool // the result goes to a table, a variable or another query
 	variable bool // the select list has a variable
@@ -59,7 +60,7 @@ type spidQuery struct {
 	// Where the query uses @@SPID.
 	inSelectList    bool // in the select list
 	computed        bool // in the select list, as part of an expression
-	returned        bool // in the select list, outside CASE
+	returned        bool // in the select list, outside the conditions of CASE
 	afterSelectList bool // after the select list
 
 	allColumns bool // the select list has *
@@ -194,7 +195,7 @@ func (u *spidUse) stepInQuery(q *spidQuery, t *token) {
 		q.inSelectList = true
 		q.computed = q.computed || !itemStart
 		u.afterItem = itemStart
-		q.returned = q.returned || q.cases == 0
+		q.returned = q.returned || q.tests == 0
 		if u.fetch != nil && u.n == 1 {
 			u.fetch.ends = append(u.fetch.ends, u.fetch.at)
 		}
@@ -224,10 +225,8 @@ func (u *spidUse) trackClause(q *spidQuery, t *token, top bool) {
 	case equalsWord(t.text, "JOIN"), equalsWord(t.text, "APPLY"):
 		u.wantTable, u.name = true, spidName{}
 	case !top:
-	case t.kw == kwCase:
-		q.cases++
-	case t.kw == kwEnd:
-		q.cases--
+	case t.kw == kwCase, t.kw == kwEnd, t.kw == kwElse, t.isWord("WHEN"), t.isWord("THEN"):
+		q.followCase(t)
 	case t.kw == kwInto:
 		q.stored = true
 	case t.kw == kwFrom:
@@ -236,6 +235,22 @@ func (u *spidUse) trackClause(q *spidQuery, t *token, top bool) {
 		q.clause = laterClause
 	case equalsWord(t.text, "UNION"), equalsWord(t.text, "EXCEPT"), equalsWord(t.text, "INTERSECT"):
 		u.unionStored = q.stored
+	}
+}
+
+// followCase consumes a keyword of a CASE expression.
+func (q *spidQuery) followCase(t *token) {
+	if t.kw == kwCase {
+		q.cases++
+	}
+	switch opensTest := t.kw == kwCase || t.isWord("WHEN"); {
+	case opensTest && q.tests == 0:
+		q.tests = q.cases
+	case !opensTest && q.tests == q.cases:
+		q.tests = 0
+	}
+	if t.kw == kwEnd {
+		q.cases--
 	}
 }
 

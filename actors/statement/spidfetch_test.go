@@ -23,6 +23,7 @@ func TestAliasReplacesEachFetchedSPID(t *testing.T) {
 		"PRINT @@SPID SELECT $",
 		"SELECT $, login_name FROM sys.dm_exec_sessions WHERE session_id = @@SPID",
 		"SELECT CASE WHEN spid = @@SPID THEN 1 END FROM sys.sysprocesses SELECT $",
+		"SELECT CASE spid WHEN 1 THEN 0 WHEN CASE WHEN 1 = 1 THEN @@SPID END THEN 1 END FROM sys.sysprocesses SELECT $",
 	} {
 		sql := strings.ReplaceAll(marked, "$", "@@spid ")
 		want := strings.ReplaceAll(marked, "$", " ISNULL(CAST(12345 + 0 * @@TRANCOUNT AS smallint), @@SPID) ")
@@ -45,6 +46,8 @@ func TestFetchThatNoAliasCanAnswerKeepsItsPin(t *testing.T) {
 		"SELECT session_id FROM sys.dm_exec_sessions WHERE session_id = @@SPID",
 		"SELECT @@SPID, * FROM sys.sysprocesses",
 		"SELECT IIF(spid = @@SPID, 1, 0) FROM sys.sysprocesses",
+		"SELECT CASE WHEN blocked = 0 THEN @@SPID END FROM sys.sysprocesses",
+		"SELECT CASE WHEN CASE blocked WHEN 0 THEN 1 END = 1 THEN 0 ELSE @@SPID END FROM sys.sysprocesses",
 		"SELECT @@SPID SELECT spid FROM master..sysprocesses WHERE spid = @@SPID",
 		"SELECT @@SPID EXEC ('SELECT @@SPID')",
 		"DECLARE @id int = @@SPID SELECT @id",
