@@ -28,7 +28,7 @@ type catalog struct {
 	version      atomic.Uint64         // changes when entries are dropped or names change
 	changedAt    atomic.Uint64         // the last change event that affects the catalog
 	checkedEvent atomic.Uint64         // number of the last change event that a successful check covers
-	expired      atomic.Bool           // periodic change checks had stopped, and none was attempted since
+	expired      expiry                // periodic change checks had stopped, and none was attempted since
 	// overdue means that requests should wait for a new check. Unless expired is also set, requests that
 	// cannot wait still use the entries.
 	overdue         atomic.Bool
@@ -125,7 +125,7 @@ func (c *catalog) validAt(event uint64) bool { return c.usableAt(event) && !c.ov
 // usableAt reports whether a request may rely on the catalog. The argument is the number of the
 // last change event before the request began.
 func (c *catalog) usableAt(event uint64) bool {
-	return c.names.Load() != nil && !c.expired.Load() && c.coversChanges(c.checkedEvent.Load(), event)
+	return c.names.Load() != nil && !c.expired.holds() && c.coversChanges(c.checkedEvent.Load(), event)
 }
 
 // subscribe makes changes of a database invalidate the catalog.

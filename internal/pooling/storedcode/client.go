@@ -54,7 +54,8 @@ func (k *Client) Begin(l *Library, at Place, login Login) {
 		k.counted = true
 		k.view.clients.Add(1)
 	}
-	k.hiddenCalls, k.callsUnsearched, k.callsPartial = nil, false, false
+	k.hiddenCalls = nil
+	k.callsUnsearched, k.callsPartial = false, false
 	k.analyzedAt = time.Since(clockStart)
 	k.event, k.version = l.events.Load(), k.view.current.Load().version.Load()
 }
@@ -105,7 +106,7 @@ func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 		return nil
 	}
 	if hidden {
-		k.noteHidden(Call{referenceTo(triggers, n), m, k.view, k.event})
+		k.noteHidden(Call{Ref: referenceTo(triggers, n), Hidden: m, view: k.view, event: k.event})
 	}
 	return m
 }
@@ -154,7 +155,7 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	k.view.current.Load().resumeDefinitionSearch()
 	footprint, _ := v.Footprint()
 	l := Lookup{view: k.view, refs: refs, event: k.event}
-	if transacts && (len(refs) == 0 || !k.view.current.Load().expired.Load()) { // otherwise the check may make the code known, and the request is analyzed again
+	if transacts && (len(refs) == 0 || !k.view.current.Load().expired.holds()) { // otherwise the check may make the code known, and the request is analyzed again
 		l.mode = k.footprintsToAwait(footprint)
 	}
 	if l.mode != requestNothing {

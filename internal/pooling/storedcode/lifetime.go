@@ -1,6 +1,10 @@
 package storedcode
 
-import "time"
+import (
+	"math"
+	"sync/atomic"
+	"time"
+)
 
 // A change event invalidates what the library has read. Checks find the changes that were not
 // announced, but they do not see permissions, computed columns or security policies. Results that
@@ -25,4 +29,18 @@ func (c *catalog) coversChanges(read, use uint64) bool { return read >= min(c.ch
 // isFresh reports whether a result that checks cannot confirm may be used at the given moment.
 func (c *catalog) isFresh(read, use moment, maxAge time.Duration) bool {
 	return c.coversChanges(read.event, use.event) && use.at.Sub(read.at) < maxAge
+}
+
+// expiry marks a catalog as unusable. The zero value is not set.
+type expiry struct {
+	until atomic.Int64 // since clockStart; 0 if not set
+}
+
+func (e *expiry) set()                   { e.until.Store(math.MaxInt64) }
+func (e *expiry) setFor(d time.Duration) { e.until.Store(int64(time.Since(clockStart) + d)) }
+func (e *expiry) clear()                 { e.until.Store(0) }
+
+func (e *expiry) holds() bool {
+	until := e.until.Load()
+	return until != 0 && int64(time.Since(clockStart)) < until
 }

@@ -119,7 +119,7 @@ func (c *catalog) lookupsFor(wanted []wantedRef) (needed, optional []lookup) {
 // recordOutcome records the outcome of runRead, and reports whether a search is due.
 func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (search bool) {
 	defer c.lib.lock()()
-	c.expired.Store(false) // after a failure, the last good analysis applies again
+	c.expired.clear() // after a failure, the last good analysis applies again
 	c.overdue.Store(false)
 	own := c.databases[""]
 	switch {
@@ -304,7 +304,7 @@ func (s source) refresh(needed bool) error {
 	}
 	c.lib.scheduleChecks(c)
 	c.overdue.Store(false)
-	c.expired.Store(false)
+	c.expired.clear()
 	c.updateSize()
 	return nil
 }

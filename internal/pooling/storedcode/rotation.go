@@ -114,7 +114,8 @@ func (l *Library) checkDelay() time.Duration {
 //
 // A catalog that returns to the queue may be stale. If its last successful check is older than one
 // round, c is marked overdue, so that requests wait for a new check. If that check is also older
-// than targetDelay, or c is watched and can be checked immediately, c is marked expired. The caller holds the library's lock.
+// than targetDelay, c is marked expired. So is a watched catalog that can be checked immediately, but only for as long as
+// requests wait for a check: a slow check must not cost an idle node more than a busy one. The caller holds the library's lock.
 func (l *Library) scheduleChecks(c *catalog) {
 	t := &c.turn
 	if t.inRotation() || c.names.Load() == nil {
@@ -128,7 +129,14 @@ func (l *Library) scheduleChecks(c *catalog) {
 		}
 		overdue := age.Seconds()*l.rateFor(turns) > float64(turns)
 		c.overdue.Store(overdue)
-		c.expired.Store(overdue && (age > targetDelay || watched && c.canCheckNow()))
+		switch {
+		case overdue && age > targetDelay:
+			c.expired.set()
+		case overdue && watched && c.canCheckNow():
+			c.expired.setFor(MaxWait)
+		default:
+			c.expired.clear()
+		}
 		if watched && age < minInterval {
 			firstTurn -= age
 		}

@@ -247,3 +247,14 @@ func TestPollOnTheEmulator(t *testing.T) {
 		}
 	})
 }
+
+// A node that was idle for a moment relies on its catalog for as long as a busy node would.
+func TestHangingCheckAfterAShortIdlePeriodPinsNobody(t *testing.T) {
+	simulate(t, func(r *rig) {
+		k := r.app("db")
+		k.expect("EXEC p", "")
+		advanceTime(5 * time.Second)
+		r.set(faults{queryDuration: always(time.Minute)})
+		k.expect("EXEC p", "", "CREATE INDEX i ON t (a)", "")
+	}, proc("p", "RETURN"))
+}
