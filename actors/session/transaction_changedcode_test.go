@@ -38,11 +38,17 @@ func TestCodeThatIsChangedAndCalledLosesNoState(t *testing.T) {
 		"dropped trigger": {plainStep, []string{
 			"BEGIN TRAN", "CREATE TRIGGER g ON t AFTER INSERT AS SET CONTEXT_INFO 0x04", "INSERT t VALUES (1)", "DROP TRIGGER g", "COMMIT",
 		}, true},
+		"dropped table": {plainStep, []string{"BEGIN TRAN", "ALTER PROCEDURE dbo.other AS RETURN", "INSERT audited VALUES (1)", "DROP TABLE audited", "COMMIT"}, true},
+		"renamed table": {plainStep, []string{
+			"BEGIN TRAN", "ALTER PROCEDURE dbo.other AS RETURN", "INSERT audited VALUES (1)", "EXEC sp_rename 'audited', 'former'", "COMMIT",
+		}, true},
+		"dropped table without triggers": {contextStep, []string{call, "BEGIN TRAN", "ALTER PROCEDURE dbo.other AS RETURN", "INSERT t VALUES (1)", "DROP TABLE t", "COMMIT"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				n, srv, _ := startPrepared(t, 2, withoutRoutineChecks)
-				runSteps(t, connectDirectly(t, srv), "CREATE TABLE t (a int)", "CREATE"+c.first, "CREATE PROCEDURE dbo.caller AS "+call, "CREATE PROCEDURE dbo.other AS SELECT 1")
+				runSteps(t, connectDirectly(t, srv), "CREATE TABLE t (a int)", "CREATE"+c.first, "CREATE PROCEDURE dbo.caller AS "+call, "CREATE PROCEDURE dbo.other AS SELECT 1",
+					"CREATE TABLE audited (a int)", "CREATE TRIGGER audit ON audited AFTER INSERT AS SET CONTEXT_INFO 0x04")
 				testwait.Pause(t.Context(), time.Second)
 				client, others := n.connect(credentials()), []string{caller, call, "BEGIN TRAN", "INSERT t VALUES (0)", "COMMIT"}
 				runSteps(t, n.connect(credentials()), others...)

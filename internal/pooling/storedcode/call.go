@@ -17,11 +17,12 @@ type Call struct {
 
 	view  *View
 	event uint64 // number of the last code change event before the call
+	fires bool   // the call is a write to a table that had triggers
 }
 
 // Repeats reports whether two calls have run the same code.
 func (c Call) Repeats(o Call) bool {
-	return c.Ref == o.Ref && c.view == o.view && (c.Hidden == nil) == (o.Hidden == nil) && (c.Hidden == nil || c.Hidden.Same(o.Hidden))
+	return c.Ref == o.Ref && c.view == o.view && c.fires == o.fires && (c.Hidden == nil) == (o.Hidden == nil) && (c.Hidden == nil || c.Hidden.Same(o.Hidden))
 }
 
 func (c Call) request(how priority) progress {
@@ -61,9 +62,20 @@ func (k *Client) Ran(v *statement.Verdict) (calls []Call) {
 
 func (k *Client) unreadCalls(refs []statement.Reference) (calls []Call) {
 	for _, ref := range refs {
-		calls = append(calls, Call{Ref: ref, view: k.view, event: k.view.lib.events.Load()})
+		c := Call{Ref: ref, view: k.view, event: k.view.lib.events.Load()}
+		c.fires = c.hasTriggers() || ref.Triggers && k.addsCodeTo(ref.Name)
+		calls = append(calls, c)
 	}
 	return calls
+}
+
+// hasTriggers reports whether the call is a write to a table that had triggers at the last check.
+func (c Call) hasTriggers() bool {
+	if !c.Ref.Triggers || c.Ref.Queried {
+		return false
+	}
+	n := c.view.forDatabase(c.Ref.Database).current.Load().names.Load()
+	return n != nil && n.current.Has(utf16Of(c.Ref.Name))
 }
 
 // Summary returns the current summary of a call's code, or nil. hidden means that some of the code

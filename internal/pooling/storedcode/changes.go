@@ -135,6 +135,12 @@ func (k *Client) mayHaveChanged(database string) bool {
 	return k.pending != nil && (database == "" || slices.ContainsFunc(k.pending.uncommitted, matches))
 }
 
+// addsCodeTo reports whether pending DDL gives code, such as a trigger, to an object of that name.
+func (k *Client) addsCodeTo(name string) bool {
+	matches := func(c Change) bool { return c.addsCode() && strings.EqualFold(c.Object.Name, name) }
+	return k.pending != nil && slices.ContainsFunc(k.pending.uncommitted, matches)
+}
+
 // abandonChanges is called when the client's transaction is discarded.
 func (k *Client) abandonChanges() {
 	if p := k.pending; p != nil && len(p.uncommitted) > 0 {
