@@ -33,6 +33,8 @@ func newSharedBackend(t *testing.T) sharedBackend {
 		"CREATE VIEW outer_order AS SELECT id FROM new_order",
 		"CREATE VIEW scoped_order AS SELECT id FROM orders WHERE id = SCOPE_IDENTITY()",
 		"CREATE FUNCTION last_id() RETURNS int AS BEGIN RETURN @@IDENTITY END",
+		"CREATE VIEW cursor_state AS SELECT @@FETCH_STATUS AS v",
+		"CREATE FUNCTION fetch_state() RETURNS int AS BEGIN RETURN @@FETCH_STATUS END",
 		"CREATE PROCEDURE walk @n int = 1 AS IF @n > 0 BEGIN "+fetchNothing+" END")
 	return sharedBackend{t, n, n.connect(credentials()), n.connect(credentials()), direct}
 }
@@ -91,6 +93,9 @@ func TestLastingValuesAreExactOrRefused(t *testing.T) {
 		"skipped fetch":              {[]string{fetchNothing}, "EXEC walk 0" + readCursor, "-1/0"},
 		"skipped fetch, first read":  {[]string{fetchNothing, "EXEC walk 0"}, readCursor, lost},
 		"skipped fetch, a reader":    {[]string{readCursor, fetchNothing, "EXEC walk 0"}, readCursor, "-1/0"},
+		"fetch status in a view":     {[]string{fetchNothing}, "SELECT v FROM cursor_state", "-1"},
+		"fetch status in a function": {[]string{fetchNothing}, "SELECT dbo.fetch_state() AS v", "-1"},
+		"skipped fetch, in a view":   {[]string{fetchNothing, "EXEC walk 0"}, "SELECT v FROM cursor_state", lost},
 		"paging is no fetch":         {[]string{fetchNothing, "SELECT n FROM alerts ORDER BY n OFFSET 0 ROWS FETCH NEXT 1 ROWS ONLY"}, readCursor, "-1/0"},
 		"fetch status with identity": {[]string{insert, fetchNothing}, "SELECT CONCAT(@@FETCH_STATUS, '/', SCOPE_IDENTITY()) AS v", "-1/7"},
 		"length of a string": {
@@ -135,6 +140,20 @@ func TestLostIdentityIsNotStored(t *testing.T) {
 	})
 }
 
+// A comparison with the placeholder cannot be noticed, so an application that has run with one keeps its values.
+func TestPlaceholderIsUsedOncePerApplication(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		s := newSharedBackend(t)
+		s.run(losesIdentity...)
+		s.run("EXEC add_order" + readIdentity)
+		s.c = s.n.connect(credentials())
+		s.run(losesIdentity...)
+		if got := queryScalar(t, s.c, "EXEC check_stock SELECT CASE WHEN @@IDENTITY = 9 THEN 'equal' ELSE 'other' END AS v"); got != "equal" {
+			t.Errorf("the comparison is %s", got)
+		}
+	})
+}
+
 // The first read after an ignored insert gets an error, because a server may keep the earlier value, which the node has not
 // restored. The embedded server does not keep it.
 func TestIdentityAfterAnIgnoredInsert(t *testing.T) {
@@ -150,36 +169,44 @@ func TestIdentityAfterAnIgnoredInsert(t *testing.T) {
 	})
 }
 
-// An option that was only read back may be a default of the database. A SET of it would override the next database's.
-func TestUseForgetsDatabaseDefaults(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, _ tds.Message, text string) error {
-			var b []byte
-			switch {
-			case strings.Contains(text, statement.ReadBack):
-				return c.Reply(textResponse("512|2147483647|-1|7|mdy|2|us_english|db")(c))
-			case text == "SET NOCOUNT ON":
-				b = stateToken(1, true, 0, 4)
-			case strings.HasPrefix(text, "USE "):
-				b = tds.EnvChange{Type: tds.EnvDatabase, New: "other", Old: "db"}.Append(b)
-			}
-			return c.Reply(tds.Done{}.Append(b, c.Version))
-		}))
-		n := startNode(t, srv.Addr(), transactionPooled(1))
-		c, other := n.connect(credentials()), n.connect(credentials())
-		for _, step := range []struct {
-			text     string
-			restores bool
-		}{{"SET NOCOUNT ON", false}, {"SELECT 1", true}, {"USE other", false}, {"SELECT 2", false}} {
-			query(t, other, "SELECT 0")
-			before := len(batches(t, srv, tds.V74))
-			query(t, c, step.text)
-			sent := strings.Join(batches(t, srv, tds.V74)[before:], "\n")
-			if strings.Contains(sent, "ARITHABORT") != step.restores || !strings.Contains(sent, "NOCOUNT") {
-				t.Errorf("for %s, the server got %q", step.text, sent)
-			}
+// An option that the client has not set may be a default of the database. A SET of it would override the next database's.
+func TestDatabaseDefaultsAreNotRestored(t *testing.T) {
+	t.Parallel()
+	t.Run("change by a SET", virtual(func(t *testing.T) { testDatabaseDefaults(t, "SET NOCOUNT ON", false) }))
+	t.Run("unexplained change", virtual(func(t *testing.T) { testDatabaseDefaults(t, "PRINT 1", true) }))
+}
+
+// testDatabaseDefaults runs a batch after which the server reports other options. readsAll means that all of them are
+// restored until the next USE.
+func testDatabaseDefaults(t *testing.T, first string, readsAll bool) {
+	t.Helper()
+	srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, _ tds.Message, text string) error {
+		var b []byte
+		switch {
+		case strings.Contains(text, statement.ReadBack):
+			return c.Reply(textResponse("512|2147483647|-1|7|mdy|2|us_english|db")(c))
+		case text == first:
+			b = stateToken(1, true, 0, 4)
+		case strings.HasPrefix(text, "USE "):
+			b = tds.EnvChange{Type: tds.EnvDatabase, New: "other", Old: "db"}.Append(b)
 		}
-	})
+		return c.Reply(tds.Done{}.Append(b, c.Version))
+	}))
+	n := startNode(t, srv.Addr(), transactionPooled(1))
+	c, other := n.connect(credentials()), n.connect(credentials())
+	query(t, c, first)
+	for _, step := range []struct {
+		text     string
+		restores bool
+	}{{"SELECT 1", readsAll}, {"USE other", false}, {"SELECT 2", false}} {
+		query(t, other, "SELECT 0")
+		before := len(batches(t, srv, tds.V74))
+		query(t, c, step.text)
+		sent := strings.Join(batches(t, srv, tds.V74)[before:], "\n")
+		if strings.Contains(sent, "ARITHABORT") != step.restores || !strings.Contains(sent, "NOCOUNT") {
+			t.Errorf("for %s, the server got %q", step.text, sent)
+		}
+	}
 }
 
 // A reset is not known to drop a temporary key, so its connection is not reused.

@@ -29,6 +29,7 @@ const (
 	byIdentityDefault // a column default reads an identity value, which only a write evaluates
 	bySessionIDs
 	byUserList
+	byFetchStatus
 )
 
 const (

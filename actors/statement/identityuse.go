@@ -2,11 +2,17 @@ package statement
 
 import "strings"
 
-// A view, function or column default that reads an identity value is listed in Names, like one that reads @@SPID.
+// A view, function or column default that reads an identity value or @@FETCH_STATUS is listed in Names, like one that reads @@SPID.
 
-// identityUse returns the use that a definition's next token makes. After an INSERT, a function reads its own value.
+// identityUse returns the use that a definition's next token makes. After an INSERT or a FETCH, a function reads its
+// own value.
 func (r *reader) identityUse(t *token) BackendUse {
-	switch r.inserted = r.inserted || t.kw == kwInsert; {
+	r.inserted = r.inserted || t.kw == kwInsert
+	r.followPaging(t)
+	r.fetched = r.fetched || t.kw == kwFetch && !r.limitsRows
+	switch {
+	case t.kw == kwLastFetch && !r.fetched:
+		return byFetchStatus
 	case r.inserted:
 	case t.kw == kwLastIdentity:
 		return byIdentity
@@ -25,8 +31,11 @@ func (use BackendUse) inDefinition(definition string) BackendUse {
 	return use
 }
 
-// noteIdentityUse records the identity values that a text reads by naming an object.
+// noteIdentityUse records the values of earlier statements that a text reads by naming an object.
 func (r *reader) noteIdentityUse(use BackendUse) {
+	if use&byFetchStatus != 0 {
+		r.noteLastValueRead(kwLastFetch)
+	}
 	if use&byIdentity != 0 {
 		r.noteLastValueRead(kwLastIdentity)
 	}

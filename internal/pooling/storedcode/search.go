@@ -31,7 +31,7 @@ const (
 // SQL Server only finds the definitions that contain them. The analyzer then decides whether the
 // dependency is real.
 func backendWords() []string {
-	return slices.Concat([]string{"@@identity", "scope_identity", "@@spid"}, statement.LoginValueCalls, statement.SessionViews)
+	return slices.Concat([]string{"@@identity", "scope_identity", "@@fetch_status", "@@spid"}, statement.LoginValueCalls, statement.SessionViews)
 }
 
 // findings are the result of searching a database's definitions for

@@ -30,10 +30,11 @@ func (r *request) valuesRequest(v *statement.Verdict) lastvalues.Request {
 	}
 	return lastvalues.Request{
 		Settings: &r.analysis.want, Transaction: c.machine.Transaction(), Effects: effects, LeavesCursor: v.LeavesCursor(),
-		Blind:   r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
-		Unknown: !r.msg.complete || !silenced && v.RunsUnknownCode(),
-		Trusted: v.Effects&statement.Unseen != 0 && (silenced || c.settings.library() == nil),
-		Open:    c.machine.Open(), Fragile: c.login.Traits.Leaves(),
+		Blind:      r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
+		Unknown:    !r.msg.complete || !silenced && v.RunsUnknownCode(),
+		Unreadable: !silenced && v.RunsUnreadableCode(),
+		Trusted:    v.Effects&statement.Unseen != 0 && (silenced || c.settings.library() == nil),
+		Open:       c.machine.Open(), Fragile: c.login.Traits.Leaves(),
 	}
 }
 
@@ -73,6 +74,9 @@ func (w preparation) restoreIdentity() error {
 	values := w.c.state.Values()
 	err := values.RestoreLasting(&w.s.Values, &reads, w.r.prober())
 	w.r.run.identityDoubt = values.Doubt(&w.s.Values, &reads)
+	if habits := w.r.run.identityDoubt.Precautions(&reads); habits != 0 {
+		w.c.state.ExpectReads(habits)
+	}
 	return err
 }
 

@@ -151,6 +151,7 @@ func (c *Conclusion) recordState(o statement.Outcome) {
 	case c.Analyzed:
 		o.MayBeOpen = c.leavesDoubt()
 		s.session.Apply(c.Verdict, o)
+		s.server.Reports.Expect(c.Verdict.Changes())
 		s.UsedLoginValues(c.Verdict.LoginValues())
 		if !s.calls.recordRequest(c.Verdict, o.Errors) {
 			c.pin(statement.UnseenCode, "too many unread modules")

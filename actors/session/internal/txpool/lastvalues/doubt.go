@@ -74,6 +74,18 @@ func (c *Client) Doubt(b *Backend, r *Request) Doubt {
 	return 0
 }
 
+// Precautions returns the habits that keep the values which a request may read unnoticed. No response shows that a
+// placeholder was only compared, or that unreadable code has read @@FETCH_STATUS.
+func (d Doubt) Precautions(r *Request) (habits statement.Effects) {
+	if r.Unreadable {
+		return needsIdentities | statement.NeedsFetchStatus
+	}
+	if d&hasPlaceholder != 0 && readsAnyIdentity(r.Effects) != 0 {
+		return needsIdentities
+	}
+	return 0
+}
+
 // Scan examines the payload of one packet of the response.
 func (d *Doubt) Scan(payload []byte) {
 	if *d&hasPlaceholder != 0 && slices.ContainsFunc(placeholderHalves, func(half []byte) bool { return bytes.Contains(payload, half) }) {

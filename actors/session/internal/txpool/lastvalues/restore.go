@@ -24,6 +24,7 @@ type Request struct {
 	Effects      statement.Effects
 	Blind        bool // the request cannot read earlier values: it resets the session, or is bulk rows
 	Unknown      bool // the request may read any value: it is too long to buffer, or runs unknown code
+	Unreadable   bool // the request runs code that no lookup can reveal
 	Trusted      bool // the request runs code that the configuration exempts from analysis
 	LeavesCursor bool // see statement.Verdict.LeavesCursor
 	Open         bool // a transaction is open

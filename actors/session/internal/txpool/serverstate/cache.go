@@ -21,8 +21,8 @@ type Cache struct {
 
 type cacheKey struct {
 	login     uint64
-	id        byte
-	value     uint64 // hash of the reported value
+	options   statement.Options // those that are read back
+	value     uint64            // hash of the reported value
 	predicted statement.Settings
 }
 
@@ -42,7 +42,7 @@ type Lesson struct{ keys []cacheKey }
 // Learn stores the settings that were read back directly after the Check.
 func (l Lesson) Learn(read statement.Settings, cache *Cache) {
 	for _, key := range l.keys {
-		if values := (statement.Settings{}).Adopt(read, readableOptions(key.id)); values.Unknown() == 0 {
+		if values := (statement.Settings{}).Adopt(read, key.options); values.Unknown() == 0 {
 			cache.known.Add(key, values)
 		}
 	}

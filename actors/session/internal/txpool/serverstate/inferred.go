@@ -24,14 +24,20 @@ func (in *Inferred) Changed(before, after *statement.Settings) {
 	})
 }
 
-// add marks as inferred each ON/OFF option that the client has not set in s. Call it before a
+// add marks as inferred each of the given ON/OFF options that the client has not set in s. Call it before a
 // read-back fills in their values.
-func (in *Inferred) add(s *statement.Settings) {
-	statement.Options(readableFlags).Each(func(o statement.Option) {
+func (in *Inferred) add(s *statement.Settings, read statement.Options) {
+	*in |= Inferred(unset(s, read))
+}
+
+// unset returns those of the given ON/OFF options that have no value in s, and need none.
+func unset(s *statement.Settings, flags statement.Options) (found statement.Options) {
+	flags.Each(func(o statement.Option) {
 		if _, stated := s.Flag(o); !stated && !s.Unknown().Has(o) {
-			*in |= 1 << o
+			found |= 1 << o
 		}
 	})
+	return found
 }
 
 // drop returns s with the inferred options at their login values, and clears the set.
@@ -45,6 +51,12 @@ func (in *Inferred) drop(s statement.Settings) statement.Settings {
 const databaseDefaults Inferred = 1<<statement.AnsiNulls | 1<<statement.AnsiPadding | 1<<statement.AnsiWarnings | 1<<statement.ArithAbort |
 	1<<statement.ConcatNullYieldsNull | 1<<statement.NumericRoundAbort | 1<<statement.QuotedIdentifier | 1<<statement.CursorCloseOnCommit |
 	1<<statement.AnsiNullDfltOn | 1<<statement.AnsiNullDfltOff
+
+// leftToDatabase returns the options that follow the current database, because the client has not set them. They are not
+// read back without need: the SET that restores a value would also override the default of the next database.
+func leftToDatabase(s *statement.Settings) statement.Options {
+	return unset(s, statement.Options(databaseDefaults))
+}
 
 // TakeDatabaseDefaults removes from the set the options that may only reflect the current database, and returns them.
 func (in *Inferred) TakeDatabaseDefaults() statement.Options {

@@ -62,6 +62,7 @@ type Tracker struct {
 	login      []tds.SessionStateValue
 	changes    []change
 	unverified statement.Options
+	expected   bool // the client's own SQL explains a change of the ON/OFF options
 }
 
 // NewTracker returns the Tracker of a session whose login was answered with these features.
@@ -83,17 +84,22 @@ func (t *Tracker) Report(s tds.SessionState) {
 	}
 }
 
+// Expect records which options a request has set.
+func (t *Tracker) Expect(set statement.Options) {
+	t.expected = t.expected || set&(statement.Options(readableFlags)|1<<statement.Database) != 0
+}
+
 // Doubt records that options must be read back, whatever SESSIONSTATE reports.
 func (t *Tracker) Doubt(o statement.Options) { t.unverified |= o }
 
 // Reset records a reset of the session, which may keep the isolation level.
 func (t *Tracker) Reset() {
 	t.changes = slices.DeleteFunc(t.changes, func(c change) bool { return c.id != idIsolation })
-	t.unverified = 0
+	t.unverified, t.expected = 0, false
 }
 
 // Clear records that the session is back in its login state.
-func (t *Tracker) Clear() { t.changes, t.unverified = t.changes[:0], 0 }
+func (t *Tracker) Clear() { *t = Tracker{login: t.login, changes: t.changes[:0]} }
 
 // Pending reports whether any reported change or unverified option awaits Check.
 func (t *Tracker) Pending() bool { return len(t.changes) > 0 || t.unverified != 0 }
@@ -121,18 +127,22 @@ func (t *Tracker) Check(predicted statement.Settings, inferred *Inferred, login 
 		if atLogin && stated == (statement.Settings{}) {
 			continue
 		}
+		key := cacheKey{login, options, maphash.Bytes(cache.seed, c.value), stated}
 		if c.id == idFlags {
-			inferred.add(&s)
+			key.options &^= leftToDatabase(&s)
+			if !t.expected && !cache.known.Contains(key) { // SQL that the analyzer has missed may have set any option
+				key.options = options
+			}
+			inferred.add(&s, key.options)
 		}
-		key := cacheKey{login, c.id, maphash.Bytes(cache.seed, c.value), stated}
 		if read, ok := cache.known.Get(key); ok {
-			s = s.Adopt(read, options)
+			s = s.Adopt(read, key.options)
 			continue
 		}
 		if stated.Unknown() == 0 {
 			lesson.keys = append(lesson.keys, key)
 		}
-		s = s.Forget(options)
+		s = s.Forget(key.options)
 	}
 	s = s.Forget(t.unverified)
 	t.Clear()
