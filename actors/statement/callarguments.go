@@ -100,7 +100,9 @@ func (a *rpcArguments) add(part []byte) {
 	}
 	if a.bytes+size > maxArgumentBytes/2 { // the other half is for the names of further arguments
 		a.bytes -= len(t.text)
-		t.text, t.incomplete, a.open = nil, true, false
+		t.text = nil
+		t.incomplete = true
+		a.open = false
 		return
 	}
 	a.bytes += size

@@ -72,7 +72,8 @@ type passedText struct {
 // addTextParameter adds p to a list. Entries that differ only in the text that follows them are merged.
 func addTextParameter(list []textParameter, p textParameter) []textParameter {
 	for i, o := range list {
-		if o.before = p.before; o == p {
+		o.before = p.before
+		if o == p {
 			list[i].before = min(list[i].before, p.before)
 			return list
 		}

@@ -101,7 +101,9 @@ func emptyTracer() *tracer {
 func (r *reader) newTracer(l *variableLog, passed []passedVariable) *tracer {
 	l.begin(noKeyword)
 	t := emptyTracer()
-	t.named, t.declaration, t.outer = map[string]int{}, r.params.declaration, r.tracer
+	t.named = map[string]int{}
+	t.declaration = r.params.declaration
+	t.outer = r.tracer
 	t.overLimit, t.region = l.full, 1
 	for _, s := range l.statements {
 		t.enter(s)

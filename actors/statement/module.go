@@ -138,7 +138,8 @@ func (m *Module) normalized() *Module {
 	slices.SortFunc(m.unread, compareReferences)
 	m.unread = slices.Compact(m.unread)
 	m.assignments = normalizeAssignments(m.assignments)
-	if m.textParameters = normalizeTextParameters(m.textParameters); len(m.textParameters) > maxTextParameters {
+	m.textParameters = normalizeTextParameters(m.textParameters)
+	if len(m.textParameters) > maxTextParameters {
 		m.textParameters = m.textParameters[:maxTextParameters]
 		m.changes = append(m.changes, Unreadable(dynamicSQL).changes...)
 	}

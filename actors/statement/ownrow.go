@@ -30,7 +30,9 @@ func (o *ownRow) noteName(t *token) {
 	}
 	o.allColumns = o.allColumns || o.afterStar && (t.kw == kwFrom || t.kw == kwInto || t.is(','))
 	o.afterExists = t.kw == kwExists || o.afterExists && (t.is('(') || t.kw == kwSelect)
-	o.afterAs, o.afterStar, o.afterView = t.kw == kwAs, t.is('*'), w == wordSessionView
+	o.afterAs = t.kw == kwAs
+	o.afterStar = t.is('*')
+	o.afterView = w == wordSessionView
 	if o.afterView {
 		o.viewCount++
 	}

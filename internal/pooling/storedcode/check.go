@@ -202,7 +202,8 @@ func readStamp(ask queryFunc, name string, list listing) (*database, error) {
 			d.namesHash += hashOf(r)
 		}
 	}
-	if d.ddlTriggers = parseDDLTriggers(rows); d.ddlTriggers != (ddlTriggers{}) {
+	d.ddlTriggers = parseDDLTriggers(rows)
+	if d.ddlTriggers != (ddlTriggers{}) {
 		tables = append(tables, statement.DDLTable)
 		d.namesHash += hashOf(statement.DDLTable)
 	}

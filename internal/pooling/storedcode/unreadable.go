@@ -107,7 +107,8 @@ func (l *Library) UnreadableModules(limit int) (first []UnreadableModule, total 
 // untrusted returns the modules of a database that match none of the patterns.
 func untrusted(database string, modules []UnreadableModule, patterns []string) (left []UnreadableModule) {
 	for _, m := range modules {
-		if m.Database = database; !matchesAny(patterns, database, m.Schema, m.Name) {
+		m.Database = database
+		if !matchesAny(patterns, database, m.Schema, m.Name) {
 			left = append(left, m)
 		}
 	}

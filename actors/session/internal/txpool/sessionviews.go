@@ -75,7 +75,8 @@ func (r *request) columnsInList(v *statement.Verdict) statement.LoginValues {
 // any time, and such requests are rare, so the server's answer is not cached.
 func (w preparation) refuseUserCount() error {
 	c, r, v := w.c, w.r, w.r.verdictSoFar()
-	if r.run.seesOnlyItself = false; !r.countsUsers(v) {
+	r.run.seesOnlyItself = false
+	if !r.countsUsers(v) {
 		return nil
 	}
 	if (v.OtherSessions()|r.run.analysisGaps.Sessions)&statement.ListsAsOwner == 0 && !r.queryWouldInterfere() {

@@ -151,7 +151,9 @@ func describeManager(m *tds.TransMgr) *Action {
 			a.Rollback = NamedRollback
 		}
 	default:
-		a.Writes, a.Saves, a.opaque = true, m.Type == tds.TMSave, true
+		a.Writes = true
+		a.Saves = m.Type == tds.TMSave
+		a.opaque = true
 	}
 	return a
 }
@@ -159,7 +161,9 @@ func describeManager(m *tds.TransMgr) *Action {
 // describeText completes the Action of a request that executes one text.
 func (s *Source) describeText(a *Action, text []byte) {
 	access := statement.ReadAccess(text)
-	a.shape, a.opaque, a.Reads = access.Shape, access.Opaque, access.Queries || len(access.Written) > 0 // a #table counts
+	a.shape = access.Shape
+	a.opaque = access.Opaque
+	a.Reads = access.Queries || len(access.Written) > 0 // a #table counts
 	a.named.add(access.Named...)
 	a.named.all = a.named.all || access.Shape == 0
 	a.written.add(access.Written...)
@@ -167,7 +171,9 @@ func (s *Source) describeText(a *Action, text []byte) {
 		return
 	}
 	control, restart := statement.ReadControl(text), statement.ReadRestart(text)
-	a.Begins, a.Commits, a.NamesRollback = a.Begins || control.Begins, control.Commits, restart.AnyNamed
+	a.Begins = a.Begins || control.Begins
+	a.Commits = control.Commits
+	a.NamesRollback = restart.AnyNamed
 	rest := control.Rest
 	switch {
 	case restart.Rest == nil:
@@ -231,7 +237,9 @@ func (s *Source) describeCalls(a *Action) {
 	case ExecutesNothing(s.RPC):
 		a.Writes = false
 	case s.Verdict.Effects&statement.Resets != 0 && s.RPC.Len() == 1:
-		a.Writes, a.Reads, a.Resets = false, false, true
+		a.Writes = false
+		a.Reads = false
+		a.Resets = true
 	case len(texts) == 1 && len(parts) == 3:
 		s.describeText(a, texts[0])
 	}

@@ -50,7 +50,9 @@ func Import(p *passed.Incomplete) *Mark {
 	if lost == 0 {
 		return m
 	}
-	m.lost, m.stateRetry, m.refusals = lost, d.StateRetry, min(d.Refusals, maxRefusals)
+	m.lost = lost
+	m.stateRetry = d.StateRetry
+	m.refusals = min(d.Refusals, maxRefusals)
 	m.work = work{
 		retry: d.Retry, shape: d.Shape, inTransaction: d.InTransaction, lock: d.Lock, opens: d.Opens, savepoints: p.Savepoints,
 		nested: d.Nested, assumesAbort: d.AssumesAbort, inherited: d.Inherited, refused: d.Refused, idle: d.Idle,

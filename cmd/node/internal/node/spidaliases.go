@@ -5,7 +5,9 @@ import "sluice.internal/sluice.git/cmd/node/internal/cluster/spidblocks"
 // attachAliases connects the leases of aliases for @@SPID to the fleet.
 func attachAliases(n *Node) {
 	l := &n.aliases
-	l.Self, l.CallAll, l.Log = n.fleet.Self(), n.fleet.CallAll, n.log.Logger
+	l.Self = n.fleet.Self()
+	l.CallAll = n.fleet.CallAll
+	l.Log = n.log.Logger
 	if !n.fleet.Alone() {
 		l.Store = n.fleet.Register(spidblocks.Register)
 	}
