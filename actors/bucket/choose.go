@@ -85,7 +85,7 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if r := c.urgentLogin(first); r != nil {
 		return r
 	}
-	if !ok || c.conns.open < c.limit() || c.canReuse(first) || c.cachedLoginResponse(first, c.now) != nil {
+	if !ok || c.conns.open < c.limit() || c.canReuse(first) || c.cachedLoginResponse(first, c.now) != nil || c.checksInPlace(first) {
 		return first
 	}
 	var rival *Request

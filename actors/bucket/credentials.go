@@ -40,12 +40,12 @@ type doAnnounceRevoked struct{ Revoked }
 func (doAnnounceRevoked) effect() {}
 
 // credentials returns the login ID and credential with which to open a connection for r. A client
-// that is logging in uses its own. A connected client uses the newest ones stored for its pool key.
-// That gives it no new access, because it already shares that key's connections.
+// that is logging in, or is unchecked, uses its own. A connected client uses the newest ones stored
+// for its pool key. That gives it no new access, because it already shares that key's connections.
 func (s *state) credentials(r *Request) (logins.ID, credential.Credential) {
 	id, c := r.loginID(), r.Credential
 	switch {
-	case !r.Trusted:
+	case !r.isVerifiedSession():
 	case r.Key.Holder != nil:
 		c, id.Digest = r.Key.Holder.Newest(s.now)
 	default:
@@ -111,7 +111,7 @@ func (s *state) loginPermission(r *Request) (logins.Permission, Digest) {
 // lockout, some passwords are tried by one login at a time. A slow login does not count for that
 // rule, because its database may be the cause of the delay.
 func (s *state) maySendPassword(r *Request) bool {
-	if s.awaitsOpenConnection(r) {
+	if s.awaitsOpenConnection(r) || s.sharesPasswordCheck(r) {
 		return false
 	}
 	p, digest := s.loginPermission(r)
@@ -122,13 +122,13 @@ func (s *state) maySendPassword(r *Request) bool {
 }
 
 // lockedOut reports whether a connected client's request can never be served: its password is
-// revoked, and no connection with its pool key is open.
+// revoked, and no connection that it may use is open.
 func (s *state) lockedOut(r *Request, connected func(backend.Key) bool) bool {
 	if !r.Trusted || !s.lockout.Restricts() {
 		return false
 	}
 	p, _ := s.loginPermission(r)
-	return p == logins.Never && !connected(r.Key)
+	return p == logins.Never && (r.isUnchecked() || !connected(r.Key))
 }
 
 // refuseLockedOut refuses the waiting requests that can neither log in nor wait
@@ -180,7 +180,7 @@ func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	if logins.BadCredentials(err) && id.Key.Holder != nil {
 		id.Key.Holder.Refused(id.Digest)
 	}
-	if logins.BadCredentials(err) && s.hasVerifiedLogin(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, everywhere, s.now) {
+	if logins.BadCredentials(err) && s.wasAccepted(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, everywhere, s.now) {
 		out = s.checkIdleForPasswordTest(id.Key.User, id.Digest)
 		login := r.Login
 		if login == nil {

@@ -36,6 +36,8 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		if end := e.lease.cancelWatch; end != nil {
 			end()
 		}
+	case doCancelWatch:
+		e.cancel()
 	case doReplyFromCache:
 		g.sendCachedLoginResponse(c, e)
 	case doRefuse:
@@ -128,6 +130,9 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	}
 	if l.Warm && e.req.expiresTooSoon(l.Conn) {
 		return g.state.regrant(e.req, l, "retired", now)
+	}
+	if l.Warm && g.state.hasFormerDefault(e.req, l.Conn.Answer) {
+		return g.state.regrant(e.req, l, "login changed", now)
 	}
 	kept := uint64(0)
 	if e.req.Login != nil {

@@ -15,6 +15,10 @@ import (
 // expensive.
 func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.Time) []effect {
 	r := d.req
+	if r.check != nil {
+		s.now = now
+		return s.handleCheckResult(d, c, err)
+	}
 	if d.detached {
 		return s.handleUnclaimedDialResult(d, r.loginID(), c, err, now)
 	}
@@ -42,6 +46,7 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 	}
 	s.recordOpened(c, r.loginID(), now)
 	s.recordLoginSuccess(r, now)
+	s.passwords.pass(r.unchecked) // r may have logged in to another database than its session did
 	switch {
 	case d.canceled: // the login succeeded before the cancellation took effect
 		return slices.Concat(s.awaitAnotherSlot(r), []effect{s.conns.abort(c)}, s.serveNext())
@@ -113,6 +118,7 @@ func (s *state) recordOpened(c *backend.Conn, id logins.ID, now time.Time) {
 		id.Key.Database = c.Key.Database // a login to the neutral database verifies no other database
 		s.logins.Accepted(id, now)
 		s.lockout.Accepted(id, now)
+		s.recordPasswordAccepted(c, id.Digest)
 		s.recordDatabase(c)
 		if c.Key.Transaction && !s.vacancies.mustClose(c, now) {
 			s.logins.StoreAnswer(c.Key, c.Answer)
@@ -191,8 +197,8 @@ func (s *state) handleCloseResult(then *Request) []effect {
 	if !then.Dedicated {
 		s.reach.removePendingLogin(destinationOf(&then.Key)) // avoids counting the login twice: useSlot adds it again
 	}
-	warm := then.Trusted && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
-	may := s.mayOpen(then)                              // check again: another login may have failed during the close
+	warm := then.isVerifiedSession() && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
+	may := s.mayOpen(then)                                          // check again: another login may have failed during the close
 	if !then.finished && !s.closed && !s.paused && s.conns.open <= s.limit() && !warm && may {
 		return s.useSlot(then)
 	}
@@ -284,6 +290,7 @@ func (s *state) takeBack(l *Lease, how GiveBack, now time.Time) []effect {
 // that it was using is in an unknown state.
 func (s *state) handleSessionDown(session actor.ID, now time.Time) []effect {
 	var out []effect
+	s.passwords.forgetSession(session)
 	if r := s.pending[session]; r != nil {
 		out = s.cancelRequest(r)
 		s.accounts.settleCharge(&r.charge, now)

@@ -38,12 +38,20 @@ func (r *Request) isAttempt() bool { return !r.Trusted && !r.Dedicated }
 
 // hasVerifiedLogin reports whether r's credentials are verified, so that it may have a connection without a login.
 func (s *state) hasVerifiedLogin(r *Request, now time.Time) bool {
+	if r.Trusted {
+		return !r.isUnchecked()
+	}
+	return s.wasAccepted(r, now) && !s.hasStalePassword(r)
+}
+
+// wasAccepted reports whether the server has accepted r's login before: for r's session, or within Settings.ReverifyAfter.
+func (s *state) wasAccepted(r *Request, now time.Time) bool {
 	return r.Trusted || s.logins.Proven(r.loginID(), now)
 }
 
 // throttled reports whether a login for r must not reach the server now.
 func (s *state) throttled(r *Request, now time.Time) bool {
-	return r.isAttempt() && s.throttle.Throttled(r.attempt(), now)
+	return r.isAttempt() && s.throttle.Throttled(r.attempt(), now) && !s.needsPasswordCheck(r)
 }
 
 // recordLoginStart counts r's login toward the login rate limit. A client's own login is also

@@ -9,7 +9,7 @@ import (
 // closeReasons lists every argument of Metrics.Closed.
 var closeReasons = []string{
 	"broken", "clean_failed", "database_released", "died_while_idle", "evicted", "fits_no_client", "login_changed", "max_idle_time", "max_lifetime",
-	"over_the_limit", "paused", "reset_unsafe", "shutting_down", "slot_lost", "target_changed",
+	"over_the_limit", "password_checked", "paused", "reset_unsafe", "shutting_down", "slot_lost", "target_changed",
 }
 
 // The reference must list every reason for closing a connection.

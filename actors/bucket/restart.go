@@ -95,6 +95,7 @@ func (g *Governor) inheritFrom(before *Governor) {
 	s.logins = old.logins
 	s.throttle = old.throttle
 	s.lockout = old.lockout
+	s.passwords.inherit(&old.passwords)
 	s.minIdle = old.minIdle
 	s.arrivals = old.arrivals
 	s.conns.inherit(&old.conns, old.entitlement.reported.Open)

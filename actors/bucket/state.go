@@ -113,6 +113,7 @@ type Request struct {
 	waitReason        wait.Reason   // why the request was last in the queue; "" if it never was
 	charge
 	codeWait
+	passwordState
 	group          *keyGroup    // the waiters with an equivalent pool key; set while the request is queued
 	overtakenAt    time.Time    // when another request was first served ahead of this one; zero if never
 	dialStartNanos atomic.Int64 // start of the request's dial in Unix nanoseconds, or 0
@@ -144,6 +145,7 @@ type Settings struct {
 	RefuseEarly       bool          // reject requests that are unlikely to be served in time
 	FailedLogins      int           // failures allowed per user and address before throttling; 0: unlimited
 	ReverifyAfter     time.Duration // age at which the server must verify cached credentials again
+	TrustPasswordFor  time.Duration // the same for a client's password, if it is shorter and not 0; see passwordtrust.go
 	BackgroundSlot    bool          // keep one of the node's slots for background requests; see backgroundslot.go
 }
 
@@ -174,6 +176,7 @@ type state struct {
 	prunedFor families // the equivalent-key groups that had connections at the last pruneAnswers
 	throttle  *logins.Throttle
 	lockout   *logins.Lockout
+	passwords passwordTrust
 	stall     stall
 	pins      pinMargin
 	room      lookupRoom
@@ -259,6 +262,7 @@ func newState(set Settings) *state {
 		logins:      logins.NewCache(),
 		throttle:    logins.NewThrottle(),
 		lockout:     logins.NewLockout(),
+		passwords:   newPasswordTrust(),
 		reach:       newReachability(),
 		vacancies:   newVacancies(),
 	}

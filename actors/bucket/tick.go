@@ -75,6 +75,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.conns.idle.purge()
 	s.queue.groups.purge()
 	s.logins.Expire(now)
+	out = append(out, s.reviewPasswordChecks()...)
 	return append(out, s.serveNext()...) // in case a wake-up message was lost to a full mailbox
 }
 
