@@ -35,10 +35,10 @@ func (a *Attempt) AttachSockets() (all []*handover.AttachSocket) {
 	return all
 }
 
-// allowDrain notes that the upgrade drains some clients, or fails if the operator has forbidden that.
+// allowDrain notes that the upgrade drains some clients, or fails unless the operator has allowed that.
 func (a *Attempt) allowDrain(clients string) error {
 	if a.mode == status.UpgradeKeepingClients {
-		return fmt.Errorf("%w %s", errWouldDrain, clients)
+		return fmt.Errorf("%w %s; to allow that, run sluice upgrade --keep-clients=false", errWouldDrain, clients)
 	}
 	a.drainsAnyone = true
 	a.notes = append(a.notes, "the upgrade drains "+clients)
@@ -53,7 +53,7 @@ var (
 	ErrNoNext    = errors.New("this node does not support in-place upgrades")
 	ErrUpgrading = errors.New("an upgrade or a shutdown is already in progress")
 
-	errWouldDrain = errors.New("--keep-clients is set, and the upgrade would drain")
+	errWouldDrain = errors.New("the upgrade would drain")
 )
 
 // Run starts the new version by calling Options.Next, and describes the outcome. On success, it closes
@@ -107,7 +107,7 @@ func (c *Coordinator) runAttempt(ctx context.Context, attempt *Attempt) error {
 		c.life.Enter(lifecycle.Stopping) // has no effect if a new process has replaced this one
 		close(c.done)
 	case errors.Is(err, errWouldDrain):
-		c.log.Info("upgrade refused", "why", err)
+		c.log.Warn("upgrade refused", "why", err)
 	case ctx.Err() != nil:
 		c.log.Info("upgrade cancelled before the new binary responded")
 	default:

@@ -12,10 +12,10 @@ func TestOnlyAnUpgradeWithoutADrainSaysThatClientsStay(t *testing.T) {
 		mode                        status.UpgradeMode
 		canKeep, drains, promisesIt bool
 	}{
-		{status.UpgradeDefault, true, false, true},
+		{status.UpgradeAllowingDrain, true, false, true},
 		{status.UpgradeKeepingClients, true, false, true},
-		{status.UpgradeDefault, true, true, false},
-		{status.UpgradeDefault, false, true, false},
+		{status.UpgradeAllowingDrain, true, true, false},
+		{status.UpgradeAllowingDrain, false, true, false},
 		{status.UpgradeWithDrain, true, true, false},
 	} {
 		a := Attempt{mode: tc.mode, canKeepClients: tc.canKeep, notes: []string{"redirect: a note that announces no drain"}}

@@ -7,9 +7,9 @@ type UpgradeMode int
 
 // The modes of an upgrade.
 const (
-	UpgradeDefault        UpgradeMode = iota // drain only the clients that cannot stay connected
+	UpgradeKeepingClients UpgradeMode = iota // fail if any client would be drained; the default
+	UpgradeAllowingDrain                     // drain only the clients that cannot stay connected
 	UpgradeWithDrain                         // drain all clients
-	UpgradeKeepingClients                    // fail if any client would be drained
 )
 
 // FailedUpgrade is an upgrade after which the previous version kept running.

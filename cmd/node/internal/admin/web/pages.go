@@ -96,13 +96,18 @@ func (p *Pages) check(w http.ResponseWriter, _ *http.Request) {
 // clients. If the two versions cannot run side by side, it responds earlier, before the old version
 // drains.
 func (p *Pages) upgrade(w http.ResponseWriter, r *http.Request) {
-	switch r.URL.Query().Get("drain") {
-	case "", "0":
-		p.upgradeWith(status.UpgradeDefault, w, r)
-	case "1":
-		p.upgradeWith(status.UpgradeWithDrain, w, r)
-	default:
+	drain, keep := r.URL.Query().Get("drain"), r.URL.Query().Get("keep-clients")
+	switch {
+	case drain != "" && drain != "0" && drain != "1":
 		http.Error(w, "drain must be 0 or 1", http.StatusBadRequest)
+	case keep != "" && keep != "0" && keep != "1", keep == "1" && drain == "1":
+		http.Error(w, "keep-clients must be 0, or 1 without drain", http.StatusBadRequest)
+	case drain == "1":
+		p.upgradeWith(status.UpgradeWithDrain, w, r)
+	case keep == "0":
+		p.upgradeWith(status.UpgradeAllowingDrain, w, r)
+	default:
+		p.upgradeWith(status.UpgradeKeepingClients, w, r)
 	}
 }
 

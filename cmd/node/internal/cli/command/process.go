@@ -64,7 +64,7 @@ func (p *process) handleSignals(ctx context.Context) (stopping bool) {
 		case <-p.reload:
 			_ = n.Reload() // Reload logs its errors
 		case <-p.upgrade:
-			upgrades.Go(func() { _, _ = n.Upgrades.Run(ctx, status.UpgradeDefault, 0) }) // Run logs its errors
+			upgrades.Go(func() { _, _ = n.Upgrades.Run(ctx, status.UpgradeKeepingClients, 0) }) // Run logs its errors
 		case <-n.Upgrades.Done():
 			return false
 		case <-n.Stopping():

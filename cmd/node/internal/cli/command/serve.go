@@ -31,8 +31,8 @@ key proxy.listen_port is also SLUICE_PROXY_LISTEN_PORT and --proxy.listen_port.
 Secrets and lists of entries, such as buckets and routes, have no flags.
 
 ` + byPlatform(`SIGHUP reloads the configuration, and SIGTERM or SIGINT shuts the node down
-gracefully. SIGUSR2 upgrades the node in place, but can disconnect clients, so
-prefer "sluice upgrade --keep-clients".`, `"sluice reload" reloads the configuration, and Ctrl-C shuts the node down
+gracefully. SIGUSR2 upgrades the node in place, unless that would disconnect a
+client. Unlike the signal, "sluice upgrade" prints the result.`, `"sluice reload" reloads the configuration, and Ctrl-C shuts the node down
 gracefully. To run it in the background, see "sluice service --help".`),
 		Example: `  sluice serve --config proxy.yaml --buckets buckets.yaml
   sluice serve --buckets buckets.yaml --proxy.pooling transaction`,

@@ -25,24 +25,30 @@ All versions share one max_connections. If the new version fails to start, the
 old one keeps serving. The command then watches the node while clients pass to
 the new version, and fails if a process crashes.
 
-Use --keep-clients: clients then stay connected, or nothing is upgraded.
+Clients stay connected, or nothing is upgraded.
 
-Without that flag, the upgrade disconnects the clients that it cannot keep, and
-prints their number: those that the new configuration refuses, and those in the
-older of two previous processes. For some startup keys, and if either version
-cannot pass clients, it disconnects everyone.` + byPlatform("", `
+With --keep-clients=false, the upgrade disconnects the clients that it cannot
+keep, and prints their number: those that the new configuration refuses, and
+those in the older of two previous processes. For some startup keys, and if
+either version cannot pass clients, it disconnects everyone.` + byPlatform("", `
 
 A node on Windows cannot do this. Stop it, replace sluice.exe, and start it.`),
-		Example: "  sluice upgrade --keep-clients",
+		Example: "  sluice upgrade",
 		Args:    rejectArguments,
 	}
 	n := addConnectionFlags(c, 3*time.Minute)
 	c.Flags().StringVar(&n.HealthAddress, "health", "", "`host:port` of the node's health endpoint, if it differs from --address")
 	var f upgradeFlags
 	c.Flags().BoolVar(&f.drain, "drain", false, "disconnect all clients within shutdown_timeout, so that no old code keeps running")
-	c.Flags().BoolVar(&f.keepClients, "keep-clients", false, "fail instead of draining any client")
+	c.Flags().BoolVar(&f.keepClients, "keep-clients", true, "fail instead of draining any client; --keep-clients=false allows a drain")
 	c.Flags().DurationVar(&f.watch, "watch", 3*time.Second, "how long to watch for a crash after the last client has passed (0: return when the new version is ready)")
-	c.MarkFlagsMutuallyExclusive("drain", "keep-clients")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if f.drain && f.keepClients && c.Flags().Changed("keep-clients") {
+			return errors.New("--drain cannot be used together with --keep-clients")
+		}
+		f.keepClients = f.keepClients && !f.drain
+		return nil
+	}
 	c.RunE = n.run(func(ctx context.Context, client *adminclient.Client) error {
 		return requestUpgrade(ctx, client, f, n.timeout, c.OutOrStdout())
 	})
@@ -55,7 +61,7 @@ type upgradeFlags struct {
 }
 
 func (f upgradeFlags) endpoint(timeout time.Duration) (path string, query url.Values) {
-	query = url.Values{"timeout": {timeout.String()}}
+	query = url.Values{"timeout": {timeout.String()}, "keep-clients": {"0"}}
 	switch {
 	case f.keepClients: // send no timeout: it serves only to plan a drain, and canceling the request cancels any upgrade
 		return "/debug/upgrade/keep-clients", nil
@@ -76,7 +82,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, f upgradeFl
 	}
 	switch _, missing := adminclient.HasStatus(err, http.StatusNotFound); {
 	case missing && f.keepClients:
-		return fmt.Errorf("nothing was upgraded, because %s does not support --keep-clients: its version is too old, or it is not the address of admin.debug_addr", client.Address())
+		return fmt.Errorf("nothing was upgraded, because %s does not support --keep-clients: it is not the address of admin.debug_addr, or its version is so old that it needs --keep-clients=false", client.Address())
 	case missing:
 		return fmt.Errorf("%s has no /debug/upgrade: use the address of admin.debug_addr; a node whose version cannot upgrade in place must be restarted instead", client.Address())
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
