@@ -66,7 +66,8 @@ type EffectiveBucket struct {
 	LoginWait          time.Duration // maximum wait of a client during login, > 0
 	MaxQueueSize       int           // 0: no limit
 	LoginRate          int           // logins per second; 0: no limit
-	BackendTLS         BackendTLS    // its ServerName is always filled in
+	BackendTLS         BackendTLS    // its Mode and ServerName are always filled in
+	TrustsOnlyLoopback bool          // the mode skips validation only because the servers are on loopback
 	Pooling            PoolingMode   // the client's route can override this mode
 	Pins               Pins          // the client's route can override these settings
 	IgnoresErrors      bool          // the client's route can override this setting
@@ -144,6 +145,7 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 	if b.Pooling != "" {
 		e.Pooling = b.Pooling
 	}
+	e.TrustsOnlyLoopback = e.BackendTLS.Mode.trustsAnyServer() && !b.hasTLSMode()
 	if e.BackendTLS.Mode.Verifies() {
 		e.authorities = c.caFiles[e.BackendTLS.CAFile].digest
 	}
@@ -196,6 +198,7 @@ func (c *Config) backendTLS(b Bucket) BackendTLS {
 		t.AllowSHA1 = t.AllowSHA1 || own.AllowSHA1
 		t.AllowRSAKeyExchange = t.AllowRSAKeyExchange || own.AllowRSAKeyExchange
 	}
+	t.Mode = cmp.Or(t.Mode, b.defaultTLSMode())
 	if t.ServerName == "" {
 		t.ServerName, _, _ = strings.Cut(b.Host, `\`)
 	}

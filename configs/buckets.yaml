@@ -31,5 +31,4 @@ buckets:
     username: sluice            # opens the min_idle backends
     password: change-me
     # pooling: transaction      # overrides proxy.pooling
-    backend_tls:
-      mode: required
+    # backend_tls: {mode: required}   # for a self-signed certificate: encrypt without validating it

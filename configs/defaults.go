@@ -35,7 +35,7 @@ func staticDefaults() *Config {
 			PacketSizeLimit: 8000,
 		},
 		TLS:        TLS{Mode: TLSOptional, MinVersion: "1.2", Strict: true},
-		BackendTLS: BackendTLS{Mode: BackendTLSRequired, MinVersion: "1.2"},
+		BackendTLS: BackendTLS{MinVersion: "1.2"},
 		Auth:       Auth{Mode: AuthPassthrough, ReverifyAfter: 10 * time.Minute},
 		Directory:  Directory{Key: DirectoryByDatabase, RefreshInterval: 30 * time.Second, MaxRemovedPercent: 10},
 		Fairness:   Fairness{Tenant: TenantOff},

@@ -31,7 +31,7 @@ var meanings = map[string]string{
 
 	"proxy.address_as_host": "A shared backend keeps its first client's address, unless `pool.match_host_name` separates the addresses.",
 
-	"tls.mode":             "`off`: no TLS. `optional`: the client chooses, as without SQL Server's *Force Encryption*; `Encrypt=False` encrypts only the login. `on`: all traffic is encrypted if the client supports TLS. `required`: other clients are also rejected. With `on` and `required`, drivers validate the certificate unless they are set to trust it.",
+	"tls.mode":             "`off`: no TLS. `optional`: the client chooses, as without SQL Server's *Force Encryption*; `Encrypt=False` encrypts only the login. If a [server forces encryption](../security.md#servers-that-force-encryption), `optional` acts as `on`, and rejects that server's clients without TLS. `on`: all traffic is encrypted if the client supports TLS. `required`: other clients are also rejected. With `on` and `required`, drivers validate the certificate unless they are set to trust it.",
 	"tls.cert_file":        "The content determines the [format](formats.md#certificate-files), not the extension.",
 	"tls.min_version":      "Versions below 1.2 are insecure. With 1.3, only clients with `Encrypt=Strict` can use encryption.",
 	"tls.ciphers":          "Use OpenSSL or IANA names, in any order. Commas or colons separate them. Drivers that support only RSA key exchange need a suite such as `AES128-SHA`.",
@@ -40,7 +40,7 @@ var meanings = map[string]string{
 	"proxy.keep_port_open": "Set it only if the load balancer checks `/health/ready` rather than the TCP port.",
 	"tls.strict":           "Has no effect with `tls.mode: off`.",
 
-	"backend_tls.mode":                   "`off`: nothing is encrypted, not even passwords. `login`: only the login is encrypted. `required`: all traffic is encrypted, but the certificate is not validated. `verify-full`: the certificate and host name are validated. `strict`: like `verify-full`, over TDS 8.0.",
+	"backend_tls.mode":                   "`off`: nothing is encrypted, not even passwords. `login`: only the login is encrypted. `required`: all traffic is encrypted, but the certificate is not validated. `verify-full`: the certificate and host name are validated. `strict`: like `verify-full`, over TDS 8.0. For a server that is not on loopback, only the bucket itself can set `login` or `required`.",
 	"backend_tls.min_version":            "Unpatched old servers may need the insecure 1.0. Version 1.3 requires `mode: strict`.",
 	"backend_tls.allow_sha1":             "If any bucket allows SHA-1, it is allowed for all TLS connections of the process.",
 	"backend_tls.allow_rsa_key_exchange": "Such connections have no forward secrecy.",
@@ -154,7 +154,7 @@ var meanings = map[string]string{
 	"gossip.advertise_addr": "Set it if the node is behind NAT.",
 	"gossip.cluster_name":   "Up to 64 letters, digits, `.`, `-` and `_`. Fleets with different names stay separate, even on one Redis.",
 	"gossip.preset":         "Use `wan` for round-trip times of 100 ms or more, and `local` for nodes on one host.",
-	"gossip.secret_key":     "Key that encrypts and authenticates traffic between nodes: 16, 24 or 32 bytes in base64, the same on all nodes.",
+	"gossip.secret_key":     "Key that encrypts and authenticates traffic between nodes: 16, 24 or 32 bytes in base64, the same on all nodes. A fleet needs it, unless `gossip.bind_addr` is a loopback address.",
 
 	"limits.witnesses":    "See [Redis outages](../fleet.md#failures).",
 	"limits.hold_time":    "This slot timeout determines the effect of [failures](../fleet.md#failures).",

@@ -80,9 +80,9 @@ func (m BackendTLSMode) Verifies() bool {
 }
 
 // BackendTLS is the encryption between the node and SQL Server. In a bucket an
-// empty field inherits from the top level.
+// empty field inherits from the top level. An empty Mode there depends on the bucket's servers.
 type BackendTLS struct {
-	Mode       BackendTLSMode `mapstructure:"mode" live:"true" usage:"encryption between the node and SQL Server: off, login, required, verify-full or strict"`
+	Mode       BackendTLSMode `mapstructure:"mode" live:"true" default:"verify-full, or required on loopback" usage:"encryption between the node and SQL Server: off, login, required, verify-full or strict"`
 	CAFile     string         `mapstructure:"ca_file" live:"true" usage:"PEM, .cer or .p7b file with the certificates to trust (empty: the system's trust store)"`
 	ServerName string         `mapstructure:"server_name" live:"true" default:"the bucket's host" usage:"name expected in SQL Server's certificate"`
 	MinVersion string         `mapstructure:"min_version" live:"true" usage:"minimum TLS version: 1.0, 1.1, 1.2 or 1.3"`

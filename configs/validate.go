@@ -181,6 +181,7 @@ func (v *checker) encryption() {
 	v.require(t.ClientCAFile == "" || t.Mode == TLSRequired, "tls.mode", t.Mode, "must be required when tls.client_ca_file is set")
 	v.require(t.ClientCRLFile == "" || t.ClientCAFile != "", "tls.client_ca_file", t.ClientCAFile, "is required when tls.client_crl_file is set")
 	v.backendTLS("backend_tls", v.c.BackendTLS, v.c.BackendTLS)
+	v.serverTrust()
 }
 
 const tlsVersions = "must be 1.0, 1.1, 1.2 or 1.3"
@@ -188,7 +189,7 @@ const tlsVersions = "must be 1.0, 1.1, 1.2 or 1.3"
 // backendTLS validates the settings t, found under the given key. The parameter
 // "whole" is t with inherited values filled in.
 func (v *checker) backendTLS(key string, t, whole BackendTLS) {
-	if t == whole || t.Mode != "" {
+	if t.Mode != "" {
 		oneOf(v, key+".mode", t.Mode, BackendTLSOff, BackendTLSLogin, BackendTLSRequired, BackendTLSVerifyFull, BackendTLSStrict)
 	}
 	if t == whole || t.MinVersion != "" {

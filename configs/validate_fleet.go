@@ -79,6 +79,10 @@ func (v *checker) gossip() {
 	}
 	v.require(clusterName.MatchString(g.ClusterName), "gossip.cluster_name", g.ClusterName, "must be 1 to 64 letters, digits, dots, dashes or underscores")
 	oneOf(v, "gossip.preset", g.Preset, GossipLAN, GossipWAN, GossipLocal)
+	hasKey := g.SecretKey != "" || g.SecretKeyFile != "" || v.problems.fileUnreadable
+	v.require(hasKey || !v.c.Fleet() || IsLoopback(g.BindAddr), "gossip.secret_key", g.SecretKey,
+		"is required unless gossip.bind_addr is a loopback address, because anyone could join the fleet; "+
+			"generate one key with openssl rand -base64 32, save it in a file on every node, and add to the gossip section: secret_key_file: FILE")
 	if g.SecretKey != "" {
 		raw, err := base64.StdEncoding.DecodeString(g.SecretKey.Reveal())
 		n := len(raw)

@@ -55,7 +55,7 @@ func (c *Config) findWarnings() []string {
 	w = append(w, c.timeoutWarnings(router)...)
 	w = append(w, c.fairnessWarnings()...)
 	w = append(w, c.kerberosWarnings()...)
-	return slices.Concat(w, c.bucketWarnings(), router.sharedDatabaseWarnings())
+	return slices.Concat(w, c.trustWarnings(), c.bucketWarnings(), router.sharedDatabaseWarnings())
 }
 
 // abridge truncates a list of warnings of one kind.
@@ -70,9 +70,6 @@ func (c *Config) bucketWarnings() []string {
 	var w []string
 	byAddr := map[string]string{}
 	for _, b := range c.EffectiveBuckets() {
-		if t := b.BackendTLS; t.CAFile != "" && !t.Mode.Verifies() {
-			w = append(w, fmt.Sprintf("bucket %s: ca_file is not used, because backend_tls.mode %s does not validate the certificate; use verify-full", b.ID, t.Mode))
-		}
 		if t := b.BackendTLS; t.Mode != BackendTLSOff && t.MinTLSVersion() < tls.VersionTLS12 {
 			w = append(w, fmt.Sprintf("bucket %s: backend_tls.min_version %s allows insecure TLS versions; use 1.2 if possible", b.ID, t.MinVersion))
 		}

@@ -33,10 +33,6 @@ func (c *Config) fleetWarnings() []string {
 	}
 	w = append(w, c.redisWarnings()...)
 
-	g := c.Gossip
-	if g.SecretKey == "" && !isLoopback(g.BindAddr) {
-		warn("gossip.secret_key is not set: anyone who can reach the gossip port can join the fleet and read its traffic; set the same key on all nodes")
-	}
 	if c.Limits.LoanTime < shortLoan {
 		warn("limits.loan_time %s is short: the last second of a loan is reserved for closing connections; use 2s or more", formatDuration(c.Limits.LoanTime))
 	}
@@ -56,7 +52,7 @@ func (c *Config) redisWarnings() []string {
 	if r.Password == "" {
 		for _, seed := range r.Seeds() {
 			host, _, err := net.SplitHostPort(seed)
-			if err == nil && host != "" && !isLoopback(host) {
+			if err == nil && host != "" && !IsLoopback(host) {
 				warn("redis.password is not set: anyone who can reach Redis at %s can change the ledger", seed)
 				break
 			}
@@ -77,10 +73,4 @@ func (c *Config) redisWarnings() []string {
 		warn("redis.tls_skip_verify is on: an attacker between this node and Redis can change the ledger")
 	}
 	return w
-}
-
-// isLoopback reports whether only this machine reaches host.
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

@@ -68,6 +68,9 @@ type ServerHandshake struct {
 	// function is called only if the client has announced support too. If FedAuth is nil or returns
 	// false, some drivers fall back to another kind of login.
 	FedAuth func() bool
+	// Forced reports whether OfferOptional acts as OfferFull. It is called only for a client that would encrypt nothing
+	// but its login, and may be nil.
+	Forced func() bool
 	// BeforeTLS may delay the server's first step toward a TLS handshake, or end the exchange with an
 	// error. That step is the PRELOGIN response or, in TDS 8.0, the handshake itself. It may be nil.
 	BeforeTLS func() error
@@ -226,6 +229,9 @@ func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer
 		want = EncryptNotSupported
 	}
 	answer.Encryption, agreed = AnswerEncryption(want, h.Offer)
+	if answer.Encryption == EncryptOff && h.Forced != nil && h.Forced() {
+		answer.Encryption, agreed = AnswerEncryption(want, OfferFull)
+	}
 	return answer, agreed
 }
 

@@ -61,8 +61,9 @@ type Conn struct {
 	bucket           string
 	probeTransaction uint64 // descriptor of the transaction that the last probe query began
 	cleanTimeout     time.Duration
-	behaviorCache    *Learnt      // cache of detected server behavior, shared with the Target
-	poller           *idle.Poller // watches for a disconnect by the server; may be nil
+	behaviorCache    *Learnt        // cache of detected server behavior, shared with the Target
+	forcing          *forcingRecord // may be nil
+	poller           *idle.Poller   // watches for a disconnect by the server; may be nil
 	ticket           idle.Ticket
 	timings          *roundtrip.Timings // round-trip times for sluice verify; nil unless Try has been called
 }
@@ -110,6 +111,12 @@ func (c *Conn) getCloser() *closer {
 func (c *Conn) Watch(p *idle.Poller, died func()) {
 	if c.tcp == nil {
 		return
+	}
+	if record, report := c.forcing, died; record != nil {
+		died = func() {
+			record.expire() // the server may be restarting
+			report()
+		}
 	}
 	if s, ok := c.tcp.(simulatedSocket); ok {
 		s.OnHangUp(died)

@@ -30,6 +30,7 @@ const (
 var (
 	ErrConnectTimeout = errors.New("connection_timeout reached")
 	ErrNoEncryption   = Mismatch("the server does not support the encryption that backend_tls requires")
+	ErrMustEncrypt    = Mismatch("the server requires encryption and backend_tls is off")
 )
 
 // DialError is a failure to connect to a server or to complete the handshake.
@@ -51,6 +52,7 @@ type Wire struct {
 	target   *Target
 	tcp      socket
 	closer   *closer
+	forcing  *forcingRecord // may be nil
 }
 
 // maxLoginResponse bounds a login response in bytes.
@@ -82,7 +84,8 @@ func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 	return w, err
 }
 
-func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, error) {
+// greet connects to address, and runs a handshake. It closes the connection if that fails.
+func greet(ctx context.Context, t *Target, address string, handshake func(*Wire) (Stage, error)) (*Wire, error) {
 	entry, err := t.admit(address)
 	if err != nil {
 		return nil, &DialError{StageConnect, address, err}
@@ -103,7 +106,7 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 	t.socket.record(w.closer)
 	w.closer.startWatchdog(t)
 	stop := context.AfterFunc(ctx, func() { _ = w.closer.lent.SetDeadline(time.Unix(1, 0)) })
-	stage, err := w.negotiate(fedAuth)
+	stage, err := handshake(w)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
@@ -135,14 +138,14 @@ func (w *Wire) negotiate(fedAuth bool) (Stage, error) {
 	w.server, err = h.Greet(w.closer.lent)
 	w.PreLogin = w.server.Server
 	if failed := (*tds.TLSError)(nil); errors.As(err, &failed) {
-		return StageTLS, t.explainTLS(failed.Err)
+		return StageTLS, t.explainTLS(hostOf(w.Address), failed.Err)
 	}
 	if errors.Is(err, tds.ErrLoop) {
 		return StagePreLogin, errLoop
 	}
 	if errors.Is(err, tds.ErrNoAgreement) {
 		if t.Encryption == EncryptOff {
-			return StagePreLogin, Mismatch("the server requires encryption and backend_tls is off")
+			return StagePreLogin, ErrMustEncrypt
 		}
 		return StagePreLogin, ErrNoEncryption
 	}
@@ -165,7 +168,7 @@ func (w *Wire) SendLogin(l *tds.Login7) error {
 // login in the census. The Conn has no Answer, so it must not be pooled.
 func (w *Wire) Conn(v tds.Version) *Conn {
 	w.recordLoginResponse("")
-	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Version: v, Born: time.Now()}
+	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, forcing: w.forcing, Version: v, Born: time.Now()}
 }
 
 // RemoteAddr returns the IP address and port of the server.
@@ -357,6 +360,7 @@ func (w *Wire) logInOrClose(ctx context.Context, l *tds.Login7, with credential.
 	}
 	if err == nil {
 		c := &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Answer: a, Version: l.Version.Tokens(), SPID: m.SPID, ProcessID: l.ClientPID, Born: time.Now()}
+		c.forcing = w.forcing
 		c.setExpiryFromCredential(with)
 		return c, nil
 	}

@@ -36,6 +36,13 @@ type Target struct {
 	// limited to TLS 1.2 is made: TLS 1.3 session tickets do not work with a
 	// handshake inside PRELOGIN packets.
 	TLS *tls.Config
+	// Trusts, if set, limits TLS.InsecureSkipVerify to the hosts for which it returns true. A server can redirect a login,
+	// or name its mirror.
+	Trusts func(host string) bool
+	// CertificateHint, if set, returns a remark on where to get the CA of a rejected certificate, or "".
+	CertificateHint func(host string, failure error) string
+	// Forcing, if set, records whether the servers force encryption.
+	Forcing *Forcing
 	// RSAKeyExchange offers RSA key exchange, for servers that support nothing
 	// else.
 	RSAKeyExchange bool

@@ -41,13 +41,19 @@ func (t *Target) tlsConfig(host string, redirected bool) *tls.Config {
 	if configured == "" || redirected {
 		cfg.ServerName = host
 	}
+	if t.Trusts != nil && !t.Trusts(host) {
+		cfg.InsecureSkipVerify = false
+	}
 	if redirected && configured != "" && !cfg.InsecureSkipVerify {
-		cfg.InsecureSkipVerify = true // VerifyConnection checks the certificate instead
-		cfg.VerifyConnection = func(s tls.ConnectionState) error {
-			return verifyAny(s, cfg.RootCAs, host, configured)
-		}
+		AcceptNames(cfg, host, configured)
 	}
 	return cfg
+}
+
+// AcceptNames makes cfg accept a valid certificate for any of several names.
+func AcceptNames(cfg *tls.Config, names ...string) {
+	cfg.InsecureSkipVerify = true // VerifyConnection checks the certificate instead
+	cfg.VerifyConnection = func(s tls.ConnectionState) error { return verifyAny(s, cfg.RootCAs, names...) }
 }
 
 // verifyAny verifies the server's certificate as crypto/tls does, but accepts
@@ -66,18 +72,12 @@ func verifyAny(s tls.ConnectionState, roots *x509.CertPool, names ...string) (er
 }
 
 // explainTLS adds advice to a handshake error.
-func (t *Target) explainTLS(err error) error {
-	var (
-		name    x509.HostnameError
-		unknown x509.UnknownAuthorityError
-		advice  string
-	)
+func (t *Target) explainTLS(host string, err error) error {
+	var advice string
 	text := err.Error()
-	switch {
-	case errors.As(err, &name):
-		advice = "if this is the right server, set backend_tls.server_name to a name in its certificate"
-	case errors.As(err, &unknown):
-		advice = "set backend_tls.ca_file to the CA that issued the server's certificate, or set backend_tls.mode to required to encrypt without verification"
+	switch _, rejected := errors.AsType[*tls.CertificateVerificationError](err); {
+	case rejected:
+		advice = t.certificateAdvice(host, err)
 	case strings.Contains(text, "negative serial number"):
 		advice = "remove GODEBUG=x509negativeserial=0 from the environment to accept such certificates"
 	case strings.Contains(text, "protocol version"):
@@ -89,6 +89,21 @@ func (t *Target) explainTLS(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w (%s)", err, advice)
+}
+
+// certificateAdvice names every remedy, because only a certificate's first fault is reported. SQL Server's self-signed
+// certificate has both a wrong name and an unknown issuer.
+func (t *Target) certificateAdvice(host string, err error) string {
+	text := "set backend_tls.ca_file to the CA that issued the server's certificate"
+	if _, wrongName := errors.AsType[x509.HostnameError](err); wrongName {
+		text = "if this is the right server, set backend_tls.server_name to a name in its certificate, and backend_tls.ca_file to its CA"
+	}
+	if t.CertificateHint != nil {
+		if hint := t.CertificateHint(host, err); hint != "" {
+			text += "; " + hint
+		}
+	}
+	return text + "; or set the bucket's backend_tls.mode to required, to encrypt without verification"
 }
 
 // oldTLSAdvice suggests the settings for old servers that are not enabled yet.

@@ -31,6 +31,9 @@ func (s *Session) runHandshake(socket net.Conn) {
 	}
 	if r := srv.Routing.Load(); r != nil {
 		offer.FedAuth, offer.PreferTLS12 = r.FedAuth, r.PreferTLS12
+		if r.ForcedEncryption != nil {
+			offer.Forced = r.ForcedEncryption.Anywhere
+		}
 	}
 	hello, err := offer.Handshake(socket, conn.Born().Add(srv.limits().loginTimeout))
 	gate.EndHandshake(err == nil)

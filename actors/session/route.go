@@ -130,6 +130,9 @@ func (s *Session) route(r *Routing, claimed string) (b *Bucket, err *refusal.Err
 	if b.Disabled != nil && b.Disabled.Load() {
 		return nil, &refusal.Error{Cause: refusal.Paused, Detail: "an operator has disabled the bucket for new clients"}
 	}
+	if err := s.checkEncryption(); err != nil {
+		return nil, err
+	}
 	who := login.Applicant{User: l.UserName, Database: l.Database, Address: s.conn.IP(), Certificate: s.pending.certificate}
 	if claimed != "" && r.Terms != nil {
 		as, claimant := s.conn.Client(), who
@@ -273,11 +276,13 @@ func (s *Session) sendAcquire(req *bucket.Request) *refusal.Error {
 // client in its pooling mode.
 //
 // If the reply is backend.ErrEnclaves, the client cannot be pooled. handleGrant then requests a
-// dedicated connection instead, and returns false.
+// dedicated connection instead, and returns false. It also returns false if it refuses the login itself.
 func (s *Session) handleGrant(c *actor.Context[Msg], g *granted) bool {
 	p := s.pending
 	s.conn.Usage.EndWait(g.Grant, time.Now())
 	switch {
+	case s.refuseUnencrypted(c, g):
+		return false
 	case errors.Is(g.Err, backend.ErrEnclaves) && s.state.stage == stageAcquiring:
 		p.login7.Password = p.password
 		if err := s.requestDedicated(backend.UnpooledEnclaves); err != nil {
@@ -297,6 +302,9 @@ func (s *Session) handleGrant(c *actor.Context[Msg], g *granted) bool {
 		l := &sessionpool.Login{Login7: p.login7, Timeout: s.srv.limits().loginTimeout, Recovery: p.serverRecovery, Observing: p.observing, Unpooled: p.unpooled}
 		l.Credential = p.credential
 		l.Match = s.srv.Match
+		if g.Lease.Conn == nil {
+			l.CheckServer = s.checkEncryption
+		}
 		s.conn.Serve(sessionpool.New(s.conn, g.Lease, l))
 	}
 	if g.Err == nil {

@@ -22,6 +22,8 @@ type Routing struct {
 	Authenticators []credential.Authenticator
 	// FedAuth reports whether PRELOGIN offers Entra ID; nil: it does not. It may wait briefly.
 	FedAuth func() bool
+	// ForcedEncryption is nil unless the clients' encryption follows that of the servers.
+	ForcedEncryption ForcedEncryption
 	// PreferTLS12 avoids TLS 1.3, for which the channel binding of Windows clients is not known.
 	PreferTLS12 bool
 	// Placed reports whether a login's database is known to exist only in the bucket that Route

@@ -127,11 +127,7 @@ func (s *state) onGranted(m granted) []effect {
 		if l == nil {
 			return nil
 		}
-		how := bucket.Unused
-		if l.Conn == nil {
-			how = bucket.Gone
-		}
-		return []effect{doRelease{l, how}, doStop{}}
+		return []effect{doRelease{l, unusedLease(l)}, doStop{}}
 	case m.Err != nil:
 		s.stage = stageServing // the session ends once the client has the error
 		return []effect{doRefuse{m.Err}}

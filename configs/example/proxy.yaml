@@ -34,7 +34,7 @@ proxy:
 
 # Encryption between clients and Sluice.
 tls:
-  mode: optional                # off, optional (the client chooses), on (if the client supports TLS), required
+  mode: optional                # off, optional (follows clients and servers), on (if the client supports TLS), required
   # cert_file: /etc/sluice/tls.crt   # default: a self-signed certificate, generated at startup
   # key_file: /etc/sluice/tls.key    # if cert_file is a PEM file
   # cert_password_file: /etc/sluice/tls.password   # if cert_file is a .pfx file
@@ -46,7 +46,7 @@ tls:
 
 # Encryption between Sluice and SQL Server. Buckets can override it.
 backend_tls:
-  mode: required                # off, login, required (certificate not validated), verify-full, strict
+  # mode: verify-full           # or strict; default: validate the certificate, except on loopback
   # ca_file: /etc/sluice/rds-ca.pem
   # server_name: ""             # name in the certificate; empty: the bucket's host
   # min_version: 1.2
@@ -147,7 +147,7 @@ gossip:
   # join: ""                    # nodes to join, such as [node-1, "node-2:7946"]
   # cluster_name: sluice        # name of the fleet, part of its key in Redis
   # preset: lan                 # lan, wan, local
-  # secret_key: ""              # or SLUICE_GOSSIP_SECRET_KEY; generate with openssl rand -base64 32
+  # secret_key: ""              # required, or SLUICE_GOSSIP_SECRET_KEY; generate with openssl rand -base64 32
 
 # witnesses, hold_time and loan_time must be the same on all nodes.
 limits:

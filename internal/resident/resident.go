@@ -80,6 +80,9 @@ func SecurityOf(c *tls.ConnectionState) Security {
 	return s
 }
 
+// UsesTLS reports whether TLS covers at least the login.
+func (s Security) UsesTLS() bool { return s&tlsMinorVersionMask != 0 }
+
 // Policy is what a node demands of its clients' TLS.
 type Policy struct {
 	Required    bool // every client must use TLS
@@ -91,7 +94,7 @@ type Policy struct {
 // Refusal returns why p does not allow s, or "".
 func (p Policy) Refusal(s Security) string {
 	switch {
-	case s&tlsMinorVersionMask == 0 && !p.Required:
+	case !s.UsesTLS() && !p.Required:
 		return ""
 	case s&Encrypted == 0 && (p.Required || p.Full):
 		return "tls.mode requires encryption"

@@ -30,8 +30,9 @@ const unencryptedLoginWait = time.Second
 // Offer holds the protocol options that a node offers to clients.
 type Offer struct {
 	Product     tds.ProductVersion
-	Encryption  tds.Offer // applies to TDS 7.x clients
-	Strict      bool      // TDS 8.0 is accepted
+	Encryption  tds.Offer   // applies to TDS 7.x clients
+	Forced      func() bool // reports whether a server forces encryption; see tds.ServerHandshake
+	Strict      bool        // TDS 8.0 is accepted
 	MARS        bool
 	TLS         *TLS
 	PreferTLS12 bool           // TLS 1.3 is only for clients that lack TLS 1.2
@@ -76,6 +77,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
 	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: maxHandshakeBytes, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
 	h.BeforeTLS = shake.offerTLS
+	h.Forced = o.Forced
 	if t := o.TLS.config.Load(); t != nil {
 		h.TLS = *t
 	}

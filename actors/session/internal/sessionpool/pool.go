@@ -11,6 +11,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
@@ -33,6 +34,8 @@ type Login struct {
 	Unpooled string
 	// Match is the names that a backend would have to match in transaction pooling.
 	Match backend.Match
+	// CheckServer, if set, can refuse a relayed login after the handshake with its server.
+	CheckServer func() *refusal.Error
 
 	// These fields hold the state of a relayed login. Pool.mu guards them.
 	token  []byte // the client's Entra ID token message

@@ -162,9 +162,10 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 		w.Abort()
 		l.Freed()
 	}
-	if err = r.sendLogin(ctx, w); err != nil {
-		err = r.relayFailed(err)
-	} else if conn = w.Conn(r.conn.Version()); r.attach(conn) {
+	if err = r.sendLogin(ctx, w); err == nil {
+		conn = w.Conn(r.conn.Version())
+	}
+	if conn != nil && r.attach(conn) {
 		r.wire = w
 		r.openingDone() // from here on, Finish closes the connection
 		if r.clientLogin.Credential == nil {
@@ -177,15 +178,25 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 	return nil, err
 }
 
-// sendLogin sends the client's own LOGIN7, or completes the login with its credential.
-func (r *loginRelay) sendLogin(ctx context.Context, w *backend.Wire) error {
+// sendLogin sends the client's own LOGIN7, or completes the login with its credential. An error is the one for
+// the client.
+func (r *loginRelay) sendLogin(ctx context.Context, w *backend.Wire) (err error) {
+	if check := r.clientLogin.CheckServer; check != nil {
+		if refused := check(); refused != nil {
+			return refused
+		}
+	}
 	if r.clientLogin.Credential == nil {
 		echoFedAuth(&r.login7, w.PreLogin)
-		return w.SendLogin(&r.login7)
+		err = w.SendLogin(&r.login7)
+	} else {
+		r.pendingResponse = new(tds.Message)
+		*r.pendingResponse, err = w.LogIn(ctx, r.login7, r.clientLogin.Credential)
 	}
-	m, err := w.LogIn(ctx, r.login7, r.clientLogin.Credential)
-	r.pendingResponse = &m
-	return err
+	if err != nil {
+		return r.relayFailed(err)
+	}
+	return nil
 }
 
 // read returns the server's next message.

@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/idle"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/rds"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/kerberos"
 )
@@ -44,6 +45,13 @@ func (n *Node) newTarget(c *configs.Config, b configs.EffectiveBucket) (*backend
 	}
 	t.LookupHost = n.lookupHost
 	t.DNSCache = n.dnsCache
+	t.CertificateHint = rds.CertificateHint
+	if b.TrustsOnlyLoopback {
+		t.Trusts = configs.IsLoopback
+	}
+	if c.TLS.Mode == configs.TLSOptional {
+		t.Forcing = &n.forcedTLS.Forcing
+	}
 	if n.network != nil {
 		t.DialContext = n.network.DialContext
 	}

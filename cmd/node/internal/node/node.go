@@ -25,6 +25,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/cmd/node/internal/auth/entraoffer"
+	"sluice.internal/sluice.git/cmd/node/internal/auth/forcedtls"
 	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/availability"
@@ -85,6 +86,7 @@ type Node struct {
 	sortedBuckets       []*runningBucket                 // the cache of bucketList; nil after a change
 	gauges              atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
 	keytabs             *keytabs.Set                     // written only with both the routing lock and mu held
+	forcedTLS           *forcedtls.Survey
 	entraOffer          entraoffer.Survey
 	ledgerRecoveryTime  time.Duration // how long the ledger of a new fleet may take to recover
 	revocationsInFlight atomic.Int32  // number of refused-password warnings that are being sent to other nodes
@@ -149,7 +151,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets, tls: new(clientTLS),
 		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer, network: o.Network, lookupHost: o.LookupHost,
-		ledgerRecoveryTime: firstStartTime(cfg), dnsCache: new(dnscache.Cache),
+		ledgerRecoveryTime: firstStartTime(cfg), dnsCache: new(dnscache.Cache), forcedTLS: forcedtls.New(o.Log.Logger),
 	}
 	n.metrics.RegisterPanics(o.Log.Logger)
 	n.files.limit = fileLimit()

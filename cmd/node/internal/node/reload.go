@@ -251,6 +251,7 @@ func (n *Node) publishRouting() {
 	n.gauges.Store(&gauges)
 	r.Timeouts, r.ShortestTimeout = clientTimeoutsFunc(router), n.cfg.ShortestTimeout()
 	r.Authenticators = n.authenticators()
+	r.ForcedEncryption = n.forcedEncryption()
 	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""
 	r.Terms = clientTermsFunc(router, len(r.Authenticators) > 0)
 	n.sessions.Passwords.Configure(n.cfg.Clients.FailedLogins, n.cfg.Auth.ReverifyAfter)

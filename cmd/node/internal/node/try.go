@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/backend"
@@ -24,6 +25,8 @@ type Trial struct {
 	// the bucket has credentials.
 	ResetFailure string
 	MajorVersion byte // 0 if unknown
+	// ForcesEncryption is tested only if tls.mode lets clients leave their requests unencrypted.
+	ForcesEncryption bool
 	// RDS means that a login reached Amazon RDS. LacksDefinitions is tested only there, and means
 	// that the login lacks VIEW DEFINITION in one of the bucket's databases.
 	RDS, LacksDefinitions bool
@@ -44,6 +47,13 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 	t, err := newBackendTarget(c, b)
 	if err != nil {
 		return tried, err
+	}
+	if c.TLS.Mode == configs.TLSOff || c.TLS.Mode == configs.TLSOptional {
+		t.Forcing = new(backend.Forcing)
+		defer func() {
+			forced, _ := t.Forcing.Result(t.Addresses()...)
+			tried.ForcesEncryption = forced || errors.Is(err, backend.ErrMustEncrypt)
+		}()
 	}
 	hasLogin := b.Username != "" && b.Password != "" || keytab != nil
 	if !hasLogin || len(t.FailoverAddresses) > 0 {

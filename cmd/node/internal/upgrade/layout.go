@@ -26,17 +26,20 @@ type Layout struct {
 	// HoldsCalls means that a new process lets calls wait until its node is complete. Without this, a call can crash
 	// it, so the old process makes none until stepPrepare has succeeded.
 	HoldsCalls bool `json:"holds_calls,omitempty"`
+	// FollowsServerTLS means that with tls.mode optional, the process refuses a client without TLS if its server forces
+	// encryption.
+	FollowsServerTLS bool `json:"follows_server_tls,omitempty"`
 }
 
 // LayoutOf returns the layout of a process that starts with cfg.
 func LayoutOf(cfg *configs.Config) Layout {
-	return Layout{handover.Version, fleet.AccountingOf(cfg), listenHosts(cfg), true, true, true}
+	return Layout{handover.Version, fleet.AccountingOf(cfg), listenHosts(cfg), true, true, true, true}
 }
 
 // Layout returns the layout of the running node.
 func (c *Coordinator) Layout() Layout {
 	cfg := c.config()
-	return Layout{handover.Version, c.fleet.Accounting(cfg), listenHosts(cfg), true, true, true}
+	return Layout{handover.Version, c.fleet.Accounting(cfg), listenHosts(cfg), true, true, true, true}
 }
 
 func listenHosts(cfg *configs.Config) map[string]string {

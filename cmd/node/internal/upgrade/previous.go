@@ -63,6 +63,9 @@ func (c *Coordinator) attachPrevious(p *previousProcess) {
 		return
 	}
 	handover.Handle(p.Link, callCheckLogins, func(_ context.Context, logins []resident.Login) (any, error) {
+		if err := c.checkForcedEncryption(logins); err != nil {
+			return nil, err
+		}
 		all := make([]resident.Verdict, len(logins))
 		for i, login := range logins {
 			all[i] = c.sessions.Judge(login)

@@ -160,7 +160,6 @@ const concurrentTests = 32
 func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accounts *keytabs.Set, verbose bool) error {
 	buckets := cfg.EffectiveBuckets()
 	tried, errs := make([]node.Trial, len(buckets)), make([]error, len(buckets))
-	forced := make([]bool, len(buckets))
 	var all sync.WaitGroup
 	running := make(chan struct{}, concurrentTests)
 	for i, b := range buckets {
@@ -168,11 +167,16 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accoun
 		all.Go(func() {
 			defer func() { <-running }()
 			tried[i], errs[i] = node.TryServer(ctx, cfg, b, accounts.Bucket(b))
-			forced[i] = allowsClearText(cfg.TLS.Mode) && node.ForcesEncryption(ctx, cfg, b, tried[i], errs[i])
+			if err := errors.Join(tried[i].Unreachable...); errs[i] == nil && node.RejectsCertificate(err) {
+				errs[i] = err // a failover host's certificate fails an upgrade too
+			}
 		})
 	}
 	all.Wait()
-	f.warnings = append(forcedEncryptionWarnings(cfg.TLS.Mode, buckets, forced, verbose), f.warnings...) // first, so that it is never abridged
+	f.warnings = append(forcedEncryptionWarnings(cfg.TLS, buckets, tried, verbose), f.warnings...) // first, so that it is never abridged
+	if steps := certificateSteps(buckets, errs); steps != "" {
+		f.errors = append(f.errors, steps)
+	}
 	var passed []string
 	logins := 0
 	for i, b := range buckets {

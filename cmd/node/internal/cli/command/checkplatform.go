@@ -43,7 +43,7 @@ func platformWarnings(cfg *configs.Config, b configs.EffectiveBucket, tried node
 	}
 	// Warn only if no connection succeeded. Otherwise the system's trust store evidently has the CA.
 	if t := b.BackendTLS; t.Mode.Verifies() && t.CAFile == "" && tried.Address == "" && !tried.RDS {
-		warn("Amazon RDS has its own certificate authorities; set backend_tls.ca_file to their bundle, as in docs/aws.md")
+		warn("Amazon RDS has its own certificate authorities; set backend_tls.ca_file to their bundle, %s, as in docs/aws.md", rds.BundleAddress)
 	}
 	if b.QueueTimeout <= rds.FailoverTime && usesTxPoolingOrObserve(cfg, b) {
 		warn("queue_timeout is %s, but a Multi-AZ failover of Amazon RDS typically takes up to %s; raise it so that requests wait instead of failing", b.QueueTimeout, rds.FailoverTime)

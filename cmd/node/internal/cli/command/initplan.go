@@ -108,7 +108,7 @@ func (p *plan) planLogin(b *plannedBucket) {
 	advice := "Clients use their own logins."
 	if rds.IsEndpoint(b.servers[0].Host) {
 		p.note(b.id, "The server is on Amazon RDS. For transaction pooling with procedures, create the login sluice, and make it the bucket's username. Then "+
-			rds.Grants("sluice")+". For RDS's certificates and failovers, see docs/aws.md.")
+			rds.Grants("sluice")+". To validate its certificate, save "+rds.BundleAddress+", and set backend_tls.ca_file to that file. For failovers, see docs/aws.md.")
 	} else {
 		advice += " For transaction pooling with procedures, add a login that has CONNECT ANY DATABASE and VIEW ANY DEFINITION; see docs/pooling.md." +
 			" If the name is an alias of Amazon RDS, follow docs/aws.md instead."
@@ -122,13 +122,17 @@ func (p *plan) planLogin(b *plannedBucket) {
 	}
 }
 
+// tlsPreference orders the modes of a server's connection strings. If one application validates the certificate, Sluice
+// can do so too.
+var tlsPreference = []configs.BackendTLSMode{"", configs.BackendTLSRequired, configs.BackendTLSVerifyFull, configs.BackendTLSStrict}
+
 // finish derives each bucket's settings from its connection strings.
 func (p *plan) finish(limit int) {
 	owners := map[string]*plannedBucket{} // the bucket of each database
 	for _, b := range p.buckets {
 		b.limit = limit
 		for _, c := range b.connections {
-			if c.TLS == configs.BackendTLSStrict || b.tls == "" {
+			if slices.Index(tlsPreference, c.TLS) > slices.Index(tlsPreference, b.tls) {
 				b.tls = c.TLS
 			}
 			b.certificateName = cmp.Or(b.certificateName, c.CertificateName)

@@ -23,8 +23,7 @@ const (
 	presetDesktop    = "desktop"
 	passwordVariable = "SQLCMDPASSWORD"
 	maxLoginLength   = 128 // of the type sysname
-	serverCAFile     = "global-bundle.pem"
-	rdsCAAddress     = "https://truststore.pki.rds.amazonaws.com/global/" + serverCAFile
+	serverCAFile     = rds.BundleFile
 )
 
 // preset is the recommended setup for desktop programs. Its settings go to buckets.yaml, because a package has
@@ -102,6 +101,11 @@ type setting struct {
 	comment string
 }
 
+// needsAuthorities reports whether the operator must provide the servers' CAs.
+func (s preset) needsAuthorities(p *plan) bool {
+	return s.fleet.isSet() || slices.ContainsFunc(p.buckets, func(b *plannedBucket) bool { return rds.IsEndpoint(b.servers[0].Host) })
+}
+
 // settings returns the preset's keys. It fails if a file that the operator must provide is missing from dir.
 func (s preset) settings(p *plan, dir string) ([]setting, error) {
 	all := []setting{
@@ -114,10 +118,10 @@ func (s preset) settings(p *plan, dir string) ([]setting, error) {
 		{"confirm_new_hosts", true, "a reload asks before it changes the host of a bucket that is in use"},
 	}
 	var missing []error
-	if s.fleet.isSet() || slices.ContainsFunc(p.buckets, func(b *plannedBucket) bool { return rds.IsEndpoint(b.servers[0].Host) }) {
+	if s.needsAuthorities(p) {
 		authorities := filepath.Join(dir, serverCAFile)
 		if _, err := configs.LoadCertPool(authorities); err != nil {
-			missing = append(missing, fmt.Errorf("first save the servers' certificate authorities as %s; those of Amazon RDS are at %s (%w)", authorities, rdsCAAddress, err))
+			missing = append(missing, fmt.Errorf("first save the servers' certificate authorities as %s; those of Amazon RDS are at %s (%w)", authorities, rds.BundleAddress, err))
 		}
 		all = append(all, setting{"backend_tls.mode", string(configs.BackendTLSVerifyFull), ""}, setting{"backend_tls.ca_file", authorities, ""})
 	}

@@ -21,6 +21,10 @@ import (
 // layoutPrefix begins the line in which `sluice takeover` prints its upgrade.Layout.
 const layoutPrefix = "handover: "
 
+// callerValidatesVariable is set for `sluice takeover` by nodes that validate the servers' certificates by default.
+// Version 0.19.0 does not.
+const callerValidatesVariable = "SLUICE_TAKEOVER_VALIDATES"
+
 // takeoverCommand returns `sluice takeover`, which checks that this binary can start with a node's
 // configuration, and prints its upgrade.Layout. A running node invokes the command on the new binary
 // before an upgrade, passing the flags that the node was started with. That node may be an older
@@ -35,6 +39,12 @@ func takeoverCommand() *cobra.Command {
 		cfg, _, err := load(c, lenient)
 		if err != nil {
 			return err
+		}
+		// A caller that validates certificates already must not be kept from its upgrade by one server's fault.
+		if os.Getenv(callerValidatesVariable) == "" {
+			if err := checkCertificates(c.Context(), cfg); err != nil {
+				return err
+			}
 		}
 		layout := upgrade.LayoutOf(cfg)
 		err = errors.Join(
@@ -62,6 +72,7 @@ func installedBinary() (string, error) {
 // binary is too old to print one.
 func checkBinary(ctx context.Context, path string, args []string) (layout upgrade.Layout, err error) {
 	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
+	cmd.Env = append(os.Environ(), callerValidatesVariable+"=1")
 	cmd.WaitDelay = time.Second // do not wait long for children of a killed script that keep its output open
 	out, err := cmd.CombinedOutput()
 	text := strings.TrimSpace(string(out))

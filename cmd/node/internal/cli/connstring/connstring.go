@@ -226,8 +226,8 @@ func (s settings) isTrue(keyword string) bool {
 	return s.is(keyword, "true", "t", "yes", "1", "sspi", "mandatory")
 }
 
-// tlsMode returns the TLS mode for the server. It is never weaker than the default, which encrypts
-// without validating the certificate.
+// tlsMode returns the TLS mode for the server. Only TrustServerCertificate=True makes it weaker than
+// the default.
 func (s settings) tlsMode() (configs.BackendTLSMode, error) {
 	switch {
 	case s.is("encrypt", "strict"):
@@ -235,7 +235,7 @@ func (s settings) tlsMode() (configs.BackendTLSMode, error) {
 	case !s.is("encrypt", "", "t", "f", "true", "yes", "1", "mandatory", "false", "no", "0", "optional", "disable"):
 		return "", errEncrypt
 	case s.isTrue("trust"):
-		return "", nil
+		return configs.BackendTLSRequired, nil
 	case s.isTrue("encrypt"), s.is("ssl", "authenticate"),
 		s["encrypt"] == "" && s["hostnameincertificate"] != "": // current drivers encrypt by default
 		return configs.BackendTLSVerifyFull, nil
@@ -270,8 +270,8 @@ func (s settings) notes(c Connection) (notes []string) {
 		{s.is("columnencryption", "enabled"), "Column Encryption is ignored. Keep it in the application. If the server has secure enclaves, see pool.enclaves."},
 		{s.isTrue("namedpipe") || !s.is("network", "", "dbmssocn", "tcp"), "The network library is ignored: Sluice supports only TCP."},
 		{s.is("encrypt", "disable") || s.is("ssl", "off"), "Disabled encryption is ignored: Sluice encrypts its connections. If the server has no TLS, set backend_tls.mode: off."},
-		{c.TLS != "", "The application validates the server's certificate, and will validate Sluice's. Set tls.cert_file and tls.key_file to a certificate that it trusts."},
-		{c.TLS == "" && c.CertificateName != "", "HostNameInCertificate has no effect until you set backend_tls.mode: verify-full."},
+		{c.TLS.Verifies(), "The application validates the server's certificate, and will validate Sluice's. Set tls.cert_file and tls.key_file to a certificate that it trusts."},
+		{c.TLS == configs.BackendTLSRequired && !configs.IsLoopback(c.Server.Host), "With TrustServerCertificate=True, a machine that takes the server's address can read passwords. If the server has a trusted certificate, remove any backend_tls.mode: required from the bucket."},
 		{c.FailoverPartner != Server{}, "Failover Partner became failover_hosts. Remove it from the application, which could otherwise bypass Sluice."},
 	} {
 		if n.applies {

@@ -64,7 +64,7 @@ func ParseServer(connectionString string) (Server, error) {
 }
 
 // NewServer returns the server of a parsed connection string. The whole session is encrypted unless
-// the string contains Encrypt=disable.
+// the string contains Encrypt=disable. As for a bucket, the certificate is validated unless the server is on loopback.
 func NewServer(c connstring.Connection) (Server, error) {
 	s := Server{
 		Host: c.Server.BucketHost(), Port: c.Server.Port, Database: c.Database,
@@ -81,7 +81,7 @@ func NewServer(c connstring.Connection) (Server, error) {
 		s.TLS = configs.BackendTLS{Mode: configs.BackendTLSOff}
 	case c.TLS == configs.BackendTLSStrict:
 		s.TLS.Mode = c.TLS
-	case c.IsTrue("trust") || !validates:
+	case c.IsTrue("trust") || !validates && configs.IsLoopback(c.Server.Host):
 		s.TLS.Mode, s.TLS.CAFile = configs.BackendTLSRequired, ""
 	}
 	if _, err := os.Stat(s.TLS.CAFile); err != nil && s.TLS.CAFile != "" {

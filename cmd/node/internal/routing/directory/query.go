@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -49,10 +50,15 @@ func (d closingDialer) DialContext(ctx context.Context, network, address string)
 }
 
 func readQuery(ctx context.Context, c *configs.Config, earlier *Mapping) (*Mapping, error) {
-	settings, err := parseConnectionString(c.Directory.ConnectionString)
+	settings, err := connectionSettings(c)
 	if err != nil {
 		return nil, err
 	}
+	m, err := queryServer(ctx, c, settings, earlier)
+	return m, cmp.Or(explainTLS(settings.Host, err), err)
+}
+
+func queryServer(ctx context.Context, c *configs.Config, settings msdsn.Config, earlier *Mapping) (_ *Mapping, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var dialer mssql.Dialer = closingDialer{ctx}

@@ -121,6 +121,7 @@ func New(t *testing.T, c *configs.Config, options ...Option) *Node {
 }
 
 func (n *Node) make(c *configs.Config, options ...Option) (*node.Node, error) {
+	c = trustServers(c)
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
@@ -128,7 +129,7 @@ func (n *Node) make(c *configs.Config, options ...Option) (*node.Node, error) {
 		if n.Next == nil {
 			return nil, node.ErrNoFiles
 		}
-		return n.Next, nil
+		return trustServers(n.Next), nil
 	}
 	o := node.Options{Log: telemetry.NewLogger(n.Log, c.Log), Version: "test", Read: read}
 	for _, change := range options {

@@ -1,0 +1,58 @@
+package session
+
+import (
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/resident"
+)
+
+// ForcedEncryption reports which servers force encryption. Their clients must encrypt all traffic, as on a direct
+// connection.
+type ForcedEncryption interface {
+	// Anywhere reports whether any server forces encryption. It may wait briefly.
+	Anywhere() bool
+	// In reports whether a bucket's server is known to force encryption. That is known once the bucket has opened a
+	// connection.
+	In(bucket string) bool
+	// Await waits briefly until the answers of these buckets' servers are known.
+	Await(buckets []string)
+}
+
+// checkEncryption refuses a routed login that is less encrypted than its server demands.
+func (s *Session) checkEncryption() *refusal.Error {
+	security, servers := s.conn.Security(), s.srv.Routing.Load().ForcedEncryption
+	if security&resident.Encrypted != 0 || servers == nil || !servers.In(s.conn.Bucket().ID) {
+		return nil
+	}
+	if security.UsesTLS() { // the client's PRELOGIN was answered before the server's
+		return s.conn.Error(refusal.EncryptionRequired, nil, "the node has only now found that SQL Server forces encryption, so a new connection will be encrypted")
+	}
+	return s.conn.Error(refusal.EncryptionRequired, nil, "SQL Server forces encryption, and the client uses no TLS")
+}
+
+// refuseUnencrypted repeats checkEncryption when the bucket has accepted a login, because that may have been its first
+// contact with the server. It reports whether it has refused the login, and returned the grant.
+func (s *Session) refuseUnencrypted(c *actor.Context[Msg], g *granted) bool {
+	if g.Err != nil || s.state.stage != stageAcquiring {
+		return false
+	}
+	err := s.checkEncryption()
+	if err == nil {
+		return false
+	}
+	g.Discarded()
+	if g.Lease != nil {
+		s.do(c, doRelease{g.Lease, unusedLease(g.Lease)})
+	}
+	s.refuse(c, err)
+	return true
+}
+
+// unusedLease returns how to give back a lease that has served no client.
+func unusedLease(l *bucket.Lease) bucket.GiveBack {
+	if l.Conn == nil {
+		return bucket.Gone
+	}
+	return bucket.Unused
+}
