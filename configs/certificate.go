@@ -167,15 +167,20 @@ func readCertificateFile(path string) ([]byte, error) {
 	if len(data) > maxFileSize {
 		return nil, fmt.Errorf("%w: the limit is %d MiB", errLongFile, maxFileSize>>20)
 	}
-	return pemText(data), err
+	if err != nil {
+		return nil, err
+	}
+	return pemText(data)
 }
 
 // pemText converts PEM or Base64 text from Windows encodings to UTF-8, and leaves DER as it is. The PEM
 // decoder would silently skip a block after a byte order mark, and in concatenated files such marks also
 // occur in the middle.
-func pemText(data []byte) []byte {
-	if text, err := fromUTF16(data); err == nil {
-		data = text
+func pemText(data []byte) ([]byte, error) {
+	data = decodeIfMarked(data)
+	before, _, unmarked := bytes.Cut(data, []byte("-\x00B\x00E\x00G\x00I\x00N")) // a block in UTF-16 would be skipped too
+	if unmarked {
+		return nil, encodingError(1 + bytes.Count(before, []byte{'\n'}))
 	}
-	return bytes.ReplaceAll(bytes.TrimPrefix(data, []byte(byteOrderMark)), []byte(byteOrderMark+"-----BEGIN "), []byte("\n-----BEGIN "))
+	return bytes.ReplaceAll(data, []byte(byteOrderMark+"-----BEGIN "), []byte("\n-----BEGIN ")), nil
 }

@@ -13,10 +13,10 @@ import (
 )
 
 // decode overwrites c with the values in m. It adds invalid values and unknown keys to ps, with
-// the source location of each.
+// the source location of each, and removes the unknown keys from m.
 func decode(m map[string]any, c *Config, from origins, ps *problems) {
 	keys := schema()
-	unknownKeys(m, "", keys, from, ps)
+	removeUnknownKeys(m, "", keys, from, ps)
 	dec, err := mapstructure.NewDecoder(&mapstructure.DecoderConfig{
 		DecodeHook:           mapstructure.DecodeHookFuncType(fromText),
 		Result:               c,
@@ -38,9 +38,9 @@ func decode(m map[string]any, c *Config, from origins, ps *problems) {
 	}
 }
 
-// unknownKeys reports the unknown keys in m. The decoder's own list of unused keys omits every
-// group that has another error.
-func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *problems) {
+// removeUnknownKeys reports the unknown keys in m. The decoder's own list of unused keys omits every group that has
+// another error. The keys are removed, because viper takes quadratic time to merge large groups.
+func removeUnknownKeys(m map[string]any, path string, keys []Key, from origins, ps *problems) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		key := joinPath(path, name)
 		known, ok := lookup(keys, key)
@@ -56,20 +56,20 @@ func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *pr
 				p.Key, p.Want = secret, "shares its line with an unknown key; if this value contains a comma, put it in quotation marks"
 			}
 			ps.add(p)
-			continue
-		}
-		if !known.isGroup() {
+			delete(m, name)
 			continue
 		}
 		switch v := m[name].(type) {
 		case map[string]any:
-			if known.typ.Kind() != reflect.Slice {
-				unknownKeys(v, key, keys, from, ps)
+			if known.isGroup() && known.typ.Kind() != reflect.Slice {
+				removeUnknownKeys(v, key, keys, from, ps)
+			} else {
+				clear(v) // the decoder reports that the key takes no group
 			}
 		case []any:
 			for i, item := range v {
-				if entry, ok := item.(map[string]any); ok {
-					unknownKeys(entry, indexPath(key, i), keys, from, ps)
+				if entry, ok := item.(map[string]any); ok && known.isGroup() {
+					removeUnknownKeys(entry, indexPath(key, i), keys, from, ps)
 				}
 			}
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -27,10 +26,7 @@ type document struct {
 // error means that nothing of the file can be used. No error repeats a value, which might be a secret.
 func parseDocument(source string, data []byte, ps *problems) (document, error) {
 	doc := document{root: map[string]any{}, origins: origins{}}
-	if err := checkTextSize(data); err != nil {
-		return doc, err
-	}
-	data, err := utf8Text(data)
+	data, err := yamlText(data)
 	if err != nil {
 		return doc, err
 	}
@@ -48,7 +44,7 @@ func parseDocument(source string, data []byte, ps *problems) (document, error) {
 	} else if err == nil {
 		return doc, errors.New("more than one YAML document, separated by ---")
 	}
-	if err := checkTreeSize(&node, 0, new(int)); err != nil {
+	if err := new(treeSize).add(&node, 0, 0); err != nil {
 		return doc, err
 	}
 	b := builder{source: source, data: data, keys: schema(), origins: doc.origins, problems: ps, secrets: map[string]bool{}}
@@ -76,6 +72,21 @@ func parseDocument(source string, data []byte, ps *problems) (document, error) {
 	return doc, nil
 }
 
+// yamlText decodes a file, and ends each of its lines with LF, as the YAML parser does.
+func yamlText(data []byte) ([]byte, error) {
+	if len(data) > maxFileSize {
+		return nil, errFileSize
+	}
+	data, err := decodeText(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, lineBreak := range []string{"\r\n", "\r", "\u0085"} {
+		data = bytes.ReplaceAll(data, []byte(lineBreak), []byte{'\n'})
+	}
+	return data, checkValueCount(data)
+}
+
 // withoutQuotes removes quoted text from a YAML error. An unquoted password such as `*secret` would
 // otherwise appear as the name of an unknown anchor.
 func withoutQuotes(s string) string {
@@ -93,15 +104,8 @@ type builder struct {
 	problems *problems
 	secrets  map[string]bool // last path elements of the secret keys
 	keys     []Key
-	lines    [][]byte // data split into lines, set lazily by textAt
-	cursor   cursor
-}
-
-// cursor is the position of the last textAt call. It avoids rescanning a generated file that is one
-// long line.
-type cursor struct {
-	line, column int
-	rest         []byte
+	lines    [][]byte       // data split into lines, set lazily by textAt
+	runes    map[int][]rune // the lines that textAt has used, by number; a generated file can be one long line
 }
 
 func (b *builder) value(n *yaml.Node, path string) (any, error) {
@@ -220,7 +224,7 @@ func (b *builder) merge(m map[string]any, from []*yaml.Node, path string) error 
 
 // hasEscape reports whether a backslash in n has become an invisible character.
 func (b *builder) hasEscape(n *yaml.Node) bool {
-	return n.Style&yaml.DoubleQuotedStyle != 0 && strings.ContainsFunc(n.Value, isEscaped) && bytes.IndexByte(b.textAt(n), '\\') >= 0
+	return n.Style&yaml.DoubleQuotedStyle != 0 && strings.ContainsFunc(n.Value, isEscaped) && strings.Contains(b.textAt(n), `\`)
 }
 
 // checkEscapes reports a value in which YAML has taken a backslash for an escape, such as "C:\new"
@@ -265,7 +269,7 @@ func (b *builder) reportUnquotedSecret(n *yaml.Node, path string) bool {
 		return false
 	}
 	text := b.textAt(n)
-	tagged := bytes.HasPrefix(text, []byte("!")) && !bytes.HasPrefix(text, []byte("!!str "))
+	tagged := strings.HasPrefix(text, "!") && !strings.HasPrefix(text, "!!str ")
 	if !tagged && (n.Anchor == "" || n.Tag != "!!null") {
 		return false
 	}
@@ -275,23 +279,21 @@ func (b *builder) reportUnquotedSecret(n *yaml.Node, path string) bool {
 	return true
 }
 
-// textAt returns the source text from the start of n to the end of that line. The source is needed
-// to detect a lone "!", which leaves no trace in a yaml.Node.
-func (b *builder) textAt(n *yaml.Node) []byte {
+// textAt returns the beginning of the source text of n: any anchor and tag, and the value at least up to its first escape
+// sequence. The source is needed to detect a lone "!", which leaves no trace in a yaml.Node.
+func (b *builder) textAt(n *yaml.Node) string {
 	if b.lines == nil {
-		b.lines = bytes.Split(b.data, []byte{'\n'})
+		b.lines, b.runes = bytes.Split(b.data, []byte{'\n'}), map[int][]rune{}
 	}
 	if n.Line < 1 || n.Line > len(b.lines) {
-		return nil
+		return ""
 	}
-	if n.Line != b.cursor.line || n.Column < b.cursor.column {
-		b.cursor = cursor{n.Line, 1, b.lines[n.Line-1]}
+	if b.runes[n.Line] == nil {
+		b.runes[n.Line] = bytes.Runes(b.lines[n.Line-1])
 	}
-	for c := &b.cursor; c.column < n.Column && len(c.rest) > 0; c.column++ {
-		_, size := utf8.DecodeRune(c.rest)
-		c.rest = c.rest[size:]
-	}
-	return b.cursor.rest
+	line := b.runes[n.Line]
+	text := line[min(max(n.Column-1, 0), len(line)):]
+	return string(text[:min(len(text), len(`& !!str "`)+len(n.Anchor)+len(n.Value))])
 }
 
 func (b *builder) recordOrigin(path string, n *yaml.Node, text string) {

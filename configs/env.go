@@ -45,9 +45,9 @@ func envValue(env environment, name string, names map[string]bool, key string, p
 		ps.add(p)
 		return text, source
 	}
-	text, err := readValueFile(path)
+	text, err := readValueFile(path, mayBeBinary(key))
 	if err != nil {
-		p.Want, p.Err = "must be a file that contains only the value: "+err.Error(), err
+		p.Want, p.Err = describeFileError("must be a file that contains only the value", err), err
 		ps.add(p)
 		return "", ""
 	}

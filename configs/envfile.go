@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // environment is the process's variables, which override those in Sources.EnvFile.
@@ -43,12 +42,13 @@ var (
 
 func (d envDialect) decode(data []byte) ([]byte, error) {
 	if d == windowsEnv {
-		return utf8Text(data)
+		return decodeText(data)
 	}
 	if bytes.IndexByte(data, 0) >= 0 {
 		return nil, errSystemdUTF16
 	}
-	return data, nil
+	_, err := decodeText(data)
+	return data, err // systemd does not remove a byte order mark
 }
 
 // readEnvironment reads an environment file. A file that does not exist is empty.
@@ -57,8 +57,10 @@ func readEnvironment(path string, d envDialect) (environment, error) {
 		return environment{}, nil
 	}
 	data, err := readConfigFile(path)
-	if err == nil {
-		err = checkTextSize(data)
+	if len(data) > maxFileSize {
+		err = errFileSize
+	} else if bytes.Count(data, []byte{'\n'}) > maxValues || bytes.Count(data, []byte{'\r'}) > maxValues {
+		err = errValues
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return environment{}, nil
@@ -145,8 +147,6 @@ func envLineWarning(line, name, value string, assigns bool) string {
 		return "is ignored, because it begins with a byte order mark; save the file as UTF-8 without one"
 	case !assigns:
 		return "is ignored; write it as NAME=value, without export, set or $env:"
-	case !utf8.ValidString(value):
-		return notUTF8
 	case inlineComment.MatchString(line):
 		return "seems to end in a comment, which becomes part of the value; move it to its own line, or put the value in quotation marks"
 	}

@@ -71,6 +71,12 @@ func loadWith(files []file, env environment, flags *pflag.FlagSet, ps *problems)
 	c.resolve()
 	c.validate(ps)
 	c.checkFiles(ps)
+	if len(ps.list) > 0 { // the caller cannot read the directory now, and the operator should learn of every file at once
+		err := c.Directory.CheckEncoding()
+		if err != nil {
+			ps.add(Problem{Source: c.Directory.File, Want: err.Error(), Err: err})
+		}
+	}
 	c.origins = given.withoutTexts()
 	if err := ps.err(); err != nil {
 		return nil, err
@@ -88,11 +94,7 @@ func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c
 	for _, f := range files {
 		doc, err := parseDocument(f.name, f.data, ps)
 		if err != nil {
-			want := "must be YAML: " + err.Error()
-			if errors.Is(err, errTooLarge) {
-				want = err.Error()
-			}
-			ps.add(Problem{Source: f.name, Want: want, Err: err})
+			ps.add(Problem{Source: f.name, Want: describeFileError("must be YAML", err), Err: err})
 			ps.fileUnreadable = true
 			continue
 		}

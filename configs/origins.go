@@ -48,14 +48,10 @@ func parentKey(key string) string {
 // overlay adds the origins of a later layer. A list replaces the earlier list whole, so the origins
 // of the old entries are deleted.
 func (o origins) overlay(later origins) {
-	for key := range later {
-		if _, there := o[key]; !there || strings.Contains(key, "[") {
-			continue
-		}
-		for old := range o {
-			if strings.HasPrefix(old, key+"[") {
-				delete(o, old)
-			}
+	for key := range o {
+		list, _, inList := strings.Cut(key, "[")
+		if _, replaced := later[list]; inList && replaced {
+			delete(o, key)
 		}
 	}
 	for key, from := range later {

@@ -34,6 +34,9 @@ var (
 // LoadRevocations reads the revocation lists at path, for the CAs in the given CA file.
 func LoadRevocations(path, authorities string) (*Revocations, error) {
 	text, err := os.ReadFile(path)
+	if err == nil {
+		text, err = pemText(text)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading revocation lists: %w", err)
 	}
@@ -41,7 +44,7 @@ func LoadRevocations(path, authorities string) (*Revocations, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseRevocations(pemText(text), cas)
+	return parseRevocations(text, cas)
 }
 
 func pemBlocks(text []byte, kind string) (ders [][]byte) {

@@ -5,59 +5,86 @@ import (
 	"strings"
 )
 
-// ruleIndex finds the first of a list of rules that matches a login, without trying each
-// rule. A rule has one pattern per field. Each rule is indexed by its most selective
-// pattern, so only rules whose patterns all begin with a wildcard are tried for every
-// login.
+// ruleIndex finds the first of a list of rules that matches a login, without trying each rule. A rule has one
+// pattern per field. Each rule is indexed by the text between wildcards that the fewest other rules share.
 type ruleIndex struct {
 	fields   int
 	patterns [][]rune // normalized, one per rule and field; nil matches anything
 	rules    map[ruleKey][]int
-	prefixes [][]int // for each field, the prefix lengths that occur as keys of the rules map
+	shapes   []keyShape // the distinct shapes of the keys that are not whole names
 }
 
-// ruleKey is the key under which a rule is indexed: one field, and the text of the rule's pattern
-// for that field. For a pattern with a wildcard, the text stops before the first wildcard, and the
-// prefix flag is set.
+// ruleKey is the key under which a rule is indexed: a text that every matching name of a field has.
 type ruleKey struct {
-	field  int
-	text   string
-	prefix bool
+	field int
+	place place
+	text  string
 }
+
+// place is where a name has the text of a ruleKey.
+type place int
+
+const (
+	atStart place = iota
+	anywhere
+	wholeName
+)
+
+// keyShape describes the parts of a name that must be looked up.
+type keyShape struct {
+	field  int
+	place  place
+	length int
+}
+
+// maxKeyText limits the length of a partial key, and with it the number of shapes.
+const maxKeyText = 128
 
 // normalizePattern prepares a pattern or a name for matchPattern.
 func normalizePattern(s string) string { return strings.ToLower(strings.TrimRight(s, " ")) }
 
-func keyOf(field int, pattern string) ruleKey {
+func isWildcard(r rune) bool { return r == '*' || r == '?' }
+
+// appendKeys appends the keys under which a pattern could be indexed.
+func appendKeys(keys []ruleKey, field int, pattern string) []ruleKey {
 	text := normalizePattern(pattern)
-	if i := strings.IndexAny(text, "*?"); i >= 0 {
-		return ruleKey{field, text[:i], true}
+	first := strings.IndexFunc(text, isWildcard)
+	if first < 0 {
+		return append(keys, ruleKey{field, wholeName, text})
 	}
-	return ruleKey{field, text, pattern == ""}
+	if first > 0 {
+		keys = append(keys, ruleKey{field, atStart, text[:min(first, maxKeyText)]})
+	}
+	for part := range strings.FieldsFuncSeq(text[first:], isWildcard) {
+		keys = append(keys, ruleKey{field, anywhere, part[:min(len(part), maxKeyText)]})
+	}
+	return keys
 }
 
 // newRuleIndex indexes count rules. An empty pattern matches anything.
 func newRuleIndex(count, fields int, pattern func(rule, field int) string) *ruleIndex {
-	x := &ruleIndex{fields: fields, patterns: make([][]rune, count*fields), rules: map[ruleKey][]int{}, prefixes: make([][]int, fields)}
-	shared := map[ruleKey]int{}
+	x := &ruleIndex{fields: fields, patterns: make([][]rune, count*fields), rules: map[ruleKey][]int{}}
+	keys, shared := make([][]ruleKey, count), map[ruleKey]int{}
 	for i := range count {
 		for f := range fields {
 			if p := pattern(i, f); p != "" {
 				x.patterns[i*fields+f] = append([]rune{}, []rune(normalizePattern(p))...)
-				shared[keyOf(f, p)]++
+				keys[i] = appendKeys(keys[i], f, p)
 			}
+		}
+		for _, k := range keys[i] {
+			shared[k]++
 		}
 	}
 	for i := range count {
-		best, fewest := ruleKey{prefix: true}, count+1
-		for f := range fields {
-			if k := keyOf(f, pattern(i, f)); (k.text != "" || !k.prefix) && shared[k] < fewest {
-				best, fewest = k, shared[k]
-			}
+		best := ruleKey{place: atStart} // every name starts with the empty text
+		if len(keys[i]) > 0 {
+			best = slices.MinFunc(keys[i], func(a, b ruleKey) int { return shared[a] - shared[b] })
 		}
 		x.rules[best] = append(x.rules[best], i)
-		if best.prefix && !slices.Contains(x.prefixes[best.field], len(best.text)) {
-			x.prefixes[best.field] = append(x.prefixes[best.field], len(best.text))
+		shape := keyShape{best.field, best.place, len(best.text)}
+		if best.place != wholeName && !slices.Contains(x.shapes, shape) {
+			x.shapes = append(x.shapes, shape)
 		}
 	}
 	return x
@@ -87,11 +114,12 @@ func (x *ruleIndex) first(accept func(rule int) bool, values ...string) int {
 		}
 	}
 	for f, text := range texts {
-		try(ruleKey{f, text, false})
-		for _, n := range x.prefixes[f] {
-			if n <= len(text) {
-				try(ruleKey{f, text[:n], true})
-			}
+		try(ruleKey{f, wholeName, text})
+	}
+	for _, s := range x.shapes {
+		text := texts[s.field]
+		for at := 0; at+s.length <= len(text) && (at == 0 || s.place == anywhere); at++ {
+			try(ruleKey{s.field, s.place, text[at : at+s.length]})
 		}
 	}
 	return found

@@ -1,13 +1,13 @@
 package configs
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"reflect"
 	"strings"
-	"unicode/utf8"
 )
 
 // fileSuffix marks a key that names a file with another key's value, such as redis.password_file
@@ -21,19 +21,17 @@ var (
 	errEmptyFile = errors.New("the file is empty")
 	errManyLines = errors.New("the file has more than one line")
 	errLongFile  = errors.New("the file is too large")
-	errZeroBytes = errors.New("the file has zero bytes, as UTF-16 does: save it as UTF-8")
 )
 
-// ReadSecretFile reads a file that contains only a secret, as Load does for a key such as
-// admin.token_file.
+// ReadSecretFile reads a file that contains only a token or key, as Load does for admin.token_file.
 func ReadSecretFile(path string) (Secret, error) {
-	text, err := readValueFile(path)
+	text, err := readValueFile(path, true)
 	return Secret(text), err
 }
 
-// readValueFile returns the text of a file that holds one value. The newline
-// that editors and tools put at the end is not part of it.
-func readValueFile(path string) (string, error) {
+// readValueFile returns the text of a file that holds one value. The newline that editors and tools put at the end is
+// not part of it. If mayBeBinary is set, a file without a byte order mark may have any bytes but zero.
+func readValueFile(path string, mayBeBinary bool) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
@@ -43,23 +41,19 @@ func readValueFile(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	tooLong := len(data) > maxSecretFile
-	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} { // byte order marks, which PowerShell and Notepad write
-		if strings.HasPrefix(string(data), mark) {
-			if data, err = utf8Text(data); err != nil {
-				return "", err
-			}
-			break
-		}
+	if len(data) > maxSecretFile {
+		return "", errLongFile
+	}
+	binary := mayBeBinary && bytes.IndexByte(data, 0) < 0 && bytes.Equal(decodeIfMarked(data), data)
+	if !binary {
+		data, err = decodeText(data)
 	}
 	text := strings.TrimRight(string(data), "\r\n")
 	switch {
-	case tooLong:
-		return "", errLongFile
+	case err != nil:
+		return "", err
 	case text == "":
 		return "", errEmptyFile
-	case strings.ContainsRune(text, 0):
-		return "", errZeroBytes
 	case strings.ContainsAny(text, "\r\n"):
 		return "", errManyLines
 	}
@@ -130,16 +124,13 @@ func (s secretFiles) fill(secret reflect.Value, key string, file reflect.Value) 
 			return
 		}
 	}
-	text, err := readValueFile(file.String())
+	text, err := readValueFile(file.String(), mayBeBinary(key))
 	if err != nil {
 		p.Value = file.String()
-		p.Want = "must be a file that contains only the secret: " + err.Error()
+		p.Want = describeFileError("must be a file that contains only the secret", err)
 		p.Err = err
 		s.problems.add(p)
 		text = mask // a placeholder, so that the key is not also reported as missing
-	} else if !utf8.ValidString(text) && isUnicodeSecret(key) {
-		p.Value, p.Want = file.String(), notUTF8
-		s.problems.warn(p)
 	} else if strings.HasSuffix(text, " ") { // "echo secret > file" in cmd.exe writes a trailing space
 		p.Value, p.Want = file.String(), "ends with a space, which counts as part of the secret; remove it unless that is intended"
 		s.problems.warnings = append(s.problems.warnings, p.String())
@@ -147,9 +138,9 @@ func (s secretFiles) fill(secret reflect.Value, key string, file reflect.Value) 
 	secret.SetString(text)
 }
 
-// isUnicodeSecret reports whether a secret is converted to UTF-16, as TDS and PKCS #12 require.
-// The others, such as Redis passwords and tokens, may be any bytes.
-func isUnicodeSecret(key string) bool {
-	group, _, _ := strings.Cut(normalize(key), ".")
-	return group == "buckets[]" || group == "auth" || group == "directory" || group == "tls"
+// mayBeBinary reports whether a key is a secret that is used as bytes, such as a Redis password or a token. The
+// other secrets are text, which TDS and PKCS #12 convert to UTF-16.
+func mayBeBinary(key string) bool {
+	return strings.HasPrefix(key, "redis.") && strings.HasSuffix(key, "password") ||
+		strings.HasPrefix(key, "admin.") && strings.HasSuffix(key, "token")
 }

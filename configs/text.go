@@ -1,66 +1,12 @@
 package configs
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"unicode/utf8"
-
-	"golang.org/x/text/encoding/unicode"
 )
-
-const byteOrderMark = "\ufeff"
-
-var errMixedText = errors.New("the file is incomplete, or mixes UTF-16 with another encoding, as PowerShell's >> and Add-Content can cause: retype the appended lines, and save the file as UTF-8")
-
-// fromUTF16 returns UTF-16 text as UTF-8 without its byte order mark, and other data as it is.
-func fromUTF16(data []byte) ([]byte, error) {
-	var order unicode.Endianness
-	switch {
-	case len(data) < 2:
-		return data, nil
-	case data[0] == 0xff && data[1] == 0xfe, data[0] != 0 && data[1] == 0: // a byte order mark, or a Latin letter
-		order = unicode.LittleEndian
-	case data[0] == 0xfe && data[1] == 0xff, data[0] == 0 && data[1] != 0:
-		order = unicode.BigEndian
-	default:
-		return data, nil
-	}
-	text, err := unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(data)
-	if len(data)%2 != 0 || bytes.ContainsRune(text, '\u0a0d') { // U+0A0D is unassigned: it is a single-byte CRLF read as UTF-16
-		return nil, errMixedText
-	}
-	return text, err
-}
-
-// decodeText removes the byte order mark and the UTF-16 encoding that Notepad and PowerShell use.
-func decodeText(data []byte) ([]byte, error) {
-	data, err := fromUTF16(bytes.TrimPrefix(data, []byte(byteOrderMark)))
-	if i := bytes.IndexByte(data, 0); i >= 0 {
-		return nil, fmt.Errorf("line %d has zero bytes: %w", 1+bytes.Count(data[:i], []byte{'\n'}), errMixedText)
-	}
-	return data, err
-}
-
-const notUTF8 = "has a character that is not in UTF-8: save the file as UTF-8, not as ANSI"
-
-// utf8Text is like decodeText, but rejects ANSI text. A file does not name its code page, and a
-// wrong guess would change a password.
-func utf8Text(data []byte) ([]byte, error) {
-	data, err := decodeText(data)
-	if err != nil || utf8.Valid(data) {
-		return data, err
-	}
-	for i, line := range bytes.Split(data, []byte{'\n'}) {
-		if !utf8.Valid(line) {
-			return nil, fmt.Errorf("line %d %s", i+1, notUTF8)
-		}
-	}
-	return data, nil
-}
 
 // isStrangeSpace reports whether r is an unusual space or invisible character, as found in text
 // copied from a web page or word processor.

@@ -32,14 +32,14 @@ func TestEncodings(t *testing.T) {
 	for name, data := range map[string]string{
 		"UTF-8": text, "with a mark": "\ufeff" + text,
 		"UTF-16LE": utf16Of(text, false, true), "UTF-16BE": utf16Of(text, true, true),
-		"UTF-16LE without a mark": utf16Of(text, false, false), "UTF-16BE without a mark": utf16Of(text, true, false),
+		"CR": strings.ReplaceAll(text, "\n", ""),
 	} {
 		if c := mustParse(t, data); c.Buckets[0].Database != "Zürich" {
 			t.Errorf("%s: the database is %q", name, c.Buckets[0].Database)
 		}
 	}
 	_, err := parse(t, strings.ReplaceAll(text, "ü", "\xfc"))
-	wantProblem(t, err, "a.yaml", "", "", "line 2 has a character that is not in UTF-8")
+	wantProblem(t, err, "a.yaml", "", "", encodingError(2).Error())
 }
 
 // PowerShell's > writes UTF-16.
@@ -49,7 +49,7 @@ func TestSecretFileOfWindows(t *testing.T) {
 		if err := os.WriteFile(file, []byte(data), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := readValueFile(file); got != "päss" || err != nil {
+		if got, err := readValueFile(file, true); got != "päss" || err != nil {
 			t.Errorf("%q is read as %q, %v", data, got, err)
 		}
 	}

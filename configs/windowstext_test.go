@@ -22,7 +22,7 @@ func TestEnvFileOnWindows(t *testing.T) {
 	t.Parallel()
 	text := "A=C:\\new\\x\\\r\nb=\"\\\\host\\ü\\\"\r\nC='CORP\\tom'\r\n"
 	want := map[string]string{"A": `C:\new\x\`, "B": `\\host\ü\`, "C": `CORP\tom`}
-	for _, data := range []string{text, byteOrderMark + text, utf16Of(text, false, true), utf16Of(text, true, false)} {
+	for _, data := range []string{text, byteOrderMark + text, utf16Of(text, false, true), utf16Of(text, true, true)} {
 		if env, err := readEnvironment(saveTempFile(t, "sluice.env", data), windowsEnv); err != nil || !maps.Equal(env.fromFile, want) {
 			t.Errorf("%q is read as %q, %v", data, env.fromFile, err)
 		}
@@ -39,13 +39,16 @@ func TestEnvFileThatSystemdMisreads(t *testing.T) {
 	if _, err := readEnvironment(saveTempFile(t, "sluice.env", utf16Of("A=1", false, true)), systemdEnv); !errors.Is(err, errSystemdUTF16) {
 		t.Errorf("UTF-16: got %v", err)
 	}
+	_, err := readEnvironment(saveTempFile(t, "sluice.env", "A=1\nSLUICE_A=hunter2\xe4"), systemdEnv)
+	if !errors.Is(err, errEnvEncoding) || !strings.Contains(err.Error(), encodingError(2).Error()) {
+		t.Errorf("ANSI: got %v", err)
+	}
 	for text, want := range map[string]string{
 		"\ufeffSLUICE_A=hunter2":              "line 1 is ignored, because it begins with a byte order mark",
 		"\ufeff# SLUICE_A=1\nSLUICE_B=2":      "",
 		"A=1\r\n\r\n$env:SLUICE_A='hunter2'":  "line 3 is ignored",
 		"A='1\n2'\nSLUICE_A: hunter2":         "line 3 is ignored",
 		"SLUICE_A='hunter2\nSLUICE_B=hunter2": "close its quotation mark",
-		"# \xe4\nSLUICE_A=hunter2\xe4":        "line 2 " + notUTF8,
 		"SLUICE_A=“hunter2”":                  "straight quotation marks",
 	} {
 		_, warnings := parseEnvFile(text, systemdEnv)
@@ -79,22 +82,6 @@ func TestBackslashInDoubleQuotes(t *testing.T) {
 	c := mustParse(t, `buckets: [{id: b, host: h, max_connections: 5, database: "a\\new", username: "CORP\tom", password: "hunter2\b"}]`)
 	if !hasWarning(c, "username: "+backslashHint) || !hasWarning(c, "password: "+backslashHint) || hasWarning(c, "database:") || hasWarning(c, "hunter2") {
 		t.Errorf("warnings: %q", c.Warnings)
-	}
-}
-
-func TestSecretFileInANSI(t *testing.T) {
-	t.Parallel()
-	secret := saveTempFile(t, "secret", "p\xe4ss\r\n")
-	file := saveTempFile(t, "a.yaml", "buckets: [{id: b, host: h, max_connections: 5, username: u, password_file: '"+secret+"'}]\n"+
-		"redis: {addr: 'r:1', password_file: '"+secret+"'}")
-	_, err := Load(Sources{Files: []string{file}})
-	wantProblem(t, err, file, "buckets[0].password_file", secret, notUTF8)
-	c, err := Load(Sources{Files: []string{file}, Lenient: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !hasWarning(c, notUTF8) || hasWarning(c, "redis.password_file") || c.Redis.Password != "p\xe4ss" {
-		t.Errorf("Redis password %q, warnings %q", c.Redis.Password.Reveal(), c.Warnings)
 	}
 }
 

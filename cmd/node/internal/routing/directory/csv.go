@@ -62,9 +62,6 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string, earlier
 			return nil, err
 		}
 	}
-	if text.firstANSILine > 0 {
-		b.m.Warnings = append(b.m.Warnings, fmt.Sprintf("line %d is not UTF-8 and was read as Windows-1252: save the file as UTF-8 if it uses another code page", text.firstANSILine))
-	}
 	return b.finish()
 }
 

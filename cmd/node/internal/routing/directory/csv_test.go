@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"errors"
 	"maps"
 	"strings"
 	"testing"
@@ -39,14 +40,13 @@ var dialects = map[string]string{
 	"decomposed":             "app1,b1\nMu\u0308ller,b2\n",
 	"CR":                     "app1,b1\rMüller,b2\r",
 	"Excel UTF-8":            "\ufeff" + plain,
-	"Excel ANSI":             "Database;Bucket\r\napp1;b1\r\nM\xfcller;b2\r\n",
+	"Excel semicolons":       "Database;Bucket\r\napp1;b1\r\nMüller;b2\r\n",
 	"Excel Unicode text":     utf16(unicode.LittleEndian, unicode.UseBOM, strings.ReplaceAll(plain, ",", "\t")),
-	"UTF-16 BE without BOM":  utf16(unicode.BigEndian, unicode.IgnoreBOM, plain),
+	"UTF-16 BE":              utf16(unicode.BigEndian, unicode.UseBOM, plain),
 	"Excel padding":          "Tenants, March,,\n,,,\ndatabase,bucket,,\napp1,b1,,\n,,,\nMüller,b2,,\n",
 	"sep=":                   "sep=:\napp1:b1\nMüller:b2\n",
 	"Export-Csv":             "#TYPE System.Data.DataRow\r\n\"Bucket\",\"Name\",\"Note\"\r\n\"b1\",\"app1\",\"a, \"\"b\"\"\r\nc\"\r\n\"b2\",\"Müller\",\r\n",
 	"#TYPE without header":   "#TYPE x\napp1;b1\nMüller;b2\n",
-	"Add-Content":            "\ufeffapp1,b1\r\nM\xfcller,b2\r\n",
 	"SSMS":                   "\ufeffapp1      ,b1 \r\nNULL,b12\r\nMüller    ,b2 \r\n",
 	"sqlcmd":                 "db_name|bucket_id\n-------|---------\napp1|b1\nMüller|b2\n\n(2 rows affected)\n",
 	"sqlcmd default":         "Changed database context to 'c'.\ndatabase   bucket\n---------- ------\napp1       b1    \nMüller     b2    \n\n(2 rows affected)\n",
@@ -68,8 +68,23 @@ func TestDialects(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		} else if got := contents(m); !maps.Equal(got, want) {
 			t.Errorf("%s: %q", name, got)
-		} else if warned := len(m.Warnings) > 0; warned != strings.Contains(text, "M\xfcl") {
+		} else if len(m.Warnings) > 0 {
 			t.Errorf("%s: warnings %q", name, m.Warnings)
+		}
+	}
+}
+
+func TestOtherEncodingsAreRefused(t *testing.T) {
+	for text, line := range map[string]string{
+		"Database;Bucket\r\napp1;b1\r\nM\xfcller;b2\r\n":   "line 3 ",
+		"\ufeffapp1,b1\r\nM\xfcller,b2\r\n":                "line 2 ",
+		"app1,b1\r\xb3\xf3d\x9f,b2\r":                      "line 2 ",
+		tenants(5000, "b1") + "caf\xe9,b2\n":               "line 5001 ",
+		utf16(unicode.BigEndian, unicode.IgnoreBOM, plain): "line 1 ",
+	} {
+		_, err := parse(text)
+		if !errors.Is(err, configs.ErrEncoding) || !strings.HasPrefix(err.Error(), line) {
+			t.Errorf("%.40q: got %v, want an error about the encoding of %s", text, err, line)
 		}
 	}
 }
@@ -147,7 +162,7 @@ func TestRejectedFiles(t *testing.T) {
 		"a,b1\nb,":                     "line 2: the file may be truncated",
 		"a,b2\nb,b1":                   `line 2: the file may be truncated: it ends in bucket "b1", which could be the beginning of "b12"`,
 		"a,b1\n\"b\",\"b":              "line 2: extraneous or missing \"",
-		"a,b1\nb,b2\n\x00\x00\x00":     "line 3: contains zero bytes",
+		"a,b1\nb,b2\n\x00\x00\x00":     "line 3 has an invalid character",
 		"a b1\n1 b b2\n":               "line 2: cannot tell the columns apart",
 		"db bucket\n-- ------\na b9\n": `line 3: unknown bucket "b9"`,
 		"db bucket\n-- ------\na b1\nMsg 1205, Level 13, State 1\n": "line 4: unknown bucket",

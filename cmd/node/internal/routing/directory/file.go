@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxFileSize = 256 << 20
+	maxFileSize = configs.MaxDirectoryFileSize
 	// settleTime is how long a file must be unchanged to count as completely written.
 	settleTime = 500 * time.Millisecond
 )

@@ -73,7 +73,7 @@ func TestEarlierReadsDoNotMatter(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		row := func() string {
-			forms := []string{"t%d,%s,", "T%d, %s,x", "\"t%d\",%s,\"a\nt1,b2,\n\"", "m\xfc%d,%s,", "t%d?,%s,", "#%d %s"}
+			forms := []string{"t%d,%s,", "T%d, %s,x", "\"t%d\",%s,\"a\nt1,b2,\n\"", "mü%d,%s,", "t%d?,%s,", "#%d %s"}
 			return fmt.Sprintf(forms[max(rng.IntN(20)-14, 0)], rng.IntN(3000), []string{"b1", "b2", "b12", "NULL"}[rng.IntN(4)])
 		}
 		var lines []string

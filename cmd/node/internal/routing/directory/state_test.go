@@ -85,19 +85,30 @@ func TestLastGoodMappingStays(t *testing.T) {
 	expect(t, advance(t, s, c, tenants(1, "b2")), 1, "b2", "")
 }
 
+// A node that restarts must not depend on the file, but an upgrade would leave it without updates.
+func TestFileInAnotherEncodingStopsOnlyAnUpgrade(t *testing.T) {
+	c := fileConfig(t)
+	advance(t, nil, c, tenants(2, "b1"))
+	expect(t, advance(t, nil, c, tenants(2, "b1")+"m\xfcller,b1\n"), 2, "b1", "save the file as UTF-8")
+	err := CheckStart(t.Context(), c)
+	if !errors.Is(err, configs.ErrEncoding) || !strings.Contains(err.Error(), c.Directory.File+": line 3 ") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestWarningsSince(t *testing.T) {
 	c := fileConfig(t)
 	clean := advance(t, nil, c, "acme,b1\n")
-	ansi := advance(t, clean, c, "acme,b1\nm\xfcller,b1\n")
+	suspect := advance(t, clean, c, "acme,b1\nm?ller,b1\n")
 	for _, previous := range []*State{nil, clean} {
-		if got := ansi.WarningsSince(previous); len(got) != 1 || !strings.Contains(got[0], "Windows-1252") {
+		if got := suspect.WarningsSince(previous); len(got) != 1 || !strings.Contains(got[0], "not a wildcard") {
 			t.Errorf("the new warnings are %q", got)
 		}
 	}
-	if got := advance(t, ansi, c, "acme,b1\nm\xfcller,b1\nother,b1\n").WarningsSince(ansi); got != nil {
+	if got := advance(t, suspect, c, "acme,b1\nm?ller,b1\nother,b1\n").WarningsSince(suspect); got != nil {
 		t.Errorf("%q is repeated", got)
 	}
-	if got := (*State)(nil).WarningsSince(ansi); got != nil {
+	if got := (*State)(nil).WarningsSince(suspect); got != nil {
 		t.Errorf("a removed directory has the warnings %q", got)
 	}
 }

@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/unicode"
+	"sluice.internal/sluice.git/configs"
 )
 
 const (
@@ -21,40 +19,31 @@ const (
 
 var errWorkbook = errors.New("this is an Excel workbook or an archive: save it as CSV")
 
-// textReader converts a text file to UTF-8 lines that end in "\n". It decodes line by line,
-// because PowerShell's Add-Content appends Windows-1252 to a file of any encoding.
+// textReader splits a text file into UTF-8 lines that end in "\n".
 type textReader struct {
 	blocks     *bufio.Scanner // yields whole lines, many at a time
 	block      []byte
 	at, cr, lf int  // offsets in block of the next line, the next CR and the next LF; len(block) if none
-	plain      bool // block is UTF-8 without zero bytes, byte order marks or end-of-file marks
+	plain      bool // block has no byte order marks or end-of-file marks
 
-	head          [][]byte // the first lines, after peek
-	line          []byte
-	unread        []byte // the part of line that Read has not returned yet
-	err           error
-	count         int  // number of the latest line
-	firstANSILine int  // the first line that was read as Windows-1252
-	partial       bool // the last line has no line break
+	head    [][]byte // the first lines, after peek
+	line    []byte
+	unread  []byte // the part of line that Read has not returned yet
+	err     error
+	count   int  // number of the latest line
+	partial bool // the last line has no line break
 }
 
-// Text returns the lines of a file in UTF-8, UTF-16 or Windows-1252 as UTF-8, each ending in "\n".
+// Text returns the lines of a file as UTF-8, each ending in "\n". See [configs.NewTextReader] for the encodings.
 func Text(r io.Reader) io.Reader { return newTextReader(r) }
 
 func newTextReader(r io.Reader) *textReader {
-	in := bufio.NewReader(r)
-	r = in
-	t := &textReader{}
-	switch head, _ := in.Peek(4); { // the first read reports any error again
-	case len(head) < 2:
-	case string(head) == "PK\x03\x04", string(head) == "\xd0\xcf\x11\xe0":
+	in := bufio.NewReaderSize(r, maxLineLength)
+	t := &textReader{blocks: bufio.NewScanner(configs.NewTextReader(in))}
+	head, _ := in.Peek(4) // the first read reports any error again
+	if string(head) == "PK\x03\x04" || string(head) == "\xd0\xcf\x11\xe0" {
 		t.err = errWorkbook
-	case head[0] == 0xff && head[1] == 0xfe, head[0] != 0 && head[1] == 0:
-		r = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Reader(in)
-	case head[0] == 0xfe && head[1] == 0xff, head[0] == 0 && head[1] != 0:
-		r = unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewDecoder().Reader(in)
 	}
-	t.blocks = bufio.NewScanner(r)
 	t.blocks.Buffer(make([]byte, maxLineLength), maxLineLength)
 	t.blocks.Split(splitBlock)
 	return t
@@ -121,12 +110,13 @@ func (t *textReader) next() (line []byte, _ error) {
 	t.count++
 	line = t.cutLine()
 	if !t.plain {
-		line, t.err = t.decode(line)
+		line = bytes.TrimPrefix(line, []byte(byteOrderMark)) // concatenated files have one in the middle
+		line = bytes.TrimSuffix(line, []byte(endOfFileMark))
 	}
-	return line, t.err
+	return line, nil
 }
 
-// peekPlainLines returns some of the following lines, with their line breaks, if they need no decoding.
+// peekPlainLines returns some of the following lines, with their line breaks, if they have no marks to remove.
 func (t *textReader) peekPlainLines() []byte {
 	if !t.plain || t.count < len(t.head) || t.lf == len(t.block) {
 		return nil
@@ -141,7 +131,7 @@ func (t *textReader) skipLines(count, size int) {
 }
 
 func (t *textReader) nextBlock() error {
-	if !t.blocks.Scan() {
+	if !t.blocks.Scan() || t.blocks.Err() != nil { // after an error, the block may end in the middle of a line
 		if errors.Is(t.blocks.Err(), bufio.ErrTooLong) {
 			return fmt.Errorf("line %d: too long: the limit is %d KiB", t.count+1, maxLineLength>>10)
 		}
@@ -151,8 +141,7 @@ func (t *textReader) nextBlock() error {
 	t.at = 0
 	t.cr = -1
 	t.lf = -1
-	t.plain = bytes.IndexByte(t.block, 0) < 0 && utf8.Valid(t.block) &&
-		!bytes.Contains(t.block, []byte(byteOrderMark)) && !bytes.Contains(t.block, []byte(endOfFileMark))
+	t.plain = !bytes.Contains(t.block, []byte(byteOrderMark)) && !bytes.Contains(t.block, []byte(endOfFileMark))
 	return nil
 }
 
@@ -181,21 +170,4 @@ func (t *textReader) index(c byte) int {
 		return t.at + i
 	}
 	return len(t.block)
-}
-
-func (t *textReader) decode(line []byte) ([]byte, error) {
-	line = bytes.TrimPrefix(line, []byte(byteOrderMark))
-	line = bytes.TrimSuffix(line, []byte(endOfFileMark))
-	if bytes.IndexByte(line, 0) >= 0 {
-		return nil, fmt.Errorf("line %d: contains zero bytes: the file is incomplete, or mixes UTF-16 with another encoding", t.count)
-	}
-	if utf8.Valid(line) {
-		return line, nil
-	}
-	t.firstANSILine = cmp.Or(t.firstANSILine, t.count)
-	line, err := charmap.Windows1252.NewDecoder().Bytes(line)
-	if err != nil {
-		return nil, fmt.Errorf("line %d: %w", t.count, err)
-	}
-	return line, nil
 }
