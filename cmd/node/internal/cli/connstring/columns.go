@@ -30,12 +30,12 @@ func (t table) isShort(row inputLine, cells []cell) bool {
 }
 
 func (t table) hasColumn(keyword string) bool {
-	return slices.ContainsFunc(t.titles, func(c cell) bool { return c.keyword() == keyword })
+	return slices.Contains(t.keywords, keyword)
 }
 
 // reads reports whether the column at index i is used.
 func (t table) reads(i int) bool {
-	keyword := t.titles[i].keyword()
+	keyword := t.keywords[i]
 	return i == t.column || t.titles[i].isAliasTitle() || t.byKeyword && keyword != "" && keyword != "server" && keyword != ignoredKeyword
 }
 
@@ -46,7 +46,7 @@ func (t table) notes() (notes []string) {
 		later := t.titles[i+1:]
 		switch {
 		case t.reads(i):
-			if t.byKeyword && i != t.column && !title.isAliasTitle() && slices.ContainsFunc(later, func(c cell) bool { return c.keyword() == title.keyword() }) {
+			if t.byKeyword && i != t.column && !title.isAliasTitle() && slices.Contains(t.keywords[i+1:], t.keywords[i]) {
 				notes = append(notes, "The column "+strconv.Quote(title.text)+" is ignored wherever a later column with the same meaning has a value.")
 			}
 		case title.text != "":
@@ -58,7 +58,7 @@ func (t table) notes() (notes []string) {
 	if len(ignored) == 0 {
 		return notes
 	}
-	for _, title := range []string{"Database", "User", "Password"} {
+	for _, title := range []string{"Port", "Database", "User", "Password"} {
 		if t.byKeyword && !t.hasColumn(normalize(title)) {
 			absent = append(absent, title)
 		}
@@ -68,7 +68,7 @@ func (t table) notes() (notes []string) {
 		note = "The columns " + strings.Join(ignored, ", ") + " are ignored."
 	}
 	if len(absent) > 0 {
-		note += " To use a column, change its title to " + strings.Join(absent, " or ") + ", and run init again."
+		note += " To use a column, give it one of the titles " + strings.Join(absent, ", ") + ", and run init again."
 	}
 	return append(notes, note)
 }

@@ -65,8 +65,8 @@ func ReadFile(file io.Reader) ([]Entry, error) {
 		return settingsEntries(text), nil
 	}
 	entries, err := listEntries(lines)
-	if err != nil && lacksHeader(lines) {
-		return nil, fmt.Errorf("line %d: %w", lines[0].number, errNoHeader)
+	if err != nil && lacksServerTitle(lines) {
+		return nil, fmt.Errorf("line %d: %w", lines[0].number, errNoServerTitle)
 	}
 	if err != nil && slices.ContainsFunc(lines, func(l inputLine) bool {
 		_, err := Parse(l.text)

@@ -100,9 +100,9 @@ func FuzzReadFile(f *testing.F) {
 
 func TestIgnoredColumnsAreNoted(t *testing.T) {
 	for text, want := range map[string]string{
-		"tenant,server\nt1,sql1":                           `The column "tenant" is ignored. To use a column, change its title to Database or User or Password,`,
+		"tenant,server\nt1,sql1":                           `The column "tenant" is ignored. To use a column, give it one of the titles Port, Database, User, Password,`,
 		"id,tenant,server\n1,t1,sql1":                      `The columns "id", "tenant" are ignored.`,
-		"tenant,server,database\nt1,sql1,d":                `The column "tenant" is ignored. To use a column, change its title to User or Password,`,
+		"tenant,server,database\nt1,sql1,d":                `The column "tenant" is ignored. To use a column, give it one of the titles Port, User, Password,`,
 		"Server;Alias;Database;Usuário;Senha\ns;a;d;u;p":   `The columns "Usuário", "Senha" are ignored.`,
 		"Server,Address,Application Name\ns,a,n":           `The columns "Address", "Application Name" are ignored.`,
 		"Server,Alias,Database,User,Password,\ns,a,d,u,p,": "",

@@ -93,8 +93,8 @@ func TestReadTables(t *testing.T) {
 		"Shop," + s + ",eu":                              "line 1: " + errNoColumns.Error(),
 		"Tenant,ConnectionString\nShop," + s + ";Pwd='a": "line 2: " + errUnclosed.Error(),
 
-		"t1\t127.0.0.1,1500\nt2\tsql2": "line 1: " + errNoHeader.Error(),
-		"t1,127.0.0.1:1500\nt2,sql2":   "line 1: " + errNoHeader.Error(),
+		"t1\t127.0.0.1,1500\nt2\tsql2": "line 1: " + errNoServerTitle.Error(),
+		"t1,127.0.0.1:1500\nt2,sql2":   "line 1: " + errNoServerTitle.Error(),
 
 		// These are lists.
 		"server,1500\n" + s: "1 server:1500, 2 " + one,

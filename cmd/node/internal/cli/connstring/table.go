@@ -14,9 +14,10 @@ import (
 type table struct {
 	above, rows []inputLine // the lines up to and including the header, if any, and the data lines
 	separator   string
-	titles      []cell // nil without a header
-	column      int    // index of the connection string or the server
-	byKeyword   bool   // the cell at index column holds only a server name, not a connection string
+	titles      []cell   // nil without a header
+	keywords    []string // the keyword of each title, or ""
+	column      int      // index of the connection string or the server
+	byKeyword   bool     // the cell at index column holds only a server name, not a connection string
 }
 
 type cell struct {
@@ -25,8 +26,9 @@ type cell struct {
 }
 
 const (
-	maxTitleLines = 20  // lines that are searched for the beginning of a table
-	maxCellLines  = 100 // lines that are searched for the end of a quoted cell
+	maxTitleLines = 20   // lines that are searched for the beginning of a table
+	maxColumns    = 1024 // the limit of a table in SQL Server
+	maxCellLines  = 100  // lines that are searched for the end of a quoted cell
 )
 
 var (
@@ -35,9 +37,10 @@ var (
 	firstKeyword = regexp.MustCompile(`^([A-Za-z]+:)?[A-Za-z][\w ]*=`)
 	serverPort   = regexp.MustCompile(`, *\d+ *;`)
 
-	errColumns   = errors.New("the row has a different number of columns than the header; enclose values that contain the separator in quotation marks")
-	errNoHeader  = errors.New("the rows have several columns but no header; add a first row with the titles Server and Database, in the order of the columns")
-	errNoColumns = errors.New("the end of the connection string is ambiguous; add a header row, or enclose the connection string in quotation marks")
+	errColumns       = errors.New("the row has a different number of columns than the header; enclose values that contain the separator in quotation marks")
+	errNoServerTitle = errors.New("no column has the title Server; give that title to the column of server names, in a row of titles above the values")
+	errManyColumns   = fmt.Errorf("the header has more than %d columns", maxColumns)
+	errNoColumns     = errors.New("the end of the connection string is ambiguous; add a header row, or enclose the connection string in quotation marks")
 )
 
 func splitRow(l inputLine, separator string) (cells []cell) {
@@ -85,6 +88,7 @@ func findTable(lines []inputLine) (table, bool) {
 		for _, separator := range separators {
 			t := table{above: lines[:i], rows: lines[i:], separator: separator}
 			if first >= 0 && t.findStrings() || first < 0 && t.findHeader() {
+				t.keywords = keywordsOf(t.titles)
 				return t, true
 			}
 		}
@@ -163,6 +167,9 @@ func separateAligned(lines []inputLine) []inputLine {
 }
 
 func (t table) entries() (entries []Entry, _ error) {
+	if len(t.titles) > maxColumns {
+		return nil, errManyColumns
+	}
 	for _, line := range t.above {
 		e := Entry{Line: line.number, Skipped: skippedTitle}
 		if slices.Equal(splitRow(line, t.separator), t.titles) {
@@ -175,6 +182,7 @@ func (t table) entries() (entries []Entry, _ error) {
 		read = t.stringFromColumns
 	}
 	notes := t.notes()
+	var servers []serverRow
 	for i := 0; i < len(t.rows); i++ {
 		var line inputLine
 		line, i = t.row(i)
@@ -196,13 +204,17 @@ func (t table) entries() (entries []Entry, _ error) {
 				e.Notes = append(e.Notes, shortRowNote)
 			}
 			e.Aliases = t.aliasesOf(cells)
+			servers = append(servers, serverRow{line.number, e.Server, cells})
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", line.number, err)
 		}
 		entries = append(entries, e)
 	}
-	return entries, nil
+	if !t.byKeyword { // a connection string names its server completely
+		return entries, nil
+	}
+	return entries, t.checkMerges(servers)
 }
 
 var (
@@ -210,8 +222,14 @@ var (
 	commaBreak  = regexp.MustCompile(`, *"?(\pL|\d+\.)`) // a comma between columns, as opposed to the one in HOST,PORT
 )
 
-// lacksHeader reports whether lines that are not a valid list look like a table of plain values.
-func lacksHeader(lines []inputLine) bool {
+// lacksServerTitle reports whether lines that are not a valid list look like a table, with or without titles.
+func lacksServerTitle(lines []inputLine) bool {
+	for _, separator := range separators {
+		titles := splitRow(lines[0], separator)
+		if len(lines) > 1 && len(titles) > 1 && !slices.ContainsFunc(titles, func(c cell) bool { return !plainName.MatchString(c.text) }) {
+			return true
+		}
+	}
 	return !slices.ContainsFunc(lines, func(l inputLine) bool {
 		hasColumns := columnBreak.MatchString(l.text) || len(lines) > 1 && commaBreak.MatchString(l.text)
 		return !hasColumns || strings.Contains(l.text, "=") || strings.Contains(l.text, "://")
@@ -280,7 +298,7 @@ func (t table) stringFromColumns(cells []cell) (string, error) {
 	}
 	s := settings{}
 	for i, c := range cells[:min(len(cells), len(t.titles))] {
-		if keyword := t.titles[i].keyword(); keyword != "" && !c.isNull() && (keyword != "server" || i == t.column) {
+		if keyword := t.keywords[i]; keyword != "" && !c.isNull() && (keyword != "server" || i == t.column) {
 			s[keyword] = c.text
 		}
 	}
