@@ -132,6 +132,19 @@ func TestBudget(t *testing.T) {
 	})
 }
 
+func TestBudgetAdmitsTheDocumentedNumberOfDefinitions(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(r *rig) {
+		var calls strings.Builder
+		for i := range maxModules - 1 {
+			r.create("db", proc(fmt.Sprint("p", i), "RETURN"))
+			fmt.Fprintf(&calls, "EXEC p%d ", i)
+		}
+		r.create("db", proc("root", calls.String()))
+		r.app("db").expect("EXEC root", "")
+	})
+}
+
 // A batch that writes more tables than are tracked is assumed to fire all triggers of the database.
 func TestManyTables(t *testing.T) {
 	t.Parallel()

@@ -13,12 +13,13 @@ import (
 // Limits on one read of a call graph. Code whose call graph exceeds them pins
 // its callers.
 const (
-	maxModules = 8192     // number of names and definitions
-	maxBytes   = 16 << 20 // total size of the definitions, as UTF-8
-	maxQueries = 256
-	maxBatch   = 32 // names in one query
+	maxModules = 8192                     // number of definitions
+	maxNames   = 2 * maxModules           // a name may have no definition, or resolve to another name
+	maxBytes   = 16 << 20                 // total size of the definitions, as UTF-8
+	maxQueries = maxModules/maxBatch + 64 // also enough for batches that are not full
+	maxBatch   = 32                       // names in one query
 	// maxGraphReads is how many call graphs one call of source.read may read. It first reads up to
-	// maxBatch names as one graph. If that graph exceeds maxModules, maxBytes or maxQueries, it reads
+	// maxBatch names as one graph. If that graph exceeds one of these limits, it reads
 	// a separate graph for each name.
 	maxGraphReads = 16
 )
@@ -56,7 +57,7 @@ type graphRead struct {
 	fullyVisible      map[string]bool // by database: the login sees every object
 	unreadableReason  string          // why the first unreadable module cannot be read
 
-	modules, bytes, queries int
+	names, modules, bytes, queries int
 }
 
 // read fetches and summarizes the code of the needed lookups, and caches the summaries. Optional
@@ -89,7 +90,7 @@ func (s source) read(needed, optional []lookup) (hidden string, err error) {
 }
 
 func (g *graphRead) overBudget() bool {
-	return g.modules > maxModules || g.bytes > maxBytes || g.queries > maxQueries
+	return g.names > maxNames || g.modules > maxModules || g.bytes > maxBytes || g.queries > maxQueries
 }
 
 func (g *graphRead) run(needed, optional []lookup) error {
@@ -146,7 +147,7 @@ func (g *graphRead) node(l lookup) *node {
 	if g.source.catalog.load(n) {
 		return n
 	}
-	g.modules++
+	g.names++
 	if l.inCatalog() {
 		g.pending = append(g.pending, n)
 	} else {
