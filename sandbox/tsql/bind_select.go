@@ -147,7 +147,11 @@ func (c *compiler) specSQL(spec *querySpec, outer *scope, sel *selectStmt, exist
 		return c.tiesSQL(spec, outer, sel, exists, raw)
 	}
 	sc := &scope{parent: outer}
+	if exists {
+		c.seek = c.findNameSeek(spec)
+	}
 	from, err := c.fromSQL(spec.from, sc)
+	c.seek = nameSeek{}
 	if err != nil {
 		return nil, err
 	}

@@ -73,6 +73,7 @@ type compiler struct {
 	hasFrom bool
 	// sources holds the base table sources, by their names in the SQLite text.
 	sources map[string]*source
+	seek    nameSeek   // of the FROM clause that is being compiled
 	top     *querySpec // the statement's top-level query
 	// recursion is the value of OPTION (MAXRECURSION), or nil.
 	recursion *int64

@@ -207,6 +207,10 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 	if written != nil {
 		return c.viewSQL(written, x, sc)
 	}
+	if c.seek.table == x && read.View == "sys.objects" {
+		read.View += " named " + c.seek.name // other uses of the view in this statement need all rows
+		v = c.seek.narrow(v)
+	}
 	rows, err := c.viewRows(read, v)
 	if err != nil {
 		return "", err
