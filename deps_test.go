@@ -50,6 +50,7 @@ var rules = []rule{
 	{folder: "actors/session/internal/drain", never: sessionIO},
 	{folder: "actors/session/internal/driver", only: []string{"tds"}},
 	{folder: "actors/session/internal/gate", only: []string{"actors/session/internal/gate"}, stdOnly: true},
+	{folder: "actors/session/internal/txpool/forecast", never: sessionIO},
 	{folder: "actors/session/internal/txpool/lastvalues", never: sessionIO},
 	{folder: "actors/session/internal/phase", only: []string{"actors/session/internal/phase"}, stdOnly: true},
 	{folder: "actors/session/internal/pins", never: sessionIO},

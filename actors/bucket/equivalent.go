@@ -44,6 +44,18 @@ func negotiatedBy(c *backend.Conn) negotiation { return negotiationOf(c.Answer) 
 // serves reports whether c can serve r.
 func serves(c *backend.Conn, r *Request) bool { return equivalent(&c.Key, negotiatedBy(c), r) }
 
+// servesAlike reports whether c can serve r, and no client could tell it from a connection with r's own pool key.
+func servesAlike(c *backend.Conn, r *Request) bool {
+	return c.Key.AppName == r.Key.AppName && c.Key.PacketSize == r.Key.PacketSize && serves(c, r)
+}
+
+// AlikeKey returns a key that is equal for connections among which a request chooses only by their setups.
+func AlikeKey(c *backend.Conn) backend.Key {
+	k := groupKey(c.Key, negotiatedBy(c))
+	k.AppName = c.Key.AppName
+	return k
+}
+
 // equivalent reports whether a connection with a key and a negotiation can serve r.
 func equivalent(key *backend.Key, negotiated negotiation, r *Request) bool {
 	k := *key

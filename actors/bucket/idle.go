@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"slices"
-	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
 )
@@ -82,72 +81,19 @@ func (i *idleSet) takeAt(s *idleStack, at int) *backend.Conn {
 	return c
 }
 
-// maxFitCandidates limits how many idle connections are compared to find the best fit.
-const maxFitCandidates = 32
-
-// fit ranks an idle connection for a request, by the round trips that the request would wait for.
-type fit uint8
-
-// Values of fit, from best to worst.
-const (
-	fitOwn          fit = iota // the requesting session used the connection last
-	fitSetUp                   // the batch that applies the request's settings was sent in advance
-	fitOwnPending              // the session used the connection last, and its reset may still be running
-	fitPending                 // like fitSetUp, but that batch may still be running
-	fitSameSettings            // the connection's last user had the same settings
-	fitOther
-	fitOtherSetUp // a batch with other settings was sent in advance, and would be wasted
-)
-
-// setupTime is a generous estimate of how long a setup batch takes at a given round-trip time.
-func setupTime(roundTrip time.Duration) time.Duration { return 2*roundTrip + 2*time.Millisecond }
-
-func fitOf(c *backend.Conn, r *Request) fit {
-	s := &c.Session
-	own, alike := s.Owner == uint64(r.Session), s.Print == r.Print
-	pending := s.Unread && r.arrived.Sub(c.IdleSince) < setupTime(s.RoundTrip)
-	switch {
-	case own && alike && pending:
-		return fitOwnPending
-	case own:
-		return fitOwn
-	case alike && pending:
-		return fitPending
-	case alike && s.Unread:
-		return fitSetUp
-	case alike:
-		return fitSameSettings
-	case s.Unread:
-		return fitOtherSetUp
-	}
-	return fitOther
-}
-
-// takeFor takes the idle connection that fits r best. Among equals it takes the
-// newest, or the oldest if a setup batch may still be running.
+// takeFor takes the idle connection with r's pool key that fits r best.
 func (i *idleSet) takeFor(r *Request) *backend.Conn {
 	return i.takeFrom(i.stack(&r.Key), r)
 }
 
 func (i *idleSet) takeFrom(s *idleStack, r *Request) *backend.Conn {
-	top := len(s.conns) - 1
 	switch {
 	case r.Background:
 		return i.takeAt(s, s.forBackground())
 	case !r.Trusted:
-		return i.takeAt(s, top)
+		return i.takeAt(s, len(s.conns)-1)
 	}
-	last := max(0, top-maxFitCandidates+1)
-	if r.SameConn {
-		last = 0
-	}
-	best, bestFit := top, fitOf(s.conns[top], r)
-	for at := top - 1; at >= last && bestFit != fitOwn; at-- {
-		if f := fitOf(s.conns[at], r); f < bestFit || f == bestFit && (f == fitPending || f == fitOtherSetUp) {
-			best, bestFit = at, f
-		}
-	}
-	return i.takeAt(s, best)
+	return i.takeAt(s, s.bestFor(r).at)
 }
 
 // takeOldest takes the connection that has been idle longest. Each stack has

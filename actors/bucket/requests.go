@@ -114,6 +114,9 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if out := s.replyFromCache(r, now); out != nil { // the same login may have succeeded while r waited
 		return out, true
 	}
+	if c := s.takePrepared(r, now); c != nil {
+		return s.grant(r, c, true), true
+	}
 	if s.hasIdleFor(r, now) {
 		return s.grant(r, s.conns.idle.takeFor(r), true), true
 	}

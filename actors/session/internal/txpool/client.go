@@ -111,7 +111,7 @@ func (c *Client) Start(g bucket.Grant) {
 
 // session returns the server session of the client's backend.
 func (c *Client) session() *serversession.Session {
-	return serversession.Of(c.lease.Conn, c.settings.Statements)
+	return serversession.Of(c.lease.Conn, c.settings.Statements, &c.login.Policy.Habits.Setups)
 }
 
 // serverWire returns the leased connection.

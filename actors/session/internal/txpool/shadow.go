@@ -84,7 +84,7 @@ func (c *Client) shadow() *Shadow {
 }
 
 func (s *Shadow) session() *serversession.Session {
-	return serversession.Of(s.lease.Conn, s.client.settings.Statements)
+	return serversession.Of(s.lease.Conn, s.client.settings.Statements, nil)
 }
 
 // attach gives the client the simulated backend, in place of request.acquire.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"sluice.internal/sluice.git/actors/session/internal/txpool/forecast"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
 	"sluice.internal/sluice.git/actors/statement"
@@ -13,6 +14,8 @@ import (
 // Habits is what a node has learned about the applications of a bucket. Learning a habit can cost a client its
 // request, so habits must outlast every reload. Each table is bounded. The zero value is ready for concurrent use.
 type Habits struct {
+	Setups forecast.Pools // which setups the clients need
+
 	valueUsers      loginvalues.Users
 	valuesReadByApp loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
 }

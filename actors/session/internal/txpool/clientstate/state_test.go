@@ -106,7 +106,7 @@ func (s *stateDriver) run(text string, failed bool) {
 	c.Outcome = lastvalues.Outcome{Response: &response.Summary{Failed: failed}, Effects: v.Effects, Type: tds.PacketSQLBatch, Analyzed: true}
 	if s.step(txstate.Event{Kind: txstate.EvRequest}).Act == txstate.ActAcquire {
 		s.step(txstate.Event{Kind: txstate.EvGranted})
-		s.Attach(serversession.Of(&backend.Conn{Answer: new(backend.Answer)}, prepared.NewStore(prepared.Limits{})), 1, 0, s.Settings())
+		s.Attach(serversession.Of(&backend.Conn{Answer: new(backend.Answer)}, prepared.NewStore(prepared.Limits{}), nil), 1, 0, s.Settings())
 	}
 	s.step(txstate.Event{Kind: txstate.EvReady})
 	change, changes := map[string]txstate.Event{"BEGIN TRAN": {Kind: txstate.EvBegan, Transaction: 1}, "COMMIT": {Kind: txstate.EvEnded}}[text]

@@ -3,6 +3,7 @@ package serversession
 import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/forecast"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
@@ -22,13 +23,14 @@ import (
 
 // setupAhead describes a setup batch whose response is unread.
 type setupAhead struct {
+	settings       statement.Settings // those that the batch leaves, if it succeeds
 	resets, begins bool
 	reportsBegin   bool // the batch confirms its BEGIN with a PRINT, for TDS 7.1; see reported.go
 	sent           deferred.Mark
 	trips          *roundtrip.Counters
 }
 
-func (a setupAhead) kind() roundtrip.Kind {
+func (a *setupAhead) kind() roundtrip.Kind {
 	switch {
 	case a.reportsBegin && a.resets:
 		return roundtrip.SetupBeginReported
@@ -42,16 +44,11 @@ func (a setupAhead) kind() roundtrip.Kind {
 	return roundtrip.SetupBatch
 }
 
-// ownerHistory is the recent ownership history of a session, from which predictSetup predicts the next owner.
-type ownerHistory struct {
-	lastFingerprint  uint64 // settings fingerprint of the last client that took the session over from another
-	settingsRepeated bool   // the last two new owners had the same settings, and no reset was sent ahead since
-	resumed          bool   // the current owner was also the previous one
-}
-
-// recordNewOwner records that a client with the given settings has taken the session over.
-func (c *ownerHistory) recordNewOwner(settings uint64) {
-	*c = ownerHistory{lastFingerprint: settings, settingsRepeated: settings == c.lastFingerprint}
+// checkout describes how the current owner got the session.
+type checkout struct {
+	wanted  uint64 // the fingerprint of the settings that its request needed
+	handoff bool   // another client, or none, had the session before, and the forecast has not counted that yet
+	resumed bool   // the owner was also the previous one
 }
 
 // Print returns a fingerprint of the settings and of whether the client needs a BEGIN. The bucket uses
@@ -63,26 +60,30 @@ func Print(settings *statement.Settings, begins bool) uint64 {
 	return settings.Fingerprint()
 }
 
-// predictSetup decides whether to send a reset, a BEGIN or both before the next owner is known. It
-// makes one of two guesses:
-//
-//   - If the last two clients had the same settings, a third such client comes next. It will need a
-//     reset.
-//   - If the owner got its own session back last time, it will again. It will need at most a BEGIN.
-func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (resets, begins bool) {
-	values := s.owner.Values
-	switch {
-	case s.conn.Session.Print == 0 || s.owner.Login.Traits.Leaves():
-		return false, false
-	case !s.Has(settings) || s.spare.Exists():
-		return false, false // the owner's request has not run
-	case values.IsReader():
-		return false, false // the client reads values such as @@ROWCOUNT, so leave them on the server
-	case s.checkouts.settingsRepeated && s.checkouts.lastFingerprint == settings.Fingerprint() && !s.Foreign() && settings.Database() == "":
-		resets = !settings.Context() && values.SurvivesReset(&s.Values) // context values differ from client to client
-		return resets, resets && wantsBegin
+// keepsOwnerValues reports whether the session must stay as its owner has left it.
+func (s *Session) keepsOwnerValues(d *Departure) bool {
+	ran := s.Has(d.Settings) && !s.spare.Exists()
+	return !d.Idle || !ran || s.owner.Login.Traits.Leaves() || s.owner.Values.IsReader() // a reader uses values such as @@ROWCOUNT
+}
+
+// predictAfterHandoff returns the setup to send with a reset, or the zero Setup. A client that has taken the session from
+// another will probably be followed by a third, so the pool's forecast decides.
+func (s *Session) predictAfterHandoff(d *Departure, wantsBegin bool) forecast.Setup {
+	if s.Foreign() || !isCommonSetup(d.Settings) {
+		return s.forecast.Offer(nil, false)
 	}
-	return false, s.checkouts.resumed && wantsBegin && values.Blank() && !s.Prepared.Due()
+	var needed *forecast.Setup
+	// A client that changes its settings with each use, as after a driver's reset, does not need them in advance.
+	if d.Settings.Fingerprint() == s.checkout.wanted {
+		needed = &forecast.Setup{Settings: *d.Settings, Begins: wantsBegin}
+	}
+	return s.forecast.Offer(needed, !s.keepsOwnerValues(d) && s.owner.Values.SurvivesReset(&s.Values))
+}
+
+// isCommonSetup reports whether settings can be applied before the next owner is known. Context values differ from
+// client to client.
+func isCommonSetup(settings *statement.Settings) bool {
+	return settings.Database() == "" && !settings.Context() && settings.Unfollowed() == 0 && settings.Executes()
 }
 
 // Departure describes an owner that releases its session.
@@ -106,30 +107,49 @@ func (l *Link) SendAhead(d Departure) error {
 	}
 	wantsBegin := d.Begins(&s.settings) && s.AcceptsSpares()
 	shared.Print = Print(&s.settings, wantsBegin)
-	if !d.Idle {
+	switch {
+	case s.checkout.handoff:
+		s.checkout.handoff = false
+		return l.resetAhead(s.predictAfterHandoff(&d, wantsBegin))
+	case s.checkout.resumed && wantsBegin && !s.keepsOwnerValues(&d) && s.owner.Values.Blank() && !s.Prepared.Due():
+		// An owner that got its own session back will probably do so again. Other clients would still need a reset.
+		shared.Print = ^shared.Print
+		return l.sendAhead("", setupAhead{settings: s.settings, begins: true})
+	}
+	return nil
+}
+
+// resetAhead sends a reset with the given setup, unless that needs no batch.
+func (l *Link) resetAhead(next forecast.Setup) error {
+	s := l.Session
+	if next == (forecast.Setup{}) {
 		return nil
 	}
-	resets, begins := s.predictSetup(d.Settings, wantsBegin)
-	if !resets && !begins {
+	sql, ok := statement.Replay(s.settingsAfterReset(), next.Settings, s.owner.Login.Base)
+	if !ok || sql == "" && !next.Begins || next.Begins && !s.AcceptsSpares() {
+		s.forecast.Withdraw()
 		return nil
 	}
-	sql, status := "", tds.Status(0)
-	if resets {
-		var ok bool
-		if sql, ok = statement.Replay(s.settingsAfterReset(), s.settings, s.owner.Login.Base); !ok || sql == "" && !begins {
-			return nil
-		}
-		status, s.checkouts.settingsRepeated = tds.StatusReset, false
-		s.RequireReset()
-		count(l.Meters.Resets)
-		count(l.Meters.Replays)
-	} else {
-		shared.Print = ^shared.Print // do not match other clients, which would still need a reset
+	s.RequireReset()
+	count(l.Meters.Resets)
+	count(l.Meters.Replays)
+	if s.settings.Level() != next.Settings.Level() { // a reset may keep the level, and the batch may fail
+		s.ForgetLevel()
+	}
+	s.conn.Session.Print = Print(&next.Settings, next.Begins)
+	return l.sendAhead(sql, setupAhead{settings: next.Settings, resets: true, begins: next.Begins})
+}
+
+func (l *Link) sendAhead(sql string, ahead setupAhead) error {
+	s, status := l.Session, tds.Status(0)
+	if ahead.resets {
+		status = tds.StatusReset
 	}
 	s.Values.Queried(false)
-	shared.Unread = true
-	q := setupBatch(sql, &s.settings, s.spare, begins, l.version())
-	s.ahead = setupAhead{resets: resets, begins: begins, reportsBegin: reportsSpare(q.Kind), sent: deferred.Now(), trips: l.Meters.RoundTrips}
+	s.conn.Session.Unread = true
+	q := setupBatch(sql, &ahead.settings, s.spare, ahead.begins, l.version())
+	ahead.reportsBegin, ahead.sent, ahead.trips = reportsSpare(q.Kind), deferred.Now(), l.Meters.RoundTrips
+	s.ahead = ahead
 	s.markSpareUnconfirmed(q.Kind)
 	return l.Wire.Send(l.packets(&q, status))
 }
@@ -160,10 +180,10 @@ func (l *Link) ReadAhead(want *statement.Settings) error {
 	result := &l.in.Result
 	s.noteSpare(result, ahead.sent)
 	l.Supervisor.End(ahead.kind(), result, ahead.resets, err)
-	return s.acceptAhead(ahead, result, want, err)
+	return s.acceptAhead(&ahead, result, want, err)
 }
 
-func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *statement.Settings, err error) error {
+func (s *Session) acceptAhead(ahead *setupAhead, result *query.Result, want *statement.Settings, err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -173,7 +193,7 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 		s.RequireReset()
 	case ahead.begins && !s.spare.Exists():
 		return ErrSpareUnknown
-	case ahead.resets && want != nil && !s.Foreign() && s.settings == *want:
+	case ahead.resets && want != nil && !s.Foreign() && ahead.settings == *want:
 		s.ResetAcknowledged()
 		s.settings = *want
 	}

@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/forecast"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
@@ -72,19 +73,27 @@ type Session struct {
 	pendingLevel      uint8              // an isolation level that is still to be set on the server; 0: none
 	spare             deferred.Spare     // a transaction begun in advance; see spare.go
 	ahead             setupAhead         // the setup sent in advance; valid while conn.Session.Unread is set
-	checkouts         ownerHistory
+	checkout          checkout
+	forecast          *forecast.Member
 	sendBuffer        [1024]byte // holds the packets of the node's queries, unless they are longer
 }
 
-// Of returns the session of a connection, and creates it on first use.
-func Of(c *backend.Conn, statements *prepared.Store) *Session {
+// Of returns the session of a connection, and creates it on first use. If forecasts is nil, no reset is sent in advance.
+func Of(c *backend.Conn, statements *prepared.Store, forecasts *forecast.Pools) *Session {
 	s, ok := c.Session.State.(*Session)
 	if !ok {
 		s = &Session{conn: c, Prepared: statements.NewCache(), Reports: serverstate.NewTracker(c.Answer.Features)}
+		s.forecast = forecasts.Join(bucket.AlikeKey(c))
 		c.Session.State = s
-		c.OnClose(s.Prepared.Close)
+		c.OnClose(s.close)
 	}
 	return s
+}
+
+// close may run on any goroutine.
+func (s *Session) close() {
+	s.Prepared.Close()
+	s.forecast.Leave()
 }
 
 // Claim makes a client the owner, and requires a reset if another owner has used the session. want
@@ -93,7 +102,8 @@ func (s *Session) Claim(o Owner, want *statement.Settings) {
 	c := s.conn
 	resumed := c.Session.Owner == o.ID && s.owner.User == o.User
 	s.pendingLevel = 0 // Plan restores the level with the other settings
-	s.owner, s.checkouts.resumed = o, resumed
+	s.owner, s.checkout = o, checkout{resumed: resumed}
+	s.forecast.Withdraw()
 	if resumed {
 		return
 	}
@@ -108,7 +118,7 @@ func (s *Session) Claim(o Owner, want *statement.Settings) {
 		s.settings = s.withDefaults(s.settings)
 	}
 	if c.Session.Owner != o.ID {
-		s.checkouts.recordNewOwner(want.Fingerprint())
+		s.checkout = checkout{handoff: true, wanted: want.Fingerprint()}
 	}
 	c.Session.Owner = o.ID
 	o.Values.TakeOver(&s.Values)
@@ -230,6 +240,7 @@ func (s *Session) Cleaned() {
 	s.owner, s.differingDefaults = Owner{}, 0
 	s.Values.Cleaned()
 	s.takeAhead(false)
+	s.forecast.Withdraw()
 	s.Recovery.Reset()
 	s.Reports.Clear()
 }

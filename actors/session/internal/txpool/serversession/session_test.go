@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/forecast"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/packets"
@@ -86,14 +87,15 @@ func (s *server) End(_ roundtrip.Kind, _ *query.Result, _ bool, err error) {
 type rig struct {
 	*Link
 	*server
-	t     *testing.T
-	login Login
+	t         *testing.T
+	login     Login
+	forecasts forecast.Pools
 }
 
 func newRig(t *testing.T, database string) *rig {
 	conn := &backend.Conn{Key: backend.Key{Database: database}, Answer: new(backend.Answer)}
 	r := &rig{t: t, server: new(server), login: Login{Format: response.Format{Version: tds.V74}, Base: statement.LoginDefaults(true).WithDatabase("app1")}}
-	session := Of(conn, prepared.NewStore(prepared.Limits{}))
+	session := Of(conn, prepared.NewStore(prepared.Limits{}), &r.forecasts)
 	r.Link = &Link{Session: session, Wire: r.server, Supervisor: r.server, PacketSize: tds.DefaultPacketSize, Walker: new(tds.Walker)}
 	return r
 }
@@ -246,7 +248,7 @@ func TestNothingRunsInASpareTransaction(t *testing.T) {
 func TestSetupAhead(t *testing.T) {
 	for counts, want := range map[bool]statement.Settings{true: strict, false: plain} {
 		r := newRig(t, "app1")
-		r.claim(1, 0, strict)
+		r.serve(1, strict)
 		r.claim(2, 0, strict)
 		r.must(r.restore(strict, false))
 		r.replies, r.receivedBatches = [][]byte{began}, nil

@@ -35,7 +35,7 @@ func Try(c *backend.Conn, kind roundtrip.Kind, timings *roundtrip.Timings) error
 	}
 	var wire packets.Conn
 	wire.Attach(c.Net)
-	t.session = serversession.Of(c, t.store)
+	t.session = serversession.Of(c, t.store, nil)
 	t.link = &serversession.Link{Session: t.session, Wire: &wire, PacketSize: c.Answer.PacketSize, Walker: new(tds.Walker), Supervisor: t}
 	t.claim(c.Key.Database)
 	run(t)
