@@ -34,7 +34,7 @@ admin: {token: 0123456789abcdef}
 		d.Gossip.Preset != GossipLAN || d.Gossip.ClusterName != "sluice" || d.Gossip.PeerPort != 7947 {
 		t.Errorf("defaults %+v %+v %+v", d.Redis, d.Gossip, d.Limits)
 	}
-	if c := mustParse(t, oneBucket+"redis: {addr: ':6379'}\n"); !c.Fleet() || !slices.Equal(c.Redis.Seeds(), []string{":6379"}) {
+	if c := mustParse(t, oneBucket+"redis: {addr: ':6379'}\n", gossipKey); !c.Fleet() || !slices.Equal(c.Redis.Seeds(), []string{":6379"}) {
 		t.Errorf("seeds %q", c.Redis.Seeds())
 	}
 	// A single node opens no gossip port, so clients may use that port number.
@@ -44,11 +44,10 @@ admin: {token: 0123456789abcdef}
 func TestFleetWarnings(t *testing.T) {
 	const (
 		noWitness = "limits.witnesses is not set: a Redis outage longer than limits.hold_time (45s) closes all backend connections"
-		noKey     = "gossip.secret_key is not set"
 		noPass    = "redis.password is not set"
 	)
 	all := []string{
-		noWitness, noKey, noPass, "limits.witnesses names one node", "limits.bootstrap is on", "gossip.join is not used",
+		noWitness, noPass, "limits.witnesses names one node", "limits.bootstrap is on", "gossip.join is not used",
 		"limits.witnesses is not used", "redis.heartbeat_ttl is obsolete", "sentinel_password are not used",
 		"redis.tls is off", "redis.tls_skip_verify is on: an attacker", "redis.tls_ca_file is not used", "single node", "limits.failover_lag is 0",
 	}
@@ -60,21 +59,21 @@ func TestFleetWarnings(t *testing.T) {
 		{"gossip: {join: [n1]}", []string{"single node", "gossip.join is not used"}},
 		{"limits: {witnesses: [a]}", []string{"single node", "limits.witnesses is not used"}},
 		{"redis: {heartbeat_ttl: 30s}", []string{"single node", "redis.heartbeat_ttl is obsolete"}},
-		{"redis: {addr: 'r:6379'}", []string{noPass, noKey, noWitness}},
-		{"redis: {addr: '127.0.0.1:6379'}", []string{noKey, noWitness}},
+		{"redis: {addr: 'r:6379'}", []string{noPass, noWitness}},
+		{"redis: {addr: '127.0.0.1:6379'}", []string{noWitness}},
 		{"redis: {addr: 'localhost:6379'}\ngossip: {bind_addr: 127.0.0.1, join: ['127.0.0.1:7946']}", []string{noWitness}},
-		{"redis: {addr: '[::1]:6379'}\ngossip: {advertise_addr: 127.0.0.1}", []string{noKey, noWitness}},
-		{"redis: {addrs: ['127.0.0.1:1', 'r:1'], master_name: m, tls: true, tls_skip_verify: true}", []string{noPass, noKey, noWitness, "redis.tls_skip_verify is on: an attacker", "limits.failover_lag is 0"}},
-		{"redis: {addrs: ['127.0.0.1:1'], cluster: true}", []string{noKey, noWitness, "limits.failover_lag is 0"}},
-		{"redis: {addrs: ['127.0.0.1:1'], cluster: true}\nlimits: {failover_lag: 12s}", []string{noKey, noWitness}},
-		{"redis: {addr: 'r:1', password: p}\nlimits: {witnesses: [a]}", []string{noKey, "limits.witnesses names one node"}},
+		{"redis: {addr: '[::1]:6379'}\ngossip: {advertise_addr: 127.0.0.1}", []string{noWitness}},
+		{"redis: {addrs: ['127.0.0.1:1', 'r:1'], master_name: m, tls: true, tls_skip_verify: true}", []string{noPass, noWitness, "redis.tls_skip_verify is on: an attacker", "limits.failover_lag is 0"}},
+		{"redis: {addrs: ['127.0.0.1:1'], cluster: true}", []string{noWitness, "limits.failover_lag is 0"}},
+		{"redis: {addrs: ['127.0.0.1:1'], cluster: true}\nlimits: {failover_lag: 12s}", []string{noWitness}},
+		{"redis: {addr: 'r:1', password: p}\nlimits: {witnesses: [a]}", []string{"limits.witnesses names one node"}},
 		// This node need not be among the witnesses.
-		{"redis: {addr: 'r:1', password: p}\nproxy: {instance_id: z}\nlimits: {witnesses: [a, b, c]}", []string{noKey}},
-		{"redis: {addr: ':1', sentinel_password: p, tls_server_name: r}\nlimits: {bootstrap: true, witnesses: [a, b, c]}", []string{"limits.bootstrap is on", noKey, "sentinel_password are not used", "redis.tls is off"}},
+		{"redis: {addr: 'r:1', password: p}\nproxy: {instance_id: z}\nlimits: {witnesses: [a, b, c]}", nil},
+		{"redis: {addr: ':1', sentinel_password: p, tls_server_name: r}\nlimits: {bootstrap: true, witnesses: [a, b, c]}", []string{"limits.bootstrap is on", "sentinel_password are not used", "redis.tls is off"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.yaml, func(t *testing.T) {
-			c := mustParse(t, tt.yaml+"\n"+oneBucket)
+			c := mustParse(t, tt.yaml+"\n"+oneBucket, gossipKey)
 			for _, part := range all {
 				if want := slices.Contains(tt.want, part); hasWarning(c, part) != want {
 					t.Errorf("warning %q: want %v in %q", part, want, c.Warnings)

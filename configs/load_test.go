@@ -41,7 +41,13 @@ func hasWarning(c *Config, part string) bool {
 }
 
 func TestLoadProofOfConceptFiles(t *testing.T) {
-	c, err := Load(Sources{Files: []string{"testdata/poc/proxy.yaml", "testdata/poc/buckets.yaml"}})
+	files := Sources{Files: []string{"testdata/poc/proxy.yaml", "testdata/poc/buckets.yaml"}}
+	_, err := Load(files)
+	if err == nil || !strings.HasPrefix(err.Error(), "invalid configuration: gossip.secret_key: is required") {
+		t.Errorf("without a gossip key: %v", err)
+	}
+	t.Setenv("SLUICE_GOSSIP_SECRET_KEY", "MDEyMzQ1Njc4OWFiY2RlZg==")
+	c, err := Load(files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +64,7 @@ func TestLoadProofOfConceptFiles(t *testing.T) {
 		t.Errorf("bucket-002 = %+v", b)
 	}
 	for _, part := range []string{
-		"redis.heartbeat_ttl is obsolete", "redis.password is not set", "limits.witnesses is not set", "gossip.secret_key is not set",
+		"redis.heartbeat_ttl is obsolete", "redis.password is not set", "limits.witnesses is not set",
 		"fallback.local_limit_divisor is obsolete", "fallback.enabled is obsolete",
 		"proxy.session_timeout closes", "database tenant_db is in 3 buckets",
 	} {

@@ -46,7 +46,7 @@ tls:
 
 # Encryption between Sluice and SQL Server. Buckets can override it.
 backend_tls:
-  # mode: verify-full           # or strict; default: validate the certificate, except on loopback
+  # mode: ""                    # verify-full or strict; empty: validate the certificate, except on loopback
   # ca_file: /etc/sluice/rds-ca.pem
   # server_name: ""             # name in the certificate; empty: the bucket's host
   # min_version: 1.2

@@ -34,7 +34,7 @@ func TestKeysWrittenWithTheirGroup(t *testing.T) {
 	c := mustParse(t,
 		"proxy: {listen_addr: 127.0.0.1}\nproxy.listen_port: 1001\nproxy.metrics_port: 1002\nproxy.pinning_mode: transaction\nRedis.Addr: 'r:6379'\n"+
 			"buckets: [{id: b1, host: db, max_connections: 5, backend_tls.mode: verify-full, pins.silence: cursor}]\n",
-		"proxy: {listen_port: 1003}\n")
+		"proxy: {listen_port: 1003}\n", gossipKey)
 	if p := c.Proxy; p.ListenAddr != "127.0.0.1" || p.ListenPort != 1003 || p.MetricsPort != 1002 || p.Pooling != PoolingTransaction || c.Redis.Addr != "r:6379" {
 		t.Errorf("got %v", c)
 	}

@@ -60,26 +60,16 @@ func (v *checker) serverTrust() {
 		"then run sluice check --connect, which names the servers that need either", describeBuckets(ids), mode))
 }
 
-// trustWarnings returns warnings about servers whose certificates are not validated.
+// trustWarnings returns a warning for each bucket that does not use its ca_file. The top-level file may be meant for
+// other servers.
 func (c *Config) trustWarnings() (w []string) {
-	var exempt []string
-	usesSharedCA := c.Directory.Query != ""
-	for _, b := range c.Buckets {
-		t := c.backendTLS(b)
-		usesSharedCA = usesSharedCA || t.Mode.Verifies()
-		if t.Mode.trustsAnyServer() && !b.onLoopback() {
-			exempt = append(exempt, b.ID)
-		}
-	}
+	validates := func(b Bucket) bool { return c.backendTLS(b).Mode.Verifies() }
+	usesSharedCA := c.Directory.Query != "" || slices.ContainsFunc(c.Buckets, validates)
 	for _, b := range c.Buckets {
 		t := c.backendTLS(b)
 		if t.CAFile != "" && !t.Mode.Verifies() && (t.CAFile != c.BackendTLS.CAFile || !usesSharedCA) {
 			w = append(w, fmt.Sprintf("bucket %s: ca_file is not used, because backend_tls.mode %s does not validate the certificate; use verify-full", b.ID, t.Mode))
 		}
-	}
-	if len(exempt) > 0 {
-		w = append(w, fmt.Sprintf("the server's certificate is not validated (%s), because the bucket sets backend_tls.mode; remove that key once the server has a trusted certificate",
-			describeBuckets(exempt)))
 	}
 	return w
 }

@@ -18,7 +18,7 @@ confirm_redirects: true   # a reload asks before it sends programs to another bu
 confirm_new_hosts: true   # a reload asks before it changes the host of a bucket that is in use
 
 tls:
-  mode: optional          # each client chooses, as on RDS without rds.force_ssl
+  mode: optional          # each client chooses, unless a server has rds.force_ssl
 
 backend_tls:
   mode: verify-full

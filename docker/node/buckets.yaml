@@ -3,6 +3,8 @@ x-bucket: &bucket
   username: app           # opens the min_idle connections
   max_connections: 30     # total for all three nodes
   min_idle: 2
+  # Only for this stack's own servers, whose certificates are self-signed. Remove it for any other.
+  backend_tls: { mode: required }
 
 buckets:
   - { id: bucket-001, host: sql-1, database: app1, <<: *bucket }

@@ -24,9 +24,6 @@ redis:
 tls:
   mode: "on"              # encrypt for every client that supports TLS
 
-backend_tls:
-  mode: required          # not verify-full: SQL Server's certificate is self-signed
-
 log:
   format: json
 

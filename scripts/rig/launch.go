@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -16,6 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/scripts/internal/fetch"
 )
 
@@ -111,6 +113,20 @@ func (l *Launcher) JoinFleet(redis string, first *Launcher) {
 	l.Settings.Add(Settings{"redis.addr": redis, "limits.state_dir": l.Dir, "limits.bootstrap": l == first})
 }
 
+// trustingServer returns a bucket that accepts its server's self-signed certificate also outside loopback, unless the
+// settings choose a mode that validates it, or no TLS.
+func (l *Launcher) trustingServer(bucket Settings) Settings {
+	const key = "backend_tls.mode"
+	mode := cmp.Or[any](l.Settings[key], "required")
+	host, _ := bucket["host"].(string)
+	if bucket[key] != nil || mode != "required" && mode != "login" || configs.IsLoopback(host) {
+		return bucket
+	}
+	bucket = maps.Clone(bucket)
+	bucket[key] = mode
+	return bucket
+}
+
 func (l *Launcher) proxyFile() string   { return filepath.Join(l.Dir, l.Name, "proxy.yaml") }
 func (l *Launcher) bucketsFile() string { return filepath.Join(l.Dir, l.Name, "buckets.yaml") }
 
@@ -121,7 +137,7 @@ func (l *Launcher) write() error {
 	}
 	var buckets []map[string]any
 	for _, b := range l.Buckets {
-		buckets = append(buckets, b.grouped())
+		buckets = append(buckets, l.trustingServer(b).grouped())
 	}
 	for path, v := range map[string]any{l.proxyFile(): l.Settings.grouped(), l.bucketsFile(): map[string]any{"buckets": buckets}} {
 		text, err := yaml.Marshal(v)

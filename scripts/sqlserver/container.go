@@ -78,7 +78,10 @@ func (c *container) compose(limit time.Duration, args ...string) command {
 			"docker", "compose", "--project-name", c.project,
 			"--file", "scripts/sqlserver/compose.yaml", "--env-file", "docker/.env.example",
 		}, args...),
-		env:     []string{"MSSQL_SA_PASSWORD=" + c.password, "GOSSIP_SECRET_KEY=unused"},
+		env: []string{
+			"MSSQL_SA_PASSWORD=" + c.password,
+			"APP_PASSWORD=unused", "REDIS_PASSWORD=unused", "GOSSIP_SECRET_KEY=unused", "ADMIN_TOKEN=unused", "GRAFANA_PASSWORD=unused",
+		},
 		timeout: limit,
 	}
 }

@@ -25,13 +25,15 @@ func TestProgramComposeReadsTheStack(t *testing.T) {
 	config := func(env ...string) ([]byte, error) {
 		cmd := exec.Command(compose[0], append(compose[1:], "--env-file", ".env.example", "config", "--format", "json")...)
 		cmd.Env = append(os.Environ(), env...)
+		for name, value := range stackSecrets() {
+			cmd.Env = append(cmd.Env, name+"="+value)
+		}
 		return cmd.Output()
 	}
-	key := "GOSSIP_SECRET_KEY=MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE="
-	if _, err := config(key); err == nil {
+	if _, err := config(); err == nil {
 		t.Error("it goes on without consent to the license")
 	}
-	out, err := config(key, "ACCEPT_EULA=Y")
+	out, err := config("ACCEPT_EULA=Y")
 	if err != nil {
 		t.Fatal(err)
 	}

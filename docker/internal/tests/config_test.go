@@ -38,12 +38,29 @@ func mustRun(t *testing.T, env []string, name string, args ...string) string {
 	return string(out)
 }
 
-// environment returns the variables that Compose gives a node, using the values of .env.example and
-// a gossip key, which that file lacks.
+// stackSecrets returns the values that stack.sh would add to .env.example.
+func stackSecrets() map[string]string {
+	return map[string]string{
+		"MSSQL_SA_PASSWORD": "Of-the-server-1", "APP_PASSWORD": appPassword, "REDIS_PASSWORD": "of-redis", "GRAFANA_PASSWORD": "of-grafana",
+		"GOSSIP_SECRET_KEY": "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=", "ADMIN_TOKEN": "the-token-of-the-tests",
+	}
+}
+
+// A copy of an example must not start with secrets that everyone knows.
+func TestExamplesHaveNoSecrets(t *testing.T) {
+	for _, file := range []string{".env.example", "kubernetes/secret.env.example"} {
+		for name, value := range envExample(t, file) {
+			if value != "" {
+				t.Errorf("%s has a value for %s", file, name)
+			}
+		}
+	}
+}
+
+// environment returns the variables that Compose gives a node.
 func environment(t *testing.T, node string) []string {
 	t.Helper()
-	env := envExample(t, ".env.example")
-	env["GOSSIP_SECRET_KEY"] = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE="
+	env := stackSecrets()
 	var out []string
 	for name, value := range loadCompose(t).Services[node].Environment {
 		text, err := expand(value, env)

@@ -33,7 +33,7 @@ func configRules() map[string]object {
 		"routes[].pooling":                  words(pooling + inherit),
 		"tls.mode":                          words("off|optional|on|required"),
 		"tls.min_version":                   words(versions),
-		"backend_tls.mode":                  words(backend),
+		"backend_tls.mode":                  words(backend + inherit),
 		"backend_tls.min_version":           words(versions),
 		"buckets[].backend_tls.mode":        words(backend + inherit),
 		"buckets[].backend_tls.min_version": words(versions + inherit),
@@ -67,7 +67,7 @@ func configRules() map[string]object {
 func problemWith(t *testing.T, file, key string, value any) string {
 	t.Helper()
 	config := object{
-		"buckets": []any{object{"id": "a", "host": `sql1\a`, "max_connections": 1}},
+		"buckets": []any{object{"id": "a", "host": `localhost\a`, "max_connections": 1}},
 		"routes":  []any{object{"bucket": "a"}},
 	}
 	group, path := config, strings.Split(key, ".")

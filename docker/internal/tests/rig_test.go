@@ -139,7 +139,7 @@ func (r *rig) awaitListening(service, port string) {
 	})
 }
 
-const appPassword = "Change-me-2" // the value in .env.example
+const appPassword = "Of-the-application-1"
 
 // startSQL starts an embedded SQL server in the place of SQL Server n.
 func (r *rig) startSQL(n int) {
@@ -153,7 +153,7 @@ func (r *rig) startSQL(n int) {
 func (r *rig) startRedis() {
 	r.t.Helper()
 	// This is the redis service's command in compose.yaml, without the shell.
-	r.run("redis", nil, requireProgram(r.t, "redis-server"), r.localizeFile("redis/redis.conf"), "--requirepass", envExample(r.t, ".env.example")["REDIS_PASSWORD"],
+	r.run("redis", nil, requireProgram(r.t, "redis-server"), r.localizeFile("redis/redis.conf"), "--requirepass", stackSecrets()["REDIS_PASSWORD"],
 		"--bind", r.hosts["redis"], "--dir", r.dir)
 	r.awaitListening("redis", "6379")
 }

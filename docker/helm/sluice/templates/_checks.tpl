@@ -15,6 +15,14 @@
 {{- if not $v.config.buckets }}
   {{- $errors = append $errors "config.buckets is required: list each SQL Server instance with its id, host and max_connections" }}
 {{- end }}
+{{- $mode := lower (dig "backend_tls" "mode" "" $v.config | toString) }}
+{{- if has $mode (list "required" "login") }}
+  {{- range $v.config.buckets }}
+    {{- if not (or (include "sluice.isSet" (list . "backend_tls.mode")) (regexMatch `(?i)^(localhost|127\.[0-9.]+|::1)(\\|$)` (toString .host))) }}
+      {{- $errors = append $errors (printf "config.backend_tls.mode %s would not validate the certificate of bucket %v: use verify-full, or set backend_tls.mode in that bucket" $mode .id) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 
 {{- if include "sluice.hasRedis" . }}
   {{- if not $v.existingSecret }}

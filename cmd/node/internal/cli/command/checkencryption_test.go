@@ -26,14 +26,17 @@ func TestCheckWarnsOfForcedEncryption(t *testing.T) {
 		for _, toServer := range []configs.BackendTLSMode{
 			configs.BackendTLSOff, configs.BackendTLSLogin, configs.BackendTLSRequired, configs.BackendTLSVerifyFull, configs.BackendTLSStrict,
 		} {
-			for mode, exposes := range map[configs.TLSMode]bool{configs.TLSOff: true, configs.TLSOptional: true, configs.TLSOn: false, configs.TLSRequired: false} {
+			for mode, consequence := range map[configs.TLSMode]string{
+				configs.TLSOff: "but tls.mode is off", configs.TLSOn: "", configs.TLSRequired: "",
+				configs.TLSOptional: "so with tls.mode optional the node encrypts all clients that support TLS, in every bucket. Drivers such as SqlClient then validate the node's certificate",
+			} {
 				cfg := nodetest.Config(nodetest.Bucket("b", server, 5))
 				cfg.TLS.Mode = mode
 				cfg.BackendTLS = configs.BackendTLS{Mode: toServer, CAFile: caFile, ServerName: "localhost"}
 				var out strings.Builder
 				err := check(t.Context(), cfg, true, false, &out)
-				warned := strings.Contains(out.String(), forcesEncryption+" for 1 bucket (b), but tls.mode is "+string(mode))
-				if warned != (forces && exposes) || (err != nil) != (forces && toServer == configs.BackendTLSOff) {
+				warned := strings.Contains(out.String(), forcesEncryption+" for 1 bucket (b at "+server.Addr().String()+"), "+consequence)
+				if warned != (forces && consequence != "") || (err != nil) != (forces && toServer == configs.BackendTLSOff) {
 					t.Errorf("forced %v, backend_tls.mode %s, tls.mode %s: %v\n%s", forces, toServer, mode, err, &out)
 				}
 			}
@@ -52,7 +55,8 @@ func TestForcedEncryptionIsOneWarning(t *testing.T) {
 	cfg.BackendTLS.Mode = configs.BackendTLSRequired
 	var out strings.Builder
 	err := check(t.Context(), cfg, true, false, &out)
-	if text := out.String(); err != nil || strings.Count(text, forcesEncryption) != 1 || !strings.HasPrefix(text, forcesEncryption+" for 120 buckets (b0, b1, b2 and 117 more)") {
+	want := fmt.Sprintf("%s for 120 buckets (b0 at %[2]s, b1 at %[2]s, b2 at %[2]s and 117 more)", forcesEncryption, forcing.Addr())
+	if text := out.String(); err != nil || strings.Count(text, forcesEncryption) != 1 || !strings.HasPrefix(text, want) {
 		t.Errorf("%v\n%s", err, text)
 	}
 }

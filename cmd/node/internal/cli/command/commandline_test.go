@@ -99,7 +99,10 @@ func TestCommandLines(t *testing.T) {
 		{line: "reload --address $NODE --password-file $FILE", err: "requires --user"},
 		{line: "reload --confirm all", err: "--confirm"},
 		{line: "reload --address $NODE --redirect erp1", err: "lacks its target"},
-		{line: "upgrade --address $NODE", stdout: "/debug/upgrade"},
+		{line: "upgrade --address $NODE", stdout: "/debug/upgrade/keep-clients"},
+		{line: "upgrade --address $NODE --keep-clients=false", stdout: "/debug/upgrade\n"},
+		{line: "upgrade --address $NODE --drain", stdout: "/debug/upgrade\n"},
+		{line: "upgrade --address $NODE --drain --keep-clients", err: "cannot be used together"},
 		{line: "upgrade --address $NODE --watch 1m", stdout: "the new version is ready"},
 		{line: "upgrade --address $NODE now", err: `unexpected argument "now"`},
 

@@ -125,6 +125,7 @@ func initialize(args []string, o initOptions, out io.Writer) error {
 		}
 	}
 	p.finish(cmp.Or(o.limit, defaultConnections))
+	o.preset.validateAll(&p)
 	return writeConfiguration(dir, &p, o, out)
 }
 

@@ -106,6 +106,18 @@ func (s preset) needsAuthorities(p *plan) bool {
 	return s.fleet.isSet() || slices.ContainsFunc(p.buckets, func(b *plannedBucket) bool { return rds.IsEndpoint(b.servers[0].Host) })
 }
 
+// validateAll removes the exceptions for TrustServerCertificate=True if the preset has the servers' CAs.
+func (s preset) validateAll(p *plan) {
+	if !s.isSet() || !s.needsAuthorities(p) {
+		return
+	}
+	for _, b := range p.buckets {
+		if b.tls == configs.BackendTLSRequired {
+			b.tls = ""
+		}
+	}
+}
+
 // settings returns the preset's keys. It fails if a file that the operator must provide is missing from dir.
 func (s preset) settings(p *plan, dir string) ([]setting, error) {
 	all := []setting{

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"sluice.internal/sluice.git/cmd/node/internal/platform/rds"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 )
@@ -120,7 +121,7 @@ func TestPresetWritesNothingAfterAMistake(t *testing.T) {
 		{args: presetFlags + `--bucket-login CORP\sluice`, want: "backslash"},
 		{args: presetFlags + "Server=sql2;UID=Sluice;PWD=p", want: "no application may use it"},
 		{args: presetFlags, missing: passwordVariable, want: passwordVariable},
-		{args: presetFlags + "a.b.eu-west-1.rds.amazonaws.com", missing: serverCAFile, want: rdsCAAddress},
+		{args: presetFlags + "a.b.eu-west-1.rds.amazonaws.com", missing: serverCAFile, want: rds.BundleAddress},
 		{args: presetFlags, proxy: "routes: [{app_name: x, query_timeout: 1m}]", want: "would override routes"},
 		{args: presetFlags + "--fleet a", want: "all of --fleet, --nodes and --redis"},
 		{args: fleet + "--fleet a{b}", want: `--fleet "a{b}"`},

@@ -67,9 +67,9 @@ func (p *program) tryUpgrade(ctx context.Context, flags ...string) error {
 }
 
 // upgrade upgrades the node, and returns the PID of the new serving process.
-func (p *program) upgrade() int {
+func (p *program) upgrade(flags ...string) int {
 	p.t.Helper()
-	if err := p.tryUpgrade(p.t.Context()); err != nil {
+	if err := p.tryUpgrade(p.t.Context(), flags...); err != nil {
 		p.t.Fatal(err)
 	}
 	return p.status().PID

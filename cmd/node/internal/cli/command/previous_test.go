@@ -61,7 +61,7 @@ func TestProgramKeepsClientsInThePreviousProcess(t *testing.T) {
 		young := pinnedClient(t, port)
 
 		// This refusal takes longer than a drain would.
-		wantMatch(t, p.output("upgrade", "--keep-clients"), "would drain 1 client that an earlier upgrade left")
+		wantMatch(t, p.output("upgrade"), "would drain 1 client that an earlier upgrade left")
 		wantMatch(t, useCart(t, old), "<nil>")
 		nodetest.Eventually(t, "the status is ok, and lists the client", func() bool {
 			return regexp.MustCompile(`(?s)previous process.*till.*error: <nil>`).MatchString(p.output("status", "--json"))
@@ -78,7 +78,7 @@ func TestProgramKeepsClientsInThePreviousProcess(t *testing.T) {
 			t.Errorf("RELOAD has not reached all processes:\n%s", rows)
 		}
 
-		wantMatch(t, p.output("upgrade"), "cannot keep.*drains 1 client that an earlier upgrade left.*error: <nil>")
+		wantMatch(t, p.output("upgrade", "--keep-clients=false"), "cannot keep.*drains 1 client that an earlier upgrade left.*error: <nil>")
 		if useCart(t, old) == nil {
 			t.Error("the client of the oldest process is still served")
 		}
@@ -96,9 +96,9 @@ func TestProgramUpgradeDrainsOnlyWhomItMust(t *testing.T) {
 	encrypt := []string{"encrypt", "true", "TrustServerCertificate", "true", "app name", "till"}
 	plain, encrypted := pinnedClient(t, port, "encrypt", "disable"), pinnedClient(t, port, encrypt...)
 	edit(t, p.config, "tls: {mode: optional}", "tls: {mode: required}")
-	wantMatch(t, p.output("upgrade", "--keep-clients"), "would drain 1 client that the new configuration refuses .tls.mode")
+	wantMatch(t, p.output("upgrade"), "would drain 1 client that the new configuration refuses .tls.mode")
 	wantMatch(t, useCart(t, plain), "<nil>")
-	wantMatch(t, p.output("upgrade"), "cannot keep.*drains 1 client that the new configuration refuses.*error: <nil>")
+	wantMatch(t, p.output("upgrade", "--keep-clients=false"), "cannot keep.*drains 1 client that the new configuration refuses.*error: <nil>")
 	nodetest.Eventually(t, "the unencrypted client is disconnected", func() bool { return useCart(t, plain) != nil })
 	wantMatch(t, useCart(t, encrypted), "<nil>")
 	wantMatch(t, p.mustCommand("KILL WHERE app = 'till'"), "clients killed: 1")
@@ -127,7 +127,7 @@ func TestProgramUpgradeLetsAFormerServerOnlyFinishTransactions(t *testing.T) {
 	}
 	write()
 	edit(t, p.config, portOf(p.server), portOf(nodetest.Server(t, sandbox.Options{})))
-	wantMatch(t, p.output("upgrade"), "drains up to 2 clients.*error: <nil>")
+	wantMatch(t, p.output("upgrade", "--keep-clients=false"), "drains up to 2 clients.*error: <nil>")
 	wantMatch(t, nodetest.SQLErrors(useCart(t, idle)), "50036")
 	write()
 	wantMatch(t, tx.Commit(), "<nil>")
@@ -144,8 +144,8 @@ func TestProgramUpgradeEndsConnectionsToAFormerServer(t *testing.T) {
 	here, there := portOf(p.server), portOf(nodetest.Server(t, sandbox.Options{}))
 	pinned := pinnedClient(t, port)
 	edit(t, p.config, here, there)
-	wantMatch(t, p.output("upgrade", "--keep-clients"), "would drain up to 1 client with a connection to a former server")
-	wantMatch(t, p.output("upgrade"), "drains up to 1 client.*error: <nil>")
+	wantMatch(t, p.output("upgrade"), "would drain up to 1 client with a connection to a former server")
+	wantMatch(t, p.output("upgrade", "--keep-clients=false"), "drains up to 1 client.*error: <nil>")
 	p.awaitEndOfOverlap()
 	if useCart(t, pinned) == nil {
 		t.Error("the client still writes to the former server")

@@ -61,14 +61,14 @@ func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, curren
 	main, clients := p.cmd.Process.Pid, startReconnectingClients(t, port)
 	upgradeTo := func(binary []byte) int {
 		p.installBinary(binary)
-		return p.upgrade()
+		return p.upgrade("--keep-clients=false")
 	}
 	for _, overlaps := range []int{0, 1} {
 		if pid := upgradeTo(current); pid != main {
 			t.Errorf("after the upgrade process %d serves, not the main process", pid)
 		}
 		for range overlaps {
-			if p.upgrade() == main {
+			if p.upgrade("--keep-clients=false") == main {
 				t.Error("the next upgrade has not started a new process")
 			}
 		}
@@ -89,7 +89,7 @@ func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte
 		p.mustCommand("PAUSE USER reports")
 		previous, held := p.status().PID, openTransactions(t, port, 1)
 		p.installBinary(binary)
-		if pid := p.upgrade(); pid == previous || !runs(t, pid, p.binary) {
+		if pid := p.upgrade("--keep-clients=false"); pid == previous || !runs(t, pid, p.binary) {
 			t.Errorf("process %d serves, and is not a new one of the installed binary", pid)
 		}
 		mustSucceed(t, "a client is served during the overlap", query(t, port))

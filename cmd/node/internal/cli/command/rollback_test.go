@@ -118,7 +118,7 @@ func TestProgramKeepsPreviousClientsIfASecondUpgradeFails(t *testing.T) {
 		old := pinnedClient(t, port, "encrypt", "disable")
 		p.upgrade()
 		edit(t, p.config, "tls: {mode: optional}", "tls: {mode: required}")
-		wantMatch(t, p.output("upgrade", "--keep-clients"), "would drain 1 client that the new configuration refuses")
+		wantMatch(t, p.output("upgrade"), "would drain 1 client that the new configuration refuses")
 		edit(t, p.config, "tls: {mode: required}", "tls: {mode: optional}")
 		good, _ := builtProgram()
 		write(t, p.binary+".good", good)
@@ -129,7 +129,7 @@ func TestProgramKeepsPreviousClientsIfASecondUpgradeFails(t *testing.T) {
 
 		p.installBinary(good)
 		edit(t, p.config, "tls: {mode: optional}", "tls: {mode: required}")
-		wantMatch(t, p.output("upgrade"), "drains 1 client that the new configuration refuses.*error: <nil>")
+		wantMatch(t, p.output("upgrade", "--keep-clients=false"), "drains 1 client that the new configuration refuses.*error: <nil>")
 		nodetest.Eventually(t, "the unencrypted client is disconnected", func() bool { return useCart(t, old) != nil })
 		p.stop()
 	})

@@ -23,7 +23,7 @@ func TestParse(t *testing.T) {
 		{"sql1", "sql1:1433"},
 		{"sql1,1435", "sql1:1435"},
 		{"::1", "[::1]:1433"},
-		{`Server=tcp:sql1.example.internal,1433;Initial Catalog=app1;User ID=app;Password="a;b""c";Encrypt=True;TrustServerCertificate=True;`, `sql1.example.internal:1433|app1|app|a;b"c`},
+		{`Server=tcp:sql1.example.internal,1433;Initial Catalog=app1;User ID=app;Password="a;b""c";Encrypt=True;TrustServerCertificate=True;`, `sql1.example.internal:1433|app1|app|a;b"c|required`},
 		{`Data Source=(local); Database = 'my app' ;uid=u;pwd=p=q;Encrypt=Strict`, "localhost:1433|my app|u|p=q|strict"},
 		{"\ufeffInitial\u00a0Catalog=d;Server=sql1\u200b", "sql1:1433|d"},
 		{`Driver={ODBC Driver 18 for SQL Server};Server=sql1,1500;Uid=u;Pwd={a}}b;c};Failover_Partner=sql2`, "sql1:1500||u|a}b;c|||sql2:1433"},
@@ -96,7 +96,7 @@ func TestIgnoredKeywordsAreReported(t *testing.T) {
 		"Integrated Security=SSPI": "Windows", "Trusted_Connection=yes": "Windows", "Authentication=ActiveDirectoryMsi": "Entra ID",
 		"ApplicationIntent=ReadOnly": "read_only", "MultiSubnetFailover=True": "MultiSubnetFailover", "Max Pool Size=200": "max_connections",
 		"trustStore=/x.jks": "ca_file", "Encrypt=disable": "mode: off", "Network Library=dbnmpntw": "TCP", "Encrypt=yes": "tls.cert_file",
-		"Encrypt=no;HostNameInCertificate=x": "no effect",
+		"TrustServerCertificate=True": "can read passwords",
 
 		"Integrated Security=False;MultiSubnetFailover=False;ApplicationIntent=ReadWrite;Connect Timeout=30;Authentication=SqlPassword": "",
 	} {

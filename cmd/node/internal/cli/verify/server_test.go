@@ -20,29 +20,36 @@ import (
 func TestParseServer(t *testing.T) {
 	const login = "Server=tcp:sql1,1444;Database=app1;User Id=app;Password=secret"
 	for text, mode := range map[string]configs.BackendTLSMode{
-		login:                      configs.BackendTLSRequired,
-		login + ";Encrypt=false":   configs.BackendTLSRequired,
+		login:                      configs.BackendTLSVerifyFull,
+		login + ";Encrypt=false":   configs.BackendTLSVerifyFull,
 		login + ";Encrypt=true":    configs.BackendTLSVerifyFull,
 		login + ";Encrypt=strict":  configs.BackendTLSStrict,
 		login + ";Encrypt=disable": configs.BackendTLSOff,
 		login + ";Encrypt=true;TrustServerCertificate=true":                                                              configs.BackendTLSRequired,
 		login + ";TrustServerCertificate=false":                                                                          configs.BackendTLSVerifyFull,
-		"jdbc:sqlserver://sql1:1444;databaseName=app1;user=app;password={secret}":                                        configs.BackendTLSRequired,
-		"Driver={SQL Server};Server=sql1,1444;Database=app1;UID=app;PWD={secret}":                                        configs.BackendTLSRequired,
+		"jdbc:sqlserver://sql1:1444;databaseName=app1;user=app;password={secret}":                                        configs.BackendTLSVerifyFull,
+		"Driver={SQL Server};Server=sql1,1444;Database=app1;UID=app;PWD={secret}":                                        configs.BackendTLSVerifyFull,
 		login + ";Encrypt=t;TrustServerCertificate=F":                                                                    configs.BackendTLSVerifyFull,
-		login + ";Integrated Security=true;Pooling;Failover Partner=a b;Databse=x":                                       configs.BackendTLSRequired,
-		`Provider=MSDASQL;Extended Properties="Driver={SQL Server};Server=sql1,1444;Database=app1;UID=app;PWD={secret}"`: configs.BackendTLSRequired,
+		login + ";Integrated Security=true;Pooling;Failover Partner=a b;Databse=x":                                       configs.BackendTLSVerifyFull,
+		`Provider=MSDASQL;Extended Properties="Driver={SQL Server};Server=sql1,1444;Database=app1;UID=app;PWD={secret}"`: configs.BackendTLSVerifyFull,
 
-		login + ";Domain=CORP": configs.BackendTLSRequired,
-		"Port=2;" + login:      configs.BackendTLSRequired,
-		"Server=sql1,2;Port=1444;Database=app1;User Id=app;Password=secret":      configs.BackendTLSRequired,
-		"sqlserver://app:secret@sql1:1444?database=app1":                         configs.BackendTLSRequired,
-		"odbc:server=sql1;port=1444;database=app1;user id=app;password={secret}": configs.BackendTLSRequired,
+		login + ";Domain=CORP": configs.BackendTLSVerifyFull,
+		"Port=2;" + login:      configs.BackendTLSVerifyFull,
+		"Server=sql1,2;Port=1444;Database=app1;User Id=app;Password=secret":      configs.BackendTLSVerifyFull,
+		"sqlserver://app:secret@sql1:1444?database=app1":                         configs.BackendTLSVerifyFull,
+		"odbc:server=sql1;port=1444;database=app1;user id=app;password={secret}": configs.BackendTLSVerifyFull,
 	} {
 		want := Server{Host: "sql1", Port: 1444, Database: "app1", User: "app", Password: "secret", TLS: configs.BackendTLS{Mode: mode}}
 		if got, err := ParseServer(text); err != nil || got != want {
 			t.Errorf("%s: got %+v, %v", text, got, err)
 		}
+	}
+}
+
+func TestServerOnLoopbackIsNotValidated(t *testing.T) {
+	got, err := ParseServer("Server=localhost;User Id=app;Password=secret")
+	if err != nil || got.TLS.Mode != configs.BackendTLSRequired {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
