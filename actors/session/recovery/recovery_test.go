@@ -3,7 +3,9 @@ package recovery
 import (
 	"bytes"
 	"errors"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/tds"
@@ -26,7 +28,7 @@ var alice = Login{Bucket: "b1", User: "alice", Password: "secret", Database: "ap
 
 func carried(t testing.TB, b Bound, session []byte) tds.RecoveryData {
 	t.Helper()
-	states, err := b[0].Seal(session)
+	states, err := b[0].Seal(session, Initial())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +70,7 @@ func TestSessionsOfAllLengths(t *testing.T) {
 	long := carried(t, b, bytes.Repeat([]byte{1}, 900))
 	for n := 0; ; n++ {
 		want := bytes.Repeat([]byte{7}, n)
-		states, err := b[0].Seal(want)
+		states, err := b[0].Seal(want, Update())
 		if errors.Is(err, ErrTooLong) {
 			if n < 1900 {
 				t.Errorf("%d bytes are too many", n)
@@ -84,7 +86,7 @@ func TestSessionsOfAllLengths(t *testing.T) {
 			t.Fatalf("%d bytes became %d, %v", n, len(got), err)
 		}
 		for _, s := range states {
-			if len(s.Value) != partLen {
+			if len(s.Value) != 128 {
 				t.Fatalf("a value of %d bytes", len(s.Value))
 			}
 		}
@@ -94,7 +96,7 @@ func TestSessionsOfAllLengths(t *testing.T) {
 func TestDamagedSessions(t *testing.T) {
 	b := keys(t, "east", "one").Bind(alice)
 	whole := carried(t, b, bytes.Repeat([]byte{1}, 150)).Initial.States
-	used := headLen + 150 + overhead
+	used, partLen := headLen+150+overhead, Initial().partLen
 	for at := range used {
 		states := slices.Clone(whole)
 		v := slices.Clone(states[at/partLen].Value)
@@ -104,9 +106,60 @@ func TestDamagedSessions(t *testing.T) {
 			t.Errorf("with byte %d changed: %v", at, err)
 		}
 	}
-	for _, states := range [][]tds.SessionStateValue{nil, whole[:1], whole[1:], {{ID: partID, Value: []byte{1}}}} {
+	for _, states := range [][]tds.SessionStateValue{nil, whole[:1], whole[1:], {{ID: Update().firstID, Value: []byte{1}}}} {
 		if _, err := b.Open(tds.RecoveryData{Current: tds.RecoveryRecord{States: states}}); !errors.Is(err, ErrForeign) {
 			t.Errorf("%d parts: %v", len(states), err)
+		}
+	}
+}
+
+// mssql-jdbc 10.2 and 11.2 read the lengths in a login response as signed bytes.
+func TestInitialStatesFitASignedByte(t *testing.T) {
+	b := keys(t, "east", "one").Bind(alice)
+	for _, n := range []int{0, 97, 98, 500, maxSealed - headLen - overhead} {
+		want := bytes.Repeat([]byte{7}, n)
+		d := carried(t, b, want)
+		if got, err := b.Open(d); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%d bytes became %d, %v", n, len(got), err)
+		}
+		for _, s := range d.Initial.States {
+			if len(s.Value) != 127 || s.ID == 0xFF {
+				t.Errorf("state %#x has %d bytes", s.ID, len(s.Value))
+			}
+		}
+	}
+}
+
+// The file has the initial states that version 0.19.0 sealed for alice.
+func TestStateOfTheLastReleaseRecovers(t *testing.T) {
+	data, err := os.ReadFile("testdata/0.19.0.recovery")
+	if err != nil {
+		t.Fatal(err)
+	}
+	released, err := tds.DecodeRecoveryData(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, old := keys(t, "east", "one").Bind(alice), strings.Repeat("state of 0.19.0;", 12)
+	initial := carried(t, b, []byte("initial")).Initial
+	update, err := b[0].Seal([]byte("update"), Update())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		initial, current []tds.SessionStateValue
+		want             string
+	}{
+		"login":                             {released.Initial.States, nil, old},
+		"update after a rollback":           {initial.States, released.Initial.States, old},
+		"update after an upgrade":           {released.Initial.States, update, "update"},
+		"recovery kept as an initial state": {slices.Concat(released.Initial.States, initial.States), nil, "initial"},
+		"recovery kept as a current state":  {released.Initial.States, initial.States, "initial"},
+		"update after that recovery":        {released.Initial.States, slices.Concat(initial.States, update), "update"},
+	} {
+		got, err := b.Open(tds.RecoveryData{Initial: tds.RecoveryRecord{States: c.initial}, Current: tds.RecoveryRecord{States: c.current}})
+		if err != nil || string(got) != c.want {
+			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
 }

@@ -14,46 +14,70 @@ import (
 // So each ID has a fixed length, below 255 bytes. A separate ID carries the unrecoverable flag.
 const (
 	recoverabilityID = 0xD0 // ID of the state that says whether the session is recoverable; its value is the last SeqNo
-	partID           = 0xD1 // ID of the first part of the sealed session
-	maxParts         = 16   // maximum number of parts
-	partLen          = 128  // bytes in each part
+	maxSealed        = 2048 // maximum bytes in all parts of the sealed session
 	headLen          = 2    // bytes at the start of the first part that hold the total length
 )
+
+// Layout says how a sealed session is divided into state values.
+type Layout struct {
+	firstID byte
+	partLen int
+}
+
+// Update is the layout for SESSIONSTATE tokens. Version 0.19.0 uses it for the login response too, and reads no other.
+func Update() Layout { return Layout{firstID: 0xD1, partLen: 128} }
+
+// Initial is the layout for the login response, where mssql-jdbc 10.2 and 11.2 read a value's length as a signed byte.
+// It has IDs of its own, so that no ID changes its length when a client passes between versions.
+func Initial() Layout { return Layout{firstID: 0xE1, partLen: 127} }
 
 // ErrTooLong means that a session is too large for the client to carry.
 var ErrTooLong = errors.New("recovery: the session state is too large")
 
 // Seal encrypts a session and returns it as state values.
-func (k *Key) Seal(session []byte) ([]tds.SessionStateValue, error) {
+func (k *Key) Seal(session []byte, l Layout) ([]tds.SessionStateValue, error) {
 	size := headLen + len(session) + overhead
-	if size > maxParts*partLen {
+	if size > maxSealed {
 		return nil, ErrTooLong
 	}
-	b := make([]byte, headLen, (size+partLen-1)/partLen*partLen)
+	b := make([]byte, headLen, (size+l.partLen-1)/l.partLen*l.partLen)
 	binary.LittleEndian.PutUint16(b, uint16(size))
 	b, err := k.seal(b, session)
 	if err != nil {
 		return nil, err
 	}
 	b = b[:cap(b)]
-	states := make([]tds.SessionStateValue, 0, len(b)/partLen)
+	states := make([]tds.SessionStateValue, 0, len(b)/l.partLen)
 	for i := 0; len(b) > 0; i++ {
-		states = append(states, tds.SessionStateValue{ID: partID + byte(i), Value: b[:partLen]})
-		b = b[partLen:]
+		states = append(states, tds.SessionStateValue{ID: l.firstID + byte(i), Value: b[:l.partLen]})
+		b = b[l.partLen:]
 	}
 	return states, nil
 }
 
+// newestLayout returns the layout of the newest session in d. A driver may keep the response to a recovery's login among
+// its current values, where a later update supersedes it.
+func newestLayout(d tds.RecoveryData) Layout {
+	if _, ok := (tds.RecoveryData{Current: d.Current}).State(Update().firstID); ok {
+		return Update()
+	}
+	if _, ok := d.State(Initial().firstID); ok {
+		return Initial()
+	}
+	return Update()
+}
+
 // Open returns the session state from a client's recovery data.
 func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
+	l := newestLayout(d)
 	var sealed []byte
-	for i, size := 0, headLen; len(sealed) < size; i++ {
-		v, ok := d.State(partID + byte(i))
-		if !ok || i == maxParts || len(v) != partLen {
+	for id, size := l.firstID, headLen; ; id++ {
+		v, ok := d.State(id)
+		if !ok || len(v) != l.partLen {
 			return nil, ErrForeign
 		}
-		if sealed = append(sealed, v...); i == 0 {
-			if size = int(binary.LittleEndian.Uint16(v)); size < headLen+overhead {
+		if sealed = append(sealed, v...); id == l.firstID {
+			if size = int(binary.LittleEndian.Uint16(v)); size < headLen+overhead || size > maxSealed {
 				return nil, ErrForeign
 			}
 		}
@@ -61,7 +85,6 @@ func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
 			return b.open(sealed[headLen:size])
 		}
 	}
-	return nil, ErrForeign
 }
 
 // Tie returns the state value for a SESSIONSTATE token that marks the session as recoverable or

@@ -59,7 +59,7 @@ func Begin(l Login, state *statement.State) (*Session, *backend.Answer, tds.Feat
 		}
 		answer = resumedResponse(answer, d, &state.Settings)
 	}
-	states, err := s.seal(state.Settings, l.Defaults)
+	states, err := s.seal(state.Settings, l.Defaults, recovery.Initial())
 	if err != nil {
 		return nil, nil, tds.Feature{}, err
 	}
@@ -90,6 +90,7 @@ func (s *Session) resume(d tds.RecoveryData, l *Login, state *statement.State) e
 	state.Settle(settings.Relative(*l.Defaults), time.Now())
 	s.record(&state.Settings)
 	s.seq, s.recovered = recovery.LastSeq(d), true
+	s.resend = true // an update that the driver has kept would override the login response
 	return nil
 }
 
@@ -139,7 +140,7 @@ func resumedResponse(a *backend.Answer, d tds.RecoveryData, s *statement.Setting
 
 // seal encrypts a client's settings. It stores even a default database and language explicitly, because
 // the next login may have different defaults.
-func (s *Session) seal(settings statement.Settings, defaults *statement.Settings) ([]tds.SessionStateValue, error) {
+func (s *Session) seal(settings statement.Settings, defaults *statement.Settings, l recovery.Layout) ([]tds.SessionStateValue, error) {
 	if settings.Database() == "" {
 		settings = settings.WithDatabase(defaults.Database())
 	}
@@ -150,7 +151,7 @@ func (s *Session) seal(settings statement.Settings, defaults *statement.Settings
 	if err != nil {
 		return nil, err
 	}
-	return s.key.Seal(b)
+	return s.key.Seal(b, l)
 }
 
 func (s *Session) record(settings *statement.Settings) {
@@ -198,7 +199,7 @@ func (s *Session) AppendUpdate(dst []byte, tied bool, settings, defaults *statem
 	var states []tds.SessionStateValue
 	if !tied && !s.isUpToDate(settings) {
 		var err error
-		if states, err = s.seal(*settings, defaults); err != nil {
+		if states, err = s.seal(*settings, defaults, recovery.Update()); err != nil {
 			tied = true // the settings are too large to be recovered
 		}
 	}
