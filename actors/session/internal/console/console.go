@@ -60,6 +60,7 @@ type service struct {
 	conn           *client.Conn
 	operator       Operator
 	requestBuf     []byte // payload of the request that is being read
+	tooLong        bool   // that request exceeds maxRequest, and its rest is discarded
 	statements     map[int32]string
 	lastHandle     int32
 	lastDescriptor uint64                  // descriptor of the last transaction; transactions have no effect

@@ -2,7 +2,7 @@ package console
 
 import (
 	"context"
-	"errors"
+	"fmt"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/prepared"
@@ -19,7 +19,8 @@ const maxRequest = 64 << 10
 // maxStatements bounds the statements that a console client prepares.
 const maxStatements = 100
 
-var errTooLong = errors.New("session: console request too long")
+// maxCallResults is the size of a response, in bytes, beyond which the further calls of its request are not run.
+const maxCallResults = 16 << 20
 
 // Receive implements client.Service.
 func (p *service) Receive(m client.Message) bool {
@@ -28,6 +29,7 @@ func (p *service) Receive(m client.Message) bool {
 	}
 	typ, status, in := m.Header.Type, m.Header.Status, p.conn.Wire.Input()
 	p.requestBuf = p.requestBuf[:0]
+	p.tooLong = false
 	for {
 		next, packet, err := in.Next()
 		switch {
@@ -37,15 +39,17 @@ func (p *service) Receive(m client.Message) bool {
 		case next.Type == tds.PacketAttention: // an attention in the middle of a message cancels that message
 			typ = next.Type
 			status = 0
+			p.tooLong = false
 			p.requestBuf = p.requestBuf[:0]
 		case next.Type != typ:
 			p.conn.Close(bucket.Unused, tds.ErrMixedMessage)
 			return false
 		case len(p.requestBuf)+len(packet) > maxRequest:
-			p.conn.Close(bucket.Unused, errTooLong)
-			return false
+			p.tooLong = true
 		}
-		p.requestBuf = append(p.requestBuf, packet[tds.HeaderSize:]...)
+		if !p.tooLong {
+			p.requestBuf = append(p.requestBuf, packet[tds.HeaderSize:]...)
+		}
 		status |= next.Status
 		in.Take(next.Length)
 		if next.EOM() {
@@ -118,6 +122,10 @@ func (p *service) buildResponse(typ tds.PacketType, status tds.Status) (body []b
 		if op, ok := p.operator.(interface{ Reset() }); ok {
 			op.Reset()
 		}
+	}
+	if p.tooLong {
+		const detail = "the console runs requests of at most %d KiB, or about %d characters, so no command was run; send fewer commands or names at a time"
+		return failed(p.badRequest(fmt.Sprintf(detail, maxRequest>>10, maxRequest/2))), nil
 	}
 	switch typ {
 	case tds.PacketSQLBatch:
@@ -202,6 +210,11 @@ func (p *service) runCalls(dst []byte) ([]byte, func()) {
 	}
 	var after func()
 	for i := range r.Len() {
+		if len(dst) > maxCallResults {
+			const detail = "the results of this request exceed %d MiB, so its last %d calls were not run; send fewer calls at a time"
+			dst = p.conn.Wire.AppendRefusal(dst, p.badRequest(fmt.Sprintf(detail, maxCallResults>>20, r.Len()-i)))
+			return tds.Done{Kind: tds.TokenDoneProc, Status: tds.DoneError}.Append(dst, v), after
+		}
 		call := r.At(i)
 		text, known := p.statement(call)
 		status := tds.DoneFinal

@@ -184,6 +184,7 @@ func (o *operator) run(request context.Context, text string) (a session.ConsoleA
 	parseOnly, conditional := setsParseOnly(batch), false
 	var unconfirmed *refusal.Error // the error of the batch's first RECONNECT that some node did not confirm
 	var afterUnconfirmed []parsedStatement
+	size := 0 // of a.Results
 	for i, st := range batch {
 		conditional = conditional || st.conditional()
 		// After an error, dry-run options can still be turned on, but not off.
@@ -192,10 +193,15 @@ func (o *operator) run(request context.Context, text string) (a session.ConsoleA
 			continue
 		}
 		rest := batch[i+1:]
-		r, err := o.runStatement(st, parseOnly, &a)
+		var r session.ConsoleResult
+		err := checkResultSize(st, size)
+		if err == nil {
+			r, err = o.runStatement(st, parseOnly, &a)
+		}
 		switch {
 		case err == nil:
 			a.Results = append(a.Results, r)
+			size += sizeOf(r)
 		case err != o.reconnectErr:
 			a.Err = err
 		case unconfirmed == nil:
