@@ -46,7 +46,7 @@ var meanings = map[string]string{
 	"backend_tls.allow_rsa_key_exchange": "Such connections have no forward secrecy.",
 
 	"auth.mode":                        "`passthrough`: the client's own. `mapped`: those that [`auth.users` assigns](../security.md#logins) to the client.",
-	"auth.reverify_after":              "Until then, an old password or a disabled login can still work.",
+	"auth.reverify_after":              "A password is trusted for [at most 5 seconds](guarantees.md#credentials) in any case. It is also how long a successful login exempts from throttling.",
 	"auth.pool_entra_id":               "Without [full encryption and a verified server](../security.md#microsoft-entra-id), they get error 50008.",
 	"auth.offer_entra_id":              "See the [default](authentication.md#the-entra-id-offer).",
 	"auth.users[].user":                "The client's user name.",
@@ -106,7 +106,7 @@ var meanings = map[string]string{
 	"fairness.tenants[].weight":          "Relative share of connection time, from 1 to 1000.",
 	"fairness.tenants[].max_connections": "Limit for each matching tenant (0: unlimited).",
 
-	"clients.failed_logins":  "It also covers mapped users and console users. A password that the server keeps rejecting is [always throttled](guarantees.md#credentials).",
+	"clients.failed_logins":  "A number that you set also covers the passwords that SQL Server checks. A password that the server keeps rejecting is [always throttled](guarantees.md#credentials).",
 	"clients.max_handshakes": "Further handshakes wait. A client that has sent nothing yet is not counted.",
 
 	"pool.login_rate":             "Further logins wait.",

@@ -31,7 +31,7 @@ type TenantRule struct {
 type Clients struct {
 	MaxPerAddress    int `mapstructure:"max_per_address" live:"true" usage:"maximum number of clients logged in to this node from one address (0: unlimited)"`
 	LoginsPerAddress int `mapstructure:"logins_per_address" live:"true" usage:"maximum number of logins per second to this node from one address (0: unlimited)"`
-	FailedLogins     int `mapstructure:"failed_logins" live:"true" usage:"number of failed logins for a user from one address after which further attempts are throttled (0: never)"`
+	FailedLogins     int `mapstructure:"failed_logins" live:"true" usage:"number of failed logins for a user from one address after which further attempts are throttled (0: never; unset: 10 for mapped users and console users only)"`
 	MaxHandshakes    int `mapstructure:"max_handshakes" live:"true" usage:"maximum number of concurrent TLS handshakes with clients (0: unlimited)"`
 }
 
@@ -79,4 +79,16 @@ func (c *Config) fairnessWarnings() []string {
 		return []string{"fairness has no effect: fairness.tenant is off; set it to the attribute that identifies a tenant, such as database"}
 	}
 	return nil
+}
+
+// defaultOwnFailedLogins limits the guesses at passwords that no server's lockout protects.
+const defaultOwnFailedLogins = 10
+
+// OwnFailedLogins returns clients.failed_logins for the passwords that the node checks itself: those of mapped users and
+// console users.
+func (c *Config) OwnFailedLogins() int {
+	if c.Clients.FailedLogins == 0 && !c.origins.has("clients.failed_logins") {
+		return defaultOwnFailedLogins
+	}
+	return c.Clients.FailedLogins
 }

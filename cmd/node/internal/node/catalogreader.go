@@ -3,6 +3,7 @@ package node
 import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/pooling/catalogconn"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
@@ -59,14 +60,18 @@ func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
 		rb.pool.code.SetLogin(nil)
 		return
 	}
-	keytab := n.keytabs.Bucket(b)
+	rb.pool.code.SetLogin(n.catalogLogin(rb, b, n.keytabs.Bucket(b)))
+}
+
+// catalogLogin returns b's own login, for connections in rb's pool.
+func (n *Node) catalogLogin(rb *runningBucket, b configs.EffectiveBucket, keytab *credential.Holder) *catalogconn.BucketLogin {
 	login := bucketLogin(b, keytab)
-	rb.pool.code.SetLogin(&catalogconn.BucketLogin{
+	return &catalogconn.BucketLogin{
 		Governor: rb.Governor, Login: *login, Holder: keytab, Node: n.sessions.Node,
 		// min_idle connections copy the options of any login that has their digest. Give the catalog
 		// login its own digest, so that its options are not copied.
 		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
-	})
+	}
 }
 
 // retryRefusedLogins ends the pauses after refusals of the buckets' own logins, and after inspection's errors.

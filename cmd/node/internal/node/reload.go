@@ -21,7 +21,7 @@ import (
 var ErrNoFiles = errors.New("this node has no configuration files")
 
 // Reload rereads the configuration and applies the reloadable settings. An unreadable or invalid
-// configuration changes nothing. Reload returns once the directory has been reread and is in
+// configuration changes nothing, nor does one with a bucket login that its server rejects. Reload returns once the directory has been reread and is in
 // effect. If that read fails, Reload applies the rest and returns [directory.ErrStale]. If Redis
 // rejects its new settings, Reload applies the rest and returns [fleet.ErrRedisRejected].
 func (n *Node) Reload() error {
@@ -32,7 +32,7 @@ func (n *Node) Reload() error {
 
 // ReloadAndDescribe is like Reload, but also returns what changed. fallbacks is the number of tenant names that may
 // fall back to another server, and redirects has the tokens of the confirmed redirects. It waits a few seconds at most
-// for the changed servers, and warns of those that do not respond or that reject a changed login.
+// for the changed servers, and warns of those that do not respond or that have yet to accept a changed login.
 func (n *Node) ReloadAndDescribe(fallbacks int, redirects ...string) (console.Reloaded, error) {
 	r, untested, err := n.reloadAllProcesses(routing.Consent{Fallbacks: fallbacks, Redirect: routing.ConfirmTokens(redirects)})
 	r.Warnings = append(r.Warnings, n.changedServers.Test(n.runCtx, untested)...)
@@ -110,6 +110,7 @@ func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, redis
 	replaced := accounts.Commit()
 	previous := n.cfg
 	r = n.apply(cfg, accounts)
+	n.recordLoginTrials(p.logins)
 	r.Warnings = append(routing.DescribeRedirects("redirect: ", p.plan.Redirects), r.Warnings...)
 	changed, warnings := n.fleet.ApplyRedisReload(p.redis)
 	r.Changed, r.Warnings = append(r.Changed, changed...), append(r.Warnings, warnings...)
@@ -146,6 +147,7 @@ type pendingReload struct {
 	accounts *keytabs.Set
 	redis    fleet.RedisReload
 	plan     routing.Plan
+	logins   []*loginTrial
 }
 
 // prepareReload reads and validates the configuration without applying it. The routing lock must be held.
@@ -168,7 +170,10 @@ func prepareReload(n *Node, consent routing.Consent) (p pendingReload, err error
 	}
 	p.cfg = p.redis.Config
 	p.cfg.Follow(n.cfg)
-	p.plan, err = n.routing.Plan(n.runCtx, p.cfg.Running(n.cfg), consent)
+	if p.plan, err = n.routing.Plan(n.runCtx, p.cfg.Running(n.cfg), consent); err != nil {
+		return p, err
+	}
+	p.logins, err = n.tryNewLogins(p.cfg.Running(n.cfg), p.accounts)
 	return p, err
 }
 
@@ -254,7 +259,7 @@ func (n *Node) publishRouting() {
 	r.ForcedEncryption = n.forcedEncryption()
 	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""
 	r.Terms = clientTermsFunc(router, len(r.Authenticators) > 0)
-	n.sessions.Passwords.Configure(n.cfg.Clients.FailedLogins, n.cfg.Auth.ReverifyAfter)
+	n.sessions.Passwords.Configure(n.cfg.OwnFailedLogins(), n.cfg.Auth.ReverifyAfter)
 	n.status.SharedLogins.Configure(n.cfg, n.keytabs.LoginName, n.log.Logger)
 	r.Accepted = func(who session.Client) { n.status.SharedLogins.Observe(who.Bucket, who.User) }
 	n.routing.Publish(r)

@@ -18,8 +18,8 @@ const (
 	maxLoginWarnings = 10
 )
 
-// testChangedLogins tries the changed logins of all buckets concurrently, and returns warnings about those that the
-// server has not accepted. The next reload tests those again.
+// testChangedLogins tries the logins that were applied although tryNewLogins could not test them. It returns warnings
+// about those that the server has not accepted. The next reload tests those again.
 func (n *Node) testChangedLogins() []string {
 	ctx, cancel := context.WithTimeout(n.runCtx, loginTestTimeout)
 	defer cancel()
@@ -31,12 +31,8 @@ func (n *Node) testChangedLogins() []string {
 		if !ok || !rb.pool.loginChanged.Swap(false) {
 			continue
 		}
-		database := ""
-		if len(b.Databases) > 0 { // a contained user can log in only to a named database
-			database = b.Databases[0]
-		}
 		tests.Go(func() {
-			if err := rb.pool.code.TestLogin(ctx, database); err != nil && !errors.Is(err, storedcode.ErrNoBucketLogin) {
+			if err := rb.pool.code.TestLogin(ctx, testedDatabase(b)); err != nil && !errors.Is(err, storedcode.ErrNoBucketLogin) {
 				rb.pool.loginChanged.Store(true)
 				warnings[i] = loginWarning(rb.ID, err)
 			}

@@ -25,8 +25,19 @@ func loginWarnings(t *testing.T, n *nodetest.Node, c *configs.Config) []string {
 	return slices.DeleteFunc(r.Warnings, func(w string) bool { return !strings.Contains(w, "changed login") })
 }
 
-// The operator reloads the new password before ALTER LOGIN, and then follows the warning.
-func TestReloadWarnsOfARejectedLogin(t *testing.T) {
+// reloadError reloads n with c, which must fail, and returns the message.
+func reloadError(t *testing.T, n *nodetest.Node, c *configs.Config) string {
+	t.Helper()
+	n.Next = c
+	err := n.Reload()
+	if err == nil {
+		t.Fatal("the reload succeeded")
+	}
+	return err.Error()
+}
+
+// The operator reloads the new password before ALTER LOGIN, and then follows the error.
+func TestReloadKeepsTheLoginIfTheNewOneIsRejected(t *testing.T) {
 	t.Parallel()
 	for name, databases := range map[string][]string{"listed database": {"app1"}, "default database": nil} {
 		t.Run(name, nodetest.Virtual(func(t *testing.T) {
@@ -45,9 +56,9 @@ func TestReloadWarnsOfARejectedLogin(t *testing.T) {
 			spid := nodetest.One[uint16](t, direct, "CREATE TABLE orders (a int) BEGIN TRAN INSERT orders VALUES (1) SELECT @@SPID")
 
 			for reload := 1; reload <= 2; reload++ {
-				w := loginWarnings(t, n, config("second"))
-				if len(w) != 1 || !strings.Contains(w[0], "bucket-001: the server rejects") || !strings.Contains(w[0], "reload again") || strings.Contains(w[0], "second") {
-					t.Errorf("reload %d warns of %q", reload, w)
+				text := reloadError(t, n, config("second"))
+				if !strings.Contains(text, "bucket-001: the server rejects") || !strings.Contains(text, "reload again") || strings.Contains(text, "second") {
+					t.Errorf("reload %d fails with %q", reload, text)
 				}
 			}
 			question := inspector.Ask(spid, false, time.Hour, nil)
@@ -56,13 +67,18 @@ func TestReloadWarnsOfARejectedLogin(t *testing.T) {
 			if failed := s.Stats().FailedLogins; failed != 2 {
 				t.Errorf("%d logins have failed, want one for each reload", failed)
 			}
+			if question.Answer().State != inspect.NotEmpty {
+				t.Errorf("inspection with the previous login: %+v", inspector.Status())
+			}
 
 			runDirectly(t, s, "ALTER LOGIN monitor WITH PASSWORD = 'second'")
 			if w := loginWarnings(t, n, config("second")); len(w) > 0 {
 				t.Errorf("the correction warns of %q", w)
 			}
+			next := inspector.Ask(spid, false, time.Hour, nil)
+			defer next.Withdraw()
 			testwait.Pause(t.Context(), 2*time.Second)
-			if question.Answer().State != inspect.NotEmpty {
+			if next.Answer().State != inspect.NotEmpty {
 				t.Errorf("2 s after the correction: %+v", inspector.Status())
 			}
 			executeAll(t, direct, "ROLLBACK")
@@ -108,8 +124,45 @@ func TestReloadOfManyRejectedLogins(t *testing.T) {
 			return c
 		}
 		n := nodetest.Start(t, config(nodetest.Password))
-		if w := loginWarnings(t, n, config("wrong")); len(w) != 11 || !strings.Contains(w[10], "110 more buckets") {
-			t.Errorf("the reload warns of %q", w)
+		if lines := strings.Split(reloadError(t, n, config("wrong")), "\n"); len(lines) != 12 || !strings.Contains(lines[10], "110 more buckets") {
+			t.Errorf("the reload fails with %q", lines)
+		}
+	})
+}
+
+// A new bucket's login is tested too. Its database may not exist yet, as before a move.
+func TestReloadTestsTheLoginOfANewBucket(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		first, second := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{})
+		n := nodetest.Start(t, inspectingConfig(first, 4, false))
+		config := func(password configs.Secret) *configs.Config {
+			c, added := inspectingConfig(first, 4, false), nodetest.Bucket("added", second, 2, "not_restored_yet")
+			added.Username = nodetest.User
+			added.Password = password
+			c.Buckets = append(c.Buckets, added)
+			return c
+		}
+		if text := reloadError(t, n, config("wrong")); !strings.Contains(text, "bucket added: the server rejects") || len(n.Status().Buckets()) != 1 {
+			t.Errorf("the reload fails with %q, and leaves %d buckets", text, len(n.Status().Buckets()))
+		}
+		if w := loginWarnings(t, n, config(nodetest.Password)); len(w) > 0 || len(n.Status().Buckets()) != 2 {
+			t.Errorf("the corrected reload warns of %q, and leaves %d buckets", w, len(n.Status().Buckets()))
+		}
+	})
+}
+
+// A login that cannot open its database must not replace one that can.
+func TestReloadRefusesALoginWithoutItsDatabase(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		s := nodetest.Server(t, sandbox.Options{})
+		executeAll(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "master")),
+			"CREATE DATABASE dropped", "CREATE LOGIN monitor WITH PASSWORD = 'first', DEFAULT_DATABASE = dropped", "DROP DATABASE dropped")
+		n, c := nodetest.Start(t, inspectingConfig(s, 4, true)), inspectingConfig(s, 4, true)
+		c.Buckets[0].Databases = nil
+		c.Buckets[0].Username = "monitor"
+		c.Buckets[0].Password = "first"
+		if text := reloadError(t, n, c); !strings.Contains(text, "Cannot open") {
+			t.Errorf("the reload fails with %q", text)
 		}
 	})
 }
