@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -28,9 +29,9 @@ func (c *Config) findWarnings() []string {
 		warn("proxy.session_timeout closes a client older than %s when it is idle outside a transaction; to limit running requests, set proxy.query_timeout", formatDuration(c.Proxy.SessionTimeout))
 	}
 	w = append(w, c.tlsWarnings()...)
-	if t := c.Admin.Token; t == "" {
-		warn("admin.token is not set, so every account on this machine can run admin commands over HTTP; set admin.token_file, or create new configurations with sluice init --admin-token")
-	} else if len(t) < minSafeTokenLength {
+	if t := c.Admin.Token; t == "" && runtime.GOOS != "linux" { // Linux can identify root and the node's account instead
+		warn("admin.token is not set, so the status page and commands such as sluice reload need a console user on this operating system; set admin.token_file")
+	} else if t != "" && len(t) < minSafeTokenLength {
 		warn("admin.token is shorter than %d characters and easy to guess; use a longer one", minSafeTokenLength)
 	}
 	if c.Auth.Mode == AuthPassthrough && len(c.Auth.Users) > 0 {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -68,6 +69,9 @@ func (p *Probe) Health(ctx context.Context, n *Node) (Health, error) {
 
 // Get asks a node for a page of its health port.
 func (p *Probe) Get(ctx context.Context, n *Node, path string) ([]byte, int, error) {
+	if token := n.cluster.opts.AdminToken; path == "/health" && token != "" { // a node in another network shows strangers only its status
+		path += "?token=" + url.QueryEscape(token)
+	}
 	return fetch.Get(ctx, p.http, "http://"+n.Addr(n.Ports.Health)+path)
 }
 

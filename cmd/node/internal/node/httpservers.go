@@ -26,7 +26,10 @@ type httpPort struct {
 }
 
 func (s *httpServers) add(name string, l net.Listener, h http.Handler) {
-	server := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, ConnState: s.count}
+	server := &http.Server{
+		Handler: h, ConnState: s.count, ConnContext: withHTTPPeer,
+		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: httpStallTimeout, IdleTimeout: time.Minute,
+	}
 	s.ports = append(s.ports, httpPort{name, server, l})
 }
 
@@ -49,7 +52,7 @@ func (s *httpServers) serve(isBalancer func(net.Addr) bool, log *slog.Logger) {
 		return proxyproto.SKIP, nil
 	}
 	for _, p := range s.ports {
-		l := &proxyproto.Listener{Listener: p.listener, ConnPolicy: policy, ReadHeaderTimeout: p.server.ReadHeaderTimeout}
+		l := &proxyproto.Listener{Listener: stallListener{p.listener}, ConnPolicy: policy, ReadHeaderTimeout: p.server.ReadHeaderTimeout}
 		s.accepting.Go(func() {
 			if err := p.server.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 				log.Error("HTTP server stopped", "of", p.name, "err", err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/socketowner"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/throttle"
 )
@@ -74,9 +75,9 @@ func (c credentials) containToken(token configs.Secret) bool {
 
 // authenticate returns the sender of r and the sender's role. No other function grants a role. A valid
 // token or login gives its configured role, and wrong credentials give none, even on loopback. A
-// loopback request without credentials gets the admin role, unless admin.token is set.
+// loopback request without credentials from root or the node's account gets the admin role, unless admin.token is set.
 func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin) caller {
-	if given.containToken(a.Token) || !given.any() && a.Token == "" && isLoopback(r) {
+	if given.containToken(a.Token) || !given.any() && a.Token == "" && isLoopback(r) && p.FromAdministrator(r) {
 		return caller{name: status.HTTPUser, role: configs.RoleAdmin}
 	}
 	if users := p.Users(); given.basic && users != nil && !given.containToken(a.MetricsToken) {
@@ -86,6 +87,12 @@ func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin
 		return caller{name: status.HTTPUser, role: roleMetrics}
 	}
 	return caller{}
+}
+
+// maySeeHealth reports whether the sender of r gets more than the status from /health. A local caller needs no
+// credentials, because the commands of version 0.19.0 send none when they watch an upgrade.
+func (p *Pages) maySeeHealth(r *http.Request) bool {
+	return p.FromThisMachine(r) || p.authenticate(r, credentialsOf(r), p.Admin()).has(roleMetrics)
 }
 
 // logIn checks a user's password, subject to clients.failed_logins. Tokens and loopback access are never throttled, so
@@ -161,8 +168,10 @@ func denialMessage(c caller, given credentials, a configs.Admin, role string, ha
 		return reason + "admin.metrics_token is required"
 	case a.Token != "":
 		remedy = "send admin.token (sluice commands read SLUICE_ADMIN_TOKEN; in a browser, enter it as the password)"
+	case socketowner.Supported:
+		remedy = "admin.token is not set, so connect to localhost on the node without credentials, as root or as the node's account"
 	default:
-		remedy = "admin.token is not set, so connect to localhost on the node without credentials"
+		remedy = "admin.token is not set, which this operating system needs; set admin.token_file, and reload the node"
 	}
 	if hasUsers {
 		remedy += ", or log in as one of admin.users with the role " + role

@@ -21,7 +21,11 @@ func (usersByRole) Role(user, password, _ string) string {
 }
 
 func pagesWith(a configs.Admin, users Users) *Pages {
-	return &Pages{Admin: func() configs.Admin { return a }, Users: func() Users { return users }}
+	return &Pages{
+		Admin: func() configs.Admin { return a }, Users: func() Users { return users },
+		FromThisMachine:   func(r *http.Request) bool { return strings.HasPrefix(r.RemoteAddr, "127.") },
+		FromAdministrator: func(r *http.Request) bool { return r.RemoteAddr != otherAccountsSocket },
+	}
 }
 
 func localRequest(t *testing.T, pattern string, changes ...func(*http.Request)) *http.Request {
@@ -53,6 +57,10 @@ func basic(user, password string) func(*http.Request) {
 
 func query(text string) func(*http.Request) { return func(r *http.Request) { r.URL.RawQuery = text } }
 
+const otherAccountsSocket = "127.0.0.1:50001"
+
+func otherAccount(r *http.Request) { r.RemoteAddr = otherAccountsSocket }
+
 func remote(r *http.Request) { r.RemoteAddr = "192.0.2.1:50000" }
 
 func TestEveryRouteEnforcesCredentials(t *testing.T) {
@@ -71,6 +79,8 @@ func TestEveryRouteEnforcesCredentials(t *testing.T) {
 	}{
 		{"local", func(*http.Request) {}, admin, none, true},
 		{"local, empty token", header("Authorization", "Bearer "), admin, none, true},
+		{"another local account", otherAccount, none, none, true},
+		{"another local account, with a token", func(r *http.Request) { otherAccount(r); query("token=right")(r) }, none, admin, false},
 		{"remote", remote, none, none, true},
 		{"another host name", func(r *http.Request) { r.Host = "other.example" }, none, none, true},
 		{"stats", basic("stats", "secret"), stats, stats, false},
@@ -112,6 +122,28 @@ func TestEveryRouteEnforcesCredentials(t *testing.T) {
 					t.Errorf("%s, token %q: %s returns %d", c.name, token.Reveal(), to.pattern, w.Code)
 				}
 			}
+		}
+	}
+}
+
+func TestWhoSeesHealth(t *testing.T) {
+	t.Parallel()
+	p := pagesWith(configs.Admin{Token: "right", MetricsToken: "scrape"}, usersByRole{})
+	for name, c := range map[string]struct {
+		from, with func(*http.Request)
+		want       bool
+	}{
+		"local":                  {otherAccount, query(""), true},
+		"local, outdated token":  {otherAccount, query("token=wrong"), true},
+		"remote":                 {remote, query(""), false},
+		"remote, outdated token": {remote, query("token=wrong"), false},
+		"remote, wrong password": {remote, basic("stats", "wrong"), false},
+		"remote, token":          {remote, query("token=right"), true},
+		"remote, metrics token":  {remote, query("token=scrape"), true},
+		"remote, console user":   {remote, basic("stats", "secret"), true},
+	} {
+		if got := p.maySeeHealth(localRequest(t, "GET /health", c.from, c.with)); got != c.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }

@@ -25,9 +25,12 @@ type Pages struct {
 	Node    *status.Node
 	Metrics *telemetry.Metrics
 	Log     *slog.Logger
-	// Admin returns the current tokens. Without a token, /debug is open to local callers, and /metrics
-	// to all.
+	// Admin returns the current tokens. Without a metrics token, /metrics is open to all.
 	Admin func() configs.Admin
+	// FromThisMachine reports whether a request's sender is local. Such a caller gets all of /health.
+	FromThisMachine func(*http.Request) bool
+	// FromAdministrator reports whether that sender is root or the node's account, who need no token if none is set.
+	FromAdministrator func(*http.Request) bool
 	// Users are the logins of the console, nil if it has none.
 	Users func() Users
 	// Passwords throttles the failed logins of Users; nil throttles none.
@@ -57,18 +60,26 @@ func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {
 // health serves /health. It returns status 503 only if the whole node should get no traffic. An
 // unreachable bucket leaves the status at 200, so that a load balancer keeps sending the other
 // buckets' clients.
-func (p *Pages) health(w http.ResponseWriter, _ *http.Request) {
+func (p *Pages) health(w http.ResponseWriter, r *http.Request) {
 	code := http.StatusOK
 	if p.Node.Condition() != status.OK && !p.Node.Life.Phase().Replaced() {
 		code = http.StatusServiceUnavailable
 	}
-	writeJSON(w, code, p.Node.Health().Public())
+	h := p.Node.Health()
+	if !p.maySeeHealth(r) {
+		writeJSON(w, code, map[string]string{"status": h.Status})
+		return
+	}
+	writeJSON(w, code, h.Public())
 }
 
-func (p *Pages) ready(w http.ResponseWriter, _ *http.Request) {
+func (p *Pages) ready(w http.ResponseWriter, r *http.Request) {
 	// After an upgrade, the old process reports ready even though it accepts nobody. The load balancer is
 	// asking about the node, and the new process accepts clients.
 	if why := p.Node.Unready(); why != "" && !p.Node.Life.Phase().Replaced() {
+		if !p.maySeeHealth(r) {
+			why = "not ready"
+		}
 		http.Error(w, why, http.StatusServiceUnavailable)
 		return
 	}

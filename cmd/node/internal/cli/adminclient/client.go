@@ -21,6 +21,7 @@ type Client struct {
 	debug, health   url.URL
 	token, password configs.Secret
 	user            string
+	trustsHealth    bool // the health port may get the credentials too
 
 	addressHint, deniedHint string // hints that are added to error messages
 }
@@ -53,7 +54,7 @@ type Response struct {
 	Body   []byte
 }
 
-// Health sends a GET request to the health port, without credentials.
+// Health sends a GET request to the health port. A remote caller needs credentials there to get more than the status.
 func (c *Client) Health(ctx context.Context, path string) (Response, error) {
 	u := c.health
 	u.Path = path
@@ -61,7 +62,18 @@ func (c *Client) Health(ctx context.Context, path string) (Response, error) {
 	if err != nil {
 		return Response{}, err
 	}
+	if c.trustsHealth {
+		c.authorize(req)
+	}
 	return c.do(req)
+}
+
+func (c *Client) authorize(req *http.Request) {
+	if c.user != "" {
+		req.SetBasicAuth(c.user, c.password.Reveal())
+	} else if c.token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.token.Reveal())
+	}
 }
 
 // Debug calls a route below /debug.
@@ -72,11 +84,7 @@ func (c *Client) Debug(ctx context.Context, method, path string, query url.Value
 	if err != nil {
 		return Response{}, err
 	}
-	if c.user != "" {
-		req.SetBasicAuth(c.user, c.password.Reveal())
-	} else if c.token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.token.Reveal())
-	}
+	c.authorize(req)
 	r, err := c.do(req)
 	if e, ok := errors.AsType[*StatusError](err); ok {
 		switch e.Code {

@@ -84,6 +84,7 @@ func New(o Options) (*Client, error) {
 	if runtime.GOOS == "windows" {
 		asAdministrator, reloadWithoutToken = `open the prompt with "Run as administrator"`, "run sc.exe control Sluice paramchange, or restart the node"
 	}
+	c.trustsHealth = c.health.Scheme == c.debug.Scheme && c.health.Hostname() == c.debug.Hostname()
 	const remedy = "set " + TokenVariable + " to the node's admin.token, or use --token-file or --user"
 	switch given := os.Getenv(TokenVariable); {
 	case o.User != "":
@@ -105,6 +106,7 @@ func New(o Options) (*Client, error) {
 		c.deniedHint = fmt.Sprintf("the token in %s is sent only to %s; %s", access.TokenFrom, dialable(access.DebugAddr), remedy)
 	default:
 		c.token = access.Token
+		c.trustsHealth = c.health == c.debug
 		c.deniedHint = "the token is from " + access.TokenFrom + "; if it has changed since the last reload, " + reloadWithoutToken
 	}
 	return c, err

@@ -39,8 +39,12 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 		text = setting + text
 	}
 	token := filepath.Join(dir, adminTokenFile)
-	if o.adminToken {
-		setting, err := adminTokenSetting(token, proxy)
+	needsToken := o.adminToken && !setsAdminToken(proxy)
+	if o.adminToken && !needsToken {
+		p.note("", "admin.token is already set, so the status page and admin commands keep that token.")
+	}
+	if needsToken {
+		setting, err := adminTokenSetting(token)
 		if err != nil {
 			return err
 		}
@@ -83,7 +87,7 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 	if len(paths) > 0 {
 		fmt.Fprintf(out, "Created %s in %s\n", plural(len(paths), "password file"), dir)
 	}
-	if o.adminToken {
+	if needsToken {
 		if err := writeAdminToken(token, secrets, out); err != nil {
 			return err
 		}

@@ -13,10 +13,13 @@ var recoveryKeySources = []string{"recovery.key", "recovery.key_file", "gossip.s
 
 // setsRecoveryKey reports whether an existing proxy.yaml provides a key for session recovery. Other nodes may share that
 // key, so buckets.yaml must not override it.
-func setsRecoveryKey(proxy string) bool {
+func setsRecoveryKey(proxy string) bool { return setsAnyKey(proxy, recoveryKeySources...) }
+
+// setsAnyKey reports whether an existing proxy.yaml gives one of the keys a value.
+func setsAnyKey(proxy string, keys ...string) bool {
 	text, _ := os.ReadFile(proxy) // an unreadable or invalid file is reported when the configuration is loaded
 	for key, value := range valuesByKey(text) {
-		if slices.Contains(recoveryKeySources, strings.ToLower(key)) && value != nil && value != "" {
+		if slices.Contains(keys, strings.ToLower(key)) && value != nil && value != "" {
 			return true
 		}
 	}

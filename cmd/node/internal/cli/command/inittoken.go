@@ -8,26 +8,28 @@ import (
 	"io/fs"
 	"os"
 
-	"go.yaml.in/yaml/v3"
-
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
+	"sluice.internal/sluice.git/configs"
 )
 
-// adminTokenFile is the file that init --admin-token creates in the configuration directory.
+// adminTokenFile is the file that init creates in the configuration directory.
 const adminTokenFile = "admin.token"
+
+// setsAdminToken reports whether an existing proxy.yaml, or the service's environment file beside it, provides the token.
+// Other nodes and scripts may use that token, so buckets.yaml must not override it.
+func setsAdminToken(proxy string) bool {
+	if setsAnyKey(proxy, "admin.token", "admin.token_file") {
+		return true
+	}
+	// This shell's variable does not count, because the service does not get it. Errors are reported by sluice check.
+	access, _ := configs.LoadAccess(configs.Sources{EnvFile: adminclient.EnvFile([]string{proxy})})
+	return access.Token != "" && os.Getenv(adminclient.TokenVariable) == ""
+}
 
 // adminTokenSetting returns the lines of buckets.yaml that refer to the token's file. They are not
 // in proxy.yaml, because a package has already installed that file.
-func adminTokenSetting(path, proxy string) (string, error) {
-	var existing struct{ Admin map[string]any }
-	// Other problems of the file are reported when the whole configuration is loaded.
-	if text, err := os.ReadFile(proxy); err == nil && yaml.Unmarshal(text, &existing) == nil {
-		for _, key := range []string{"token", "token_file"} {
-			if value := existing.Admin[key]; value != nil && value != "" {
-				return "", fmt.Errorf("%s already sets admin.%s, so nothing was written; omit --admin-token", proxy, key)
-			}
-		}
-	}
+func adminTokenSetting(path string) (string, error) {
 	value, err := yamlValue(path)
 	return "# The status page and admin commands require this token. All nodes of a fleet need the same one.\n" +
 		"admin:\n  token_file: " + value + "\n\n", err
