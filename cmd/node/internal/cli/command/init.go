@@ -64,7 +64,7 @@ optionally User and Password. An unknown alias is refused.
 
 For programs that stay connected and may ignore errors, --preset desktop writes
 the recommended settings of one node or a fleet. See docs/pilot.md.`,
-		Example: `  sluice init --admin-token --dir ` + shellWord(packageDir) + `
+		Example: `  sluice init --dir ` + shellWord(packageDir) + `
   sluice init ` + shellWord("Server=sql1;Database=app1;User Id=app;Password=...") + `
   sluice init --route-by server_name servers.csv
   sluice init --preset desktop --bucket-login sluice --max-connections 120 sql1`,
@@ -72,7 +72,7 @@ the recommended settings of one node or a fleet. See docs/pilot.md.`,
 	var o initOptions
 	c.Flags().StringVar(&o.dir, "dir", ".", "`directory` to write the files to")
 	c.Flags().IntVar(&o.limit, "max-connections", 0, "maximum number of connections to each server from all nodes together (0: prompt, or "+strconv.Itoa(defaultConnections)+" if connection strings are given)")
-	c.Flags().BoolVar(&o.adminToken, "admin-token", false, "generate the file "+adminTokenFile+", and require its token for the status page and admin commands")
+	c.Flags().BoolVar(&o.adminToken, "admin-token", true, "generate the file "+adminTokenFile+" for the status page and admin commands, unless a token is already set")
 	c.Flags().StringVar(&o.routeBy, "route-by", routeAuto, "`field` of a login that selects its bucket: database, user, server_name, or auto (user if database names are ambiguous)")
 	o.preset.register(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
