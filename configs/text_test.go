@@ -88,7 +88,7 @@ func TestCopiedText(t *testing.T) {
 			t.Errorf("the error shows a password: %v", err)
 		}
 	}
-	if c := mustParse(t, oneBucket, "redis: {addr: 'r:1', password: '“meant”'}"); c.Redis.Password != "“meant”" {
+	if c := mustParse(t, oneBucket, "redis: {addr: 'r:1', password: '“meant”'}", gossipKey); c.Redis.Password != "“meant”" {
 		t.Error("quotation marks within others are part of the text")
 	}
 }
@@ -99,7 +99,7 @@ func TestCopiedTextOfARunningNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.yaml")
 	load := func(text string) (*Config, error) {
 		t.Helper()
-		if err := os.WriteFile(file, []byte(oneBucket+text), 0o600); err != nil {
+		if err := os.WriteFile(file, []byte(oneBucket+gossipKey+text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return Load(Sources{Files: []string{file}, Lenient: true})
@@ -146,7 +146,7 @@ func TestPasswordsWithASharp(t *testing.T) {
 		"redis: {addr: 'r:1'}\nadmin:\n  token: # none\n":           false,
 		"log: {level: warning} # not info\n":                        false,
 	} {
-		c := mustParse(t, oneBucket, yaml)
+		c := mustParse(t, oneBucket+gossipKey, yaml)
 		if got := hasWarning(c, "admin.token: is cut off at the #"); got != want || hasWarning(c, "abc") {
 			t.Errorf("%s: %q", yaml, c.Warnings)
 		}

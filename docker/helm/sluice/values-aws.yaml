@@ -30,7 +30,7 @@ config:
   pool:
     dead_server_timeout: 40s              # open edits survive a brief network outage
   tls:
-    mode: optional                        # each client chooses, as on RDS without rds.force_ssl
+    mode: optional                        # each client chooses, unless a server has rds.force_ssl
   backend_tls:
     ca_file: /etc/sluice-secrets/rds-ca/global-bundle.pem
 

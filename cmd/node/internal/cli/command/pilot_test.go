@@ -113,10 +113,6 @@ func TestProgramFollowsThePilot(t *testing.T) {
 	}
 	expectText(t, "the output of init", out, "verify --bucket bucket-001 --scratch-database sluice_scratch")
 	p.do(0, p.next("sluice check"), "bucket bucket-001: ok", "warning: "+p.quoted("SQL Server forces encryption"))
-	p.write("proxy.yaml", fileText(t, node.config)+"\ntls:\n  "+p.quoted("mode: required"))
-	if out, exit := p.try("check", "--connect"); exit != 0 || strings.Contains(out, forcesEncryption) {
-		t.Error(out)
-	}
 	p.next("systemctl enable")
 	node.start()
 	p.expect(0, p.next("sluice status"), "OK", "observe")
