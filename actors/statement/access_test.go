@@ -61,6 +61,7 @@ func TestReadControl(t *testing.T) {
 		"DELETE t IF @@TRANCOUNT > 0 COMMIT TRAN;": {commits: true, ends: true, rest: "DELETE t IF @@TRANCOUNT > 0 PRINT 0 ;"},
 		"DELETE t IF @@ERROR = 0 COMMIT":           {commits: true, rest: "DELETE t IF @@ERROR = 0 PRINT 0 "},
 		"BEGIN TRAN a SELECT 1 COMMIT TRAN a":      {begins: true, ends: true, rest: "PRINT 0  SELECT 1 PRINT 0 "},
+		"IF @@TRANCOUNT = 0 BEGIN TRAN; COMMIT":    {begins: true, commits: true, rest: "IF @@TRANCOUNT = 0 PRINT 0 ; PRINT 0 "},
 		"COMMIT WORK BEGIN TRANSACTION":            {begins: true, commits: true, rest: "PRINT 0  PRINT 0 "},
 	} {
 		c := ReadControl(toUTF16(text))

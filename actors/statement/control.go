@@ -21,13 +21,19 @@ type Control struct {
 func ReadControl(utf16 []byte) (c Control) {
 	toks, ends := allTokens(utf16)
 	depth, copied := 0, 0
+	branched := false
 	for i := range toks {
 		next := 0
 		switch {
+		case toks[i].kw == kwIf, toks[i].kw == kwWhile, toks[i].kw == kwGoto:
+			branched = true
+			continue
 		case toks[i].kw == kwBegin && toks.kw(i+1) == kwTransaction:
 			next, _ = toks.afterRollback(i) // the three statements have the same forms
 			c.Begins = true
-			depth++
+			if !branched { // otherwise it may be skipped, and the next COMMIT ends an earlier transaction
+				depth++
+			}
 		case toks[i].kw == kwCommit:
 			next, _ = toks.afterRollback(i)
 			c.Commits = c.Commits || depth == 0
