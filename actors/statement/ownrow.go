@@ -77,6 +77,7 @@ func (o *ownRow) readsLoginTime() bool {
 type sessionFilter struct {
 	hasCondition bool // the query compares the session ID with @@SPID
 	admitsOthers bool // an OR admits other sessions too
+	settled      bool // the condition is in an earlier join, which later clauses do not undo
 	byVariable   bool // the query compares the session ID with a variable
 	keys         sessionIDTests
 
@@ -103,7 +104,7 @@ const (
 func (f *sessionFilter) onlyOwnSession() bool { return f.hasCondition && !f.admitsOthers }
 
 func isSessionColumn(t *token) bool {
-	return t.isName() && (equalsWord(t.text, "SESSION_ID") || equalsWord(t.text, "SPID"))
+	return t.isName() && (equalsWord(t.text, "SESSION_ID") || equalsWord(t.text, "SPID") || equalsWord(t.text, "MOST_RECENT_SESSION_ID"))
 }
 
 // isIntegerConversion reports whether t may precede the value in a conversion such as CONVERT(int, @@SPID).
@@ -133,15 +134,16 @@ func (f *sessionFilter) step(t *token) {
 		f.ended = true
 	case isBareWord(t, "OR"):
 		f.orDepths |= 1 << f.depth
-		f.admitsOthers = f.admitsOthers || f.hasCondition && f.depth == f.conditionDepth
+		f.admitsOthers = f.admitsOthers || f.hasCondition && !f.settled && f.depth == f.conditionDepth
 		if f.depth <= f.keys.depth {
 			f.keys.open = 0
 		}
 		f.beginCondition()
 	case isBareWord(t, "AND"):
 		f.beginCondition()
-	case isBareWord(t, "WHERE"):
+	case isBareWord(t, "WHERE"), isBareWord(t, "JOIN"):
 		f.orDepths = 0
+		f.settled = f.onlyOwnSession()
 		f.keys = sessionIDTests{settled: f.keys.count()}
 		f.beginCondition()
 	case isBareWord(t, "NOT"):
@@ -165,7 +167,7 @@ func (f *sessionFilter) stepComparison(t *token) {
 	switch {
 	case before == afterColumnEquals && isSPID(t), before == afterSPIDEquals && isSessionColumn(t):
 		f.hasCondition = true
-		f.admitsOthers = f.orDepths != 0
+		f.admitsOthers = f.orDepths != 0 && !f.settled
 		f.conditionDepth = f.depth
 	case before == afterColumnEquals && t.kind == tokVar:
 		f.byVariable = true

@@ -49,6 +49,10 @@ var sessionListTexts = map[OtherSessions][]string{
 		"EXEC sp_who2 @loginame = '60'",
 	},
 	0: {
+		"SELECT s.host_name FROM a JOIN b ON b.id = a.id AND b.n IS NOT NULL JOIN sys.dm_exec_sessions s ON s.session_id = @@SPID",
+		"SELECT s.host_name FROM a JOIN b ON b.id = a.id OR b.n = 0 JOIN sys.dm_exec_sessions s ON s.session_id = @@SPID",
+		"SELECT s.host_name FROM a JOIN sys.dm_exec_sessions s ON s.session_id = @@SPID WHERE a.n = 2 OR a.n = 3",
+		"SELECT client_net_address FROM sys.dm_exec_connections WHERE most_recent_session_id = @@SPID",
 		"SELECT *" + ownProcess,
 		"SELECT COUNT(*)" + ownSession,
 		"SELECT sysprocesses.hostname FROM sysprocesses WHERE @@SPID = sysprocesses.spid",
