@@ -129,7 +129,11 @@ func (r *request) markSent() {
 	// The row counts show whether a statement has completed, unless an option or a procedure hides them.
 	hidesCounts := r.analysis.want.MayBe(statement.NoCount, false) || v.Changes().Has(statement.NoCount) || s.Opaque()
 	s.RanInPart = s.Writes && (r.response.summary.Rows > 0 || hidesCounts || s.Begins)
-	s.LosesState = r.fullyAnalyzed() && r.losesState(v, 1<<statement.ImplicitTransactions)
+	kept := statement.Options(1 << statement.ImplicitTransactions)
+	if s.Reads && !s.Begins {
+		kept |= unserved.BrowseOptions
+	}
+	s.LosesState = r.fullyAnalyzed() && r.losesState(v, kept)
 	r.client.conn.RecordSkip(s)
 }
 

@@ -64,12 +64,25 @@ func (r *request) answerOptions() (response []byte, err error) {
 // keepBrowseOptions applies the unserved.BrowseOptions of a skipped read, and returns those that it has applied.
 func (r *request) keepBrowseOptions(a *unserved.Action) statement.Options {
 	c, v := r.client, &r.analysis.verdict
-	if !a.Reads || a.Begins || r.msg.reset || c.machine.Held() {
+	kept := unserved.BrowseOptions & v.Changes() &^ v.Settings.Unknown()
+	if kept == 0 || !a.Reads || a.Begins || r.msg.reset {
 		return 0
 	}
-	kept := unserved.BrowseOptions & v.Changes() &^ v.Settings.Unknown()
+	if c.machine.Held() && (!r.run.fresh || c.machine.Open()) && !r.setOptionsOnBackend(kept) {
+		return 0
+	}
 	c.state.AdoptOptions(kept, v, c.conn.Now())
 	return kept
+}
+
+// setOptionsOnBackend gives the client's backend some options of a skipped request, and reports whether that has succeeded.
+func (r *request) setOptionsOnBackend(o statement.Options) bool {
+	if !r.msg.short() || r.msg.ignored || r.msg.abandoned { // the server may await the rest of the request
+		return false
+	}
+	c, link := r.client, r.client.untimedLink()
+	defer link.close()
+	return link.SetOptions(o, &r.analysis.verdict.Settings, c.machine.Transaction()) == nil
 }
 
 // keepCommitMode applies the SET IMPLICIT_TRANSACTIONS of a skipped batch that does more than set options. It returns
