@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"sluice.internal/sluice.git/internal/utf16word"
 	"sluice.internal/sluice.git/tds"
@@ -38,6 +37,11 @@ func (v *Verdict) DropFetchPin() {
 // UsesServerSPID reports whether the request, or code that it runs, needs the server's session ID even if the client has an alias.
 func (v *Verdict) UsesServerSPID() bool {
 	return slices.ContainsFunc(v.events, func(e event) bool { return e.reason == SPID && !e.isFetchPin() })
+}
+
+// CodeFetchesSPID reports whether stored code or dynamic SQL returns the server's session ID to the client.
+func (v *Verdict) CodeFetchesSPID() bool {
+	return slices.ContainsFunc(v.events, func(e event) bool { return e.reason == SPID && e.name == fetchInCodePin })
 }
 
 // TakesSessionID reports whether a number in the request may be meant as the ID of a server session, as in KILL or
@@ -129,25 +133,6 @@ func isSessionIDTaker(t *token) bool {
 // isCatalogName reports whether a part of a table's name shows that it is in the catalog, which drivers read after their login.
 func isCatalogName(t *token) bool {
 	return utf16word.HasPrefix(t.text, "sys") || utf16word.HasPrefix(t.text, "spt_") || equalsWord(t.text, "INFORMATION_SCHEMA")
-}
-
-// NamesSessionFrom reports whether a text gives a literal from lowest up as the ID of a session, as in KILL 12345 or in
-// spid IN (57, 12345).
-func NamesSessionFrom(utf16 []byte, lowest int16) bool {
-	expected := false
-	for s := NewScanner(utf16); s.Next(); {
-		switch t := &s.tok; {
-		case isSessionIDTaker(t), isSessionColumn(t), equalsWord(t.text, "REQUEST_SESSION_ID"):
-			expected = true
-		case t.kind == tokNumber, t.kind == tokString:
-			if n, err := strconv.ParseInt(tds.DecodeUTF16(t.text), 10, 16); expected && err == nil && n >= int64(lowest) {
-				return true
-			}
-		case !t.is('=') && !t.is('(') && !t.is(',') && !isBareWord(t, "IN"):
-			expected = false
-		}
-	}
-	return false
 }
 
 // inCatch reports whether the current statement runs only after an error.

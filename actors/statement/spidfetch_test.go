@@ -109,7 +109,7 @@ func TestSessionIDInText(t *testing.T) {
 		"SELECT 1 FROM goods WHERE id = 12345":                             {false, false},
 	} {
 		v := guarded(sql)
-		if got := [2]bool{v.TakesSessionID(), NamesSessionFrom(toUTF16(sql), 10_000)}; got != want {
+		if got := [2]bool{v.TakesSessionID(), ReadSessionIDs(toUTF16(sql)).Highest >= 10_000}; got != want {
 			t.Errorf("%s: %v, want %v", sql, got, want)
 		}
 	}

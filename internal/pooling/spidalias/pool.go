@@ -21,6 +21,8 @@ type Pool struct {
 	next    int                  // where the search for a number starts, so that a freed one is reused late
 	spare   int                  // how many free numbers each bucket should have
 	stated  Holdings             // the last result of Holdings
+	// storers and othersStorers are Holdings.Storers of this process, and of all others that it has heard from.
+	storers, othersStorers Blocks
 }
 
 // NewPool returns a pool without blocks.

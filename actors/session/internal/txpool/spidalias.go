@@ -145,10 +145,11 @@ func (r *request) aliasUse(a *clientAlias, v *statement.Verdict) spidrules.Reque
 	return spidrules.Request{
 		Lost: a.Lost(), Fetches: r.analysis.aliased, HasAlias: r.run.aliasSearch.Found,
 		UsesServerID:   v.UsesServerSPID() && r.usesServerSPID(v),
+		CodeFetches:    v.CodeFetchesSPID() && r.usesServerSPID(v),
 		HasServerID:    r.usesServerSPID(v),
 		MayStore:       !r.analysis.hasVerdict || !v.Harmless() || v.Effects&(statement.Writes|statement.Unseen) != 0,
 		TakesSessionID: checksViews && v.TakesSessionID(),
-		FindsSessions:  checksViews && v.OtherSessions()&statement.FindsSessions != 0,
+		FindsSessions:  checksViews && r.findsStoredSessions(v),
 	}
 }
 
@@ -158,18 +159,44 @@ func (r *request) aliasError(v *statement.Verdict) *refusal.Error {
 	if !r.analysis.want.Executes() {
 		return nil
 	}
-	// The alias of another client may have come from a table.
-	if v.TakesSessionID() && !c.login.Tool && !c.state.Silenced().Has(statement.SessionList) && statement.NamesSessionFrom(r.replaceableText(), spidalias.First) {
+	if r.looksUpOthersAlias(v) {
 		return c.conn.Error(refusal.SPIDAlias, nil, string(spidrules.NotASession))
 	}
 	a := c.alias.Load()
 	if a == nil {
 		return nil
 	}
+	stored := a.history.SentBack
 	if why := a.history.Admit(r.aliasUse(a, v)); why != "" {
 		return c.conn.Error(refusal.SPIDAlias, nil, fmt.Sprintf("this client's alias is %d, and %s", a.Number(), why))
 	}
+	if a.history.SentBack && !stored {
+		c.settings.Aliases.NoteStored(c.application())
+	}
 	return nil
+}
+
+func (c *Client) application() spidalias.Application {
+	return spidalias.ApplicationOf(c.login.Key.User, c.conn.Client().App)
+}
+
+// looksUpOthersAlias reports whether a request with verdict v may give the server another client's alias as a session ID.
+func (r *request) looksUpOthersAlias(v *statement.Verdict) bool {
+	c := r.client
+	if !v.TakesSessionID() || c.login.Tool || c.state.Silenced().Has(statement.SessionList) {
+		return false
+	}
+	// In a write, only a trigger may read the system views.
+	if ids := statement.ReadSessionIDs(r.replaceableText()); ids.Highest >= spidalias.First && (ids.System || v.Effects&statement.Writes == 0) {
+		return true
+	}
+	getsNoAlias := c.settings.Judge.PinsFetchedSPID || c.state.Raised().Has(statement.SPID)
+	return !getsNoAlias && r.findsStoredSessions(v) && !v.UsesServerSPID() && c.settings.Aliases.Stores(c.application())
+}
+
+// findsStoredSessions reports whether a request with verdict v looks sessions up by IDs that its text does not show.
+func (r *request) findsStoredSessions(v *statement.Verdict) bool {
+	return v.OtherSessions()&statement.FindsSessions != 0 && !statement.ReadSessionIDs(r.replaceableText()).OnlyLiterals()
 }
 
 // awaitsCodeForAlias reports whether unread code must not run, because a use of @@SPID in it would be refused.

@@ -166,6 +166,60 @@ func TestAliasIsNoSessionID(t *testing.T) {
 	})
 }
 
+func TestStoredAliasIsNotTakenForDead(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		const purge = "DELETE who WHERE spid NOT IN (SELECT spid FROM master..sysprocesses)"
+		n, _ := aliasNode(t, 2, configs.Pins{})
+		mustExec(t, n.Conn(t, "app1"), purge)
+		owner := n.Conn(t, "app1")
+		mustExec(t, owner, fmt.Sprintf("INSERT who VALUES (%d)", fetchAlias(t, owner, fetchOwnSPID)))
+		wantAliasError(t, n.Conn(t, "app1"), purge)
+		if rows := nodetest.One[int](t, owner, "SELECT COUNT(*) FROM who"); rows != 1 {
+			t.Errorf("%d rows remain", rows)
+		}
+		mustExec(t, owner, "SELECT status FROM master..sysprocesses WHERE spid = 1")
+		mustExec(t, n.Conn(t, "app1", "app name", "other"), purge)
+	})
+}
+
+func TestClientWithAnAliasFetchesNoOtherNumber(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, _ := aliasNode(t, 2, configs.Pins{})
+		c := n.Conn(t, "app1")
+		fetchAlias(t, c, fetchOwnSPID)
+		wantAliasError(t, c, "EXEC my_id")
+	})
+}
+
+func TestApplicationsOwnSessionColumnIsNoSessionID(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, _ := aliasNode(t, 2, configs.Pins{})
+		mustExec(t, n.Conn(t, "app1"), "CREATE TABLE carts (session_id int, n int)",
+			"CREATE TRIGGER stamp ON carts AFTER UPDATE AS DECLARE @s int = @@SPID INSERT who SELECT session_id FROM sys.dm_exec_sessions WHERE session_id = @s",
+			"UPDATE carts SET n = 2 WHERE session_id = 12345")
+	})
+}
+
+// The options of a refused browse are applied, on a backend that the client holds too.
+func TestRefusedCountWithOptionsBlocksNoLaterWork(t *testing.T) {
+	for _, before := range []string{"SELECT 1", "CREATE TABLE #pin (a int)"} {
+		t.Run(before, nodetest.Virtual(func(t *testing.T) {
+			n, _ := aliasNode(t, 2, configs.Pins{})
+			c, other := n.Conn(t, "app1"), n.Conn(t, "app1")
+			mustExec(t, other, "SELECT 1")
+			mustExec(t, c, before)
+			_, err := c.ExecContext(t.Context(), "SET LOCK_TIMEOUT 77; SELECT COUNT(*) FROM master..sysprocesses")
+			if nodetest.SQLError(err) != int32(refusal.SessionList) {
+				t.Fatalf("the count gave %v", err)
+			}
+			mustExec(t, c, "INSERT who VALUES (1)")
+			if got := nodetest.One[int](t, c, "SELECT @@LOCK_TIMEOUT"); got != 77 {
+				t.Errorf("the lock timeout is %d", got)
+			}
+		}))
+	}
+}
+
 func TestAliasAndServerSPIDDoNotMix(t *testing.T) {
 	const usesServers = "INSERT orders VALUES (1)"
 	for name, send := range map[string]func(alias int) (string, []any){

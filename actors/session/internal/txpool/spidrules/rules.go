@@ -17,6 +17,7 @@ type Request struct {
 	HasAlias       bool // the number is in the request's text or parameters
 	MayStore       bool // the request may write, or change its session
 	UsesServerID   bool // the request, or code that it runs, depends on the backend's @@SPID
+	CodeFetches    bool // code that the request runs returns the backend's @@SPID
 	HasServerID    bool // this request or an earlier one does
 	TakesSessionID bool // the request has KILL, or reads the system views of other sessions
 	FindsSessions  bool // the request looks sessions up by their IDs, which may come from a table
@@ -29,6 +30,7 @@ type Refusal string
 const (
 	NotASession Refusal = "a session ID from 10000 up is an alias, which names no session on the server; find its client with SHOW CLIENTS, or add spid to pins.raise"
 	Mixed       Refusal = "the client both sends that number and uses @@SPID on the server, where it differs; add spid to pins.raise, or to pins.silence if the server only logs it"
+	TwoIDs      Refusal = "stored code or dynamic SQL would return the server's number instead; add spid to pins.raise, or to pins.silence if the number is only displayed"
 	Duplicate   Refusal = "another client may now have the same number; open a new connection"
 )
 
@@ -57,6 +59,8 @@ func (h *History) Admit(r Request) Refusal {
 		return ""
 	case r.HasAlias && r.HasServerID, h.SentBack && r.UsesServerID:
 		return Mixed
+	case r.CodeFetches:
+		return TwoIDs
 	case r.FindsSessions && !r.HasServerID: // the IDs that such a program stores are aliases
 		return NotASession
 	}

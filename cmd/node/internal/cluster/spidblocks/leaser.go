@@ -54,9 +54,15 @@ func (l *Leaser) Serve(_ context.Context, _ string, payload []byte) ([]byte, err
 		return nil, err
 	}
 	if theirs.Process != l.Self {
-		l.others.record(theirs.Process, theirs.Holdings, time.Now())
+		l.record(theirs.Process, theirs.Holdings)
 	}
 	return json.Marshal(announcement{l.Self, l.Pool.Holdings()})
+}
+
+// record stores the holdings of another process. It returns false if too many processes are known.
+func (l *Leaser) record(p limits.Process, h spidalias.Holdings) bool {
+	l.Pool.LearnStorers(&h)
+	return l.others.record(p, h, time.Now())
 }
 
 // Run leases blocks until ctx ends.
@@ -102,7 +108,7 @@ func (l *Leaser) round(ctx context.Context) (unknown string) {
 	stored := l.store(ctx, own)
 	for process, h := range stored {
 		if process != l.Self {
-			l.others.record(process, h, time.Now())
+			l.record(process, h)
 		}
 	}
 	payload, _ := json.Marshal(announcement{l.Self, own}) // encoding plain values cannot fail
@@ -138,7 +144,7 @@ func (l *Leaser) receive(r fleet.Result) error {
 	if err := json.Unmarshal(r.Reply, &theirs); err != nil {
 		return err
 	}
-	if !l.others.record(r.Process, theirs.Holdings, time.Now()) {
+	if !l.record(r.Process, theirs.Holdings) {
 		return errTooManyProcesses
 	}
 	if r.Node == l.Self.Name() { // the processes of a node share the blocks of passed clients

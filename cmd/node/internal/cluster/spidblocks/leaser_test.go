@@ -214,3 +214,18 @@ func TestNodeThatWasTakenForDeadLosesOnlyDuplicates(t *testing.T) {
 		}
 	})
 }
+
+func TestFleetLearnsWhoStoresAliases(t *testing.T) {
+	f := &testFleet{t: t}
+	first, running := f.start("node-1"), f.start("node-2")
+	desk, till := spidalias.ApplicationOf("app", "desk"), spidalias.ApplicationOf("app", "till")
+	first.bucket.NoteStored(desk)
+	f.lease(first, 0)
+	joining := f.start("node-3")
+	f.lease(joining, 0)
+	for _, m := range []*member{first, running, joining} {
+		if !m.bucket.Stores(desk) || m.bucket.Stores(till) {
+			t.Errorf("%s: desk %t, till %t", m.Self, m.bucket.Stores(desk), m.bucket.Stores(till))
+		}
+	}
+}
