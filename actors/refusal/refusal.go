@@ -63,7 +63,7 @@ const (
 	// WrongHostName means that a request reads HOST_NAME(), APP_NAME() or HOST_ID(), or the same column of its own row,
 	// on a shared backend, and the client cannot switch to another backend.
 	WrongHostName   Cause = 50038
-	NodeUnavailable Cause = 50039 // the node cannot serve clients, but listens because of proxy.keep_port_open; or its tenant directory is too slow
+	NodeUnavailable Cause = 50039 // the node cannot serve clients, but listens because of proxy.keep_port_open; or its tenant directory is slow or unreadable
 	CodeUnread      Cause = 50040 // the request timed out waiting for stored code that must be analyzed before it may run
 
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
@@ -75,6 +75,8 @@ const (
 
 	SessionList Cause = 50046 // a request counts or lists users in a system view, which has only server connections
 	SPIDAlias   Cause = 50047 // a request would confuse an alias for @@SPID with the ID of a server session
+
+	WrongServer Cause = 50048 // a request creates a database that is routed to another server
 )
 
 // Error numbers that SQL Server itself uses and drivers know.
@@ -187,6 +189,8 @@ func (c Cause) Describe() Info {
 		return Info{"wrong_host_name", 16, 0, "the request was not run, because HOST_NAME(), APP_NAME(), HOST_ID() or a system view would return the value of a shared connection", false}
 	case SPIDAlias:
 		return Info{"spid_alias", 16, 0, "the request was not run, because a fetched @@SPID is an alias that the server does not know", false}
+	case WrongServer:
+		return Info{"wrong_server", 16, 0, "the request was not run, because CREATE DATABASE would create the database on the wrong server", false}
 	case NodeUnavailable:
 		return Info{"node_unavailable", 20, unavailable, "this node cannot serve clients; connect to another node or retry later", true}
 	case CodeUnread:

@@ -47,6 +47,8 @@ func (c Cause) remedy() string {
 		return "Retry later. SHOW POOLING names the lock or permission that is responsible."
 	case SessionList:
 		return "Give this application a route with pooling: session. For a monitoring tool, add session_list to pins.silence."
+	case WrongServer:
+		return "Route the database to this bucket first, or route this login to the database's bucket."
 	case UnreadResults:
 		return "Read or close the other results first, or raise proxy.mars_memory."
 	case BucketForbidden:

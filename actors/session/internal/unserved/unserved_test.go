@@ -69,7 +69,7 @@ func TestEveryErrorIsClassified(t *testing.T) {
 			check(err, Fatal, Outage)
 		case slices.Contains([]refusal.Cause{50001, 50004, 50005, 50011, 50018, 50037, 50040}, cause):
 			check(err, Busy, Busy)
-		case slices.Contains([]refusal.Cause{50017, 50019, 50020, 50028, 50035, 50038, 50044, 50046, 50047}, cause):
+		case slices.Contains([]refusal.Cause{50017, 50019, 50020, 50028, 50035, 50038, 50044, 50046, 50047, 50048}, cause):
 			check(err, Unfit, Unfit)
 		default:
 			check(err, Fatal, Fatal)
