@@ -23,6 +23,7 @@ type guidePlan struct {
 // guideTargets are upper limits. A missed target is reported, and does not fail the run.
 type guideTargets struct {
 	latency   float64 // median, relative to the direct run
+	p99       float64 // relative to the direct run
 	slowCalls float64 // per 1,000 calls, beyond those of the direct run
 	logins    float64 // per 1,000 calls
 	open      float64 // average of the open connections, relative to the report's measured peak
@@ -46,13 +47,14 @@ func guideVariants() []legacyVariant {
 			day: day, thin: &thinPlan{editTime: 30 * time.Second}, guide: &plan,
 		}
 	}
-	recommended := guidePlan{repeated: true, targets: guideTargets{latency: 1.5, slowCalls: 0, logins: 3, open: noTarget}}
+	aiming := func(t guideTargets) guidePlan { return guidePlan{targets: t} }
+	recommended := guidePlan{repeated: true, targets: guideTargets{latency: 1.15, p99: 1.25, slowCalls: 0, logins: 2, open: noTarget}}
 	return []legacyVariant{
 		variant("guide", "", 0, recommended),
 		variant("guide-share", shareFlags, 0, recommended),
-		variant("guide-room", roomFlags, 0, guidePlan{targets: guideTargets{latency: noTarget, slowCalls: noTarget, logins: 3, open: 1.5}}),
-		variant("guide-third", thirdFlags, 0, guidePlan{targets: guideTargets{latency: 3, slowCalls: 1, logins: 10, open: noTarget}}),
-		variant("guide-built", shareFlags, 5, guidePlan{targets: guideTargets{latency: 3, slowCalls: noTarget, logins: noTarget, open: noTarget}}),
+		variant("guide-room", roomFlags, 0, aiming(guideTargets{latency: noTarget, p99: noTarget, slowCalls: noTarget, logins: 3, open: 1.5})),
+		variant("guide-third", thirdFlags, 0, aiming(guideTargets{latency: 3, p99: noTarget, slowCalls: 1, logins: 10, open: noTarget})),
+		variant("guide-built", shareFlags, 5, aiming(guideTargets{latency: 3, p99: noTarget, slowCalls: noTarget, logins: noTarget, open: noTarget})),
 		variant("guide-faults", "--grace 1m", 0, guidePlan{faults: true}),
 	}
 }

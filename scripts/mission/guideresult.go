@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,10 +31,11 @@ func (r guideResult) speed() []figure {
 	p99 := func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.99) }
 	slow := func(sorted []time.Duration) float64 { return float64(countSlowCalls(sorted)) }
 	all, targets := r.measuredLatencies(), r.guide.targets
-	var relative, slowVerdict string
+	var relative, p99Verdict, slowVerdict string
 	if r.baseline != nil {
 		direct := r.baseline.measuredLatencies()
 		relative = r.againstTarget(median(all)/median(direct), targets.latency, true)
+		p99Verdict = r.verdict(p99(all)/p99(direct), targets.p99)
 		slowVerdict = r.verdict(1000*(slow(all)-slow(direct))/float64(max(len(all), 1)), targets.slowCalls)
 	}
 	logins := r.perThousandCalls(r.last.logins - r.first.logins)
@@ -41,7 +43,7 @@ func (r guideResult) speed() []figure {
 		{"Calls", strconv.Itoa(len(all))},
 		{"Median (ms): Sluice / direct", r.compared("%.1f", median)},
 		{"Median relative to direct", relative},
-		{"p99 (ms): Sluice / direct", r.compared("%.0f", p99)},
+		{"p99 (ms): Sluice / direct", r.compared("%.1f", p99) + p99Verdict},
 		{"Calls over 1 s: Sluice / direct", r.compared("%.0f", slow) + slowVerdict},
 		{"Server logins per 1,000 calls", fmt.Sprintf("%.1f", logins) + r.verdict(logins, targets.logins)},
 		{"Disconnects", strconv.Itoa(r.disconnects.total())},
@@ -66,6 +68,7 @@ func (r guideResult) details() []figure {
 		{"Logins: clients' user / bucket's", fmt.Sprintf("%.1f / %.1f", r.perThousandCalls(r.last.logins-r.first.logins-bucket), r.perThousandCalls(bucket))},
 		{"Closed server connections", r.increases("proxy_backend_closes_total", "reason")},
 		{"Sluice's own round trips", r.increases("proxy_node_round_trips_total", "purpose")},
+		{"Round trips waited for per 100 calls", r.waitedPerHundredCalls()},
 		{"Inspected transactions", r.increases("proxy_inspected_transactions_total", "result")},
 		{"p90 (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.9) })},
 		{"Max (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 1) })},
@@ -76,6 +79,16 @@ func (r guideResult) details() []figure {
 		figures = append(figures, figure{"Cores used by the direct run", r.baseline.cpuUse()})
 	}
 	return figures
+}
+
+// waitedPerHundredCalls lists Sluice's own round trips that have delayed a call, by purpose.
+func (r guideResult) waitedPerHundredCalls() string {
+	trips := r.waited()
+	var all []string
+	for _, purpose := range slices.Sorted(maps.Keys(trips)) {
+		all = append(all, fmt.Sprintf("%s: %.1f", purpose, r.perThousandCalls(trips[purpose])/10))
+	}
+	return strings.Join(all, ", ")
 }
 
 // increases lists by how much a counter of the nodes rose in the measured period, by the value of a label.

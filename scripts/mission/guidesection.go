@@ -59,6 +59,9 @@ func (t guideTargets) phrases() (all []string) {
 	if t.latency != noTarget {
 		all = append(all, fmt.Sprintf("at most %g times the direct median", t.latency))
 	}
+	if t.p99 != noTarget {
+		all = append(all, fmt.Sprintf("at most %g times the direct p99", t.p99))
+	}
 	if t.logins != noTarget {
 		all = append(all, fmt.Sprintf("at most %g logins per 1,000 calls", t.logins))
 	}

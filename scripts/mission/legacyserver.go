@@ -82,8 +82,8 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 	// twice to a message with two calls, or with a commit and a begin.
 	config.Link = new(sandbox.Link)
 	config.Link.Set(sandbox.Shape{Delay: (maxMessageTime + minMessageTime) / 4, Jitter: (maxMessageTime - minMessageTime) / 4})
-	if l.serverTLS {
-		config.Encryption = sandbox.EncryptionRequired
+	if l.serverTLS { // the nodes encrypt; if the server forced that, they would reject the programs, which do not
+		config.Encryption = sandbox.EncryptionOn
 	}
 	if l.ownLogin {
 		config.Link.Set(sandbox.Shape{Delay: loginsRoundTrip / 2})
