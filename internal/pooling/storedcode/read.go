@@ -259,6 +259,7 @@ func (g *graphRead) fetch(batch []*node) error {
 			n.alias(g.node(serverDDLLookup))
 		}
 		for _, def := range found[i] {
+			g.modules++
 			if g.overBudget() {
 				return nil
 			}
@@ -409,7 +410,6 @@ func (n *node) alias(to *node) { n.aliases, n.edges = append(n.aliases, to), app
 // assumes that the called code does nothing. If d calls nothing, the result is final. Otherwise d
 // is saved, to be analyzed again once its callees have summaries.
 func (g *graphRead) add(n *node, d definition) {
-	g.modules++
 	g.bytes += len(d.text)
 	var m *statement.Module
 	switch {
