@@ -41,6 +41,9 @@ type Config struct {
 	// Warnings lists possible mistakes that do not prevent startup, in the order found. Load fills it;
 	// it is not a configuration key.
 	Warnings []string
+	// DefaultStateDir is the directory that replaces an empty limits.state_dir; it is not a configuration key. It is ""
+	// for a node that is embedded in another program, as in the demo.
+	DefaultStateDir string
 
 	origins        origins
 	caFiles        map[string]caFile // as Load has read them, by path

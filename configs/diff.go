@@ -110,6 +110,7 @@ func bucketChange(was, b EffectiveBucket) BucketChange {
 // their previous values, so the next reload reports them again unless they were reverted.
 func (c *Config) Running(before *Config) *Config {
 	now := *c
+	now.DefaultStateDir = before.DefaultStateDir
 	keepRestartOnlyKeys(reflect.ValueOf(before).Elem(), reflect.ValueOf(&now).Elem())
 	now.Buckets = slices.Clone(c.Buckets)
 	for i, b := range now.Buckets {

@@ -1,11 +1,15 @@
 package configs
 
 import (
+	"cmp"
 	"errors"
 	"os"
 )
 
 var errNoDirectory = errors.New("it is a file")
+
+// StateDir returns the directory for the state that outlasts a restart, or "" if the node has none.
+func (c *Config) StateDir() string { return cmp.Or(c.Limits.StateDir, c.DefaultStateDir) }
 
 // checkFiles reads the files that the configuration names, so that a wrong path
 // is found now and not at the first login.

@@ -74,7 +74,7 @@ type Limits struct {
 	HoldTime    time.Duration `mapstructure:"hold_time" usage:"how long a node keeps its slots after its last heartbeat, at least 3s"`
 	LoanTime    time.Duration `mapstructure:"loan_time" usage:"maximum duration of a slot loan between nodes, at most a third of limits.hold_time"`
 	FailoverLag time.Duration `mapstructure:"failover_lag" usage:"how long the former Redis master may keep responding after a failover (min-replicas-max-lag plus 2s if it has replicas)"`
-	StateDir    string        `mapstructure:"state_dir" usage:"local directory for the node's state file and the saved tenant directory (empty: the system's temporary directory)"`
+	StateDir    string        `mapstructure:"state_dir" usage:"local directory for the state that outlasts a restart, such as pauses and the saved tenant directory (empty: a private directory in $XDG_STATE_HOME or ~/.local/state)"`
 	Guard       bool          `mapstructure:"guard" usage:"run a watchdog process that immediately reports a crash of the node"`
 	Bootstrap   bool          `mapstructure:"bootstrap" usage:"create the ledger immediately if Redis has none, for the first start of a new fleet only"`
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -50,6 +51,10 @@ func StartTalking(name, log string, argv []string) (p *Process, in io.WriteClose
 
 // start runs a command whose output goes to the log, unless adjust redirects it.
 func start(name, log string, argv []string, adjust func(*exec.Cmd)) (*Process, error) {
+	stateHome, err := filepath.Abs(log + ".state") // keeps a node's default state out of the user's home directory
+	if err != nil {
+		return nil, err
+	}
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -58,7 +63,7 @@ func start(name, log string, argv []string, adjust func(*exec.Cmd)) (*Process, e
 	fmt.Fprintf(out, "---- %s started at %s\n", name, time.Now().Format("15:04:05.000"))
 	p := &Process{name: name, cmd: exec.Command(argv[0], argv[1:]...), log: log, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = out, out
-	p.cmd.Env = environment()
+	p.cmd.Env = append(environment(), "XDG_STATE_HOME="+stateHome)
 	// A separate process group shields the child from Ctrl-C, so that the rig can stop it gracefully.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	adjust(p.cmd)

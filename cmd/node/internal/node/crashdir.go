@@ -1,15 +1,15 @@
 package node
 
 import (
-	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/statedir"
 	"sluice.internal/sluice.git/configs"
 )
 
-// CrashDir returns the directory of the node's crashes.Record. It is "" without limits.state_dir, because
+// CrashDir returns the directory of the node's crashes.Record. It is "" without a state directory, because
 // unrelated nodes with the same name may share the temporary directory.
 func CrashDir(cfg *configs.Config) string {
-	if cfg.Limits.StateDir == "" {
+	if cfg.StateDir() == "" {
 		return ""
 	}
-	return directory.StatePath(cfg, ".processes")
+	return statedir.Shared(cfg, ".processes").Path
 }

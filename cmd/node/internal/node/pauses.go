@@ -36,10 +36,10 @@ func (n *Node) attachPauses() error {
 }
 
 func (n *Node) stateFile(name string) pause.File {
-	if n.cfg.Limits.StateDir == "" {
+	if n.cfg.StateDir() == "" {
 		return ""
 	}
-	return pause.File(filepath.Join(n.cfg.Limits.StateDir, "sluice-"+name))
+	return pause.File(filepath.Join(n.cfg.StateDir(), "sluice-"+name))
 }
 
 // keepVacant stops buckets from opening min_idle connections in a database.

@@ -2,18 +2,11 @@ package routing
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/cmd/node/internal/platform/atomicfile"
-	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 )
@@ -167,45 +160,4 @@ func (t *Table) confirm(c directory.Confirmation) (*Table, error) {
 	}
 	state, err := t.Directory.Confirm(c)
 	return t.withDirectory(state), err
-}
-
-// keptFile is the content of the file that preserves Table.kept across a restart. The file exists only
-// while some databases are kept.
-type keptFile struct {
-	Version   int               `json:"version"`
-	Databases map[string]string `json:"databases"` // bucket ids by case-folded name
-}
-
-const keptVersion = 1
-
-func keptPath(c *configs.Config) string { return directory.StatePath(c, ".removals") }
-
-func saveKept(t *Table) error {
-	path := keptPath(t.Router.Config())
-	if len(t.kept) == 0 {
-		if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
-	}
-	_, err := atomicfile.Replace(path, func(w io.Writer) error { return json.NewEncoder(w).Encode(keptFile{keptVersion, t.kept}) })
-	return err
-}
-
-func loadKept(c *configs.Config) (map[string]string, error) {
-	f, err := fileaccess.OpenTrusted(keptPath(c), false)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	var saved keptFile
-	if err := json.NewDecoder(f).Decode(&saved); err != nil {
-		return nil, err
-	}
-	if saved.Version != keptVersion {
-		return nil, fmt.Errorf("its format version is %d, and the latest known is %d", saved.Version, keptVersion)
-	}
-	return saved.Databases, nil
 }

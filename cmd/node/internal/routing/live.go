@@ -69,6 +69,9 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	l.guard.Store(new(guardState))
 	l.joining.Store(joining)
 	l.commitKept(kept, t)
+	if keptErr == nil && keptLocation(c).Mirror != "" {
+		_ = saveKept(t) // one of the two files may be missing or outdated, but the other one is valid
+	}
 	return l, nil
 }
 

@@ -56,6 +56,7 @@ func (p *program) start() {
 		p.cmd.Env = append(os.Environ(), "LISTEN_FDS=1")
 		p.cmd.ExtraFiles = []*os.File{p.socket}
 	}
+	p.cmd.Env = append(p.cmd.Environ(), "XDG_STATE_HOME="+filepath.Join(filepath.Dir(p.log), "state-home"))
 	p.cmd.SysProcAttr = p.attr
 	p.cmd.Stderr = log // use a file: with a pipe, Wait would also wait for the guard, which inherits it
 	if err := p.cmd.Start(); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/statedir"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -65,6 +66,9 @@ func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *con
 			cfg, err = loadAsService(c.Context(), *src)
 		} else {
 			cfg, err = configs.Load(*src)
+		}
+		if err == nil {
+			statedir.Find(cfg)
 		}
 		switch {
 		case stray == nil:

@@ -173,6 +173,7 @@ func TestProgramIsReloadedWhileItStarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(p.binary, "serve", "--config", slow)
+	cmd.Env = append(cmd.Environ(), "XDG_STATE_HOME="+t.TempDir())
 	var said strings.Builder
 	cmd.Stderr = &said
 	if err := cmd.Start(); err != nil {

@@ -54,7 +54,7 @@ func lockFile(f *os.File) error {
 
 // lockState locks an existing state file. It returns the record even if another process has the lock.
 func lockState(path string) (*os.File, stateRecord, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|filelock.NoFollow, 0)
+	f, err := openStateFile(path, 0)
 	if err != nil {
 		return nil, stateRecord{}, err
 	}

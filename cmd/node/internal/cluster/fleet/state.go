@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/platform/filelock"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/statedir"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/limits"
 )
@@ -82,7 +83,8 @@ func (r stateRecord) inThisBoot(now time.Duration, p limits.Params) stateRecord 
 // ErrNameTaken means that another process on this machine uses the same node name.
 var ErrNameTaken = errors.New("the node name is already in use")
 
-// statePath returns the path of the node's state file.
+// statePath returns the path of the node's state file. Without limits.state_dir, it is in the temporary directory, where
+// release 0.19.0 locks it too. The file need not outlast the machine's boot.
 func statePath(cfg *configs.Config) string {
 	dir := cfg.Limits.StateDir
 	if dir == "" {
@@ -96,7 +98,7 @@ func statePath(cfg *configs.Config) string {
 func openState(cfg *configs.Config) (*stateFile, error) { return openStateAt(cfg, statePath(cfg)) }
 
 func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|filelock.NoFollow, 0o600)
+	f, err := openStateFile(path, os.O_CREATE)
 	if err != nil {
 		return nil, fmt.Errorf("limits.state_dir: %w", err)
 	}
@@ -127,6 +129,17 @@ func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// openStateFile opens a state file. It refuses one that another account has put into the temporary directory, because
+// the sessions in that file would be reported as ended, which frees their slots.
+func openStateFile(path string, flags int) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|filelock.NoFollow|flags, 0o600)
+	if err == nil && filepath.Dir(path) == filepath.Clean(os.TempDir()) && !statedir.Trusted(path) {
+		f.Close()
+		return nil, fmt.Errorf("%s belongs to another account; remove it, or set limits.state_dir", path)
+	}
+	return f, err
 }
 
 // readState reads the first record of a file. The tail of a longer, overwritten record may follow

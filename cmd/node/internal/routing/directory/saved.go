@@ -3,22 +3,20 @@ package directory
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"iter"
-	"net/url"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/platform/atomicfile"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/statedir"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -59,14 +57,12 @@ var (
 	errReplaced = errors.New("another process has replaced the file") // such as the other process of an upgrade
 )
 
-func savedPath(c *configs.Config, source string) string {
-	return StatePath(c, "-"+source[:16]+".directory")
+func savedFile(c *configs.Config, source string) statedir.File {
+	return statedir.Shared(c, "-"+source[:16]+".directory")
 }
 
-// StatePath returns the path of the node's file in limits.state_dir that has the given suffix.
-func StatePath(c *configs.Config, suffix string) string {
-	return filepath.Join(cmp.Or(c.Limits.StateDir, os.TempDir()), "sluice-"+url.PathEscape(c.Proxy.InstanceID)+suffix)
-}
+// savedPath returns the saved copy to read.
+func savedPath(c *configs.Config, source string) string { return savedFile(c, source).Newest() }
 
 // checksum does not depend on the order of the entries.
 func checksum(entries iter.Seq2[string, string]) (sum uint32) {
@@ -203,7 +199,7 @@ func writeDurably(f *os.File, b []byte, offset int64) error {
 }
 
 // loadSaved returns the saved copy of a mapping, and the time when it was read from the source.
-// Unless anyOwner is set, the copy must belong to this user: the default for limits.state_dir is
+// Unless anyOwner is set, the copy must belong to this user: it may be in
 // the temporary directory, where anyone can create files.
 func loadSaved(path, source string, anyOwner bool) (*Mapping, time.Time, error) {
 	f, err := fileaccess.OpenTrusted(path, anyOwner)

@@ -33,6 +33,8 @@ type State struct {
 	savedCopyErr      error       // why the saved copy was unusable at startup; nil if it was usable or absent
 	latest            *Mapping    // the result of the last read without a parse error, even if accept rejected it
 	saved             savedCopy
+	mirrorPath        string // see statedir.File
+	mirror            savedCopy
 	pause             loginPause
 	unsaved           bool
 	noPreviousMapping bool // no earlier mapping was known at the latest read
@@ -40,7 +42,8 @@ type State struct {
 
 func newState(c *configs.Config) State {
 	id := fingerprint(c.Directory)
-	return State{Source: Describe(c.Directory), key: c.Directory.Key, id: id, savedCopyPath: savedPath(c, id)}
+	file := savedFile(c, id)
+	return State{Source: Describe(c.Directory), key: c.Directory.Key, id: id, savedCopyPath: file.Path, mirrorPath: file.Mirror}
 }
 
 // Next reads the source that c configures, and returns a new State to replace s.
@@ -58,7 +61,8 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 		next = *s
 		next.changes = Changes{}
 	} else if s == nil {
-		next.Mapping, next.Read, next.savedCopyErr = loadSaved(next.savedCopyPath, next.id, false)
+		next.Mapping, next.Read, next.savedCopyErr = loadSaved(savedPath(c, next.id), next.id, false)
+		next.unsaved = next.Mapping != nil && next.mirrorPath != "" // one of the two files may be missing or outdated
 		if errors.Is(next.savedCopyErr, fs.ErrNotExist) {
 			next.savedCopyErr = nil
 		}
@@ -131,6 +135,7 @@ func (s *State) Rejecting(read *State, err error) *State {
 func (s *State) Commit(previous *State, log *slog.Logger) {
 	if previous != nil && (s == nil || s.savedCopyPath != previous.savedCopyPath) {
 		_ = os.Remove(previous.savedCopyPath) // the old saved copy would no longer be updated
+		_ = os.Remove(previous.mirrorPath)
 	}
 	if s == nil {
 		return
@@ -142,6 +147,7 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 		}
 	}
 	if s.unsaved {
+		s.updateMirror()
 		s.saved, s.SaveErr = s.saved.update(s.savedCopyPath, s.id, s.Mapping, s.Read)
 		s.unsaved = s.SaveErr != nil
 		if s.unsaved {
@@ -162,6 +168,17 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 		if n := s.Mapping.Missing(); n > 0 {
 			log.Error("names are missing from the directory; keeping their last bucket until CONFIRM REMOVALS", "source", s.Source, "missing", n, "examples", QuoteExamples(maps.Keys(s.Mapping.missing)))
 		}
+	}
+}
+
+// updateMirror saves the mapping where release 0.19.0 looks for it. Only a rollback depends on that.
+func (s *State) updateMirror() {
+	if s.mirrorPath == "" {
+		return
+	}
+	var err error
+	if s.mirror, err = s.mirror.update(s.mirrorPath, s.id, s.Mapping, s.Read); err != nil {
+		_ = os.Remove(s.mirrorPath) // it is outdated
 	}
 }
 
