@@ -76,6 +76,8 @@ func staticDefaults() *Config {
 		Recovery:        Recovery{Enabled: true},
 		Limits:          Limits{HoldTime: 45 * time.Second, LoanTime: 10 * time.Second, Guard: true},
 		ShutdownTimeout: 30 * time.Second,
+
+		ConfirmRedirects: true,
 	}
 }
 

@@ -65,7 +65,7 @@ var meanings = map[string]string{
 
 	"combine_routes":                "If it is unset and routes leave a listed database without its bucket, Sluice warns at startup or rejects the reload.",
 	"confirm_new_hosts":             "It applies to reloads and upgrades, but not to restarts. See [New hosts](../tenants.md#new-hosts).",
-	"confirm_redirects":             "It applies to reloads, upgrades and reads of the directory, but not to restarts. See [Redirects](../tenants.md#redirects).",
+	"confirm_redirects":             "It applies to reloads, upgrades and reads of the directory. A restart does not apply what they have refused. See [Redirects](../tenants.md#redirects).",
 	"directory.connection_string":   "Use the ADO.NET, ODBC (`odbc:`) or URL (`sqlserver://`) format of go-mssqldb.",
 	"directory.refresh_interval":    "Unless it is 0, a login with an unknown name also causes a read, at most once per second.",
 	"directory.max_removed_percent": "Up to five removals are always accepted.",
@@ -159,7 +159,7 @@ var meanings = map[string]string{
 	"limits.witnesses":    "See [Redis outages](../fleet.md#failures).",
 	"limits.hold_time":    "This slot timeout determines the effect of [failures](../fleet.md#failures).",
 	"limits.failover_lag": "Sluice does not read these values from Redis. Without replicas, use 0.",
-	"limits.state_dir":    "It must exist, and [never be shared or moved between hosts](../fleet.md#crash-detection). If set, it also holds the record of moves, and a standalone node's client pauses.",
+	"limits.state_dir":    "A directory that you name must exist, and [never be shared or moved between hosts](../fleet.md#crash-detection). See [the default](../operations.md#the-state-directory).",
 	"limits.bootstrap":    "Otherwise the fleet waits for the longer of `limits.hold_time` and `pool.server_keep_alive`, plus `limits.failover_lag`.",
 
 	"recovery.enabled":   "Requires `recovery.key` or `gossip.secret_key`.",

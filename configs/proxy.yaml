@@ -155,6 +155,6 @@ limits:
   # hold_time: 45s              # how long a node keeps its slots after its last heartbeat
   # loan_time: 10s              # at most a third of hold_time
   # failover_lag: 0             # 12s if Redis has replicas and min-replicas-max-lag is 10
-  # state_dir: ""               # empty: the system's temporary directory
+  # state_dir: ""               # empty: under $XDG_STATE_HOME or ~/.local/state
   # guard: true                 # run a watchdog process that reports a crash immediately
   # bootstrap: false            # true only for the first start of a new fleet

@@ -23,6 +23,7 @@ type Conn struct {
 	Key     Key
 	Version tds.Version // determines the layout of tokens
 	SPID    uint16      // the server's session ID (@@SPID)
+	Place   PlaceID     // where the connection leads
 	Born    time.Time
 	// ProcessID is the process ID that the connection logged in with, which HOST_ID() returns.
 	ProcessID uint32

@@ -168,7 +168,7 @@ func (w *Wire) SendLogin(l *tds.Login7) error {
 // login in the census. The Conn has no Answer, so it must not be pooled.
 func (w *Wire) Conn(v tds.Version) *Conn {
 	w.recordLoginResponse("")
-	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, forcing: w.forcing, Version: v, Born: time.Now()}
+	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, forcing: w.forcing, Version: v, Place: w.place(), Born: time.Now()}
 }
 
 // RemoteAddr returns the IP address and port of the server.
@@ -361,6 +361,7 @@ func (w *Wire) logInOrClose(ctx context.Context, l *tds.Login7, with credential.
 	if err == nil {
 		c := &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Answer: a, Version: l.Version.Tokens(), SPID: m.SPID, ProcessID: l.ClientPID, Born: time.Now()}
 		c.forcing = w.forcing
+		c.Place = w.place()
 		c.setExpiryFromCredential(with)
 		return c, nil
 	}

@@ -78,6 +78,8 @@ type Target struct {
 	// Census enforces the connection limit of each server. If it is nil, connections
 	// are not counted by server.
 	Census *Census
+	// Places records where connections lead. It may be nil.
+	Places *Places
 	// LookupHost resolves host names. The default is the system's resolver.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// DNSCache shares lookups among dials and among a node's targets, which must have the same LookupHost. If it is

@@ -1,8 +1,10 @@
 package session
 
 import (
+	"maps"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
 )
@@ -29,6 +31,43 @@ func (b *Bucket) serverDuring(lease usage.Lease) string {
 		return b.Server
 	case lease.Asked.After(former.since) && !lease.Granted.After(former.until):
 		return former.address
+	}
+	return ""
+}
+
+// standingOf returns whether the lease of a bucket's client leads to a current server. No lease counts as such.
+func (r *Routing) standingOf(bucket string, lease usage.Lease) backend.Standing {
+	if b := r.Buckets[bucket]; b != nil && b.Places != nil && !lease.Asked.IsZero() {
+		return b.Places.Standing(lease.Place, lease.Asked)
+	}
+	return backend.CurrentServer
+}
+
+// RecheckClients makes every client pass the gate again. Call it when a bucket's Places has learned more.
+func (s *Server) RecheckClients() { (*serverGate)(s).advance(func(*gateState) {}) }
+
+// HoldLeases makes the clients that have a backend of a bucket wait as if paused, or ends that. The pause of a bucket
+// does not stop such clients, so this is for backends that a node has granted before it learned of the pause.
+func (s *Server) HoldLeases(bucket string, hold bool) {
+	if g := (*serverGate)(s); g.state().heldLeases[bucket] != hold {
+		g.advance(func(st *gateState) {
+			held := map[string]bool{}
+			maps.Copy(held, st.heldLeases)
+			if held[bucket] = hold; !hold {
+				delete(held, bucket)
+			}
+			st.heldLeases = held
+		})
+	}
+}
+
+// leaseWaitReason returns why a client must not use its backend for now, or "".
+func (st *gateState) leaseWaitReason(bucket string, lease usage.Lease, standing backend.Standing) string {
+	switch {
+	case standing == backend.UnknownServer:
+		return "the new host name of bucket " + bucket + " cannot be resolved"
+	case !lease.Asked.IsZero() && st.heldLeases[bucket]:
+		return "an operator has paused bucket " + bucket
 	}
 	return ""
 }

@@ -1,20 +1,27 @@
 package session
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/resident"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // closeFormerServer declares that every connection that the node's clients hold leads to a former server.
 func (n *node) closeFormerServer() {
 	testwait.Pause(n.t.Context(), time.Millisecond)
-	n.srv.CloseFormerServers(resident.FormerServers{n.srv.Residents()[0].Login.Bucket: time.Now()})
+	r := *n.srv.Routing.Load()
+	b := *r.Buckets["b1"]
+	b.Places = new(backend.Places) // it has recorded no connection, so it judges them by their age
+	b.Places.Change(&backend.Target{Address: "192.0.2.1:1433"}, time.Now())
+	r.Buckets = maps.Clone(r.Buckets)
+	r.Buckets["b1"] = &b
+	n.srv.Routing.Store(&r)
 	testwait.Pause(n.t.Context(), time.Millisecond)
 }
 

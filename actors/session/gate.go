@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
@@ -24,12 +25,12 @@ import (
 // gateState is a snapshot of the routing and the pauses. Each change starts a new epoch.
 // Clients keep only the epoch's number, so that they do not keep an old mapping in memory.
 type gateState struct {
-	epoch     uint32
-	routing   *Routing
-	pauses    gate.Set
-	homes     Homes                   // the recorded buckets of moved tenants; nil if no move is recorded
-	misrouted map[resident.Names]bool // login names whose clients wait as if paused; see Server.HoldResidents
-	former    resident.FormerServers  // see Server.CloseFormerServers
+	epoch      uint32
+	routing    *Routing
+	pauses     gate.Set
+	homes      Homes                   // the recorded buckets of moved tenants; nil if no move is recorded
+	misrouted  map[resident.Names]bool // login names whose clients wait as if paused; see Server.HoldResidents
+	heldLeases map[string]bool         // by bucket id; see Server.HoldLeases
 	// lapsed reports whether the node may have been excluded from its fleet. It is
 	// nil without a fleet; see Server.WatchMembership.
 	lapsed func() bool
@@ -129,9 +130,10 @@ const defaultPauseWait = 30 * time.Second
 func (g *serverGate) Check(c *client.Profile, subject gate.Client, lease usage.Lease) client.Verdict {
 	st, lapsed := g.checkedState()
 	who := c.Client()
+	standing := st.routing.standingOf(who.Bucket, lease)
 	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.waitReason(&subject), Lapsed: lapsed}
 	if v.Pause == "" {
-		v.Pause = cmp.Or(g.gate.stranded.check(st, who), st.misroutedReason(who, subject.Others...))
+		v.Pause = cmp.Or(g.gate.stranded.check(st, who), st.misroutedReason(who, subject.Others...), st.leaseWaitReason(who.Bucket, lease, standing))
 	}
 	switch {
 	case v.Pause != "", st.serving == nil:
@@ -150,10 +152,6 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, lease usage.L
 	if who.Bucket == "" { // the login has not been routed yet
 		return v
 	}
-	if st.former.MayHave(who.Bucket, lease.Asked) {
-		v.Moved = "an upgrade has changed the server of bucket " + who.Bucket
-		return v
-	}
 	at, server := who.Bucket, r.serverOf(c, lease)
 	if to := r.mapping(who)(who.Database); to != "" && to != at {
 		v.Moved, v.To = fmt.Sprintf("the login for database %q is now routed to bucket %s", who.Database, to), to
@@ -166,6 +164,9 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, lease usage.L
 			v.To = ""
 			v.SameServer = false
 		}
+	}
+	if v.Moved == "" && standing == backend.FormerServer {
+		v.Moved = "bucket " + who.Bucket + " now has another server"
 	}
 	return v
 }

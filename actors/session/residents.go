@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 	"sluice.internal/sluice.git/actors/session/internal/login"
@@ -16,6 +17,7 @@ import (
 // Residents lists the process's connected clients: those whose logins have been routed, and those of the
 // console.
 func (s *Server) Residents() (all []resident.Client) {
+	routing := s.Routing.Load()
 	s.sessions.each(func(m member) {
 		who := m.conn.Client()
 		c := resident.Client{
@@ -26,7 +28,9 @@ func (s *Server) Residents() (all []resident.Client) {
 			return
 		}
 		c.Pooled = m.conn.Service().Traits().LeasesPerRequest
-		c.Leased = m.conn.Usage.Lease().Asked
+		lease := m.conn.Usage.Lease()
+		c.Leased = lease.Asked
+		c.OnFormerServer = routing.standingOf(who.Bucket, lease) == backend.FormerServer
 		for _, place := range m.conn.Pass.Subject().Others {
 			if !place.System() {
 				c.Entered = append(c.Entered, place.Name)
@@ -95,12 +99,6 @@ func (s *Server) DrainResident(c resident.Client, deadline time.Time) {
 // earlier call named. The map must not change afterwards.
 func (s *Server) HoldResidents(misrouted map[resident.Names]bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.misrouted = misrouted })
-}
-
-// CloseFormerServers lets no connection to a former server start work, apart from finishing its open transaction.
-// Clients that cannot give up such a connection are treated as after a move. The map must not change afterwards.
-func (s *Server) CloseFormerServers(former resident.FormerServers) {
-	(*serverGate)(s).advance(func(st *gateState) { st.former = former })
 }
 
 // misroutedReason returns why HoldResidents holds a client that has entered the given databases, or "".

@@ -5,6 +5,7 @@ import (
 	"time"
 	"unique"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
@@ -77,6 +78,8 @@ type Bucket struct {
 	Onlookers *Onlookers
 	// Server is the address of the bucket's server; "": it is not known.
 	Server string
+	// Places tells whether a connection leads to a former server; nil: none does.
+	Places *backend.Places
 	// FormerID is the id that the bucket had before it was renamed; "": none.
 	FormerID string
 	// PauseWait bounds how long a request waits for the end of a Pause, and LoginPauseWait how long a

@@ -34,6 +34,8 @@ type Client struct {
 
 	Leased time.Time // when it asked for the server connection that it holds; zero if it holds none
 	Pooled bool      // it uses transaction pooling
+
+	OnFormerServer bool // its connection leads to a server that its bucket no longer has
 }
 
 // Logins returns the client's login, and a copy for each database that it has entered. A console session

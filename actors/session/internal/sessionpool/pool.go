@@ -144,7 +144,7 @@ func (p *Pool) attach(c *backend.Conn) bool {
 	p.mu.Unlock()
 	if ok {
 		p.lease.SetUser(p.conn)
-		p.conn.Usage.AttachForSession(p.lease)
+		p.conn.Usage.AttachForSession(p.lease, c)
 	}
 	return ok
 }

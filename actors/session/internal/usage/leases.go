@@ -3,6 +3,7 @@ package usage
 import (
 	"time"
 
+	backends "sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 )
 
@@ -23,6 +24,7 @@ type backend struct {
 	flushedAt time.Duration // when the pending cost was last flushed; 0 means never
 
 	spid           uint16
+	place          backends.PlaceID
 	leases         uint8 // number of leases in the pending cost; at most flushCount
 	attached       bool
 	warm           bool
@@ -33,18 +35,19 @@ type backend struct {
 type leaseCost struct{ waited, held time.Duration }
 
 // Attach records that the client has a backend from now on. Detach adds the lease's times to the Account.
-func (m *Meter) Attach(l *bucket.Lease) { m.attach(l, true) }
+func (m *Meter) Attach(l *bucket.Lease) { m.attach(l, l.Conn, true) }
 
 // AttachForSession is Attach for a lease that outlives the client's connection. The lease's owner
-// must account for it with ChargeLease.
-func (m *Meter) AttachForSession(l *bucket.Lease) { m.attach(l, false) }
+// must account for it with ChargeLease. c is the lease's connection, which a dedicated lease does not have itself.
+func (m *Meter) AttachForSession(l *bucket.Lease, c *backends.Conn) { m.attach(l, c, false) }
 
-func (m *Meter) attach(l *bucket.Lease, charged bool) {
+func (m *Meter) attach(l *bucket.Lease, c *backends.Conn, charged bool) {
 	granted, waited := l.Held()
 	since := m.age(granted)
 	var spid uint16
-	if l.Conn != nil {
-		spid = l.Conn.SPID
+	var place backends.PlaceID
+	if c != nil {
+		spid, place = c.SPID, c.Place
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,6 +56,7 @@ func (m *Meter) attach(l *bucket.Lease, charged bool) {
 	b.chargeOnDetach = charged
 	b.warm = l.Warm
 	b.spid = spid
+	b.place = place
 	b.since = since
 	b.waited = waited
 }
@@ -64,8 +68,11 @@ func (m *Meter) Attached() bool {
 	return m.backend.attached
 }
 
-// Lease records when a client asked for its backend, and when it got it.
-type Lease struct{ Asked, Granted time.Time }
+// Lease records when a client asked for its backend, when it got it, and where the backend leads.
+type Lease struct {
+	Asked, Granted time.Time
+	Place          backends.PlaceID
+}
 
 // Lease returns the times of the backend that the client has, or zero if it has none.
 func (m *Meter) Lease() Lease {
@@ -75,7 +82,7 @@ func (m *Meter) Lease() Lease {
 		return Lease{}
 	}
 	granted := m.account.Born().Add(m.backend.since)
-	return Lease{Asked: granted.Add(-m.backend.waited), Granted: granted}
+	return Lease{Asked: granted.Add(-m.backend.waited), Granted: granted, Place: m.backend.place}
 }
 
 // Detach records that the client has no backend any more.

@@ -67,7 +67,7 @@ func TestLeaseOfASessionIsChargedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, a := newMeter()
 		l := &bucket.Lease{Granted: time.Now(), Waited: time.Millisecond}
-		m.AttachForSession(l)
+		m.AttachForSession(l, nil)
 		<-time.After(time.Second)
 		m.Detach(time.Now())
 		m.ChargeLease(l)

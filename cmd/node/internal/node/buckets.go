@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -54,6 +55,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	t.Connecting, t.LoggedIn = n.fleet.RecordServerPort, n.agreement.Servers.Track(b)
 	m := n.metrics.Bucket(b.ID)
 	p := n.newPool(b.ID, m, n.learnedFor(cfg, b))
+	t.Places = &p.places
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
 		Target: t, Warm: n.minIdleLogin(b), Metrics: m.Governor, Log: n.log.Logger, Panics: n.metrics.Sessions.Panics, FileCeiling: n.fileCeiling,
@@ -63,11 +65,15 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Holder: n.keytabs.Bucket(b), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),
 	}}
 	rb.CodeChanges, rb.Onlookers = &rb.pool.changes, &rb.pool.onlookers
+	rb.Places = t.Places
 	rb.setPauseFields(b)
 	gc.OnWaiting = rb.pool.inspector.SetOthersWait
 	gc.AwaitsInspection = rb.pool.inspector.Awaited
 	n.fleet.ConfigureGovernor(&gc, b)
 	rb.Governor = bucket.Spawn(n.sessions.System, gc, &n.workers, n.poller)
+	if n.pauses.BucketPaused(pause.BucketName{ID: rb.ID, FormerID: rb.FormerID}) { // a reload has added a bucket that the fleet has paused
+		_ = rb.Governor.Tell(bucket.Pause{})
+	}
 	n.fleet.Attach(b, rb.Governor, func() bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -89,6 +95,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 		return
 	}
 	t.Connecting, t.LoggedIn = n.fleet.RecordServerPort, n.agreement.Servers.Track(ch.New)
+	t.Places = rb.Places
 	changed := *rb
 	changed.target = t
 	changed.Username = ch.New.Username
@@ -104,6 +111,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 		changed.RecordServerChange(rb.Server, changed.addressChangedAt)
 	}
 	if ch.Address {
+		n.noteNewAddresses(t)
 		rb.pool.learned.server.Forget()
 	}
 	if ch.Reconnect() {
@@ -163,6 +171,7 @@ func (n *Node) statusBuckets() []status.Bucket {
 	shown := make([]status.Bucket, len(all))
 	for i, b := range all {
 		shown[i] = status.Bucket{ID: b.ID, Address: b.target.Address, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Disabled: b.Disabled, Traffic: b.Traffic, Code: &b.pool.code, Sessions: b.metrics.Session, Inspector: b.pool.inspector}
+		shown[i].FormerID, shown[i].Places = b.FormerID, b.Places
 		shown[i].Blockers = &b.pool.blockers
 		shown[i].Configured = b.target.Addresses()
 		if primary := shown[i].Gauges.Primary.Load(); primary != nil {

@@ -51,7 +51,6 @@ func (n *Node) announceDrain(sleep func(time.Duration)) {
 func (n *Node) hasClients() bool { return n.sessions.Connections() > 0 || n.fleet.Overlapping() }
 
 func (n *Node) finishDrain() (interrupted int) {
-	n.logBucketPauses()
 	return n.drain(lifecycle.FullDrainTimes(n.config().ShutdownTimeout), n.hasClients, func() bool { return false })
 }
 

@@ -42,7 +42,6 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/memlimit"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
-	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/upgrade"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/credential"
@@ -109,6 +108,7 @@ type Node struct {
 	cancelRun     context.CancelFunc
 	stop          chan struct{} // signaled when an operator requests a drain
 	blindAnalyzer bool
+	takesOver     bool // this is the new process of an upgrade
 	// closedAtServers is set by Close if the servers confirmed the end of all connections.
 	closedAtServers bool
 }
@@ -151,7 +151,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets, tls: new(clientTLS),
 		texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer, network: o.Network, lookupHost: o.LookupHost,
-		ledgerRecoveryTime: firstStartTime(cfg), dnsCache: new(dnscache.Cache), forcedTLS: forcedtls.New(o.Log.Logger),
+		ledgerRecoveryTime: firstStartTime(cfg), dnsCache: new(dnscache.Cache), takesOver: o.origin.Predecessor != nil, forcedTLS: forcedtls.New(o.Log.Logger),
 	}
 	n.metrics.RegisterPanics(o.Log.Logger)
 	n.files.limit = fileLimit()
@@ -233,6 +233,7 @@ func (n *Node) assemble(o Options) error {
 	n.fleet.Handle(clientcensus.Topic, census.Serve)
 	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names,
+		Replaced: func() bool { return n.life.Phase().Replaced() },
 		WithCredential: func(ctx context.Context) context.Context {
 			// Reuse the node's Kerberos account instead of loading the keytab again. Its cache keeps
 			// an outdated keytab from being retried until the domain locks the account.
@@ -251,6 +252,7 @@ func (n *Node) assemble(o Options) error {
 	n.agreement.CallEach, n.agreement.Reread = n.fleet.CallEach, n.routing.Reread
 	n.fleet.HandlePublic(agreement.Topic, n.agreement.ServeDigest)
 	n.fleet.HandlePublic(agreement.DetailTopic, n.agreement.ServeDetail)
+	n.fleet.Handle(routing.RefusalTopic, n.routing.ServeRefusal)
 	n.fleet.Handle(directorycopy.Topic, directorycopy.Handler(n.routing.Offered))
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: o.Version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
@@ -304,10 +306,7 @@ func (n *Node) open() error {
 	if err := n.fleet.Start(n.cfg); err != nil {
 		return err
 	}
-	err = n.routing.Join(n.runCtx, func(ctx context.Context, own directory.Offer) (*directory.Copy, error) {
-		return directorycopy.Fetch(ctx, n.fleet, own)
-	})
-	if err != nil {
+	if err := n.startRouting(); err != nil {
 		return err
 	}
 	n.background.Go(func() { n.pauses.Run(n.runCtx) })

@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"os"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -61,16 +60,5 @@ func TestPatientDrainReleasesOneBatchAtATime(t *testing.T) {
 		if got := n.Status().Sessions.DrainRecoverable(2, time.Now().Add(time.Hour)); got != want {
 			t.Errorf("%d clients are released, want %d", got, want)
 		}
-	}
-}
-
-func TestDrainLogsTheBucketPausesThatItEnds(t *testing.T) {
-	t.Parallel()
-	_, n := twoNodes(t, func(c *configs.Config) { c.Admin = nodetest.ConsoleConfig().Admin })
-	nodetest.Rows(t, n.Console(t, "admin"), "PAUSE bucket-001")
-	nodetest.Eventually(t, "the bucket is paused", func() bool { return n.Gauges().Paused.Load() == 1 })
-	n.End(func() { n.Drain() })
-	if !strings.Contains(n.Log.String(), "bucket pauses end") {
-		t.Error("the log does not mention the pause")
 	}
 }

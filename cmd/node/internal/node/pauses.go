@@ -26,12 +26,14 @@ func (n *Node) attachPauses() error {
 		o.Store = n.stateFile(name + ".pauses")
 	} else {
 		o.Store = n.fleet.Register("pauses")
+		o.Buckets.Shared = n.fleet.Register("bucket-pauses")
 		o.MovesStore = n.fleet.Register("moves")
 		o.MovesJournal = n.fleet.Register("moves-journal")
 		name = url.PathEscape(n.cfg.Gossip.ClusterName) + "-" + name // one fleet's moves must not reach another
 		o.List = n.stateFile(name + ".pause-list")
 	}
 	o.Copy, o.CopyJournal = n.stateFile(name+".moves"), n.stateFile(name+".moves-journal")
+	o.Buckets.Node, o.Buckets.File, o.Buckets.Enforce = n.cfg.Proxy.InstanceID, n.stateFile(name+".bucket-pauses"), n.enforceBucketPauses
 	return n.pauses.Attach(o)
 }
 
@@ -61,9 +63,30 @@ func (n *Node) pausedBuckets() (paused []string) {
 	return paused
 }
 
-// logBucketPauses warns of paused buckets at a shutdown, because those pauses are not saved.
-func (n *Node) logBucketPauses() {
-	if paused := n.pausedBuckets(); len(paused) > 0 {
-		n.log.Warn("bucket pauses end when the node stops", "buckets", paused)
+// enforceBucketPauses implements pause.BucketOptions.Enforce. It runs at least once a second, so it also repeats a
+// message that a governor has not accepted.
+func (n *Node) enforceBucketPauses(paused func(pause.BucketName) bool, unconfirmed bool) {
+	for _, rb := range n.bucketList() {
+		want := paused(pause.BucketName{ID: rb.ID, FormerID: rb.FormerID})
+		changed := rb.pool.paused.Swap(want) != want
+		if changed || want != (rb.metrics.Governor.Gauges.Paused.Load() == 1) {
+			_ = rb.Governor.Tell(pauseMessage(want))
+		}
+		if !changed {
+			continue
+		}
+		n.sessions.HoldLeases(rb.ID, want && unconfirmed)
+		if want {
+			n.log.Info("bucket paused", "bucket", rb.ID)
+		} else {
+			n.log.Info("bucket resumed", "bucket", rb.ID)
+		}
 	}
+}
+
+func pauseMessage(paused bool) bucket.Msg {
+	if paused {
+		return bucket.Pause{}
+	}
+	return bucket.Resume{}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/statement"
@@ -21,6 +22,8 @@ import (
 // pool holds the state that all sessions of a bucket share, whatever their route.
 type pool struct {
 	id         atomic.Pointer[string] // of the bucket; see Node.renameBuckets
+	paused     atomic.Bool            // the governor has been told to pause
+	places     backend.Places
 	metrics    *telemetry.BucketMetrics
 	statements *prepared.Store // shared by all sessions, because they share their backends
 	code       storedcode.Library

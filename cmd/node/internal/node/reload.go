@@ -94,12 +94,10 @@ func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, redis
 	p, err := prepareReload(n, consent)
 	n.metrics.CountReload(errors.Join(err, p.redis.Rejection))
 	n.status.ReloadRefused.Store(err != nil || p.redis.Rejection != nil)
-	unconfirmed, isRedirect := errors.AsType[routing.RedirectError](err)
+	_, isRedirect := errors.AsType[routing.RedirectError](err)
 	n.status.ReloadUnconfirmed.Store(isRedirect)
-	if isRedirect {
-		n.routing.Refuse(unconfirmed)
-	}
 	if err != nil {
+		n.routing.Refuse(err)
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
 		return r, nil, err
 	}

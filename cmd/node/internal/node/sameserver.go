@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -24,9 +25,6 @@ func identify(remote net.Addr, name string) serverIdentity {
 	return serverIdentity{netip.AddrPortFrom(ip, endpoint.Port()), strings.ToLower(name)}
 }
 
-// behindGateway reports whether a host is an Azure SQL server, many of which share an IP address.
-func behindGateway(host string) bool { return strings.Contains(strings.ToLower(host), ".database.") }
-
 // SameServers warns of buckets that have different addresses but reach the same server. That server
 // could get the sum of their limits. tried[i] is the result of TryServer for buckets[i].
 func SameServers(buckets []configs.EffectiveBucket, tried []Trial) (warnings []string) {
@@ -40,7 +38,7 @@ func SameServers(buckets []configs.EffectiveBucket, tried []Trial) (warnings []s
 				continue
 			case !x.endpoint.IsValid() || x.endpoint.Port() != y.endpoint.Port(), named && x.name != y.name:
 				continue
-			case x.endpoint == y.endpoint && (named || !behindGateway(a.Host) && !behindGateway(b.Host)):
+			case x.endpoint == y.endpoint && (named || !backend.IsGateway(a.Host) && !backend.IsGateway(b.Host)):
 				warnings = append(warnings, fmt.Sprintf("buckets %s and %s are the same server %s, which can get %s", a.ID, b.ID, x.endpoint, advice))
 			case named:
 				warnings = append(warnings, fmt.Sprintf("buckets %s and %s both report the server name %q; if they are one server, it can get %s", a.ID, b.ID, x.name, advice))

@@ -19,8 +19,9 @@ type Changes struct {
 	// FallBack is how many of the moved names have lost their own rule, and now match a more general
 	// one such as default_bucket. An incomplete file would cause the same change, so an operator must
 	// confirm this number.
-	FallBack int
-	examples []string
+	FallBack  int
+	examples  []string
+	fallbacks []Redirect // the first of those names
 }
 
 const maxExamples = 3
@@ -114,6 +115,9 @@ func (c *comparison) count(l configs.Login, from, to Destination) bool {
 		from.By == configs.ByRoute && !c.routes[sampleLogin(c.old.Router.Config().Routes[from.Route])]
 	if lost && c.next.servers[from.Bucket] != to.Server {
 		c.FallBack++
+		if len(c.fallbacks) < maxRemembered {
+			c.fallbacks = append(c.fallbacks, fallbackRedirect(l, from, to))
+		}
 		c.examples = append(c.examples, fmt.Sprintf("%s from %s (%s) to %s (%s)", describe(l), cmp.Or(from.Bucket, "no bucket"), from.By, to.Bucket, to.By))
 		slices.Sort(c.examples)
 		c.examples = c.examples[:min(len(c.examples), maxExamples)]

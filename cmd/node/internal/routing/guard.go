@@ -90,8 +90,10 @@ func (h History) withAddresses(old, next *Table) History {
 // guardState is immutable once it is stored.
 type guardState struct {
 	History
-	refusedFiles   []Redirect // why the last reload or upgrade was refused
-	refusedMapping []Redirect // why the directory's last read is not in effect
+	refusedFiles     []Redirect // why the last reload or upgrade was refused
+	refusedMapping   []Redirect // why the directory's last read is not in effect
+	refusedFallbacks []Redirect // the names that would have fallen back in a refused reload
+	applied          []Redirect // see refusalRecord.Applied
 }
 
 // Redirects returns the redirects that await a confirmation, and the recent ones that are in effect.
@@ -149,6 +151,12 @@ func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent, 
 	old, state := l.Table(), l.guard.Load()
 	if old.Router != next.Router {
 		all = addressRedirects(old, next, state.Addresses)
+		// A restart may have applied the rest of a refused change, so that no other bucket has the address any more.
+		for _, r := range inEffectIn(next, state.refusedFiles) {
+			if r.Name == "" && r.To != "" && !r.inEffect(old) && !slices.ContainsFunc(all, r.hasSameToken) && old.servers[r.From] != "" {
+				all = append(all, r)
+			}
+		}
 	}
 	scope, guarded := scopeOfChange(old, next), GuardingKey(old.Router.Config(), next.Router.Config()) == redirectsKey
 	if len(all) == 0 && scope.IsEmpty() {
@@ -187,8 +195,8 @@ type Plan struct {
 	refusedMapping RedirectError // why Table keeps the directory's previous mapping
 }
 
-// Plan reads the directory, and checks a reload to c. The caller must have called Lock. If the error is a
-// [RedirectError], and the operator has asked for the reload, the caller must pass it to Refuse.
+// Plan reads the directory, and checks a reload to c. The caller must have called Lock. If the operator has
+// asked for the reload, the caller must pass any error to Refuse.
 //
 // A directory with unconfirmed redirects is treated like an unreadable one, so that it cannot block an urgent change.
 func (l *Live) Plan(ctx context.Context, c *configs.Config, consent Consent) (Plan, error) {
@@ -215,24 +223,33 @@ func (l *Live) Plan(ctx context.Context, c *configs.Config, consent Consent) (Pl
 func (l *Live) check(ctx context.Context, next *Table, consent Consent) (p Plan, unconfirmed RedirectError, err error) {
 	if p.Table, p.Rerouted, err = Succeed(l.Table(), next, consent.Fallbacks); err == nil {
 		p.Redirects, unconfirmed = l.review(ctx, p.Table, consent)
+		return p, unconfirmed, nil
 	}
-	return p, unconfirmed, err
+	_, unconfirmed = l.review(ctx, next, consent)
+	return p, nil, FallbackError{err, p.Rerouted.fallbacks, unconfirmed}
 }
 
 // Refuse records why a reload or an upgrade was refused. The caller must have called Lock.
-func (l *Live) Refuse(why RedirectError) {
+func (l *Live) Refuse(why error) {
 	g := *l.guard.Load()
-	g.refusedFiles = why
+	if redirects, ok := errors.AsType[RedirectError](why); ok {
+		g.refusedFiles = redirects
+	} else if e, ok := errors.AsType[FallbackError](why); ok {
+		g.refusedFiles, g.refusedFallbacks = e.redirects, e.fallbacks
+	}
 	l.guard.Store(&g)
+	l.saveRefusal()
 }
 
 // Apply makes a plan's table the current one. The caller must Publish before it releases the lock.
 func (l *Live) Apply(p Plan) {
 	g := l.guardAfter(p)
 	g.History = g.withAddresses(l.Table(), p.Table)
-	g.refusedFiles = nil
+	g.refusedFiles, g.refusedFallbacks = nil, nil
+	g.applied = appliedAfter(g.applied, l.Table(), p)
 	l.guard.Store(&g)
 	l.commit(p.Table)
+	l.saveRefusal()
 }
 
 // guardAfter logs the redirects of a plan, and returns the state once the plan is in effect.

@@ -23,6 +23,8 @@ type Options struct {
 	Clients  Clients
 	Log      *slog.Logger
 	Names    Store // shares the directory's names with the fleet; nil without a fleet
+	// Replaced reports whether an upgrade has replaced this process. It may be nil.
+	Replaced func() bool
 	// WithCredential adds the node's Kerberos credential, if any, for a query of the directory. It is
 	// called with the lock held.
 	WithCredential func(context.Context) context.Context
@@ -44,17 +46,19 @@ type Live struct {
 	reloaded chan struct{} // wakes the refresh loop
 	rereader *directory.Rereader
 	unlisted directory.Unlisted
+
+	refusal        atomic.Pointer[refusalRecord] // the last one that was loaded or saved
+	refusalUnsaved bool                          // saving it has failed; guarded by updating
+	lastGood       *directory.State              // the saved copy, if Settle may need it
+	settled        atomic.Bool
 }
 
-// Open reads the directory at startup. In a fleet, the caller must also call Join.
+// Open reads the directory at startup. The caller must also call Join, and then Settle or SettleUpgrade.
 func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	state, err := (*directory.State)(nil).Next(ctx, c)
 	joining := o.Names != nil && (err != nil || state.IsNew())
-	if !joining {
-		if err != nil {
-			return nil, err
-		}
-		state.Commit(nil, o.Log)
+	if !joining && err != nil {
+		return nil, err
 	}
 	kept, keptErr := loadKept(c)
 	if keptErr != nil {
@@ -64,6 +68,11 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	l := &Live{
 		o: o, startupRouter: t.Router, startErr: err,
 		updating: newUpdateLock(), reloaded: make(chan struct{}, 1), rereader: directory.NewRereader(),
+	}
+	l.refusal.Store(new(refusalRecord))
+	l.loadRefusal(c)
+	if !joining && l.lastGood == nil {
+		state.Commit(nil, o.Log)
 	}
 	l.table.Store(t)
 	l.guard.Store(new(guardState))
@@ -275,6 +284,7 @@ func (l *Live) readDirectory(ctx context.Context) {
 	l.guard.Store(new(l.guardAfter(p)))
 	p.Table.Directory.Commit(t.Directory, l.o.Log)
 	l.table.Store(p.Table)
+	l.saveRefusal()
 	if p.Table.Mapping() != t.Mapping() {
 		l.publish(*l.o.Sessions.Routing.Load())
 	}

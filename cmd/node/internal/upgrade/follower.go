@@ -98,7 +98,6 @@ func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, er
 	if !f.reloadSucceeded {
 		f.reloadSucceeded = err == nil
 		f.eviction = eviction{f.findFormerServers(), time.Now().Add(f.config().ShutdownTimeout)}
-		f.sessions.CloseFormerServers(f.eviction.from)
 		for id := range f.eviction.from {
 			f.log.Warn("draining clients that hold connections to a former server", "bucket", id)
 		}
@@ -231,7 +230,7 @@ func (f *follower) scheduleDrains(clients []resident.Client, theirs verdicts) {
 
 // clientsToDrain describes each group of clients that the configuration of a new process would drain.
 func (f *follower) clientsToDrain(ctx context.Context, next *handover.Link) (groups []string, err error) {
-	clients, former := f.sessions.Residents(), f.findFormerServers()
+	clients := f.sessions.Residents()
 	theirs, err := askVerdicts(ctx, next, clients)
 	if err != nil {
 		return nil, err
@@ -243,7 +242,7 @@ func (f *follower) clientsToDrain(ctx context.Context, next *handover.Link) (gro
 		case v.Refusal != "":
 			refused++
 			why = v.Refusal
-		case former.MayHave(c.Login.Bucket, c.Leased), !c.Leased.IsZero() && v.Server != f.sessions.Judge(c.Login).Server:
+		case c.OnFormerServer, !c.Leased.IsZero() && v.Server != f.sessions.Judge(c.Login).Server:
 			moved++
 		}
 	}

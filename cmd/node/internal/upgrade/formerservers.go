@@ -15,5 +15,5 @@ type eviction struct {
 // mustDrain reports whether a client must be drained now. A client in transaction pooling is left alone until the
 // last review before the deadline, because it can stay connected if it releases the server connection in time.
 func (e eviction) mustDrain(c resident.Client, now time.Time) bool {
-	return e.from.MayHave(c.Login.Bucket, c.Leased) && (!c.Pooled || e.deadline.Sub(now) < reviewInterval)
+	return c.OnFormerServer && e.from.MayHave(c.Login.Bucket, c.Leased) && (!c.Pooled || e.deadline.Sub(now) < reviewInterval)
 }

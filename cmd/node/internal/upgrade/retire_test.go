@@ -34,8 +34,9 @@ func TestEvictionFromAFormerServer(t *testing.T) {
 		client      resident.Client
 		first, last bool
 	}{
-		"session pooling":     {resident.Client{Login: b, Leased: before}, true, true},
-		"transaction pooling": {resident.Client{Login: b, Leased: before, Pooled: true}, false, true},
+		"session pooling":     {resident.Client{Login: b, Leased: before, OnFormerServer: true}, true, true},
+		"transaction pooling": {resident.Client{Login: b, Leased: before, Pooled: true, OnFormerServer: true}, false, true},
+		"renamed host":        {resident.Client{Login: b, Leased: before}, false, false},
 		"released":            {resident.Client{Login: b, Pooled: true}, false, false},
 		"on the new server":   {resident.Client{Login: b, Leased: after}, false, false},
 		"another bucket":      {resident.Client{Leased: before}, false, false},

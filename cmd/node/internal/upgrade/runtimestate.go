@@ -2,11 +2,11 @@ package upgrade
 
 import (
 	"encoding/json"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 )
 
 // runtimeState holds the changes that operators have made on the console.
@@ -15,13 +15,16 @@ type runtimeState struct {
 	Disabled []string        `json:"disabled,omitempty"`
 	Pauses   json.RawMessage `json:"pauses"` // pauses of clients, as opposed to buckets
 	Moves    []byte          `json:"moves,omitempty"`
+	// BucketOrders replaces Paused, except for release 0.19.0, which omits and ignores it.
+	BucketOrders json.RawMessage `json:"bucket_orders,omitempty"`
 }
 
 func (c *Coordinator) runtimeState() runtimeState {
 	var s runtimeState
 	s.Pauses, s.Moves = c.status.Pauses.Export()
+	s.BucketOrders = c.status.Pauses.ExportBuckets()
 	for _, b := range c.status.Buckets() {
-		if b.Gauges.Paused.Load() == 1 {
+		if c.status.Pauses.BucketPaused(b.Name()) {
 			s.Paused = append(s.Paused, strings.ToLower(b.ID))
 		}
 		if b.Disabled.Load() {
@@ -32,16 +35,14 @@ func (c *Coordinator) runtimeState() runtimeState {
 }
 
 func (c *Coordinator) restore(s runtimeState) error {
+	paused := map[pause.BucketName]bool{}
 	for _, b := range c.status.Buckets() {
 		id := strings.ToLower(b.ID)
-		var order bucket.Msg = bucket.Resume{}
-		if slices.Contains(s.Paused, id) {
-			order = bucket.Pause{}
-		}
-		if err := b.Governor.Tell(order); err != nil {
-			return fmt.Errorf("bucket %s: %w", b.ID, err)
-		}
+		paused[b.Name()] = slices.Contains(s.Paused, id) || slices.Contains(s.Paused, strings.ToLower(b.FormerID))
 		b.Disabled.Store(slices.Contains(s.Disabled, id))
 	}
-	return c.status.Pauses.Import(s.Pauses, s.Moves)
+	if s.BucketOrders == nil {
+		c.status.Pauses.InheritBuckets(paused)
+	}
+	return errors.Join(c.status.Pauses.ImportBuckets(s.BucketOrders), c.status.Pauses.Import(s.Pauses, s.Moves))
 }

@@ -8,11 +8,11 @@ import (
 
 // checkAgreement returns an error if resuming the given buckets could split writes between servers. It
 // compares the routing settings of all nodes. A difference counts only if it affects one of these
-// buckets, and that bucket is paused.
-func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
+// buckets, and that bucket is paused on a node that the command resumes.
+func (o *operator) checkAgreement(about []status.Bucket, allNodes bool) *refusal.Error {
 	var paused []string
 	for _, b := range about {
-		if b.Gauges.Paused.Load() == 1 {
+		if b.Gauges.Paused.Load() == 1 || allNodes && o.status.Pauses.BucketPausedAnywhere(b.Name()) {
 			paused = append(paused, b.ID)
 		}
 	}

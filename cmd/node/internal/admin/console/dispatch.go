@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 	"sluice.internal/sluice.git/internal/startupkey"
 )
 
@@ -44,9 +45,9 @@ func (o *operator) dispatchCommand(st parsedStatement, a *session.ConsoleAnswer)
 	}
 	switch st.verb {
 	case "PAUSE":
-		return o.addLocalOnlyNote(o.pause(st.args))
+		return o.addLocalOnlyNote(o.pause(st.args, st.allNodes))
 	case "RESUME":
-		return o.addLocalOnlyNote(o.resume(st.args))
+		return o.addLocalOnlyNote(o.resume(st.args, st.allNodes))
 	case "DISABLE", "ENABLE":
 		return o.addLocalOnlyNote(o.disable(st))
 	case "RECONNECT":
@@ -143,7 +144,7 @@ func allBucketsMatch(all []status.Bucket, f func(*bucket.Gauges) bool) func() bo
 	}
 }
 
-func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
+func (o *operator) pause(args []token, allNodes bool) (status.Table, *refusal.Error) {
 	about, rest, err := o.buckets(args)
 	if err != nil {
 		return status.Table{}, err
@@ -152,6 +153,7 @@ func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, err
 	}
+	warning := o.orderBuckets(about, pause.BucketCommand{Pause: true, Fleet: allNodes})
 	if about, err = sendToGovernors(about, bucket.Pause{}); err != nil {
 		return status.Table{}, err
 	}
@@ -163,9 +165,9 @@ func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
 		case b.Gauges.Paused.Load() == 0:
 			return "not paused: another operator resumed the bucket in the meantime"
 		case n > 0:
-			return "paused, but " + strconv.FormatInt(n, 10) + " backends are " + stillInUse + ": SHOW BACKENDS " + b.ID + " lists their clients"
+			return "paused, but " + strconv.FormatInt(n, 10) + " backends are " + stillInUse + ": SHOW BACKENDS " + b.ID + " lists their clients" + warning
 		}
-		return "paused: no backend is open"
+		return "paused: no backend is open" + warning
 	}), nil
 }
 
@@ -184,7 +186,7 @@ func waitUntil(ctx context.Context, most time.Duration, f func() bool) {
 	}
 }
 
-func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
+func (o *operator) resume(args []token, allNodes bool) (status.Table, *refusal.Error) {
 	force := len(args) > 0 && args[len(args)-1].is("FORCE")
 	if force && len(args) == 1 { // a bucket may be named FORCE
 		_, unknown := o.bucket(args[0])
@@ -201,16 +203,17 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 		err = badCommand("unknown bucket %s", rest[0].text)
 	}
 	if err == nil && !force {
-		err = o.checkAgreement(about)
-	}
-	if err == nil {
-		about, err = sendToGovernors(about, bucket.Resume{})
+		err = o.checkAgreement(about, allNodes)
 	}
 	if err != nil {
 		return status.Table{}, err
 	}
+	warning := o.orderBuckets(about, pause.BucketCommand{Fleet: allNodes})
+	if about, err = sendToGovernors(about, bucket.Resume{}); err != nil {
+		return status.Table{}, err
+	}
 	waitUntil(o.ctx, inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
-	return bucketStateTable(about, func(status.Bucket) string { return "resumed" }), nil
+	return bucketStateTable(about, func(status.Bucket) string { return "resumed" + warning }), nil
 }
 
 // disable runs DISABLE and ENABLE, which reject or admit a bucket's new clients.

@@ -24,6 +24,8 @@ type parsedStatement struct {
 	fleet bool
 	where status.Filter
 	limit int
+
+	allNodes bool // this node has received the command as part of a FLEET command for all nodes
 }
 
 func (st parsedStatement) isCommand() bool { return len(st.all) > 0 && beginsCommand(st.all[0]) }

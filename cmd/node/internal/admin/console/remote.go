@@ -118,6 +118,9 @@ func (o *operator) serve(r request) (status.Table, *refusal.Error) {
 		o.log.Warn("console command denied", "command", st.verb, "user", o.user, "from", o.from)
 		return status.Table{}, &refusal.Error{Cause: refusal.NotAllowed, Detail: "its admin.token differs from that of the node that received the command; give all nodes the same token"}
 	}
+	// A previous process cannot tell a FLEET command from one that its serving process has passed on.
+	_, oneNode := st.where.Value("node")
+	st.allNodes = !oneNode && !o.status.Life.Phase().Replaced()
 	st.where = st.where.Without("node")
 	return o.execute(st, new(session.ConsoleAnswer))
 }

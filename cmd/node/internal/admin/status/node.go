@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/workload"
@@ -94,6 +95,8 @@ const (
 // Bucket is one bucket of a running node.
 type Bucket struct {
 	ID       string
+	FormerID string // the id before a rename, or else ID
+	Places   *backend.Places
 	Address  string // the server's address
 	Governor bucket.Ref
 	Gauges   *bucket.Gauges

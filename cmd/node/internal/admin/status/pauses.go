@@ -5,7 +5,11 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 )
+
+// Name identifies the bucket in its pauses.
+func (b Bucket) Name() pause.BucketName { return pause.BucketName{ID: b.ID, FormerID: b.FormerID} }
 
 func showPauses(_ context.Context, n *Node, _ Query) Table {
 	t := NewTable("kind", "name", "paused_by", "since", "active:i", "waiting:i", "holding:i", "problem", "unbuffered:i")

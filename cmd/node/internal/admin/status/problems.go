@@ -112,8 +112,11 @@ func (b Bucket) formerServerProblems() (all []Problem) {
 		return nil
 	}
 	for _, address := range census.FormerAddresses(b.Configured) {
+		if b.Places != nil && b.Places.IsFormerName(address) {
+			continue
+		}
 		all = append(all, Problem{Kind: "reload", Text: fmt.Sprintf(
-			"clients of bucket %s still use its former server %s, and can write there. In FLEET SHOW BACKENDS, KILL those that have held a connection since before the reload", b.ID, address)})
+			"clients of bucket %s still hold connections to its former server %s, where they can only finish an open transaction. FLEET SHOW BACKENDS lists them", b.ID, address)})
 	}
 	return all
 }

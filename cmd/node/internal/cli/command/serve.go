@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/crashes"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/memlimit"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/statedir"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/limits/redisledger"
 )
@@ -107,6 +108,9 @@ func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, no
 	log := p.logQueue.logger(cfg.Log)
 	redisledger.LogClient(log.Logger)
 	p.log = log.Logger
+	if err := statedir.Create(cfg); err != nil {
+		log.Error("failed to create a state directory, so pauses do not survive a restart; set limits.state_dir", "err", err)
+	}
 	p.crashes = crashes.New(node.CrashDir(cfg), log.Logger)
 	return cfg, node.Options{
 		Log: log, Memory: memlimit.New(log.Logger), Version: programVersion(), Read: read, Sockets: given, Next: p.startSuccessor, Crashes: p.crashes,

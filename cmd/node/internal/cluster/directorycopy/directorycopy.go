@@ -29,8 +29,6 @@ const (
 	maxTransfers = 16 // unfinished transfers that a node remembers
 
 	searchTimeout = 10 * time.Second // for any other node to respond
-	retryInterval = 100 * time.Millisecond
-	offerTimeout  = 3 * time.Second
 	fetchTimeout  = 30 * time.Second // for the transfers from all nodes together
 )
 
@@ -96,26 +94,11 @@ func Fetch(ctx context.Context, f Fleet, own directory.Offer) (*directory.Copy, 
 	return nil, failures
 }
 
-// askForOffers calls the other nodes. A node that has just started needs a moment to find them.
+// askForOffers calls the other nodes.
 func askForOffers(ctx context.Context, f Fleet) []fleet.Result {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	responded := func(r fleet.Result) bool {
-		return len(r.Reply) > 0 || errors.Is(r.Err, fleet.ErrOlderVersion) || errors.Is(r.Err, fleet.ErrUntrusted)
-	}
-	for {
-		attempt, cancel := context.WithTimeout(ctx, offerTimeout)
-		results := slices.DeleteFunc(f.CallAll(attempt, Topic, []byte{askOffer}), func(r fleet.Result) bool { return r.Self })
-		cancel()
-		if slices.ContainsFunc(results, responded) || !slices.ContainsFunc(results, func(r fleet.Result) bool { return r.Err != nil }) {
-			return results
-		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
-			return nil
-		}
-	}
+	return fleet.AskOthers(ctx, f.CallAll, Topic, []byte{askOffer})
 }
 
 func download(ctx context.Context, f Fleet, node fleet.Result) (data []byte, _ error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,8 +38,9 @@ type Options struct {
 	Copy, CopyJournal Store
 	// List is the file that lists the pauses of applications and addresses, which Copy omits. It is
 	// nil on a standalone node.
-	List Store
-	Log  *slog.Logger
+	List    Store
+	Buckets BucketOptions
+	Log     *slog.Logger
 	// Vacate closes the node's idle connections in a database, and returns when they are closed.
 	Vacate func(database string)
 	// KeepVacant keeps buckets from opening min_idle connections in a database for some seconds.
@@ -59,7 +61,8 @@ type Pauses struct {
 	o           Options
 	store       sharedStore
 	copy        localCopy
-	dropped     droppedPauseLog
+	list        pauseList
+	buckets     bucketPauses
 	quarantines quarantineCache
 	origins     origins
 	record      atomic.Pointer[record]
@@ -94,12 +97,12 @@ func (p *Pauses) Attach(o Options) error {
 	p.store.checkpoint.store = o.MovesStore
 	p.store.journal.store = o.MovesJournal
 	p.copy.checkpoint, p.copy.journal = o.Copy, o.CopyJournal
-	p.dropped.store = o.List
+	p.list.store = o.List
 	limit := cmp.Or(o.journalLimit, maxJournal)
 	p.store.backlog.limit, p.copy.backlog.limit = limit, limit
 	ctx := context.Background()
 	saved, err := p.copy.load(ctx)
-	if err != nil && o.Fleet.Alone() {
+	if err = errors.Join(err, p.attachBuckets(ctx)); err != nil && o.Fleet.Alone() {
 		return fmt.Errorf("limits.state_dir: %w", err)
 	} else if err != nil {
 		o.Log.Warn("failed to read the saved record of moves; using the fleet's", "err", err)
@@ -220,11 +223,15 @@ func (p *Pauses) poll(ctx context.Context) error {
 	} else {
 		storeErr = p.update(ctx, record{})
 	}
+	if storeErr == nil {
+		storeErr = p.shareBuckets(ctx)
+	}
 	var peers peerCounts
 	catchingUp := member && !p.current.Load()
-	if catchingUp || storeErr != nil && (p.snapshot().pauses.activeCount() > 0 || len(p.quarantinedTenants()) > 0) {
+	if catchingUp || storeErr != nil && p.holdsClients() {
 		peers = p.exchange(ctx, storeTimeout, nil).peers()
 	}
+	_ = p.saveBuckets(ctx) // it logs a failure
 	if member {
 		p.settleInherited(ctx)
 	}
@@ -237,7 +244,16 @@ func (p *Pauses) poll(ctx context.Context) error {
 	if !catchingUp {
 		return nil
 	}
+	if storeErr == nil || peers.current+peers.unsupported > 0 {
+		p.adopt(ctx, record{pauses: p.list.restore(ctx, p.o.Log, p.snapshot().pauses)})
+	}
 	return p.finishCatchUp(doubts, storeErr, peers)
+}
+
+// holdsClients reports whether a pause or a quarantine is in force.
+func (p *Pauses) holdsClients() bool {
+	return p.snapshot().pauses.activeCount() > 0 || len(p.quarantinedTenants()) > 0 ||
+		slices.ContainsFunc(p.bucketSnapshot(), func(o bucketOrder) bool { return o.Paused })
 }
 
 // finishCatchUp decides whether a poll has obtained all pauses and moves. If so, it marks the node as
@@ -322,9 +338,7 @@ func (p *Pauses) adopt(ctx context.Context, news record) record {
 	if err := p.copy.save(ctx, p.snapshot); err != nil {
 		p.o.Log.Error("failed to save the record of moves in limits.state_dir", "err", err)
 	}
-	if p.current.Load() {
-		p.dropped.update(ctx, p.o.Log, p.snapshot)
-	}
+	p.list.update(ctx, p.o.Log, p.snapshot)
 	return now
 }
 

@@ -65,6 +65,8 @@ type exchangeRequest struct {
 	About  session.Pause `json:"about,omitzero"`
 	// Page limits the moves in the reply. Releases before 0.9 omit and ignore it.
 	Page *pageRequest `json:"page,omitempty"`
+	// Buckets has the orders about buckets. Release 0.19.0 omits and ignores it.
+	Buckets bucketOrders `json:"buckets,omitempty"`
 }
 
 // pageRequest asks for the moves in the leaves of the hash tree that differ from the caller's. Outline has the
@@ -86,7 +88,8 @@ type exchangeReply struct {
 	// Next is the pageRequest.From with which to get more moves, or 0 if there are none.
 	Next int `json:"next,omitempty"`
 	// Why the node quarantines the tenant in exchangeRequest.About, if that tenant is not paused.
-	Held string `json:"held,omitempty"`
+	Held    string       `json:"held,omitempty"`
+	Buckets bucketOrders `json:"buckets,omitempty"` // as in exchangeRequest
 }
 
 // stateReply is the reply to topicState, whose request is either empty or a state to merge.
@@ -106,6 +109,7 @@ func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) (
 	}
 	reply := exchangeReply{Current: p.isCurrent()}
 	r := p.adopt(ctx, news)
+	reply.Buckets = p.mergeBuckets(request.Buckets)
 	if home, moved := r.moves.home(request.About); moved {
 		reply.Held = p.o.Sessions.Routing.Load().Misroutes(request.About, home)
 	}
@@ -169,7 +173,10 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 	if len(about) == 1 {
 		only = about[0]
 	}
-	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, only, &pageRequest{own.moves.outline(), from}})
+	request, _ := json.Marshal(exchangeRequest{
+		Record: record{own.pauses, moves{}.with(news...)}.encoded(), Digest: own.moves.digest, About: only,
+		Page: &pageRequest{own.moves.outline(), from}, Buckets: p.bucketSnapshot(),
+	})
 	results := p.call(ctx, within, topicExchange, request)
 	a := exchangeResults{about, results, make([]exchangeReply, len(results))}
 	var older []fleet.Result
@@ -187,6 +194,7 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 			var theirs record
 			if theirs, err = a.replies[i].Record.decode(); err == nil {
 				p.adopt(ctx, theirs)
+				p.mergeBuckets(a.replies[i].Buckets)
 			}
 		}
 		results[i].Err = err

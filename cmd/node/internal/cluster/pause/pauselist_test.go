@@ -2,13 +2,15 @@ package pause
 
 import (
 	"log/slog"
+	"math"
+	"strconv"
 	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session"
 )
 
-func TestColdRestartKeepsOrLogsEveryPause(t *testing.T) {
+func TestColdRestartKeepsEveryPause(t *testing.T) {
 	w := &world{t: t}
 	var disk, list []byte
 	var n *testNode
@@ -17,7 +19,7 @@ func TestColdRestartKeepsOrLogsEveryPause(t *testing.T) {
 		var log strings.Builder
 		w.nodes = nil
 		n = w.startOn("a", &disk, everythingOn("old"))
-		n.dropped.store = memoryFile{w, &list}
+		n.list.store = memoryFile{w, &list}
 		n.o.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		wantPaused(t, wantInForce, n.polled().polled())
 		if got := strings.Count(log.String(), "pause dropped"); got != len(wantDropped) {
@@ -41,8 +43,20 @@ func TestColdRestartKeepsOrLogsEveryPause(t *testing.T) {
 	restart(4)
 	w.pauses = nil
 	w.noRedis = true
-	restart(2) // without a reply from the fleet, no pause is known to be lost
+	restart(2) // without a reply from the fleet, the node does not know which pauses have ended
 	w.noRedis = false
-	restart(2, "billing", "192.0.2.1")
-	restart(2)
+	restart(4)
+
+	billing := session.Pause{Kind: session.PauseApplication, Name: "billing"}
+	n.Resume(t.Context(), ResumeCommand{Names: []session.Pause{billing}})
+	w.pauses = nil
+	restart(3)
+
+	// The fleet has ended so many pauses since then that it may have forgotten the end of this one.
+	var ended state
+	for i := range maxResumed {
+		ended = append(ended, entry{Pause: session.Pause{Kind: session.PauseApplication, Name: strconv.Itoa(i)}, Serial: math.MaxInt32<<16 + int64(i), Resumed: true})
+	}
+	w.pauses = ended.encode()
+	restart(2, "192.0.2.1")
 }

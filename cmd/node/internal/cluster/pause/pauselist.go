@@ -1,0 +1,73 @@
+package pause
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+)
+
+// pauseList saves the pauses of applications and addresses, which the node's saved record (localCopy) omits. Their
+// ends are eventually forgotten, so the list is merged only once the node knows what the fleet remembers.
+type pauseList struct {
+	store Store // nil on a standalone node, which keeps all pauses
+
+	mu       sync.Mutex
+	restored bool  // the list from before the restart has been read
+	saved    state // the content of the store
+	failing  bool  // the last write failed
+}
+
+// restore returns the entries from before the restart that the fleet may have lost. Only its first call returns any.
+// It drops a pause whose end the fleet may have forgotten.
+func (l *pauseList) restore(ctx context.Context, log *slog.Logger, fleet state) (lost state) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.store == nil || l.restored {
+		return nil
+	}
+	l.restored = true
+	b, err := l.store.Load(ctx)
+	var before record
+	if err == nil {
+		before, err = decodeRecord(b)
+	}
+	if err != nil {
+		log.Warn("failed to read the list of pauses from before the restart", "err", err)
+	}
+	l.saved = before.pauses
+	for _, e := range before.pauses {
+		if _, known := fleet.find(e.Pause); known || e.Resumed || !fleet.mayHaveForgotten(e.Serial) {
+			lost = append(lost, e)
+		} else {
+			log.Warn("pause dropped in a restart; run PAUSE again if it is still needed", "kind", e.Kind, "name", e.Name, "by", e.By, "since", e.At)
+		}
+	}
+	return lost
+}
+
+// mayHaveForgotten reports whether s may have dropped the end of a pause with the given serial number.
+func (s state) mayHaveForgotten(serial int64) bool {
+	oldest := slices.IndexFunc(s, func(e entry) bool { return e.Resumed })
+	return len(s)-s.activeCount() >= maxResumed && s[oldest].Serial > serial
+}
+
+// update saves the pauses of applications and addresses, and their ends. It does nothing before restore.
+func (l *pauseList) update(ctx context.Context, log *slog.Logger, latest func() record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.restored {
+		return
+	}
+	listed := slices.DeleteFunc(slices.Clone(latest().pauses), func(e entry) bool { return isTenant(e.Pause) })
+	if listed.equal(l.saved) {
+		return
+	}
+	_, err := l.store.Swap(ctx, nil, record{pauses: listed}.encode())
+	if err == nil {
+		l.saved = listed
+	} else if !l.failing {
+		log.Warn("failed to save the list of pauses in limits.state_dir", "err", err)
+	}
+	l.failing = err != nil
+}
