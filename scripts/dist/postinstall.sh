@@ -15,7 +15,7 @@ if [ "${1:-}" = 1 ] || { [ "${1:-}" = configure ] && [ -z "${2:-}" ]; }; then
     fi
     exit 0
   fi
-  echo "sluice: now name your SQL Server: sluice init --admin-token --dir /etc/sluice"
+  echo "sluice: now name your SQL Server: sluice init --dir /etc/sluice"
   echo "sluice: then: systemctl enable --now sluice"
 else
   echo "sluice: a running node keeps the old version until you run: sluice upgrade --keep-clients"
