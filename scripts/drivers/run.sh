@@ -55,9 +55,16 @@ go_suite() {
 
 # java_suite DRIVER [PREFIX...]: compiles the suite first, if it has changed.
 java_suite() {
-  local dir=$here/jdbc
+  local dir=$here/jdbc driver=$1 jar; shift
   alone java_build "$dir" || return 2
-  java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$dir/target/classes:$dir/target/lib/*" drivers.Main "$@"
+  local libraries="$dir/target/lib/*"
+  if [ "$driver" = jdbc-11.2 ]; then # the same cases, with the old driver in place of the current one
+    driver=jdbc libraries="$dir/target/old/*"
+    for jar in "$dir"/target/lib/*.jar; do
+      [[ $jar == */mssql-jdbc-* ]] || libraries+=":$jar"
+    done
+  fi
+  java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$dir/target/classes:$libraries" drivers.Main "$driver" "$@"
 }
 
 java_build() {
@@ -118,7 +125,7 @@ run_suite() {
     msodbc) msodbc_suite "$@" ;;
     tedious | mssql) node_suite "$suite" "$@" ;;
     freetds) "$python" "$here/freetds/main.py" "$@" ;;
-    jdbc | jtds | r2dbc | vertx) java_suite "$suite" "$@" ;;
+    jdbc | jdbc-11.2 | jtds | r2dbc | vertx) java_suite "$suite" "$@" ;;
     tiberius) tiberius_suite "$@" ;;
     odbc) "$python" "$here/odbc/main.py" "$@" ;;
     dotnet) dotnet_suite "$@" ;;

@@ -19,11 +19,11 @@ import (
 func TestDriversGoOnAfterARestart(t *testing.T) {
 	needsEmbedded(t, "it starts its own server with fixed logins and databases")
 	suites := driverSuites(driversPython(t))
-	for _, name := range []string{"dotnet", "jdbc"} {
+	for name, needs := range map[string]string{"dotnet": "dotnet", "jdbc": "jdbc", "jdbc-11.2": "jdbc"} {
 		for _, encrypt := range []string{"off", "on"} {
 			t.Run(name+"/encrypt="+encrypt, func(t *testing.T) {
 				t.Parallel()
-				suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == name })].require(t)
+				suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == needs })].require(t)
 				r := startRestartableNode(t)
 				dsn := fmt.Sprintf("tds://%s:%s@%v/app1?database2=app2&encrypt=%s", nodetest.User, nodetest.Password, r.node.TDS(), encrypt)
 				out, err := r.runWithRestarts(driverCases(t, dsn, name, "restart/"))
