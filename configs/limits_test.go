@@ -59,6 +59,16 @@ func TestRulesWithWildcardsAreIndexed(t *testing.T) {
 	}
 }
 
+func TestRepeatedRoutesAreIndexedOnce(t *testing.T) {
+	t.Parallel()
+	distinct := []Route{{Database: "a"}, {Database: "a", Bucket: "b1", ReadOnly: new(true)}, {Database: "a", Bucket: "b1"}}
+	r := NewRouter(&Config{Routes: slices.Repeat(distinct, 100)})
+	got := r.routes.rules[ruleKey{0, wholeName, "a"}]
+	if !slices.Equal(got, []int{0, 1, 2}) {
+		t.Errorf("the index has the routes %v", got)
+	}
+}
+
 func TestRuleIndexFindsTheFirstMatch(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"unicode"
@@ -50,6 +51,10 @@ func NewRouter(c *Config) *Router {
 	r.routes = newRuleIndex(len(c.Routes), 4, func(i, field int) string {
 		route := &c.Routes[i]
 		return [...]string{route.Database, route.User, route.ServerName, route.AppName}[field]
+	})
+	r.routes.dropRepeats(func(i int) string {
+		route := &c.Routes[i]
+		return fmt.Sprint(route.Bucket == "", or(route.ReadOnly, false), or(route.ReadOnly, true))
 	})
 	r.users = newRuleIndex(len(c.Users), 1, func(i, _ int) string { return c.Users[i].User })
 	r.tenants = newRuleIndex(len(c.Fairness.Tenants), 1, func(i, _ int) string { return c.Fairness.Tenants[i].Tenant })

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -88,6 +89,26 @@ func newRuleIndex(count, fields int, pattern func(rule, field int) string) *rule
 		}
 	}
 	return x
+}
+
+// dropRepeats removes each rule that can never be the first to match, because an earlier one has the same patterns
+// and other conditions. conditions describes everything else that a caller of first tests.
+func (x *ruleIndex) dropRepeats(conditions func(rule int) string) {
+	for key, rules := range x.rules {
+		if len(rules) == 1 {
+			continue
+		}
+		seen := map[string]bool{}
+		x.rules[key] = slices.DeleteFunc(rules, func(i int) bool {
+			id := conditions(i)
+			for _, p := range x.patterns[i*x.fields:][:x.fields] {
+				id += fmt.Sprintf(" %t %q", p == nil, string(p))
+			}
+			repeated := seen[id]
+			seen[id] = true
+			return repeated
+		})
+	}
 }
 
 // first returns the first rule whose patterns match values and for which accept returns true, or

@@ -81,7 +81,8 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 	f := findings{warnings: slices.Concat(routing.AliasFallbacks(router), cfg.Warnings, routing.DeadRoutes(router), accounts.Warnings(), node.CertificateWarnings(cfg))}
 	f.passed = reserveNotes(cfg)
 	failure := f.checkDirectory(ctx, router, connect, verbose)
-	if failure != nil && cfg.Directory.File != "" {
+	isUpgradeStep := connect && errors.Is(failure, configs.ErrEncoding) // one run should list all such steps
+	if failure != nil && cfg.Directory.File != "" && !isUpgradeStep {
 		return failure
 	}
 	if failure != nil {

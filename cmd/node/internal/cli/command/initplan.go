@@ -67,8 +67,11 @@ func (p *plan) add(c connstring.Connection, source string) {
 	if p.byServer == nil {
 		p.byServer = map[string]*plannedBucket{}
 	}
-	b := new(plannedBucket)
-	p.buckets = append(p.buckets, b)
+	b := p.byServer[serverKey(c.Server)]
+	if b == nil {
+		b = new(plannedBucket)
+		p.buckets = append(p.buckets, b)
+	}
 	for _, s := range []connstring.Server{c.Server, c.FailoverPartner} {
 		switch other := p.byServer[serverKey(s)]; {
 		case s == connstring.Server{}, other == b:

@@ -15,7 +15,7 @@ func TestPortTitles(t *testing.T) {
 			t.Errorf("%s: %+v, %v", title, entries, err)
 		}
 	}
-	entries, err := ReadFile(strings.NewReader("Server;Port;Listener Port\nsql1;1500;1600\n"))
+	entries, err := ReadFile(strings.NewReader("Server;Port;Listener Port\nsql1;1500.0;1600\n"))
 	if err != nil || entries[1].Server.Port != 1500 {
 		t.Errorf("the title Port does not take precedence: %+v, %v", entries, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -301,6 +302,9 @@ func (t table) stringFromColumns(cells []cell) (string, error) {
 		if keyword := t.keywords[i]; keyword != "" && !c.isNull() && (keyword != "server" || i == t.column) {
 			s[keyword] = c.text
 		}
+	}
+	if port, isNumber := portIn(s["port"]); isNumber { // a spreadsheet or firewall list may write 1433.0 or 1433/tcp
+		s["port"] = strconv.Itoa(port)
 	}
 	return s.text(), nil
 }
