@@ -58,7 +58,7 @@ func TestEveryFileInAnotherEncodingIsNamed(t *testing.T) {
 func TestBinarySecretsAreNotDecoded(t *testing.T) {
 	t.Parallel()
 	secret := saveTempFile(t, "secret", "p\xe4ss\r\n")
-	c := mustParse(t, oneBucket, "redis: {addr: 'r:1', password_file: '"+secret+"'}\nadmin: {token_file: '"+secret+"'}")
+	c := mustParse(t, oneBucket, "redis: {addr: 'r:1', password_file: '"+secret+"'}\nadmin: {token_file: '"+secret+"'}", gossipKey)
 	if c.Redis.Password != "p\xe4ss" || c.Admin.Token != "p\xe4ss" {
 		t.Errorf("Redis password %q, token %q", c.Redis.Password.Reveal(), c.Admin.Token.Reveal())
 	}

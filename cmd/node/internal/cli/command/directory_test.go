@@ -22,6 +22,8 @@ func TestCommandsReadTheDirectory(t *testing.T) {
 		{"check", "b,b1\na,\n", "sample: \"a\" in no bucket, \"b\" in b1\ndirectory: names per bucket: b1 1\n"},
 		{"check", "[a],b1\n", `tenants.csv: names such as "[a]"`},
 		{"takeover", "", "tenants.csv: no entries"},
+		{"check", "a,b1\n\xb3\xf3d\x9f,b1\n", "tenants.csv: line 2 has an invalid character, or another encoding: save the file as UTF-8"},
+		{"takeover", "a,b1\n\xb3\xf3d\x9f,b1\n", "tenants.csv: line 2 has an invalid character, or another encoding: save the file as UTF-8"},
 	} {
 		buckets := []byte("buckets: [{id: b1, host: 127.0.0.1, max_connections: 1}]\n")
 		if err := errors.Join(os.WriteFile(config, buckets, 0o600), os.WriteFile(file, []byte(tt.csv), 0o600), os.Chtimes(file, past, past)); err != nil {
