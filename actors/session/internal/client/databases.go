@@ -2,28 +2,27 @@ package client
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync"
 
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxCreatedDatabaseChecks limits how many of the databases that one request creates are checked
-// for being on the wrong server. Each check may wait for the tenant directory.
-const maxCreatedDatabaseChecks = 4
-
 // BeforeDatabaseChange runs before a request that may create, drop, rename, restore or alter a
 // database or login. It closes the idle connections that would block the request, and retires those
-// of a changed login, until the request ends. It also warns if a database is created on the wrong
-// server. It may block for a bounded time.
+// of a changed login, until the request ends. If the request creates a database on the wrong
+// server, it only returns an error, and the request must not run. It may block for a bounded time.
 //
 // The first argument is the client's current database, or "" for the login's database. If whole is
-// false, payload is only the start of the request. If pipelined is true, another response is in
-// progress, so warnings go only to the log.
-func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole, pipelined bool) {
+// false, payload is only the start of the request.
+func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole bool) *refusal.Error {
 	exclusive, created, logins := statement.Affected(typ, payload, whole, c.Version())
+	why := c.CheckNewDatabases(created)
+	if why != nil {
+		return why
+	}
 	if c.host.Vacate != nil && len(exclusive)+len(logins) > 0 {
 		if ended := c.host.changes.begin(c, logins); ended != nil {
 			lateDatabases, lateLogins := statement.LateChanges(typ, payload, whole, c.Version())
@@ -31,9 +30,21 @@ func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byt
 			vacateDatabases(&c.Profile, exclusive, lateDatabases, in, ended)
 		}
 	}
-	if c.host.Misplaced != nil {
-		warnOfMisplaced(&c.Profile, &c.Wire, created, !pipelined)
+	return nil
+}
+
+// CheckNewDatabases returns an error unless the databases that a request creates belong on the client's server.
+func (c *Conn) CheckNewDatabases(created []string) *refusal.Error {
+	if len(created) == 0 || c.host.CheckNewDatabases == nil {
+		return nil
 	}
+	why := c.host.CheckNewDatabases(&c.Profile, created)
+	if why == nil {
+		return nil
+	}
+	who := c.Client()
+	c.host.Log.Warn("refused CREATE DATABASE", "bucket", who.Bucket, "user", who.User, "app", who.App, "err", why)
+	return why.At(c.host.Node, who.Bucket)
 }
 
 // maxUncommittedLogins limits the changed logins that are remembered until a transaction ends.
@@ -129,25 +140,6 @@ func vacateDatabases(c *Profile, databases, late []string, in string, ended <-ch
 		}
 		if database != "" {
 			c.host.Vacate(c.Bucket().ID, database, "", ended, reuse)
-		}
-	}
-}
-
-// warnOfMisplaced logs a warning if the client creates a database on one server, but logins to that
-// database are routed to another. If notify is set, the client also gets the warning, as a message
-// at the start of its response.
-func warnOfMisplaced(c *Profile, w *Wire, created []string, notify bool) {
-	for _, database := range created[:min(len(created), maxCreatedDatabaseChecks)] {
-		home := c.host.Misplaced(c, database)
-		if home == "" {
-			continue
-		}
-		who := c.Client()
-		c.host.Log.Warn("CREATE DATABASE runs on another server than the database is routed to",
-			"database", database, "bucket", who.Bucket, "routed_to", home, "user", who.User, "app", who.App)
-		if notify {
-			w.sendInfo(fmt.Sprintf("Sluice: CREATE DATABASE %q runs on bucket %s, but that database is routed to bucket %s, where it will not be found. Create it there, or route this application by user or server name.",
-				database, who.Bucket, home))
 		}
 	}
 }

@@ -60,9 +60,9 @@ type Host struct {
 	Vacate func(bucket, database, login string, ended <-chan struct{}, reuse bool)
 	// OneClient reports whether a single client is connected, and no other node or process can have any. It may be nil.
 	OneClient func() bool
-	// Misplaced returns the bucket of a database that a client creates, if that bucket's server
-	// differs from the client's. It may be nil, and may wait for a bounded time.
-	Misplaced func(c *Profile, database string) (bucket string)
+	// CheckNewDatabases returns an error unless the databases that a client creates belong on the client's server.
+	// It may be nil, and may wait for a bounded time.
+	CheckNewDatabases func(c *Profile, databases []string) *refusal.Error
 	// Releasing returns an error while the node cannot serve and its clients should go elsewhere. It may be
 	// nil; see session.Server.Releasing.
 	Releasing func() *refusal.Error

@@ -199,16 +199,6 @@ func (w *Wire) endWithError(packets []byte, e *refusal.Error) []byte {
 	return w.fatalPackets(w.AppendRefusal(payload[:len(payload)-size], e), done.Kind)
 }
 
-// sendInfo sends a message ahead of the response, as SQL Server does for RAISERROR WITH NOWAIT: in
-// packets that need not be full, and that do not end the response.
-func (w *Wire) sendInfo(text string) {
-	info := tds.ServerError{State: 1, Text: text, Server: w.profile.host.Node, Line: 1}
-	packets := w.Packets(info.Append(nil, w.profile.hello.version))
-	last := (len(packets) - 1) / int(w.profile.packetSize) * int(w.profile.packetSize)
-	packets[last+1] &^= byte(tds.StatusEOM)
-	_ = w.Forward(packets, false) // after an error, writing the rest of the response fails too
-}
-
 // TimedOut reports whether a timeout has cancelled the running request. Forward then needs all
 // packets of the final DONE token in one call; see relay.Tail.
 func (w *Wire) TimedOut() bool { return w.timeoutError.Load() != nil }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
@@ -50,6 +51,11 @@ func (p *Pool) Receive(m client.Message) bool {
 
 // forwardRequest forwards a request that has passed the pause gate.
 func (p *Pool) forwardRequest(m client.Message) bool {
+	h := m.Header
+	why := p.conn.BeforeDatabaseChange("", h.Type, m.Packet[tds.HeaderSize:h.Length], h.EOM())
+	if why != nil && h.Status&tds.StatusIgnore == 0 {
+		return p.refuseUnsent(m, why)
+	}
 	return p.beginRequest(m) && p.forward(m.Header, m.Begins, !m.Begins) && (!m.Begins || p.relay())
 }
 
@@ -127,7 +133,6 @@ func (p *Pool) inspect(m client.Message) {
 		p.recordStatement(c.Describe(h.Type, nil), m.At, false)
 		return
 	}
-	c.BeforeDatabaseChange("", h.Type, payload, h.EOM(), pipelined)
 	headers, err := tds.DecodeAllHeaders(payload, v)
 	if err != nil {
 		c.SetTransaction(client.OpenTransaction)
@@ -241,11 +246,16 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 				p.followCommitMode(h, b, first && eom)
 			}
 			p.changes.scanRequest(p.conn, b)
+			var why *refusal.Error
 			if use, found := identity.scanPackets(b, &p.words, p.format.Version); found {
-				if why := p.noteIdentityUse(use); why != nil {
-					p.refuseRest(typ, overlaps, why)
-					return false
-				}
+				why = p.noteIdentityUse(use)
+			}
+			if why == nil && eom && identity.payload != nil {
+				why = p.checkNewDatabasesInRest(typ, &identity)
+			}
+			if why != nil {
+				p.refuseRest(typ, overlaps, why)
+				return false
 			}
 		}
 		var err error

@@ -92,7 +92,10 @@ func (c *Client) serveOnBackend(r *request) bool {
 		return false
 	}
 	c.conn.Running(r.describe(), r.msg.start)
-	c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.beginning(), r.msg.short(), false)
+	why := c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.beginning(), r.msg.short())
+	if why != nil && !r.msg.ignored {
+		return c.refuse(r, why)
+	}
 	return c.carryOut(r, c.step(txstate.Event{
 		Kind: txstate.EvRequest, Transaction: r.msg.headers.Transaction, Bulk: r.msg.typ == tds.PacketBulkLoad, Ignored: r.msg.ignored,
 		Completes: r.appliesOptions(),

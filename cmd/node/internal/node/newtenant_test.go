@@ -1,10 +1,13 @@
 package node_test
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -64,31 +67,79 @@ func TestHungCatalogDelaysNeitherKnownNamesNorAReload(t *testing.T) {
 	}
 }
 
-func TestCreateDatabaseOnAnotherServerWarns(t *testing.T) {
+func TestNewTenantGetsNoFallbackWhileTheDirectoryIsUnreadable(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		c := newTenantConfig(t, "other,b2\n")
+		c.DefaultBucket = "b1"
+		n := nodetest.Start(t, c)
+		nodetest.One[int](t, n.Open(t, "app1"), "SELECT 1")
+		replaceDirectory(t, c, "other,b2\napp2,b2\ntypo,b22\n")
+		for _, when := range []string{"before a restart", "after a restart"} {
+			err := n.Open(t, "app2").PingContext(t.Context())
+			if nodetest.SQLError(err) != int32(refusal.NodeUnavailable) || !strings.Contains(err.Error(), "directory cannot be read") {
+				t.Errorf("%s, the new tenant got %v", when, err)
+			}
+			nodetest.One[int](t, n.Open(t, "app1"), "SELECT 1")
+			n.End(n.Close)
+			n = nodetest.Start(t, c)
+		}
+	})
+}
+
+func TestCreateDatabaseRunsOnlyOnItsOwnServer(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
-		t.Run(string(mode), func(t *testing.T) {
-			t.Parallel()
-			c := newTenantConfig(t, "here,b1\nacme,b2\n")
+		t.Run(string(mode), nodetest.Virtual(func(t *testing.T) {
+			const tenants = "here,b1\nacme,b2\n"
+			c := newTenantConfig(t, tenants)
 			c.DefaultBucket, c.Proxy.Pooling = "b1", mode
 			n := nodetest.Start(t, c)
-			client := n.Dial(t)
-			login := tds.Login7{Version: tds.V74, UserName: "sa", Password: nodetest.Password, Database: "master"}
-			if err := client.Connect(tdstest.ClientConfig{Login: login, Encryption: tds.EncryptNotSupported}); err != nil {
-				t.Fatal(err)
-			}
-			for database, warnings := range map[string]int{"here": 0, "unknown": 0, "acme": 1} {
-				r, err := client.Query("CREATE DATABASE [" + database + "]")
-				if err != nil || r.Err() != nil || len(r.Infos()) != warnings {
-					t.Fatalf("%s: %v, %v, messages %v", database, err, r.Err(), r.Infos())
+			connect := func() *tdstest.Client {
+				client := n.Dial(t)
+				login := tds.Login7{Version: tds.V74, UserName: "sa", Password: nodetest.Password, Database: "master"}
+				err := client.Connect(tdstest.ClientConfig{Login: login, Encryption: tds.EncryptNotSupported})
+				if err != nil {
+					t.Fatal(err)
 				}
-				if warnings > 0 && !strings.Contains(r.Infos()[0].Text, "routed to bucket b2") {
-					t.Error(r.Infos()[0].Text)
+				return client
+			}
+			expect := func(text, problem string) *tdstest.Client {
+				t.Helper()
+				client := connect()
+				r, err := client.Query(text)
+				if err != nil {
+					t.Fatalf("%.60q: %v", text, err)
 				}
+				e, refused := errors.AsType[*tds.ServerError](r.Err())
+				if refused != (problem != "") || refused && (e.Number != int32(refusal.WrongServer) || !strings.Contains(e.Text, problem)) {
+					t.Errorf("%.60q: got %v, want %q", text, r.Err(), problem)
+				}
+				return client
 			}
-			if log := n.Log.String(); strings.Count(log, "CREATE DATABASE runs on another server") != 1 {
-				t.Error(log)
+			const elsewhere = `"acme" is routed to bucket b2`
+			padding := strings.Repeat(" ", 10_000)
+			for text, problem := range map[string]string{
+				"CREATE DATABASE here":                            "",
+				"CREATE DATABASE [unknown]":                       "",
+				"SELECT 'CREATE DATABASE acme'":                   "",
+				"CREATE DATABASE acme" + padding:                  elsewhere,
+				padding + "CREATE DATABASE acme":                  elsewhere,
+				"EXEC ('CREATE DATABASE acme')":                   elsewhere,
+				"IF DB_ID('acme') IS NULL CREATE DATABASE [acme]": elsewhere,
+			} {
+				expect(text, problem).Close()
 			}
-		})
+			for i := range 12 { // one of these names is cut after "acme" by the end of the first packet
+				expect(fmt.Sprintf("%*sCREATE DATABASE acme_%d", 2007+i, "", i), "").Close()
+			}
+			client := expect("CREATE DATABASE acme", elsewhere)
+			r, err := client.Query("IF DB_ID('acme') IS NOT NULL RAISERROR ('the database exists', 16, 1)")
+			if err != nil || r.Err() != nil {
+				t.Fatalf("after the refusal: %v, %v", err, r)
+			}
+			client.Close()
+			replaceDirectory(t, c, tenants+"newco,b2\ntypo,b22\n")
+			expect("CREATE DATABASE newco", "directory must be read").Close()
+		}))
 	}
 }

@@ -225,14 +225,14 @@ func (n *Node) assemble(o Options) error {
 	attachBlockers(n)
 	attachAliases(n)
 	n.changes = codeevents.New(n.fleet, n.applyCodeChange, n.log.Logger)
-	var names routing.Store
+	var names, unlisted routing.Store
 	if !n.fleet.Alone() {
-		names = n.fleet.Register("directory")
+		names, unlisted = n.fleet.Register("directory"), n.fleet.Register("unlisted")
 	}
 	census := &clientcensus.Counter{Sessions: n.sessions, PausedBuckets: n.pausedBuckets, CallAll: n.fleet.CallAll, Alone: n.fleet.Alone(), Log: n.log.Logger}
 	n.fleet.Handle(clientcensus.Topic, census.Serve)
 	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
-		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names,
+		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names, Unlisted: unlisted,
 		Replaced: func() bool { return n.life.Phase().Replaced() },
 		WithCredential: func(ctx context.Context) context.Context {
 			// Reuse the node's Kerberos account instead of loading the keytab again. Its cache keeps

@@ -52,6 +52,7 @@ func (l *Live) Join(ctx context.Context, fetch func(context.Context, directory.O
 		}
 	}
 	state.Commit(nil, l.o.Log)
+	_ = l.mergeUnlisted(ctx, l.o.Unlisted) // Run tries again, and logs an error
 	l.table.Store(t.withDirectory(state))
 	l.publish(*l.o.Sessions.Routing.Load())
 	l.joining.Store(false)

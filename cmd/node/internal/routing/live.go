@@ -23,6 +23,7 @@ type Options struct {
 	Clients  Clients
 	Log      *slog.Logger
 	Names    Store // shares the directory's names with the fleet; nil without a fleet
+	Unlisted Store // likewise, for the names that have used a fallback
 	// Replaced reports whether an upgrade has replaced this process. It may be nil.
 	Replaced func() bool
 	// WithCredential adds the node's Kerberos credential, if any, for a query of the directory. It is
@@ -78,6 +79,7 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	l.guard.Store(new(guardState))
 	l.joining.Store(joining)
 	l.commitKept(kept, t)
+	_ = l.mergeUnlisted(ctx, l.unlistedFile()) // Run tries again, and logs an error
 	if keptErr == nil && keptLocation(c).Mirror != "" {
 		_ = saveKept(t) // one of the two files may be missing or outdated, but the other one is valid
 	}
@@ -185,6 +187,7 @@ func (l *Live) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	loops.Go(func() { l.rereadForLogins(ctx) })
+	loops.Go(func() { l.keepUnlisted(ctx) })
 	if l.o.Names != nil {
 		loops.Go(func() { l.shareNames(ctx) })
 	}
@@ -290,20 +293,3 @@ func (l *Live) readDirectory(ctx context.Context) {
 	}
 	l.rereader.RecordRead(p.Table.directoryErr())
 }
-
-// sessionDirectory adapts directory.Logins to the sessions.
-type sessionDirectory struct{ directory.Logins }
-
-var _ session.TimedDirectory = sessionDirectory{}
-
-func (d sessionDirectory) TimedReread(l *tds.Login7) func() bool { return d.Logins.Reread(Login(l)) }
-
-func (d sessionDirectory) Reread(l *tds.Login7) func() {
-	wait := d.TimedReread(l)
-	if wait == nil {
-		return nil
-	}
-	return func() { wait() }
-}
-
-func (d sessionDirectory) Accepted(l *tds.Login7) { d.Logins.Accepted(Login(l)) }

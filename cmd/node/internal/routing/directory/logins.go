@@ -1,6 +1,10 @@
 package directory
 
-import "sluice.internal/sluice.git/configs"
+import (
+	"slices"
+
+	"sluice.internal/sluice.git/configs"
+)
 
 // Logins decides whether a login should wait while the directory is read again, because it may belong
 // to a new tenant. A Logins value is valid for only one configuration and one mapping.
@@ -12,14 +16,12 @@ type Logins struct {
 }
 
 // unknownName returns the name under which the directory would list l, if reading the directory again
-// might give l a bucket. It returns "" if a route, a database list or the directory already decides,
-// or if automatic reads are off. refused is true if no fallback routes l either, so that the login
-// would fail now.
+// might give l a bucket. It returns "" if a route, a database list or the directory already decides.
+// refused is true if no fallback routes l either, so that the login would fail now.
 func (d Logins) unknownName(l configs.Login) (name string, refused bool) {
 	c, decision := d.Router.Config().Directory, d.Router.Route(l, d.Mapping.Lookup)
 	switch {
-	case c.RefreshInterval == 0, // only the operator triggers a read
-		decision.By == configs.ByRoute,
+	case decision.By == configs.ByRoute,
 		decision.By == configs.ByDirectory && decision.Bucket != "",
 		decision.By == configs.ByDatabaseList && c.Key == configs.DirectoryByDatabase:
 		return "", false
@@ -34,11 +36,37 @@ func (d Logins) Reread(l configs.Login) (wait func() (mayRoute bool)) {
 	if name == "" {
 		return nil
 	}
-	hasFallback := !refused
-	if hasFallback && d.Unlisted.Has(name) {
+	c := d.Router.Config()
+	added, stored := d.Unlisted.Has(c.Directory.Key, name)
+	if added && !refused {
 		return nil
 	}
-	return d.Rereader.Request(hasFallback, func(m *Mapping) bool {
+	isSystem := c.Directory.Key == configs.DirectoryByDatabase && slices.Contains(systemDatabases, configs.FoldName(name))
+	return d.request(l, !refused && !stored && !isSystem && len(c.Buckets) > 1)
+}
+
+// systemDatabases exist on every server, and are never new tenants.
+var systemDatabases = []string{"master", "model", "msdb", "tempdb"}
+
+// RereadForNewDatabase is like Reread, for a database that a client creates. The database may belong to another
+// server even if its name has no fallback.
+func (d Logins) RereadForNewDatabase(database string) (wait func() (isCurrent bool)) {
+	l := configs.Login{Database: database}
+	name, _ := d.unknownName(l)
+	if name == "" || len(d.Router.Config().Buckets) == 1 {
+		return nil
+	}
+	return d.request(l, true)
+}
+
+func (d Logins) request(l configs.Login, mayMisroute bool) (wait func() bool) {
+	if d.Router.Config().Directory.RefreshInterval == 0 { // only the operator triggers a read
+		if mayMisroute && d.Rereader.LastReadFailed() {
+			return func() bool { return false }
+		}
+		return nil
+	}
+	return d.Rereader.Request(mayMisroute, func(m *Mapping) bool {
 		now := d.Router.Route(l, m.Lookup)
 		return now.By == configs.ByDirectory && now.Bucket != ""
 	})
@@ -48,7 +76,7 @@ func (d Logins) Reread(l configs.Login) (wait func() (mayRoute bool)) {
 // Accepted adds the name to d.Unlisted, so that later logins with it do not wait for a new read.
 func (d Logins) Accepted(l configs.Login) {
 	if name, _ := d.unknownName(l); name != "" {
-		d.Unlisted.Add(name)
+		d.Unlisted.Add(d.Router.Config().Directory.Key, name)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxWaiting is how many logins without a fallback may wait at once. Waiting logins count as clients, so without this
-	// limit a flood of unknown names could crowd out real clients. A login with a fallback would count as a client anyway.
+	// maxWaiting is how many logins that cannot reach a wrong server may wait at once. Waiting logins count as clients, so without this
+	// limit a flood of unknown names could crowd out real clients. Any other login would count as a client anyway.
 	maxWaiting = 256
 	// A pause follows each read. It is normally pauseFactor times as long as the read, within these bounds.
 	// Otherwise logins with unknown names could keep the source busy all the time.
@@ -63,6 +63,9 @@ func (r *Rereader) Update(m *Mapping, maxWait time.Duration) {
 func (r *Rereader) RecordRead(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.stale && err == nil {
+		r.wakeLogins()
+	}
 	r.stale = err != nil
 	if r.stale || !r.failed {
 		return
@@ -98,30 +101,31 @@ func pauseAfter(took, maxWait time.Duration) time.Duration {
 }
 
 // Request schedules a directory read. It returns a function that waits until that read has ended, or until routes
-// returns true for the current mapping. The caller must call that function unless it is nil. After a timeout, the
-// function returns false, and the login must be refused. But if the last read has failed, it returns true, so that
-// unlisted tenants can log in during an outage of the source.
+// returns true for the current mapping. If that function returns false, the login must be refused.
 //
-// The function is nil if the last read for logins failed, and the next cannot begin now. For a login without a fallback,
-// which cannot reach a wrong server, it is also nil if maxWaiting such logins are waiting, or if the read in progress has
-// already lasted longer than a login may wait. The read stays scheduled in all of these cases.
-func (r *Rereader) Request(hasFallback bool, routes func(*Mapping) bool) (wait func() (mayRoute bool)) {
+// mayMisroute means that an outdated mapping could send the login to the wrong server. Such a login waits for a
+// successful read, and the function returns false after a timeout.
+//
+// For any other login, a failed read ends the wait too, and a timeout refuses it only if the last read has succeeded. The
+// caller must call its function, unless that is nil. It is nil if the last read for logins failed and the next cannot begin
+// now, if maxWaiting such logins are waiting, or if the read in progress has already lasted longer than a login may wait.
+// The read stays scheduled in all of these cases.
+func (r *Rereader) Request(mayMisroute bool, routes func(*Mapping) bool) (wait func() (mayRoute bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.schedule()
 	reading := !r.readStart.IsZero()
 	read, deadline := r.lastBegun+1, time.Now().Add(r.maxWait)
 	switch {
-	case r.failed && (reading || time.Now().Before(r.notBefore)):
-		return nil
-	case hasFallback:
-		return func() bool { return r.await(read, deadline, routes) }
-	case r.waiting == maxWaiting, reading && time.Since(r.readStart) > r.maxWait:
+	case mayMisroute:
+		return func() bool { return r.await(read, deadline, routes, true) }
+	case r.failed && (reading || time.Now().Before(r.notBefore)),
+		r.waiting == maxWaiting, reading && time.Since(r.readStart) > r.maxWait:
 		return nil
 	}
 	r.waiting++
 	return func() bool {
-		mayRoute := r.await(read, deadline, routes)
+		mayRoute := r.await(read, deadline, routes, false)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.waiting--
@@ -154,25 +158,30 @@ func (r *Rereader) awaitEndOfPause(ctx context.Context) bool {
 	}
 }
 
-func (r *Rereader) await(read int64, deadline time.Time, routes func(*Mapping) bool) (mayRoute bool) {
+func (r *Rereader) await(read int64, deadline time.Time, routes func(*Mapping) bool, needsSuccess bool) (mayRoute bool) {
 	for {
 		r.mu.Lock()
-		ended, m, progress := r.lastEnded, r.mapping, r.progress
+		ended, failed := r.lastEnded >= read, r.stale || r.failed
+		m, progress := r.mapping, r.progress
 		r.mu.Unlock()
-		if ended >= read || m != nil && routes(m) {
+		if ended && !(needsSuccess && failed) || m != nil && routes(m) {
 			return true
+		}
+		if ended {
+			r.schedule() // the source may recover before the deadline
 		}
 		select {
 		case <-progress:
 		case <-r.stopped:
 			return false
 		case <-time.After(time.Until(deadline)):
-			return r.lastReadFailed()
+			return !needsSuccess && r.LastReadFailed()
 		}
 	}
 }
 
-func (r *Rereader) lastReadFailed() bool {
+// LastReadFailed reports whether the mapping may be outdated, because the last read has failed or was refused.
+func (r *Rereader) LastReadFailed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.stale
@@ -221,6 +230,8 @@ func (r *Rereader) serve(outdated func() bool, read func() error) {
 		r.lastEnded, r.failed = r.lastBegun, err != nil
 		if r.failed {
 			pause = max(pause, minPauseAfterFailure)
+		} else if r.stale { // an invalid file is unchanged, and waiting logins ask again
+			pause = max(pause, minPause)
 		}
 		r.wakeLogins()
 	}

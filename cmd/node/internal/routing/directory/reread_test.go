@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -204,16 +205,79 @@ func TestFallbackIsNeverUsedDuringASlowRead(t *testing.T) {
 	})
 }
 
-func TestFallbackIsUsedOnlyWhileTheLastReadHasFailed(t *testing.T) {
+func TestOnlyAKnownNameUsesItsFallbackAfterAFailedRead(t *testing.T) {
+	failure := errors.New("login failed")
+	for name, tt := range map[string]struct {
+		change func(*configs.Config)
+		want   string
+	}{
+		"default_bucket": {func(*configs.Config) {}, " known listed used stored tempdb"},
+		"no refresh":     {func(c *configs.Config) { c.Directory.RefreshInterval = 0 }, " known listed used stored tempdb"},
+		"one bucket":     {func(c *configs.Config) { c.Buckets = c.Buckets[:1] }, " known listed used stored tempdb new"},
+	} {
+		for _, takes := range []time.Duration{time.Millisecond, time.Hour} {
+			synctest.Test(t, func(t *testing.T) {
+				d, got := testLogins(t, startSource(t, takes, failure).Rereader, tt.change), ""
+				earlier := new(Unlisted)
+				earlier.Add(d.Router.Config().Directory.Key, "STORED")
+				d.Unlisted.Merge(earlier.Merge(nil))
+				d.Accepted(configs.Login{Database: "used"})
+				d.Rereader.RecordRead(failure)
+				for _, name := range []string{"known", "listed", "used", "stored", "tempdb", "new"} {
+					wait := d.Reread(configs.Login{Database: name})
+					if wait == nil || wait() {
+						got += " " + name
+					}
+				}
+				if got != tt.want {
+					t.Errorf("%s, reads of %v: %q are routed, want %q", name, takes, got, tt.want)
+				}
+			})
+		}
+	}
+}
+
+func TestLoginOutlastsABriefFaultOfTheFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startSource(t, time.Hour, nil)
-		for _, periodic := range []error{nil, errors.New("login failed"), nil} {
-			s.RecordRead(periodic)
-			if mayRoute := s.Request(true, never)(); mayRoute != (periodic != nil) {
-				t.Errorf("after the result %v, the login may be routed: %v", periodic, mayRoute)
-			}
+		r, checks := newRereader(), 0
+		r.RecordRead(errors.New("unknown bucket"))
+		repairedByThirdCheck := func() bool {
+			checks++
+			return checks == 3
+		}
+		go r.Run(t.Context(), repairedByThirdCheck, func() error {
+			r.RecordRead(nil)
+			return nil
+		})
+		began := time.Now()
+		if !r.Request(true, never)() || time.Since(began) != 2*minPause {
+			t.Errorf("the login was not routed after the third check, but waited %v", time.Since(began))
 		}
 	})
+}
+
+func TestUnlistedNamesAreMerged(t *testing.T) {
+	var a, b Unlisted
+	a.Add(configs.DirectoryByUser, "ann")
+	b.Add(configs.DirectoryByUser, "bob")
+	both := b.Merge(a.Merge([]byte("damaged")))
+	if a.Merge(both) != nil || b.Merge(both) != nil {
+		t.Error("a complete set is written again")
+	}
+	added, stored := a.Has(configs.DirectoryByUser, "BOB")
+	_, asDatabase := a.Has(configs.DirectoryByDatabase, "bob")
+	if added || !stored || asDatabase {
+		t.Errorf("the other node's user: added %v, stored %v, stored as a database %v", added, stored, asDatabase)
+	}
+	full := []byte(unlistedHeader)
+	for i := range uint64(maxUnlisted) {
+		full = binary.BigEndian.AppendUint64(full, i)
+	}
+	size := len(a.Merge(full))
+	_, stored = a.Has(configs.DirectoryByUser, "ann")
+	if size != MaxUnlistedSize || !stored {
+		t.Errorf("a full set has %d bytes, and has the node's own name: %v", size, stored)
+	}
 }
 
 func TestSuccessfulReloadEndsThePauseAfterAHungRead(t *testing.T) {
@@ -225,7 +289,7 @@ func TestSuccessfulReloadEndsThePauseAfterAHungRead(t *testing.T) {
 			results <- result
 			close(results)
 			synctest.Wait()
-			if waits := r.Request(true, never) != nil; waits != errors.Is(result, ErrInterrupted) {
+			if waits := r.Request(false, never) != nil; waits != errors.Is(result, ErrInterrupted) {
 				t.Errorf("%v: a login waits: %v", result, waits)
 			}
 			synctest.Wait()

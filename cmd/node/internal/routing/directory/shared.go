@@ -38,14 +38,19 @@ func (s *State) export(summary savedSummary) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// ShareInterval is the time between updates of the fleet's copy. It grows with the directory, so
-// that the updates take a fixed share of CPU time.
+// ShareInterval is the time between updates of the fleet's copy.
 func (s *State) ShareInterval() time.Duration {
-	const least, perName = 2 * time.Second, 200 * time.Microsecond
 	if s == nil {
-		return least
+		return StoreInterval(0)
 	}
-	return max(least, time.Duration(s.Mapping.Len()+s.Mapping.Missing())*perName)
+	return StoreInterval(s.Mapping.Len() + s.Mapping.Missing())
+}
+
+// StoreInterval is the time between updates of a stored set of names. It grows with the set, so that the updates take a
+// fixed share of CPU time.
+func StoreInterval(names int) time.Duration {
+	const least, perName = 2 * time.Second, 200 * time.Microsecond
+	return max(least, time.Duration(names)*perName)
 }
 
 // Replacement returns the Export that should replace stored, the fleet's copy in Redis. next is nil if another node
