@@ -108,7 +108,7 @@ const (
 // Auth configures client authentication and the mapping to server logins.
 type Auth struct {
 	Mode          AuthMode      `mapstructure:"mode" usage:"source of the credentials for backend connections: passthrough or mapped"`
-	ReverifyAfter time.Duration `mapstructure:"reverify_after" usage:"time after which a cached password is verified with SQL Server again (0: at every login)"`
+	ReverifyAfter time.Duration `mapstructure:"reverify_after" usage:"time after which a cached ticket, token or login is verified with SQL Server again (0: at every login)"`
 	PoolEntraID   bool          `mapstructure:"pool_entra_id" live:"true" usage:"pool Microsoft Entra ID logins by their identity, instead of relaying each on a dedicated connection"`
 	OfferEntraID  *bool         `mapstructure:"offer_entra_id" live:"true" default:"as the servers do" usage:"tell drivers before the login that Microsoft Entra ID is available"`
 	Users         []User        `mapstructure:"users" live:"true"`

@@ -55,7 +55,7 @@ backend_tls:
 # mapped: Sluice verifies the users below and logs in with other credentials.
 auth:
   mode: passthrough
-  reverify_after: 10m           # verify a cached password with SQL Server again after this long
+  reverify_after: 10m           # how long a ticket or token is trusted; a password, at most 5s
   pool_entra_id: false          # pool Entra ID logins; needs backend_tls.mode verify-full or strict
   # users:
   #   - user: app1
@@ -102,7 +102,7 @@ log:
   # client_sample: 0            # log one in N disconnected clients; 0: none
   # client_slow: 5s             # always log clients that waited this long for a backend
 
-# /debug and the admin console. Without a token, /debug is open to loopback clients.
+# /debug and the admin console. Without a token, only root and the node's account can use /debug.
 # admin:
 #   token: ""                   # or SLUICE_ADMIN_TOKEN
 #   debug_addr: ""              # host:port of a separate listener for /debug
