@@ -107,9 +107,9 @@ func isSessionColumn(t *token) bool {
 	return t.isName() && (equalsWord(t.text, "SESSION_ID") || equalsWord(t.text, "SPID") || equalsWord(t.text, "MOST_RECENT_SESSION_ID"))
 }
 
-// isIntegerConversion reports whether t may precede the value in a conversion such as CONVERT(int, @@SPID).
-func isIntegerConversion(t *token) bool {
-	return t.is(',') || isBareWord(t, "CAST") || isBareWord(t, "CONVERT") || isBareWord(t, "INT") || isBareWord(t, "SMALLINT")
+// wrapsValue reports whether t may precede the value in CONVERT(int, @@SPID) or (SELECT @@SPID).
+func wrapsValue(t *token) bool {
+	return t.is(',') || t.kw == kwSelect || isBareWord(t, "CAST") || isBareWord(t, "CONVERT") || isBareWord(t, "INT") || isBareWord(t, "SMALLINT")
 }
 
 func isBareWord(t *token, upper string) bool { return t.kind == tokWord && equalsWord(t.text, upper) }
@@ -171,7 +171,7 @@ func (f *sessionFilter) stepComparison(t *token) {
 		f.conditionDepth = f.depth
 	case before == afterColumnEquals && t.kind == tokVar:
 		f.byVariable = true
-	case before == afterColumnEquals && isIntegerConversion(t), before == afterSPIDEquals && t.startsName(): // a name is the column's qualifier
+	case before == afterColumnEquals && wrapsValue(t), before == afterSPIDEquals && t.startsName(): // a name is the column's qualifier
 		f.seen = before
 	case before == afterColumn && (t.is('=') || isBareWord(t, "IN")):
 		f.seen = afterColumnEquals

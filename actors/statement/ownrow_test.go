@@ -123,3 +123,15 @@ func TestSessionIdentity(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnRowByASubquery(t *testing.T) {
+	for _, sql := range []string{
+		"SELECT hostname FROM master..sysprocesses WHERE spid = (SELECT @@SPID)",
+		"SELECT hostname FROM master..sysprocesses WHERE spid IN (SELECT @@SPID)",
+		"UPDATE t SET desk = p.hostname FROM t, master..sysprocesses p WHERE p.spid = (SELECT @@SPID)",
+	} {
+		if v := guarded(sql); v.SessionColumns() != LoginHostName {
+			t.Errorf("%s reads %v", sql, v.SessionColumns())
+		}
+	}
+}

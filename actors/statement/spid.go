@@ -298,11 +298,24 @@ func (u *spidUse) closeFrom(depth int) {
 		u.endName(q)
 		u.dependsOnSPID = u.dependsOnSPID || q.dependsOnSPID()
 		u.closeOwnRow(q)
+		if q.clause == selectList && q.inSelectList {
+			u.enclosingFilter().step(&token{kind: tokVar, text: spidText})
+		}
 		if u.n > 0 {
 			outer := &u.queries[u.n-1]
 			outer.system, outer.user = outer.system || q.system, outer.user || q.user
 		}
 	}
+}
+
+var spidText = toUTF16("@@SPID")
+
+// enclosingFilter returns the filter of the innermost open query, or else that of the statement.
+func (u *spidUse) enclosingFilter() *sessionFilter {
+	if u.n == 0 {
+		return &u.outsideQueries.filter
+	}
+	return &u.queries[u.n-1].row.filter
 }
 
 func (q *spidQuery) stepOwnRow(t *token) {
