@@ -68,7 +68,6 @@ var rules = []rule{
 	{folder: "actors/keeper", never: []string{"actors/session", "gossip"}},
 	{folder: "actors/prepared", only: []string{"tds", "internal/pooling/passed", "internal/utf16word", "internal/pooling/readonly", "actors/statement", "actors/prepared"}},
 	{folder: "actors/refusal", only: []string{"tds", "actors/refusal"}},
-	{folder: "actors/modules", only: []string{"tds", "internal/pooling/passed", "internal/utf16word", "internal/pooling/readonly", "actors/statement", "actors/modules", "internal/retry", "internal/pooling/storedcode", "internal/pooling/roundtrip", "internal/loglimit", "internal/panics", "internal/pooling/coderisk", "internal/wait", "actors/refusal"}},
 	{folder: "internal/pooling/storedcode", only: []string{"tds", "internal/pooling/passed", "internal/utf16word", "internal/pooling/readonly", "actors/statement", "internal/retry", "internal/pooling/storedcode", "internal/pooling/roundtrip", "internal/loglimit", "internal/panics", "internal/pooling/coderisk", "internal/wait", "actors/refusal"}},
 	{folder: "internal/pooling/inspect", never: []string{"actors/session", "actors/bucket", "actors/backend", "cmd", "sandbox", "configs"}},
 	{folder: "internal/pooling/catalogconn", never: []string{"actors/session", "cmd", "sandbox", "configs"}},

@@ -42,6 +42,6 @@ func FuzzLoad(f *testing.F) {
 			t.Fatalf("differs from itself: %+v", d)
 		}
 		_ = c.Dump()
-		c.RouteLogin(Login{Database: string(data), ServerName: "b1"})
+		c.routeLogin(Login{Database: string(data), ServerName: "b1"})
 	})
 }

@@ -30,7 +30,7 @@ default_bucket: b1
 		"f": "-1 b1 transaction [cursor TEMP_TABLE] [set_option]",
 	} {
 		l := Login{AppName: app}
-		b, ok := c.RouteLogin(l)
+		b, ok := c.routeLogin(l)
 		if !ok {
 			t.Fatalf("%s: no bucket", app)
 		}

@@ -22,12 +22,6 @@ type Login struct {
 // SQL logins, would match every account of the domain CORP.
 func appliesToAlias(pattern, alias string) bool { return alias != "" && strings.Contains(pattern, `\`) }
 
-// RouteLogin returns the bucket for l, ignoring the tenant directory. It indexes the
-// configuration on every call: use a [Router] for more than one login.
-func (c *Config) RouteLogin(l Login) (b EffectiveBucket, ok bool) {
-	return c.Bucket(NewRouter(c).Route(l, nil).Bucket)
-}
-
 // usesLists reports whether logins are routed by the buckets' database lists and ids.
 func (c *Config) usesLists() bool {
 	return or(c.CombineRoutes, c.Directory.Enabled()) || !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Bucket != "" })

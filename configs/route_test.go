@@ -43,7 +43,7 @@ routes:
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			b, ok := mustParse(t, tt.yaml).RouteLogin(tt.login)
+			b, ok := mustParse(t, tt.yaml).routeLogin(tt.login)
 			if b.ID != tt.want || ok != (tt.want != "") {
 				t.Errorf("got %q, %v, want %q", b.ID, ok, tt.want)
 			}
@@ -56,7 +56,7 @@ func TestOnlyBucketLeft(t *testing.T) {
 	const two = "buckets: [{id: b1, host: h1, max_connections: 1, database: app1}, {id: b2, host: h2, max_connections: 1, database: app2}]\n"
 	const left = "buckets: [{id: b2, host: h2, max_connections: 1, database: app2}]\n"
 	route := func(c *Config, database string) string {
-		b, _ := c.RouteLogin(Login{Database: database})
+		b, _ := c.routeLogin(Login{Database: database})
 		return b.ID
 	}
 	before, after := mustParse(t, two), mustParse(t, left)
@@ -119,7 +119,7 @@ func TestSpacesBehindNames(t *testing.T) {
 	if c.MatchUser("APP  ") != 0 || c.MatchUser(" app") != -1 {
 		t.Error("a user gets around its entry")
 	}
-	if b, ok := c.RouteLogin(Login{Database: "App2 "}); !ok || b.ID != "b2" {
+	if b, ok := c.routeLogin(Login{Database: "App2 "}); !ok || b.ID != "b2" {
 		t.Errorf("the database leads to %q", b.ID)
 	}
 }
@@ -131,4 +131,9 @@ func TestRouteWithOnlyAnEmptyOption(t *testing.T) {
 			t.Errorf("%s: %v", option, err)
 		}
 	}
+}
+
+// routeLogin returns the bucket for l, ignoring the tenant directory.
+func (c *Config) routeLogin(l Login) (b EffectiveBucket, ok bool) {
+	return c.Bucket(NewRouter(c).Route(l, nil).Bucket)
 }

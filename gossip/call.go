@@ -75,7 +75,7 @@ func (l *Links) callConn(ctx context.Context, to string) (net.Conn, error) {
 	return l.connect(ctx, to, ours)
 }
 
-// answersPing asks the peer to accept another call. Releases before 0.9.0 close the connection instead.
+// answersPing asks the peer to accept another call.
 func answersPing(ctx context.Context, conn net.Conn) bool {
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if conn.SetDeadline(time.Now().Add(reuseTimeout)) != nil {

@@ -297,9 +297,6 @@ func TestLeave(t *testing.T) {
 		if _, ok := rest[0].Resolve("node-7#1"); ok {
 			t.Error("a member that left is resolved")
 		}
-		if err := all[7].SetInfo(Info{}); err == nil {
-			t.Error("SetInfo after Leave")
-		}
 		_ = all[7].Close()
 		<-time.After(40 * time.Second)
 		if s := stateOf(rest[0], "node-7#1"); s != Left {

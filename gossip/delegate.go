@@ -26,7 +26,7 @@ var (
 )
 
 // NodeMeta returns the metadata, whose size was checked when it was set.
-func (d delegate) NodeMeta(int) []byte { return *d.g.meta.Load() }
+func (d delegate) NodeMeta(int) []byte { return d.g.meta }
 
 // AckPayload adds nothing to the response to a probe.
 func (d delegate) AckPayload() []byte { return nil }

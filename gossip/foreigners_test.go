@@ -79,17 +79,13 @@ func TestNameTaken(t *testing.T) {
 				t.Errorf("%s: nothing about witnesses", g.cfg.ID)
 			}
 		}
-		if err := other.SetInfo(all[1].cfg.Info); err != nil {
-			t.Fatal(err)
-		}
-		testwait.Within(t, 10*time.Second, "witness sets alike", func() bool {
-			return !slices.ContainsFunc(all, func(g *Gossip) bool { _, ok := problem(g, OtherWitnesses); return ok })
-		})
 		_ = other.Leave(t.Context())
 		_ = other.Close()
-		testwait.Within(t, 10*time.Second, "name free", func() bool {
-			return !slices.ContainsFunc(all[:3], func(g *Gossip) bool { _, ok := problem(g, NameTaken); return ok })
-		})
+		for _, kind := range []Kind{NameTaken, OtherWitnesses} {
+			testwait.Within(t, 10*time.Second, "the end of "+string(kind), func() bool {
+				return !slices.ContainsFunc(all[:3], func(g *Gossip) bool { _, ok := problem(g, kind); return ok })
+			})
+		}
 	})
 }
 
@@ -198,7 +194,7 @@ func TestTooLarge(t *testing.T) {
 		if err := a.Publish("", nil); err == nil {
 			t.Error("no error for an empty key")
 		}
-		if err := a.SetInfo(Info{Version: strings.Repeat("v", 600)}); err == nil {
+		if _, err := (meta{info: Info{Version: strings.Repeat("v", 600)}}).encode(); err == nil {
 			t.Error("no error for a description above the limit")
 		}
 		most := strings.Repeat("v", MaxEntry-1)

@@ -28,10 +28,9 @@ type Gossip struct {
 	queue          *queue
 	problems       *problemSet
 
-	meta        atomic.Pointer[[]byte]
-	metaChanged chan struct{} // capacity 1: this member's metadata has changed
-	wake        chan struct{} // capacity 1: members, values or problems have changed
-	malformed   atomic.Uint64
+	meta      []byte        // this member's encoded metadata
+	wake      chan struct{} // capacity 1: members, values or problems have changed
+	malformed atomic.Uint64
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -68,9 +67,9 @@ func Start(cfg Config) (*Gossip, error) {
 		cfg: cfg, timings: timings, retransmitMult: ml.RetransmitMult, log: cfg.Log,
 		members: newMembers(Member{ID: cfg.ID, Name: cfg.Name, Self: true, State: Alive, Info: cfg.Info, Joined: now, Since: now}),
 		store:   newStore(), queue: newQueue(), problems: newProblemSet(),
-		metaChanged: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1),
 	}
-	if err := g.setMeta(cfg.Info); err != nil {
+	if g.meta, err = (meta{protocol: cfg.Protocol, name: cfg.Name, info: cfg.Info}).encode(); err != nil {
 		return nil, err
 	}
 	if err := g.open(ml); err != nil {
@@ -129,37 +128,6 @@ func (g *Gossip) open(ml *memberlist.Config) error {
 		m.Addr = addr.String()
 		m.Info.PeerAddr = withHost(m.Info.PeerAddr, addr.IP)
 	})
-	return nil
-}
-
-func (g *Gossip) setMeta(info Info) error {
-	b, err := meta{protocol: g.cfg.Protocol, name: g.cfg.Name, info: info}.encode()
-	if err == nil {
-		g.meta.Store(&b)
-	}
-	return err
-}
-
-// SetInfo changes the metadata that this member announces.
-func (g *Gossip) SetInfo(info Info) error {
-	// memberlist soon drops a member that has left, and must not be asked to update it
-	// after that.
-	if g.closed.Load() || g.left.Load() {
-		return ErrClosed
-	}
-	if err := g.setMeta(info); err != nil {
-		return err
-	}
-	ip := g.net.addr.Load().IP
-	g.members.setSelf(func(m *Member) {
-		m.Info = info
-		m.Info.PeerAddr = withHost(info.PeerAddr, ip)
-	})
-	select {
-	case g.metaChanged <- struct{}{}:
-	default:
-	}
-	g.membersChanged()
 	return nil
 }
 

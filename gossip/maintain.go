@@ -1,16 +1,12 @@
 package gossip
 
-import (
-	"time"
-)
+import "time"
 
 const (
 	// sweepEvery is the interval at which expired state is removed.
 	sweepEvery = time.Second
 	// minChangeInterval is the minimum interval between calls of OnChange.
 	minChangeInterval = 20 * time.Millisecond
-	// updateTimeout is how long to wait for a metadata change to be sent to another member.
-	updateTimeout = time.Second
 )
 
 // comparedKinds lists the kinds of problems that compare finds.
@@ -25,10 +21,6 @@ func (g *Gossip) maintain() {
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-g.metaChanged:
-			// A timeout is harmless: the next exchange of full state carries the change too.
-			_ = g.list.UpdateNode(updateTimeout)
-			continue
 		case <-tick.C:
 			woken, look = g.sweep(time.Now()), true
 		case <-g.wake:

@@ -11,7 +11,7 @@ func (c *Conn) OnClose(release func()) { c.onClose.set(release) }
 type closeHook struct {
 	mu       sync.Mutex
 	closed   bool
-	callback *func() // a pointer, so that Conn stays comparable, as the exported API promises
+	callback func()
 }
 
 func (h *closeHook) set(callback func()) {
@@ -21,14 +21,14 @@ func (h *closeHook) set(callback func()) {
 		callback()
 		return
 	}
-	h.callback = &callback
+	h.callback = callback
 }
 
 func (h *closeHook) run() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.callback != nil {
-		(*h.callback)()
+		h.callback()
 	}
 	h.callback = nil
 	h.closed = true

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -33,7 +33,7 @@ type Acquire struct {
 	// Held is called before Reply if the session can end the request's wait, for example by having its stored code read
 	// (see Request.Code), and again if the reason changes. For a background request, it is called with
 	// wait.LookupStarved if no connection can be expected soon. Held may be nil, and must not block.
-	Held func(coderisk.Reason)
+	Held func(wait.Reason)
 }
 
 // A DeathListener is told that the connection of its lease has closed. It is an interface so that a session

@@ -3,7 +3,6 @@ package bucket
 import (
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 )
 
@@ -38,7 +37,7 @@ func (l *lender) review(s *state) (out []effect) {
 			l.due = s.now.Add(min(codeReviewInterval, r.arrived.Add(starvedAfter).Sub(s.now)))
 			break
 		}
-		out, r.notifiedReason = append(out, doNotifyHeld{r.onHeld, coderisk.Reason(wait.LookupStarved)}), wait.LookupStarved
+		out, r.notifiedReason = append(out, doNotifyHeld{r.onHeld, wait.LookupStarved}), wait.LookupStarved
 	}
 	return out
 }

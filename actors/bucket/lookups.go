@@ -26,10 +26,10 @@ const (
 
 // codeWait is the part of a Request that lookupRoom manages.
 type codeWait struct {
-	onHeld         func(coderisk.Reason) // a copy of Acquire.Held
-	notifiedReason wait.Reason           // the argument of the last call of onHeld
-	heldReason     wait.Reason           // the coderisk rule that blocked the request at the last review; "" if none did
-	withdrew       bool                  // the session has withdrawn the request in order to replace it
+	onHeld         func(wait.Reason) // a copy of Acquire.Held
+	notifiedReason wait.Reason       // the argument of the last call of onHeld
+	heldReason     wait.Reason       // the coderisk rule that blocked the request at the last review; "" if none did
+	withdrew       bool              // the session has withdrawn the request in order to replace it
 }
 
 // lookupRoom decides which waiters must leave connections to lookups.
@@ -116,7 +116,7 @@ func (m *lookupRoom) review(s *state) (out []effect) {
 	}
 	var oldest *Request
 	notify := func(r *Request) {
-		out, r.notifiedReason = append(out, doNotifyHeld{r.onHeld, coderisk.Reason(r.heldReason)}), r.heldReason
+		out, r.notifiedReason = append(out, doNotifyHeld{r.onHeld, r.heldReason}), r.heldReason
 	}
 	for _, r := range s.pending {
 		if !r.queued || r.Code.Level == coderisk.None || r.expired(s.now) {
@@ -150,8 +150,8 @@ func (m *lookupRoom) review(s *state) (out []effect) {
 
 // doNotifyHeld calls a request's Acquire.Held.
 type doNotifyHeld struct {
-	held func(coderisk.Reason)
-	why  coderisk.Reason
+	held func(wait.Reason)
+	why  wait.Reason
 }
 
 func (doNotifyHeld) effect() {}

@@ -104,7 +104,7 @@ func TestReplacementKeepsItsPlaceAndDeadline(t *testing.T) {
 func TestBusyPoolAsksForFewPreloads(t *testing.T) {
 	x, asked := pinTraffic(t, 4), 0
 	for range 500 {
-		x.risky(coderisk.Unprepared, func(release func()) { x.after(20*time.Millisecond, release) }).onHeld = func(coderisk.Reason) { asked++ }
+		x.risky(coderisk.Unprepared, func(release func()) { x.after(20*time.Millisecond, release) }).onHeld = func(wait.Reason) { asked++ }
 	}
 	x.run(2 * time.Second)
 	if asked == 0 || asked > int(2*time.Second/preloadInterval) {
@@ -118,7 +118,7 @@ func (x *traffic) lookup() (r *Request, starved *bool) {
 	r, starved = request(x.sessions, "app", "db", "p"), new(false)
 	r.Trusted, r.Key.Transaction, r.Login, r.Background = true, true, nil, true
 	r.arrived, r.deadline, x.holds[r] = x.now, x.now.Add(time.Hour), holdForever
-	r.onHeld = func(why coderisk.Reason) { *starved = wait.Reason(why) == wait.LookupStarved }
+	r.onHeld = func(why wait.Reason) { *starved = why == wait.LookupStarved }
 	x.carryOut(x.st.acquire(r, x.now))
 	return r, starved
 }
@@ -175,7 +175,7 @@ func (m *model) riskOf(r *Request) {
 		r.Code = coderisk.Use{Level: coderisk.Level(m.rng.IntN(int(coderisk.Unread) + 1)), Database: r.Key.Database, Transaction: m.rng.IntN(2) == 0}
 	}
 	if m.risks && r.Background {
-		r.onHeld = func(coderisk.Reason) {}
+		r.onHeld = func(wait.Reason) {}
 	}
 }
 

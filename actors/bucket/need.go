@@ -2,13 +2,6 @@ package bucket
 
 import "time"
 
-// Scarce reports whether an idle client should release the connection if it can. It should, however many
-// connections are free, so the result is always true, and the callback is never called.
-//
-// Deprecated: Release an idle client's connection without asking. To learn whether others wait for it, use
-// [Lease.Needed].
-func (l *Lease) Scarce(_ time.Time, _ func()) bool { return true }
-
 // Needed reports whether the bucket has a Claim on the connection. If not, the bucket calls wake when a request, a
 // lookup, a pause or another node needs a connection. wake must not block.
 func (l *Lease) Needed(now time.Time, wake func()) bool {

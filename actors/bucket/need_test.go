@@ -18,9 +18,6 @@ func TestConnectionIsNeededOnlyOnceARequestWaits(t *testing.T) {
 			if got := woken.Load(); got != wakes {
 				t.Fatalf("%s: %d wakes, want %d", when, got, wakes)
 			}
-			if !idle.lease.Scarce(time.Now(), func() { woken.Add(1) }) {
-				t.Fatalf("%s: Scarce lets an idle client keep its connection", when)
-			}
 			if got := idle.lease.Needed(time.Now(), func() { woken.Add(1) }); got != needed {
 				t.Fatalf("%s: needed is %v, want %v", when, got, needed)
 			}

@@ -31,11 +31,8 @@ func (f Forwarder) callFlags() uint64 {
 	return forwardedCallBit
 }
 
-// ForwardRequest returns what to send to a peer for a message of the node's previous process. ok is false for messages
+// Request returns what to send to a peer for a message of the node's previous process. ok is false for messages
 // sent as a witness, a lender or a failure detector, because peers know only the forwarder in those roles.
-func ForwardRequest(msg []byte) (_ []byte, ok bool) { return Forwarder{}.Request(msg) }
-
-// Request is [ForwardRequest] for f's process.
 func (f Forwarder) Request(msg []byte) (_ []byte, ok bool) {
 	var call relayedCall
 	if decodeTagged(msg, tagCall, &call) {
@@ -49,13 +46,8 @@ func (f Forwarder) Request(msg []byte) (_ []byte, ok bool) {
 	return nil, false
 }
 
-// ForwardReply returns what to pass to the node's previous process for a peer's message. ok is false unless
-// the message answers one from [ForwardRequest].
-func ForwardReply(msg []byte, previous limits.Process) (_ []byte, ok bool) {
-	return Forwarder{Previous: previous}.Reply(msg)
-}
-
-// Reply is [ForwardReply] for f's process.
+// Reply returns what to pass to the node's previous process for a peer's message. ok is false unless
+// the message answers one from Request.
 func (f Forwarder) Reply(msg []byte) (_ []byte, ok bool) {
 	var reply relayedReply
 	if decodeTagged(msg, tagReply, &reply) && reply.Call&(forwardedCallBit|secondProcessBit) == f.callFlags() {

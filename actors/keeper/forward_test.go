@@ -27,8 +27,8 @@ func TestForwardedMessagesReachOnlyTheirProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		msg := append([]byte{tagMsg}, b...)
-		_, request := ForwardRequest(msg)
-		_, reply := ForwardReply(msg, "a#1")
+		_, request := previous.Request(msg)
+		_, reply := previous.Reply(msg)
 		if request != c.request || reply != c.reply {
 			t.Errorf("%#v: forwarded as a request %v, as a reply %v", c.msg, request, reply)
 		}
@@ -38,15 +38,15 @@ func TestForwardedMessagesReachOnlyTheirProcess(t *testing.T) {
 func TestForwardedLedgerCallsKeepTheirNumbersApart(t *testing.T) {
 	call, _ := encodeTagged(tagCall, relayedCall{Call: 7, Op: []byte("{}")})
 	plain, _ := encodeTagged(tagReply, relayedReply{Call: 7})
-	if _, ok := ForwardReply(plain, "a#1"); ok {
+	if _, ok := previous.Reply(plain); ok {
 		t.Error("the reply to the forwarder's own call was passed on")
 	}
 	var received relayedCall
-	if sent, ok := ForwardRequest(call); !ok || !decodeTagged(sent, tagCall, &received) {
+	if sent, ok := previous.Request(call); !ok || !decodeTagged(sent, tagCall, &received) {
 		t.Fatal("the call was not forwarded")
 	}
 	answer, _ := encodeTagged(tagReply, relayedReply{Call: received.Call})
-	if got, ok := ForwardReply(answer, "a#1"); !ok || !bytes.Equal(got, plain) {
+	if got, ok := previous.Reply(answer); !ok || !bytes.Equal(got, plain) {
 		t.Errorf("the previous process got %s, want %s", got, plain)
 	}
 }
@@ -68,3 +68,5 @@ func TestLedgerRepliesReachOnlyThePreviousProcessThatCalled(t *testing.T) {
 		}
 	}
 }
+
+var previous = Forwarder{Previous: "a#1"}

@@ -21,7 +21,7 @@ type Status struct {
 	Spare    int `json:"spare"`
 	Borrowed int `json:"borrowed"`
 	Lent     int `json:"lent"`
-	// The remaining fields are defined by [limits.Need]. Older releases do not send them.
+	// The remaining fields are defined by [limits.Need].
 	Tenants   int `json:"tenants,omitempty"`
 	Keys      int `json:"keys,omitempty"`
 	Kept      int `json:"kept,omitempty"`
@@ -68,7 +68,7 @@ func DecodeStatus(b []byte) (Status, error) {
 	if !opened || !closed {
 		return Status{}, fmt.Errorf("%w: not an array", ErrStatus)
 	}
-	var n [13]int // older releases omit up to five numbers
+	var n [13]int
 	count := 0
 	for text := range bytes.SplitSeq(list, []byte(",")) {
 		x, err := strconv.Atoi(string(bytes.TrimSpace(text)))
@@ -80,7 +80,7 @@ func DecodeStatus(b []byte) (Status, error) {
 		}
 		count++
 	}
-	if count < 8 {
+	if count < len(n) {
 		return Status{}, fmt.Errorf("%w: %d numbers", ErrStatus, count)
 	}
 	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11], n[12]}, nil

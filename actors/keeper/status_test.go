@@ -22,23 +22,9 @@ func TestStatus(t *testing.T) {
 	if got, want := s.need(), (limits.Need{Slots: 7, Tenants: 8, Keys: 9, Kept: 3, Owned: 7, Usable: 2, Waited: 1500 * time.Millisecond, Stalled: time.Second, Reserve: limits.ReserveFree}); got != want {
 		t.Errorf("the need is %+v, want %+v", got, want)
 	}
-	s.Reserve = 0
-	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8,9,3,1000]")); err != nil || got != s {
-		t.Errorf("of a version without the reserve: %+v, %v", got, err)
-	}
-	s.Kept, s.StalledMS = 0, 0
-	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8,9]")); err != nil || got != s {
-		t.Errorf("of a version without kept connections: %+v, %v", got, err)
-	}
-	s.Keys = 0
-	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8]")); err != nil || got != s {
-		t.Errorf("of a version without keys: %+v, %v", got, err)
-	}
-	s.Tenants = 0
-	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6]")); err != nil || got != s {
-		t.Errorf("of an older version: %+v, %v", got, err)
-	}
-	for _, bad := range []string{"", "[]", "[1,2,3,4,5,6,7]", "[1,2,3,4,5,6,7,-8]", "{}", "null", "[1,2,3,4,5,6,7,8.5]", `["1",2,3,4,5,6,7,8]`} {
+	for _, bad := range []string{
+		"", "[]", "{}", "null", "[1,2,3,4,5,6,7,8,9,10,11,12]", "[1,2,3,4,5,6,7,8,9,10,11,12,-1]", "[1,2,3,4,5,6,7,8,9,10,11,12,1.5]", `["1",2,3,4,5,6,7,8,9,10,11,12,1]`,
+	} {
 		if _, err := DecodeStatus([]byte(bad)); !errors.Is(err, ErrStatus) {
 			t.Errorf("%s: %v", bad, err)
 		}

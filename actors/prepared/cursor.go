@@ -96,17 +96,3 @@ func (p *Plan) Cursor() (handle int32, ok bool) {
 	c := p.onlyCall()
 	return c.cursorHandle, c.opensCursor()
 }
-
-// PreparedCursor describes the handle that a single-call request got for a prepared cursor. ok is
-// true if the request prepares a cursor, and told is true if the client got a handle. The handle is
-// returned only if it is the server's. A handle that the node issued is reported as 0.
-func (p *Plan) PreparedCursor() (handle int32, told, ok bool) {
-	c := p.onlyCall()
-	if !c.preparesCursor() {
-		return 0, false, false
-	}
-	if c.pin != "" {
-		handle = c.preparedHandle
-	}
-	return handle, c.preparedHandle != 0, true
-}

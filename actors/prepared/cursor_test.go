@@ -51,8 +51,8 @@ func TestCursorRowsWithoutMetadata(t *testing.T) {
 		if n, ok := c.plan.Cursor(); ok != (spec.proc == tds.ProcCursorOpen || spec.proc == tds.ProcCursorPrepExec) || ok && n != cursor {
 			t.Errorf("%+v: cursor %d, %v", spec, n, ok)
 		}
-		if n, told, ok := c.plan.PreparedCursor(); ok != (spec.proc == tds.ProcCursorPrepExec) || ok && (!told || n != made) {
-			t.Errorf("%+v: prepared cursor %d, %v, %v", spec, n, told, ok)
+		if p := c.plan.onlyCall(); p.preparesCursor() != (spec.proc == tds.ProcCursorPrepExec) || p.preparesCursor() && p.preparedHandle != made {
+			t.Errorf("%+v: prepared cursor %d", spec, p.preparedHandle)
 		}
 		return nil
 	}

@@ -61,12 +61,3 @@ func appendNamedHeader(dst []byte, st *Statement, options uint16) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(name)/2))
 	return binary.LittleEndian.AppendUint16(append(dst, name...), options)
 }
-
-// Instead returns the result of Combined if the request has a call that is made by name, and otherwise
-// nil. Prepare can also produce such a call. Call Instead after any BeforeEnd.
-func (p *Plan) Instead() []byte {
-	if len(p.namedCalls) == 0 {
-		return nil
-	}
-	return p.combined
-}

@@ -59,7 +59,7 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 		}
 		c.plan.Prepare(payload, &r, &c.handles, on.cache, c.scope, 0)
 		defer c.plan.End()
-		if b := c.plan.Instead(); b != nil {
+		if b := c.plan.Combined(); b != nil {
 			payload = b
 		}
 		c.walker.Handler = handlerFunc(c.plan.Token)

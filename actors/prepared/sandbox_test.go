@@ -160,8 +160,8 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 		if handles = append(handles, a.handles[0]); a.handles[0] <= firstHandle {
 			t.Errorf("the client has the connection's own handle %d", a.handles[0])
 		}
-		if n, told, ok := c.plan.PreparedCursor(); n != 0 || told || ok {
-			t.Errorf("the plan goes on with cursor %d", n)
+		if p := c.plan.onlyCall(); p.preparesCursor() {
+			t.Errorf("the plan goes on with cursor %d", p.preparedHandle)
 		}
 	}
 	for range 2 {

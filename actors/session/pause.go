@@ -27,11 +27,6 @@ const (
 	PauseAddress     = gate.Address
 )
 
-// SetPauses replaces the pauses in force.
-func (s *Server) SetPauses(pauses []Pause) {
-	(*serverGate)(s).advance(func(st *gateState) { st.pauses = gate.NewSet(pauses...) })
-}
-
 // DoubtPauses makes all clients wait as if paused. Call it when the node's list of pauses may be
 // incomplete, and call it with nil to end the wait.
 //
@@ -77,18 +72,10 @@ func (s *Server) eachEngaged(f func(member, *gate.Client, report.Activity)) {
 	})
 }
 
-// Quiesce takes the requests of paused clients out of the buckets' queues, and counts those clients.
-// The pause p must already be in force.
+// quiesce takes the requests of paused clients out of the buckets' queues, and counts those clients for each pause that
+// selects them. The pauses must already be in force. It also returns the active clients.
 //
-// n.Example is the client with the oldest transaction, because that client is the most likely to block
-// the others.
-func (s *Server) Quiesce(p Pause) (n PausedClients) {
-	counts, _ := s.quiesce([]Pause{p})
-	return counts[p]
-}
-
-// quiesce is Quiesce for several pauses, in one scan. A client counts for each pause that selects it.
-// It also returns the active clients.
+// A count's Example is the client with the oldest transaction, because that client is the most likely to block the others.
 func (s *Server) quiesce(pauses []Pause) (counts map[Pause]PausedClients, active []member) {
 	type transaction struct {
 		client actor.ID
@@ -125,8 +112,9 @@ func requeue(m member) {
 	}
 }
 
-// AwaitQuiet is like Quiesce for each of several distinct pauses, but waits until no client is active or
-// ctx ends. It scans all clients once, and once more if it had to wait.
+// AwaitQuiet takes the requests of paused clients out of the buckets' queues, and counts the clients of each of several
+// distinct pauses. It waits until no client is active or ctx ends. It scans all clients once, and once more if it had
+// to wait.
 func (s *Server) AwaitQuiet(ctx context.Context, pauses []Pause) []PausedClients {
 	final := map[Pause]PausedClients{}
 	for pending := slices.Clone(pauses); len(pending) > 0; {

@@ -1,7 +1,6 @@
 package statement
 
 import (
-	"bytes"
 	"slices"
 
 	"sluice.internal/sluice.git/tds"
@@ -34,19 +33,6 @@ func (st *State) Assume(v *Verdict, o Outcome) {
 	})
 }
 
-// AssumedPins returns the client's pins, except those for options and context values that a probe
-// query could read. It assumes that such a query would succeed and end the pin.
-//
-// Deprecated: use AssumeProbes and Pins.
-func (st *State) AssumedPins() (pins []Pin) {
-	for _, p := range st.pins {
-		if !p.OfContext() && (p.Reason != SetOption || !hasNamed(st.Settings.unknown&readableOptions, p.Name)) {
-			pins = append(pins, p)
-		}
-	}
-	return pins
-}
-
 // Run returns the verdict for one run of the procedure or triggers that ref names. m is the summary of
 // that code, and s holds the client's settings.
 func (j Judge) Run(ref Reference, m *Module, s Settings) Verdict {
@@ -62,21 +48,4 @@ func (j Judge) Run(ref Reference, m *Module, s Settings) Verdict {
 		r.v.Digest = truncateDigest("trigger on " + ref.Name)
 	}
 	return r.v
-}
-
-// NamesSPID reports whether a text has @@SPID outside of comments and literals.
-//
-// Deprecated: use Verdict.FetchesSPID.
-func NamesSPID(text []byte) bool {
-	if !bytes.Contains(text, []byte("@\x00@\x00")) {
-		return false
-	}
-	l := lexer{b: text[:len(text)&^1], final: true}
-	var t token
-	for l.next(&t); t.kind > tokCut; l.next(&t) {
-		if isSPID(&t) {
-			return true
-		}
-	}
-	return false
 }

@@ -29,8 +29,10 @@ func TestAssume(t *testing.T) {
 			st.Assume(&v, Outcome{Errors: true})
 		}
 		got := NoReason
-		for _, p := range st.AssumedPins() {
-			got = p.Reason
+		for _, p := range st.pins {
+			if p.Reason != SetOption || !hasNamed(st.Settings.unknown&readableOptions, p.Name) { // a probe would end the other pins
+				got = p.Reason
+			}
 		}
 		if got != want {
 			t.Errorf("%s: %s, want %s", batches, got, want)

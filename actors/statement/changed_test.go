@@ -110,7 +110,7 @@ func TestLeavesState(t *testing.T) {
 		{"EXEC unknown", 1 << UnseenCode, false, false},
 	} {
 		m := Judge{Code: newFakeCode()}.Module("CREATE PROC p AS " + c.body)
-		if after, failed := m.LeavesState(false, c.silenced), m.LeavesState(true, c.silenced); after != c.after || failed != c.failed {
+		if after, failed := m.leavesState(false, c.silenced), m.leavesState(true, c.silenced); after != c.after || failed != c.failed {
 			t.Errorf("%s, silenced %b: leaves state %v, and after an error %v", c.body, c.silenced, after, failed)
 		}
 	}
@@ -144,4 +144,12 @@ func TestDefinitionsRunNothing(t *testing.T) {
 			}
 		}
 	}
+}
+
+// leavesState reports whether the module may leave session state behind. It ignores state whose
+// pin reason is silenced. Set failed if an error may have interrupted the module.
+func (m *Module) leavesState(failed bool, silenced ReasonSet) bool {
+	return m.setsContextInfo || len(m.unread) > 0 && !silenced.Has(UnseenCode) || slices.ContainsFunc(m.changes, func(c change) bool {
+		return (c.acquisitions > 0 || c.transient && failed) && !silenced.Has(c.reason)
+	})
 }

@@ -10,30 +10,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// CurrentDatabase stands for the session's current database in the result of
-// ExclusiveDatabases.
+// CurrentDatabase stands for the session's current database in the result of Affected.
 const CurrentDatabase = "CURRENT"
 
-// ExclusiveDatabases returns the databases to which a batch or RPC request
-// needs exclusive access, or that it changes as a whole. It recognizes ALTER,
-// DROP and RESTORE DATABASE, RESTORE LOG, and procedures that rename or detach
-// a database. Only executed text counts, not values or comments. A name in a
-// variable is not seen. payload is the message including ALL_HEADERS, or only
-// its beginning if whole is false.
-func ExclusiveDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Version) []string {
-	return sorted(databasesIn(typ, payload, whole, v).exclusive)
-}
-
-// AffectedDatabases returns ExclusiveDatabases, and the databases that the
-// request creates.
-func AffectedDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created []string) {
-	exclusive, created, _ = Affected(typ, payload, whole, v)
-	return exclusive, created
-}
-
-// Affected returns AffectedDatabases, and the logins that the request drops, disables, renames or
-// assigns new defaults to. A login whose password the request changes is listed only if the request
-// also drops or disables it.
+// Affected returns the databases and logins that a batch or RPC request changes. Only executed text counts, not values
+// or comments. A name in a variable is not seen. payload is the message including ALL_HEADERS, or only its beginning if
+// whole is false.
+//
+// exclusive has the databases to which the request needs exclusive access, or that it changes as a whole: with ALTER,
+// DROP and RESTORE DATABASE, RESTORE LOG, and procedures that rename or detach a database. logins has those that it
+// drops, disables, renames or assigns new defaults to. A changed password alone does not count.
 func Affected(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created, logins []string) {
 	found := databasesIn(typ, payload, whole, v)
 	return sorted(found.exclusive), sorted(found.created), found.logins.outdated()
@@ -56,23 +42,7 @@ func databasesIn(typ tds.PacketType, payload []byte, whole bool, v tds.Version) 
 	return found
 }
 
-// Wanted is ExclusiveDatabases for a text, or a whole payload of unknown type. It reads the
-// bytes in each possible way, so it may name too many.
-//
-// Deprecated: use ExclusiveDatabases.
-func Wanted(payload []byte) []string {
-	if !mayNeedDatabase(payload) {
-		return nil
-	}
-	found := databasesIn(tds.PacketRPC, payload, true, tds.V74)
-	found.exclusive = append(found.exclusive, ExclusiveDatabases(tds.PacketSQLBatch, payload, true, tds.V74)...)
-	found.scanRPC(payload, tds.V71)
-	found.scanText(payload, true)
-	found.scanText(payload[1:], true)
-	return sorted(found.exclusive)
-}
-
-// mayNeedDatabase is a quick filter for the words that ExclusiveDatabases looks for. It searches
+// mayNeedDatabase is a quick filter for the words that Affected looks for. It searches
 // for the letters B (DATABASE, DB) and G (LOG), which are rare in other text.
 func mayNeedDatabase(payload []byte) bool {
 	for _, letter := range []byte("bBgG") {
@@ -89,7 +59,7 @@ func mayNeedDatabase(payload []byte) bool {
 	return false
 }
 
-// isDatabaseWord reports whether the B or G at an offset is part of a word that ExclusiveDatabases
+// isDatabaseWord reports whether the B or G at an offset is part of a word that Affected
 // looks for.
 func isDatabaseWord(payload []byte, at int) bool {
 	has := func(word string, letter int) bool {

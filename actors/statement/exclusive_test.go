@@ -19,14 +19,14 @@ func TestCreatedDatabases(t *testing.T) {
 		"DENY ALTER, CREATE DATABASE DDL EVENT NOTIFICATION":    "",
 		"CREATE DATABASE": "",
 	} {
-		_, created := AffectedDatabases(tds.PacketSQLBatch, tds.AppendUTF16(nil, text), true, tds.V71)
+		_, created, _ := Affected(tds.PacketSQLBatch, tds.AppendUTF16(nil, text), true, tds.V71)
 		if got := strings.Join(created, ","); got != want {
 			t.Errorf("%s: %q", text, got)
 		}
 	}
 }
 
-func TestWanted(t *testing.T) {
+func TestExclusive(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"DROP DATABASE app1", "app1"},
 		{"drop  database\r\n if exists [my ]]db], two;", "my ]db two"},
@@ -75,20 +75,19 @@ func TestWanted(t *testing.T) {
 		{"sp_detach_db", ""},
 	} {
 		payload := tds.AppendUTF16(nil, tt.text)
-		if got := strings.Join(Wanted(payload), " "); got != tt.want && !(tt.want == "my ]db two" && slices.Equal(Wanted(payload), []string{"my ]db", "two"})) {
+		if got := strings.Join(exclusiveIn(tds.PacketSQLBatch, payload, true, tds.V71), " "); got != tt.want {
 			t.Errorf("%s: %q", tt.text, got)
 		}
-		// In an RPC, the text may begin at an odd offset.
-		if got := strings.Join(Wanted(append([]byte{7}, payload...)), " "); got != tt.want {
+		if got := strings.Join(exclusiveIn(tds.PacketRPC, executeSQL(tt.text, ""), true, tds.V71), " "); got != tt.want {
 			t.Errorf("%s, in a call: %q", tt.text, got)
 		}
 	}
 }
 
-func FuzzWanted(f *testing.F) {
+func FuzzExclusive(f *testing.F) {
 	f.Add(tds.AppendUTF16(nil, "ALTER DATABASE [x] SET OFFLINE RESTORE LOG y EXEC sp_detach_db 'z'"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, name := range Wanted(b) {
+		for _, name := range exclusiveIn(tds.PacketSQLBatch, b, true, tds.V71) {
 			if len(name) > 3*len(b) {
 				t.Errorf("%q out of %d bytes", name, len(b))
 			}
@@ -96,11 +95,11 @@ func FuzzWanted(f *testing.F) {
 	})
 }
 
-func BenchmarkWanted(b *testing.B) {
+func BenchmarkExclusive(b *testing.B) {
 	payload := tds.AppendUTF16(nil, "SELECT o.id, o.total, c.name FROM orders o JOIN customers c ON c.id = o.customer WHERE o.state = 3 AND c.region = 'north'")
 	b.SetBytes(int64(len(payload)))
 	for b.Loop() {
-		if Wanted(payload) != nil {
+		if exclusiveIn(tds.PacketSQLBatch, payload, true, tds.V71) != nil {
 			b.Fatal("none is wanted")
 		}
 	}
@@ -131,7 +130,7 @@ func TestExclusiveDatabasesOfRequests(t *testing.T) {
 	} {
 		payload := append(tds.AppendAllHeaders(nil, 0, tds.V74), c.body...)
 		for n := range len(payload) + 1 {
-			got := strings.Join(ExclusiveDatabases(c.typ, payload[:n], n == len(payload), tds.V74), " ")
+			got := strings.Join(exclusiveIn(c.typ, payload[:n], n == len(payload), tds.V74), " ")
 			if got != c.want && (got != "" || n > len(payload)-20) {
 				t.Errorf("%s, %d of %d bytes: %q", c.name, n, len(payload), got)
 			}
@@ -149,7 +148,7 @@ func FuzzExecutedText(f *testing.F) {
 			}
 		}
 		for _, typ := range []tds.PacketType{tds.PacketSQLBatch, tds.PacketRPC} {
-			if names := ExclusiveDatabases(typ, b, false, tds.V71); slices.Contains(names, "") {
+			if names := exclusiveIn(typ, b, false, tds.V71); slices.Contains(names, "") {
 				t.Errorf("%q", names)
 			}
 		}
@@ -176,4 +175,9 @@ func TestAffectedLogins(t *testing.T) {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
+}
+
+func exclusiveIn(typ tds.PacketType, payload []byte, whole bool, v tds.Version) []string {
+	exclusive, _, _ := Affected(typ, payload, whole, v)
+	return exclusive
 }

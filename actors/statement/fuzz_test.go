@@ -102,7 +102,7 @@ func FuzzRPC(f *testing.F) {
 func FuzzReadBack(f *testing.F) {
 	f.Add("5432|4096|-1|7|mdy|2|us_english|app1")
 	f.Fuzz(func(_ *testing.T, s string) {
-		got, err := ParseReadBack(s, Settings{})
+		got, err := parseReadBackOf(readableOptions, s, Settings{})
 		if err == nil {
 			_ = got.Relative(got)
 		}

@@ -70,10 +70,6 @@ func (n *Names) WithLoginValues(used LoginValues) *Names {
 	return &with
 }
 
-// WithHostNameCall is shorthand for WithLoginValues(LoginNames). Use it after a catalog search
-// that does not report which function it has found.
-func (n *Names) WithHostNameCall() *Names { return n.WithLoginValues(LoginNames) }
-
 // LoginValues returns the values that any code of the database is known to use. n may be nil.
 func (n *Names) LoginValues() LoginValues {
 	if n == nil {
@@ -81,9 +77,6 @@ func (n *Names) LoginValues() LoginValues {
 	}
 	return n.loginValues
 }
-
-// CallsHostName reports whether any code of the database is known to call HOST_NAME().
-func (n *Names) CallsHostName() bool { return n.LoginValues()&LoginHostName != 0 }
 
 // followLoginValues looks for calls of loginFunctions. Without parentheses,
 // such a name is a column.

@@ -41,14 +41,6 @@ func (m *Module) Harmless() bool {
 	return len(m.changes) == 0 && len(m.unread) == 0 && !m.setsContextInfo
 }
 
-// LeavesState reports whether the module may leave session state behind. It ignores state whose
-// pin reason is silenced. Set failed if an error may have interrupted the module.
-func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
-	return m.setsContextInfo || len(m.unread) > 0 && !silenced.Has(UnseenCode) || slices.ContainsFunc(m.changes, func(c change) bool {
-		return (c.acquisitions > 0 || c.transient && failed) && !silenced.Has(c.reason)
-	})
-}
-
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
 	return m.effects == o.effects && m.setsContextInfo == o.setsContextInfo && m.defines == o.defines && m.replacesDatabase == o.replacesDatabase && m.context == o.context && m.sessionInfo == o.sessionInfo &&

@@ -7,7 +7,7 @@ type Option uint8
 // The next ones, up to OtherOption, are OFF at login and pin the client unless they are
 // OFF (restorableExtraFlags are exempt). The rest have values and are tracked.
 //
-// These numbers are frozen: they are exported API, and an upgrade passes them to the next
+// These numbers are frozen: an upgrade passes them to the next
 // version as bit positions in passed.Settings. So a new option goes directly before optionCount.
 // If it is an ON/OFF flag, add it by name to the sets below, which select the groups by position.
 const (

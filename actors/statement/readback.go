@@ -14,7 +14,7 @@ import (
 var ErrReadBack = errors.New("statement: cannot parse the settings read from the server")
 
 // ReadBack is a batch that reads the settings of its session: one row with one
-// nvarchar column for ParseReadBack. It needs no permission and changes nothing.
+// nvarchar column. It needs no permission and changes nothing.
 const ReadBack = "SELECT CONCAT(@@OPTIONS, '|', @@TEXTSIZE, '|', @@LOCK_TIMEOUT, '|', @@DATEFIRST, '|', date_format, '|', " +
 	"transaction_isolation_level, '|', @@LANGUAGE, '|', DB_NAME()) FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
 
@@ -100,14 +100,8 @@ func readBackOf(o Options) string {
 	return "SELECT CONCAT(" + cmp.Or(strings.Join(expressions, ", '|', "), "''") + ", '')" + from
 }
 
-// ParseReadBack returns s updated with the result of ReadBack. Options that
-// the query does not report are unchanged, even if unknown: ROWCOUNT,
-// DEADLOCK_PRIORITY, QUERY_GOVERNOR_COST_LIMIT, CONTEXT_INFO, SESSION_CONTEXT,
-// REMOTE_PROC_TRANSACTIONS and untracked options.
-func ParseReadBack(answer string, s Settings) (Settings, error) {
-	return parseReadBackOf(readableOptions, answer, s)
-}
-
+// parseReadBackOf returns s updated with the result of readBackOf(o). Options that the query does not report are
+// unchanged, even if unknown.
 func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
 	fields := fieldsOf(o)
 	values := strings.SplitN(answer, "|", len(fields))

@@ -83,7 +83,7 @@ func readBack(t *testing.T, s *tsql.Session, was Settings) Settings {
 	if len(a.rows) != 1 || len(a.errors) > 0 {
 		t.Fatalf("read back: rows %q, errors %q", a.rows, a.errors)
 	}
-	got, err := ParseReadBack(a.rows[0], was)
+	got, err := parseReadBackOf(readableOptions, a.rows[0], was)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,6 @@ import (
 type FirstStatement struct {
 	text  []byte
 	reads []lastValueRead
-	isIf  bool
 }
 
 // lastValueRead is the place of @@ERROR, @@ROWCOUNT or ROWCOUNT_BIG() in a text.
@@ -30,7 +29,6 @@ func ReadFirstStatement(utf16 []byte) FirstStatement {
 	toks, ends := allTokens(utf16)
 	f := FirstStatement{text: utf16}
 	start := toks.firstRunning()
-	f.isIf = toks.kw(start) == kwIf
 	end, simple := toks.simpleStatement(start)
 	for i := start; simple && i < end; i++ {
 		read := lastValueRead{from: ends[i] - len(toks[i].text), to: ends[i], value: NeedsRowCount, typ: "int"}
@@ -53,11 +51,6 @@ func ReadFirstStatement(utf16 []byte) FirstStatement {
 // Substitutable reports whether the statement reads @@ERROR or the row count, so that Substitute can replace all
 // of the text's reads of an earlier request's values.
 func (f *FirstStatement) Substitutable() bool { return len(f.reads) > 0 }
-
-// SetsLastValues reports whether the statement is known to run, and to set @@ERROR and @@ROWCOUNT.
-//
-// Deprecated: such a text does not have the effect LeavesLast.
-func (f *FirstStatement) SetsLastValues() bool { return f.isIf || f.Substitutable() }
 
 // RunsNothing reports whether a whole text has only comments, and declarations of scalar variables without values.
 func RunsNothing(utf16 []byte) bool {

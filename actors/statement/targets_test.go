@@ -51,7 +51,7 @@ var firesTrigger = map[bool]string{
 func expectTrigger(t *testing.T, text string, want bool) {
 	t.Helper()
 	j := Judge{Code: newFakeCode([2]string{"on p", "CREATE TRIGGER g ON p AFTER INSERT AS INSERT log VALUES (@@SPID)"}), Texts: NewTexts()}
-	if got := j.Module("CREATE PROC r AS "+text).LeavesState(false, ^SetOf(SPID)); got != want {
+	if got := j.Module("CREATE PROC r AS "+text).leavesState(false, ^SetOf(SPID)); got != want {
 		t.Errorf("procedure %s: fires: %t", text, got)
 	}
 	for range 3 { // the last round uses the cache

@@ -51,13 +51,6 @@ func (l *Lane) Admit(may bool) {
 	}
 }
 
-// Admits reports whether queued requests may run on branches.
-func (l *Lane) Admits() bool {
-	l.mars.mu.Lock()
-	defer l.mars.mu.Unlock()
-	return l.mars.allowsBranches
-}
-
 // startBranchAttempt starts an attempt to run a complete queued request on a branch. mu must be held.
 func (m *Conn) startBranchAttempt(s *stream) {
 	if !m.allowsBranches || s.attempt != attemptNone || m.main.stream == nil || m.main.turn.isOver() || !m.hasCompleteRequest(s) {

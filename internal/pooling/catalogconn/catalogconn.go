@@ -13,9 +13,9 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/internal/auth/credential"
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/internal/retry"
+	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -122,7 +122,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 			return nil
 		},
 		Died: bucket.DiedFunc(func(*bucket.Lease) {}), // nothing to do: the next query fails
-		Held: func(coderisk.Reason) { storedcode.Starved(ctx) },
+		Held: func(wait.Reason) { storedcode.Starved(ctx) },
 	})
 	if err == nil {
 		select {

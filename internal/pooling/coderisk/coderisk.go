@@ -145,10 +145,6 @@ func (l *Load) wouldPinWholePool(u *Use) bool {
 	return u.Level == Curable && l.curablePins >= l.Pool-1 && (u.Clients == nil || u.Clients.Load() > int64(l.Pool))
 }
 
-// Reason is why a request waits, as passed to bucket.Acquire.Held. It is a separate type from
-// wait.Reason to keep that API compatible.
-type Reason wait.Reason
-
 // Blocks returns why a request may not have a connection now.
 //
 // Requests with unread code may use three quarters of the pool. Holds in the same database count

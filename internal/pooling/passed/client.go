@@ -140,7 +140,7 @@ type Unconverted struct {
 }
 
 // Settings is the serialized form of statement.Settings. The numbers of options are fixed, because they
-// are exported API.
+// are frozen.
 type Settings struct {
 	Known, On, Unknown                         uint64 `json:",omitzero"`
 	LockTimeout, TextSize, RowCount, CostLimit int32  `json:",omitzero"`

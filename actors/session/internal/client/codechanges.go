@@ -11,10 +11,8 @@ import (
 type CodeChanges struct {
 	// Wanted is set once any node may cache the bucket's stored code. Until then no request is scanned.
 	Wanted atomic.Bool
-	// Changed is called with the name of each such database. It must not block.
-	Changed func(database string)
-	// ChangedObject is called instead of Changed, if it is set.
-	ChangedObject func(storedcode.Change)
+	// Changed is called for each change. It must not block.
+	Changed func(storedcode.Change)
 }
 
 // CurrentDatabase returns the name of the client's current database as last recorded, "" if it is not known.

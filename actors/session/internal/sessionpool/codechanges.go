@@ -79,15 +79,6 @@ func changesOf(v *statement.Verdict, current string, wholeDatabases bool) (all s
 	return all
 }
 
-// announcer returns the function that reports a change to the client's bucket.
-func announcer(c *client.Conn) func(storedcode.Change) {
-	to := c.Bucket().CodeChanges
-	if to.ChangedObject != nil {
-		return to.ChangedObject
-	}
-	return func(change storedcode.Change) { to.Changed(change.Database) }
-}
-
 // analyzeDDL analyzes a single-packet request.
 func analyzeDDL(packet []byte, version tds.Version) statement.Verdict {
 	payload := packet[tds.HeaderSize:]
@@ -156,7 +147,7 @@ func (w *changeWatch) onResponseEnd(c *client.Conn, e responseEnd) {
 	}
 	p.mu.Unlock()
 	if len(databases) > 0 && (ran || e.changed || e.ended || !open) {
-		databases.Announce(announcer(c))
+		databases.Announce(c.Bucket().CodeChanges.Changed)
 	}
 }
 
@@ -171,6 +162,6 @@ func (w *changeWatch) close(c *client.Conn) {
 	p.databases = nil
 	p.mu.Unlock()
 	if len(databases) > 0 {
-		databases.Abandon(announcer(c))
+		databases.Abandon(c.Bucket().CodeChanges.Changed)
 	}
 }

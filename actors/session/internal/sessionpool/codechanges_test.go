@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -12,7 +13,7 @@ func TestDDLIsFoundAcrossWrites(t *testing.T) {
 	text := tds.AppendUTF16(nil, "ALTER PROCEDURE p AS SELECT 1")
 	for cut := range len(text) {
 		reported := 0
-		changes := &client.CodeChanges{Changed: func(string) { reported++ }}
+		changes := &client.CodeChanges{Changed: func(storedcode.Change) { reported++ }}
 		changes.Wanted.Store(true)
 		conn := client.New(new(client.Host), nil, nil)
 		conn.Route(&client.Bucket{CodeChanges: changes})
@@ -40,7 +41,7 @@ func TestReplacedDatabasesAreAnnounced(t *testing.T) {
 		"RESTORE HEADERONLY FROM DISK = 'log'": "",
 	} {
 		var got []string
-		changes := &client.CodeChanges{Changed: func(name string) { got = append(got, name) }}
+		changes := &client.CodeChanges{Changed: func(c storedcode.Change) { got = append(got, c.Database) }}
 		changes.Wanted.Store(true)
 		conn := client.New(new(client.Host), nil, nil)
 		conn.Route(&client.Bucket{CodeChanges: changes})

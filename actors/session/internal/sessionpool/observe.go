@@ -1,11 +1,9 @@
 package sessionpool
 
 import (
-	"cmp"
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules" //nolint:staticcheck // for the deprecated field
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
@@ -32,16 +30,8 @@ type Observing struct {
 	Recorder *readiness.Recorder // nil: only the counters are kept
 	// IdentityHold is how long a client would keep its connection after an INSERT.
 	IdentityHold time.Duration
-	// Linger is used if IdentityHold is 0.
-	//
-	// Deprecated: set IdentityHold.
-	Linger time.Duration
 	// StoredCode is read only with the bucket's own login. It may be nil.
 	StoredCode *storedcode.Library
-	// Code is used if StoredCode is nil.
-	//
-	// Deprecated: set StoredCode.
-	Code *modules.Library
 	// MayRead reports whether the bucket can spare a connection for reading stored code.
 	MayRead func() bool
 	// Habits is shared with the bucket's transaction pooling. It may be nil.
@@ -59,8 +49,8 @@ func (o *Observing) shadowSettings() *txpool.Settings {
 	o.once.Do(func() {
 		o.settings = &txpool.Settings{
 			Judge: o.Judge, Silenced: o.Silenced, Raised: o.Raised, Transactions: o.Transactions, Habits: o.Habits,
-			IdentityHold: cmp.Or(o.IdentityHold, o.Linger),
-			StoredCode:   cmp.Or(o.StoredCode, o.Code.Core()),
+			IdentityHold: o.IdentityHold,
+			StoredCode:   o.StoredCode,
 			Statements:   prepared.NewStore(prepared.Limits{}),
 			Inspector:    new(inspect.Inspector), // never enabled: the analysis only shows where an inspection would be possible
 		}

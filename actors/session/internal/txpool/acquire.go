@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/waittimer"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/internal/wait"
 )
 
 // acquire gets a backend for the request. First it waits for any pause to end, and for
@@ -242,15 +243,15 @@ type acquisition struct {
 	grant        bucket.Grant
 	mustWithdraw atomic.Bool // the request must be withdrawn from the queue
 	wait         waittimer.Wait
-	held         atomic.Pointer[coderisk.Reason] // set if the bucket delays the request until stored code is read
-	signal                                       // signals a change of replied, mustWithdraw, wait.NeedsWatch or held
+	held         atomic.Pointer[wait.Reason] // set if the bucket delays the request until stored code is read
+	signal                                   // signals a change of replied, mustWithdraw, wait.NeedsWatch or held
 
 	pool *sync.Pool // where free puts the acquisition
 
 	// The bucket's callbacks, allocated once and reused with the acquisition.
 	watch  func(*actor.Context[bucket.Msg], func(actor.Down) bucket.Msg) func()
 	reply  actor.Reply[bucket.Grant]
-	onHeld func(coderisk.Reason)
+	onHeld func(wait.Reason)
 }
 
 // getAcquisition returns an unused acquisition from pool, or a new one.
@@ -272,7 +273,7 @@ func newAcquisition(pool *sync.Pool) *acquisition {
 		a.notify()
 		return nil
 	}
-	a.onHeld = func(why coderisk.Reason) {
+	a.onHeld = func(why wait.Reason) {
 		a.held.Store(&why)
 		a.notify()
 	}

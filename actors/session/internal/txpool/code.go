@@ -22,7 +22,7 @@ import (
 
 // analyzer returns the analyzer for a request that runs with settings s.
 func (c *Client) analyzer(s *statement.Settings) statement.Judge {
-	j, library := c.settings.Judge, c.settings.library()
+	j, library := c.settings.Judge, c.settings.StoredCode
 	j.PinsFetchedSPID = j.PinsFetchedSPID || c.state.Raised().Has(statement.SPID)
 	j.GuardsFetchedSPID = c.guardsFetchedSPID()
 	if c.state.Raised().Has(statement.UnseenCode) {
@@ -76,7 +76,7 @@ func (r *request) analyzeAgain(afterLookup bool) {
 }
 
 func (r *request) mayRunCode() bool {
-	return r.client.settings.library() != nil && !r.msg.ignored && r.msg.typ != tds.PacketBulkLoad
+	return r.client.settings.StoredCode != nil && !r.msg.ignored && r.msg.typ != tds.PacketBulkLoad
 }
 
 // mayTieToBackend reports whether the client may have to keep its backend after this request, for
@@ -209,7 +209,7 @@ const lookupWaitWithBackend = 250 * time.Millisecond
 // also wait briefly for the definitions.
 func (w preparation) updateAnalysis() error {
 	c, r := w.c, w.r
-	if c.settings.library() != nil && (c.code.Stale() || len(r.verdictSoFar().Unread()) > 0) {
+	if c.settings.StoredCode != nil && (c.code.Stale() || len(r.verdictSoFar().Unread()) > 0) {
 		c.state.CodeRead(c.conn.Now())
 		r.analyzeAgain(r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
 		r.lookUp() // start now, so that the code is likely to be known when the response ends

@@ -104,9 +104,9 @@ type codeReader struct {
 
 // wait returns when signal fires, or after a lookup has made progress or is due for a retry. It
 // reports whether the request's risk has changed.
-func (w *codeReader) wait(why coderisk.Reason, signal <-chan struct{}) (changed bool) {
+func (w *codeReader) wait(why wait.Reason, signal <-chan struct{}) (changed bool) {
 	r := w.r
-	if w.started && !w.awaitProgress(wait.Reason(why), signal) {
+	if w.started && !w.awaitProgress(why, signal) {
 		return false
 	}
 	w.started, r.run.lookedUp = true, true

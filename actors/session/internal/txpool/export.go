@@ -7,7 +7,6 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
-	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/passed"
 	"sluice.internal/sluice.git/tds"
 )
@@ -33,10 +32,6 @@ func (c *Client) Export() (*passed.Client, error) {
 	session, ok := c.state.Export()
 	if !ok || c.machine.Open() || c.machine.Pinned() {
 		return nil, ErrNeedsBackend
-	}
-	implicit := c.state.Settings().MayBe(statement.ImplicitTransactions, false)
-	if c.machine.Deferred() && !c.tran.Unnamed() && (implicit || !c.conn.Version().AtLeast(tds.V72)) {
-		return nil, ErrNeedsBackend // a process of version 0.11 or 0.12 would begin the transaction without its name
 	}
 	login, err := c.login.export()
 	if err != nil {

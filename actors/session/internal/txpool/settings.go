@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/modules" //nolint:staticcheck // for the deprecated field
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
@@ -26,10 +25,6 @@ type Settings struct {
 	StoredCode *storedcode.Library
 	// Inspector asks the server about idle transactions while it is enabled. It may be nil.
 	Inspector *inspect.Inspector
-	// Code is used if StoredCode is nil.
-	//
-	// Deprecated: set StoredCode.
-	Code *modules.Library
 	// QueueTimeout is how long a request waits after a failed setup, and for the definitions of stored code that must be
 	// analyzed before it runs.
 	QueueTimeout time.Duration
@@ -40,11 +35,7 @@ type Settings struct {
 	// reads the identity value (pool.identity_hold). With 0 the backend is not kept, and identity
 	// values are not saved.
 	IdentityHold time.Duration
-	// Linger is used if IdentityHold is 0.
-	//
-	// Deprecated: set IdentityHold.
-	Linger time.Duration
-	Pins   client.PinMetrics // pin metrics; nil: pins are not counted
+	Pins         client.PinMetrics // pin metrics; nil: pins are not counted
 	// Transactions selects how to treat a server that might not announce transactions.
 	Transactions Announcing
 	// Silenced and Raised override the default pin rules. A reason in Silenced does not pin. A reason
@@ -87,7 +78,7 @@ func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 	s.once.Do(func() {
 		log := conn.Host().Log.With("bucket", conn.Bucket().ID)
 		s.policy = &clientstate.Policy{
-			Silenced: s.Silenced, Raised: s.Raised, IdentityHold: cmp.Or(s.IdentityHold, s.Linger),
+			Silenced: s.Silenced, Raised: s.Raised, IdentityHold: s.IdentityHold,
 			AlwaysAsks: s.Transactions == AskAlways, NeverAsks: s.Transactions == AskNever, PinsUnseen: s.Judge.Unseen == statement.PinUnseen,
 			Inspector: s.Inspector, Habits: cmp.Or(s.Habits, new(Habits)), Server: cmp.Or(s.Server, new(ServerFacts)),
 			Warn: func(text string, k *backend.Key) {
@@ -96,11 +87,4 @@ func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 		}
 	})
 	return s.policy
-}
-
-func (s *Settings) library() *storedcode.Library {
-	if s.StoredCode != nil {
-		return s.StoredCode
-	}
-	return s.Code.Core()
 }

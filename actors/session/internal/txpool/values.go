@@ -33,7 +33,7 @@ func (r *request) valuesRequest(v *statement.Verdict) lastvalues.Request {
 		Blind:      r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
 		Unknown:    !r.msg.complete || !silenced && v.RunsUnknownCode(),
 		Unreadable: !silenced && v.RunsUnreadableCode(),
-		Trusted:    v.Effects&statement.Unseen != 0 && (silenced || c.settings.library() == nil),
+		Trusted:    v.Effects&statement.Unseen != 0 && (silenced || c.settings.StoredCode == nil),
 		Open:       c.machine.Open(), Fragile: c.login.Traits.Leaves(),
 	}
 }

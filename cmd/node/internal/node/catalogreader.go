@@ -31,7 +31,7 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	code.Nodes = func() int { return n.fleet.Members() }
 	code.Announce = func(change storedcode.Change) { n.changes.Announce(p.bucketID(), change) }
 	code.AwaitAnnounced = func() { n.changes.AwaitDelivery() }
-	p.changes.ChangedObject = code.ChangedByClient
+	p.changes.Changed = code.ChangedByClient
 	// In a fleet, always detect code changes, because other nodes may cache the code.
 	p.changes.Wanted.Store(!n.fleet.Alone())
 	p.failures.log = n.log.With("bucket", bucketID)

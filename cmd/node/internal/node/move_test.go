@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"cmp"
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -54,12 +55,19 @@ func (w *twoServers) move() { w.ReloadWith(w.t, w.config([]string{"app2"}, []str
 
 var pauseApp1 = session.Pause{Kind: session.PauseDatabase, Name: "APP1"}
 
-func (w *twoServers) pause(p ...session.Pause) { w.Status().Sessions.SetPauses(p) }
+func (w *twoServers) pause(p ...session.Pause) { w.Status().Sessions.SetHolds(p, nil) }
+
+// count counts the clients of a pause, without waiting for the active ones.
+func (w *twoServers) count(p session.Pause) session.PausedClients {
+	ended, cancel := context.WithCancel(w.t.Context())
+	cancel()
+	return w.Status().Sessions.AwaitQuiet(ended, []session.Pause{p})[0]
+}
 
 func (w *twoServers) await(p session.Pause, active, waiting int) {
 	w.t.Helper()
 	nodetest.Eventually(w.t, fmt.Sprintf("%d clients are active and %d wait", active, waiting), func() bool {
-		n := w.Status().Sessions.Quiesce(p)
+		n := w.count(p)
 		return n.Active == active && n.Waiting == waiting
 	})
 }
@@ -430,7 +438,7 @@ func TestPauseNamesTheOldestTransaction(t *testing.T) {
 		nodetest.BeginHolding(t, w.Conn(t, "app1", "app name", app))
 	}
 	w.pause(pauseApp1)
-	named := w.Status().Sessions.Quiesce(pauseApp1).Example
+	named := w.count(pauseApp1).Example
 	for _, c := range w.Sessions(t, "old") {
 		if (c.ID == named) != (c.App == "blocker") {
 			t.Errorf("the pause names client %d, and %s is client %d", named, c.App, c.ID)

@@ -1,31 +1,8 @@
 package storedcode
 
-import (
-	"time"
+import "sluice.internal/sluice.git/actors/statement"
 
-	"sluice.internal/sluice.git/actors/statement"
-)
-
-// These methods are for callers that wait for catalog reads without a timeout.
-
-// Lend supplies the login with which the code of the client's Place is read. It then waits for the
-// attempts already in progress. Those may fail because they began without the login, so Lend clears
-// their backoff.
-func (k *Client) Lend(login Login) {
-	v := k.view
-	unlock := v.lib.lock()
-	c := v.use(login)
-	unlock()
-	for _, t := range []*task{&c.read, &c.search, &v.schemaTask} {
-		unlock = v.lib.lock()
-		p := t.progress()
-		unlock()
-		p.wait()
-		unlock = v.lib.lock()
-		t.retryAt = time.Time{}
-		unlock()
-	}
-}
+// These methods let tests wait for catalog reads without a timeout.
 
 func (p progress) wait() {
 	if p.done != nil {
