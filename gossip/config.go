@@ -64,7 +64,9 @@ type Config struct {
 	// Protocol is the version of values and messages. Members with another version are
 	// reported and ignored.
 	Protocol int
-	Info     Info
+	// CheckVersion returns why another member's Info.Version is reported as a problem. It may be nil.
+	CheckVersion func(version string) error
+	Info         Info
 
 	// BindAddr is an IP address; empty means all IPv4 addresses. BindPort 0 picks a free
 	// port. AdvertiseAddr is the IP address announced to other members; empty means

@@ -10,7 +10,7 @@ const (
 )
 
 // comparedKinds lists the kinds of problems that compare finds.
-var comparedKinds = []Kind{NameTaken, OtherWitnesses, OtherConfig}
+var comparedKinds = []Kind{NameTaken, OldVersion, OtherWitnesses, OtherConfig}
 
 // maintain removes expired state, updates the problems and calls OnChange.
 func (g *Gossip) maintain() {
@@ -28,7 +28,7 @@ func (g *Gossip) maintain() {
 		}
 		if g.compareAgain.Swap(false) || look {
 			now := time.Now()
-			woken = g.problems.replace(comparedKinds, findMemberProblems(g.members.list(), g.timings.predecessorGrace, now), now) || woken
+			woken = g.problems.replace(comparedKinds, findMemberProblems(g.members.list(), g.cfg.CheckVersion, g.timings.predecessorGrace, now), now) || woken
 		}
 		for _, p := range g.problems.takeUnlogged() {
 			g.log.Warn("gossip: "+p.Text, "kind", string(p.Kind), "subject", p.Subject)

@@ -294,7 +294,7 @@ func differingSettings(theirs, ours string) (a, b string) {
 
 // findMemberProblems returns the problems evident from a member list: duplicate names, and
 // settings that differ from this node's.
-func findMemberProblems(all []Member, predecessor time.Duration, now time.Time) (found []Problem) {
+func findMemberProblems(all []Member, checkVersion func(string) error, predecessor time.Duration, now time.Time) (found []Problem) {
 	self := all[0]
 	add := func(k Kind, subject string, text string) {
 		found = append(found, Problem{Kind: k, Subject: subject, Text: text})
@@ -307,6 +307,11 @@ func findMemberProblems(all []Member, predecessor time.Duration, now time.Time) 
 		byName[m.Name] = append(byName[m.Name], m)
 		if m.Self {
 			continue
+		}
+		if checkVersion != nil {
+			if err := checkVersion(m.Info.Version); err != nil {
+				add(OldVersion, m.ID, sanitize(m.Name)+" "+err.Error())
+			}
 		}
 		if m.Info.Witnesses != self.Info.Witnesses {
 			add(OtherWitnesses, m.ID, sanitize(m.ID)+" is configured with different witnesses than this node")

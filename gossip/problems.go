@@ -18,6 +18,7 @@ const (
 	NameTaken      Kind = "name_taken"      // another live member has the same name
 	IDTaken        Kind = "id_taken"        // two processes use one ID
 	OtherProtocol  Kind = "other_protocol"  // different protocol version
+	OldVersion     Kind = "old_version"     // a version that Config.CheckVersion refuses
 	OtherWitnesses Kind = "other_witnesses" // different set of witnesses
 	OtherConfig    Kind = "other_config"    // different configuration
 	OtherKey       Kind = "other_key"       // different secret key, or none

@@ -59,7 +59,7 @@ func (n *Node) reloadAllProcesses(consent routing.Consent) (_ console.Reloaded, 
 	if err != nil && !errors.Is(err, directory.ErrStale) {
 		return r, nil, err
 	}
-	warnings, previousErr := n.Upgrades.ReloadPrevious(before, consent.Fallbacks)
+	warnings, previousErr := n.Upgrades.ReloadPrevious(consent.Fallbacks)
 	for _, w := range warnings {
 		if !slices.Contains(r.Warnings, w) {
 			r.Warnings = append(r.Warnings, w)

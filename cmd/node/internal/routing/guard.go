@@ -53,7 +53,7 @@ type AppliedRedirect struct {
 // History is what a node remembers of earlier changes. Its JSON form passes to the new process of an upgrade.
 type History struct {
 	Addresses addressHistory    `json:"addresses,omitempty"`
-	Hosts     hostHistory       `json:"hosts,omitzero"`    // nil only before the first change, or before 0.16.0
+	Hosts     hostHistory       `json:"hosts,omitzero"`    // nil only before the first change
 	Applied   []AppliedRedirect `json:"applied,omitempty"` // the latest first
 }
 
@@ -110,12 +110,7 @@ func (l *Live) Redirects() (refused []Redirect, applied []AppliedRedirect) {
 }
 
 // Inherit continues the history of the process that this one replaces. Call it before Run.
-func (l *Live) Inherit(h History) {
-	if h.Hosts == nil {
-		h.Hosts = h.Addresses.hosts()
-	}
-	l.guard.Store(&guardState{History: h})
-}
+func (l *Live) Inherit(h History) { l.guard.Store(&guardState{History: h}) }
 
 // GuardingKey returns a key that makes a change need confirmations, or "" if none is set. The running configuration
 // counts too, because an outdated file may lack both the key and a bucket's current address.

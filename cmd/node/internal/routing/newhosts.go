@@ -56,17 +56,6 @@ func (h hostHistory) afterChange(old, next *Table) hostHistory {
 	return now
 }
 
-// hosts returns the previous hosts that h shows, for a history from a version before 0.16.0.
-func (h addressHistory) hosts() hostHistory {
-	hosts := hostHistory{}
-	for name, former := range h {
-		if len(former.Addresses) > 0 {
-			hosts[name] = former.Addresses[0]
-		}
-	}
-	return hosts
-}
-
 // findNewHosts returns the new hosts in next that lack a required confirmation. redirects are those of next.
 //
 // The clients of all nodes count, so that all nodes decide alike. A node that lacks the bucket's pause, for example

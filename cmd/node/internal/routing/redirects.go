@@ -46,7 +46,7 @@ type Census struct {
 	ByBucket map[string]int `json:"by_bucket,omitempty"` // all clients, by case-folded bucket id
 	OneNode  bool           `json:"-"`                   // the other nodes of the fleet were not asked
 	// Unpaused counts the clients whose own process has not paused their bucket, by case-folded bucket id. It is nil
-	// unless the Scope asks for it, and in a reply of a version before 0.16.0.
+	// unless the Scope asks for it.
 	Unpaused map[string]int `json:"unpaused,omitzero"`
 }
 

@@ -18,7 +18,6 @@ type Attempt struct {
 	mode           status.UpgradeMode
 	timeout        time.Duration   // how long the caller waits; 0 if unknown
 	canKeepClients bool            // the new version lets this process go on serving its clients
-	nextHoldsCalls bool            // Layout.HoldsCalls of the new version
 	drainsAnyone   bool            // a note announces a drain of some clients, in any process
 	drainedClients int64           // clients of an earlier upgrade's process whose drain has begun
 	notes          []string        // for the operator
@@ -53,6 +52,7 @@ var (
 	ErrNoNext    = errors.New("this node does not support in-place upgrades")
 	ErrUpgrading = errors.New("an upgrade or a shutdown is already in progress")
 
+	errTooOld     = errors.New("the installed version is too old to take over; roll back to 0.19.0 first")
 	errWouldDrain = errors.New("the upgrade would drain")
 )
 

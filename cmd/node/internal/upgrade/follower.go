@@ -81,7 +81,7 @@ func (c *Coordinator) reloadReplaced(consent routing.Consent) (warnings []string
 type reloadOutcome struct {
 	Failure  string   `json:"failure,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// ReloadsRedisTLS is false for versions before 0.16.0, which read the TLS settings for Redis only at their start.
+	// ReloadsRedisTLS is always true. Without it, version 0.19.0 warns that this process has kept its old settings.
 	ReloadsRedisTLS bool `json:"reloads_redis_tls,omitempty"`
 }
 

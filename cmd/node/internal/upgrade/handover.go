@@ -20,19 +20,12 @@ import (
 // serving.
 func (a *Attempt) HandOver(ctx context.Context, next *handover.Successor) error {
 	c := a.coordinator
-	releaseCalls := func() {}
-	if !a.nextHoldsCalls {
-		releaseCalls = next.HoldOwnCalls()
-	}
 	o := a.prepareOffer(next.Link)
 	s := newSuccessor(next, o.Fleet.Successor)
 	r := newRetirement(c, s)
 	handover.Handle(next.Link, callAwaitSlots, func(ctx context.Context, _ any) (any, error) { return nil, c.fleet.AwaitSlotsReleased(ctx, s.name) })
 	next.Serve()
 	err := next.Step(ctx, stepPrepare, o)
-	if err == nil {
-		releaseCalls()
-	}
 	if err == nil && a.canKeepClients {
 		r.follower = newFollower(c, next.Link)
 		r.serveSuccessor(s)

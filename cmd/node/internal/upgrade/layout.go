@@ -17,15 +17,11 @@ type Layout struct {
 	Version    int               `json:"version"` // version of the handover protocol
 	Accounting fleet.Accounting  `json:"accounting"`
 	Listen     map[string]string `json:"listen"` // listening host, by port
-	// KeepsClients means that the process supports upgrades in which the old process keeps serving its clients. If
-	// either process of an upgrade lacks this, the old one drains.
+	// KeepsClients, Attaches and HoldsCalls are always true. Version 0.19.0 drains clients unless they are sent, and
+	// a binary that omits one is too old to take over.
 	KeepsClients bool `json:"keeps_clients,omitempty"`
-	// Attaches means that the process can connect to and control the previous process of an earlier upgrade, which is
-	// not its parent. If the new process lacks this, the upgrade drains such a process first.
-	Attaches bool `json:"attaches,omitempty"`
-	// HoldsCalls means that a new process lets calls wait until its node is complete. Without this, a call can crash
-	// it, so the old process makes none until stepPrepare has succeeded.
-	HoldsCalls bool `json:"holds_calls,omitempty"`
+	Attaches     bool `json:"attaches,omitempty"`
+	HoldsCalls   bool `json:"holds_calls,omitempty"`
 	// FollowsServerTLS means that with tls.mode optional, the process refuses a client without TLS if its server forces
 	// encryption.
 	FollowsServerTLS bool `json:"follows_server_tls,omitempty"`

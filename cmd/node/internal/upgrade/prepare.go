@@ -34,10 +34,12 @@ var errPreviousStillRunning = errors.New("the process of the previous upgrade ha
 // Call it only once the new binary has passed its checks.
 func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
 	c := a.coordinator
+	if next.Version <= handover.Version && !next.HoldsCalls {
+		return errTooOld
+	}
 	if err := a.checkRedirects(ctx); err != nil {
 		return err
 	}
-	a.nextHoldsCalls = next.HoldsCalls
 	previous := c.previousProcesses()
 	if len(previous) > 0 && c.Layout().Conflict(next) == nil {
 		if err := c.host.CheckNewPorts(next.Listen); err != nil {
@@ -46,7 +48,7 @@ func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
 	}
 	var drained int64
 	a.kept = previous
-	if room := a.roomForPrevious(previous, next); len(previous) > room {
+	if room := a.roomForPrevious(next); len(previous) > room {
 		if err := a.awaitStableClientCount(ctx, previous, room); err != nil {
 			return err
 		}
@@ -76,9 +78,8 @@ func (a *Attempt) checkRedirects(ctx context.Context) error {
 }
 
 // roomForPrevious returns how many previous processes can keep running in addition to this one and the new one.
-func (a *Attempt) roomForPrevious(previous []*previousProcess, next Layout) int {
-	tooOld := slices.ContainsFunc(previous, func(p *previousProcess) bool { return p.AttachSocket == nil })
-	if tooOld || !next.Attaches || a.mode == status.UpgradeWithDrain || a.coordinator.Layout().Conflict(next) != nil {
+func (a *Attempt) roomForPrevious(next Layout) int {
+	if a.mode == status.UpgradeWithDrain || a.coordinator.Layout().Conflict(next) != nil {
 		return 0
 	}
 	return fleet.MaxPrevious - 1
@@ -105,7 +106,7 @@ func (a *Attempt) drainPrevious(ctx context.Context, previous []*previousProcess
 			kept = append(kept, p.sibling.Process)
 		} else if !p.Ended() {
 			c.log.Info("upgrade waits until the previous version has drained", "clients", p.clients)
-			_ = p.Call(ctx, callDrain, drainRequest{Limit: a.timeout / 2}, nil) // a release before 0.11.0 is draining anyway
+			_ = p.Call(ctx, callDrain, drainRequest{Limit: a.timeout / 2}, nil) // the wait below reports a process that stays
 		}
 	}
 	return c.fleet.AwaitSlotsReleased(ctx, kept...)
@@ -114,9 +115,6 @@ func (a *Attempt) drainPrevious(ctx context.Context, previous []*previousProcess
 // planDrain decides whether this process's own clients must be drained.
 func (a *Attempt) planDrain(next Layout) error {
 	why := a.coordinator.Layout().Conflict(next)
-	if why == nil && !next.KeepsClients {
-		why = errors.New("the installed version is too old to take over clients")
-	}
 	a.canKeepClients = why == nil
 	if why == nil && a.mode == status.UpgradeWithDrain {
 		why = errors.New("--drain is set")
@@ -160,9 +158,6 @@ func countPreviousClients(ctx context.Context, previous []*previousProcess) (tot
 	defer cancel()
 	for _, p := range previous {
 		p.clients = 0
-		if !p.keepsClients { // a process of that version is already draining
-			continue
-		}
 		if err := p.Call(ctx, callClients, nil, &p.clients); err != nil && !errors.Is(err, handover.ErrClosed) {
 			return 0, err
 		}

@@ -13,7 +13,6 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/crashes"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/resident"
 )
 
@@ -30,13 +29,12 @@ const (
 // previousProcess is an older process of the node, which may have ended.
 type previousProcess struct {
 	*handover.Connection
-	sibling      fleet.Sibling
-	processInfo  processInfo
-	keepsClients bool  // Layout.KeepsClients of that process
-	clients      int64 // its client count; only the running upgrade reads and writes this field
+	sibling     fleet.Sibling
+	processInfo processInfo
+	clients     int64 // its client count; only the running upgrade reads and writes this field
 }
 
-// processInfo identifies a process to operators. It is empty for versions before 0.12.0.
+// processInfo identifies a process to operators.
 type processInfo struct {
 	PID     int    `json:"pid"`
 	Version string `json:"version"`
@@ -59,9 +57,6 @@ func forEachConcurrently(previous []*previousProcess, f func(i int, p *previousP
 // attachPrevious connects this process to an older one. Call it for the oldest first.
 func (c *Coordinator) attachPrevious(p *previousProcess) {
 	c.previous = append(c.previous, p)
-	if !p.keepsClients {
-		return
-	}
 	handover.Handle(p.Link, callCheckLogins, func(_ context.Context, logins []resident.Login) (any, error) {
 		if err := c.checkForcedEncryption(logins); err != nil {
 			return nil, err
@@ -116,15 +111,14 @@ func closePrevious(previous []*previousProcess) {
 	}
 }
 
-// ReloadPrevious passes a reload on to the previous processes. before is the configuration that the reload
-// has replaced.
-func (c *Coordinator) ReloadPrevious(before *configs.Config, fallbacks int) ([]string, error) {
+// ReloadPrevious passes a reload on to the previous processes.
+func (c *Coordinator) ReloadPrevious(fallbacks int) ([]string, error) {
 	if c.life.Phase() == lifecycle.Starting { // the old process is still the serving one
 		return nil, nil
 	}
 	previous := c.previousProcesses()
 	warnings, errs := make([][]string, len(previous)), make([]error, len(previous))
-	forEachConcurrently(previous, func(i int, p *previousProcess) { warnings[i], errs[i] = c.reloadOnePrevious(p, before, fallbacks) })
+	forEachConcurrently(previous, func(i int, p *previousProcess) { warnings[i], errs[i] = c.reloadOnePrevious(p, fallbacks) })
 	if err := errors.Join(errs...); err != nil {
 		c.log.Error("previous process has not confirmed the reload", "err", err)
 		return nil, fmt.Errorf("%w: %w", console.ErrPreviousNotReloaded, err)
@@ -132,18 +126,11 @@ func (c *Coordinator) ReloadPrevious(before *configs.Config, fallbacks int) ([]s
 	return slices.Concat(warnings...), nil
 }
 
-func (c *Coordinator) reloadOnePrevious(p *previousProcess, before *configs.Config, fallbacks int) (warnings []string, err error) {
+func (c *Coordinator) reloadOnePrevious(p *previousProcess, fallbacks int) (warnings []string, err error) {
 	ctx, cancel := context.WithTimeout(c.untilClosing, previousReloadTimeout)
 	defer cancel()
 	var outcome reloadOutcome
-	if p.keepsClients {
-		err = p.Call(ctx, callReload, fallbacks, &outcome)
-	} else {
-		err = console.ReloadPrevious(ctx, c.fleet, p.sibling.Process, before.Admin, fallbacks)
-	}
-	if c.fleet.RedisTLSChanged() && !outcome.ReloadsRedisTLS {
-		outcome.Warnings = append(outcome.Warnings, keepsRedisTLS)
-	}
+	err = p.Call(ctx, callReload, fallbacks, &outcome)
 	switch {
 	case p.Ended():
 		return nil, nil
@@ -152,8 +139,6 @@ func (c *Coordinator) reloadOnePrevious(p *previousProcess, before *configs.Conf
 	}
 	return outcome.Warnings, err
 }
-
-const keepsRedisTLS = "the previous process runs an older version, which cannot reload the TLS settings for Redis"
 
 func describeFailedReload(failure string) string {
 	return "the previous process cannot apply the configuration, and holds any clients whose routes differ: " + failure

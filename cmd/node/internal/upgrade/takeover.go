@@ -49,6 +49,10 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, create CreateFunc)
 	if err != nil {
 		return err
 	}
+	if err := o.checkVersions(); err != nil {
+		done(err)
+		return err
+	}
 	earlier, err := attachEarlier(ctx, old, &o)
 	var c *Coordinator
 	var node Startup
@@ -68,7 +72,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, create CreateFunc)
 	}
 	direct := &previousProcess{
 		Connection: &old.Connection, sibling: fleet.Sibling{Process: o.Fleet.Process, StateFile: o.Fleet.StateFile},
-		processInfo: o.processInfo(len(old.Earlier)), keepsClients: o.Layout.KeepsClients,
+		processInfo: o.Programs[len(old.Earlier)],
 	}
 	c.attachPrevious(direct)
 	if err = node.Open(); err == nil {
@@ -85,9 +89,6 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, create CreateFunc)
 	}
 	if err == nil {
 		if err = c.restore(state); err == nil {
-			if !o.Layout.Attaches { // the old version does not detect crashes, so any crash files may be stale
-				c.status.Crashes.Forget()
-			}
 			node.Activate()
 		}
 		done(err)
@@ -106,11 +107,17 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, create CreateFunc)
 	return nil
 }
 
-func (o offer) processInfo(i int) processInfo {
-	if i < len(o.Programs) {
-		return o.Programs[i]
+// checkVersions fails unless this process can run beside the old one, and beside its previous processes.
+func (o offer) checkVersions() error {
+	if len(o.Programs) != len(o.Fleet.Earlier)+1 {
+		return errors.New("the node is too old for this version; upgrade it to 0.19.0 first")
 	}
-	return processInfo{}
+	for _, p := range o.Programs {
+		if err := fleet.CheckVersion(p.Version); err != nil {
+			return fmt.Errorf("process %d %w", p.PID, err)
+		}
+	}
+	return nil
 }
 
 // attachEarlier connects this process to the previous processes of earlier upgrades, and sets their links in
@@ -127,7 +134,7 @@ func attachEarlier(ctx context.Context, old *handover.Predecessor, o *offer) (ea
 		if err != nil {
 			return earlier, fmt.Errorf("connect to the previous process: %w", err)
 		}
-		p := &previousProcess{Connection: c, sibling: o.Fleet.Earlier[i], processInfo: o.processInfo(i), keepsClients: true}
+		p := &previousProcess{Connection: c, sibling: o.Fleet.Earlier[i], processInfo: o.Programs[i]}
 		if done, err := c.Await(ctx, stepAttached, nil); err == nil {
 			done(nil)
 			o.Fleet.Earlier[i].Link = c.Link

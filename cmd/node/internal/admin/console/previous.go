@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -12,7 +11,6 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -22,18 +20,6 @@ import (
 // ErrPreviousNotReloaded means that the serving process has reloaded, but a previous process has not
 // confirmed its own reload.
 var ErrPreviousNotReloaded = errors.New("the serving process has reloaded, but the clients of the previous process may still use the old routes")
-
-// ReloadPrevious runs RELOAD in a previous process of a version before 0.11.0. a is that process's admin settings.
-func ReloadPrevious(ctx context.Context, f *fleet.Fleet, p limits.Process, a configs.Admin, fallbacks int) error {
-	r := request{Verb: "RELOAD", User: status.HTTPUser, Rank: ranks[configs.RoleAdmin], Token: tokenDigest(a)}
-	if fallbacks > 0 {
-		r.Args = []argument{{Text: "FALLBACKS"}, {Text: strconv.Itoa(fallbacks)}}
-	}
-	if theirs := callPrevious(ctx, f, p, r); theirs.Cause != 0 {
-		return errors.New(theirs.Detail)
-	}
-	return nil
-}
 
 // callPrevious runs a command in a previous process. The reply is empty if that process has ended, or does not have
 // the bucket or client that the command names.

@@ -68,8 +68,7 @@ func installedBinary() (string, error) {
 	return os.Executable()
 }
 
-// checkBinary runs a binary's `takeover` command with this node's flags. The layout is empty if the
-// binary is too old to print one.
+// checkBinary runs a binary's `takeover` command with this node's flags.
 func checkBinary(ctx context.Context, path string, args []string) (layout upgrade.Layout, err error) {
 	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
 	cmd.Env = append(os.Environ(), callerValidatesVariable+"=1")
@@ -80,7 +79,7 @@ func checkBinary(ctx context.Context, path string, args []string) (layout upgrad
 	case ctx.Err() != nil:
 		return layout, context.Cause(ctx)
 	case err != nil:
-		return layout, takeoverError(err, text)
+		return layout, fmt.Errorf("%w: %s", err, text)
 	}
 	for line := range strings.Lines(text) {
 		if value, ok := strings.CutPrefix(line, layoutPrefix); ok {
@@ -88,24 +87,5 @@ func checkBinary(ctx context.Context, path string, args []string) (layout upgrad
 			return layout, err
 		}
 	}
-	// Every release prints a line about Redis. Exit status 0 is not enough, because any program can
-	// return it, and the node would then drain for a program that is not Sluice.
-	if !strings.Contains(text, "redis: ") {
-		return layout, errNotSluice
-	}
-	return layout, nil
-}
-
-var (
-	errFirstRelease = errors.New("the installed version does not support upgrades in place; restart the node instead")
-	errNotSluice    = errors.New("it is not a Sluice binary")
-)
-
-// takeoverError returns why a binary cannot take over, given the result and the output of its
-// `takeover` command.
-func takeoverError(err error, text string) error {
-	if strings.HasSuffix(text, `unknown command "takeover"`) {
-		return errFirstRelease
-	}
-	return fmt.Errorf("%w: %s", err, text)
+	return layout, errors.New("it is not a Sluice binary, or is older than 0.19.0")
 }

@@ -267,17 +267,6 @@ func TestUpgradeOfTheFirstRelease(t *testing.T) {
 	}
 }
 
-// The first release's binary cannot take over from a newer version.
-func TestUpgradeToTheFirstRelease(t *testing.T) {
-	failed := errors.New("exit status 1")
-	if err := takeoverError(failed, "Usage: sluice COMMAND [flags]\n\nsluice: unknown command \"takeover\""); !errors.Is(err, errFirstRelease) {
-		t.Error(err)
-	}
-	if err := takeoverError(failed, "sluice: invalid configuration"); !errors.Is(err, failed) || !strings.HasSuffix(err.Error(), "invalid configuration") {
-		t.Error(err)
-	}
-}
-
 // write creates an executable file.
 func write(t *testing.T, file string, text []byte) {
 	t.Helper()

@@ -48,7 +48,7 @@ func (m *Monitor) Differences(ctx context.Context, buckets ...string) (all []Dif
 }
 
 // examine fetches detailed digests, and drops the differences that do not affect the given buckets or that disappear
-// when the nodes reread the directory. If a node returns no detailed digest, as before release 0.9.0, the differences
+// when the nodes reread the directory. If a node returns no detailed digest the differences
 // that remain at that point are all kept.
 func (m *Monitor) examine(ctx context.Context, found []Difference, nodes map[limits.Process]Digest, buckets []string) []Difference {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)

@@ -74,7 +74,7 @@ func (m *Monitor) current() *snapshot {
 }
 
 // ServeDigest handles calls to Topic by returning this node's Digest. The request is empty, or the hash of the
-// caller's server addresses. Releases before 0.9.0 neither send nor read that hash.
+// caller's server addresses.
 func (m *Monitor) ServeDigest(_ context.Context, _ string, request []byte) ([]byte, error) {
 	if m.withdrawn.Load() {
 		return json.Marshal(Digest{})

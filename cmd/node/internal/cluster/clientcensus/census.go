@@ -199,9 +199,6 @@ func (c *Counter) gather(ctx context.Context, scope routing.Scope, pages int) (c
 			for id, count := range r.ByBucket {
 				census.ByBucket[id] += count
 			}
-			if scope.Unpaused && r.Unpaused == nil { // an older version does not report its pauses
-				r.Unpaused = r.ByBucket
-			}
 			for id, count := range r.Unpaused {
 				census.Unpaused[id] += count
 			}

@@ -46,16 +46,3 @@ func TestCensusCountsEachClientOnceInBoundedReplies(t *testing.T) {
 		t.Errorf("%d groups, %d distinct, %v; want %d", len(got.Groups), len(distinct), got.ByBucket, want)
 	}
 }
-
-func TestClientsOfAnOlderNodeCountAsUnpaused(t *testing.T) {
-	allPaused, err := json.Marshal(reply{Census: routing.Census{ByBucket: map[string]int{"b1": 100}, Unpaused: map[string]int{}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &Counter{CallAll: func(context.Context, string, []byte) []fleet.Result {
-		return []fleet.Result{{Reply: allPaused}, {Reply: []byte(`{"by_bucket":{"b1":2}}`)}, {Reply: []byte(`{"by_bucket":{"b1":10},"unpaused":{"b1":10}}`)}}
-	}}
-	if got := c.Census(t.Context(), routing.Scope{Unpaused: true}, true).Unpaused; got["b1"] != 12 {
-		t.Errorf("got %v, want 12 clients", got)
-	}
-}

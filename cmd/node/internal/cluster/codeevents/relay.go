@@ -245,11 +245,7 @@ func (r *Relay) recordResult(to *receiver, next uint64, err error) (pause time.D
 	case err == nil:
 		to.position, to.failures = next, 0
 		return sendInterval, 0
-	case errors.Is(err, fleet.ErrOlderVersion), errors.Is(err, fleet.ErrUntrusted):
-		// The receiver does not accept this topic, so skip the changes instead of retrying.
-		// ErrUntrusted comes from older versions, which refuse all calls without gossip.secret_key.
-		// ErrOlderVersion can also come from a process that is still starting, but that process has
-		// cached no code yet.
+	case errors.Is(err, fleet.ErrOlderVersion): // the receiver is still starting, and has cached no code yet
 		to.position, to.failures = next, 0
 		return maxBackoff, 0
 	default:

@@ -158,20 +158,16 @@ func TestNodeThatMissedTooMuchChecksEverything(t *testing.T) {
 	})
 }
 
-func TestOlderNodesAreNotRetried(t *testing.T) {
-	for _, refusal := range []error{fleet.ErrOlderVersion, fleet.ErrUntrusted} {
-		t.Run(refusal.Error(), func(t *testing.T) {
-			inWorld(t, func(w *world) {
-				b := w.start("b", "")
-				w.do(func() { b.refusal = refusal })
-				w.start("a", "", "b").Announce("b1", storedcode.Change{Database: "x"})
-				w.pass(time.Minute)
-				if b.calls != 1 || w.log.Len() > 0 {
-					t.Errorf("%d calls, log %q", b.calls, w.log.String())
-				}
-			})
-		})
-	}
+func TestRefusedTopicIsNotRetried(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b := w.start("b", "")
+		w.do(func() { b.refusal = fleet.ErrOlderVersion })
+		w.start("a", "", "b").Announce("b1", storedcode.Change{Database: "x"})
+		w.pass(time.Minute)
+		if b.calls != 1 || w.log.Len() > 0 {
+			t.Errorf("%d calls, log %q", b.calls, w.log.String())
+		}
+	})
 }
 
 func TestNewPeerGetsRecentChanges(t *testing.T) {

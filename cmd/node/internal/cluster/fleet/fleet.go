@@ -47,9 +47,8 @@ type Fleet struct {
 	overlap    overlap
 	life       *lifecycle.Process
 
-	redis           redisSettings // those in use
-	redisUntested   bool          // a reload applied them while Redis was unreachable, so the next reload tests them
-	redisTLSChanged atomic.Bool   // see RedisTLSChanged
+	redis         redisSettings // those in use
+	redisUntested bool          // a reload applied them while Redis was unreachable, so the next reload tests them
 
 	declareMu sync.Mutex
 	declared  limits.Counts // the limits last sent to the keeper

@@ -23,8 +23,7 @@ const (
 	kindPeerCall = "peercall.v1" // a peerCall
 )
 
-// previousKeys are the gossip keys under which a gateway names its previous processes. Nodes before 0.12.0
-// read only the first.
+// previousKeys are the gossip keys under which a gateway names its previous processes.
 var previousKeys = [MaxPrevious]string{"/previous", "/previous/2"}
 
 // MaxPrevious is the largest number of previous processes of a node.

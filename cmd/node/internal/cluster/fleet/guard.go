@@ -44,14 +44,11 @@ func (o guardInstructions) with(s redisSettings) guardInstructions {
 }
 
 // redisSettings is the inverse of with.
-func (o guardInstructions) redisSettings() (redisSettings, error) {
+func (o guardInstructions) redisSettings() redisSettings {
 	cfg := configs.Defaults()
 	cfg.Redis, cfg.Gossip.ClusterName = o.Redis, o.Cluster
 	cfg.Redis.Password, cfg.Redis.SentinelPassword = configs.Secret(o.Secrets[0]), configs.Secret(o.Secrets[1])
-	if o.Authorities == nil { // a node before 0.16.0 sends only the file's path
-		return loadRedisSettings(cfg)
-	}
-	return redisSettings{cfg.Redis, o.Cluster, o.Authorities}, nil
+	return redisSettings{cfg.Redis, o.Cluster, o.Authorities}
 }
 
 // Guard is the main function of a node's watchdog process. It waits for the node to exit. If the node
@@ -83,12 +80,8 @@ func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Log
 		return nil // the node shut down gracefully
 	}
 	log.Warn("node exited without leaving the fleet; releasing its slots", "pid", r.PID, "sessions", len(r.Sessions))
-	settings, err := o.redisSettings()
-	if err != nil {
-		return err
-	}
 	redisledger.LogClient(log)
-	l, err := settings.open(nil)
+	l, err := o.redisSettings().open(nil)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func TestGuardGetsLargeSettings(t *testing.T) {
 		t.Log("the guard is still reading")
 	}
 	out.Close()
-	if got, err := (<-last).redisSettings(); err != nil || !reflect.DeepEqual(got, s) {
-		t.Errorf("%+v, %v", got.redis, err)
+	if got := (<-last).redisSettings(); !reflect.DeepEqual(got, s) {
+		t.Errorf("%+v", got.redis)
 	}
 }

@@ -105,7 +105,7 @@ func (f *Fleet) openLinks(c configs.Gossip, key []byte) (*gossip.Links, error) {
 
 func (f *Fleet) startGossip(c configs.Gossip, key []byte, l *gossip.Links) (*gossip.Gossip, error) {
 	return gossip.Start(gossip.Config{
-		ID: string(f.self), Name: f.self.Name(), Cluster: c.ClusterName, Protocol: f.Protocol,
+		ID: string(f.self), Name: f.self.Name(), Cluster: c.ClusterName, Protocol: f.Protocol, CheckVersion: CheckVersion,
 		Info: gossip.Info{
 			PeerAddr: peerAddr(c, l), Version: f.version, Config: fmt.Sprintf("hold=%s loan=%s", f.params.Hold, f.params.Loan),
 			Witnesses: strings.Join(slices.Sorted(slices.Values(f.params.Witnesses)), ","),

@@ -15,7 +15,7 @@ import (
 // Each process of a node records its ledger sessions in a state file of its own. A node starts with the first file,
 // and the new process of an upgrade takes the first one that is not in use.
 
-// statePaths returns the paths of the node's state files. Versions before 0.12.0 know only two.
+// statePaths returns the paths of the node's state files.
 func statePaths(cfg *configs.Config) []string {
 	first := statePath(cfg)
 	return []string{first, first + ".2", first + ".3"}

@@ -120,9 +120,6 @@ func sameRedis(a, b configs.Redis) bool {
 	return slices.Equal(a.Seeds(), b.Seeds()) && a.MasterName == b.MasterName && a.Cluster == b.Cluster && a.TLS == b.TLS && a.TLSSkipVerify == b.TLSSkipVerify
 }
 
-// RedisTLSChanged reports whether a reload has changed the TLS settings for Redis since this process started.
-func (f *Fleet) RedisTLSChanged() bool { return f.redisTLSChanged.Load() }
-
 // ApplyRedisReload gives the planned settings to the ledger's clients and to the guard. It returns the
 // changes that no key shows, and warnings for the operator.
 func (f *Fleet) ApplyRedisReload(p RedisReload) (changed, warnings []string) {
@@ -135,9 +132,6 @@ func (f *Fleet) ApplyRedisReload(p RedisReload) (changed, warnings []string) {
 	}
 	if !slices.EqualFunc(p.next.authorities, f.redis.authorities, slices.Equal) {
 		changed = append(changed, "Redis CA certificates replaced")
-	}
-	if len(changed) > 0 || p.next.redis.TLSServerName != f.redis.redis.TLSServerName {
-		f.redisTLSChanged.Store(true)
 	}
 	f.redis = *p.next
 	f.redisUntested = p.failure != nil

@@ -43,14 +43,14 @@ type stateRecord struct {
 	Sessions  []limits.Session `json:"sessions"`
 	LentUntil time.Duration    `json:"lent_until_ns"` // when the last loan of slots expires, on this boot's monotonic clock
 	// Ports are the servers' ports. KeepAlive is how long the servers take to drop a dead connection.
-	// Older versions write neither.
+	// A file of an earlier release may have neither.
 	Ports     []int         `json:"server_ports,omitempty"`
 	KeepAlive time.Duration `json:"server_keep_alive_ns,omitempty"`
 	Watch     watchRecord   `json:"watch,omitzero"`
 }
 
-// watchRecord is the part of a state file that protects running nodes from copies of their disks. Versions
-// before 0.16.0 neither write nor read it.
+// watchRecord is the part of a state file that protects running nodes from copies of their disks. A file
+// from before 0.16.0 lacks it.
 type watchRecord struct {
 	Version int `json:"version"`
 	// Period is how long a reader on another boot must watch the file's sessions: two heartbeats of the

@@ -30,7 +30,6 @@ type Link struct {
 
 	serving   chan struct{} // closed by Serve
 	serveOnce sync.Once
-	callable  chan struct{} // closed when this process may make calls; nil without HoldOwnCalls
 
 	mu      sync.Mutex
 	lastID  uint64
@@ -107,24 +106,8 @@ func (l *Link) Notify(kind string, message any) {
 	}
 }
 
-// HoldOwnCalls makes Call wait until release is called or the link ends. It protects a process of a version whose links
-// do not wait for Serve. Call it before any other goroutine uses the link.
-func (l *Link) HoldOwnCalls() (release func()) {
-	l.callable = make(chan struct{})
-	return func() { close(l.callable) }
-}
-
 // Call runs a handler of the other process, and decodes its result into reply unless that is nil.
 func (l *Link) Call(ctx context.Context, kind string, request, reply any) error {
-	if l.callable != nil {
-		select {
-		case <-l.callable:
-		case <-l.Done():
-			return ErrClosed
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 	return l.exchange(ctx, frame{Kind: kind}, request, reply)
 }
 

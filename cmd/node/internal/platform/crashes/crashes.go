@@ -104,19 +104,6 @@ func (r *Record) Leave() {
 	r.ownFile = nil
 }
 
-// Forget removes the files of earlier crashes. Call it before Enter if a version that does not detect crashes has run
-// in between, because crashes from before that version would be reported as new.
-func (r *Record) Forget() {
-	if r.dir == "" {
-		return
-	}
-	for _, path := range r.paths() {
-		if c, _ := detectCrash(path, time.Now()); !c.Noticed.IsZero() {
-			_ = os.Remove(path)
-		}
-	}
-}
-
 // Add reports a crash that was noticed in another way. It does nothing if the crashed process has a file.
 func (r *Record) Add(c Crash) {
 	hasFile := slices.ContainsFunc(r.paths(), func(path string) bool {

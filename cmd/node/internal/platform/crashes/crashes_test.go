@@ -59,10 +59,6 @@ func TestRepeatedCrashesLeaveFewFiles(t *testing.T) {
 	if got, files := r.Recent(time.Now()), r.paths(); len(got) != maxCrashes || len(files) != maxCrashes+1 {
 		t.Errorf("%d crashes and %d files", len(got), len(files))
 	}
-	r.Forget()
-	if files := r.paths(); len(files) != 1 {
-		t.Errorf("after Forget: %v", files)
-	}
 }
 
 func TestWithoutADirectoryOnlyAddedCrashesAreReported(t *testing.T) {
