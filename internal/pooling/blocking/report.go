@@ -37,8 +37,7 @@ type Census struct {
 	Elsewhere   int          `json:"elsewhere"` // connections in use that are not in the Scope
 	Connections []Connection `json:"connections"`
 	Partial     bool         `json:"-"` // a process has not responded
-	// AtOwnLimit counts those of Waiting whose tenant or user has reached its connection limit. Releases before 0.17.0
-	// omit it, so all of their waiters count as waiting for the pool.
+	// AtOwnLimit counts those of Waiting whose tenant or user has reached its connection limit.
 	AtOwnLimit int `json:"at_own_limit,omitempty"`
 }
 

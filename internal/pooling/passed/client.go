@@ -42,8 +42,7 @@ type Connection struct {
 	PacketSize                                   int32
 	Security                                     uint8 // a resident.Security: the TLS version and how the client authenticated
 	ReadOnly, BeginsByText                       bool
-	// NewerFatalStyle is set for a style that 0.13.0 would decline. That release ignores the case of names, so it
-	// reads this field as FatalStyle, and then overwrites it with the next. The order must therefore stay.
+	// NewerFatalStyle repeats FatalStyle for the newer styles. Version 0.19.0 sends it, so it must be accepted.
 	NewerFatalStyle        uint8 `json:"fatalStyle,omitzero"`
 	FatalStyle, DrainStyle uint8
 

@@ -9,13 +9,12 @@ import (
 type Use struct {
 	Since    time.Time `json:"since,omitzero"` // zero: nothing was measured
 	Requests int64     `json:"requests"`
-	// Peak is the highest sustained demand. A node before report.PartVersion 5 sends its highest sample of all
-	// connections in use instead, and no PeakParts, Burst, Released or Inspected.
+	// Peak is the highest sustained demand.
 	Peak      int       `json:"peak"`
 	PeakAt    time.Time `json:"peak_at,omitzero"`
 	PeakParts Demand    `json:"peak_parts"`
 	// BusiestAverage is the highest 10-second average of the connections in use. It omits waiting requests, which do
-	// no work. A node before report.PartVersion 6 sends none.
+	// no work.
 	BusiestAverage int `json:"busiest_average"`
 	// Burst is the highest demand of any sample.
 	Burst int `json:"burst"`

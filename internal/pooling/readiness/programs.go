@@ -9,8 +9,7 @@ import (
 // MaxDrivers is how many drivers are listed for a bucket or an application.
 const MaxDrivers = 10
 
-// Programs counts the behavior of a bucket's or an application's clients that settings depend on. Older nodes do not
-// send it, so it may cover fewer clients than the Usage beside it.
+// Programs counts the behavior of a bucket's or an application's clients that settings depend on.
 type Programs struct {
 	Clients int64 `json:"clients"`
 	// Requests is the number of analyzed requests. It omits those of logins that cannot be pooled.

@@ -74,7 +74,6 @@ func awaitSearch(t *testing.T, n *nodetest.Node, database string) {
 	nodetest.Eventually(t, database+" is searched", func() bool {
 		mustExec(t, c, "BEGIN TRAN COMMIT")
 		search.Begin(libraryOf(n), storedcode.Place{Database: database}, nil)
-		search.Check()
 		return !search.Doubt(new(statement.Verdict), true).Unsearched
 	})
 }
@@ -361,7 +360,6 @@ func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
 			mustRun(t, n.Conn(t, "app2"), "BEGIN TRAN COMMIT")
 			nodetest.Eventually(t, "app2 is searched", func() bool {
 				search.Begin(libraryOf(n), storedcode.Place{Database: "app2"}, nil)
-				search.Check()
 				return search.Names().LoginValues() != 0
 			})
 			client := beginOnSharedBackend(t, n)

@@ -63,7 +63,7 @@ func (n *Node) observations(q report.Query) report.Part {
 	cfg := n.config()
 	part := report.Part{
 		Version: report.PartVersion, Node: n.sessions.Node, OmitsFleet: q.Local && !n.fleet.Alone(),
-		SharesDatabases: cfg.Pool.ShareDatabases, MatchesHostName: cfg.Pool.MatchHostName,
+		SharesDatabases: cfg.Pool.ShareDatabases,
 		IgnoresHostName: !cfg.Pool.MatchHostName && !cfg.DetectsHostName(),
 	}
 	if cfg.Pool.Procedures == configs.ProceduresRead {

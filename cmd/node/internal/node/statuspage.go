@@ -10,7 +10,6 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/console"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
-	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -35,7 +34,7 @@ func (n *Node) askNodes(ctx context.Context, who, role string, search *status.Se
 		defer cancel()
 		payload, _ := json.Marshal(pageRequest{console.NewCaller(n.config().Admin, who, role), search}) // encoding plain values cannot fail
 		for r := range n.fleet.CallEach(ctx, pageTopic, payload) {
-			a := status.NodeAnswer{Node: r.Node, Process: string(r.Process), Older: errors.Is(r.Err, fleet.ErrOlderVersion)}
+			a := status.NodeAnswer{Node: r.Node, Process: string(r.Process)}
 			switch {
 			case r.Err != nil:
 				a.Error = r.Err.Error()

@@ -11,7 +11,6 @@ const (
 	firstID actor.ID = 100_000
 	// In a fleet, a process starts its client ids at a random number between firstFleetID and
 	// lastFleetStart. These ids have 15 digits, so JavaScript and spreadsheets do not round them.
-	// Nodes before 0.6.0 count up from firstID, and never get this high.
 	firstFleetID, lastFleetStart actor.ID = 1e14, 9e14
 )
 

@@ -18,11 +18,11 @@ import (
 // Responses holds the results of the FLEET SHOW commands from which a Snapshot is built.
 type Responses struct {
 	Versions, Lists, Buckets, Queue, Pauses     []status.Row
-	Health, Errors, Pooling, Backends, Outcomes []status.Row // some nodes, such as older ones, may have no rows here
+	Health, Errors, Pooling, Backends, Outcomes []status.Row // some nodes may have no rows here
 	Blockers                                    []status.Row // likewise
 
 	Asked       string         // the node that ran the commands
-	AskedHealth *status.Health // that node's /health; used if the node is too old for SHOW HEALTH
+	AskedHealth *status.Health // that node's /health; used if its SHOW HEALTH has failed
 
 	askedProblems []status.Problem // if not nil, used instead of the problems in the Health row of the node Asked
 }
@@ -51,7 +51,7 @@ func (a *Responses) Add(from status.NodeAnswer) {
 		"buckets": &a.Buckets, "waiters": &a.Queue, "pauses": &a.Pauses, "health": &a.Health, "errors": &a.Errors, "held_for": &a.Pooling, "backends": &a.Backends,
 		"holders": &a.Backends, "outcomes": &a.Outcomes, "blockers": &a.Blockers,
 	} {
-		t, _ := status.Result{Rows: fields[name]}.Table() // older versions lack some tables
+		t, _ := status.Result{Rows: fields[name]}.Table() // a missing table has no rows
 		for _, r := range status.Rows(t) {
 			r["node"], *list = from.Node, append(*list, r)
 			if name == "health" {

@@ -15,7 +15,7 @@ import (
 func (s *summary) addAdvice(rows []status.Row, matches func(status.Diagnosis) bool) {
 	seen := map[[2]string]bool{}
 	for _, r := range rows {
-		if key := [2]string{r["bucket"], r["what_helps"]}; matches(status.PoolingDiagnosis(r)) && !seen[key] {
+		if key := [2]string{r["bucket"], r["what_helps"]}; matches(status.Diagnosis(r["diagnosis"])) && !seen[key] {
 			a := Advice{Node: r["node"], Bucket: r["bucket"], Text: r["why"], Remedy: s.withFleetPrefix(r["what_helps"])}
 			seen[key], s.Advice = true, append(s.Advice, a)
 		}

@@ -21,7 +21,6 @@ func TestLikelyBlocker(t *testing.T) {
 		nextJob   = row{"spid": "7", "database": "shop", "phase": "busy", "held_ms": "5000", "statement": "EXEC sp_getapplock ?"}
 		unread    = row{"spid": "8", "database": "shop", "phase": "busy", "held_ms": "6000", "unread_ms": "6000"}
 		writer    = row{"spid": "10", "database": "shop", "phase": "busy", "held_ms": "6000", "in_transaction": "true", "may_have_written": "true"}
-		ofOldNode = row{"spid": "9", "database": "shop", "phase": "idle", "held_ms": "6000", "in_transaction": "true"}
 	)
 	for name, tc := range map[string]struct {
 		rows   []row
@@ -29,7 +28,6 @@ func TestLikelyBlocker(t *testing.T) {
 		blocks bool
 	}{
 		"a forgotten transaction":   {[]row{report, elsewhere, working, job, victim, forgotten}, 3, true},
-		"on an older node":          {[]row{report, victim, ofOldNode}, 9, true},
 		"an unread result":          {[]row{report, victim, unread}, 8, true},
 		"an application lock":       {[]row{report, nextJob, job}, 6, true},
 		"a lock that no one wants":  {[]row{report, job}, 1, false},
@@ -41,7 +39,7 @@ func TestLikelyBlocker(t *testing.T) {
 		for _, waiting := range []string{"0", "4"} {
 			a := Responses{
 				Buckets: []row{{"node": "n", "bucket": "b", "status": "ok", "in_use": "5", "waiting": waiting}},
-				Pooling: []row{{"node": "n", "bucket": "b", "why": "slow responses: 3 of 3"}},
+				Pooling: []row{{"node": "n", "bucket": "b", "diagnosis": "slow_responses", "why": "slow responses: 3 of 3"}},
 			}
 			for _, r := range tc.rows {
 				r = maps.Clone(r)
@@ -89,7 +87,7 @@ func TestSeveralCandidates(t *testing.T) {
 }
 
 func TestRejectedBucketLoginIsAdvice(t *testing.T) {
-	s := Summarize(Responses{Pooling: []row{{"node": "n", "bucket": "b", "why": "bucket login rejected: x", "what_helps": "y"}}}, time.Time{})
+	s := Summarize(Responses{Pooling: []row{{"node": "n", "bucket": "b", "diagnosis": "bucket_login_rejected", "why": "bucket login rejected: x", "what_helps": "y"}}}, time.Time{})
 	if want := []Advice{{Node: "n", Bucket: "b", Text: "bucket login rejected: x", Remedy: "y"}}; !s.OK() || !slices.Equal(s.Advice, want) {
 		t.Errorf("%s, with the advice %+v", s.Status, s.Advice)
 	}
@@ -107,14 +105,9 @@ func TestRemedyNamesTheSetting(t *testing.T) {
 }
 
 func TestRemedyForAnUnreachableServer(t *testing.T) {
-	for failure, want := range map[string]string{
-		"prelogin to a:1: the server does not support the encryption that backend_tls requires": "Enable encryption",
-		"connect to a:1: dial tcp a:1: connect: connection refused":                             "host and port",
-		"login to a:1: connection_timeout reached":                                              "logins are slow",
-		"prelogin to a:1: connection_timeout reached":                                           "",
-	} {
-		if got := serverRemedy(row{"status": "unreachable", "error": failure}); !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("%s: %q", failure, got)
+	for diagnosis, want := range map[string]string{"no_encryption": "Enable encryption", "cannot_connect": "host and port", "slow_logins": "logins are slow", "": ""} {
+		if got := serverRemedy(row{"status": "unreachable", "diagnosis": diagnosis}); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: %q", diagnosis, got)
 		}
 	}
 }

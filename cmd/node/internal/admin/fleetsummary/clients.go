@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/wait"
 )
 
 // addUnshared fills s.Unshared from the rows of SHOW POOLING that explain a shortage of connections.
@@ -46,7 +47,7 @@ func (s *summary) addWaiters(rows []status.Row) {
 	at := map[Waiters]int{}
 	for _, r := range rows {
 		key := Waiters{Bucket: r["bucket"], Node: r["node"], User: r["user"], Database: r["database"], App: r["app"], Why: r["why"]}
-		key.Reason = status.WaitReason(r)
+		key.Reason = wait.Reason(r["wait_type"])
 		key.Remedy = key.Reason.Describe().Remedy
 		if _, known := at[key]; !known {
 			at[key], s.Waiters = len(s.Waiters), append(s.Waiters, key)

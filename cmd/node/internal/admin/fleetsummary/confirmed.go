@@ -50,7 +50,7 @@ func (s *summary) addConfirmedBlockers(b Bucket, rows []status.Row) bool {
 		h := confirmedHolder(r)
 		s.Holders = append(s.Holders, h)
 		added++
-		if r["stalls_pool"] == "true" || blocking.Stalls(int(h.BlockedConnections), int(b.Limit)) { // nodes before 0.16.0 lack the column
+		if r["stalls_pool"] == "true" {
 			s.dropSymptoms(b.ID)
 			text := fmt.Sprintf("spid %d blocks %d of %d connections", h.SPID, h.BlockedConnections, b.Limit)
 			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: text})

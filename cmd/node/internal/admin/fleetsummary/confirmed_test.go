@@ -11,7 +11,7 @@ func TestConfirmedBlockerLastsOnlyWhileClientsWait(t *testing.T) {
 	for waiting, stalled := range map[string]bool{"4": true, "0": false} {
 		s := Summarize(Responses{
 			Buckets:  []row{{"node": "n", "bucket": "b", "status": "ok", "waiting": waiting, "limit": "50"}},
-			Blockers: []row{{"node": "n", "bucket": "b", "finding": "client", "spid": "60", "blocked_connections": "22"}},
+			Blockers: []row{{"node": "n", "bucket": "b", "finding": "client", "spid": "60", "blocked_connections": "22", "stalls_pool": "true"}},
 			Pooling:  []row{{"node": "n", "bucket": "b", "diagnosis": "idle_holders", "what_helps": "Set idle_transaction_timeout."}},
 		}, time.Time{})
 		named := strings.Contains(fmt.Sprint(s.ProblemTexts()), "spid 60 blocks 22 of 50")

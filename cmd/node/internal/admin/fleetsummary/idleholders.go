@@ -8,7 +8,7 @@ import (
 
 // addIdleHolderAdvice adds advice for each bucket in which idle holders (clients that keep a connection
 // without using it) have half of the limit across the fleet, or cause one node's queue. That advice replaces
-// the diagnosis "overloaded", which older nodes and nodes without idle holders report for the same state.
+// the diagnosis "overloaded", which nodes without idle holders report for the same state.
 // rows are those of SHOW POOLING.
 func (s *summary) addIdleHolderAdvice(rows []status.Row) {
 	byBucket := map[string][]status.Row{}
@@ -26,7 +26,7 @@ func (s *summary) addIdleHolderAdvice(rows []status.Row) {
 			if r["what_helps"] == status.AwaitsSlowInspection && hasOnlyUsualRemedy {
 				a.Remedy = status.AwaitsSlowInspection // not every node has noticed it
 			}
-			if status.PoolingDiagnosis(r).IsOverload() {
+			if status.Diagnosis(r["diagnosis"]).IsOverload() {
 				s.Advice = slices.DeleteFunc(s.Advice, func(old Advice) bool { return old.Bucket == b.ID && old.Text == r["why"] })
 			}
 		}
@@ -71,7 +71,7 @@ func idleHolderAdvice(b Bucket, rows []status.Row) (a Advice, found bool) {
 		return a, true
 	}
 	for _, r := range rows {
-		if status.PoolingDiagnosis(r).IsIdleHolders() {
+		if status.Diagnosis(r["diagnosis"]).IsIdleHolders() {
 			return Advice{Node: r["node"], Bucket: b.ID, Text: r["why"], Remedy: r["what_helps"]}, true
 		}
 	}

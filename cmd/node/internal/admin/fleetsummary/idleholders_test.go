@@ -14,7 +14,7 @@ func TestIdleHoldersOfAllNodes(t *testing.T) {
 	holders := func(node, why, n, statement string) row {
 		return row{"node": node, "bucket": "b", "why": why, "backends": "30", "longest_ms": "9000", "idle_holders": n, "statement": statement, "what_helps": "See SHOW PINS."}
 	}
-	overload := row{"node": "n3", "bucket": "b", "why": "overloaded: queued requests are timing out", "what_helps": "Reduce that load."}
+	overload := row{"node": "n3", "bucket": "b", "diagnosis": "overloaded", "why": "overloaded: queued requests are timing out", "what_helps": "Reduce that load."}
 	queue := row{"node": "n2", "bucket": "b", "why": "idle holders: 4 of 5", "diagnosis": "idle_holders", "idle_holders": "0", "what_helps": "Commit."}
 	for name, tc := range map[string]struct {
 		rows []row
@@ -27,10 +27,6 @@ func TestIdleHoldersOfAllNodes(t *testing.T) {
 		"less than half": {[]row{holders("n1", writes, "24", "")}, ""},
 		"an overload":    {[]row{holders("n1", writes, "2", ""), overload}, "b on n3: overloaded: queued requests are timing out. Reduce that load."},
 		"a node's queue": {[]row{holders("n2", writes, "4", ""), queue, overload}, "b on n2: idle holders: 4 of 5. Commit."},
-		"an older node": {
-			[]row{holders("n3", "idle in a transaction", "", ""), holders("n3", "running a request", "", ""), overload},
-			"b on n3: idle holders: idle clients keep 30 of 50 connections. The most common reason, for 30 of them: idle in a transaction. See FLEET SHOW PINS.",
-		},
 	} {
 		a := Responses{Pooling: tc.rows}
 		for _, node := range []string{"n1", "n2", "n3"} {

@@ -16,7 +16,6 @@ const statusFailing = "failing"
 // of SHOW TIMEOUTS.
 func (s *summary) addFailingBuckets(rows []status.Row) {
 	byBucket := map[string][]status.Row{}
-	rows = slices.DeleteFunc(slices.Clone(rows), func(r status.Row) bool { return IsUnknownCommand(r[status.NodeError]) })
 	for _, r := range s.extractNodeErrors(rows) {
 		byBucket[r["bucket"]] = append(byBucket[r["bucket"]], r)
 	}
@@ -35,9 +34,6 @@ func (s *summary) addFailingBuckets(rows []status.Row) {
 	}
 	slices.SortStableFunc(s.Buckets, func(x, y Bucket) int { return trueFirst(x.Status != ok, y.Status != ok) })
 }
-
-// IsUnknownCommand reports whether the text of an error means that a node is too old for a command.
-func IsUnknownCommand(text string) bool { return strings.Contains(text, "unknown command") }
 
 // isAvailable reports whether SHOW BUCKETS reports ok on all nodes.
 func (b *Bucket) isAvailable() bool { return b.Status == ok || b.Status == statusFailing }

@@ -20,8 +20,6 @@ func TestOutcomesOfAFleet(t *testing.T) {
 		"a minority":                 {[]row{few(), few(), {"completed": "10"}}, ""},
 		"one node of a busy fleet":   {[]row{many(), {"completed": "900"}}, "b on n0: 12 of 12 recent requests timed out or were abandoned before they got a connection. FLEET SHOW"},
 		"a silent server":            {[]row{{"unanswered": "10", "failed_clients": "3"}, {}}, "b on n0: 10 of 10 recent requests have timed out or had no response for 30s"},
-		"an older node":              {[]row{few(), {status.NodeError: "unknown command"}}, ""},
-		"an outage beside one":       {[]row{many(), {status.NodeError: "unknown command"}}, "b on n0: 12 of 12"},
 	} {
 		a := Responses{Outcomes: tc.nodes}
 		for i, r := range tc.nodes {

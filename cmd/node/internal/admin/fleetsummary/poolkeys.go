@@ -8,8 +8,7 @@ import (
 
 // addKeyShortages adds a problem for each bucket whose max_connections is too low for its pool keys.
 // Only clients with the same pool key (login, database and so on) share a connection, so each node
-// needs at least one connection per active key. Older nodes report no keys, so the real need may be
-// higher.
+// needs at least one connection per active key.
 func (s *summary) addKeyShortages(rows []status.Row) {
 	keys := map[string]map[string]int64{} // by bucket and node
 	for _, r := range rows {

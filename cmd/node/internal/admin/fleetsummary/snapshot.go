@@ -27,7 +27,7 @@ type Snapshot struct {
 
 // Problem is something that needs an operator's attention.
 type Problem struct {
-	Kind   string   `json:"kind,omitempty"`  // one of status.ProblemKinds; a node before 0.9.0 may report none
+	Kind   string   `json:"kind,omitempty"`  // one of status.ProblemKinds
 	Nodes  []string `json:"nodes,omitempty"` // the affected nodes
 	Bucket string   `json:"bucket,omitempty"`
 	Text   string   `json:"text"`
@@ -45,8 +45,8 @@ type Advice struct {
 // Node is one node. After an upgrade, its counts are summed over all of its processes.
 type Node struct {
 	Name string `json:"name"`
-	// As in /health, but "degraded" if the node has any problem; "up" if the node is too old to report
-	// one, "unknown" if it did not respond.
+	// As in /health, but "degraded" if the node has any problem; "up" if the node has reported
+	// none, "unknown" if it did not respond.
 	Status  string `json:"status"`
 	Version string `json:"version"`
 	UptimeS int64  `json:"uptime_s"`
@@ -70,8 +70,7 @@ type Bucket struct {
 	OldestWaitMS int64    `json:"oldest_wait_ms"`
 	// ExtendedWaits counts the requests that wait beyond queue_timeout.
 	ExtendedWaits int64 `json:"extended_waits,omitempty"`
-	// Clients and Pooling omit nodes before 0.12.0. Pooling is the bucket's own mode, which routes may
-	// override, or "mixed" if the nodes differ.
+	// Pooling is the bucket's own mode, which routes may override, or "mixed" if the nodes differ.
 	Clients int64  `json:"clients"`
 	Pooling string `json:"pooling,omitempty"`
 }

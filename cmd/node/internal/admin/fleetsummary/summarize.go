@@ -139,7 +139,7 @@ func (s *summary) addNodes(a Responses) {
 		}
 	}
 	newest := map[string]status.Row{}
-	for _, r := range a.Health { // older versions return only a node_error
+	for _, r := range a.Health {
 		if was := newest[r["node"]]; r[status.NodeError] == "" && !isPreviousProcess(r) && (was == nil || r.Int("uptime_s") < was.Int("uptime_s")) {
 			newest[r["node"]] = r
 		}
@@ -256,7 +256,7 @@ func serverRemedy(r status.Row) string {
 	case "failing":
 		return wait.ServerError.Describe().Remedy
 	}
-	return status.ServerDiagnosis(r).Remedy()
+	return status.Diagnosis(r["diagnosis"]).Remedy()
 }
 
 // addBucketProblem adds the problems in a row of SHOW BUCKETS whose status is not ok.
@@ -284,7 +284,7 @@ func (b *Bucket) addStatus(node, state string) {
 	}
 }
 
-// mergePoolingMode records the pooling mode that a node reports for b. mode is "" if the node is too old to report one.
+// mergePoolingMode records the pooling mode that a node reports for b.
 func (b *Bucket) mergePoolingMode(mode string) {
 	b.Pooling = cmp.Or(b.Pooling, mode)
 	if mode != "" && mode != b.Pooling {

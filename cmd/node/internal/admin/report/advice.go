@@ -107,12 +107,7 @@ func savesLittle(pooled, unpooled int) bool { return 10*pooled > 9*unpooled }
 func (b *Bucket) setNoSaving() {
 	b.Status = NoBenefit
 	b.Summary = "keep session pooling: transaction pooling would save less than 10%"
-	if b.nodesWithoutHolders == 0 {
-		b.addNoteIf(true, "Idle clients would keep %d of %d connections, for pins or open transactions.", b.IdleHolders, b.PeakConnections)
-		return
-	}
-	b.addNoteIf(true, "This verdict includes %s with an older version, which cannot distinguish a wave of work from pins and open transactions. "+
-		"If the report lists few of those, upgrade and observe again.", count(int64(b.nodesWithoutHolders), "node"))
+	b.addNoteIf(true, "Idle clients would keep %d of %d connections, for pins or open transactions.", b.IdleHolders, b.PeakConnections)
 }
 
 // limitFor returns the estimated limit for the observed clients' need.

@@ -32,19 +32,11 @@ const (
 
 // addHints describes the observed programs.
 func (b *Bucket) addHints(s settings, now time.Time) {
-	if b.Clients == 0 || b.Measures() {
-		return
-	}
 	p := &b.Programs
-	if !p.Known() {
-		b.Observed = "Older nodes do not count the programs' behavior, so it is unknown."
+	if !p.Known() || b.Measures() {
 		return
 	}
 	b.Observed = fmt.Sprintf("%s of %s in %v. What was not seen in that time may still occur.", count(p.Requests, "request"), count(p.Clients, "client"), age(b.Since, now))
-	uncounted := b.Clients - p.Clients
-	if uncounted > 0 {
-		b.Observed += fmt.Sprintf(" The counts for %s on older nodes are unknown.", count(uncounted, "more client"))
-	}
 	for _, topic := range []struct {
 		title, setting string
 		describe       func(settings) (Evidence, string)
@@ -58,7 +50,7 @@ func (b *Bucket) addHints(s settings, now time.Time) {
 		{"Open edits and pins", "max_connections", b.describeHolders},
 	} {
 		evidence, text := topic.describe(s)
-		if evidence == NotSeen && (uncounted > 0 || s.partial) {
+		if evidence == NotSeen && s.partial {
 			evidence, text = Unknown, "Unknown for some nodes. "+text
 		}
 		b.Hints = append(b.Hints, Hint{topic.title, topic.setting, evidence, text})

@@ -20,14 +20,12 @@ func partOf(version int, o Observation) Part {
 }
 
 func TestNotSeenIsNotNo(t *testing.T) {
-	older := partOf(3, observation("b1", 40, 4))
 	for name, tc := range map[string]struct {
 		others []Part
 		want   Evidence
 		text   string
 	}{
 		"one node":     {nil, NotSeen, "5000 requests of 40 clients in 48h"},
-		"older node":   {[]Part{older}, Unknown, "40 more clients on older nodes are unknown"},
 		"missing node": {[]Part{{Error: "unreachable"}}, Unknown, "Some nodes are not included"},
 	} {
 		r := Build(append(tc.others, partOf(PartVersion, quietPrograms())), now)
@@ -39,9 +37,6 @@ func TestNotSeenIsNotNo(t *testing.T) {
 		if !strings.Contains(r.Verdict+r.Buckets[0].Observed, tc.text) || !strings.HasSuffix(r.Configuration, "pooling: transaction\n") {
 			t.Errorf("%s:\n%s", name, r.Text())
 		}
-	}
-	if b := Build([]Part{older}, now).Buckets[0]; len(b.Hints) > 0 || !strings.Contains(b.Observed, "unknown") {
-		t.Errorf("only an older node: %+v", b)
 	}
 }
 

@@ -7,20 +7,20 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 )
 
-func TestIdentityNotesOfAMixedFleet(t *testing.T) {
+func TestIdentityNotesOfAFleet(t *testing.T) {
 	current := observation("b1", 40, 4, readiness.Finding{Reason: readiness.ReasonSPIDReturned})
 	current.Callers = []Caller{{Function: "HOST_NAME()", Database: "erp", Module: "audit"}}
-	older := observation("b1", 40, 4, readiness.Finding{Reason: "spid", Pins: true})
-	older.Apps[0].Name = "stock"
+	pinned := observation("b1", 40, 4, readiness.Finding{Reason: "spid", Pins: true})
+	pinned.Apps[0].Name = "stock"
 	r := Build([]Part{
-		{Version: 2, Node: "node-1", Buckets: []Observation{older}},
+		{Version: PartVersion, Node: "node-1", Buckets: []Observation{pinned}},
 		{Version: PartVersion, Node: "node-2", Buckets: []Observation{current}},
 		{Version: PartVersion, Node: "node-3", Buckets: []Observation{current}},
 	}, now)
 	notes := strings.Join(append(r.Notes, r.Buckets[0].Notes...), "\n")
 	for _, want := range []string{
 		"fetch @@SPID: shop.", "pins.raise: [spid]", "login time: stock.", "login time cannot share connections",
-		"In database erp, audit calls HOST_NAME()", "has an older version", "node-1 has an older version, which misses some pins",
+		"In database erp, audit calls HOST_NAME()",
 	} {
 		if strings.Count(notes, want) != 1 {
 			t.Errorf("want %q once in:\n%s", want, notes)

@@ -29,15 +29,13 @@ func (o *Observation) bestP99() int {
 	return o.NeededP99 - o.Programs.InspectionSavesP99
 }
 
-// addInspectionNote recommends pool.inspect_transactions from the findings where no Hint covers all clients: in a fleet
-// with older nodes, or after observe mode has ended.
+// addInspectionNote recommends pool.inspect_transactions from the findings after observe mode has ended, when no Hint
+// does.
 func (b *Bucket) addInspectionNote() {
-	if b.Programs.Clients == b.Clients && !b.Measures() {
+	if !b.Measures() {
 		return
 	}
 	helps := slices.ContainsFunc(b.Apps, func(a readiness.App) bool { return slices.ContainsFunc(a.Findings, inspectionHelps) })
 	b.addNoteIf(helps && !b.InspectTransactions,
 		"Some idle transactions keep a connection only because they may have written or hold a lock. To release those that do not, set pool.inspect_transactions: true once sluice verify passes.")
-	b.addNoteIf(helps && b.InspectTransactions && b.isObserved(),
-		"The estimate of older nodes does not include pool.inspect_transactions, which may release more idle transactions.")
 }

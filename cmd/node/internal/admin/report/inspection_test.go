@@ -15,6 +15,7 @@ func TestInspectionIsRecommendedWhereItHelps(t *testing.T) {
 	}{{readonly.Writes, false, true}, {readonly.Writes, true, false}, {readonly.Isolation, false, false}, {readonly.Nested, false, false}} {
 		o := observation("b1", 80, 8, readiness.Finding{Reason: readiness.ReasonIdleTransaction, Examples: []readiness.Example{{Object: tc.obstacle.String()}}})
 		o.InspectTransactions = tc.on
+		o.Pooling, o.Connections, o.Measured = "transaction", 0, measurement("b1").Measured // observe mode has ended
 		if notes := strings.Join(build(o).Buckets[0].Notes, " "); strings.Contains(notes, "set pool.inspect_transactions") != tc.recommended {
 			t.Errorf("%+v: %s", tc, notes)
 		}

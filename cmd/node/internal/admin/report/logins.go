@@ -42,9 +42,6 @@ func (b *Bucket) addLoginCost(s settings) {
 	case b.Status == Measured:
 		b.addMeasuredLogins()
 	case b.Status != Ready:
-	case len(b.Reuse.ByLogin) == 0: // older nodes do not record the reuse of pool keys
-		b.addNoteIf(b.Pools.Logins > b.RecommendedConnections,
-			"Clients use %d logins, so most requests would need a new server login. Consider auth.mode: mapped.", b.Pools.Logins)
 	default:
 		b.raiseLimitForLogins(s)
 	}

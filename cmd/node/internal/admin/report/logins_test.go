@@ -38,7 +38,6 @@ func TestServerLogins(t *testing.T) {
 	}{
 		{"one node", []Observation{loginPerTenant()}, 71, 400, "Each takes 150 ms, so logins occupy 60.0 connections"},
 		{"two nodes", []Observation{loginPerTenant(), loginPerTenant()}, 141, 800, "(at least 5000)"},
-		{"an older node", []Observation{observation("b1", 2500, 8), loginPerTenant()}, 81, 400, "auth.mode: mapped"},
 		{"shared databases", []Observation{oneLogin}, 11, 0, ""},
 		{"not timed", []Observation{untimed}, 11, 400, "No login was timed"},
 		{"measured", []Observation{measured}, 100, 20, "logins occupy 3.0 connections"},

@@ -71,10 +71,6 @@ func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
 	b.addNoteIf(b.expectedPins() > 0,
 		"Observe mode saw %s, but the measured peak has %d. Pins can return later in the day, so the limit's calculation adds the other %d. "+
 			"If you have removed their cause, run sluice report --reset, and measure a whole day.", count(int64(b.Programs.PeakPins), "pin"), m.PeakParts.Pins, b.expectedPins())
-	b.addNoteIf(b.olderNodes > 0,
-		"The peak includes %s with an older version, which also counts idle readers and brief bursts. So a lower limit may be enough.", count(int64(b.olderNodes), "node"))
-	b.addNoteIf(b.nodesWithoutAverage > 0,
-		"For %s with an older version, the highest use takes the place of the busiest 10 seconds. So a lower limit may be enough.", count(int64(b.nodesWithoutAverage), "node"))
 	b.addReleaseNote()
 	b.addNoteIf(m.PeakParts.Uninspected > 0,
 		"The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
@@ -93,7 +89,7 @@ func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
 // addReleaseNote says if programs left transactions open, and the measurement has not tested their release.
 func (b *Bucket) addReleaseNote() {
 	switch m := b.Measured; {
-	case m.PeakParts.Edits == 0, b.olderNodes > 0:
+	case m.PeakParts.Edits == 0:
 	case m.Released == 0 && m.Inspected == 0:
 		b.addNoteIf(true, "Programs left transactions open, but Sluice has released and inspected none. So this measurement has not tested either on your server, "+
 			"and the limit allows a connection for each such transaction. SHOW CLIENTS says why they are kept.")
@@ -137,25 +133,15 @@ func (b *Bucket) describePeak() string {
 	parts := []string{
 		count(int64(d.Running), "running request"), count(int64(d.Edits), "open edit"), count(int64(d.Pins), "pin"), count(int64(d.Other), "other hold"),
 	}
-	if rest := b.Measured.Peak - d.Total(); rest > 0 {
-		parts = append(parts, fmt.Sprintf("%d on older nodes", rest))
-	}
 	return strings.Join(parts, ", ")
 }
 
-// describeAverage gives the busiest average. The command line can also print the report of an older node, which has none.
+// describeAverage gives the busiest average.
 func (b *Bucket) describeAverage() string {
-	if b.Measured.BusiestAverage == 0 {
-		return "unknown to a node with an older version, so this limit may be too low for a wave of requests"
-	}
 	return count(int64(b.Measured.BusiestAverage), "connection") + " in use on average"
 }
 
 // describeReleases says how many idle transactions were released and inspected.
 func (b *Bucket) describeReleases() string {
-	text := fmt.Sprintf("%d released, %d inspected", b.Measured.Released, b.Measured.Inspected)
-	if b.olderNodes > 0 {
-		text += ", not counting older nodes"
-	}
-	return text
+	return fmt.Sprintf("%d released, %d inspected", b.Measured.Released, b.Measured.Inspected)
 }

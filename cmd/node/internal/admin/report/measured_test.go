@@ -1,7 +1,6 @@
 package report
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -46,23 +45,6 @@ func TestUntestedReleaseIsNoted(t *testing.T) {
 		b := build(o).Buckets[0]
 		if notes := strings.Join(b.Notes, " "); !strings.Contains(notes, tc.note) || (notes == "") != (tc.note == "") || b.RecommendedConnections != 11 {
 			t.Errorf("%+v: %d connections: %s", tc, b.RecommendedConnections, notes)
-		}
-	}
-}
-
-func TestMeasurementOfVersion4(t *testing.T) {
-	const reply = `{"version":4,"node":"node-2","buckets":[{"id":"b1","pooling":"transaction","max_connections":100,"has_login":true,"unobserved_connections":33,
-		"measured":{"since":"2026-02-01T00:00:00Z","requests":900,"peak":33,"peak_at":"2026-02-02T00:00:00Z","p99":30,"pool_keys":5,"shared_pool_keys":5,"logins":40,"logins_per_second":0}}]}`
-	var older Part
-	if err := json.Unmarshal([]byte(reply), &older); err != nil {
-		t.Fatal(err)
-	}
-	o := measurement("b1")
-	o.Measured.PeakParts = readiness.Demand{Edits: 8}
-	r := Build([]Part{older, {Version: PartVersion, Node: "node-1", Buckets: []Observation{o}}}, now)
-	for _, want := range []string{"33 on older nodes", "not counting older nodes", "1 node with an older version", "max_connections: 58"} {
-		if text := unwrapped(r); !strings.Contains(text, want) || strings.Contains(text, "inspected none") {
-			t.Errorf("want %q:\n%s", want, r.Text())
 		}
 	}
 }
@@ -137,28 +119,6 @@ func TestLimitCoversTheBusiestAverage(t *testing.T) {
 		if !strings.Contains(text, want) || strings.Contains(text, "briefly") || strings.Contains(text, "0.17.0") {
 			t.Errorf("want %q: %s", want, text)
 		}
-	}
-}
-
-// The peak of version 5 omits waves, so only the highest sample is a safe substitute for the average.
-func TestMeasurementOfVersion5(t *testing.T) {
-	const reply = `{"version":5,"node":"node-2","buckets":[{"id":"b1","pooling":"transaction","max_connections":100,"has_login":true,"unobserved_connections":1,
-		"measured":{"since":"2026-02-01T00:00:00Z","requests":900,"peak":1,"peak_parts":{"running_requests":1},"burst":42,"p99":40,"pool_keys":1,"shared_pool_keys":1}}]}`
-	var older Part
-	if err := json.Unmarshal([]byte(reply), &older); err != nil {
-		t.Fatal(err)
-	}
-	current := partOf(PartVersion, measurement("b1"))
-	for _, parts := range [][]Part{{older, current}, {current, older}} {
-		r := Build(parts, now)
-		if b := r.Buckets[0]; b.Measured.Peak != 9 || b.Measured.BusiestAverage != 48 || b.RecommendedConnections != 62 ||
-			!strings.Contains(unwrapped(r), "For 1 node with an older version, the highest use") {
-			t.Error(r.Text())
-		}
-	}
-	fromOlderNode := Report{Buckets: []Bucket{{Observation: older.Buckets[0], Status: Measured}}}
-	if text := unwrapped(fromOlderNode); !strings.Contains(text, "may be too low for a wave") {
-		t.Error(text)
 	}
 }
 

@@ -20,12 +20,7 @@ type Query struct {
 	Local  bool   `json:"-"`                // do not query other nodes
 }
 
-// PartVersion is the version of Part's JSON format. Version 2 added the version number itself, the overhead and the
-// measurement. Nodes that know only version 1 ignore those fields. Version 3 added Callers and the server logins,
-// and its estimates use the same code as transaction pooling. Version 4 added the programs' behavior, and the logins
-// that host names cause. Version 5 added the waiting clients, the parts of the measured peak and the counts of
-// transactions, and its peak omits bursts and the connections that a waiting request would get. Version 6 added the
-// busiest average, and its peak no longer includes the mean of the running requests. Version 7 added the idle holders.
+// PartVersion is the version of Part's JSON format. A report omits nodes that send an earlier one.
 const PartVersion = 7
 
 // Part is one node's contribution to a report.
@@ -34,7 +29,6 @@ type Part struct {
 	Node            string        `json:"node"`
 	Error           string        `json:"-"` // why the node did not respond
 	SharesDatabases bool          `json:"shares_databases,omitempty"`
-	MatchesHostName bool          `json:"matches_host_name,omitempty"` // read only by versions before 0.12.0
 	IgnoresHostName bool          `json:"ignores_host_name,omitempty"` // pool.match_host_name is false, not just unset
 	CodeChecks      int           `json:"code_checks_per_second,omitempty"`
 	OmitsFleet      bool          `json:"-"` // the node is in a fleet, but the other nodes were not queried
@@ -135,11 +129,8 @@ type Bucket struct {
 
 	lowestReserve int // among the nodes' reserve_connections
 
-	olderNodes          int  // the nodes whose measurement is from before version 5
-	nodesWithoutAverage int  // the nodes whose measurement is from before version 6
-	nodesWithoutHolders int  // the nodes whose observation is from before version 7
-	observingNodes      int  // the nodes that have observed clients
-	unmeasured          bool // at least one node has no measurement for the bucket
+	observingNodes int  // the nodes that have observed clients
+	unmeasured     bool // at least one node has no measurement for the bucket
 }
 
 // Status is the conclusion for a bucket.
@@ -160,6 +151,9 @@ func Build(parts []Part, now time.Time) Report {
 	r := Report{Time: now, Nodes: []string{}, Buckets: []Bucket{}}
 	index, s := map[string]int{}, settings{sharesDatabasesNow: true, allNodes: len(parts)}
 	for _, p := range parts {
+		if p.Error == "" && p.Version < PartVersion {
+			p.Error = "its version is too old"
+		}
 		s.partial = s.partial || p.OmitsFleet || p.Error != ""
 		if p.Error != "" {
 			r.Missing = append(r.Missing, Missing{p.Node, p.Error})
@@ -167,23 +161,10 @@ func Build(parts []Part, now time.Time) Report {
 			continue
 		}
 		r.Nodes = append(r.Nodes, p.Node)
-		if p.Version < 2 {
-			r.Notes = append(r.Notes, fmt.Sprintf("%s has an older version, which neither counts Sluice's own round trips nor measures transaction pooling.", p.Node))
-		} else if p.Version < 3 && slices.ContainsFunc(p.Buckets, func(o Observation) bool { return o.Clients > 0 }) {
-			r.Notes = append(r.Notes, fmt.Sprintf("%s has an older version, which misses some pins and server logins, and counts a connection for every read-only transaction.", p.Node))
-		}
 		s.sharesDatabasesNow = s.sharesDatabasesNow && p.SharesDatabases
 		s.ignoresHostName = s.ignoresHostName || p.IgnoresHostName
 		s.codeChecksPerSecond = max(s.codeChecksPerSecond, p.CodeChecks)
 		for _, o := range p.Buckets {
-			lacksAverage := p.Version < 6 && !o.Measured.Since.IsZero()
-			if lacksAverage { // no average exceeds the highest sample, which is Peak before version 5
-				o.Measured.BusiestAverage = max(o.Measured.Burst, o.Measured.Peak)
-			}
-			lacksHolders := p.Version < 7 && o.Clients > 0
-			if lacksHolders { // the figure on which that node bases its own verdict
-				o.IdleHolders = o.bestP99()
-			}
 			if i, ok := index[o.ID]; ok {
 				r.Buckets[i].merge(o)
 			} else {
@@ -191,15 +172,6 @@ func Build(parts []Part, now time.Time) Report {
 			}
 			b := &r.Buckets[index[o.ID]]
 			b.unmeasured = b.unmeasured || o.Measured.Since.IsZero()
-			if p.Version < 5 && !o.Measured.Since.IsZero() {
-				b.olderNodes++
-			}
-			if lacksAverage {
-				b.nodesWithoutAverage++
-			}
-			if lacksHolders {
-				b.nodesWithoutHolders++
-			}
 			if o.Clients > 0 {
 				b.observingNodes++
 			}

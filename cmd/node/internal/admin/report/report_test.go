@@ -54,7 +54,6 @@ func TestRecommendation(t *testing.T) {
 		"saves":       {func(o *Observation) { o.Overhead = inserts }, Ready, 21, "OVERHEAD"},
 		"shared":      {func(o *Observation) { o.Overhead, o.Pools = inserts, readiness.Pools{Logins: 1, Databases: 70} }, Ready, 31, "share_databases: true"},
 		"databases":   {func(o *Observation) { o.Pools = readiness.Pools{Logins: 1, Databases: 70} }, Ready, 11, "share_databases: true"},
-		"logins":      {func(o *Observation) { o.Pools = readiness.Pools{Logins: 70, Databases: 70} }, Ready, 11, "70 logins"},
 	} {
 		o := observation("b1", 80, 8)
 		tc.change(&o)
@@ -113,7 +112,7 @@ func TestMeasuredUseOfAFleet(t *testing.T) {
 		return Part{Version: PartVersion, Node: node, Buckets: []Observation{measurement("b1")}}
 	}
 	for text, other := range map[string]Part{
-		"sluice reload --fleet": part("node-2"), "node-2 has an older version": version1, "does not include node-2": {Node: "node-2", Error: "unreachable"},
+		"sluice reload --fleet": part("node-2"), "node-2 (its version is too old)": version1, "does not include node-2": {Node: "node-2", Error: "unreachable"},
 	} {
 		r, want := Build([]Part{part("node-1"), other}, now), 0
 		if other.Version == PartVersion {
@@ -170,7 +169,9 @@ func TestTextOfManyBucketsIsAbridged(t *testing.T) {
 }
 
 func TestMissingNodeIsNamed(t *testing.T) {
-	part := func(node string) Part { return Part{Node: node, Buckets: []Observation{observation("b1", 40, 4)}} }
+	part := func(node string) Part {
+		return Part{Version: PartVersion, Node: node, Buckets: []Observation{observation("b1", 40, 4)}}
+	}
 	r := Build([]Part{part("node-1"), {Node: "node-2", Error: "unreachable"}, part("node-3")}, now)
 	if text := r.Text(); r.Buckets[0].Needed != 8 || !strings.Contains(text, "does not include node-2 (unreachable)") || !strings.Contains(text, "sum of each node's peak") {
 		t.Error(text)

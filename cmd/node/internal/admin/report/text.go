@@ -93,7 +93,7 @@ func (r *Report) writeMeasured(w *page) {
 		w.WriteString(w.wrap("  Peak use: ", "    ", b.describePeak()))
 		w.WriteString(w.wrap("  Idle transactions: ", "    ", b.describeReleases()))
 		w.WriteString(w.wrap("  Busiest 10 seconds: ", "    ", b.describeAverage()))
-		if b.Calculation != "" { // an older node sends none
+		if b.Calculation != "" {
 			w.WriteString(w.wrap("  Limit: ", "    ", b.Calculation))
 		}
 		b.writeNotes(w)

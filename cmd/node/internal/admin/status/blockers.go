@@ -31,9 +31,7 @@ func PhaseOnServer(r Row) (phase string, unreadMS int64) {
 func InactiveMS(r Row) int64 {
 	phase, inactive := PhaseOnServer(r)
 	if phase == "idle" && (r["in_transaction"] == "true" || strings.Contains(r["pins"], "app_lock")) {
-		if inactive = r.Int("idle_ms"); r["idle_ms"] == "" { // a node before 0.9.0
-			inactive = r.Int("held_ms")
-		}
+		inactive = r.Int("idle_ms")
 	}
 	if inactive < ms(blockingTime) {
 		return 0

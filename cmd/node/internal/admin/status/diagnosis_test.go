@@ -83,16 +83,16 @@ func TestDiagnosis(t *testing.T) {
 
 // The page's lists are short, but must not lose what explains a delay.
 func TestOverviewKeepsBlockersAndDiagnoses(t *testing.T) {
-	backends, buckets, pooling := NewTable("bucket", "phase", "in_transaction:b", "held_ms:i"), NewTable("bucket", "fleet_waiting:i"), NewTable("backends:i", "diagnosis")
+	backends, buckets, pooling := NewTable("bucket", "phase", "in_transaction:b", "held_ms:i", "idle_ms:i"), NewTable("bucket", "fleet_waiting:i"), NewTable("backends:i", "diagnosis")
 	pooling.Add(0, string(slowResponses))
 	for i := range 120 {
 		buckets.Add(Text(i), i)
 		pooling.Add(30, "")
 		for range 30 {
-			backends.Add(Text(i), "busy", false, 60_000)
+			backends.Add(Text(i), "busy", false, 60_000, nil)
 		}
 	}
-	backends.Add("119", "idle", true, 2000)
+	backends.Add("119", "idle", true, 2000, 2000)
 	if got := Rows(blockingCandidates(backends, buckets)); len(got) > 120 || InactiveMS(got[0]) != 2000 || !MayBeBlocked(got[1]) {
 		t.Errorf("%d rows: %v", len(got), got[:2])
 	}

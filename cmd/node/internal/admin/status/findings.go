@@ -54,7 +54,7 @@ const (
 	ledgerUnreachable   Diagnosis = "ledger_unreachable"
 )
 
-// headings has the start of the column "why" in SHOW POOLING. Nodes before 0.10.0 match on these texts.
+// headings has the start of the column "why" in SHOW POOLING.
 var headings = map[Diagnosis]string{
 	unreadResult:        "waiting for the client to read its result",
 	pinnedClient:        "pinned: ",
@@ -115,7 +115,7 @@ func (d Diagnosis) isBucketWide() bool {
 
 // PreventsSharing reports whether a row of SHOW POOLING explains a shortage of connections.
 func PreventsSharing(r Row) bool {
-	switch PoolingDiagnosis(r) {
+	switch Diagnosis(r["diagnosis"]) {
 	case stalledPool, poolDeadlock:
 		return true
 	case unreadResult, pinnedClient, idleInTransaction:

@@ -94,13 +94,9 @@ func (h *IdleHolders) add(why, help string, n int64, statement string) {
 	h.total += n
 }
 
-// AddRow adds a row of SHOW POOLING, and returns its number of idle holders. An older node does not count them. For
-// its rows, every client counts if the row is about pins or idle transactions, and the longest has lasted a second.
+// AddRow adds a row of SHOW POOLING, and returns its number of idle holders.
 func (h *IdleHolders) AddRow(r Row) int64 {
 	n := r.Int("idle_holders")
-	if d := PoolingDiagnosis(r); r["idle_holders"] == "" && (d == pinnedClient || d == idleInTransaction) && PreventsSharing(r) {
-		n = r.Int("backends")
-	}
 	if n > 0 {
 		h.add(r["why"], r["what_helps"], n, r["statement"])
 	}

@@ -211,7 +211,7 @@ func (n *Node) healthTable(h Health) Table {
 	return t
 }
 
-// ProblemsOf returns the problems in a row of SHOW HEALTH. A node before 0.9.0 reports no kinds.
+// ProblemsOf returns the problems in a row of SHOW HEALTH.
 func ProblemsOf(health Row) (all []Problem) {
 	kinds := SplitList(health["problem_kinds"])
 	for i, text := range SplitList(health["problems"]) {

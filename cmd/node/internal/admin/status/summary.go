@@ -19,11 +19,11 @@ type Summary struct {
 	Pins       Table            `json:"pins"`
 	Held       Table            `json:"held_for"`
 	Statements Table            `json:"statements"`
-	Health     Table            `json:"health"` // Health and Errors were added in version 0.7.0
+	Health     Table            `json:"health"`
 	Errors     Table            `json:"errors"`
-	Holders    Table            `json:"holders"`  // added in version 0.9.0
-	Outcomes   Table            `json:"outcomes"` // added in version 0.11.0
-	Blockers   Table            `json:"blockers"` // added in version 0.15.0
+	Holders    Table            `json:"holders"`
+	Outcomes   Table            `json:"outcomes"`
+	Blockers   Table            `json:"blockers"`
 }
 
 // NodeAnswer is one line of /debug/fleet.
@@ -32,7 +32,6 @@ type NodeAnswer struct {
 	Process string          `json:"process"`        // a node can have several processes after an upgrade
 	Data    json.RawMessage `json:"data,omitempty"` // a Summary, or a SearchResult for a search
 	Error   string          `json:"error,omitempty"`
-	Older   bool            `json:"older_version,omitempty"` // the node does not support this request
 }
 
 // Summary returns the node's part of the status page.

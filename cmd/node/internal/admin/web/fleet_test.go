@@ -26,11 +26,6 @@ func silence(n *nodetest.Node) {
 	})
 }
 
-// makeOlder makes a node respond to the status page as releases before 0.4.0 do.
-func makeOlder(n *nodetest.Node) {
-	n.Fleet().Handle(pageTopic, func(context.Context, string, []byte) ([]byte, error) { return nil, fleet.ErrOlderVersion })
-}
-
 // askFleet requests /debug/fleet, and passes every line to the callback as it arrives.
 func askFleet(t *testing.T, n *nodetest.Node, query string, each func(status.NodeAnswer)) {
 	t.Helper()

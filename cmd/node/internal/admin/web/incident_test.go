@@ -166,11 +166,6 @@ func TestIncidentInABrowser(t *testing.T) {
 	b.awaitText("lists-note", "node-3")
 	connectWaitingClient(t, nodes[1], "latecomer")
 	b.awaitText("waiting", "latecomer")
-	makeOlder(nodes[2])
-	b.awaitText("tiles", "3 of 3\nnodes answering")
-	b.awaitText("lists-note", "node-3")
-	b.search("mailer", "1 client ")
-	b.awaitText("search-note", "older version: node-3")
 	if said := b.pageProblems(); len(said) == 0 || strings.Count(strings.Join(said, ""), "status of 422") != len(said) {
 		t.Errorf("the browser must complain only of refused commands: %s", strings.Join(said, "\n"))
 	}

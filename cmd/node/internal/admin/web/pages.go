@@ -122,8 +122,7 @@ func (p *Pages) upgrade(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// upgradeKeepingClients has its own URL path, because an older node would ignore a query parameter and drain its
-// clients.
+// upgradeKeepingClients serves /debug/upgrade/keep-clients.
 func (p *Pages) upgradeKeepingClients(w http.ResponseWriter, r *http.Request) {
 	p.upgradeWith(status.UpgradeKeepingClients, w, r)
 }

@@ -2,8 +2,6 @@ package web
 
 import (
 	"cmp"
-	"encoding/json"
-	"iter"
 	"maps"
 	"net/http"
 	"slices"
@@ -38,7 +36,7 @@ func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 	latest.dropBefore(start.Add(-responseTTL))
 	go func() {
 		defer close(done)
-		for a := range p.askAllVersions(r) {
+		for a := range p.AskNodes(r.Context(), c.name, c.role, nil) {
 			if r.Context().Err() != nil {
 				return // the viewer has disconnected; do not record that as a node failure
 			}
@@ -54,59 +52,6 @@ func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 		<-done
 	}
 	send(latest.state(p.Node.Name(), true))
-}
-
-// askAllVersions yields each node's summary, including those of older nodes. A node before 0.7.0 sends
-// no health table, and a node before 0.4.0 sends no summary at all. The missing tables are fetched
-// with FLEET SHOW commands.
-func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
-	c, tables := callerOf(r), map[string]status.Table{}
-	show := func(list, node string) status.Table {
-		t, known := tables[list]
-		if !known {
-			if a := p.Command(r.Context(), c.name, c.role, r.RemoteAddr, "FLEET SHOW "+list); a.Err == nil {
-				t = status.Table(a.Results[0])
-			}
-			tables[list] = t
-		}
-		// The first column is node, and the last is node_error.
-		t.Rows = slices.DeleteFunc(slices.Clone(t.Rows), func(row []any) bool { return row[0] != node || row[len(row)-1] != nil })
-		return t
-	}
-	return func(yield func(status.NodeAnswer) bool) {
-		var older []status.NodeAnswer
-		for a := range p.AskNodes(r.Context(), c.name, c.role, nil) {
-			var has struct {
-				Health json.RawMessage `json:"health"`
-			}
-			if a.Older || json.Unmarshal(a.Data, &has) == nil && has.Health == nil {
-				older = append(older, a)
-			} else if !yield(a) {
-				return
-			}
-		}
-		for _, a := range older {
-			if !yield(fillMissingTables(a, show)) {
-				return
-			}
-		}
-	}
-}
-
-// fillMissingTables adds the tables that an older node's response lacks.
-func fillMissingTables(a status.NodeAnswer, show func(list, node string) status.Table) status.NodeAnswer {
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(a.Data, &fields) == nil && fields != nil {
-		fields["health"], _ = show("HEALTH", a.Node).MarshalJSON() // encoding plain values cannot fail
-		a.Data, _ = json.Marshal(fields)
-		return a
-	}
-	for _, r := range status.Rows(show("LISTS", a.Node)) {
-		if r["list"] == "clients" {
-			a.Data, _ = json.Marshal(status.Summary{Clients: int(r.Int("items")), Buckets: show("BUCKETS", a.Node)})
-		}
-	}
-	return a
 }
 
 // responseCache holds the latest response of each process in the fleet, as one user sees it. While a

@@ -1,7 +1,6 @@
 package web_test
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -100,19 +99,12 @@ func TestSummaryCoversOlderAndSilentNodes(t *testing.T) {
 		return strings.Contains(strings.Join(s.ProblemTexts(), "\n"), text)
 	}
 
-	makeOlder(other)
-	nodetest.Eventually(t, "a node without a summary is up", func() bool {
-		_, s := summaries(t, asked)
-		return len(s.Nodes) == 2 && s.Nodes[1].Status == "up"
-	})
-
 	if other.Reload() == nil {
 		t.Fatal("a reload without a configuration succeeded")
 	}
-	other.Fleet().Handle(pageTopic, func(context.Context, string, []byte) ([]byte, error) { return []byte(`{"clients":7}`), nil })
-	nodetest.Eventually(t, "a summary without health is completed", func() bool {
+	nodetest.Eventually(t, "another node's problem is listed", func() bool {
 		_, s := summaries(t, asked)
-		return s.Clients == 7 && has(s, "node-2: the last reload was refused")
+		return has(s, "node-2: the last reload was refused")
 	})
 
 	silence(other)

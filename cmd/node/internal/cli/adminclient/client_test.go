@@ -2,7 +2,6 @@ package adminclient
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -97,14 +96,10 @@ func TestBadAddressesAndFiles(t *testing.T) {
 	}
 }
 
-// The responses are in the formats of version 0.3.2, and of a version without the route.
-func TestConsoleOfOlderVersions(t *testing.T) {
+func TestConsoleErrorsInPlainText(t *testing.T) {
 	t.Parallel()
 	client, err := New(Options{Address: serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch text, _ := io.ReadAll(r.Body); string(text) {
-		case "rows":
-			w.Header().Set("Sluice-Message", "Rows left out: 3.")
-			fmt.Fprint(w, `[[], [{"z": 9007199254740993, "a": null}]]`)
 		case "fail":
 			http.Error(w, "unknown \x1b[2J", http.StatusUnprocessableEntity)
 		default:
@@ -113,10 +108,6 @@ func TestConsoleOfOlderVersions(t *testing.T) {
 	})})
 	if err != nil {
 		t.Fatal(err)
-	}
-	tables, err := client.Console(t.Context(), "rows")
-	if err != nil || len(tables) != 2 || tables[1].Columns[0].Name != "z" || tables[1].Message != "Rows left out: 3." || Rows(tables...)[0].Int("z") != 9007199254740993 {
-		t.Errorf("%+v, %v", tables, err)
 	}
 	if _, err := client.Console(t.Context(), "fail"); err == nil || err.Error() != `unknown \x1b[2J` {
 		t.Errorf("a failed command: %q", err)

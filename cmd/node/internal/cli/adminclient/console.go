@@ -1,7 +1,6 @@
 package adminclient
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,7 +18,7 @@ const MaxStatement = 64 << 10
 // CommandError means that the node has refused a console command, or that the command failed.
 type CommandError struct {
 	Text string // the error message, with control characters escaped
-	// Nodes has each node's rows or node_error after a FLEET command. Versions before 0.4.0 omit it.
+	// Nodes has each node's rows or node_error after a FLEET command.
 	Nodes status.Table
 }
 
@@ -58,9 +57,7 @@ func (c *Client) console(ctx context.Context, query url.Values, text string) ([]
 
 func decode(r Response) (tables []status.Table, failure *CommandError, err error) {
 	var a status.ConsoleResponse
-	if bytes.HasPrefix(r.Body, []byte("[")) {
-		a, err = decodeLegacyResponse(r)
-	} else if err = json.Unmarshal(r.Body, &a); err == nil && a.Results == nil {
+	if err = json.Unmarshal(r.Body, &a); err == nil && a.Results == nil {
 		err = errors.New("it has no results")
 	}
 	if err != nil {
@@ -80,23 +77,6 @@ func decode(r Response) (tables []status.Table, failure *CommandError, err error
 		}
 	}
 	return tables, failure, err
-}
-
-// decodeLegacyResponse decodes a console response from a node before 0.4.0. The body has one list of
-// rows per result. Messages arrive in HTTP headers, which do not say what result they belong to, so
-// all are attached to the last result.
-func decodeLegacyResponse(r Response) (a status.ConsoleResponse, err error) {
-	var all []json.RawMessage
-	if err := json.Unmarshal(r.Body, &all); err != nil {
-		return a, err
-	}
-	for _, rows := range all {
-		a.Results = append(a.Results, status.Result{Rows: rows})
-	}
-	if len(all) > 0 {
-		a.Results[len(all)-1].Message = strings.Join(r.Header.Values("Sluice-Message"), " ")
-	}
-	return a, nil
 }
 
 // Row is a row of a table, by column name.

@@ -37,7 +37,7 @@ func (c *Client) Script(ctx context.Context, timeout time.Duration, text string)
 	tables, err := c.console(traced, url.Values{"interruptible": {"1"}}, text)
 	_, reported := errors.AsType[*CommandError](err)
 	if err != nil && !reported && conn.Load() != nil && (ctx.Err() != nil || request.Err() != nil) {
-		err = fmt.Errorf("%w\nSHOW PAUSES and FLEET SHOW BUCKETS list what remains paused. A node with a much older version also runs the remaining commands", err)
+		err = fmt.Errorf("%w\nSHOW PAUSES and FLEET SHOW BUCKETS list what remains paused", err)
 	}
 	return tables, err
 }

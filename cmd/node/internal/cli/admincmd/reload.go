@@ -80,8 +80,7 @@ func describeReload(rows []adminclient.Row, screen terminal.Screen) (text string
 
 func describeSuccess(r adminclient.Row, screen terminal.Screen) string {
 	text := screen.Paint(terminal.Green, status.Printable(r["result"])) + "\n"
-	// Versions before 0.4.0 do not list changes, and refer to their log.
-	if _, lists := r["changed"]; lists && r["changed"]+r["needs_restart"] == "" && !strings.Contains(r["result"], "the log") {
+	if r["changed"]+r["needs_restart"] == "" && !strings.Contains(r["result"], "the log") {
 		text += "  no changes\n"
 	}
 	for _, list := range []struct {

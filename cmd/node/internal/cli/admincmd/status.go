@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,13 +27,10 @@ func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error)
 		"FLEET SHOW QUEUE LIMIT 2000": &a.Queue, "FLEET SHOW PAUSES": &a.Pauses, "FLEET SHOW HEALTH": &a.Health,
 		"FLEET SHOW ERRORS": &a.Errors, "FLEET SHOW POOLING": &a.Pooling, "FLEET SHOW TIMEOUTS": &a.Outcomes, "FLEET SHOW BLOCKERS": &a.Blockers,
 	})
-	for _, command := range []string{"SHOW VERSION", "FLEET SHOW VERSION", "FLEET SHOW BUCKETS", "FLEET SHOW LISTS", "FLEET SHOW QUEUE LIMIT 2000", "FLEET SHOW PAUSES"} {
+	for _, command := range []string{"SHOW VERSION", "FLEET SHOW VERSION", "FLEET SHOW BUCKETS", "FLEET SHOW LISTS", "FLEET SHOW QUEUE LIMIT 2000", "FLEET SHOW PAUSES", "FLEET SHOW TIMEOUTS"} {
 		if err := failed[command]; err != nil {
 			return Snapshot{}, explain(err)
 		}
-	}
-	if err := failed["FLEET SHOW TIMEOUTS"]; err != nil && !fleetsummary.IsUnknownCommand(err.Error()) {
-		return Snapshot{}, err
 	}
 	if len(local) > 0 {
 		a.Asked = local[0]["node"]
@@ -78,7 +76,7 @@ func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]ad
 }
 
 func explain(err error) error {
-	if e, ok := errors.AsType[*adminclient.CommandError](err); ok && fleetsummary.IsUnknownCommand(e.Text) {
+	if e, ok := errors.AsType[*adminclient.CommandError](err); ok && strings.Contains(e.Text, "unknown command") {
 		return errors.New("the node's version is too old for sluice status: " + e.Text)
 	}
 	return err

@@ -159,10 +159,11 @@ func TestErrorsAndHeldConnectionsAreExplained(t *testing.T) {
 		a.Errors = append(a.Errors, row{"node": node, "cause": "no_route", "cause_last_minute": "2", "user": "app", "database": "acme", "message": "no bucket matches"})
 	}
 	a.Errors = append(a.Errors, row{"node": "node-1", "cause": "killed", "cause_last_minute": "0"}, row{"node": "node-3", "node_error": "unknown command"})
+	diagnoses := map[string]string{"pinned: temp_table": "pinned", "idle in a transaction": "idle_in_transaction"}
 	for why, ms := range map[string]string{"pinned: temp_table": "3000", "idle in a transaction": "4", "running a request": "9000"} {
-		a.Pooling = append(a.Pooling, row{"node": "node-1", "bucket": "bucket-000", "why": why, "backends": "2", "longest_ms": ms, "apps": "cart"})
+		a.Pooling = append(a.Pooling, row{"node": "node-1", "bucket": "bucket-000", "diagnosis": diagnoses[why], "why": why, "backends": "2", "longest_ms": ms, "apps": "cart"})
 	}
-	a.Pooling = append(a.Pooling, row{"node": "node-2", "bucket": "bucket-000", "why": "stalled: 1 clients have stopped reading"})
+	a.Pooling = append(a.Pooling, row{"node": "node-2", "bucket": "bucket-000", "diagnosis": "stalled", "why": "stalled: 1 clients have stopped reading"})
 	a.Buckets[0]["waiting"] = "1"
 	a.Backends = []row{{"state": "in use", "bucket": "bucket-000", "phase": "busy", "held_ms": "4000", "unread_ms": "3000"}}
 	s := summarize(a, time.Time{})
@@ -186,7 +187,7 @@ func TestBlockerAndAdviceFollowTheProblems(t *testing.T) {
 	t.Parallel()
 	a := healthy()
 	a.Health[1]["failed_upgrade"] = "2026-01-02T03:04:05Z: " + strings.Repeat("a long reason ", 50)
-	a.Pooling = []row{{"node": "node-3", "bucket": "bucket-007", "why": "slow responses: 9 of 9", "what_helps": "See SHOW STATEMENTS."}}
+	a.Pooling = []row{{"node": "node-3", "bucket": "bucket-007", "diagnosis": "slow_responses", "why": "slow responses: 9 of 9", "what_helps": "See SHOW STATEMENTS."}}
 	expect(t, summarize(a, time.Time{}).Text(terminal.Screen{Width: 80}, 23),
 		"OK at", "ADVICE node-2: the upgrade failed at 2026", "run sluice upgrade", "bucket-007 on node-3: slow responses: 9 of 9 See FLEET SHOW STATEMENTS.")
 

@@ -49,10 +49,6 @@ const kill = async (c) => {
   }
 };
 
-// fieldsFor lists the fields that could hold a value.
-const fieldsFor = (value) => ["database", "user", "app", "host",
-  ...(/^[1-9]\d{0,17}$/.test(value) ? ["spid", "client"] : []), ...(/^(\d+(\.\d+){3}|\[?[\da-f]*:[\da-f]*:)/i.test(value) ? ["address"] : [])];
-
 let found = null, searches = 0;
 
 const drawFound = () => {
@@ -75,7 +71,7 @@ const search = async () => {
   fill("found");
   fill("search-note", value && el("p", "soft", "Searching…"));
   if (!value) return;
-  const result = { clients: [], silent: [], errors: [], truncated: false, killed: new Set(), at: new Date(), done: false }, older = new Set();
+  const result = { clients: [], silent: [], errors: [], truncated: false, killed: new Set(), at: new Date(), done: false };
   const add = (rows, truncated) => {
     result.clients = [...new Map([...result.clients, ...rows].map((c) => [clientKey(c), c])).values()].sort((x, y) => byName(x.node, y.node));
     result.truncated ||= truncated;
@@ -85,18 +81,9 @@ const search = async () => {
   };
   try {
     await readLines(link({ search: value, field }, "fleet"), (a) => {
-      if (a.older_version) older.add(a.node);
-      else if (a.error) result.silent.push([a.node, a.error]);
+      if (a.error) result.silent.push([a.node, a.error]);
       add((a.data?.clients ?? []).map((c) => ({ ...c, node: a.node })), a.data?.left_out > 0);
     });
-    if (older.size > 0) {
-      result.errors.push("Only whole names match on nodes that run an older version: " + [...older].join(", ") + ".");
-      await Promise.all((field ? [field] : fieldsFor(value)).map(async (key) => {
-        const a = await command("FLEET SHOW CLIENTS " + where({ [key]: value }) + " LIMIT " + rowsPerNode);
-        result.silent.push(...a.silent.filter(([node]) => older.has(node)));
-        add(a.rows.filter((c) => older.has(c.node)), a.truncated);
-      }));
-    }
   } catch (e) {
     result.errors.push("Search failed: " + e.message);
   }

@@ -16,7 +16,7 @@
 /**
  * A line of /debug/fleet.
  * @template Data
- * @typedef {{node: string, process: string, data?: Data, error?: string, older_version?: boolean}} Answer
+ * @typedef {{node: string, process: string, data?: Data, error?: string}} Answer
  */
 
 /**
@@ -69,7 +69,7 @@ const pollNodes = async (changed) => {
 const messageOf = (error) => (error instanceof Error ? error.message : String(error));
 
 /** answering returns the nodes that answered, by name. */
-const answering = () => fleetState.answers.flatMap(({ node, process, data, older_version: older }) => (data ? [{ ...data, node, process, older }] : []))
+const answering = () => fleetState.answers.flatMap(({ node, process, data }) => (data ? [{ ...data, node, process }] : []))
   .sort((x, y) => byName(x.node, y.node));
 
 /**
@@ -124,4 +124,4 @@ const drawNodeFilter = (nodes) => fill("node-filter", ...[...new Set(["", ...nod
  * missingNodes names the chosen nodes whose rows are not in the lists.
  * @returns {string[]}
  */
-const missingNodes = () => [...new Set([...silentNodes().map(([node]) => node), ...answering().filter((s) => s.older).map((s) => s.node)])].filter(isChosen);
+const missingNodes = () => [...new Set(silentNodes().map(([node]) => node))].filter(isChosen);

@@ -33,7 +33,7 @@ const drawHeader = (condition, buckets) => {
  */
 const drawDirectory = (isFleet) => {
   /** @typedef {{node: string, directory?: Directory}} Copy */
-  const copies = answering().filter((s) => !s.older);
+  const copies = answering();
   $("directory-part")?.toggleAttribute("hidden", !copies.some((s) => s.directory));
   fill("directory", table(copies, [
     isFleet && ["node", (/** @type {Copy} */ c) => nodeButton(c.node), "one"],

@@ -69,7 +69,7 @@ const drawLists = (r) => {
   const waiting = sum(rowsOf("buckets"), (s) => isChosen(s.node) && s.waiting), waiters = topRows("waiters", "waited_ms"), missing = missingNodes();
   const bucket = ["bucket", (x) => x.bucket, "one"], client = ["client", clientLink, "n"], byClient = { key: clientKey };
   const node = r.fleet && ["node", (x) => x.node && nodeButton(x.node), "one"], pins = topRows("pins", "pinned_ms");
-  fill("lists-note", missing.length > 0 && el("p", "bad", "These lists lack " + missing.join(", ") + ": no answer, or an older version."));
+  fill("lists-note", missing.length > 0 && el("p", "bad", "These lists lack " + missing.join(", ") + ": no answer."));
   fill("waiting-note", waiting > waiters.length && waiters.length > 0 ? "the " + waiters.length + " longest of " + waiting : "longest first");
   fill("waiting", table(waiters, [
     ["waiting for", (x) => el("span", "hot", time(x.waited_ms)), "n"], node, bucket, ["position", (x) => x.position + " of " + x.of, "n"], client, ["who", who, "w"], ["why", (x) => x.why, "w"], killColumn,

@@ -7,36 +7,17 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/internal/wait"
 )
 
-// The descriptions are the same as in older versions, so a row without wait_type or diagnosis is what an older node
-// sends.
-func TestRowsOfOlderNodesGetTheSameNames(t *testing.T) {
-	fill := strings.NewReplacer("%d", "12", "%q", `"all 3"`, "%v", "an error")
-	for _, old := range oldWaits {
-		d := old.name.Describe()
-		text := d.Text
-		if d.Format != "" {
-			text = fill.Replace(d.Format)
-		}
-		if got := WaitReason(Row{"why": text}); got != old.name {
-			t.Errorf("%q is %q, want %q", text, got, old.name)
-		}
-	}
-	for _, old := range oldPooling {
-		if got := PoolingDiagnosis(Row{"why": old.name.newFinding("details").text}); got != old.name {
-			t.Errorf("%q, want %q", got, old.name)
-		}
-	}
+func TestErrorsAreDiagnosed(t *testing.T) {
 	for want, e := range map[Diagnosis]*backend.DialError{
 		noEncryption:  {Stage: backend.StagePreLogin, Err: backend.ErrNoEncryption},
 		slowLogins:    {Stage: backend.StageLogin, Err: backend.ErrConnectTimeout},
 		cannotConnect: {Stage: backend.StageConnect, Err: errors.New("refused")},
 		"":            {Stage: backend.StageTLS, Err: backend.ErrConnectTimeout},
 	} {
-		if own, parsed := diagnoseServer(e), ServerDiagnosis(Row{"error": e.Error()}); own != want || parsed != want {
-			t.Errorf("%v: %q and %q, want %q", e, own, parsed, want)
+		if got := diagnoseServer(e); got != want {
+			t.Errorf("%v: %q, want %q", e, got, want)
 		}
 	}
 	for want, problems := range map[Diagnosis][]string{
@@ -53,9 +34,6 @@ func TestRowsOfOlderNodesGetTheSameNames(t *testing.T) {
 }
 
 func TestNamesOverrideTexts(t *testing.T) {
-	if got := WaitReason(Row{"wait_type": "user_limit", "why": "all 3 connections are in use"}); got != wait.UserLimit {
-		t.Errorf("the reason is %q", got)
-	}
 	if !PreventsSharing(Row{"diagnosis": "stalled", "why": "reworded"}) || PreventsSharing(Row{"diagnosis": "newer", "why": "stalled: "}) {
 		t.Error("the text decides whether a pool is stalled")
 	}
