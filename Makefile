@@ -83,12 +83,12 @@ files_with    = $(shell grep -rlE --include='*_test.go' --exclude-dir=bin --excl
 packages_with = $(sort $(dir $(call files_with,$(1))))
 
 # The stages of `make release-check`. scripts/lint checks that they run every test at its full length.
-RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race program-rigs program-load releases-older lint-ports
+RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race program-rigs program-load lint-ports
 
 .DEFAULT_GOAL := help
 .PHONY: help targets build generate demo test lint release-check $(RELEASE_STAGES) \
 	lint-quick linter typecheck test-rest test-privileged test-race-short program-main drivers-main \
-	test-full test-race program program-older releases vuln race fuzz sim chaos leak day atomicity mishaps external sqlserver \
+	test-full test-race program vuln race fuzz sim chaos leak day atomicity mishaps external sqlserver \
 	scenarios bench pooling mission tenants tenants-full overload overload-pools failover upgrades pins stack-up stack-down dist clean
 
 ##@ Start here
@@ -142,7 +142,7 @@ test-race-short: ## run the short tests of the concurrent core with the race det
 MAIN_PROGRAMS := StoresWholeTransactions|KeepsItsBudgets|FollowsTheAWSGuide|FollowsThePilot|ServesRecommendedSetup|KeepsItsLimit|PassesItsClientsThroughUpgrades
 
 program-main: ## test the binary: whole transactions, the AWS guide's setup, the limit, upgrades and the latest release
-	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram($(MAIN_PROGRAMS))$$|^TestProgram.*EarlierRelease/^latest_' \
+	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram($(MAIN_PROGRAMS))$$|^TestProgram.*EarlierRelease' \
 		$(call packages_with,^func TestProgram($(MAIN_PROGRAMS)|.*EarlierRelease))
 
 drivers-main: ## compare FreeTDS, ODBC and jTDS through a node and directly
@@ -188,7 +188,7 @@ RIG_TESTS = $(filter ./docker/% ./scripts/%,$(PROGRAM_TESTS))
 NODE_LOAD_TESTS  := ./cmd/node/internal/node/
 FLEET_LOAD_TESTS := $(foreach name,bench chaos drivers failover mission overload overload/pools scenarios tenants,./scripts/$(name)/)
 
-PROGRAM := -parallel 2 -run '^TestProgram' -skip 'EarlierRelease/^older_'
+PROGRAM := -parallel 2 -run '^TestProgram'
 
 program-race: ## test upgrades and signals of the binary, with the race detector
 	$(RACE_TEST) -p 1 $(PROGRAM) $(filter-out $(RIG_TESTS) $(NODE_LOAD_TESTS),$(PROGRAM_TESTS))
@@ -199,10 +199,6 @@ program-rigs: ## test packages, Kubernetes, Kerberos, Wine and a fleet with the 
 program-load: ## run the load tests, with chaos and failovers, one package at a time
 	$(RACE_TEST) -p 1 $(PROGRAM) $(NODE_LOAD_TESTS)
 	$(TEST) -shuffle=on -p 1 $(PROGRAM) $(FLEET_LOAD_TESTS)
-
-# With earlier releases, the race detector would see only the code that the latest one uses too.
-releases-older: ## test upgrades and mixed fleets with a release of each format version
-	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram.*EarlierRelease/^older_' ./cmd/node/internal/cli/command ./scripts/rig
 
 # The tests need Linux, and some declarations are used only there.
 lint-ports: $(LINT) ## run the same linters, with go vet, on the Windows and macOS builds
@@ -222,9 +218,7 @@ $(LINT):
 
 test-full: test-race test-norace ## the three stages that run package tests at full length
 test-race: test-race-core test-race-node
-program: program-race program-rigs program-load releases-older ## the four stages that test the binary
-program-older: releases-older
-releases: releases-older
+program: program-race program-rigs program-load ## the three stages that test the binary
 
 # The database is at vuln.go.dev, or at a copy: VULNDB=https://... or file:///...
 vuln: | bin ## look for known vulnerabilities in what the code calls (needs vuln.go.dev)

@@ -35,10 +35,10 @@ install_packages() (
     apt-get install -y -qq --no-install-recommends "${missing[@]}"
 )
 
-# download_release_modules GROUP fetches the dependencies of the earlier releases that tests build.
+# download_release_modules fetches the dependencies of the earlier releases that tests build.
 download_release_modules() {
   local commit
-  awk -v group="$1" '!/^#/ && $3 == group { print $2 }' internal/testing/releasetest/releases.txt | while read -r commit; do
+  awk '!/^#/ { print $2 }' internal/testing/releasetest/releases.txt | while read -r commit; do
     git cat-file -e "$commit" 2>/dev/null || continue # the tests report a shallow clone
     git archive --prefix=release/ "$commit" go.mod go.sum | tar -x -C "$scratch"
     retry go -C "$scratch/release" mod download
@@ -84,7 +84,7 @@ install_for_ci() {
   install_from_conda valkey-server kubernetes-helm
   retry make -s bin/gotestsum
   download_nested_modules
-  download_release_modules latest
+  download_release_modules
 }
 
 has_dotnet() { dotnet --list-sdks 2>/dev/null | grep '^10\.' >/dev/null; }
@@ -111,7 +111,6 @@ install_for_release() {
     packages+=(python3-venv) # Microsoft's ODBC driver is installed there
   fi
   install_packages "${packages[@]}"
-  download_release_modules older
 
   install_from_conda valkey-server kubernetes-helm kubernetes-server kubernetes-client etcd docker-compose
   if command -v micromamba >/dev/null && [[ ! -r ../shared/dotnet/env.sh ]] && ! has_dotnet &&

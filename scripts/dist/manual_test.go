@@ -53,7 +53,7 @@ func checkLinks(t *testing.T, files map[string]string, root string) {
 	if links < 300 {
 		t.Errorf("only %d links remain", links)
 	}
-	for _, name := range []string{"docker/haproxy/haproxy.cfg", "docker/prometheus/alerts.yml", "docs/upgrades/mixed-fleets.md"} {
+	for _, name := range []string{"docker/haproxy/haproxy.cfg", "docker/prometheus/alerts.yml", "docs/reference/formats.md"} {
 		if files[root+name] == "" {
 			t.Errorf("%s is not packaged", name)
 		}

@@ -182,7 +182,7 @@ func parseGoTest(dir string, args []string) (c goTest) {
 			return goTest{} // it runs only some subtests
 		case arg == "-run":
 			c.run = regexp.MustCompile(args[i+1])
-		case arg == "-skip" && args[i+1] != skipOlderReleases:
+		case arg == "-skip":
 			topLevel, _, _ := strings.Cut(args[i+1], "/")
 			c.skip = regexp.MustCompile(topLevel)
 		case strings.HasPrefix(arg, "."), strings.HasPrefix(arg, module):
@@ -191,6 +191,3 @@ func parseGoTest(dir string, args []string) (c goTest) {
 	}
 	return c
 }
-
-// skipOlderReleases is the only filter of subtests that leaves no gap: releases-older runs them.
-const skipOlderReleases = "EarlierRelease/^older_"

@@ -13,7 +13,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -152,38 +151,6 @@ func (c versionPair) request(method, path, content string) {
 	})
 }
 
-var route = regexp.MustCompile(`\.Handle(?:Func)?\("(?:([A-Z]+) )?(/[^"]*)"`)
-
-// routes compares all HTTP routes in the first release's source.
-func (c versionPair) routes(source string) {
-	c.t.Helper()
-	files, err := filepath.Glob(filepath.Join(source, "cmd/node/*.go"))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	found := 0
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		for _, m := range route.FindAllSubmatch(text, -1) {
-			method, path := cmp.Or(string(m[1]), http.MethodGet), string(m[2])
-			switch {
-			case method == http.MethodDelete:
-				path += "?id=CLIENT"
-			case strings.Contains(path, "pprof"):
-				path += "?seconds=1"
-			}
-			c.http(method, path)
-			found++
-		}
-	}
-	if found < 10 {
-		c.t.Errorf("found %d routes of the first release", found)
-	}
-}
-
 // values compares both versions' responses for every valid value of a URL parameter. query is the
 // URL up to that value. To discover the valid values, it sends an invalid one to the release,
 // whose error message lists them.
@@ -293,16 +260,6 @@ func (c versionPair) actorPages() {
 	for _, query := range []string{"/debug/actors?show=", "/debug/actors?show=lists&format=", "/debug/actors?kind=session&sort=", "/debug/tenants?by="} {
 		c.values(query)
 	}
-}
-
-func sameResponses(t *testing.T, p programs) {
-	c := startCompared(t, p)
-	c.occupy()
-	c.actorPages()
-	const last = "DRAIN" // this command stops the nodes
-	c.commands(func(usage string) bool { return usage != last })
-	c.routes(p.source)
-	c.commands(func(usage string) bool { return usage == last })
 }
 
 func startCompared(t *testing.T, p programs, changes ...func(*Options)) versionPair {

@@ -175,12 +175,8 @@ func closeIdleBetweenVersions(t *testing.T, p programs) {
 	awaitCondition(t, "the release acknowledges a request for a login", rebalanceTimeout, func(context.Context) bool {
 		before := timeouts()
 		run(admin, "ALTER LOGIN shop WITH DEFAULT_LANGUAGE = Deutsch; SELECT 1")
-		return timeouts() == before && (!p.release.ClosesByLogin || sessions() == 0)
+		return timeouts() == before && sessions() == 0
 	})
-	if p.release.ClosesByLogin {
-		leaveIdleConnection(old)
-	} else if sessions() == 0 {
-		t.Error("the release has closed a connection for a request that it cannot understand")
-	}
+	leaveIdleConnection(old)
 	reconnect(now)
 }

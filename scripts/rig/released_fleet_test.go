@@ -274,7 +274,7 @@ func killedProcesses(t *testing.T, p programs) {
 }
 
 // vanishedMachines checks that lost machines are detected after hold_time. Most witnesses run the
-// release. Witnesses of 0.1.0 do not wait for server_keep_alive.
+// release.
 func vanishedMachines(t *testing.T, p programs) {
 	f := startMixed(t, p, rebalanceTimeout/3, p.old, p.current, p.old, p.old, p.current)
 	f.awaitEqualShares("a mixed fleet")

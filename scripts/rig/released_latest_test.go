@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// sameResponsesAsLatest compares the JSON fields, metrics and console columns with those of the latest release.
-func sameResponsesAsLatest(t *testing.T, p programs) {
+// sameResponses compares the JSON fields, metrics and console columns with those of the release.
+func sameResponses(t *testing.T, p programs) {
 	c := startPeers(t, p)
 	c.occupy()
 	c.actorPages()

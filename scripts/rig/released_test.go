@@ -15,7 +15,6 @@ import (
 
 // programs are the binaries of a release and of the current version.
 type programs struct {
-	release      releasetest.Release
 	old, current string
 	source       string // directory with all files of the release
 }
@@ -56,35 +55,28 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	releases := releasetest.All()
-	for _, r := range releases {
-		t.Run(r.TestName(), func(t *testing.T) {
+	for _, r := range releasetest.All() {
+		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
-			p := programs{release: r, current: now}
+			p := programs{current: now}
 			p.old, p.source = r.Build(t)
 			for _, check := range []struct {
-				name    string
-				run     func(*testing.T, programs)
-				applies bool
+				name string
+				run  func(*testing.T, programs)
 			}{
-				{"nodes are replaced one by one, and back", replacedNodes, true},
-				{"slots of killed processes come back", killedProcesses, true},
-				{"slots of vanished machines come back", vanishedMachines, !r.SameSlots},
-				{"commands have the former flags", sameFlags, true},
-				{"nodes answer each other's calls", callsBetweenVersions, r.Calls},
-				{"pauses apply to both versions", pausesBetweenVersions, r.Calls},
-				{"requests to close connections reach both versions", closeIdleBetweenVersions, r.Calls},
-				// These two tests depend on the layout of the first release's source.
-				{"answers have the former names and types", sameResponses, r == releases[0]},
-				{"former examples start a node", firstReleaseExamples, r == releases[0]},
-				{"answers have the latest names and types", sameResponsesAsLatest, r == releases[len(releases)-1]},
+				{"nodes are replaced one by one, and back", replacedNodes},
+				{"slots of killed processes come back", killedProcesses},
+				{"slots of vanished machines come back", vanishedMachines},
+				{"commands have the former flags", sameFlags},
+				{"nodes answer each other's calls", callsBetweenVersions},
+				{"pauses apply to both versions", pausesBetweenVersions},
+				{"requests to close connections reach both versions", closeIdleBetweenVersions},
+				{"answers have the same names and types", sameResponses},
 			} {
-				if check.applies {
-					t.Run(check.name, func(t *testing.T) {
-						t.Parallel()
-						check.run(t, p)
-					})
-				}
+				t.Run(check.name, func(t *testing.T) {
+					t.Parallel()
+					check.run(t, p)
+				})
 			}
 		})
 	}

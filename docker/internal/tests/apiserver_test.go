@@ -165,10 +165,10 @@ func testKustomize(t *testing.T, c *cluster) {
 	}
 }
 
-// releasedKustomization prepares docker/kubernetes of version 0.4.0.
+// releasedKustomization prepares docker/kubernetes of the latest release.
 func releasedKustomization(t *testing.T, namespace string) string {
 	t.Helper()
-	commit := releasetest.Commit("0.4.0")
+	commit := releasetest.Latest().Commit
 	archive, err := exec.Command(requireProgram(t, "git"), "-C", "..", "archive", commit+":docker/kubernetes").Output()
 	if err != nil {
 		t.Skipf("this checkout lacks commit %s: %v", commit, err)
@@ -194,13 +194,12 @@ func releasedKustomization(t *testing.T, namespace string) string {
 	return dir
 }
 
-// The manifests change no immutable field of the released ones. The patch in the
-// upgrade notes keeps the load balancer; without a patch, the Service becomes internal.
+// The manifests change no immutable field of the released ones. The manual's patch exposes the Service.
 func testKustomizeOverRelease(t *testing.T, c *cluster) {
 	const namespace, service = "released", "{.spec.type} {.spec.clusterIP} {.spec.ports[0].nodePort}"
 	c.apply("", "-k", releasedKustomization(t, namespace))
 	before := c.field(namespace, "service/sluice", service)
-	if !strings.HasPrefix(before, "LoadBalancer ") {
+	if !strings.HasPrefix(before, "ClusterIP ") {
 		t.Fatalf("the released Service is %s", before)
 	}
 	applyWith := func(patch string) {
@@ -210,13 +209,9 @@ func testKustomizeOverRelease(t *testing.T, c *cluster) {
 		c.apply("", "-k", dir)
 	}
 
-	applyWith(example(t, "../docs/upgrades/earlier-versions.md", "patches:"))
-	if after := c.field(namespace, "service/sluice", service); after != before {
-		t.Errorf("with the patch, the Service changes from %s to %s", before, after)
-	}
 	applyWith("")
-	if after, want := c.field(namespace, "service/sluice", service), "ClusterIP "+strings.Fields(before)[1]+" "; after != want {
-		t.Errorf("without a patch, the Service is %q, want %q", after, want)
+	if after := c.field(namespace, "service/sluice", service); after != before {
+		t.Errorf("without a patch, the Service is %q, want %q", after, before)
 	}
 	applyWith(example(t, manual, "patches:"))
 	if got := c.field(namespace, "service/sluice", "{.spec.type} {.spec.loadBalancerSourceRanges[0]}"); got != "LoadBalancer 10.0.0.0/8" {

@@ -14,10 +14,7 @@ import (
 func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 	t.Parallel()
 	for _, r := range releasetest.All() {
-		if r.Handover == 0 {
-			continue
-		}
-		t.Run(r.TestName(), func(t *testing.T) {
+		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
 			path, _ := r.Build(t)
 			earlier, err := os.ReadFile(path)
@@ -31,56 +28,17 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 			withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
 				p.installBinary(earlier)
 				p.start()
-				if r.Handover == 1 {
-					upgradesDrainFirst(t, p, port, earlier, current)
-				} else {
-					if r.PassesClients {
-						upgradesKeepClients(t, p, port, current, earlier)
-					}
-					upgradesOverlap(t, p, port, current, earlier)
-					pause := "PAUSE DATABASE shop"
-					// Without FORCE, this version refuses to pause a database that only a fallback route
-					// matches.
-					if r.Version == "0.5.0" {
-						pause += " FORCE"
-					}
-					pausesOutlastRestarts(t, p, pause, current, earlier)
-					if r.Version == "0.7.1" { // the format of moves is the same since 0.4.0
-						movesOutlastRollbacks(t, p, current, earlier)
-					}
-				}
+				upgradesKeepClients(t, p, port, current, earlier)
+				upgradesOverlap(t, p, port, current, earlier)
+				pausesOutlastRestarts(t, p, current, earlier)
+				movesOutlastRollbacks(t, p, current, earlier)
 				p.stop()
 			})
 		})
 	}
 }
 
-// upgradesDrainFirst tests upgrades from, and rollbacks to, a release with version 1 of the handover
-// protocol. The node must drain before it switches binaries, and must refuse no client.
-func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, current []byte) {
-	main, clients := p.cmd.Process.Pid, startReconnectingClients(t, port)
-	upgradeTo := func(binary []byte) int {
-		p.installBinary(binary)
-		return p.upgrade("--keep-clients=false")
-	}
-	for _, overlaps := range []int{0, 1} {
-		if pid := upgradeTo(current); pid != main {
-			t.Errorf("after the upgrade process %d serves, not the main process", pid)
-		}
-		for range overlaps {
-			if p.upgrade("--keep-clients=false") == main {
-				t.Error("the next upgrade has not started a new process")
-			}
-		}
-		upgradeTo(earlier)
-		if !runs(t, main, p.binary) {
-			t.Error("after the rollback the main process does not run the earlier release")
-		}
-	}
-	clients.end()
-}
-
-// upgradesOverlap upgrades to each binary in turn, using version 2 of the handover protocol. The new
+// upgradesOverlap upgrades to each binary in turn. The new
 // process must serve clients while the old one still has an open transaction. It must also inherit the
 // old process's pauses.
 func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte) {
@@ -126,9 +84,9 @@ func upgradesKeepClients(t *testing.T, p *program, port net.Addr, binaries ...[]
 }
 
 // Each binary reads the pauses that the previous one has stored, in Redis or in a file.
-func pausesOutlastRestarts(t *testing.T, p *program, pause string, binaries ...[]byte) {
+func pausesOutlastRestarts(t *testing.T, p *program, binaries ...[]byte) {
 	for _, binary := range binaries {
-		p.mustCommand(pause)
+		p.mustCommand("PAUSE DATABASE shop")
 		p.stop()
 		p.installBinary(binary)
 		p.start()

@@ -96,7 +96,7 @@ func TestProgramUpgradesTheFilesOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	for _, r := range releasetest.All() {
 		if r.Version == "0.19.0" {
-			t.Run(r.TestName(), func(t *testing.T) { upgradeReleasedFiles(t, r) })
+			t.Run(r.Version, func(t *testing.T) { upgradeReleasedFiles(t, r) })
 		}
 	}
 }

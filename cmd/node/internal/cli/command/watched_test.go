@@ -283,11 +283,9 @@ func TestProgramIsWatched(t *testing.T) {
 	}
 }
 
-// A release before 0.18.0 calls its successor at any time, and crashes if it is itself called while it starts.
 func TestProgramIsWatchedWithAnEarlierRelease(t *testing.T) {
-	all := releasetest.All()
-	latest := all[slices.IndexFunc(all, func(r releasetest.Release) bool { return strings.HasPrefix(r.TestName(), "latest_") })]
-	t.Run(latest.TestName(), func(t *testing.T) {
+	latest := releasetest.Latest()
+	t.Run(latest.Version, func(t *testing.T) {
 		path, _ := latest.Build(t)
 		earlier, err := os.ReadFile(path)
 		if err != nil {
