@@ -69,10 +69,6 @@ func (v *checker) ciphers() {
 func (c *Config) tlsWarnings() []string {
 	var w []string
 	t := c.TLS
-	if !c.origins.has("tls.mode") {
-		w = append(w, "tls.mode is not set, so clients that do not request encryption send queries and receive results unencrypted; "+
-			"set it to on or required to encrypt them, or to optional to keep this behavior")
-	}
 	if t.MinTLSVersion() < tls.VersionTLS12 {
 		w = append(w, fmt.Sprintf("tls.min_version %s allows insecure TLS versions; use 1.2 if possible", t.MinVersion))
 	}

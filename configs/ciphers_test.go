@@ -54,15 +54,9 @@ func TestOldAndNewTLSWarn(t *testing.T) {
 	}
 }
 
-func TestUnsetTLSModeWarns(t *testing.T) {
-	const buckets = "buckets: [{id: b, host: h, database: d, max_connections: 1}]\n"
-	for text, want := range map[string]bool{"": true, "tls: {min_version: '1.2'}": true, "tls: {mode: optional}": false} {
-		c, err := load([]file{{name: "proxy.yaml", data: []byte(buckets + text)}}, nil, &problems{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if hasWarning(c, "tls.mode is not set") != want {
-			t.Errorf("%q: warnings %q", text, c.Warnings)
-		}
+// The default encrypts as much as a direct connection does.
+func TestUnsetTLSModeNeedsNoWarning(t *testing.T) {
+	if c := mustParse(t, oneBucket); hasWarning(c, "tls.mode") {
+		t.Errorf("warnings %q", c.Warnings)
 	}
 }

@@ -90,8 +90,7 @@ func TestExamplesLoad(t *testing.T) {
 			t.Fatalf("%v: %v", names, err)
 		}
 		for _, w := range c.Warnings {
-			unset := len(names) == 1 && strings.Contains(w, "tls.mode is not set") // proxy.yaml sets tls.mode
-			if !unset && !strings.Contains(w, "single node") && !strings.Contains(w, "self-signed") && !strings.HasPrefix(w, "admin.token is not set") {
+			if !strings.Contains(w, "single node") && !strings.Contains(w, "self-signed") && !strings.HasPrefix(w, "admin.token is not set") {
 				t.Errorf("%v: warning %q", names, w)
 			}
 		}

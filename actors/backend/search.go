@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"slices"
 	"strings"
@@ -300,6 +301,12 @@ type searchError struct {
 
 func (e *searchError) Unwrap() error        { return e.cause }
 func (e *searchError) Is(target error) bool { return e.noPrimary && target == ErrNoPrimary }
+
+// As finds a rejected certificate of any server, also if another server's failure is the cause.
+func (e *searchError) As(target any) bool {
+	rejected, ok := target.(**tls.CertificateVerificationError)
+	return ok && slices.ContainsFunc(e.failures, func(f failure) bool { return errors.As(f.err, rejected) })
+}
 
 // Incomplete reports whether a server was not tried because it was at its connection limit, or had not
 // closed the previous connection.

@@ -145,7 +145,7 @@ func (s *site) upgradeNode() {
 	n := s.node
 	args := []string{n.Binary, "upgrade", "--address", n.Addr(n.Ports.Health)}
 	if help, _ := exec.CommandContext(s.t.Context(), n.Binary, "upgrade", "--help").Output(); strings.Contains(string(help), "--watch") {
-		args = append(args, "--watch", "0") // an older build neither watches nor has the flag
+		args = append(args, "--watch", "0", "--keep-clients=false") // an older build lacks these flags
 	}
 	command, err := rig.StartProcess("upgrade", filepath.Join(n.Dir, "upgrade.log"), args)
 	must(s.t, err)

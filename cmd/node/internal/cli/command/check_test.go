@@ -183,7 +183,7 @@ func TestCheckConnects(t *testing.T) {
 			t.Errorf("%v, not %q in\n%s", err, want, out)
 		}
 	}
-	addr := []string{"--redis.addr", r.Redis.Addr()}
+	addr := []string{"--redis.addr", r.Redis.Addr(), "--gossip.bind_addr=127.0.0.1"}
 	if out, err := try(); err == nil || !strings.Contains(out, "Login failed") {
 		t.Errorf("a wrong password: %v\n%s", err, out)
 	}

@@ -101,7 +101,11 @@ directory: {query: "SELECT 'app1' AS name, 'b' AS bucket", connection_string: 'S
 buckets: [{id: b, host: 127.0.0.1, port: %d, max_connections: 1}]
 `, tc.caFile, o.dir, tc.server, nodetest.Password, port))
 			for _, command := range [][]string{{"check", "--connect"}, {"takeover"}} {
-				o.do(min(len(tc.remedy), 1), command, tc.remedy)
+				if tc.remedy == "" {
+					o.do(0, command)
+				} else {
+					o.do(1, command, tc.remedy)
+				}
 			}
 		})
 	}

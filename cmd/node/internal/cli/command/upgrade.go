@@ -82,7 +82,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, f upgradeFl
 	}
 	switch _, missing := adminclient.HasStatus(err, http.StatusNotFound); {
 	case missing && f.keepClients:
-		return fmt.Errorf("nothing was upgraded, because %s does not support --keep-clients: it is not the address of admin.debug_addr, or its version is so old that it needs --keep-clients=false", client.Address())
+		return fmt.Errorf("nothing was upgraded, because %s does not support --keep-clients: use the address of admin.debug_addr; a node whose version is too old must be restarted instead", client.Address())
 	case missing:
 		return fmt.Errorf("%s has no /debug/upgrade: use the address of admin.debug_addr; a node whose version cannot upgrade in place must be restarted instead", client.Address())
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
