@@ -36,7 +36,7 @@ func TestFairShares(t *testing.T) {
 		"no limit yet":              {0, map[Session]want{"a": {demand: 9}}, map[Session]int{"a": 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := poolOf(c.limit, c.wants).allot(nil).fair; !maps.Equal(got, c.fair) {
+			if got := poolOf(c.limit, c.wants).allot().fair; !maps.Equal(got, c.fair) {
 				t.Errorf("fair shares %v, want %v", got, c.fair)
 			}
 		})
@@ -62,7 +62,7 @@ func TestGrant(t *testing.T) {
 		"the limit was lowered":              {4, map[Session]want{"a": {demand: 4}, "b": {held: 9, demand: 9}}, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := poolOf(c.limit, c.wants).allot(nil).grant("a", c.ahead); got != c.get {
+			if got := poolOf(c.limit, c.wants).allot().grant("a", c.ahead); got != c.get {
 				t.Errorf("granted %d, want %d", got, c.get)
 			}
 		})
@@ -82,7 +82,7 @@ func TestOwe(t *testing.T) {
 		"a lowered limit: from everyone": {4, map[Session]want{"a": {held: 5, demand: 5}, "b": {held: 5, demand: 5}}, map[Session]int{"a": 3, "b": 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := poolOf(c.limit, c.wants).allot(nil)
+			a := poolOf(c.limit, c.wants).allot()
 			for s, n := range c.owe {
 				if got := a.slotsToReturn(s); got != n {
 					t.Errorf("%s owes %d, want %d", s, got, n)
@@ -96,7 +96,7 @@ func TestOwe(t *testing.T) {
 // slots is told which lack them.
 func TestAnswerPeers(t *testing.T) {
 	p := poolOf(10, map[Session]want{"a": {held: 7, demand: 7}, "b": {held: 3, demand: 2}, "c": {demand: 5}, "d": {}})
-	a := p.allot(nil)
+	a := p.allot()
 	if got := p.shareFor("c", a, false).Peers; len(got) != 1 || got[0] != "a" && got[0] != "b" {
 		if len(got) != 2 || got[0] != "a" {
 			t.Errorf("who lacks slots is told %v", got)

@@ -346,6 +346,7 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 		}
 		n.active.add(b)
 		if held {
+			b.recordGrant(sh.Held > b.owned, sh.Free, n.now)
 			if sh.Held > b.owned {
 				b.growth = min(b.growth+float64(sh.Held-b.owned), 64)
 				b.pollAfter, b.nextPoll = 0, 0
@@ -394,6 +395,17 @@ func (n *Node) handleLeaveReply(op Leave) {
 	n.former = slices.DeleteFunc(n.former, func(f formerSession) bool { return f.session == op.Session })
 	if op.Session == n.session && n.quit {
 		n.phase = phaseLeft
+		n.nudgeWaitingPeers()
 		n.emit(Left{})
+	}
+}
+
+// nudgeWaitingPeers asks the peers that have waiting requests to pick up the slots of a session that has left.
+func (n *Node) nudgeWaitingPeers() {
+	for _, p := range n.peers {
+		waiting := slices.DeleteFunc(slices.Clone(n.names), func(b string) bool { return n.needs[p][b].Waited == 0 })
+		if len(waiting) > 0 {
+			n.emit(Send{p, Nudge{waiting}})
+		}
 	}
 }

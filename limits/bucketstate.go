@@ -27,6 +27,7 @@ type bucketState struct {
 	protected    int  // the part of claimed that the node does not lend as idle; see division.addStandby
 	withHeadroom int  // the claim with the free slots that the node asks for in advance, or 0; see headroom.go
 	lendsReserve bool // see division.lendsReserve
+	urgency      urgency
 	claimExpiry  time.Duration
 
 	recalled        int  // slots that the ledger has recalled
@@ -43,6 +44,8 @@ type bucketState struct {
 	pollAfter      time.Duration
 	nextPoll       time.Duration
 	surplusSince   time.Duration // when the node began to own more than it needs; 0 if it does not
+	grantedAt      time.Duration // when the ledger last granted slots
+	passedOverAt   time.Duration // since when the ledger has had free slots, but none for waiting requests; or 0
 	growth         float64       // decaying sum of recently granted slots
 }
 

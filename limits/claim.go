@@ -39,6 +39,7 @@ func (n *Node) updateClaim(b *bucketState) {
 	b.claimExpiry = n.now + claimLifetime
 	if b.need() == 0 && b.use.Keys == 0 {
 		b.claimed, b.protected, b.withHeadroom, b.lendsReserve = 0, 0, 0, false
+		b.urgency = ordinary
 		return
 	}
 	d := n.divisionOf(b)
@@ -46,6 +47,7 @@ func (n *Node) updateClaim(b *bucketState) {
 	forKeys := d.shareForKeys()
 	b.protected = d.addStandby()
 	b.claimed, b.lendsReserve = max(d.shareForRequests(), forKeys), d.lendsReserve()
+	b.urgency = d.urgencies()(d.nodes[0])
 }
 
 // divisionOf returns the needs of all nodes, and the slots to divide. If the ledger cannot grant slots, the nodes can
@@ -81,10 +83,15 @@ func (n *Node) slotsOfDeadProcesses(b *bucketState) (slots int) {
 	return slots
 }
 
-// demand returns the number of slots that the node reports to the ledger. The ledger counts lent slots as
-// the lender's. Slots that no node has asked for may go to any node that needs them.
+// demand returns the number of slots that the node reports to the ledger.
 func (b *bucketState) demand() int {
-	slots := max(b.claimed, b.withHeadroom)
+	return max(b.demandForRequests(), b.withHeadroom+b.loans.slotsInState(lentOut))
+}
+
+// demandForRequests returns the demand without headroom. The ledger counts lent slots as the lender's. Slots that no
+// node has asked for may go to any node that needs them.
+func (b *bucketState) demandForRequests() int {
+	slots := b.claimed
 	if b.freeAfterDemand > 0 {
 		slots = max(slots, min(b.need(), b.entitled()+b.freeAfterDemand))
 	}

@@ -41,7 +41,11 @@ type Usage struct {
 	Stalled time.Duration // how long requests have waited without any connection being released
 	Slots   int           // the governor's limit, which is above the Entitle's while it retains slots
 	Reserve ReserveState
-	Fixed   int // the part of InUse and Waiting that idle clients hold, or that is reserved; see Item.Fixed
+	Fixed   int // the part of InUse and Waiting that has been leased for longer than Patience, or is reserved
+	// Patience is the time within which leases usually end while requests wait.
+	Patience time.Duration
+	// Unserved is how long no waiting request has been served. It is 0 unless a further slot would serve one.
+	Unserved time.Duration
 }
 
 // Peers lists the other processes that gossip considers alive. Safety does not depend

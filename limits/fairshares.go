@@ -5,15 +5,34 @@ import (
 	"slices"
 )
 
-// bid is a session's part in a division of slots. The session gets its base, and shares the slots
-// beyond all bases with the others.
+// bid is a session's part in a division of slots. The session gets at least from, and at most upTo.
 type bid struct {
 	session Session
 	*share
-	base int
+	from, upTo int
 }
 
-func (b bid) wants() int { return b.demand - b.base }
+func (b bid) wants() int { return b.upTo - b.from }
+
+// needs returns the demand without the slots that the session asks for in advance.
+func (sh *share) needs() int { return sh.demand - sh.spare }
+
+// base returns the fixed slots that the session keeps.
+func (sh *share) base() int { return min(sh.fixed, sh.needs()) }
+
+// isOlder reports whether release 0.19.0 sent or relayed the session's last Item.
+func (sh *share) isOlder() bool { return sh.patience == 0 }
+
+// olderCompetes reports whether an older session asks for more than its fixed slots. Its scripts must then arrive at
+// the same shares, or slots would move back and forth, or stay unused.
+func (p *pool) olderCompetes() bool {
+	for _, sh := range p.shares {
+		if sh.isOlder() && sh.needs() > sh.base() {
+			return true
+		}
+	}
+	return false
+}
 
 // remainderOrder ranks two bids that want more than level, the equal share, for the remainder of a division.
 type remainderOrder func(x, y bid, level int) int
@@ -24,76 +43,59 @@ func longestWaitFirst(x, y bid, _ int) int {
 
 // holdersFirst leaves the remainder where it is, because moving a slot costs a login.
 func holdersFirst(x, y bid, level int) int {
-	holds := func(b bid) int { return min(max(b.held-b.base-level, 0), 1) }
+	holds := func(b bid) int { return min(max(b.held-b.from-level, 0), 1) }
 	return cmp.Or(cmp.Compare(holds(y), holds(x)), longestWaitFirst(x, y, level))
 }
 
-// divide sets the fair shares of the bids. It divides shared, the slots beyond their bases, with max-min
+// divide sets the fair shares of the bids. It divides shared, the slots beyond their minimums, with max-min
 // fairness: small demands are met in full, and the other sessions split the rest equally. For example,
-// with 10 slots, demands of 2, 7 and 9 give fair shares of 2, 4 and 4.
-func (a *allotment) divide(shared int, bids []bid, order remainderOrder) {
+// with 10 slots, demands of 2, 7 and 9 give fair shares of 2, 4 and 4. It returns the slots that are left.
+func (a *allotment) divide(shared int, bids []bid, order remainderOrder) int {
 	slices.SortFunc(bids, func(x, y bid) int { return cmp.Compare(x.wants(), y.wants()) })
 	for len(bids) > 0 && bids[0].wants() <= shared/len(bids) {
-		a.fair[bids[0].session] = bids[0].demand
+		a.fair[bids[0].session] = bids[0].upTo
 		shared -= bids[0].wants()
 		bids = bids[1:]
 	}
 	if len(bids) == 0 {
-		return
+		return shared
 	}
 	level, remainder := shared/len(bids), shared%len(bids)
 	slices.SortFunc(bids, func(x, y bid) int { return order(x, y, level) })
 	for i, b := range bids {
-		a.fair[b.session] = b.base + level
+		a.fair[b.session] = b.from + level
 		if i < remainder {
 			a.fair[b.session]++
 		}
 	}
+	return 0
 }
 
-// divideByDemand divides the whole limit, regardless of what the slots are used for.
-func (a *allotment) divideByDemand(p *pool) {
+// divideShares sets the fair shares. Each session keeps its fixed slots. The others go to the sessions' requests, and
+// what those leave goes to the sessions that ask in advance. If the fixed slots exceed the limit, they are divided too.
+func (a *allotment) divideShares(p *pool) {
+	limit := max(a.limit, 0)
 	bids := make([]bid, 0, len(p.shares))
+	shared, wanting := limit, 0
 	for s, sh := range p.shares {
-		bids = append(bids, bid{session: s, share: sh})
-	}
-	a.divide(max(a.limit, 0), bids, longestWaitFirst)
-}
-
-// starvedAge is the Item.Age, in milliseconds, from which a session that has only fixed slots is starved.
-// Ordinary recalls take less time.
-const starvedAge = 1000
-
-// divideBeyondFixed corrects the result of divideByDemand for the sessions in fixed, which report Item.Fixed.
-// Each keeps its fixed slots, and they share the others. The remaining sessions keep their fair shares, so
-// that the scripts of earlier releases agree about those.
-//
-// Nothing changes if there are too few other slots for each session to get one. No division could then
-// serve all sessions, and this one would never recall a fixed slot that its client releases.
-func (a *allotment) divideBeyondFixed(p *pool, fixed map[Session]int) {
-	bids := make([]bid, 0, len(fixed))
-	shared, wanting := max(a.limit, 0), 0
-	for s, sh := range p.shares {
-		n, reports := fixed[s]
-		if !reports {
-			shared -= a.fair[s]
-			continue
-		}
-		b := bid{s, sh, min(n, sh.demand)}
+		b := bid{s, sh, sh.base(), sh.needs()}
 		bids = append(bids, b)
-		shared -= b.base
+		shared -= b.from
 		wanting += min(b.wants(), 1)
 	}
-	if shared < wanting {
+	if shared < 0 || shared < wanting && p.olderCompetes() {
+		for i := range bids {
+			bids[i].from = 0
+		}
+		a.divide(limit, bids, longestWaitFirst)
 		return
 	}
-	a.divide(shared, bids, holdersFirst)
-	for _, b := range bids {
-		switch turning := b.held - b.base; {
-		case turning <= 0 && b.wants() > 0 && b.age >= starvedAge:
-			a.starved = append(a.starved, b.session)
-		case turning > 1:
-			a.donors = append(a.donors, b.session)
-		}
+	left := a.divide(shared, bids, holdersFirst)
+	if left == 0 {
+		return
 	}
+	for i, b := range bids {
+		bids[i].from, bids[i].upTo = b.upTo, b.demand
+	}
+	a.divide(left, bids, holdersFirst)
 }

@@ -31,28 +31,9 @@ type account struct {
 	lastDeclare   uint64 // sequence number of the last applied Declare
 	eligible      bool   // every session has acknowledged a list that includes this one (R13)
 	booked        bool
-	forgets       bool   // value of Sync.Forgets in the session's last Sync
-	fixed         Counts // the latest Item.Fixed of each bucket, except zeros; nil unless the last Sync had ReportsFixed
+	forgets       bool // value of Sync.Forgets in the session's last Sync
 	pins          map[string]string
 	moved         []string // loans moved to the session, to report in its next Sync reply
-}
-
-// recordFixed stores the Item.Fixed of a Sync, or forgets all such numbers if the Sync reports none.
-func (a *account) recordFixed(op Sync) {
-	if !op.ReportsFixed {
-		a.fixed = nil
-		return
-	}
-	if a.fixed == nil {
-		a.fixed = Counts{}
-	}
-	for _, i := range op.Items {
-		if i.Fixed > 0 {
-			a.fixed[i.Bucket] = i.Fixed
-		} else {
-			delete(a.fixed, i.Bucket) // the bucket may have been removed
-		}
-	}
 }
 
 // pool is the ledger's record of a bucket: its limit and each session's share.
@@ -66,6 +47,17 @@ type share struct {
 	demand   int
 	age      int64
 	declared int
+
+	// The other values of the last Item.
+	fixed, spare       int
+	unserved, patience int64
+}
+
+// record stores the absolute values of an Item.
+func (sh *share) record(i Item) {
+	sh.demand, sh.age = max(i.Demand, 0), i.Age
+	sh.fixed, sh.spare = max(i.Fixed, 0), min(max(i.Spare, 0), sh.demand)
+	sh.unserved, sh.patience = max(i.Unserved, 0), max(i.Patience, 0)
 }
 
 func (p *pool) of(s Session) *share {
@@ -73,6 +65,15 @@ func (p *pool) of(s Session) *share {
 		p.shares[s] = &share{}
 	}
 	return p.shares[s]
+}
+
+// isTight reports whether the demands exceed the limit.
+func (p *pool) isTight() bool {
+	wanted := 0
+	for _, sh := range p.shares {
+		wanted += sh.demand
+	}
+	return wanted > max(p.limit.Max, 0)
 }
 
 func (p *pool) heldBy(s Session) int {
@@ -174,25 +175,9 @@ func (l *Ledger) shares(s Session, names []string) map[string]Share {
 		if p == nil {
 			continue
 		}
-		out[b] = p.shareFor(s, l.allotFor(s, b), false)
+		out[b] = p.shareFor(s, p.allot(), false)
 	}
 	return out
-}
-
-// allotFor divides a bucket's slots for a reply to caller. If the caller does not report its fixed slots, those of
-// all sessions are ignored, as in the scripts of earlier releases.
-func (l *Ledger) allotFor(caller Session, bucket string) *allotment {
-	p := l.buckets[bucket]
-	if l.sessions[caller].fixed == nil {
-		return p.allot(nil)
-	}
-	fixed := make(map[Session]int, len(p.shares))
-	for s := range p.shares {
-		if a := l.sessions[s]; a != nil && a.fixed != nil {
-			fixed[s] = a.fixed[bucket]
-		}
-	}
-	return p.allot(fixed)
 }
 
 func (l *Ledger) sync(op Sync, replid string) Reply {
@@ -215,7 +200,6 @@ func (l *Ledger) sync(op Sync, replid string) Reply {
 	a.seq = op.Seq
 	a.pins = op.Pins
 	a.forgets = op.Forgets
-	a.recordFixed(op)
 	a.renewals++
 	a.ack = max(a.ack, min(op.Ack, l.version))
 	l.markEligible(a)
@@ -276,7 +260,7 @@ func (l *Ledger) mayOwnSlots(a *account) bool { return a.eligible || l.disabledR
 func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 	mine := p.of(s)
 	mine.held = max(mine.held-max(i.Return, 0), 0)
-	mine.demand, mine.age = max(i.Demand, 0), i.Age
+	mine.record(i)
 	var moved []string
 	for _, m := range i.Moves {
 		to := l.sessions[m.To]
@@ -288,10 +272,17 @@ func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 		to.moved = append(to.moved, m.Loan)
 		moved = append(moved, m.Loan)
 	}
-	al := l.allotFor(s, i.Bucket)
-	if l.open && l.mayOwnSlots(a) && mine.declared >= 0 {
-		mine.held += al.grant(s, i.Ahead)
-		al = l.allotFor(s, i.Bucket)
+	if i.Overtakes {
+		p.endTurnsBefore(s)
+	}
+	if p.isTight() && p.olderCompetes() { // its scripts would take spare slots for needed ones
+		mine.demand, mine.spare = mine.needs(), 0
+	}
+	al := p.allot()
+	if granted := al.grant(s, i.Ahead); granted > 0 && l.open && l.mayOwnSlots(a) && mine.declared >= 0 {
+		mine.held += granted
+		al = p.allot()
+		mine.unserved = 0 // only now, so that this reply does not recall the slot of a turn
 	}
 	out := p.shareFor(s, al, i.Return > 0)
 	out.Moved = moved

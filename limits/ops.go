@@ -29,13 +29,13 @@ type Sync struct {
 	// recovery, it will restore a bucket's limit only if it serves the bucket or owns slots in it.
 	// Nodes of the first release restore the other limits too.
 	Forgets bool `json:"forgets"`
-	// ReportsFixed means that the items have the field Fixed. Releases before 0.19.0 omit both, also when
-	// they relay the call.
+	// ReportsFixed is always set. The scripts of 0.19.0, which run if that release relays the call, need it to
+	// read Item.Fixed.
 	ReportsFixed bool `json:"reports_fixed,omitempty"`
 }
 
-// Item is the part of a Sync for one bucket. Demand, Fixed, Age and Ahead are absolute
-// values that replace earlier ones.
+// Item is the part of a Sync for one bucket. All numbers but Return are absolute values that
+// replace earlier ones.
 type Item struct {
 	Bucket string `json:"b"`
 	Return int    `json:"ret,omitempty"`
@@ -43,9 +43,20 @@ type Item struct {
 	Age    int64  `json:"age,omitempty"` // how long the oldest queued request has waited, in milliseconds
 	Ahead  int    `json:"ahead,omitempty"`
 	Moves  []Move `json:"moves,omitempty"`
-	// Fixed is the part of Demand that does not turn over: slots that idle clients hold, and reserved or lent
-	// ones. It includes reserved slots that the session still lacks, and affects only fair shares.
+	// Fixed is the part of Demand that does not turn over: slots that have been leased for longer than Patience, and
+	// reserved or lent ones. It includes reserved slots that the session still lacks.
 	Fixed int `json:"fixed,omitempty"`
+
+	// Release 0.19.0 omits the remaining fields, also when it relays the call.
+
+	// Spare is the part of Demand that no request needs yet; see headroom.go.
+	Spare int `json:"spare,omitempty"`
+	// Unserved is how long the session has lacked a slot without serving any waiting request, in milliseconds.
+	Unserved int64 `json:"unserved,omitempty"`
+	// Patience is the time within which the session's slots usually turn over, in milliseconds. It is never 0.
+	Patience int64 `json:"patience,omitempty"`
+	// Overtakes means that a free slot has waited too long for the sessions with earlier turns, which may be dead.
+	Overtakes bool `json:"overtakes,omitempty"`
 }
 
 // Move transfers ownership of lent slots to the borrower.

@@ -153,6 +153,16 @@ func checkProgress(t *testing.T, setUp func(*world)) {
 	t.Logf("%d schedules; a slot was unused for at most %s, and a node waited at most %s", seeds, unused, wait.Round(100*time.Millisecond))
 }
 
+// slotsAreMoving reports whether any slot is free or recalled.
+func (w *world) slotsAreMoving() bool {
+	staying := 0
+	for _, h := range w.hosts {
+		b := h.proc.node.buckets["b0"]
+		staying += b.owned - b.recalled
+	}
+	return staying < w.size
+}
+
 // inEachStoreState runs a test on a new fleet for each state of the store. before runs while it is up.
 func inEachStoreState(t *testing.T, hosts, limit int, before func(*world), test func(*testing.T, *world)) {
 	for _, s := range storeStates {
@@ -160,6 +170,9 @@ func inEachStoreState(t *testing.T, hosts, limit int, before func(*world), test 
 			w := newThinFleet(1, hosts, limit)
 			before(w)
 			w.run(w.now + 5*time.Second)
+			for end := w.now + 5*time.Second; w.now < end && w.slotsAreMoving(); { // an outage would strand those slots
+				w.run(w.now + 10*time.Millisecond)
+			}
 			w.setStore(s)
 			w.run(w.now + 5*time.Second)
 			test(t, w)

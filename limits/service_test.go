@@ -145,21 +145,6 @@ func TestSimulationService(t *testing.T) {
 	t.Logf("%d schedules; a process waited at most %s beyond two requests", seeds, longest.Round(100*time.Millisecond))
 }
 
-// The same check fails if the ledger does not know the fixed slots.
-func TestServiceNeedsFixedSlots(t *testing.T) {
-	first, seeds := progressSeeds()
-	failed := 0
-	for seed := first; seed < first+uint64(seeds); seed++ {
-		if w, _ := simulateService(seed, func(w *world) { w.noFixed = true }); len(w.violations) > 0 {
-			failed++
-		}
-	}
-	t.Logf("a process starved in %d of %d schedules", failed, seeds)
-	if failed == 0 {
-		t.Error("the check passes without fixed slots")
-	}
-}
-
 // wantEqualService fails if one of the first nodes completes under two thirds of another's requests.
 func (w wave) wantEqualService(t *testing.T, nodes int) {
 	t.Helper()
@@ -191,29 +176,23 @@ func TestServiceBesidePreviousProcesses(t *testing.T) {
 	}
 }
 
-// Two slots turn over, and the third would only become the inspection slot of n0.
+// Two slots turn over while each of three nodes has its inspection slot.
 func TestScarceSlotsStayInUse(t *testing.T) {
-	var calls [2][]int
-	for run, noFixed := range []bool{true, false} {
-		w := newWave(1, 3, 46)
-		w.noFixed = noFixed
-		for i := range 3 {
-			w.addPrevious(w.hosts[i])
-		}
-		for i := range w.hosts {
-			w.governor(i).inspection = editing
-		}
-		w.hold(16, 11, 8, 1, 1, 1)
-		for i := range 3 {
-			w.start(i, 12, 400*time.Millisecond)
-		}
-		w.run(w.now + 10*time.Second)
-		calls[run] = w.measure(time.Minute)
+	const queryTime = 400 * time.Millisecond
+	w := newWave(1, 3, 46)
+	for i := range 3 {
+		w.addPrevious(w.hosts[i])
 	}
-	for i, without := range calls[0] {
-		if 10*calls[1][i] < 9*without {
-			t.Fatalf("the processes completed %v requests, and %v without fixed slots", calls[1], calls[0])
-		}
+	for i := range w.hosts {
+		w.governor(i).inspection = editing
+	}
+	w.hold(16, 11, 8, 1, 1, 1)
+	for i := range 3 {
+		w.start(i, 12, queryTime)
+	}
+	w.wantEqualService(t, 3)
+	if calls := w.measure(time.Minute); calls[0]+calls[1]+calls[2] < int(2*time.Minute/queryTime) {
+		t.Errorf("the nodes completed %v requests, which is less than two slots can", calls)
 	}
 }
 
@@ -286,24 +265,22 @@ func TestSteadyWaveWithoutGossipMovesNoSlot(t *testing.T) {
 	}
 }
 
-// Nodes of earlier releases get the slots that they would get in a fleet of their own, and no slot stays unused.
+// No slot stays unused or moves back and forth beside nodes of 0.19.0.
 func TestServiceInAMixedFleet(t *testing.T) {
 	for older := range 3 {
-		var inUse [2][]int
-		for run, noFixed := range []bool{true, false} {
-			w := newWave(1, 3, 48)
-			w.noFixed = noFixed
-			w.hosts[older].older = true
-			w.hold(16, 11, 7)
-			w.disturbGossip(1, 0)
-			for i := range 3 {
-				w.start(i, 12, 400*time.Millisecond)
-			}
-			w.run(w.now + 20*time.Second)
-			inUse[run] = []int{w.governor(0).inUse, w.governor(1).inUse, w.governor(2).inUse}
+		w := newWave(1, 3, 48)
+		w.hosts[older].released = true
+		w.hold(16, 11, 7)
+		w.disturbGossip(1, 0)
+		for i := range 3 {
+			w.governor(i).keys = 1
+			w.start(i, 12, 400*time.Millisecond)
 		}
-		if got := inUse[1]; got[older] != inUse[0][older] || got[0]+got[1]+got[2] != 48 || older != 0 && got[0] <= 16 {
-			t.Errorf("with an older n%d, the nodes use %v slots, and %v if all are older", older, got, inUse[0])
+		w.run(w.now + 10*time.Second)
+		logins := w.logins
+		w.wantEqualService(t, 3)
+		if inUse := w.governor(0).inUse + w.governor(1).inUse + w.governor(2).inUse; inUse != 48 || w.logins > logins {
+			t.Errorf("with an older n%d, %d slots are in use after %d logins", older, inUse, w.logins-logins)
 		}
 	}
 }

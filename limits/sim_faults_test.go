@@ -270,7 +270,7 @@ func (w *world) turnover() {
 	for _, h := range w.hosts {
 		for _, b := range sorted(w.limit) {
 			if p := h.proc; p != nil && w.chance(0.3) {
-				p.later(0, func() { p.govs[b].releaseOne() })
+				p.later(0, p.govs[b].releaseAtRandom)
 			}
 		}
 	}

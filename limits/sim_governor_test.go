@@ -3,6 +3,8 @@ package limits
 import (
 	"slices"
 	"time"
+
+	"sluice.internal/sluice.git/limits/leasetime"
 )
 
 // gov is a simulated governor. It opens connections for waiting clients, keeps them
@@ -26,6 +28,7 @@ type gov struct {
 	reserve       ReserveState
 	retained      int // the limit that includes the unused slot of the reserve, or the inspection slot
 	inspection    inspection
+	leaseTime     leasetime.Estimate
 	keys          int     // pool keys in regular use
 	queries       []query // the requests in progress, in a world that calls runQueries
 }
@@ -187,13 +190,16 @@ func (g *gov) fixed(u Usage) int {
 	if g.inspection != noInspection && g.inspectionSlots() == 0 && u.Waiting > 1 {
 		kept++
 	}
-	switch w := g.p.h.w; {
-	case w.wrongFixed && !w.calm:
-		return w.rnd.IntN(3*w.size) - w.size
+	switch h := g.p.h; {
+	case h.w.wrongFixed && !h.w.calm:
+		return h.w.rnd.IntN(3*h.w.size) - h.w.size
+	case !h.lacksTurns():
+		return kept + g.queriesOlderThan(g.patience())
 	case g.inspection == running: // the kept connections run blocked requests
 		return kept - g.kept()
+	default:
+		return kept - min(h.busy, g.kept())
 	}
-	return kept
 }
 
 // freeReserve returns 1 if the governor keeps a slot unused for its reserve, and otherwise 0.
@@ -202,6 +208,14 @@ func (g *gov) freeReserve() int {
 		return 0
 	}
 	return min(g.retained, 1)
+}
+
+// releaseAtRandom is a release by world.turnover, which makes three per second. That rate gives the length of a lease.
+func (g *gov) releaseAtRandom() {
+	if turning := g.inUse - g.kept(); g.waits && turning > 0 {
+		g.leaseTime.Add(time.Duration(turning) * time.Second / 3)
+	}
+	g.releaseOne()
 }
 
 // releaseOne releases one connection, which goes to the next client or is closed.
@@ -226,14 +240,18 @@ func (g *gov) report(always bool) {
 	g.reportInspection(&u)
 	u.Keys = g.keys
 	u.Fixed = g.fixed(u)
-	u.Kept += g.slowQueries()
+	u.Kept += g.queriesOlderThan(time.Second)
+	u.Patience = g.patience()
 	if !always && u == g.lastReported && (u.Waiting == 0 || g.lastServedAt-g.reportedAt < time.Second) {
 		return
 	}
 	g.lastReported, g.reportedAt = u, g.p.h.clock()
 	if u.Waiting > 0 {
 		u.Age = g.p.h.clock() - g.lastServedAt
-		u.Stalled = u.Age
+		u.Stalled, u.Unserved = u.Age, max(u.Age, 1)
+		if w := g.p.h.w; w.wrongFixed && !w.calm {
+			u.Unserved, u.Patience = w.upTo(time.Minute), w.upTo(time.Minute)
+		}
 	}
 	g.p.deliverInOrder(&g.outbox, func() { g.p.step(u) })
 }

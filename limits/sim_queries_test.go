@@ -10,10 +10,11 @@ import (
 // query is a request that has a connection.
 type query struct{ began, ends time.Duration }
 
-// slowQueries returns the requests that a real governor would count in Usage.Kept.
-func (g *gov) slowQueries() (n int) {
+func (g *gov) patience() time.Duration { return g.leaseTime.Patience() }
+
+func (g *gov) queriesOlderThan(age time.Duration) (n int) {
 	for _, q := range g.queries {
-		if g.p.h.w.now-q.began >= time.Second {
+		if g.p.h.w.now-q.began >= age {
 			n++
 		}
 	}
@@ -29,6 +30,9 @@ func (w *world) runQueries(completed func(*host)) {
 		g := w.governor(i)
 		ended := func(q query) bool { return q.ends <= w.now }
 		for at := slices.IndexFunc(g.queries, ended); at >= 0; at = slices.IndexFunc(g.queries, ended) {
+			if g.waits {
+				g.leaseTime.Add(w.now - g.queries[at].began)
+			}
 			g.queries = slices.Delete(g.queries, at, at+1)
 			g.releaseOne()
 			completed(h)
@@ -36,11 +40,18 @@ func (w *world) runQueries(completed func(*host)) {
 		running := g.inUse - g.kept()
 		g.queries = g.queries[:min(len(g.queries), running)]
 		for len(g.queries) < running {
-			g.queries = append(g.queries, query{w.now, w.now + h.queryTime*3/4 + w.upTo(h.queryTime/2)})
+			g.queries = append(g.queries, query{w.now, w.now + h.nextQueryTime()})
 		}
 		g.report(false)
 	}
 	w.after(50*time.Millisecond, func() { w.runQueries(completed) })
+}
+
+func (h *host) nextQueryTime() time.Duration {
+	if h.longShare > 0 && h.w.chance(h.longShare) {
+		return 20*time.Second + h.w.upTo(100*time.Second)
+	}
+	return h.queryTime*3/4 + h.w.upTo(h.queryTime/2)
 }
 
 // addPrevious starts a process that stands for a previous process of h after an upgrade. It returns its index.

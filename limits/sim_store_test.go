@@ -25,7 +25,6 @@ func (l *Ledger) clone() *Ledger {
 	for s, a := range l.sessions {
 		b := *a
 		b.pins, b.moved = maps.Clone(a.pins), slices.Clone(a.moved)
-		b.fixed = maps.Clone(a.fixed)
 		c.sessions[s] = &b
 	}
 	for n, p := range l.buckets {
@@ -66,8 +65,8 @@ func (p *proc) callLedger(c CallLedger) {
 	if by == nil {
 		return
 	}
-	if p.h.older || by.older || w.noFixed {
-		c.Op = withoutFixed(c.Op)
+	if p.h.lacksTurns() || by.lacksTurns() {
+		c.Op = withoutTurns(c.Op)
 	}
 	attempt := func(reply bool) {
 		st := w.storeFor(by)
@@ -90,13 +89,20 @@ func (p *proc) callLedger(c CallLedger) {
 	}
 }
 
-// withoutFixed returns an op as a release before 0.19.0 sends or relays it.
-func withoutFixed(op Op) Op {
-	if s, isSync := op.(Sync); isSync {
-		s.ReportsFixed = false
-		return s
+// lacksTurns reports whether the host runs a release that knows neither turns nor headroom.
+func (h *host) lacksTurns() bool { return h.older || h.released || h.w.allReleased }
+
+// withoutTurns returns an op as 0.19.0 sends it.
+func withoutTurns(op Op) Op {
+	s, isSync := op.(Sync)
+	if !isSync {
+		return op
 	}
-	return op
+	s.Items = slices.Clone(s.Items)
+	for at, i := range s.Items {
+		s.Items[at] = Item{Bucket: i.Bucket, Return: i.Return, Demand: i.Demand - i.Spare, Age: i.Age, Ahead: i.Ahead, Moves: i.Moves, Fixed: i.Fixed}
+	}
+	return s
 }
 
 func (w *world) storeDelay() time.Duration {

@@ -66,8 +66,8 @@ type world struct {
 	logins          int
 	calm            bool
 	noReports       bool    // gossip delivers no reports of spare slots
-	noFixed         bool    // the ledger never learns of fixed slots
-	wrongFixed      bool    // until the fleet is calm, governors report arbitrary numbers of fixed slots
+	allReleased     bool    // every host behaves like 0.19.0
+	wrongFixed      bool    // until the fleet is calm, governors report arbitrary fixed slots and waits
 	cpu             float64 // the share of a core that each keeper gets; 0 means unlimited
 	stopAtViolation bool    // stop at the first violation
 	peak            map[string]int
@@ -101,6 +101,9 @@ type host struct {
 	unseen    map[*host]bool // peers that gossip omits on this host, and that it cannot send to
 	outdated  map[*host]bool // peers whose reports no longer reach this host
 	successor *host          // if set, this host stands for a previous process of that one
+	released  bool           // the process behaves like 0.19.0
+	busy      int            // the kept connections of b0 whose clients keep running requests
+	longShare float64        // the probability that a request is a long report or transaction
 	queryTime time.Duration  // typical length of a request, in a world that calls runQueries
 
 	proc  *proc

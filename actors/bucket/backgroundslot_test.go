@@ -265,16 +265,19 @@ func TestFixedConnections(t *testing.T) {
 	x.holdConnections(2)
 	x.run(2 * longLeaseThreshold)
 	x.st.now = x.now
-	for kind, fixed := range map[holding.Kind]int{
-		holding.Running: 1, holding.Available: 1,
-		holding.Edit: 3, holding.Pin: 3, holding.Other: 3, holding.Inspectable: 3, holding.Uninspected: 3, holding.Prolonged: 3,
-	} {
+	for _, kind := range []holding.Kind{holding.Running, holding.Available, holding.Edit, holding.Pin, holding.Other, holding.Prolonged} {
 		for _, l := range x.st.conns.leases {
 			l.Holding.Set(kind)
 		}
-		if u := x.st.usage(); u.Kept != 3 || u.Fixed != fixed {
-			t.Errorf("kind %d: %d of %d kept connections are fixed, want %d of 3", kind, u.Fixed, u.Kept, fixed)
+		if u := x.st.usage(); u.Kept != 3 || u.Fixed != 3 {
+			t.Errorf("kind %d: %d of %d kept connections are fixed, want 3 of 3", kind, u.Fixed, u.Kept)
 		}
+	}
+	for range 20 {
+		x.st.turnover.leaseTime.Add(time.Minute)
+	}
+	if u := x.st.usage(); u.Kept != 3 || u.Fixed != 1 || u.LeaseTime.Patience() < time.Minute {
+		t.Errorf("among slow requests: %+v", u)
 	}
 }
 
@@ -285,7 +288,7 @@ func TestLackingBackgroundSlotIsFixed(t *testing.T) {
 	x.holdConnections(2)
 	x.run(2 * longLeaseThreshold)
 	x.st.now = x.now
-	if u := x.st.usage(); u.InUse != 1 || u.Waiting != 2 || u.Fixed != 1 {
+	if u := x.st.usage(); u.InUse != 1 || u.Waiting != 2 || u.Fixed != u.InUse+1 {
 		t.Errorf("usage: %+v", u)
 	}
 }

@@ -11,10 +11,7 @@ const localWait = 100 * time.Millisecond
 // that cannot expect a local connection soon. It adds the reserved connections, because those
 // requests may not use them. A paused bucket wants none, because it could not use them.
 func (s *state) demand() int {
-	kept := s.reservedDemand()
-	if s.pins.full {
-		kept += marginOf(s.limit() + len(s.queue.pinning))
-	}
+	kept := s.withheldDemand()
 	// Waiters that are blocked by the limit on callers of unread code (wait.CodeShare) count as one, because they could
 	// not use more slots.
 	waiting := s.queue.waiting - max(s.room.overShare-1, 0)
@@ -31,6 +28,14 @@ func (s *state) demand() int {
 	// short, and they would ask in turn.
 	waited := s.now.Sub(s.queue.head.arrived)
 	return kept + 1 + int(time.Duration(waiting-1)*(waited-localWait)/waited)
+}
+
+// withheldDemand returns the free slots that the node needs before it can serve another waiter.
+func (s *state) withheldDemand() int {
+	if s.pins.full {
+		return s.reservedDemand() + marginOf(s.limit()+len(s.queue.pinning))
+	}
+	return s.reservedDemand()
 }
 
 // reservedDemand returns the slots that the node needs for its reserves, beyond those that it reports as in use.

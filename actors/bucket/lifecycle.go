@@ -242,6 +242,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		return nil
 	}
 	s.conns.endLease(l)
+	s.turnover.recordRelease(l, s.queue.waiting, now)
 	if !l.background || s.backgroundSlots() == 0 { // a request in the background slot does not show that clients make progress
 		s.stall.recordCompletion(l, now)
 		s.pins.recordRelease(l, s.currentPinLoad, now)

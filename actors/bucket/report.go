@@ -1,6 +1,10 @@
 package bucket
 
-import "time"
+import (
+	"time"
+
+	"sluice.internal/sluice.git/limits/leasetime"
+)
 
 // Usage is a governor's report to the actor that assigns its slots (the keeper),
 // as of the end of a turn.
@@ -15,15 +19,17 @@ type Usage struct {
 	Open    int    // connections at the server that has the most, including those dialing or closing
 	InUse   int    // leases, and slots that are being prepared for a request; includes the background slot and the last reserved one if there are any
 	Kept    int    // the part of InUse that will not serve a waiter soon: long leases, and those two slots
-	Fixed   int    // the part of InUse and Waiting that can serve no waiter: long leases of idle clients, and all reserved slots
+	Fixed   int    // the part of InUse and Waiting that can serve no waiter: leases that outlast the usual ones, and all reserved slots
 	Idle    int
 	Waiting int // additional slots wanted; 0 while paused, or while the node's connections may suffice
 	// Oldest is when the request that has waited longest arrived; zero if none waits.
-	Oldest   time.Time
-	Stalled  time.Time // the later of Oldest and the end of the last client's lease; zero if no request waits
-	Acquired uint64    // grants so far
-	Tenants  int       // total weight of recently active tenants; 0 without fair queuing
-	Keys     int       // pool keys in regular use, each of which needs a connection; 0 while paused
+	Oldest    time.Time
+	Stalled   time.Time          // the later of Oldest and the end of the last client's lease; zero if no request waits
+	Unserved  time.Time          // since when no waiter has been served; zero if none waits, or a further slot would serve none
+	LeaseTime leasetime.Estimate // how long leases last while requests wait
+	Acquired  uint64             // grants so far
+	Tenants   int                // total weight of recently active tenants; 0 without fair queuing
+	Keys      int                // pool keys in regular use, each of which needs a connection; 0 while paused
 	// ReserveFree means that the last reserved connection is unused, and counted in Kept.
 	ReserveFree bool
 	// LacksReserve means that a client process that holds a connection is stalled, and needs a slot for another.
@@ -51,6 +57,7 @@ func (s *state) usage() Usage {
 		u.Kept++
 	}
 	u.Fixed = u.Kept + min(s.reservedDemand(), max(u.Waiting-1, 0))
+	u.LeaseTime = s.turnover.leaseTime
 	withheld := s.hasBackgroundSlot() && s.clientConns() > 0
 	u.RetainsInspection = withheld && s.backgroundNeed.exists()
 	u.LacksInspection = s.backgroundNeed.awaited && s.lacksBackgroundSlot()
@@ -60,7 +67,7 @@ func (s *state) usage() Usage {
 			continue
 		}
 		u.Kept++
-		if inBackgroundSlot || l.Holding.HeldIdle() {
+		if inBackgroundSlot || s.turnover.isFixed(l, s.now) {
 			u.Fixed++
 		}
 	}
@@ -70,6 +77,7 @@ func (s *state) usage() Usage {
 	if r := s.queue.head; r != nil && !s.paused {
 		u.Oldest = r.arrived
 		u.Stalled = later(r.arrived, s.stall.completedAt)
+		u.Unserved = s.unservedSince(r.arrived, u.InUse)
 	}
 	return u
 }

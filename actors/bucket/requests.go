@@ -158,6 +158,7 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	s.accounts.chargeInAdvance(r, s.now)
 	l := s.conns.lease(r, c, warm)
 	l.Granted = s.now
+	s.turnover.recordGrant(l)
 	l.Code.Set(r.Code)
 	s.needs.recordGrant(l, r)
 	s.loans.starving = false

@@ -178,6 +178,7 @@ type state struct {
 	lockout   *logins.Lockout
 	passwords passwordTrust
 	stall     stall
+	turnover  turnover
 	pins      pinMargin
 	room      lookupRoom
 	loans     lender

@@ -1,12 +1,17 @@
 package ledgertest
 
-import "sluice.internal/sluice.git/limits"
+import (
+	"cmp"
+
+	"sluice.internal/sluice.git/limits"
+)
 
 // use is a session's slots, and what it reports about them.
 type use struct {
-	held, fixed, demand int
-	age                 int64
-	older               bool // the session does not report its fixed slots
+	held, fixed, demand, spare int
+	age, unserved, patience    int64
+	overtakes                  bool
+	older                      bool // the session reports only what 0.19.0 does
 }
 
 // uses describes the sessions a, b and c.
@@ -17,8 +22,12 @@ var users = [...]limits.Session{a, b, c}
 // report sends a Sync that describes u, and returns slots.
 func (s *scene) report(m limits.Session, u use, returned int) limits.Share {
 	s.Helper()
-	op := s.newSync(m, limits.Item{Bucket: db, Return: returned, Demand: u.demand, Fixed: u.fixed, Age: u.age})
-	op.ReportsFixed = !u.older
+	i := limits.Item{Bucket: db, Return: returned, Demand: u.demand, Fixed: u.fixed, Age: max(u.age, u.unserved)}
+	if !u.older {
+		i.Spare, i.Unserved, i.Patience, i.Overtakes = u.spare, u.unserved, cmp.Or(u.patience, 1000), u.overtakes
+	}
+	op := s.newSync(m, i)
+	op.ReportsFixed = true
 	return s.doTwice(op, limits.OK).Buckets[db]
 }
 
@@ -73,24 +82,29 @@ var fixedScenarios = []scenario{
 	{"one slot for each is enough", converges(uses{
 		{held: 7, fixed: 7, demand: 9}, {held: 3, fixed: 1, demand: 9}, {held: 2, fixed: 1, demand: 9},
 	}, 8, 2, 2)},
-	{"with fewer, fixed slots are divided too", func(s *scene) {
-		all := uses{{held: 8, fixed: 8, demand: 9}, {held: 2, fixed: 1, demand: 9}, {held: 2, fixed: 1, demand: 9}}
+	{"with fewer, the slots stay with their holders", converges(uses{
+		{held: 8, fixed: 8, demand: 9}, {held: 2, fixed: 1, demand: 9}, {held: 2, fixed: 1, demand: 9},
+	}, 8, 2, 2)},
+	{"but beside an older session, fixed slots are divided too", func(s *scene) {
+		all := uses{{held: 8, fixed: 8, demand: 9, older: true}, {held: 2, fixed: 1, demand: 9}, {held: 2, fixed: 1, demand: 9}}
 		s.beginFull(all)
 		if got := s.report(a, all[0], 0); got.Owe != 4 {
 			s.Errorf("%+v", got)
 		}
 	}},
-	{"an older session keeps its share", converges(tight.with(0, older), 17, 18, 15)},
-	{"and gets no larger one", converges(tight.with(2, older), 19, 15, 16)},
+	{"an older session gets its share", converges(tight.with(0, older), 21, 16, 13)},
+	{"and gives up the rest", converges(tight.with(2, older), 21, 16, 13)},
+	{"spare slots are divided equally", converges(uses{
+		{held: 5, fixed: 4, demand: 13, spare: 8}, {held: 10, fixed: 1, demand: 10, spare: 8}, {held: 2, fixed: 0, demand: 9, spare: 8},
+	}, 8, 5, 4)},
+	{"but requests go first", converges(uses{
+		{held: 5, demand: 12}, {held: 5, demand: 5, spare: 4}, {held: 5, demand: 5, spare: 4},
+	}, 12, 2, 1)},
+	{"also those of an older session", converges(uses{
+		{held: 5, demand: 13, older: true}, {held: 5, demand: 5, spare: 4}, {held: 5, demand: 5, spare: 4},
+	}, 13, 1, 1)},
 	{"a reserved slot counts before the session has it", converges(tight.with(0, func(u *use) { u.fixed = 20 }), 23, 15, 12)},
 	{"an absurd number is ignored", converges(tight.with(2, func(u *use) { u.fixed, u.demand = 1000, 1000 }), 17, 17, 16)},
-	{"a number ends with a sync that has none", func(s *scene) {
-		s.beginFull(tight)
-		s.sync(a) // relayed by an older node, and without this bucket
-		if got := s.report(b, tight[1], 0); got.Owe != 0 {
-			s.Errorf("%+v", got)
-		}
-	}},
 	{"a number ends with its session", func(s *scene) {
 		s.beginFull(tight)
 		s.do(limits.Leave{Session: a}, limits.OK)
@@ -98,24 +112,72 @@ var fixedScenarios = []scenario{
 			s.Errorf("%+v", got)
 		}
 	}},
-	{"a starved session gets a slot although a holder returns none", func(s *scene) {
-		all := uses{{held: 12, demand: 12}, {held: 4, demand: 12}, {held: 14, fixed: 14, demand: 26, age: 999}}
+}
+
+// wantOwed fails unless the session m owes the given number of slots after it has reported u.
+func (s *scene) wantOwed(when string, m limits.Session, u use, want int) {
+	s.Helper()
+	if got := s.report(m, u, 0); got.Owe != want {
+		s.Errorf("%s, %s should owe %d: %+v", when, m, want, got)
+	}
+}
+
+// scarce has one slot that turns over, which b owns.
+var scarce = uses{{held: 4, fixed: 4, demand: 9}, {held: 2, fixed: 1, demand: 9}, {held: 3, fixed: 3, demand: 9}}
+
+func unserved(ms int64) func(*use) { return func(u *use) { u.unserved = ms } }
+
+var turnScenarios = []scenario{
+	{"a turn gets a slot although a holder returns none", func(s *scene) {
+		all := uses{{held: 12, demand: 12}, {held: 4, demand: 12}, {held: 14, fixed: 14, demand: 26, unserved: 999}}
 		s.beginFull(all)
-		if got := s.report(b, all[1], 0); got.Owe != 0 {
-			s.Errorf("after a short wait: %+v", got)
-		}
-		all[2].age++
+		s.wantOwed("after a short wait", b, all[1], 0)
+		all[2].unserved++
 		s.report(c, all[2], 0)
-		if got := s.report(b, all[1], 0); got.Owe != 1 {
-			s.Errorf("after a long wait: %+v", got)
-		}
-		if got := s.report(b, all[1], 1); got.Held != 3 || got.Owe != 0 {
+		s.wantOwed("after a long wait", b, all[1], 1)
+		if got := s.report(b, all[1], 1); got.Held != 3 || got.Owe != 0 || len(got.Peers) == 0 || got.Peers[0] != c {
 			s.Errorf("after the return: %+v", got)
 		}
 		s.report(c, all[2], 0)
-		if got := s.report(b, all[1], 0); got.Owe != 0 {
-			s.Errorf("after the grant: %+v", got)
-		}
+		s.wantOwed("after the grant", b, all[1], 0)
 		s.wantHeld(map[limits.Session]int{a: 12, b: 3, c: 15})
+	}},
+	{"a turn does not depend on the demand", func(s *scene) {
+		all := scarce.with(0, func(u *use) { u.demand, u.unserved = 3, 1000 })
+		s.beginFull(all)
+		s.report(b, all[1], 1)
+		if got := s.report(a, all[0], 0); got.Held != 5 || got.Owe != 0 {
+			s.Errorf("%+v", got)
+		}
+	}},
+	{"the longest wait goes first", func(s *scene) {
+		all := scarce.with(0, unserved(2000)).with(2, unserved(3000))
+		s.beginFull(all)
+		s.report(b, all[1], 1)
+		s.report(a, all[0], 0)
+		s.report(c, all[2], 0)
+		s.wantHeld(map[limits.Session]int{a: 4, b: 1, c: 4})
+	}},
+	{"slow requests wait for their own slots, unless others are quicker", func(s *scene) {
+		all := scarce.with(0, func(u *use) { u.unserved, u.patience = 4000, 9000 }).with(1, func(u *use) { u.patience = 5000 })
+		s.beginFull(all)
+		s.wantOwed("with slow requests", b, all[1], 0)
+		all[1].patience = 4000
+		s.wantOwed("with quicker ones", b, all[1], 1)
+	}},
+	{"a turn that is not taken ends", func(s *scene) {
+		all := scarce.with(0, unserved(5000))
+		s.beginFull(all)
+		s.report(b, all[1], 1)
+		s.wantHeld(map[limits.Session]int{a: 4, b: 1, c: 3})
+		all[1].overtakes, all[1].unserved = true, 2000
+		s.report(b, all[1], 0)
+		s.wantHeld(map[limits.Session]int{a: 4, b: 2, c: 3})
+		s.wantOwed("after that", b, scarce[1], 0)
+	}},
+	{"an older session gets a turn by its age", func(s *scene) {
+		all := uses{{held: 12, demand: 12}, {held: 4, demand: 12}, {held: 14, fixed: 14, demand: 26, age: 1000, older: true}}
+		s.beginFull(all)
+		s.wantOwed("after a long wait", b, all[1], 1)
 	}},
 }

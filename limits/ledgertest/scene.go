@@ -10,7 +10,7 @@ import (
 // Run checks the ledger contract. open must return an empty ledger, and clean it up
 // when the given test ends.
 func Run(t *testing.T, open func(t *testing.T) Store) {
-	for _, group := range [][]scenario{dataLossScenarios, joinScenarios, syncScenarios, shareScenarios, fixedScenarios, moveScenarios, recoveryScenarios, sessionEndScenarios, declareScenarios} {
+	for _, group := range [][]scenario{dataLossScenarios, joinScenarios, syncScenarios, shareScenarios, fixedScenarios, turnScenarios, moveScenarios, recoveryScenarios, sessionEndScenarios, declareScenarios} {
 		for _, sc := range group {
 			t.Run(sc.name, func(t *testing.T) { sc.play(&scene{T: t, store: open(t), seq: map[limits.Session]uint64{}}) })
 		}

@@ -242,11 +242,16 @@ func (w *walk) pins() map[string]string {
 
 func (w *walk) sync(s *walker) limits.Op {
 	s.seq++
-	op := limits.Sync{Epoch: s.epoch, Session: s.name, Seq: s.seq, Ack: s.version, Pins: w.pins(), Forgets: w.chance(0.95), ReportsFixed: w.chance(0.85)}
+	op := limits.Sync{Epoch: s.epoch, Session: s.name, Seq: s.seq, Ack: s.version, Pins: w.pins(), Forgets: w.chance(0.95), ReportsFixed: true}
 	for range w.rnd.IntN(5) {
 		b := w.bucket()
 		i := limits.Item{Bucket: b, Demand: w.amount(), Age: 400 * int64(w.rnd.IntN(5)), Ahead: w.rnd.IntN(6) - 1}
 		i.Fixed = []int{0, s.own[b], s.own[b] / 2, w.amount()}[w.rnd.IntN(4)]
+		if w.chance(0.85) { // the others come from 0.19.0
+			i.Spare = []int{0, 0, i.Demand / 2, w.amount()}[w.rnd.IntN(4)]
+			i.Unserved, i.Patience = 700*int64(w.rnd.IntN(6)-1), 1000*int64(1+w.rnd.IntN(3))
+			i.Overtakes = w.chance(0.1)
+		}
 		if s.own[b] > 0 && w.chance(0.4) {
 			i.Return = w.rnd.IntN(s.own[b] + 1)
 		}
@@ -339,7 +344,7 @@ func (w *walk) corrupt(op limits.Op) limits.Op {
 		case 3:
 			o.Ack = uint64(w.rnd.Int64N(1 << 50))
 		default:
-			o.Items = append(o.Items, limits.Item{Bucket: w.bucket(), Return: -w.amount(), Demand: 1 << 24, Fixed: 1 << 24, Age: 1 << 50, Ahead: 1 << 24, Moves: []limits.Move{{To: "nobody", N: 1}, {To: o.Session, N: 1}}})
+			o.Items = append(o.Items, limits.Item{Bucket: w.bucket(), Return: -w.amount(), Demand: 1 << 24, Fixed: 1 << 24, Spare: 1 << 23, Age: 1 << 50, Unserved: 1 << 50, Patience: 1 << 50, Ahead: 1 << 24, Moves: []limits.Move{{To: "nobody", N: 1}, {To: o.Session, N: 1}}})
 		}
 		return o
 	case limits.Reassert:

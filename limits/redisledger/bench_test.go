@@ -43,7 +43,7 @@ func bucketName(i int) string { return fmt.Sprintf("bucket-%03d", i) }
 func items(n, demand int) []limits.Item {
 	out := make([]limits.Item, n)
 	for i := range out {
-		out[i] = limits.Item{Bucket: bucketName(i), Demand: demand, Fixed: 1, Age: 12}
+		out[i] = limits.Item{Bucket: bucketName(i), Demand: demand, Fixed: 1, Age: 12, Patience: 1000}
 	}
 	return out
 }
@@ -74,7 +74,7 @@ func reportRedisTime(b *testing.B, s *store) {
 // changing demand. In the tight case, the total demand exceeds the limit.
 func benchmark(b *testing.B, buckets int) {
 	s := startInstalled(b)
-	for _, sessions := range []int{3, 100} {
+	for _, sessions := range []int{3, 16, 100} {
 		for _, tight := range []bool{false, true} {
 			b.Run(fmt.Sprintf("sessions=%d/tight=%v", sessions, tight), func(b *testing.B) {
 				st := s.open(b, b.Name())

@@ -31,6 +31,12 @@ func (b *bounds) slots(what string, n int) {
 	}
 }
 
+func (b *bounds) millis(what string, n int64) {
+	if (n > maxNumber || n < -maxNumber) && b.err == nil {
+		b.err = fmt.Errorf("%w: %s %d", ErrRange, what, n)
+	}
+}
+
 func (b *bounds) counts(what string, c limits.Counts) {
 	for _, n := range c {
 		b.slots(what, n)
@@ -48,10 +54,11 @@ func (b *bounds) item(i limits.Item) {
 	b.slots("return", i.Return)
 	b.slots("demand", i.Demand)
 	b.slots("fixed", i.Fixed)
+	b.slots("spare", i.Spare)
 	b.slots("ahead", i.Ahead)
-	if i.Age > maxNumber || i.Age < -maxNumber {
-		b.number("age", maxNumber+1)
-	}
+	b.millis("age", i.Age)
+	b.millis("unserved", i.Unserved)
+	b.millis("patience", i.Patience)
 	for _, m := range i.Moves {
 		b.slots("move", m.N)
 	}

@@ -307,3 +307,24 @@ func TestDamagedFixedSlots(t *testing.T) {
 		}
 	})
 }
+
+// A bucket's usage affects only fairness too.
+func TestDamagedUsage(t *testing.T) {
+	onBothServers(t, func(t *testing.T, s *server) {
+		line := func(numbers string) string { return "[0\n,\"a\"," + numbers + "\n]" }
+		for _, text := range []string{`7`, `null`, `x`, `{}`, `[0,null]`, line(`0`), line(`0,"x",0,0,0`), line(`0,-4,-4,-4,-4`), line(`0,1e300,1e300,{},0`)} {
+			st := s.open(t, text)
+			e := seedLedger(t, st)
+			st.Do(t, limits.Join{Epoch: e, Session: "b", Declared: limits.Counts{"db": 5}})
+			for seq := range uint64(2) {
+				if err := s.client.HSet(t.Context(), st.key, "u:db", text).Err(); err != nil {
+					t.Fatal(err)
+				}
+				r := st.Do(t, limits.Sync{Epoch: e, Session: "b", Seq: seq + 1, Items: []limits.Item{{Bucket: "db", Demand: 9, Patience: 1000}}})
+				if got := r.Buckets["db"]; r.Status != limits.OK || got.Held != 0 || got.Unmet < 2 {
+					t.Errorf("%s: %+v", text, r)
+				}
+			}
+		}
+	})
+}

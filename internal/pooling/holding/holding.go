@@ -105,12 +105,6 @@ func (m *Mark) Set(k Kind) {
 	}
 }
 
-// HeldIdle reports whether the lease keeps its connection from waiting requests without running a request.
-func (m *Mark) HeldIdle() bool {
-	k := state(m.state.Load()).kind()
-	return k != Running && k.needed()
-}
-
 // End removes the lease from the counts. A session may still call Set, because the bucket can revoke a lease.
 func (m *Mark) End() { m.Set(ended) }
 

@@ -1,8 +1,8 @@
--- Who ought to have how much of a bucket, as in allot.go and fairshares.go. It is
--- worked out for every bucket that a Sync names, so sorting is left out where the
--- result does not depend on the order.
+-- Who ought to have how much of a bucket, as in allot.go, fairshares.go and
+-- turns.go. It is worked out for every bucket that a Sync names, so sorting is
+-- left out where the result does not depend on the order.
 
-local STARVED_AGE = 1000
+local MIN_PATIENCE = 1000
 local ABOVE_ANY_AGE = 2 ^ 52 -- bounds.go limits ages to 2^50, so sums stay exact
 
 -- quotient divides as Go does, towards zero.
@@ -15,21 +15,21 @@ end
 local function ceil(a, b) return quotient(a + b - 1, b) end
 
 -- fill divides shared among the sessions at the places in short, beyond their
--- bases, and writes their shares to fair. A session that wants no more than the
--- level gets its demand, and what that saves raises the level for the others.
+-- bases and up to their tops, and writes their shares to fair. A session that wants no
+-- more than the level gets its top, and what that saves raises the level for the others.
 -- The remainder goes to its holders if holdersFirst is set, then to the longest
--- waits, and among equals to the first by name.
-local function fill(t, fair, shared, short, base, holdersFirst)
+-- waits, and among equals to the first by name. It returns the slots that are left.
+local function fill(t, fair, shared, short, base, top, holdersFirst)
   local level
   repeat
-    if #short == 0 then return end
+    if #short == 0 then return shared end
     level = quotient(shared, #short)
     local more = {}
     for i = 1, #short do
       local o = short[i]
-      local wants = t[o + DEMAND] - base[o]
+      local wants = top[o] - base[o]
       if wants <= level then
-        fair[o] = t[o + DEMAND]
+        fair[o] = top[o]
         shared = shared - wants
       else
         more[#more + 1] = o
@@ -47,7 +47,7 @@ local function fill(t, fair, shared, short, base, holdersFirst)
     sorted[i] = ranks[i]
   end
   local remainder = shared - level * #short
-  if remainder == 0 then return end
+  if remainder == 0 then return 0 end
   table.sort(sorted)
   local least = sorted[#sorted - remainder + 1]
   for i = #sorted - remainder + 1, #sorted do
@@ -62,84 +62,134 @@ local function fill(t, fair, shared, short, base, holdersFirst)
       remainder = remainder - 1
     end
   end
+  return 0
 end
 
-local function divideByDemand(t, a)
-  local all, base = {}, {}
+-- readUsage returns the numbers of the sessions, by their places in the pool. A
+-- patience of 0 marks a session of 0.19.0.
+local function readUsage(p, text)
+  local t, u, lines = p.t, cjson.decode(text), {}
+  for i = 2, #u, USAGE_WIDTH do lines[u[i]] = i end
+  local all, base, needs, unserved, patience = {}, {}, {}, {}, {}
+  local bases, wanting, spare, olderCompetes = 0, 0, 0, false
   for o = FIRST, #t, WIDTH do
-    all[#all + 1] = o
-    base[o] = 0
-  end
-  fill(t, a.fair, math.max(a.limit, 0), all, base, false)
-end
-
-local function divideBeyondFixed(p, a)
-  fetchAccounts()
-  local t, reporting, base = p.t, {}, {}
-  local shared, wanting = math.max(a.limit, 0), 0
-  for o = FIRST, #t, WIDTH do
-    local fixed = fixedOf(t[o], p.name)
-    if fixed then
-      reporting[#reporting + 1] = o
-      base[o] = math.min(fixed, t[o + DEMAND])
-      if t[o + DEMAND] > base[o] then wanting = wanting + 1 end
+    local i, need, age = lines[t[o]], t[o + DEMAND], t[o + AGE]
+    local fixed, waited, limit = 0, 0, 0
+    if need > 0 or age > 0 then
+      if i and u[i + 1] == age then
+        fixed, waited, limit = u[i + FIXED] + 0, u[i + UNSERVED] + 0, u[i + PATIENCE] + 0
+        local unneeded = u[i + SPARE]
+        if unneeded > need then unneeded = need end
+        if unneeded > 0 then need, spare = need - unneeded, spare + unneeded end
+      else
+        fixed = fixedInAccount(t[o], p.name)
+      end
     end
-    shared = shared - (base[o] or a.fair[o])
+    if fixed < 0 then fixed = 0 end
+    if fixed < need then
+      wanting = wanting + 1
+      if limit == 0 then olderCompetes = true end
+    else
+      fixed = need
+    end
+    bases = bases + fixed
+    all[#all + 1], base[o], needs[o], unserved[o], patience[o] = o, fixed, need, waited, limit
   end
-  if shared < wanting then return end
-  fill(t, a.fair, shared, reporting, base, true)
-  for _, o in ipairs(reporting) do
-    local turning = t[o + HELD] - base[o]
-    if turning <= 0 and t[o + DEMAND] > base[o] and t[o + AGE] >= STARVED_AGE then
-      a.starved[o] = true
-      a.starvedCount = a.starvedCount + 1
-    elseif turning > 1 then
-      a.donors[o] = true
+  return {
+    all = all, base = base, needs = needs, unserved = unserved, patience = patience,
+    bases = bases, wanting = wanting, spare = spare, olderCompetes = olderCompetes,
+  }
+end
+
+local function usage(p)
+  local field = 'u:' .. p.name
+  local ok, u = pcall(readUsage, p, get(field) or '[0]')
+  if ok then return u end
+  put(field, false)
+  return readUsage(p, '[0]')
+end
+
+local function divideShares(t, a, u)
+  local limit = math.max(a.limit, 0)
+  local shared = limit - u.bases
+  if shared < 0 or shared < u.wanting and u.olderCompetes then
+    local zero = {}
+    for _, o in ipairs(u.all) do zero[o] = 0 end
+    fill(t, a.fair, limit, u.all, zero, u.needs, false)
+    return
+  end
+  local left = fill(t, a.fair, shared, u.all, u.base, u.needs, true)
+  if left > 0 and u.spare > 0 then
+    local demands = {}
+    for _, o in ipairs(u.all) do demands[o] = t[o + DEMAND] end
+    fill(t, a.fair, left, u.all, u.needs, demands, true)
+  end
+end
+
+local function findTurns(t, a, u)
+  local base, needs, patience, quickest = u.base, u.needs, u.patience, math.huge
+  for o = FIRST, #t, WIDTH do
+    if patience[o] < quickest and t[o + HELD] > base[o] and needs[o] > base[o] then quickest = patience[o] end
+  end
+  for o = FIRST, #t, WIDTH do
+    if t[o + AGE] >= MIN_PATIENCE then
+      local unserved, held = u.unserved[o], t[o + HELD]
+      if patience[o] == 0 and held <= base[o] and held < a.fair[o] then unserved = t[o + AGE] end
+      if unserved >= MIN_PATIENCE and (unserved >= patience[o] or unserved >= quickest) then a.turns[o] = unserved end
     end
   end
 end
 
--- allot divides a bucket's slots for a reply to caller. It reads the accounts only
--- if fixed slots can matter: the demands exceed the limit, or a session may be starved.
-local function allot(p, caller)
-  local t = p.t
-  local fair, limit = {}, t[MAX]
-  local free, wanted, waitsLong, conflict, sessions = limit, 0, false, false, 0
-  for o = FIRST, #t, WIDTH do
-    local held, demand, declared = t[o + HELD], t[o + DEMAND], t[o + DECLARED]
-    fair[o] = demand
-    free = free - held
-    wanted = wanted + demand
-    sessions = sessions + 1
-    if demand > held and t[o + AGE] >= STARVED_AGE then waitsLong = true end
-    if declared > 0 and declared ~= limit then conflict = true end
-  end
-  local a = {limit = limit, free = free, fair = fair, conflict = conflict, sessions = sessions, starved = {}, starvedCount = 0, donors = {}}
-  local tight = wanted > math.max(limit, 0)
-  if tight then divideByDemand(t, a) end
-  if (tight or waitsLong) and fixedOf(caller, p.name) then divideBeyondFixed(p, a) end
-  local unmet, excess = 0, 0
+-- tally sums up what the sessions lack of their fair shares, and have beyond them.
+local function tally(t, a)
+  local fair, unmet, excess = a.fair, 0, 0
   for o = FIRST, #t, WIDTH do
     local lack = fair[o] - t[o + HELD]
     if lack > 0 then unmet = unmet + lack else excess = excess - lack end
   end
   a.unmet, a.excess = unmet, excess
+end
+
+-- allot divides a bucket's slots. It reads the usage only if that can matter: the
+-- demands exceed the limit, or a session may have a turn. known is that usage, if
+-- it has been read before.
+local function allot(p, known)
+  local t = p.t
+  local fair, limit = {}, t[MAX]
+  local free, wanted, waitsLong, conflict, sessions = limit, 0, false, false, 0
+  for o = FIRST, #t, WIDTH do
+    local demand, declared = t[o + DEMAND], t[o + DECLARED]
+    fair[o] = demand
+    free = free - t[o + HELD]
+    wanted = wanted + demand
+    sessions = sessions + 1
+    if t[o + AGE] >= MIN_PATIENCE then waitsLong = true end
+    if declared > 0 and declared ~= limit then conflict = true end
+  end
+  local a = {limit = limit, free = free, fair = fair, conflict = conflict, sessions = sessions, turns = {}, tight = wanted > math.max(limit, 0)}
+  if a.tight or waitsLong then a.usage = known or usage(p) end
+  if a.tight then divideShares(t, a, a.usage) end
+  if waitsLong then findTurns(t, a, a.usage) end
+  tally(t, a)
   return a
 end
 
-local function freeFor(a, o)
-  local free = a.free - a.starvedCount
-  if a.starved[o] then return math.min(math.max(free, 0) + 1, a.free) end
-  return free
+local function turnsBefore(a, o)
+  local mine, n = a.turns[o] or 0, 0
+  for _, unserved in pairs(a.turns) do
+    if unserved > mine then n = n + 1 end
+  end
+  return n
 end
 
 -- grant is how many of the free slots the session at o gets.
 local function grant(p, a, o, ahead)
-  local free = freeFor(a, o)
+  local free = a.free - turnsBefore(a, o)
   if free <= 0 then return 0 end
   local held = p.t[o + HELD]
   local lack = math.max(a.fair[o] - held, 0)
   local n = math.min(lack, free)
+  if a.turns[o] then n = math.max(n, 1) end
   if a.unmet > lack then return n end
   free = free - n
   local stock = math.min(math.max(ceil(a.limit, a.sessions) - held - n, 0), free)
@@ -150,21 +200,23 @@ local function grant(p, a, o, ahead)
 end
 
 local function owe(p, a, o)
-  local mine = math.max(p.t[o + HELD] - a.fair[o], 0)
-  local deficit = a.unmet - a.free
-  if deficit > 0 and mine > 0 then return math.min(mine, ceil(deficit * mine, a.excess)) end
-  if a.donors[o] and a.starvedCount > math.max(a.free, 0) then return 1 end
-  return 0
+  local held, slots = p.t[o + HELD], 0
+  local mine, deficit = held - a.fair[o], a.unmet - a.free
+  if deficit > 0 and mine > 0 then slots = math.min(mine, ceil(deficit * mine, a.excess)) end
+  if turnsBefore(a, o) > math.max(a.free, 0) then return math.max(slots, math.min(held, 1)) end
+  if a.turns[o] and a.free >= 0 then return 0 end
+  return slots
 end
 
 local PEERS = 3
 
--- peers are those with the greatest gap, at most PEERS. Sign is 1 for slots
--- that can be spared, -1 for slots that lack.
-local function peers(p, a, o, sign)
+-- peers are those with the greatest gap between their slots and level, at most
+-- PEERS. Sign is 1 for slots that can be spared, and -1 for slots that lack,
+-- where turns go first.
+local function peers(p, a, o, level, sign)
   local t, places, gaps = p.t, {}, {}
   for x = FIRST, #t, WIDTH do
-    local gap = sign * (t[x + HELD] - a.fair[x])
+    local gap = sign < 0 and a.turns[x] or sign * (t[x + HELD] - level[x])
     if x ~= o and gap > 0 then
       local i = #places + 1
       while i > 1 and gaps[i - 1] < gap do i = i - 1 end
@@ -188,9 +240,11 @@ local function answer(p, a, o, returned, moved)
   if o then
     held, owes = t[o + HELD], owe(p, a, o)
     if returned then
-      names = peers(p, a, o, -1)
+      names = peers(p, a, o, a.fair, -1)
+    elseif a.turns[o] then
+      names = peers(p, a, o, a.usage.base, 1)
     elseif a.fair[o] > held then
-      names = peers(p, a, o, 1)
+      names = peers(p, a, o, a.fair, 1)
     end
   end
   local out = format('{"held":%.0f,"owe":%.0f,"limit":{"max":%.0f,"ver":%.0f},"free":%.0f,"unmet":%.0f',
@@ -206,7 +260,7 @@ local function shares(s, names)
   local out = {}
   for _, b in ipairs(names) do
     local p = pool(b)
-    if p then out[#out + 1] = quote(b) .. ':' .. answer(p, allot(p, s), place(p, s), false) end
+    if p then out[#out + 1] = quote(b) .. ':' .. answer(p, allot(p), place(p, s), false) end
   end
   return ',"buckets":{' .. concat(out, ',') .. '}'
 end

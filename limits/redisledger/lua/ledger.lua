@@ -3,7 +3,7 @@
 --
 -- Fields of the hash: meta, members and known (names in byte order; known only
 -- while recovering), a:<session> the account, r:<session> the answer to its
--- last Sync, b:<bucket> the limit and who holds what.
+-- last Sync, b:<bucket> the limit and who holds what, u:<bucket> how they use it.
 --
 -- Nothing is written before all is worked out: a script that fails has changed
 -- nothing. Texts are built here, for cjson writes numbers with 14 digits and

@@ -161,10 +161,50 @@ local function setDeclared(s, declared, change)
   end
 end
 
+-- Usage: the other numbers of each session's last Item, in a field of their own
+-- because 0.19.0 accepts no further numbers in a pool. It has the same layout:
+--   [0
+--   ,"session",age,fixed,spare,unserved,patience
+--   ]
+-- The scripts of 0.19.0 leave it alone, so a line counts only while its age is
+-- that in the pool. It affects only fairness, and is replaced if it is damaged.
+local USAGE_WIDTH = 6
+local FIXED, SPARE, UNSERVED, PATIENCE = 2, 3, 4, 5 -- after the place of a session
+
+local function usageLine(s, age, fixed, spare, unserved, patience)
+  return format('\n,%s,%.0f,%.0f,%.0f,%.0f,%.0f', quote(s), age, fixed, spare, unserved, patience)
+end
+
+-- otherLines returns the lines of all sessions but s that still have a share.
+local function otherLines(p, s, text)
+  local u, out = cjson.decode(text), {}
+  for i = 2, #u, USAGE_WIDTH do
+    if u[i] ~= s and place(p, u[i]) then out[#out + 1] = usageLine(unpack(u, i, i + USAGE_WIDTH - 1)) end
+  end
+  return concat(out)
+end
+
+-- setUsage replaces a session's line, or adds it.
+local function setUsage(p, s, ...)
+  local field, line = 'u:' .. p.name, usageLine(s, ...)
+  local text = get(field) or '[0\n]'
+  local from = text:find('\n,' .. quote(s) .. ',', 1, true)
+  local to = from and text:find('\n', from + 1, true)
+  if not to then
+    local ok, others = pcall(otherLines, p, s, text)
+    put(field, '[0' .. (ok and others or '') .. line .. '\n]')
+  elseif text:sub(from, to - 1) ~= line then
+    put(field, text:sub(1, from - 1) .. line .. text:sub(to))
+  end
+end
+
 local function figures(t, o) return format('%.0f,%.0f,%.0f,%.0f', t[o + HELD], t[o + DEMAND], t[o + AGE], t[o + DECLARED]) end
 
 local function savePool(p)
-  if p.gone then return put('b:' .. p.name, false) end
+  if p.gone then
+    put('u:' .. p.name, false)
+    return put('b:' .. p.name, false)
+  end
   local t, text = p.t, p.text
   if not p.rewrite then
     if next(p.lines) == nil then return end

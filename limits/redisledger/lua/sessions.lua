@@ -19,13 +19,11 @@ local function account(s)
   return a or nil
 end
 
--- fixedOf returns a session's fixed slots in a bucket, nil if it reports none.
--- They are kept in the account, because the scripts of earlier releases ignore
--- further keys there, drop them when they write it, and delete it with the session.
-local function fixedOf(s, bucket)
+-- fixedInAccount returns a session's fixed slots in a bucket from the place where
+-- the scripts of 0.19.0 keep them.
+local function fixedInAccount(s, bucket)
   local a = account(s)
-  if not (a and a.fixed) then return nil end
-  local n = a.fixed[bucket]
+  local n = a and a.fixed and a.fixed[bucket]
   return type(n) == 'number' and n >= 1 and math.floor(n) or 0
 end
 

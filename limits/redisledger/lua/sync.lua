@@ -15,18 +15,6 @@ local function settle(a)
   a.clear = true
 end
 
--- recordFixed omits zeros, which keeps the account short.
-local function recordFixed(a, op)
-  if op.reports_fixed ~= true then
-    a.fixed = nil
-    return
-  end
-  a.fixed = a.fixed or {}
-  for _, i in ipairs(some(op.items)) do
-    a.fixed[i.b] = (i.fixed or 0) > 0 and i.fixed or nil
-  end
-end
-
 local function move(p, s, moves)
   local moved = {}
   for _, m in ipairs(moves) do
@@ -45,22 +33,50 @@ local function move(p, s, moves)
   return moved
 end
 
+-- endTurnsBefore ends the turns that precede that of the session at o.
+local function endTurnsBefore(p, o)
+  local al, t = allot(p), p.t
+  local u = al.usage
+  for x, unserved in pairs(al.turns) do
+    if unserved > (al.turns[o] or 0) then
+      set(p, x, AGE, 0)
+      setUsage(p, t[x], 0, u.base[x], t[x + DEMAND] - u.needs[x], 0, u.patience[x])
+    end
+  end
+end
+
 local function item(p, s, a, i)
-  local returned = i.ret or 0
+  local max = math.max
+  local returned, demand, age = i.ret or 0, max(i.dem or 0, 0), i.age or 0
+  local fixed, spare = max(i.fixed or 0, 0), math.min(max(i.spare or 0, 0), demand)
+  local unserved, patience = max(i.unserved or 0, 0), max(i.patience or 0, 0)
   local o = of(p, s)
-  set(p, o, HELD, math.max(p.t[o + HELD] - math.max(returned, 0), 0))
-  set(p, o, DEMAND, math.max(i.dem or 0, 0))
-  set(p, o, AGE, i.age or 0)
+  set(p, o, HELD, max(p.t[o + HELD] - max(returned, 0), 0))
+  set(p, o, DEMAND, demand)
+  set(p, o, AGE, age)
+  if demand > 0 or age > 0 then setUsage(p, s, age, fixed, spare, unserved, patience) end
   local moved
   if i.moves and i.moves ~= null then
     moved = move(p, s, i.moves)
     o = place(p, s)
   end
-  local al = allot(p, s)
+  if i.overtakes == true then endTurnsBefore(p, o) end
+  local al = allot(p)
+  -- The scripts of 0.19.0 read fixed slots from the account, and would take spare
+  -- slots for needed ones.
+  local besideOlder = al.tight and al.usage.olderCompetes
+  a.fixed[p.name] = besideOlder and fixed > 0 and fixed or nil
+  if besideOlder and spare > 0 then
+    set(p, o, DEMAND, demand - spare)
+    spare = 0
+    setUsage(p, s, age, fixed, spare, unserved, patience)
+    al = allot(p)
+  end
   local granted = l.open and a.clear and p.t[o + DECLARED] >= 0 and grant(p, al, o, i.ahead or 0) or 0
   if granted > 0 then
     set(p, o, HELD, p.t[o + HELD] + granted)
-    al = allot(p, s)
+    al = allot(p, al.usage)
+    if unserved > 0 then setUsage(p, s, age, fixed, spare, 0, patience) end
   end
   return answer(p, al, o, returned > 0, moved)
 end
@@ -83,7 +99,7 @@ return main(function(op)
     return last or '{"status":""}'
   end
   a.seq, a.pins, a.forgets = op.seq, some(op.pins), op.forgets == true
-  recordFixed(a, op)
+  a.fixed = a.fixed or {}
   a.ack = math.max(a.ack, math.min(op.ack, l.version))
   settle(a)
   local said, names = {}, {}
@@ -107,6 +123,9 @@ return main(function(op)
   return out
 end, function(op)
   local fields = {'a:' .. op.session}
-  for _, i in ipairs(some(op.items)) do fields[#fields + 1] = 'b:' .. i.b end
+  for _, i in ipairs(some(op.items)) do
+    fields[#fields + 1] = 'b:' .. i.b
+    fields[#fields + 1] = 'u:' .. i.b
+  end
   return fields
 end)
