@@ -42,7 +42,7 @@ func (s *Server) WatchMembership(lapsed func() bool) {
 func (s *Server) HoldOf(who Client) string {
 	st, _ := (*serverGate)(s).checkedState()
 	_, stranded := st.stranded(who)
-	if why := cmp.Or(st.waitReason(&gate.Client{User: who.User, UserAlias: who.UserAlias, App: who.App, Database: who.Database}), stranded); why != "" || st.serving == nil {
+	if why := cmp.Or(st.waitReason(&gate.Client{User: who.User, UserAlias: who.UserAlias, App: who.App, Server: who.Server, Database: who.Database}), stranded); why != "" || st.serving == nil {
 		return why
 	}
 	return pausesUnknown
@@ -78,6 +78,8 @@ func LoginOf(p Pause) (who Client) {
 		who.Database = p.Name
 	case PauseUser:
 		who.User = p.Name
+	case PauseServerName:
+		who.Server = p.Name
 	case PauseApplication:
 		who.App = p.Name
 	}

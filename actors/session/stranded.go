@@ -36,18 +36,21 @@ func (r *Routing) Strands(who Client, tenant Pause, home Home) string {
 	to := cmp.Or(route(who.Database), who.Bucket)
 	switch {
 	case tenant.Kind == PauseDatabase && !gate.SameName(tenant.Name, who.Database),
-		tenant.Kind == PauseUser && route("") != to, // a database with its own route does not move with a user
+		tenant.Kind != PauseDatabase && route("") != to, // a database with its own route does not move with a user or a server name
 		!r.isFormerHome(to, who, home):
 		return ""
 	}
 	return fmt.Sprintf("%v belongs on bucket %s, but this node routes application %q of user %q to bucket %s", tenant, home.Bucket, who.App, who.User, to)
 }
 
-// stranded calls Routing.Strands for each moved tenant that the client belongs to by database, user or
-// user alias. It returns the first tenant for which the client is stranded, with the message. The
+// stranded calls Routing.Strands for each moved tenant that the client belongs to by database, user, user
+// alias or server name. It returns the first tenant for which the client is stranded, with the message. The
 // message is "" if the client is not stranded.
 func (st *gateState) stranded(who Client) (Pause, string) {
-	for _, tenant := range [...]Pause{{Kind: PauseDatabase, Name: who.Database}, {Kind: PauseUser, Name: who.User}, {Kind: PauseUser, Name: who.UserAlias}} {
+	for _, tenant := range [...]Pause{
+		{Kind: PauseDatabase, Name: who.Database}, {Kind: PauseUser, Name: who.User}, {Kind: PauseUser, Name: who.UserAlias},
+		{Kind: PauseServerName, Name: ServerHost(who.Server)},
+	} {
 		if home, moved := st.home(tenant); moved {
 			if why := st.routing.Strands(who, tenant, home); why != "" {
 				return tenant, why

@@ -137,5 +137,7 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 // Subject describes the client for matching against pauses and moves. Any goroutine may call it.
 func (g *Pass) Subject() gate.Client {
 	h := g.conn.loadHandshake()
-	return gate.Client{User: h.user, UserAlias: h.userAlias(), App: h.app, Address: g.conn.parsedIP(), Database: h.database, Others: g.loadPlaces().all}
+	return gate.Client{
+		User: h.user, UserAlias: h.userAlias(), App: h.app, Server: h.serverName(), Address: g.conn.parsedIP(), Database: h.database, Others: g.loadPlaces().all,
+	}
 }

@@ -66,6 +66,13 @@ func (h *handshake) userAlias() string {
 	return h.names.Value().userAlias
 }
 
+func (h *handshake) serverName() string {
+	if !h.hasLogin {
+		return ""
+	}
+	return h.names.Value().server
+}
+
 // Greeting is the outcome of a client's handshake, which may have failed.
 type Greeting struct {
 	Login    *tds.Login7  // nil if none arrived

@@ -17,6 +17,7 @@ type Kind string
 const (
 	Database    Kind = "database"
 	User        Kind = "user"
+	ServerName  Kind = "server_name"
 	Application Kind = "application"
 	Address     Kind = "address"
 )
@@ -35,6 +36,19 @@ func (p Pause) Key() Pause {
 		return Pause{Address, network.String()}
 	}
 	return Pause{p.Kind, fold(p.Name)}
+}
+
+// ServerHost returns the host in a login's server name, which may carry a protocol,
+// an instance and a port: tcp:host\instance,port. FreeTDS's ODBC driver sends a
+// zero in place of the comma.
+func ServerHost(s string) string {
+	if proto, rest, ok := strings.Cut(s, ":"); ok && strings.EqualFold(proto, "tcp") {
+		s = rest
+	}
+	if i := strings.IndexAny(s, ",\\\x00"); i >= 0 {
+		s = s[:i]
+	}
+	return s
 }
 
 // Network returns the addresses of an Address pause. ok is false if it names none.
@@ -62,14 +76,15 @@ func SameName(a, b string) bool {
 type Client struct {
 	User, App string
 	UserAlias string // another spelling of User, or empty
+	Server    string // the server name of the login, as the client has sent it
 	Address   netip.Addr
 	Database  string  // the database that the login names
 	Others    []Place // the login's default database, and those that the client has entered with USE
 }
 
-// Tenants returns the databases and the user of a client, each in the form of a Pause.
+// Tenants returns the databases, the user and the server name of a client, each in the form of a Pause.
 func (c *Client) Tenants() []Pause {
-	all := []Pause{{Database, c.Database}, {User, c.User}}
+	all := []Pause{{Database, c.Database}, {User, c.User}, {ServerName, ServerHost(c.Server)}}
 	if c.UserAlias != "" {
 		all = append(all, Pause{User, c.UserAlias})
 	}
@@ -134,7 +149,7 @@ func (s *Set) each(c *Client, yield func(Pause) bool) {
 	if s.Empty() {
 		return
 	}
-	for _, key := range [...]Pause{{Database, c.Database}, {User, c.User}, {User, cmp.Or(c.UserAlias, c.User)}, {Application, c.App}} {
+	for _, key := range [...]Pause{{Database, c.Database}, {User, c.User}, {User, cmp.Or(c.UserAlias, c.User)}, {Application, c.App}, {ServerName, ServerHost(c.Server)}} {
 		if !slices.Contains(s.kinds, key.Kind) {
 			continue
 		}

@@ -18,9 +18,11 @@ func (n *Node) attachPauses() error {
 	o := pause.Options{
 		Sessions: n.sessions, Fleet: n.fleet, Log: n.log.Audit(),
 		Vacate: func(database string) { n.vacateLocally(fleet.Vacancy{Address: everyServer, Database: database}) }, KeepVacant: n.keepVacant,
-		FindDatabase: func(name string) (bool, string) { return n.routing.Table().FindDatabase(name) },
-		FindUser:     func(name string) (bool, string) { return n.routing.Table().FindUser(name) },
-		Explain:      func(who session.Client) (configs.RoutedBy, string) { return n.routing.Table().Explain(who) },
+		FindDatabase:   func(name string) (bool, string) { return n.routing.Table().FindDatabase(name) },
+		FindUser:       func(name string) (bool, string) { return n.routing.Table().FindUser(name) },
+		FindServerName: func(name string) (bool, string) { return n.routing.Table().FindServerName(name) },
+		DirectoryUse:   func(bucket string) (configs.DirectoryKey, bool) { return n.routing.Table().DirectoryUse(bucket) },
+		Explain:        func(who session.Client) (configs.RoutedBy, string) { return n.routing.Table().Explain(who) },
 	}
 	if n.fleet.Alone() {
 		o.Store = n.stateFile(name + ".pauses")

@@ -48,6 +48,35 @@ func (t *Table) FindUser(name string) (found bool, nearest string) {
 	return t.findInDirectory(name, nil)
 }
 
+// FindServerName is like FindDatabase, for the server name of a login. A bucket's id counts as one.
+func (t *Table) FindServerName(name string) (found bool, nearest string) {
+	c := t.Router.Config()
+	var names []string
+	for _, b := range c.Buckets {
+		names = append(names, b.ID)
+	}
+	for _, route := range c.Routes {
+		if strings.Trim(route.ServerName, "*") != "" {
+			names = append(names, route.ServerName)
+		}
+	}
+	if slices.ContainsFunc(names, func(s string) bool { return configs.Route{ServerName: s}.Matches(configs.Login{ServerName: name}) }) {
+		return true, ""
+	}
+	if t.Directory != nil && c.Directory.Key == configs.DirectoryByServerName {
+		return t.findInDirectory(name, names)
+	}
+	return false, configs.Nearest(name, names)
+}
+
+// DirectoryUse returns the directory's key, and whether it maps any name to a bucket. The key is "" without a directory.
+func (t *Table) DirectoryUse(bucket string) (key configs.DirectoryKey, used bool) {
+	if t.Directory == nil {
+		return "", false
+	}
+	return t.Router.Config().Directory.Key, t.Mapping().Count(bucket) > 0
+}
+
 // findInDirectory looks a name up in the directory. If the name is not there, the second result is
 // the most similar name. The candidates are the directory's names and those in the "others" slice.
 func (t *Table) findInDirectory(name string, others []string) (found bool, nearest string) {

@@ -27,7 +27,7 @@ func (c unpausedClients) Census(_ context.Context, s Scope, everywhere bool) Cen
 func hostsConfig(text string) *configs.Config {
 	text, off := strings.CutPrefix(strings.TrimSpace(text), "off")
 	c := *tableOf(text).Router.Config()
-	c.ConfirmNewHosts = !off
+	c.ConfirmRedirects, c.ConfirmNewHosts = false, !off
 	return &c
 }
 

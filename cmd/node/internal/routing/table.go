@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
@@ -73,18 +74,8 @@ func Login(l *tds.Login7) configs.Login {
 	}
 }
 
-// ServerHost is the host in a login's server name, which may carry a protocol,
-// an instance and a port: tcp:host\instance,port. FreeTDS's ODBC driver sends a
-// zero in place of the comma.
-func ServerHost(s string) string {
-	if proto, rest, ok := strings.Cut(s, ":"); ok && strings.EqualFold(proto, "tcp") {
-		s = rest
-	}
-	if i := strings.IndexAny(s, ",\\\x00"); i >= 0 {
-		s = s[:i]
-	}
-	return s
-}
+// ServerHost is the host in a login's server name.
+func ServerHost(s string) string { return session.ServerHost(s) }
 
 // WithName returns a copy of l in which the field that key selects is set to name.
 func WithName(l configs.Login, key configs.DirectoryKey, name string) configs.Login {

@@ -11,12 +11,12 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 )
 
-// PAUSE and RESUME by database, user, application or address act on all nodes.
+// PAUSE and RESUME by database, user, server name, application or address act on all nodes.
 
 // pauseKinds maps each keyword or WHERE key that selects clients to its kind of pause.
 var pauseKinds = map[string]session.PauseKind{
 	"database": session.PauseDatabase, "user": session.PauseUser, "address": session.PauseAddress,
-	"application": session.PauseApplication, "app": session.PauseApplication,
+	"application": session.PauseApplication, "app": session.PauseApplication, "server_name": session.PauseServerName,
 }
 
 // pausesClients reports whether st is a PAUSE or RESUME of clients, such as PAUSE DATABASE sales,
@@ -74,7 +74,7 @@ func parsePause(st parsedStatement) (c pauseCommand, ok bool) {
 	switch {
 	case st.verb == "PAUSE" && len(rest) == 1 && !rest[0].is(","):
 		c.seconds, rest = rest, nil
-	case st.verb == "RESUME" && len(rest) == 2 && rest[0].is("TO") && (kind == session.PauseDatabase || kind == session.PauseUser):
+	case st.verb == "RESUME" && len(rest) == 2 && rest[0].is("TO") && kind != session.PauseApplication && kind != session.PauseAddress:
 		c.to, rest = rest[1:], nil
 	}
 	return c, kind != "" && len(rest) == 0
@@ -96,7 +96,7 @@ func (o *operator) pauseClients(st parsedStatement, a *session.ConsoleAnswer) (s
 	o.outcomes = nil
 	c, ok := parsePause(st)
 	if !ok {
-		return status.Table{}, badCommand("expected PAUSE DATABASE name [, name]... [seconds] [FORCE] or RESUME DATABASE name [, name]... [TO bucket] [FORCE], or the same with USER, APPLICATION or ADDRESS; quote a name that contains spaces or punctuation")
+		return status.Table{}, badCommand("expected PAUSE DATABASE name [, name]... [seconds] [FORCE] or RESUME DATABASE name [, name]... [TO bucket] [FORCE], or the same with USER, SERVER_NAME, APPLICATION or ADDRESS; quote a name that contains spaces or punctuation")
 	}
 	if len(c.names) > pause.MaxPauses {
 		return status.Table{}, badCommand("%s: nothing was changed, because the list has %d names, and the limit is %d", st.verb, len(c.names), pause.MaxPauses)
@@ -149,10 +149,10 @@ func (o *operator) forgetMoves(args []token) (status.Table, *refusal.Error) {
 	var tenant *session.Pause
 	switch {
 	case len(args) == 2 && args[0].is("ALL") && args[1].is("MOVES"):
-	case len(args) == 3 && args[0].is("MOVE") && wordIn(args[1], []string{"DATABASE", "USER"}):
+	case len(args) == 3 && args[0].is("MOVE") && wordIn(args[1], []string{"DATABASE", "USER", "SERVER_NAME"}):
 		tenant = &session.Pause{Kind: pauseKinds[strings.ToLower(args[1].text)], Name: args[2].text}
 	default:
-		return status.Table{}, badCommand("expected FORGET MOVE DATABASE name, FORGET MOVE USER name or FORGET ALL MOVES")
+		return status.Table{}, badCommand("expected FORGET MOVE DATABASE name, FORGET MOVE USER name, FORGET MOVE SERVER_NAME name or FORGET ALL MOVES")
 	}
 	n, err := o.status.Pauses.Forget(o.ctx, tenant, o.authorName())
 	if err != nil {

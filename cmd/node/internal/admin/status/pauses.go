@@ -26,13 +26,13 @@ func showPauses(_ context.Context, n *Node, _ Query) Table {
 }
 
 func showMoves(_ context.Context, n *Node, q Query) Table {
-	t := NewTable("database", "user", "bucket", "version:i", "moved_by", "moved_at", "routed_to", "problem")
+	t := NewTable("database", "user", "bucket", "version:i", "moved_by", "moved_at", "routed_to", "problem", "server_name")
 	for _, m := range n.Pauses.Moves() {
 		if q.Bucket != "" && m.Bucket != q.Bucket {
 			continue
 		}
 		who := session.LoginOf(m.Pause)
-		t.Add(who.Database, who.User, m.Bucket, m.Version, m.By, m.At.Format(time.RFC3339), m.Routed, m.Problem)
+		t.Add(who.Database, who.User, m.Bucket, m.Version, m.By, m.At.Format(time.RFC3339), m.Routed, m.Problem, who.Server)
 	}
 	t.keep(q.Where)
 	t.truncate(q.Rows)

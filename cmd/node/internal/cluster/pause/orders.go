@@ -94,6 +94,9 @@ func check(p session.Pause) error {
 	if _, ok := p.Network(); p.Kind == session.PauseAddress && !ok {
 		return fmt.Errorf("%q is not an IP address or a CIDR prefix", p.Name)
 	}
+	if host := session.ServerHost(p.Name); p.Kind == session.PauseServerName && host != p.Name {
+		return fmt.Errorf("a server name has no protocol, instance or port; write %q", host)
+	}
 	return nil
 }
 
@@ -137,12 +140,17 @@ var errInterrupted = errors.New("nothing was changed, because the command was in
 // routed now. RESUME later uses that bucket to detect a move. It stays "" if nodes disagree about a
 // database, or if the pause is not of a tenant.
 //
-// Pausing a database fails unless all nodes respond, because a move is safe only if all of them stop
+// Pausing a database or a server name fails unless all nodes respond, because a move is safe only if all of them stop
 // writing. Other pauses are useful even on only some nodes.
 func (p *Pauses) findSources(ctx context.Context, c Command, b batch) {
 	switch b[0].Kind {
-	case session.PauseDatabase:
-		s := survey{unresponsive: fleet.Failures(p.exchange(ctx, replyTimeout, b.pauses()).results)}
+	case session.PauseDatabase, session.PauseServerName:
+		a, find := p.exchange(ctx, replyTimeout, b.pauses()), p.o.FindDatabase
+		if b[0].Kind == session.PauseServerName {
+			a.requireServerNames()
+			find = p.o.FindServerName
+		}
+		s := survey{unresponsive: fleet.Failures(a.results)}
 		if s.unresponsive == "" {
 			s = p.survey(ctx, b.pauses(), true)
 		}
@@ -153,7 +161,7 @@ func (p *Pauses) findSources(ctx context.Context, c Command, b batch) {
 		for _, o := range b {
 			if s.disagreement(o.Pause) == nil { // if nodes disagree, one knows the name, and RESUME records its bucket
 				o.Source = s.routes[session.LoginOf(o.Pause)][0].bucket
-				p.checkName(o, c.Force, p.o.FindDatabase, func() bool { return len(s.clients[o.Pause]) > 0 })
+				p.checkName(o, c.Force, find, func() bool { return len(s.clients[o.Pause]) > 0 })
 			}
 		}
 	case session.PauseUser:
@@ -218,7 +226,7 @@ func (p *Pauses) begin(ctx context.Context, by string, b batch) error {
 		if !known || e.Resumed {
 			e = entry{Pause: o.Pause, By: by, At: now, From: o.Source}
 			newPauses++
-			if _, recorded := r.moves.home(o.Pause); !recorded && o.Kind == session.PauseDatabase {
+			if _, recorded := r.moves.home(o.Pause); !recorded && (o.Kind == session.PauseDatabase || o.Kind == session.PauseServerName) {
 				newMoves++
 			}
 		}

@@ -93,7 +93,7 @@ func (p *Pauses) localMoveProgress(pause entry, connected []session.Client) (g m
 		}
 		return by
 	}
-	g.Named = !slices.Contains([]configs.RoutedBy{configs.ByDefaultBucket, configs.ByOnlyBucket, configs.ByNothing}, explain(session.LoginOf(pause.Pause)))
+	g.Named = matchesName(explain(session.LoginOf(pause.Pause)))
 	for i, who := range slices.AppendSeq(slices.Clone(connected), maps.Keys(o.buckets)) {
 		by := explain(who)
 		to := p.o.Sessions.BucketOf(who)
@@ -107,13 +107,18 @@ func (p *Pauses) localMoveProgress(pause entry, connected []session.Client) (g m
 	return g
 }
 
+// matchesName reports whether a routing rule depends on a name in the login.
+func matchesName(by configs.RoutedBy) bool {
+	return by != configs.ByDefaultBucket && by != configs.ByOnlyBucket && by != configs.ByNothing
+}
+
 // mustMoveWith reports whether a login must follow a tenant to its new bucket. As in Routing.Strands, a login need
 // not if it is routed by its read-only intent, or belongs to another database.
 func (p *Pauses) mustMoveWith(tenant session.Pause, who session.Client, by configs.RoutedBy) bool {
 	plain := who
 	plain.ReadOnly = false
 	switch {
-	case tenant.Kind == session.PauseUser:
+	case tenant.Kind != session.PauseDatabase:
 		plain.Database = ""
 	case who.Database == "" && by == configs.ByDirectory: // the tenant is the login's default database
 	case configs.FoldName(who.Database) != configs.FoldName(tenant.Name):

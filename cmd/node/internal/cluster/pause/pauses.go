@@ -49,6 +49,10 @@ type Options struct {
 	FindDatabase func(name string) (found bool, nearest string)
 	// FindUser is like FindDatabase, for a user. Every user is found unless the directory is keyed by user.
 	FindUser func(name string) (found bool, nearest string)
+	// FindServerName is like FindDatabase, for the server name of a login.
+	FindServerName func(name string) (found bool, nearest string)
+	// DirectoryUse returns the directory's key, or "", and whether the directory maps a name to a bucket. It may be nil.
+	DirectoryUse func(bucket string) (key configs.DirectoryKey, used bool)
 	// Explain returns the kind of routing rule that chooses a login's bucket. If the login keeps that bucket only
 	// until an operator confirms a removal from the mapping, removed is the removed name.
 	Explain func(session.Client) (by configs.RoutedBy, removed string)

@@ -90,6 +90,8 @@ type exchangeReply struct {
 	// Why the node quarantines the tenant in exchangeRequest.About, if that tenant is not paused.
 	Held    string       `json:"held,omitempty"`
 	Buckets bucketOrders `json:"buckets,omitempty"` // as in exchangeRequest
+	// ServerNames means that the node enforces pauses of server names. Release 0.19.0 would only store them.
+	ServerNames bool `json:"server_names,omitempty"`
 }
 
 // stateReply is the reply to topicState, whose request is either empty or a state to merge.
@@ -107,7 +109,7 @@ func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) (
 	if err != nil {
 		return nil, err
 	}
-	reply := exchangeReply{Current: p.isCurrent()}
+	reply := exchangeReply{Current: p.isCurrent(), ServerNames: true}
 	r := p.adopt(ctx, news)
 	reply.Buckets = p.mergeBuckets(request.Buckets)
 	if home, moved := r.moves.home(request.About); moved {
@@ -200,6 +202,15 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 		results[i].Err = err
 	}
 	return a
+}
+
+// requireServerNames counts each node that cannot pause a server name as failed.
+func (a exchangeResults) requireServerNames() {
+	for i, r := range a.results {
+		if r.Err == nil && !a.replies[i].ServerNames {
+			a.results[i].Err = fleet.ErrOlderVersion
+		}
+	}
 }
 
 // peerCounts counts the other nodes by their result in an exchange.

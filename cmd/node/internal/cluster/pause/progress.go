@@ -127,6 +127,30 @@ func (g moveProgress) checkTarget(r *session.Routing, to string, nameArrived boo
 	return nil
 }
 
+// endTenant is like endIfMoveComplete, but also accepts a TO that nothing can confirm. That happens if the directory is
+// keyed by another kind of name than the pause, and none of the tenant's clients has connected, or FORCE is given. Such
+// a move is not recorded, because the tenant's name alone is routed elsewhere, and would be quarantined.
+func (p *Pauses) endTenant(c *resumePlan, o *Outcome, pause entry) (entry, session.Home, error) {
+	if c.To == "" || p.o.DirectoryUse == nil || len(c.survey.progress[o.Pause].Paths) > 0 || strings.EqualFold(c.To, c.routing.HomeOf(o.Pause).Bucket) {
+		return c.endIfMoveComplete(o.Pause, pause)
+	}
+	key, used := p.o.DirectoryUse(c.To)
+	by, _ := p.o.Explain(session.LoginOf(o.Pause))
+	if key == "" || string(key) == string(o.Kind) || matchesName(by) || !used && !c.Force {
+		return c.endIfMoveComplete(o.Pause, pause)
+	}
+	plan := *c
+	plan.To = ""
+	end, _, err := plan.endIfMoveComplete(o.Pause, pause)
+	if _, recorded := c.record.moves.home(o.Pause); !recorded {
+		end.Home = session.Home{}
+	}
+	if err == nil {
+		o.Warning = fmt.Sprintf("TO was not checked, because the directory is keyed by %s. To check and record a move, use PAUSE %s", key, strings.ToUpper(string(key)))
+	}
+	return end, session.Home{Bucket: c.To}, err
+}
+
 // endIfMoveComplete is like resumePlan.end, but also refuses a move if only some of the tenant's logins are rerouted.
 // With FORCE, survey.progress is empty, so these checks pass.
 func (c *resumePlan) endIfMoveComplete(name session.Pause, pause entry) (entry, session.Home, error) {

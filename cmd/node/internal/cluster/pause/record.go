@@ -13,9 +13,9 @@ type record struct {
 	moves  moves
 }
 
-// isTenant reports whether p selects a database or user. Moves are recorded only for those.
+// isTenant reports whether p selects a database, user or server name. Moves are recorded only for those.
 func isTenant(p session.Pause) bool {
-	return p.Kind == session.PauseDatabase || p.Kind == session.PauseUser
+	return p.Kind == session.PauseDatabase || p.Kind == session.PauseUser || p.Kind == session.PauseServerName
 }
 
 // merge combines two records. A tenant's RESUME has two effects: it ends the pause, and records the

@@ -76,8 +76,8 @@ func (p *Pauses) endPauses(ctx context.Context, c ResumeCommand, b batch) error 
 	var news []move
 	var homes []session.Home
 	for _, o := range b {
-		end, home, err := plan.endIfMoveComplete(o.Pause, entries[o.Key()])
 		o.Warning = plan.survey.progress[o.Pause].removalWarning()
+		end, home, err := p.endTenant(&plan, o, entries[o.Key()])
 		if why := unfinished[o.Pause]; why != "" && err == nil {
 			o.Warning, err = c.judgeUnfinished(why)
 		}

@@ -188,6 +188,9 @@ func (s survey) disagreement(pause session.Pause) error {
 		if who.User != "" {
 			login += fmt.Sprintf(" of user %q", who.User)
 		}
+		if pause.Kind == session.PauseServerName {
+			login = pause.String()
+		}
 		return fmt.Errorf("nodes disagree on where %s is routed: %s", login, strings.Join(parts, "; "))
 	}
 	return nil
