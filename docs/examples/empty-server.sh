@@ -13,7 +13,7 @@ usage: empty-server.sh [-b SIZE] [-w SECONDS] [-k KEY] [-u] FROM TO TENANTS COPY
   FLAG      flags for sluice console and sluice reload, such as --address
   -b        tenants per batch, from 1 to 100 (default 20)
   -w        how long a batch waits for open transactions (default 3)
-  -k        what the names are: database or user (default: directory.key)
+  -k        what the names are: database, user or server_name (default: directory.key)
   -u        also move databases that no mapping names and no client uses
 END
   exit 2
@@ -57,8 +57,8 @@ console "SHOW STATS $(list "$from"); SHOW STATS $(list "$to")" >/dev/null || exi
 # Pausing any other kind of name would leave the tenants running while they are copied.
 [[ -n $key ]] || key=$(console --format csv --columns key "SHOW ROUTE [any]" | tail -n 1)
 case $key in
-  database | user) kind=${key^^} ;;
-  *) say "cannot pause tenants by the key '$key'; only -k database and -k user are supported"; exit 2 ;;
+  database | user | server_name) kind=${key^^} ;;
+  *) say "cannot pause tenants by the key '$key'; use -k database, -k user or -k server_name"; exit 2 ;;
 esac
 
 # The progress file has the lines "unknown NAME", "copying NAME", "copied SINCE NAME" and "moved NAME".

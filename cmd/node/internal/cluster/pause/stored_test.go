@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session"
@@ -93,12 +92,9 @@ func TestReleasedPausesOfASingleNodeOpen(t *testing.T) {
 
 func TestReleasedPauseListOpens(t *testing.T) {
 	var log bytes.Buffer
-	list := droppedPauseLog{store: File("testdata/0.19.0/sluice-fleet-node-1.pause-list")}
-	if err := list.logDropped(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), nil); err != nil {
-		t.Fatal(err)
-	}
-	wantStoredPauses(t, list.saved, releasedPauses[2:])
-	if strings.Count(log.String(), "pause dropped") != 2 {
+	list := pauseList{store: File("testdata/0.19.0/sluice-fleet-node-1.pause-list")}
+	wantStoredPauses(t, list.restore(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), nil), releasedPauses[2:])
+	if log.Len() > 0 {
 		t.Errorf("the log is:\n%s", &log)
 	}
 }
