@@ -37,6 +37,7 @@ func startTwoServers(t *testing.T, mode configs.PoolingMode, to sandbox.Options,
 	w := &twoServers{t: t, from: nodetest.Server(t, sandbox.Options{ServerName: "OLD", Databases: []string{"app1", "app2", "logs"}}), to: nodetest.Server(t, to)}
 	w.change = func(c *configs.Config) {
 		c.Proxy.Pooling, c.DefaultBucket, c.Proxy.QueueTimeout = mode, "old", time.Minute
+		c.ConfirmRedirects = false // these tests show what clients see after an unpaused move; see startGuarded
 		if change != nil {
 			change(c)
 		}

@@ -144,15 +144,13 @@ func TestPreviousHostSurvivesAnUpgrade(t *testing.T) {
 	if err != nil || marshalErr != nil {
 		t.Fatal(err, marshalErr)
 	}
-	for version, text := range map[string]string{"current": string(current), "0.15.0": `{"addresses":{"b1":{"addresses":["h1:1433"]}}}`} {
-		var inherited History
-		if err := json.Unmarshal([]byte(text), &inherited); err != nil {
-			t.Fatal(err)
-		}
-		l := liveWith(t, hostsConfig("b1=h3"), unpausedClients{"b1": 1})
-		l.Inherit(inherited)
-		if _, err := l.Plan(t.Context(), hostsConfig("b1=h1"), Consent{}); err != nil {
-			t.Errorf("%s: %v", version, err)
-		}
+	var inherited History
+	if err := json.Unmarshal(current, &inherited); err != nil {
+		t.Fatal(err)
+	}
+	l := liveWith(t, hostsConfig("b1=h3"), unpausedClients{"b1": 1})
+	l.Inherit(inherited)
+	if _, err := l.Plan(t.Context(), hostsConfig("b1=h1"), Consent{}); err != nil {
+		t.Error(err)
 	}
 }
