@@ -18,7 +18,7 @@ type fleet struct {
 	dir       string
 	ports     *rig.PortPicker
 	redis     *redisd.Server // nil for a single node, and with realRedis
-	realRedis *rig.Redis     // nil unless the layout is thin
+	realRedis *rig.Redis     // nil unless the layout follows the AWS guide
 	standby   *standby       // nil without failover_hosts
 	shipped   rig.Settings   // nil unless the layout follows the AWS guide
 	nodes     []*node
@@ -56,7 +56,7 @@ func (f *fleet) startRedis(ctx context.Context, l layout) (address string, err e
 	switch {
 	case l.nodes <= 1 && !l.guide:
 		return "", nil
-	case l.thin: // slots move often, and the embedded Redis runs scripts far too slowly for that
+	case l.guide: // slots move often, and the embedded Redis runs scripts far too slowly for that
 		port, err := f.ports.Take()
 		if err != nil {
 			return "", err
@@ -91,7 +91,7 @@ func (f *fleet) launch(ctx context.Context, l layout) error {
 		return err
 	}
 	others, atOnce := f.nodes[1:], 1
-	if l.thin {
+	if l.guide {
 		atOnce = len(f.nodes)
 	}
 	return errors.Join(loop.Each(ctx, len(others), atOnce, func(i int) error { return others[i].launch(ctx) }), ctx.Err())

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"time"
 )
 
 // A guidePlan runs a working day with long edits on the configuration of docs/aws.md.
@@ -44,7 +43,7 @@ func guideVariants() []legacyVariant {
 		day.builtEvery = builtEvery
 		return legacyVariant{
 			name: name, flags: guideFlags + flags, drivers: []*legacyDriver{freeTDS(), jTDS()},
-			day: day, thin: &thinPlan{editTime: 30 * time.Second}, guide: &plan,
+			day: day, guide: &plan,
 		}
 	}
 	aiming := func(t guideTargets) guidePlan { return guidePlan{targets: t} }
@@ -156,3 +155,6 @@ func runGuide(ctx context.Context, v legacyVariant, dir string) (r guideResult, 
 	r.legacyResult, err = runLegacy(ctx, v, dir)
 	return r, err
 }
+
+// thirdFlags are a third of the nodes, connections and load of one bucket in a nine-node fleet.
+const thirdFlags = "--nodes 3 --connections 17 --tenants 833 --rate 139 "

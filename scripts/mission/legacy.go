@@ -18,23 +18,14 @@ type legacyVariant struct {
 	drivers []*legacyDriver // assigned to the programs in rotation
 	direct  bool
 
-	ownSchema, ownLogin bool // each program has its own
-	noDDL               bool // no scratch tables
-
 	day   *dayPlan   // nil unless the variant is a working day
-	thin  *thinPlan  // nil unless the variant has few slots per node
-	guide *guidePlan // nil unless the variant follows the AWS guide; it then also has day and thin
+	guide *guidePlan // nil unless the variant follows the AWS guide; it then also has day
 }
 
-// noDDLSuffix ends the name of a variant with noDDL, if the next variant is the same with DDL.
-const noDDLSuffix = "-no-ddl"
-
 func (v legacyVariant) layout() layout {
-	inspect := v.day != nil && v.day.inspect || v.thin != nil && v.thin.inspect
 	return layout{
-		nodes: v.nodes, console: true, ownSchema: v.ownSchema, ownLogin: v.ownLogin, serverTLS: v.ownLogin || v.guide != nil && !v.direct,
-		bucketLogin: v.day != nil || inspect, inspect: inspect,
-		thin: v.thin != nil, guide: v.guide != nil, editedAccounts: v.longEdits(),
+		nodes: v.nodes, console: true, serverTLS: v.guide != nil && !v.direct,
+		bucketLogin: v.day != nil, inspect: v.day != nil && v.day.inspect, guide: v.guide != nil, editedAccounts: v.longEdits(),
 	}
 }
 
@@ -49,9 +40,6 @@ func (v legacyVariant) loadOptions() options {
 
 // legacyFlags are the defaults of all legacy variants.
 const legacyFlags = "--warm-up 5s --duration 30s "
-
-// schemaFlags let a new node finish its first catalog scans of 100,000 objects before the measurement.
-const schemaFlags = "--warm-up 15s "
 
 func mixedLegacyDrivers() []*legacyDriver {
 	return []*legacyDriver{microsoftODBC(), freeTDS(), microsoftODBC(), jTDS()}
@@ -69,17 +57,11 @@ func legacyVariants() []legacyVariant {
 		{name: "legacy-three-nodes", flags: "--nodes 3", drivers: mixedLegacyDrivers()},
 		{name: "legacy-three-nodes-7.4", flags: "--nodes 3", drivers: tds74},
 		{name: "legacy-three-nodes-7.1", flags: "--nodes 3", drivers: tds71},
-		{name: "legacy-schemas" + noDDLSuffix, flags: schemaFlags, drivers: tds74, ownSchema: true, noDDL: true},
-		{name: "legacy-schemas", flags: schemaFlags, drivers: tds74, ownSchema: true},
-		{name: "legacy-schemas-three-nodes" + noDDLSuffix, flags: schemaFlags + "--nodes 3", drivers: tds74, ownSchema: true, noDDL: true},
-		{name: "legacy-schemas-three-nodes", flags: schemaFlags + "--nodes 3", drivers: tds74, ownSchema: true},
-		// At the full rate, the handshakes of the node and the server would saturate two cores.
-		{name: "legacy-logins", flags: "--rate 150 --duration 20s", drivers: tds74, ownLogin: true},
 	}
 }
 
 func (v legacyVariant) selectedBy(name string) bool {
-	return name == v.name || name+noDDLSuffix == v.name || name == allLegacy
+	return name == v.name || name == allLegacy
 }
 
 func isLegacyName(name string) bool {
@@ -120,9 +102,6 @@ func measureLegacy(ctx context.Context, o options, selected []legacyVariant, dir
 		r, err := runLegacy(ctx, v, dir)
 		if err != nil {
 			return errors.Join(append(failed, fmt.Errorf("%s: %w", v.name, err))...)
-		}
-		if i := slices.IndexFunc(results, func(other legacyResult) bool { return other.name == v.name+noDDLSuffix }); i >= 0 {
-			r.p99WithoutDDL = results[i].othersP99()
 		}
 		results = append(results, r)
 		fmt.Println(r.text(results[0]))

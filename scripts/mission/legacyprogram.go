@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/scripts/rig"
@@ -46,12 +45,7 @@ type program struct {
 	openBrowse bool      // the rest of a result is unread
 }
 
-// sqlf formats a statement or a name for the program's schema.
-func (p *program) sqlf(format string, args ...any) string {
-	return inSchema(p.schema, fmt.Sprintf(format, args...))
-}
-
-func (p *program) pageText(first int) string { return p.sqlf(selectPage, first, first+pageRows-1) }
+func (p *program) pageText(first int) string { return fmt.Sprintf(selectPage, first, first+pageRows-1) }
 
 // connect opens the program's connection, and logs in before the deadline.
 func (p *program) connect(deadline time.Time) error {
@@ -130,7 +124,7 @@ func (p *program) prepare(id int) error {
 	if p.requests.prepareExecutes {
 		rows = 1
 	}
-	r, err := p.read(p.requests.prepare(inSchema(p.schema, selectAccount), id), id, rows)
+	r, err := p.read(p.requests.prepare(selectAccount, id), id, rows)
 	if err != nil {
 		return err
 	}
@@ -188,17 +182,17 @@ func (p *program) abandonEdit(id int) error {
 
 // lock reads a record under UPDLOCK, and returns the request that increments its balance.
 func (p *program) lock(id int) (update message, err error) {
-	r, err := p.read(batchMessage(p.sqlf(lockAccount, id)), id, 1)
+	r, err := p.read(batchMessage(fmt.Sprintf(lockAccount, id)), id, 1)
 	if err != nil {
 		return nil, err
 	}
-	return batchMessage(p.sqlf(updateAccount, r.records[0].balance+1, id)), nil
+	return batchMessage(fmt.Sprintf(updateAccount, r.records[0].balance+1, id)), nil
 }
 
 // post calls a procedure that adds 1 to a balance, and commits.
 func (p *program) post(id, procedure int) error {
 	return p.expected.increment(id, func() error {
-		if _, err := p.read(rpcMessage(tds.RPCHeader{Name: p.sqlf(postProcedure, procedure)}, intParam(id)), id, 1); err != nil {
+		if _, err := p.read(rpcMessage(tds.RPCHeader{Name: fmt.Sprintf(postProcedure, procedure)}, intParam(id)), id, 1); err != nil {
 			return err
 		}
 		return p.sendAll(p.requests.commit)
@@ -207,9 +201,9 @@ func (p *program) post(id, procedure int) error {
 
 // useScratchTable copies a page to a new permanent table, reads the table and drops it.
 func (p *program) useScratchTable(first int) error {
-	table := p.sqlf("dbo.scratch_%06d", p.id)
+	table := fmt.Sprintf("dbo.scratch_%06d", p.id)
 	check := p.expected.beginRead(first, pageRows)
-	err := p.sendAll(append(p.createScratchTable(table), batchMessage("INSERT "+table+" "+p.pageText(first)), p.requests.commit)...)
+	err := p.sendAll(batchMessage("CREATE TABLE "+table+" "+accountColumns), batchMessage("INSERT "+table+" "+p.pageText(first)), p.requests.commit)
 	if err != nil {
 		return err
 	}
@@ -217,16 +211,6 @@ func (p *program) useScratchTable(first int) error {
 		return err
 	}
 	return p.sendAll(batchMessage("DROP TABLE "+table), p.requests.commit)
-}
-
-// createScratchTable returns the DDL for a scratch table. In a tenant's own schema, the table has a
-// default and an index.
-func (p *program) createScratchTable(table string) []message {
-	create := "CREATE TABLE " + table + " " + accountColumns
-	if p.schema == "dbo" {
-		return []message{batchMessage(create)}
-	}
-	return []message{batchMessage(strings.TrimSuffix(create, ")") + " DEFAULT 0)"), batchMessage("CREATE INDEX by_name ON " + table + " (name)")}
 }
 
 // A recordSet is a response with its decoded rows.

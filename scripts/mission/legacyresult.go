@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/tds"
 )
@@ -31,10 +32,6 @@ type legacyResult struct {
 	peak        int
 	updates     updateCheck
 	advice      advice // only for the variants of the AWS guide
-
-	tenancy               tenancyCounts // of the whole run
-	handshakes, abandoned int           // connections to the server, and those without a login
-	p99WithoutDDL         float64       // othersP99 of the same variant without DDL; 0 if there is none
 
 	dayCounts dayCounts
 
@@ -129,7 +126,7 @@ func (r legacyResult) latencyOf(name string, v tds.Version, direct legacyResult)
 		return []figure{own, relative}
 	}
 	own.value = fmt.Sprintf("%.1f", r.median(v))
-	if !r.direct && !r.ownLogin {
+	if !r.direct {
 		relative.value = r.againstTarget(r.median(v)/direct.median(v), targetOf(v).latency, true)
 	}
 	return []figure{own, relative}
@@ -189,14 +186,14 @@ func (r legacyResult) overhead() []figure {
 		{"Server messages per call", fmt.Sprintf("%.2f", m.messagesPerCall())},
 		{"Server logins per 1,000 calls", pooled(fmt.Sprintf("%.1f", 1000*m.perCall(float64(r.last.logins-r.first.logins))))},
 		{"Node CPU per call (ms)", pooled(fmt.Sprintf("%.2f", m.cpuPerCall()))},
-		{"Extra round trips waited for per call", pooled(r.againstTarget(m.perCall(float64(sumContaining(trips, ""))), target.roundTrips, oneVersion && !r.ownLogin))},
+		{"Extra round trips waited for per call", pooled(r.againstTarget(m.perCall(float64(sumContaining(trips, ""))), target.roundTrips, oneVersion))},
 		{"Their purposes", strings.Join(purposes, ", ")},
 	}
 }
 
 // text returns a result for the terminal.
 func (r legacyResult) text(direct legacyResult) string {
-	return figureText(r.name, slices.Concat(r.correctness(), r.latency(direct), r.overhead(), r.schemaFigures(), r.loginFigures()))
+	return figureText(r.name, slices.Concat(r.correctness(), r.latency(direct), r.overhead()))
 }
 
 func figureText(name string, figures []figure) string {
@@ -232,14 +229,14 @@ func legacyTable[R interface{ variantName() string }](results []R, row func(R) [
 // legacySection returns the part of the page about the legacy workload. The first result is the direct run.
 func legacySection(o options, results []legacyResult) string {
 	direct := results[0]
-	return strings.Join(append([]string{
+	return strings.Join([]string{
 		fmt.Sprintf("This is a model of desktop programs without lock tables. %d programs stay connected to one database with one login, "+
 			"and share `max_connections: %d` in transaction pooling. Autocommit is off. They do not commit after a read, and never reset, retry or reconnect. "+
 			"They offer %g calls per second: 70%% reads by batch, prepared statement or cursor, 15%% edits under `UPDLOCK`, and 15%% procedures that write. "+
 			"One call in each second creates and drops a scratch table.", direct.tenants, direct.connections, direct.rate),
 		"Half of the programs send the requests of Microsoft's ODBC driver (TDS 7.4), and a quarter each those of FreeTDS and jTDS (TDS 7.1). " +
 			"In a variant whose name ends with a TDS version, all programs use that version. `legacy-direct` runs without Sluice.",
-		fmt.Sprintf("Each variant warms up for %v, or longer with a schema per tenant, and is measured for %v. The emulated server adds %v to %v to each round trip and %v to each login; "+
+		fmt.Sprintf("Each variant warms up for %v and is measured for %v. The emulated server adds %v to %v to each round trip and %v to each login; "+
 			"it is not Microsoft SQL Server. [scripts/mission](../../scripts/mission/README.md#legacy-workload) explains the method and the checks.",
 			direct.warmUp, direct.duration, minMessageTime, maxMessageTime, direct.loginTime),
 		provenance(o),
@@ -250,5 +247,16 @@ func legacySection(o options, results []legacyResult) string {
 		fmt.Sprintf("An extra round trip is a request that Sluice itself sends to the server. The target is that a call waits for at most %g of them on average with TDS 7.4, and %g with TDS 7.1.",
 			targetOf(tds.V74).roundTrips, targetOf(tds.V71).roundTrips),
 		legacyTable(results, legacyResult.overhead),
-	}, tenancyParagraphs(results)...), "\n\n") + "\n"
+	}, "\n\n") + "\n"
+}
+
+// noTarget is a target that sets no limit.
+const noTarget = -1
+
+// slowCall is the latency above which a call counts as slow.
+const slowCall = time.Second
+
+func countSlowCalls(sorted []time.Duration) int {
+	quick, _ := slices.BinarySearch(sorted, slowCall+1)
+	return len(sorted) - quick
 }

@@ -65,11 +65,7 @@ func runLegacy(ctx context.Context, v legacyVariant, dir string) (_ legacyResult
 	}
 	r.disconnects = r.watch.counts()
 	r.updates = expected.verify(engine)
-	r.tenancy = engine.tenancyCounts()
-	stats := server.Stats()
-	r.peak = stats.PeakConnections
-	r.handshakes = stats.TotalConnections
-	r.abandoned = stats.TotalConnections - stats.TotalLogins - stats.FailedLogins
+	r.peak = server.Stats().PeakConnections
 	return r.legacyResult, err
 }
 
@@ -169,12 +165,10 @@ func (r *legacyRun) callsWithScratchTables(ctx context.Context) workload {
 	scratch := scratchCalls(schedule(r.loadOptions()))
 	return workload{call: func(t *tenant, c call) error {
 		p := r.programs[t.id]
-		return r.engine.waits.during(p.user, func() error {
-			if scratch[c] && !r.noDDL {
-				return p.useScratchTable(p.randomAccount())
-			}
-			return p.perform(ctx, c)
-		})
+		if scratch[c] {
+			return p.useScratchTable(p.randomAccount())
+		}
+		return p.perform(ctx, c)
 	}}
 }
 
@@ -193,7 +187,7 @@ func (r *legacyRun) offer(ctx context.Context, w workload) (err error) {
 		l := load{o, w, tenants, r.byVersion[version], start}
 		wg.Go(func() { l.offer(ctx) })
 	}
-	for _, task := range []func(context.Context, time.Time) error{r.runEditsAndOutage, r.injectFaults, r.runOperator, r.sampleConnections} {
+	for _, task := range []func(context.Context, time.Time) error{r.runEdits, r.injectFaults, r.runOperator, r.sampleConnections} {
 		ended := make(chan error, 1)
 		go func() { ended <- task(ctx, start) }()
 		defer func() { err = errors.Join(err, <-ended) }()
@@ -223,7 +217,7 @@ func (r *legacyRun) countersAt(ctx context.Context, start time.Time, at time.Dur
 	nodes, err := r.fleet.metrics(ctx)
 	return counters{
 		at: at, messages: s.Requests, logins: s.TotalLogins, bucketLogins: bucketLogins,
-		nodes: nodes, cpu: r.cpuTimes(), tenancy: r.engine.tenancyCounts(),
+		nodes: nodes, cpu: r.cpuTimes(),
 	}, err
 }
 

@@ -20,9 +20,6 @@ import (
 type legacyEngine struct {
 	*tsql.Engine
 	accounts []accountRow
-	schema   string         // of the objects in the embedded engine
-	schemas  *tenantSchemas // nil unless each tenant has its own
-	waits    loginWaits
 	requests *requestLog // nil unless the layout follows the AWS guide
 	// inspected means that pool.inspect_transactions is on, so a node may query the embedded engine's locks.
 	inspected bool
@@ -38,7 +35,7 @@ type accountRow struct {
 }
 
 // legacyObjects returns the batches that create the database's objects and rows.
-func legacyObjects(schema string, accounts int) []string {
+func legacyObjects(accounts int) []string {
 	batches := []string{"CREATE TABLE dbo.accounts " + accountColumns}
 	for id := range accounts {
 		batches = append(batches, fmt.Sprintf("INSERT dbo.accounts VALUES (%d, N'%s', 0)", id, accountName(id)))
@@ -49,14 +46,7 @@ SET NOCOUNT ON;
 IF @amount <> 0 UPDATE dbo.accounts SET balance = balance + @amount WHERE id = @id;
 `+selectAccount, i, "@id"))
 	}
-	if schema == "dbo" {
-		return batches
-	}
-	for i, batch := range batches {
-		batches[i] = inSchema(schema, batch)
-	}
-	// The procedure in dbo shows the nodes that several schemas contain code.
-	return append([]string{"CREATE SCHEMA " + schema, "CREATE PROCEDURE dbo.version AS SELECT 1"}, batches...)
+	return batches
 }
 
 func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Server, *legacyEngine, error) {
@@ -66,13 +56,9 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 	for id := range accounts {
 		accounts[id].lock = make(chan struct{}, 1)
 	}
-	e := &legacyEngine{accounts: accounts, schema: "dbo", inspected: l.inspect, workTime: o.workTime}
-	if l.ownSchema {
-		e.schema = templateSchema
-		e.schemas = newTenantSchemas(o.tenants)
-	}
+	e := &legacyEngine{accounts: accounts, inspected: l.inspect, workTime: o.workTime}
 	config := serverOptions(o, l)
-	inner, err := newDatabases(ctx, config.Databases, map[string][]string{database: legacyObjects(e.schema, len(accounts))})
+	inner, err := newDatabases(ctx, config.Databases, map[string][]string{database: legacyObjects(len(accounts))})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,10 +70,6 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 	config.Link.Set(sandbox.Shape{Delay: (maxMessageTime + minMessageTime) / 4, Jitter: (maxMessageTime - minMessageTime) / 4})
 	if l.serverTLS { // the nodes encrypt; if the server forced that, they would reject the programs, which do not
 		config.Encryption = sandbox.EncryptionOn
-	}
-	if l.ownLogin {
-		config.Link.Set(sandbox.Shape{Delay: loginsRoundTrip / 2})
-		config.OnLogin7 = e.waits.record
 	}
 	if l.guide {
 		e.requests = &requestLog{bySPID: map[int][]serverRequest{}}
@@ -108,9 +90,6 @@ func (e *legacyEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.Engine
 		return nil, err
 	}
 	session := &legacySession{Session: s, engine: e, locked: map[int64]int64{}}
-	if e.schemas != nil {
-		return schemaSession{session, e.schemas}, nil
-	}
 	if e.requests != nil {
 		return loggedSession{session, spid}, nil
 	}
@@ -135,7 +114,7 @@ func (s *legacySession) work(ctx context.Context, rowsBefore int) {
 
 // matches reports whether text has the given format, and stores its numbers.
 func (s *legacySession) matches(text, format string, numbers ...any) bool {
-	_, err := fmt.Sscanf(text, inSchema(s.engine.schema, format), numbers...)
+	_, err := fmt.Sscanf(text, format, numbers...)
 	return err == nil
 }
 
@@ -161,7 +140,7 @@ func (s *legacySession) update(ctx context.Context, id, balance int64, sink tsql
 		s.locked[id] = balance
 		// Like the UPDATE, this read begins an implicit transaction and sets @@ROWCOUNT to 1.
 		changes := changeSink{to: sink}
-		err := s.Session.Run(ctx, inSchema(s.engine.schema, fmt.Sprintf(lockAccount, id)), &changes)
+		err := s.Session.Run(ctx, fmt.Sprintf(lockAccount, id), &changes)
 		const cmdUpdate = 0xC5
 		sink.Done(tsql.Done{CurCmd: cmdUpdate, Count: 1, HasCount: true})
 		return errors.Join(err, changes.err)
@@ -192,7 +171,7 @@ func (s *legacySession) showLock(ctx context.Context, id int64, sink tsql.Sink) 
 		return nil
 	}
 	changes := changeSink{to: sink}
-	err := s.Session.Run(ctx, inSchema(s.engine.schema, fmt.Sprintf(lockAccount, id)), &changes)
+	err := s.Session.Run(ctx, fmt.Sprintf(lockAccount, id), &changes)
 	return errors.Join(err, changes.err)
 }
 

@@ -39,22 +39,18 @@ func measure(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	thin, err := selectThin(o)
-	if err != nil {
-		return err
-	}
 	dir, cleanUp, err := rig.WorkDir(o.keep, "mission")
 	if err != nil {
 		return err
 	}
 	defer cleanUp()
-	pooled := len(guide)+len(legacy)+len(days)+len(thin)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct })
+	pooled := len(guide)+len(legacy)+len(days)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct })
 	if o.sluice == "" && pooled {
 		if o.sluice, err = rig.Build(ctx, dir, false); err != nil {
 			return err
 		}
 	}
-	failed := []error{measureGuide(ctx, o, guide, dir), measureLegacy(ctx, o, legacy, dir), measureDays(ctx, o, days, dir), measureThin(ctx, o, thin, dir)}
+	failed := []error{measureGuide(ctx, o, guide, dir), measureLegacy(ctx, o, legacy, dir), measureDays(ctx, o, days, dir)}
 	// finish writes a section as soon as it is measured, so that a later error does not lose it.
 	finish := func(heading, text string) { failed = append(failed, writeSection(o, heading, text)) }
 	check := func(name string, f faults) {

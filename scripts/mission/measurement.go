@@ -65,7 +65,6 @@ type counters struct {
 	bucketLogins                     int // those of logins that used the bucket's login
 	nodes                            rig.Metrics
 	cpu                              cpuTimes
-	tenancy                          tenancyCounts
 	locks                            lockWaits // with --lock-times
 }
 

@@ -56,7 +56,7 @@ func (f *fleet) addNode(o options, l layout, redisAddress string, serverPort int
 		}
 		n.JoinFleet(redisAddress, first)
 	}
-	if witnesses := []string{nodeName(0), nodeName(1), nodeName(2)}; l.thin && l.nodes >= len(witnesses) {
+	if witnesses := []string{nodeName(0), nodeName(1), nodeName(2)}; l.guide && l.nodes >= len(witnesses) {
 		n.Settings["limits.witnesses"] = witnesses
 	} else {
 		delete(n.Settings, "limits.witnesses") // the shipped file names three

@@ -55,7 +55,7 @@ func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("mission", flag.ContinueOnError)
 	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
 	f.StringVar(&o.nodeFlags, "node-flags", "", "additional flags for the node")
-	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allLegacy+", "+allDay+", "+allThin+", "+allRealistic+" or "+allSimple+" (default: all)")
+	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allLegacy+", "+allDay+", "+allRealistic+" or "+allSimple+" (default: all)")
 	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
 	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
 	f.IntVar(&o.edits, "edits", halfOfPool, "variants with long edits: how many are open at all times (-1: half of --connections)")
@@ -123,15 +123,14 @@ const (
 	allGuide     = "all-guide"
 	allLegacy    = "all-legacy"
 	allDay       = "all-day"
-	allThin      = "all-thin"
 	allRealistic = "all-realistic"
 	allSimple    = "all-simple"
 )
 
 // selectWorkloads returns the workloads that --only names, or all of them if that flag is empty. If
 // any realistic variant is selected, the list of variants starts with the baseline run. The list
-// also includes the repeated runs for --trust and --compare. For the legacy workload, see selectGuide, selectLegacy,
-// selectDays and selectThin.
+// also includes the repeated runs for --trust and --compare. For the legacy workload, see selectGuide, selectLegacy
+// and selectDays.
 func selectWorkloads(o options) (realistic []variant, simple []workload, err error) {
 	for name := range strings.SplitSeq(cmp.Or(o.only, allRealistic+","+allSimple), ",") {
 		before := len(realistic) + len(simple)
@@ -153,7 +152,7 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 				simple = append(simple, w)
 			}
 		}
-		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isThinName(name) && !isGuideName(name) {
+		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isGuideName(name) {
 			return nil, nil, fmt.Errorf("unknown workload %q", name)
 		}
 	}

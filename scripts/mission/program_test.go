@@ -33,20 +33,11 @@ func TestProgramServesLegacyWorkload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range smallLegacyVariants(t, "legacy,legacy-three-nodes,legacy-schemas,legacy-logins")[1:] {
-		if v.noDDL {
-			continue
-		}
+	for _, v := range smallLegacyVariants(t, "legacy,legacy-three-nodes")[1:] {
 		t.Run(v.name, func(t *testing.T) {
 			t.Parallel()
 			v.sluice = sluice
-			r := runSmallLegacy(t, v)
-			if v.ownSchema && r.tenancy.objectScans == 0 {
-				t.Error("no catalog query was recognized as a scan")
-			}
-			if v.ownLogin && (r.tenancy.awaitedLogins == 0 || r.abandoned > r.handshakes/10) {
-				t.Errorf("calls have waited for %d logins; %d of %d handshakes were abandoned", r.tenancy.awaitedLogins, r.abandoned, r.handshakes)
-			}
+			runSmallLegacy(t, v)
 		})
 	}
 }

@@ -24,7 +24,7 @@ func mergeRows(old, fresh, stamp string) (string, error) {
 		lines := strings.Split(p, "\n")
 		i := slices.IndexFunc(merged, func(table string) bool { return strings.HasPrefix(table, lines[0]+"\n") })
 		if i < 0 {
-			return "", errors.New("the document has other columns; rewrite it with --only " + allGuide + ", " + allLegacy + ", " + allDay + ", " + allThin + ", " + allRealistic + " or " + allSimple)
+			return "", errors.New("the document has other columns; rewrite it with --only " + allGuide + ", " + allLegacy + ", " + allDay + ", " + allRealistic + " or " + allSimple)
 		}
 		for _, row := range lines[2:] {
 			merged[i] = withRows(merged[i], rowName(row), lines[2:])

@@ -44,7 +44,6 @@ type layout struct {
 	bucketLogin   bool // the bucket has a login, although tenants can read definitions
 	inspect       bool // pool.inspect_transactions
 	console       bool // the nodes accept console commands with adminToken
-	thin          bool // the fleet has a real Redis, and its first three nodes are witnesses
 	guide         bool // the nodes have the configuration of docs/aws.md
 
 	editedAccounts int // additional accounts of the legacy workload, for long edits

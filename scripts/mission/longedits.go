@@ -11,13 +11,17 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// halfOfPool is the default of --edits.
-const halfOfPool = -1
+const (
+	// halfOfPool is the default of --edits.
+	halfOfPool = -1
+	// editTime is how long each long edit keeps its row locked.
+	editTime = 30 * time.Second
+)
 
 // longEdits returns how many long edits are open at all times.
 func (v legacyVariant) longEdits() int {
 	switch {
-	case v.thin == nil || v.thin.editTime == 0:
+	case v.guide == nil:
 		return 0
 	case v.edits == halfOfPool:
 		return v.connections / 2
@@ -51,20 +55,16 @@ func newEditors(v legacyVariant, addresses []string, expected expectedBalances) 
 	return all
 }
 
-// runEditsAndOutage runs the long edits and the outage of Redis, during a load that begins at start.
-func (r *legacyRun) runEditsAndOutage(ctx context.Context, start time.Time) error {
+// runEdits makes the long edits, during a load that begins at start.
+func (r *legacyRun) runEdits(ctx context.Context, start time.Time) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for i, e := range r.editors {
 		// The first edits are shorter, so that the edits end at regular intervals.
-		first := r.thin.editTime * time.Duration(i+1) / time.Duration(len(r.editors))
+		first := editTime * time.Duration(i+1) / time.Duration(len(r.editors))
 		wg.Go(func() { r.keepEditing(ctx, e, start, first) })
 	}
-	if r.thin == nil || !r.thin.redisOutage {
-		return nil
-	}
-	rig.Sleep(ctx, r.measured().from-time.Since(start))
-	return r.fleet.interruptRedis(ctx, r.duration)
+	return nil
 }
 
 // keepEditing makes long edits until the load ends or one fails. After a disconnect that the run's watch records,
@@ -72,7 +72,7 @@ func (r *legacyRun) runEditsAndOutage(ctx context.Context, start time.Time) erro
 func (r *legacyRun) keepEditing(ctx context.Context, e editor, start time.Time, firstSave time.Duration) {
 	end := r.loadOptions().duration
 	programs := slices.Clone(e.programs)
-	for save := firstSave; len(programs) > 0; save += r.thin.editTime {
+	for save := firstSave; len(programs) > 0; save += editTime {
 		i := e.programs[0].random.IntN(len(programs))
 		err := r.editUntil(ctx, programs[i], e.account, start, min(save, end))
 		if errors.Is(err, errDisconnected) {
