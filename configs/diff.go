@@ -33,11 +33,6 @@ type BucketChange struct {
 	Timing    bool // timeouts, lifetimes, min_idle, queue size and other settings that take effect when next used
 }
 
-// LimitOnly reports whether nothing but max_connections changed.
-func (c BucketChange) LimitOnly() bool {
-	return c.Limit && !c.Address && !c.Login && !c.TLS && !c.Databases && !c.Timing && !c.Pooling
-}
-
 // Reconnect reports whether backends that are open no longer fit the bucket and
 // must be replaced once their clients are done.
 func (c BucketChange) Reconnect() bool { return c.Address || c.Login || c.TLS }

@@ -103,3 +103,8 @@ admin: {token: 0123456789abcdef}
 		t.Errorf("same files differ: %+v", d)
 	}
 }
+
+// LimitOnly reports whether nothing but max_connections changed.
+func (c BucketChange) LimitOnly() bool {
+	return c.Limit && !c.Address && !c.Login && !c.TLS && !c.Databases && !c.Timing && !c.Pooling
+}

@@ -35,16 +35,6 @@ type Clients struct {
 	MaxHandshakes    int `mapstructure:"max_handshakes" live:"true" usage:"maximum number of concurrent TLS handshakes with clients (0: unlimited)"`
 }
 
-// TenantTerms returns the weight and the connection limit of a tenant.
-func (c *Config) TenantTerms(name string) (weight, maxConnections int) {
-	for _, t := range c.Fairness.Tenants {
-		if matchOrUnset(t.Tenant, name) {
-			return max(t.Weight, 1), or(t.MaxConnections, c.Fairness.MaxConnections)
-		}
-	}
-	return 1, c.Fairness.MaxConnections
-}
-
 func (v *checker) fairness() {
 	f, c := v.c.Fairness, v.c.Clients
 	oneOf(v, "fairness.tenant", f.Tenant, TenantOff, TenantUser, TenantDatabase, TenantApplication, TenantAddress, TenantServerName)

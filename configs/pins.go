@@ -67,16 +67,6 @@ func (p *Pins) inheritFrom(from Pins) Pins {
 	return q
 }
 
-// MatchRoute returns the index of the first route that matches l, or -1.
-func (c *Config) MatchRoute(l Login) int {
-	for i, r := range c.Routes {
-		if r.Matches(l) {
-			return i
-		}
-	}
-	return -1
-}
-
 // RoutePooling returns the pooling mode and pins for clients that route i sends to bucket b. i is
 // -1 for clients that matched no route.
 func (c *Config) RoutePooling(i int, b EffectiveBucket) (PoolingMode, Pins) {

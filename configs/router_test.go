@@ -159,3 +159,34 @@ func TestDirectoryKeysAreValidated(t *testing.T) {
 		}
 	}
 }
+
+// TenantTerms returns the weight and the connection limit of a tenant.
+func (c *Config) TenantTerms(name string) (weight, maxConnections int) {
+	for _, t := range c.Fairness.Tenants {
+		if matchOrUnset(t.Tenant, name) {
+			return max(t.Weight, 1), or(t.MaxConnections, c.Fairness.MaxConnections)
+		}
+	}
+	return 1, c.Fairness.MaxConnections
+}
+
+// MatchRoute returns the index of the first route that matches l, or -1.
+func (c *Config) MatchRoute(l Login) int {
+	for i, r := range c.Routes {
+		if r.Matches(l) {
+			return i
+		}
+	}
+	return -1
+}
+
+// MatchUser returns the index of the first entry of the users list that matches
+// name, or -1.
+func (c *Config) MatchUser(name string) int {
+	for i, u := range c.Users {
+		if matchOrUnset(u.User, name) {
+			return i
+		}
+	}
+	return -1
+}

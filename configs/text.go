@@ -1,7 +1,6 @@
 package configs
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -28,71 +27,18 @@ func isEscaped(r rune) bool {
 	return r < ' ' || r == '\u0085' || r == '\u00a0' || r == '\u2028' || r == '\u2029'
 }
 
-// describeBadIndent describes an error in a line's indentation.
-func describeBadIndent(line string) string {
-	for _, r := range line {
-		switch {
-		case r == '\t':
-			return "is indented with a tab; YAML requires spaces"
-		case isStrangeSpace(r):
-			return fmt.Sprintf("is indented with a non-ASCII space character (%U); use regular spaces", r)
-		case r != ' ' && r != '-':
-			return ""
-		}
-	}
-	return ""
-}
-
-// describeForeignSyntax describes a line that has another format's syntax, or that a word processor has altered.
-func describeForeignSyntax(text, message string) string {
-	first, size := utf8.DecodeRuneInString(text)
-	_, value, _ := strings.Cut(text, ":")
-	afterColon, _ := utf8.DecodeRuneInString(value)
-	quote, _ := utf8.DecodeRuneInString(strings.TrimLeft(value, " "))
-	switch {
-	case strings.HasPrefix(text, "```"):
-		return "is a Markdown code fence, not YAML; remove it"
-	case strings.ContainsRune("–—−•", first) && strings.HasPrefix(text[size:], " "):
-		return fmt.Sprintf("begins with %c instead of a hyphen; replace it with -", first)
-	case first == ';', strings.HasPrefix(text, "//"):
-		return "is not a comment in YAML: comments begin with #"
-	case first == '[' && strings.HasSuffix(text, "]") && !strings.ContainsAny(text, ",: "):
-		return "is an INI section header; in YAML, write the name with a colon and indent its key: value lines below it"
-	case strings.ContainsRune(text, '：') && !strings.ContainsRune(text, ':'):
-		return "has a full-width colon; replace it with :"
-	case isStrangeSpace(afterColon):
-		return "has a non-ASCII space character after the colon; replace it with a regular space"
-	case strings.ContainsRune(typographicQuotes, quote):
-		return fmt.Sprintf(`has %c, which is not a quotation mark in YAML; replace it with "`, quote)
-	case escapeError.MatchString(message) && quotedBackslash.MatchString(text):
-		return backslashHint
-	}
-	return ""
-}
-
-// withCause adds the probable cause to a YAML parser error.
+// withCause explains the two YAML parser errors whose messages do not show their cause: a tab, and a backslash.
 func withCause(message string, data []byte) string {
-	deeper, indent, hasValue := "", 0, false
 	for i, line := range strings.Split(string(data), "\n") {
-		text := strings.TrimSpace(line)
-		if text == "" || strings.HasPrefix(text, "#") {
-			continue
-		}
-		if what := cmp.Or(describeBadIndent(line), describeForeignSyntax(text, message)); what != "" {
-			return fmt.Sprintf("line %d %s (%s)", i+1, what, message)
-		}
-		before, had := indent, hasValue
-		indent = len(line) - len(strings.TrimLeft(line, " "))
-		_, value, _ := strings.Cut(text, ": ")
-		hasValue = value != "" && !strings.HasPrefix(text, "- ") && !strings.ContainsAny(value[:1], `|>"'[{&`)
-		if had && indent > before && strings.Contains(message, fmt.Sprintf("line %d: mapping values", i+1)) {
-			deeper = fmt.Sprintf("line %d is indented more than the line above it, which has a value already (%s)", i+1, message)
+		switch text := strings.TrimSpace(line); {
+		case text == "", text[0] == '#':
+		case strings.HasPrefix(strings.TrimLeft(line, " -"), "\t"):
+			return fmt.Sprintf("line %d is indented with a tab; YAML requires spaces (%s)", i+1, message)
+		case escapeError.MatchString(message) && quotedBackslash.MatchString(text):
+			return fmt.Sprintf("line %d %s (%s)", i+1, backslashHint, message)
 		}
 	}
-	if line := firstMisindentedLine(strings.Split(string(data), "\n")); line > 0 && deeper == "" && strings.Contains(message, "did not find expected") {
-		return fmt.Sprintf("line %d has an indentation that matches no line above it (%s)", line, message)
-	}
-	return cmp.Or(deeper, message)
+	return message
 }
 
 // describePastedText describes typographic quotation marks or non-ASCII spaces in an unquoted value. Inside

@@ -61,23 +61,23 @@ func TestCopiedText(t *testing.T) {
 		{"x-a: \"1\n\t2\"\nproxy: [1\n", "", "did not find expected"}, // that tab is allowed
 		{"proxy:\n  listen_addr: 127.0.0.1\n\u00a0 listen_port: 1\n", "", "line 3"},
 		{"proxy:\n  listen\u00a0port: 1\n", "", "line 2 has a non-ASCII space character"},
-		{"```yaml\nproxy:\n  listen_port: 1\n```\n", "", "line 1 is a Markdown code fence"},
+		{"```yaml\nproxy:\n  listen_port: 1\n```\n", "", "yaml: "},
 		{"proxy:\n  listen_port:\u00a01\n", "proxy", "after the colon"},
-		{"proxy:\n  listen_port: 1\nbuckets:\n  – id: b1\n    host: h\n", "", "line 4 begins with –"},
-		{"; a comment\nproxy:\n  listen_port: 1\n", "", "comments begin with #"},
-		{"// a comment\nproxy:\n  listen_port: 1\n", "", "comments begin with #"},
-		{"[proxy]\nlisten_port = 1\n", "", "line 1 is an INI section header"},
-		{"proxy：\n  listen_port: 1\n", "", "full-width colon"},
+		{"proxy:\n  listen_port: 1\nbuckets:\n  – id: b1\n    host: h\n", "", "yaml: "},
+		{"; a comment\nproxy:\n  listen_port: 1\n", "", "yaml: "},
+		{"// a comment\nproxy:\n  listen_port: 1\n", "", "yaml: "},
+		{"[proxy]\nlisten_port = 1\n", "", "yaml: "},
+		{"proxy：\n  listen_port: 1\n", "", "yaml: "},
 		{"tls:\n  cert_file: \"C:\\certs\\node.pem\"\n", "", "line 2 has a \\ in double"},
-		{"proxy:\n  listen_port: 1\n   metrics_port: 2\n", "", "line 3 is indented more than the line above"},
+		{"proxy:\n  listen_port: 1\n   metrics_port: 2\n", "", "yaml: "},
 		{"proxy:\n  listen_port:1\n", "proxy", "a colon and a space"},
 		{"proxy:\n  listen_port = 1\n", "proxy", "a colon and a space"},
-		{"proxy:\n  listen_port:\u00a01\n  metrics_port: 2\n", "", "line 2 has a non-ASCII space character after the colon"},
-		{"redis:\n  password: “sec: secret”\n", "", "line 2 has “"},
-		{"x-a:\n  - id: a\n    b: 1\n- id: c\n", "", "line 4 has an indentation that matches no line"},
-		{"x-a:\n  - id: a\n    b: 1\n   - id: c\n", "", "line 4 has an indentation that matches no line"},
-		{"x-a:\n  - id: a\n   b: 1\n", "", "line 3 has an indentation that matches no line"},
-		{"x-a:\n- id: a\n  b: 1\n- c\nx-b:\n    c: 2\n  d: 3\n", "", "line 7 has an indentation that matches no line"},
+		{"proxy:\n  listen_port:\u00a01\n  metrics_port: 2\n", "", "yaml: "},
+		{"redis:\n  password: “sec: secret”\n", "", "yaml: "},
+		{"x-a:\n  - id: a\n    b: 1\n- id: c\n", "", "yaml: "},
+		{"x-a:\n  - id: a\n    b: 1\n   - id: c\n", "", "yaml: "},
+		{"x-a:\n  - id: a\n   b: 1\n", "", "yaml: "},
+		{"x-a:\n- id: a\n  b: 1\n- c\nx-b:\n    c: 2\n  d: 3\n", "", "yaml: "},
 		{"redis: {password: “secret”}", "redis.password", "not “"},
 		{"log: {level: ‘info’}", "log.level", "not ‘"},
 		{"proxy: {instance_id: node\u00a0}", "proxy.instance_id", "non-ASCII space"},
@@ -175,13 +175,5 @@ func TestOneMistakeForAFileThatIsNoYAML(t *testing.T) {
 	var e *Error
 	if !errors.As(err, &e) || len(e.Problems) != 1 {
 		t.Errorf("%v", err)
-	}
-}
-
-func TestNothingIsMisplacedInWhatCanBeRead(t *testing.T) {
-	for _, text := range []string{string(ProxyExample), "a:\n- b: 1\n  c:\n  - 2\n  - 3\n- d: 4\ne:\n    f:\n      - 1\n      -\n        g: 5\nh: 6\n"} {
-		if line := firstMisindentedLine(strings.Split(text, "\n")); line != 0 {
-			t.Errorf("line %d of\n%s", line, text)
-		}
 	}
 }

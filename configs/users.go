@@ -18,17 +18,6 @@ type UserRule struct {
 	Timeouts        `mapstructure:",squash"`
 }
 
-// MatchUser returns the index of the first entry of the users list that matches
-// name, or -1.
-func (c *Config) MatchUser(name string) int {
-	for i, u := range c.Users {
-		if matchOrUnset(u.User, name) {
-			return i
-		}
-	}
-	return -1
-}
-
 // MayUse reports whether clients of the user may use a database of a bucket.
 func (u UserRule) MayUse(bucketID, database string) bool {
 	if len(u.Buckets) > 0 && !containsFold(u.Buckets, bucketID) {
