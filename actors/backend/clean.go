@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -64,7 +65,7 @@ func (a *Answer) cleanupBatchWith(zero bool) string {
 		parts = append(parts, zeroContext)
 	}
 	if doubtful && a.Database != "" {
-		parts = append(parts, "USE ["+strings.ReplaceAll(a.Database, "]", "]]")+"]")
+		parts = append(parts, "USE "+sqlquote.Name(a.Database))
 	}
 	if len(parts) == 0 {
 		return noOpBatch

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -88,7 +89,7 @@ const notPrimaryMessage = "Sluice: this server is not primary for the database"
 // only the sessions in the affected databases, so a connection in NeutralDatabase survives the
 // failover.
 func PrimaryCheck(database string) string {
-	return "\nIF " + readOnlyCondition("N'"+strings.ReplaceAll(database, "'", "''")+"'") + " BEGIN RAISERROR('" + notPrimaryMessage + "', 16, 1) RETURN END"
+	return "\nIF " + readOnlyCondition(sqlquote.Unicode(database)) + " BEGIN RAISERROR('" + notPrimaryMessage + "', 16, 1) RETURN END"
 }
 
 // RoleErrorOf returns 0 unless e shows that the server is not primary. In that case it returns the

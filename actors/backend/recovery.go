@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // A login gets the same error for a database that is recovering as for one that was dropped, or that the
@@ -32,7 +33,7 @@ const (
 // AUTO_CLOSE has closed it. A mirror is RESTORING until it takes over. A login without VIEW ANY DATABASE
 // sees no row, so DATABASEPROPERTYEX is read too.
 func databaseStateQuery(database string) string {
-	name := "N'" + strings.ReplaceAll(database, "'", "''") + "'"
+	name := sqlquote.Unicode(database)
 	if database == "" {
 		name = "CAST(LOGINPROPERTY(SUSER_SNAME(), 'DefaultDatabase') AS nvarchar(128))"
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -47,7 +48,7 @@ func surveyQuery(stamp string) string {
 		" SELECT @stamp = CAST(@visible AS nvarchar(1)) + N' ' + CAST(COUNT(*) AS nvarchar(12)) + N' ' +" +
 		" ISNULL(CONVERT(nvarchar(30), MAX(modify_date), 126), N'') FROM sys.objects WITH (NOLOCK)" +
 		" SELECT N's' + @stamp" +
-		" IF @stamp <> N'" + strings.ReplaceAll(stamp, "'", "''") + "' BEGIN" +
+		" IF @stamp <> " + sqlquote.Unicode(stamp) + " BEGIN" +
 		" IF @visible = 0 OR EXISTS (SELECT 1 FROM sys.sql_modules WITH (NOLOCK) WHERE definition IS NULL) SELECT N'h'" +
 		" SELECT TOP " + strconv.Itoa(maxSurveyed) + " N'd' + body FROM (" + strings.Join(texts, " UNION ALL ") + ") code" +
 		" WHERE " + strings.Join(matches, " OR ") + " END"

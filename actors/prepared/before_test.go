@@ -69,3 +69,6 @@ func TestBeforeChangesTransaction(t *testing.T) {
 		}
 	}
 }
+
+// Garbage returns the number of handles that are waiting to be freed with sp_unprepare.
+func (c *Cache) Garbage() int { return len(c.handlesToFree) }

@@ -68,9 +68,6 @@ func (c *Cache) onRemove(k key, e *entry) {
 // Len returns the number of cached statements.
 func (c *Cache) Len() int { return c.entries.Len() }
 
-// Garbage returns the number of handles that are waiting to be freed with sp_unprepare.
-func (c *Cache) Garbage() int { return len(c.handlesToFree) }
-
 // Forget empties the cache because the connection is about to be reset.
 // Call it before Prepare for a request that is sent with or after the reset. Waiting
 // for the server to confirm the reset would be too late: by then the cache may contain

@@ -89,10 +89,3 @@ func (p *Plan) onlyCall() (c trackedCall) {
 	}
 	return c
 }
-
-// Cursor returns the handle of the cursor that a single-call request opened, or 0 if it got none.
-// ok is false for other requests. Changes covers any request.
-func (p *Plan) Cursor() (handle int32, ok bool) {
-	c := p.onlyCall()
-	return c.cursorHandle, c.opensCursor()
-}

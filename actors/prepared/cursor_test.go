@@ -174,3 +174,10 @@ func TestFullSessionPreparesACursorAgain(t *testing.T) {
 		t.Error("the session keeps the old handle")
 	}
 }
+
+// Cursor returns the handle of the cursor that a single-call request opened, or 0 if it got none.
+// ok is false for other requests. Changes covers any request.
+func (p *Plan) Cursor() (handle int32, ok bool) {
+	c := p.onlyCall()
+	return c.cursorHandle, c.opensCursor()
+}

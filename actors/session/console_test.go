@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -14,7 +15,9 @@ type mistypedConsole struct{}
 func (mistypedConsole) Serves(*tds.Login7) bool                       { return true }
 func (c mistypedConsole) Open(*tds.Login7, actor.ID, string) Operator { return c }
 
-func (mistypedConsole) Run(string) ConsoleAnswer {
+func (mistypedConsole) Reset() {}
+
+func (mistypedConsole) Run(context.Context, string) ConsoleAnswer {
 	return ConsoleAnswer{Results: []ConsoleResult{{Columns: []tds.ResultColumn{{Name: "n", Kind: tds.ResultInt}}, Rows: [][]any{{"text"}}}}}
 }
 

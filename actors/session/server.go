@@ -55,17 +55,10 @@ type Server struct {
 	// or while other clients wait for their backends. Large requests use a part of it.
 	MARS mars.Memory
 
-	// LetGo closes the idle connections to a database on all nodes, and waits a limited time until
-	// they are closed. It may be nil.
-	LetGo func(bucket, database string)
-	// RetireLogin is like LetGo, for the connections of a login.
-	RetireLogin func(bucket, login string)
-	// Vacate, if set, is called instead of LetGo and RetireLogin, with either a database or a login.
-	// ended is closed when the request that changes it has ended.
-	Vacate func(bucket, database, login string, ended <-chan struct{})
-	// VacateWithReuse, if set, is called instead of Vacate. reuse lets the bucket briefly reuse busy
-	// connections until ended is closed; see bucket.Vacate.Reuse.
-	VacateWithReuse func(bucket, database, login string, ended <-chan struct{}, reuse bool)
+	// Vacate closes the idle connections to a database, or those of a login, on all nodes. It waits a limited time until
+	// they are closed. ended is closed when the request that changes the database or login has ended. reuse lets the
+	// bucket briefly reuse busy connections until then; see bucket.Vacate.Reuse. The function may be nil.
+	Vacate func(bucket, database, login string, ended <-chan struct{}, reuse bool)
 	// Alone reports whether no other node or process serves the buckets. It may be nil.
 	Alone func() bool
 
@@ -143,23 +136,6 @@ func (s *Server) accept(conn net.Conn, rejection *refusal.Error) Ref {
 	return a.ref
 }
 
-// vacateHook returns s.VacateWithReuse, or its equivalent for a Server that has only the simpler hooks.
-func vacateHook(s *Server) func(bucket, database, login string, ended <-chan struct{}, reuse bool) {
-	if s.VacateWithReuse != nil {
-		return s.VacateWithReuse
-	}
-	return func(bucket, database, login string, ended <-chan struct{}, _ bool) {
-		switch {
-		case s.Vacate != nil:
-			s.Vacate(bucket, database, login, ended)
-		case login != "" && s.RetireLogin != nil:
-			s.RetireLogin(bucket, login)
-		case login == "" && s.LetGo != nil:
-			s.LetGo(bucket, database)
-		}
-	}
-}
-
 // clientHost returns the part of the Server that connections use.
 func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
@@ -167,7 +143,7 @@ func (s *Server) clientHost() *client.Host {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
 			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*backlogBudget)(s), Serving: &s.Serving,
-			Vacate: vacateHook(s), CheckNewDatabases: s.checkNewDatabases, Gate: (*serverGate)(s), Uploads: &s.uploads, Stalls: &s.stalls,
+			Vacate: s.Vacate, CheckNewDatabases: s.checkNewDatabases, Gate: (*serverGate)(s), Uploads: &s.uploads, Stalls: &s.stalls,
 			OneClient: func() bool { return s.Connections() == 1 && s.Alone != nil && s.Alone() },
 			Links:     liveness.NewWatchdog(s.KeepAlive),
 			Terms: func() (func(Client) Terms, uint64) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -66,7 +67,7 @@ func (c lockCall) analyze(j Judge, random *rand.Rand) (v Verdict, showsStatus bo
 	case 1:
 		return j.RPC(appendValues(byName("outer_"+wrapper), c.owner, c.name), true, Settings{}), false
 	case 2:
-		literals := strings.NewReplacer("@P1", quote("N'", c.name), "@P2", quote("'", c.owner))
+		literals := strings.NewReplacer("@P1", sqlquote.Unicode(c.name), "@P2", sqlquote.String(c.owner))
 		return j.Batch(u16(literals.Replace(text)), true, Settings{}), !strings.Contains(text, "sp_who") && strings.Contains(text, proc)
 	}
 	forms := slices.Sorted(maps.Keys(parameterForms))
@@ -167,7 +168,7 @@ func TestLockIsProbedOnlyUnderItsExactName(t *testing.T) {
 	var st State
 	v := Judge{Code: Unread{}}.Batch(u16("EXEC take 1, 'a', 'Session'"), true, Settings{})
 	st.Apply(&v, Outcome{})
-	st.Learn(v.Unread()[0], lockProcedures().modules["take"], time.Time{})
+	st.Learn(v.Unread()[0], lockProcedures().modules["take"], false, time.Time{})
 	if pinsOf(&st) != "app_lock" || st.Readable() {
 		t.Errorf("a procedure that was read after it ran: pinned by %q", pinsOf(&st))
 	}
@@ -231,7 +232,7 @@ func TestHeldLockNeverLosesItsPin(t *testing.T) {
 			v := parameterForms["sp_executesql"](j, text, values[2], values[3])
 			st.Apply(&v, o)
 			for _, ref := range v.Unread() {
-				st.Learn(ref, code.modules["p"], time.Time{})
+				st.Learn(ref, code.modules["p"], false, time.Time{})
 			}
 			answerProbe(t, &st, held)
 			history = append(history, fmt.Sprintf("form %d: %s with %v, %v: holds %v, pinned by %q", form, body, values[2:], o.Errors, held, pinsOf(&st)))

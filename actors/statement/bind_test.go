@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -66,9 +67,9 @@ var parameterForms = map[string]func(j Judge, text string, values ...string) Ver
 		return j.RPC(appendValues(run, values...), true, Settings{})
 	},
 	"sp_executesql in a batch": func(j Judge, text string, values ...string) Verdict {
-		batch := "EXEC sp_executesql " + quote("N'", text) + ", " + quote("N'", declare(len(values)))
+		batch := "EXEC sp_executesql " + sqlquote.Unicode(text) + ", " + sqlquote.Unicode(declare(len(values)))
 		for _, v := range values {
-			batch += ", " + quote("N'", v)
+			batch += ", " + sqlquote.Unicode(v)
 		}
 		return j.Batch(u16(batch), true, Settings{})
 	},

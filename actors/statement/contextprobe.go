@@ -1,6 +1,9 @@
 package statement
 
-import "sluice.internal/sluice.git/tds"
+import (
+	"sluice.internal/sluice.git/internal/sqlquote"
+	"sluice.internal/sluice.git/tds"
+)
 
 // errReadOnlyKey is SQL Server's error for setting a read-only key of the session context.
 const errReadOnlyKey = 15664
@@ -9,7 +12,7 @@ const errReadOnlyKey = 15664
 // the key to that value, and select the error number, or 0. No built-in function shows
 // whether a key is read-only. n makes the variable names unique in the batch.
 func readOnlyProbe(key string, n int) string {
-	k, v, e := quote("N'", key), "@v"+itoa(int64(n)), "@e"+itoa(int64(n))
+	k, v, e := sqlquote.Unicode(key), "@v"+itoa(int64(n)), "@e"+itoa(int64(n))
 	return "SELECT SESSION_CONTEXT(" + k + ") " +
 		"DECLARE " + v + " sql_variant = SESSION_CONTEXT(" + k + "), " + e + " int = 0 " +
 		"BEGIN TRY EXEC sys.sp_set_session_context " + k + ", " + v + " END TRY " +

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -23,7 +24,7 @@ func (st *State) ContextQuestion() string {
 		case p.Reason == SessionContextReadOnly:
 			ask = append(ask, readOnlyProbe(p.Name, i), collationProbe(p.Name))
 		default:
-			ask = append(ask, "SELECT SESSION_CONTEXT("+quote("N'", p.Name)+")", collationProbe(p.Name))
+			ask = append(ask, "SELECT SESSION_CONTEXT("+sqlquote.Unicode(p.Name)+")", collationProbe(p.Name))
 		}
 	}
 	if len(ask) == 0 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -64,7 +65,7 @@ func (a *argument) withLength(typ, plain string, size int) (string, bool) {
 // collationProbe returns a query for the collation of a key's value. It selects NULL for the current database's collation,
 // and for a value that is no string.
 func collationProbe(key string) string {
-	return "SELECT NULLIF(CAST(SQL_VARIANT_PROPERTY(SESSION_CONTEXT(" + quote("N'", key) + "), 'Collation') AS nvarchar(128)), " +
+	return "SELECT NULLIF(CAST(SQL_VARIANT_PROPERTY(SESSION_CONTEXT(" + sqlquote.Unicode(key) + "), 'Collation') AS nvarchar(128)), " +
 		"CAST(DATABASEPROPERTYEX(DB_NAME(), 'Collation') AS nvarchar(128)))"
 }
 

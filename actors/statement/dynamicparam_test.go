@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -72,7 +73,7 @@ func TestFilterOfASearch(t *testing.T) {
 	j := Judge{Code: searchFakeCode()}
 	sc, rnd := j.NewScan(BatchText, Settings{}), rand.New(rand.NewPCG(1, 9))
 	for _, c := range searchFilters {
-		filter := quote("'", c.text)
+		filter := sqlquote.String(c.text)
 		for _, text := range []string{
 			"EXEC search %s", "search N%s", "EXEC built @f = %s", "EXEC relay %s", "EXEC wraps %s", "EXEC extends %s", "EXEC inner %s",
 			"EXEC nested %s", "EXEC synonym %s", "{call search(%s)}", "EXEC other.dbo.search %s",
@@ -169,7 +170,7 @@ func TestArgumentsOfSearches(t *testing.T) {
 		}
 	}
 	for filter, want := range map[string]LoginValues{"host = 'HOST_NAME()'": 0, "host = HOST_NAME()": LoginHostName, "APP_NAME()='x'": LoginAppName} {
-		if v := j.Batch(u16("EXEC relay "+quote("'", filter)), true, Settings{}); v.LoginValues() != want {
+		if v := j.Batch(u16("EXEC relay "+sqlquote.String(filter)), true, Settings{}); v.LoginValues() != want {
 			t.Errorf("%s uses the login values %b", filter, v.LoginValues())
 		}
 	}
@@ -262,7 +263,7 @@ func TestSearchThatRanBeforeItWasRead(t *testing.T) {
 			v := Judge{Code: read}.Batch(u16(text), true, Settings{})
 			st.Apply(&v, Outcome{})
 		}
-		st.Learn(Reference{Name: "late"}, read.modules[c.code], time.Time{})
+		st.Learn(Reference{Name: "late"}, read.modules[c.code], false, time.Time{})
 		if pinned := len(st.pins) > 0; pinned != c.pinned {
 			t.Errorf("%q of %s leave %+v", c.requests, c.code, st.pins)
 		}

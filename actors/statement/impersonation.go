@@ -3,6 +3,8 @@ package statement
 import (
 	"slices"
 	"strings"
+
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // After an error, the text does not show whether REVERT has run, so the server is asked. SUSER_SNAME()
@@ -30,7 +32,7 @@ func (p *Pin) addPrincipal(name string) {
 	if name == "" || !isVerbatimSafe(name) || len(p.principals) > maxPrincipalBytes {
 		return
 	}
-	if entry := ", " + quote("N'", name); !strings.Contains(p.principals+",", entry+",") {
+	if entry := ", " + sqlquote.Unicode(name); !strings.Contains(p.principals+",", entry+",") {
 		p.principals += entry
 	}
 }

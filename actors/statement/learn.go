@@ -36,11 +36,8 @@ func (p *Pin) AwaitsCode() bool { return p.unread != nil }
 // The code has already run, an unknown number of times and in an unknown order. So Learn adds a pin
 // for all state that the code may create, and keeps the pins of state that the code may end. It marks
 // both kinds as uncertain, so that a probe query checks them where possible.
-func (st *State) Learn(ref Reference, m *Module, now time.Time) { st.LearnCall(ref, m, false, now) }
-
-// LearnCall is like Learn, but the caller says whether an error may have interrupted the code. Use it
-// if there may be no unread-code pin to record that.
-func (st *State) LearnCall(ref Reference, m *Module, failed bool, now time.Time) {
+// failed says that an error may have interrupted the code, in case no unread-code pin records that.
+func (st *State) Learn(ref Reference, m *Module, failed bool, now time.Time) {
 	var was Pin
 	st.drop(func(p *Pin) bool {
 		if p.awaits(ref) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -53,9 +54,9 @@ func isVerbatimSafe(s string) bool {
 func (a *argument) stringLiteral() (string, bool) {
 	t := &a.value
 	s := t.value()
-	open, typ := "'", "varchar"
+	quoted, open, typ := sqlquote.String(s), "'", "varchar"
 	if t.unicode {
-		open, typ = "N'", "nvarchar"
+		quoted, open, typ = sqlquote.Unicode(s), "N'", "nvarchar"
 	}
 	units := len(t.text) / 2
 	switch {
@@ -65,12 +66,12 @@ func (a *argument) stringLiteral() (string, bool) {
 		t.origin == fromText && hasContinuation(s):
 		return "", false
 	case !hasContinuation(s):
-		return a.withLength(typ, quote(open, s), units)
+		return a.withLength(typ, quoted, units)
 	}
 	// Split the string into concatenated literals between each backslash and line break,
 	// so that the server does not read the pair as a line continuation.
 	split := strings.NewReplacer("\\\n", "\\' + "+open+"\n", "\\\r", "\\' + "+open+"\r")
-	return a.withLength(typ, split.Replace(quote(open, s)), units)
+	return a.withLength(typ, split.Replace(quoted), units)
 }
 
 // wellFormed reports whether UTF-16LE text has no unpaired surrogate.

@@ -58,10 +58,6 @@ func (v *Verdict) UsesLoginDatabase() bool { return v.LoginValues()&LoginDatabas
 // LoginValues returns the values that the module, or code that it runs, uses.
 func (m *Module) LoginValues() LoginValues { return m.sessionInfo.viaFunctions() }
 
-// UsesHostName reports whether the module calls a function that identifies the client, such as
-// HOST_NAME() or APP_NAME().
-func (m *Module) UsesHostName() bool { return m.effects&UsesHostName != 0 }
-
 // WithLoginValues returns a copy of n that also records these values as used
 // by modules or column defaults.
 func (n *Names) WithLoginValues(used LoginValues) *Names {

@@ -235,7 +235,7 @@ func TestLongRequestsAreBounded(t *testing.T) {
 	var st State
 	st.Apply(&v, Outcome{})
 	for _, ref := range v.Unread() {
-		st.Learn(ref, Nothing(), time.Time{})
+		st.Learn(ref, Nothing(), false, time.Time{})
 	}
 	if len(v.Unread()) != maxUnread || len(v.events) > 1 || !st.Pinned() {
 		t.Errorf("%d references, %d events, pinned by %q", len(v.Unread()), len(v.events), pinsOf(&st))
@@ -270,7 +270,7 @@ func TestLearn(t *testing.T) {
 			st.Apply(&v, Outcome{Errors: c.errors})
 			for _, ref := range refs {
 				if ref.Schema != "never" {
-					st.Learn(ref, s.modules[ref.Name], time.Time{})
+					st.Learn(ref, s.modules[ref.Name], false, time.Time{})
 				}
 			}
 			if got := pinsOf(&st); got != c.want || st.Readable() != c.asks {

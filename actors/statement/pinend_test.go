@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -118,9 +119,9 @@ func TestLongExecutedLiteralsAreAnalyzed(t *testing.T) {
 	rows := repeated(1000, "INSERT t VALUES (%d, 'it''s', '')")
 	j := Judge{Code: newFakeCode()}
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, body := range []string{rows, `EXEC ("` + rows + `")`, rows + "SELECT 'x' a INTO ##t", "SET CONTEXT_INFO 0x01 " + rows + "EXEC p 'x'", "EXEC (" + quote("'", rows+"DBCC TRACEON (1)") + ")"} {
+	for _, body := range []string{rows, `EXEC ("` + rows + `")`, rows + "SELECT 'x' a INTO ##t", "SET CONTEXT_INFO 0x01 " + rows + "EXEC p 'x'", "EXEC (" + sqlquote.String(rows+"DBCC TRACEON (1)") + ")"} {
 		for _, form := range []string{"EXEC (%s)", "sp_executesql %s", "IF @a = 1 EXEC @r = db.sys.sp_executesql @stmt = %s, N'@p ntext', %[1]s", "PRINT %s EXEC (%[1]s) EXEC (%[1]s)"} {
-			text := u16(fmt.Sprintf(form, quote("N'", body)))
+			text := u16(fmt.Sprintf(form, sqlquote.Unicode(body)))
 			want := j.Batch(text, true, Settings{})
 			for _, size := range []int{300, 40_000} {
 				if got := inParts(j.NewScan(BatchText, Settings{}), BatchText, text, size, random); !sameVerdict(&got, &want) {

@@ -257,3 +257,6 @@ func FuzzFootprint(f *testing.F) {
 		FootprintOf(tds.DecodeUTF16(b), seed%2 == 0)
 	})
 }
+
+// Abandon returns the analysis of a request whose remainder will not be seen.
+func (c *Scan) Abandon() Verdict { return *c.end(false) }

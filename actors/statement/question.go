@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Readable reports whether the client is pinned, and probe queries could end all of its pins. Probes can
@@ -138,18 +140,18 @@ func (p *Pin) endedCondition() string {
 	}
 	switch p.Reason {
 	case TempTable, GlobalTemp:
-		return "OBJECT_ID(" + quote("N'", "tempdb.."+bracket(p.Name)) + ") IS NULL"
+		return "OBJECT_ID(" + sqlquote.Unicode("tempdb.."+sqlquote.Name(p.Name)) + ") IS NULL"
 	case Cursor:
 		if !strings.HasPrefix(p.Name, CursorName(0)) { // no function reports on an API cursor
-			return "CURSOR_STATUS('global', " + quote("N'", p.Name) + ") = -3"
+			return "CURSOR_STATUS('global', " + sqlquote.Unicode(p.Name) + ") = -3"
 		}
 	case AppLock:
 		if p.inCurrentDB {
-			return "APPLOCK_MODE('public', " + quote("N'", p.Name) + ", 'Session') = 'NoLock'"
+			return "APPLOCK_MODE('public', " + sqlquote.Unicode(p.Name) + ", 'Session') = 'NoLock'"
 		}
 	case SingleUser:
 		if p.Name != currentDatabase {
-			return "COALESCE(DATABASEPROPERTYEX(" + quote("N'", p.Name) + ", 'UserAccess'), 'MULTI_USER') = 'MULTI_USER'"
+			return "COALESCE(DATABASEPROPERTYEX(" + sqlquote.Unicode(p.Name) + ", 'UserAccess'), 'MULTI_USER') = 'MULTI_USER'"
 		}
 		return "DATABASEPROPERTYEX(DB_NAME(), 'UserAccess') = 'MULTI_USER'"
 	}

@@ -3,6 +3,8 @@ package statement
 import (
 	"strings"
 	"unicode/utf8"
+
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // LoginDefaults returns the settings of a new login as far as LOGIN7
@@ -146,9 +148,9 @@ func (r *replay) addLanguage() {
 // page.
 func languageLiteral(name string) string {
 	if isASCII(name) {
-		return quote("'", name)
+		return sqlquote.String(name)
 	}
-	return quote("N'", name)
+	return sqlquote.Unicode(name)
 }
 
 func isASCII(s string) bool {
@@ -174,7 +176,7 @@ func (r *replay) addDatabase() {
 		return
 	}
 	r.ok = r.ok && isVerbatimSafe(name)
-	r.add("USE ", bracket(name))
+	r.add("USE ", sqlquote.Name(name))
 }
 
 // changedFlags returns the options that change to OFF, and those that change to ON.

@@ -99,9 +99,6 @@ func (c *Scan) Peek() Verdict {
 // End returns the analysis of a complete request.
 func (c *Scan) End() Verdict { return *c.end(true) }
 
-// Abandon returns the analysis of a request whose remainder will not be seen.
-func (c *Scan) Abandon() Verdict { return *c.end(false) }
-
 func (c *Scan) end(complete bool) *Verdict {
 	v := &c.r.v
 	if c.kind == RPCBody {

@@ -3,6 +3,8 @@ package statement
 import (
 	"slices"
 	"strings"
+
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // maxContextBytes limits the tracked session context, in bytes of text.
@@ -128,14 +130,8 @@ func setContextCall(key, literal string, n int) string {
 	if readOnly {
 		literal += ", @read_only = 1"
 	}
-	return declare + "EXEC sys.sp_set_session_context " + quote("N'", key) + ", " + literal
+	return declare + "EXEC sys.sp_set_session_context " + sqlquote.Unicode(key) + ", " + literal
 }
-
-// quote makes a string literal. open is ' or N'.
-func quote(open, s string) string { return open + strings.ReplaceAll(s, "'", "''") + "'" }
-
-// bracket makes a delimited name.
-func bracket(s string) string { return "[" + strings.ReplaceAll(s, "]", "]]") + "]" }
 
 // keyMode is the argument @read_only of sp_set_session_context.
 type keyMode uint8

@@ -135,7 +135,7 @@ func TestWritesThroughCursors(t *testing.T) {
 		opened := apply(nvarchar(call(tds.ProcCursorOpen, 0), "", c.query))
 		st.NameCursor(7)
 		for _, ref := range opened.Unread() {
-			st.Learn(ref, j.Module("CREATE TRIGGER g ON late AFTER UPDATE AS SET CONTEXT_INFO 0x01"), time.Time{})
+			st.Learn(ref, j.Module("CREATE TRIGGER g ON late AFTER UPDATE AS SET CONTEXT_INFO 0x01"), false, time.Time{})
 			st.Settle(Settings{}, time.Time{}) // as if the settings had been read back
 		}
 		v := apply(intParam(call(tds.ProcCursor, 7), "", c.optype))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 var errSelfTest = errors.New("the server failed the self-test")
@@ -49,7 +50,7 @@ func (c selfCheck) text() string {
 }
 
 func inInnerScope(sql string) string {
-	return "EXEC sp_executesql N'" + strings.ReplaceAll(sql, "'", "''") + "'"
+	return "EXEC sp_executesql " + sqlquote.Unicode(sql)
 }
 
 // verify tests the rows of the check's batch, and returns the server's identity.

@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // A trigger that reads its client's names from sysprocesses or sys.dm_exec_sessions usually fires after its
@@ -71,7 +72,7 @@ func (r *searchResult) addOwnRowReader(name string, values statement.LoginValues
 // triggerUsingQuery asks for the table of one trigger that mentions any of the names.
 func triggerUsingQuery(database string, names []string) Query {
 	q := Query{Kind: roundtrip.CatalogUsers}
-	q.Text = "SELECT TOP 1 CONCAT(N't', p.name" + collateBinary + ")" + modulesWithParents(bracket(database)+".sys.") +
+	q.Text = "SELECT TOP 1 CONCAT(N't', p.name" + collateBinary + ")" + modulesWithParents(sqlquote.Name(database)+".sys.") +
 		" WHERE o.type = 'TR' AND " + containsAny("m.definition", expressions(names, q.param)...) + unionAll + "SELECT N'.'"
 	return q
 }

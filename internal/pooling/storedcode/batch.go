@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // MaxResponse is the longest response that a Conn has to keep, in bytes.
@@ -58,15 +59,15 @@ func scoped(sql string, params ...string) string {
 func declareParams(params []string) (declarations, values []string) {
 	for i, p := range params {
 		declarations = append(declarations, "@p"+strconv.Itoa(i)+" nvarchar(256)")
-		values = append(values, literal(p))
+		values = append(values, sqlquote.Unicode(p))
 	}
 	return declarations, values
 }
 
 func executeSQLCall(sql string, declarations, values []string) string {
-	call := "EXEC sp_executesql " + literal(sql)
+	call := "EXEC sp_executesql " + sqlquote.Unicode(sql)
 	if len(values) == 0 {
 		return call
 	}
-	return call + ", " + literal(strings.Join(declarations, ", ")) + ", " + strings.Join(values, ", ")
+	return call + ", " + sqlquote.Unicode(strings.Join(declarations, ", ")) + ", " + strings.Join(values, ", ")
 }

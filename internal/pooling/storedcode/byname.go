@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // A search cannot decide what a function, view or synonym depends on if its text is unreadable, or names an object
@@ -22,7 +23,9 @@ const (
 // for adjacent dots. It first removes the dots of dates, and those of dbo.table.column.
 func hasThreePartName(column string) string {
 	text := "LOWER(" + column + collateBinary + ")"
-	replace := func(old, with string) { text = "REPLACE(" + text + ", " + literal(old) + ", " + literal(with) + ")" }
+	replace := func(old, with string) {
+		text = "REPLACE(" + text + ", " + sqlquote.Unicode(old) + ", " + sqlquote.Unicode(with) + ")"
+	}
 	for _, delimiter := range `[]"` {
 		replace(string(delimiter), "")
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Confirmation returns T-SQL that tests the conditions on the server. It leaves the variable
@@ -32,13 +33,13 @@ func Confirmation(conditions ...Query) string {
 // and was dropped could not be detected. The condition reads sys.objects, because OBJECT_ID would wait for locks.
 func callCondition(name readonly.Object, o *footprint) (q Query) {
 	id, schemaID := "CAST("+q.param(o.id)+" AS int)", "CAST("+q.param(o.schemaID)+" AS int)"
-	q.Text = "EXISTS (SELECT 1 FROM " + bracket(name.Database) + ".sys.objects o WITH (NOLOCK) WHERE o.object_id = " + id + " AND o.schema_id = " + schemaID +
+	q.Text = "EXISTS (SELECT 1 FROM " + sqlquote.Name(name.Database) + ".sys.objects o WITH (NOLOCK) WHERE o.object_id = " + id + " AND o.schema_id = " + schemaID +
 		" AND o.name = " + q.param(name.Name) + " AND " + modifyDateExpr + " = " + q.param(o.date) + " AND NOT " + onBabelfish + ")"
 	if name.Schema == "" {
-		q.Text += " AND DB_ID() = DB_ID(" + literal(name.Database) + ") AND SCHEMA_ID() = " + schemaID
+		q.Text += " AND DB_ID() = DB_ID(" + sqlquote.Unicode(name.Database) + ") AND SCHEMA_ID() = " + schemaID
 	}
 	if l := (lookup{name: name.Name}); l.mayBeSystemCode() { // a system procedure would take precedence
-		q.Text += " AND OBJECT_ID(" + q.param("sys."+bracket(name.Name)) + ") IS NULL"
+		q.Text += " AND OBJECT_ID(" + q.param("sys."+sqlquote.Name(name.Name)) + ") IS NULL"
 	}
 	return q
 }
@@ -47,7 +48,7 @@ func callCondition(name readonly.Object, o *footprint) (q Query) {
 // its footprint o was read. Unlike callCondition, it accepts an absent object, because the server hides the objects that
 // a login reaches only through another view.
 func sourceCondition(name readonly.Object, o *footprint) (q Query) {
-	q.Text = "NOT EXISTS (SELECT 1 FROM " + bracket(name.Database) + ".sys.objects o WITH (NOLOCK) WHERE o.name = " + q.param(name.Name) +
+	q.Text = "NOT EXISTS (SELECT 1 FROM " + sqlquote.Name(name.Database) + ".sys.objects o WITH (NOLOCK) WHERE o.name = " + q.param(name.Name) +
 		" AND o.schema_id = CAST(" + q.param(o.schemaID) + " AS int) AND (o.object_id <> CAST(" + q.param(o.id) + " AS int) OR " + modifyDateExpr + " <> " + q.param(o.date) + "))"
 	return q
 }
@@ -57,7 +58,7 @@ func sourceCondition(name readonly.Object, o *footprint) (q Query) {
 func tableConditions(database, name string) []Query {
 	sys, id := "sys.", "DB_ID()"
 	if database != "" {
-		sys, id = bracket(database)+".sys.", "DB_ID("+literal(database)+")"
+		sys, id = sqlquote.Name(database)+".sys.", "DB_ID("+sqlquote.Unicode(database)+")"
 	}
 	none := "NOT EXISTS (SELECT 1 FROM " + sys + "objects o WITH (NOLOCK) WHERE "
 	return []Query{

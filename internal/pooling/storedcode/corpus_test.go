@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -106,7 +107,7 @@ func loadCorpus(b *testing.B, directory string) (srv *server, calls []string, si
 	for _, o := range objects {
 		srv.create("db", o)
 		if size += len(o.text); o.kind == "P" {
-			calls = append(calls, "EXEC "+bracket(o.schema)+"."+bracket(o.name))
+			calls = append(calls, "EXEC "+sqlquote.Name(o.schema)+"."+sqlquote.Name(o.name))
 		}
 	}
 	slices.Sort(calls)

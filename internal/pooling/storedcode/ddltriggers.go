@@ -1,6 +1,9 @@
 package storedcode
 
-import "sluice.internal/sluice.git/actors/statement"
+import (
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/sqlquote"
+)
 
 // DDL triggers are read as the triggers of statement.DDLTable. Those of the server run in master, so they have a
 // lookup of their own there. Logon triggers, the platform's own triggers, and triggers that the login cannot list
@@ -35,14 +38,14 @@ func fromTriggers(viewPrefix string, modules bool) string {
 }
 
 func triggersStampSelect(tag byte, from string) string {
-	return "SELECT CONCAT(" + literal(string(tag)) + ", " + sumOfHashes("t.object_id", "CONVERT(nvarchar(30), t.modify_date, 126)") + ")" + from
+	return "SELECT CONCAT(" + sqlquote.Unicode(string(tag)) + ", " + sumOfHashes("t.object_id", "CONVERT(nvarchar(30), t.modify_date, 126)") + ")" + from
 }
 
 // serverTriggersStamp returns a statement for the rowServerTriggers row. Azure SQL Database and Babelfish lack the
 // views, and a hardened server may deny them. The statement then returns no row.
 func serverTriggersStamp() string {
 	return " IF CAST(SERVERPROPERTY(N'EngineEdition') AS int) IN (2, 3, 4, 8) AND NOT " + onBabelfish + " BEGIN TRY EXEC(" +
-		literal(triggersStampSelect(rowServerTriggers, serverTriggers(false))) + ") END TRY BEGIN CATCH END CATCH"
+		sqlquote.Unicode(triggersStampSelect(rowServerTriggers, serverTriggers(false))) + ") END TRY BEGIN CATCH END CATCH"
 }
 
 // ddlTriggers fingerprints the triggers that DDL in a database fires.

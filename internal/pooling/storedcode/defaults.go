@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Most column defaults are constants, and are created and dropped with scratch tables. Only a default's text
@@ -32,7 +33,7 @@ func activeDefaultCondition() string {
 
 func defaultsChecksumSelect(tag, sys, view, condition string) string {
 	sum := sumOfHashes("k.object_id", "CONVERT(nvarchar(30), k.modify_date, 126)", "p.schema_id", "p.name"+collateBinary)
-	return "SELECT CONCAT(" + literal(tag) + ", COUNT(1), N' ', " + sum + ") FROM " + sys + view + " k LEFT JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id WHERE " + condition
+	return "SELECT CONCAT(" + sqlquote.Unicode(tag) + ", COUNT(1), N' ', " + sum + ") FROM " + sys + view + " k LEFT JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id WHERE " + condition
 }
 
 func activeDefaultsSelect(sys string) string {
@@ -40,7 +41,7 @@ func activeDefaultsSelect(sys string) string {
 }
 
 func activeDefaultsQuery(database string) Query {
-	sys := bracket(database) + ".sys"
+	sys := sqlquote.Name(database) + ".sys"
 	return Query{Kind: roundtrip.CatalogStamp, Text: activeDefaultsSelect(sys) + unionAll + activeExpressionsSelect(sys+".", "")}
 }
 

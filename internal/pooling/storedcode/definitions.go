@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // definition is the text of one object.
@@ -31,7 +32,7 @@ type definition struct {
 // policies means that the database has security policies, whose view does not exist before SQL Server 2016.
 func definitionsQuery(database string, batch []*node, policies bool, part lookupPart) Query {
 	query := Query{Kind: roundtrip.CatalogDefinitions}
-	q := definitionSelects{sys: bracket(database) + ".sys.", batch: batch, policies: policies, part: part}
+	q := definitionSelects{sys: sqlquote.Name(database) + ".sys.", batch: batch, policies: policies, part: part}
 	for _, n := range batch {
 		q.params = append(q.params, n.bindParams(&query))
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // withObjects runs a test in virtual time, on an emulator whose database db has the tables t and u.
@@ -91,7 +92,7 @@ func TestThreePartNamesOnTheEmulator(t *testing.T) {
 		"FROM a.dbo.t": true, "FROM a..t": true, "FROM [a].[Sales_2].[t]": true, `FROM "a"."s"."t"`: true, "a.s.f(1)": true,
 		"dbo.t.a, t.b + 1.5 FROM dbo.t": false, "[dbo].[t].[a]": false, "-- 01.02.2020": false, "a.x, b.y": false,
 	} {
-		rows, err := e.admin("SELECT N'y' WHERE " + hasThreePartName(literal(text)))
+		rows, err := e.admin("SELECT N'y' WHERE " + hasThreePartName(sqlquote.Unicode(text)))
 		if err != nil || (len(rows) == 1) != want {
 			t.Errorf("%s: %v, %v", text, rows, err)
 		}

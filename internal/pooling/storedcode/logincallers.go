@@ -9,6 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -213,11 +214,11 @@ func (s callerSearch) textQuery(firstID, lastID int) Query {
 // selects returns SELECTs for the ID and the given columns of each candidate. The alias m is the definition,
 // and o the module or the default's table. The join is outer, because a DDL trigger has no row in sys.objects.
 func (s callerSearch) selects(columns, condition string) string {
-	sys := bracket(s.database) + ".sys."
+	sys := sqlquote.Name(s.database) + ".sys."
 	from := func(view, named string) string {
 		return "SELECT TOP " + strconv.Itoa(maxCandidates) + " CONCAT(N'i', m.object_id, " + columns + ") FROM " + sys + view +
 			" m LEFT JOIN " + sys + "objects o ON o.object_id = m." + named +
-			" WHERE " + condition + containsAny("m.definition", expressions(callPatterns(s.value), literal)...) + unionAll
+			" WHERE " + condition + containsAny("m.definition", expressions(callPatterns(s.value), sqlquote.Unicode)...) + unionAll
 	}
 	return from("sql_modules", "object_id") + from("default_constraints", "parent_object_id") + from("check_constraints", "parent_object_id") + "SELECT N'.'"
 }

@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // A manifest lists every definition that a lookup or a search can find in a database, with a hash of its
@@ -100,15 +101,15 @@ const tooLongToHash = "?"
 // NCHAR(1): the type, the schema and name by which a lookup finds it, the definition's schema, and the
 // SHA-256 hash of the text, if the login sees that.
 func manifestSelects(database string) string {
-	sys := bracket(database) + ".sys."
+	sys := sqlquote.Name(database) + ".sys."
 	row := func(kind, schema, name, ownSchema, text string) string {
 		hash := "CONVERT(nvarchar(64), HASHBYTES('SHA2_256', CASE WHEN DATALENGTH(" + text + ") <= 8000 OR " + hashesLongText + " THEN " + text + " END), 2)"
-		hash = "ISNULL(" + hash + ", CASE WHEN " + text + " IS NOT NULL THEN " + literal(tooLongToHash) + " END)"
+		hash = "ISNULL(" + hash + ", CASE WHEN " + text + " IS NOT NULL THEN " + sqlquote.Unicode(tooLongToHash) + " END)"
 		return unionAll + "SELECT CONCAT(N'o', " + strings.Join([]string{kind, schema, name, ownSchema, hash}, collateBinary+", NCHAR(1), ") + ") FROM " + sys
 	}
 	inSchema := " JOIN " + sys + "schemas c ON c.schema_id = o.schema_id"
 	// A catalog need not have its database's collation, so the first row also tests whether case matters.
-	return "SELECT CONCAT(N'k', CAST(DATABASEPROPERTYEX(" + literal(database) + ", N'Collation') AS nvarchar(128))" + collateBinary + ", COUNT(1)) AS line" +
+	return "SELECT CONCAT(N'k', CAST(DATABASEPROPERTYEX(" + sqlquote.Unicode(database) + ", N'Collation') AS nvarchar(128))" + collateBinary + ", COUNT(1)) AS line" +
 		" FROM " + sys + "schemas WHERE name = N'DBO'" +
 		row("o.type", "c.name", "ISNULL(p.name, o.name)", "c.name", "m.definition") + "objects o" + inSchema +
 		" LEFT JOIN " + sys + "objects p ON p.object_id = o.parent_object_id LEFT JOIN " + sys + "sql_modules m ON m.object_id = o.object_id" +

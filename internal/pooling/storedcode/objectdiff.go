@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 const (
@@ -135,13 +136,13 @@ func changedTextQuery(database string, ids []int32, denials bool) Query {
 		params[i] = "CAST(" + q.param(strconv.Itoa(int(ids[min(i, len(ids)-1)]))) + " AS int)"
 	}
 	texts := func(text, view, lookedUp string) string {
-		sys := bracket(database) + ".sys."
+		sys := sqlquote.Name(database) + ".sys."
 		return "SELECT CONCAT(CASE WHEN " + lookedUp + " THEN N'p' ELSE N'b' END, k." + text + collateBinary + ") FROM " + sys + view + " k JOIN " + sys +
 			"objects o ON o.object_id = k.object_id WHERE k.object_id IN (" + strings.Join(params, ", ") + ")" + unionAll
 	}
 	q.Text = texts("definition", "sql_modules", "o.type IN ('P', 'TR')") + texts("base_object_name", "synonyms", "o.type <> 'SN'") +
 		texts("definition", "default_constraints", sessionDefault()) + "SELECT N'.'" +
-		specialSelects(bracket(database)+".sys.", " AND o.object_id IN ("+strings.Join(params, ", ")+")") + visibilitySelects(database, denials)
+		specialSelects(sqlquote.Name(database)+".sys.", " AND o.object_id IN ("+strings.Join(params, ", ")+")") + visibilitySelects(database, denials)
 	return q
 }
 

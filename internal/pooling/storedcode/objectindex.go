@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // An objectIndex has a hash of each object that the stamp covers, so that a check can tell which have
@@ -78,7 +79,7 @@ func listingQuery(database string, groups []int) Query {
 		mask[g] = '1'
 	}
 	q := Query{Kind: roundtrip.CatalogStamp}
-	q.Text = listingSelects(bracket(database)+".sys", listingPageSize, " WHERE SUBSTRING("+q.param(string(mask))+", (id & 255) + 1, 1) = N'1'")
+	q.Text = listingSelects(sqlquote.Name(database)+".sys", listingPageSize, " WHERE SUBSTRING("+q.param(string(mask))+", (id & 255) + 1, 1) = N'1'")
 	return q
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Every query returns at least one row, so that an empty result is never mistaken for a
@@ -72,7 +73,9 @@ var sessionDefault = sync.OnceValue(func() string {
 
 // likeAny returns a SQL condition that is true if a column contains any of the constant, lower-case words.
 func likeAny(column string, words ...string) string {
-	conditions := expressions(words, func(word string) string { return "LOWER(" + column + collateBinary + ") LIKE " + literal("%"+word+"%") })
+	conditions := expressions(words, func(word string) string {
+		return "LOWER(" + column + collateBinary + ") LIKE " + sqlquote.Unicode("%"+word+"%")
+	})
 	return "(" + strings.Join(conditions, " OR ") + ")"
 }
 
@@ -81,12 +84,8 @@ func plainDefault(d definition) bool {
 	return d.kind == "D" && !slices.ContainsFunc(backendWords(), func(w string) bool { return strings.Contains(strings.ToLower(d.text), w) })
 }
 
-func bracket(s string) string { return "[" + strings.ReplaceAll(s, "]", "]]") + "]" }
-
-func literal(s string) string { return "N'" + strings.ReplaceAll(s, "'", "''") + "'" }
-
 func hasPermission(database, permission string) string {
-	return "HAS_PERMS_BY_NAME(" + literal(bracket(database)) + ", N'DATABASE', N'" + permission + "') = 1"
+	return "HAS_PERMS_BY_NAME(" + sqlquote.Unicode(sqlquote.Name(database)) + ", N'DATABASE', N'" + permission + "') = 1"
 }
 
 // onBabelfish is a SQL condition. It is false on SQL Server, which returns NULL for a
@@ -144,7 +143,7 @@ func fullVisibilityQuery(database string) Query {
 }
 
 func fullVisibilitySelect(database string) string {
-	return "SELECT CASE WHEN " + viewsDefinitions(database) + " AND NOT EXISTS (SELECT 1 FROM " + bracket(database) +
+	return "SELECT CASE WHEN " + viewsDefinitions(database) + " AND NOT EXISTS (SELECT 1 FROM " + sqlquote.Name(database) +
 		".sys.database_permissions WHERE state = 'D' AND type IN ('VW', 'CL')) THEN N'l1' ELSE N'l0' END" + collateBinary
 }
 
@@ -152,7 +151,7 @@ func fullVisibilitySelect(database string) string {
 // Babelfish cannot call sp_executesql by a three-part name.
 func schemaQuery(database string) Query {
 	const query = "SELECT CONCAT(N'h', SCHEMA_NAME())"
-	text := "IF DB_ID() = DB_ID(" + literal(database) + ") " + query + " ELSE EXEC " + bracket(database) + ".sys.sp_executesql " + literal(query)
+	text := "IF DB_ID() = DB_ID(" + sqlquote.Unicode(database) + ") " + query + " ELSE EXEC " + sqlquote.Name(database) + ".sys.sp_executesql " + sqlquote.Unicode(query)
 	return Query{Kind: roundtrip.CatalogSchema, Text: text}
 }
 
@@ -183,7 +182,7 @@ func stampSelects(database, sys, filter string, tables listing) string {
 	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascadeCondition + filter
 	q := "SELECT CONCAT(N's', COUNT(*), N' ', " +
 		sumOfHashes("o.object_id", "o.schema_id", modifyDateExpr, "o.name"+collateBinary, "p.name"+collateBinary) +
-		", N' ', CONVERT(nvarchar(30), MAX(o.modify_date), 126), CASE WHEN MAX(CASE WHEN " + recentDateCondition + " THEN 1 ELSE 0 END) = 1 THEN " + literal(recentMark) + " END)" +
+		", N' ', CONVERT(nvarchar(30), MAX(o.modify_date), 126), CASE WHEN MAX(CASE WHEN " + recentDateCondition + " THEN 1 ELSE 0 END) = 1 THEN " + sqlquote.Unicode(recentMark) + " END)" +
 		" FROM " + sys + ".objects o LEFT JOIN " + sys + ".objects p ON p.object_id = o.parent_object_id WHERE (o.type IN " + moduleTypes +
 		" OR o.type = 'F' AND o.object_id IN (SELECT f.object_id FROM " + sys + ".foreign_keys f WHERE " + cascadeCondition + "))" + filter +
 		unionAll + defaultsChecksumSelect(string(rowDefaults), sys, ".objects", "k.type IN ('D', 'C', 'U', 'SP')") + filter +
@@ -201,7 +200,7 @@ func stampSelects(database, sys, filter string, tables listing) string {
 		if tables == supersetTables {
 			view, condition = ".objects", "k.type = 'D'"
 		}
-		return unionAll + "SELECT DISTINCT CONCAT(" + literal(tag) + ", p.name" + collateBinary + ") FROM " + sys + view + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
+		return unionAll + "SELECT DISTINCT CONCAT(" + sqlquote.Unicode(tag) + ", p.name" + collateBinary + ") FROM " + sys + view + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
 			" WHERE " + condition + filter
 	}
 	if tables != supersetTables {
@@ -222,20 +221,20 @@ func stampSelects(database, sys, filter string, tables listing) string {
 }
 
 func stampQuery(database string, tables listing) Query {
-	return Query{Kind: roundtrip.CatalogStamp, Text: stampSelects(database, bracket(database)+".sys", "", tables) + serverTriggersStamp()}
+	return Query{Kind: roundtrip.CatalogStamp, Text: stampSelects(database, sqlquote.Name(database)+".sys", "", tables) + serverTriggersStamp()}
 }
 
 // textStampQuery fingerprints the text of all definitions. It supplements the stamp on
 // servers where ALTER does not update an object's date (rowStaleDates).
 func textStampQuery(database string) Query {
-	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+collateBinary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
+	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+collateBinary) + ") FROM " + sqlquote.Name(database) + ".sys.sql_modules m"
 	return Query{Kind: roundtrip.CatalogTextStamp, Text: text}
 }
 
 // diagnosisQuery finds out why a stamp query failed. It compiles wherever the stamp query
 // does, but reads no catalog rows and so waits for no lock, and it does not open the database.
 func diagnosisQuery(database string) Query {
-	text := stampSelects(database, "sys", " AND 1 = 0", exactTables) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
+	text := stampSelects(database, "sys", " AND 1 = 0", exactTables) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + sqlquote.Unicode(database) + "))"
 	return Query{Kind: roundtrip.CatalogDiagnosis, Text: text}
 }
 
@@ -249,7 +248,7 @@ func containmentQuery(database string) Query {
 // inventoryQuery lists procedures and tables with triggers. A row is rowProcedure or rowTable, the
 // schema, NCHAR(1), and the name.
 func inventoryQuery(database string, limit int) Query {
-	sys := bracket(database) + ".sys"
+	sys := sqlquote.Name(database) + ".sys"
 	text := "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + collateBinary + ", NCHAR(1), o.name" + collateBinary + ")" +
 		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
 		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +

@@ -5,6 +5,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Databases with equal digests share the findings of these queries. So manifestSelects must list every
@@ -33,7 +34,7 @@ func expressions(values []string, convert func(string) string) []string {
 // contain any of the words. With the policies flag, that includes security predicates. A row is rowBackendUse, the
 // name of the module or table, NCHAR(1), and the text.
 func backendUseSelects(database string, words []string, policies bool) string {
-	sys := bracket(database) + ".sys"
+	sys := sqlquote.Name(database) + ".sys"
 	row := func(text string) string {
 		return "SELECT CONCAT(N'b', o.name" + collateBinary + ", NCHAR(1), " + text + collateBinary + ") FROM "
 	}
@@ -65,8 +66,8 @@ func dependentsQuery(database string, names []string, policies bool) Query {
 // that depend on the backend directly, the login values (such as the host name) that any definition
 // mentions, the objects of specialSelects, and what the login sees.
 func searchQuery(database string, denials, policies bool) Query {
-	sys := bracket(database) + ".sys."
-	text := backendUseSelects(database, expressions(backendWords(), literal), policies) + specialSelects(sys, "") + unionAll + unreadableDDLSelect(sys) +
+	sys := sqlquote.Name(database) + ".sys."
+	text := backendUseSelects(database, expressions(backendWords(), sqlquote.Unicode), policies) + specialSelects(sys, "") + unionAll + unreadableDDLSelect(sys) +
 		loginValuesSelect(sys+"sql_modules") + loginValuesSelect(sys+"default_constraints") + loginValuesSelect(sys+"check_constraints") + visibilitySelects(database, denials)
 	return Query{Kind: roundtrip.CatalogSearch, Text: text}
 }
@@ -91,8 +92,8 @@ func visibilitySelects(database string, denials bool) string {
 func loginValuesSelect(view string) string {
 	var calls []string
 	for _, call := range statement.LoginValueCalls {
-		calls = append(calls, "CASE WHEN "+containsAny("m.definition", literal(call))+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
+		calls = append(calls, "CASE WHEN "+containsAny("m.definition", sqlquote.Unicode(call))+" THEN "+sqlquote.Unicode(" "+strings.ReplaceAll(call, " ", ""))+" END")
 	}
 	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM " + view +
-		" m WHERE " + containsAny("m.definition", expressions(statement.LoginValueCalls, literal)...)
+		" m WHERE " + containsAny("m.definition", expressions(statement.LoginValueCalls, sqlquote.Unicode)...)
 }

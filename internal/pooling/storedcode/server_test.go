@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 )
@@ -211,7 +212,7 @@ var (
 func parseQuery(from Query) query {
 	q := query{kind: "definitions", sql: from.Text}
 	for i, value := range slices.Backward(from.Params) {
-		q.sql = strings.ReplaceAll(q.sql, "@p"+strconv.Itoa(i), literal(value))
+		q.sql = strings.ReplaceAll(q.sql, "@p"+strconv.Itoa(i), sqlquote.Unicode(value))
 	}
 	if strings.Contains(q.sql, "containment") {
 		return query{"containment", from.Params[0], q.sql}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -206,7 +207,7 @@ func analyzeDefinition(j statement.Judge, n *node, d definition) *statement.Modu
 	case n.kind == querySummary, d.kind == ruleKind:
 		return j.Queried(d.text)
 	case d.kind == "FK":
-		return j.MayWrite(bracket(d.schema) + "." + bracket(d.text))
+		return j.MayWrite(sqlquote.Name(d.schema) + "." + sqlquote.Name(d.text))
 	case n.kind == writeSummary && d.kind != "TR":
 		return j.MayWrite(d.text)
 	case d.kind == "SN":

@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Most names in a query are plain tables, which need no lookup. The source list has the other names, such as views and
@@ -138,7 +139,7 @@ func (s *sourceLister) run(ctx context.Context, w *worker) error {
 // readSources queries the source list, without reading any definition. Its queries may run at READ
 // COMMITTED, hence their NOLOCK hints.
 func readSources(ask queryFunc, database string, r reader) (*sourceList, error) {
-	sys := bracket(database) + ".sys."
+	sys := sqlquote.Name(database) + ".sys."
 	objects := " FROM " + sys + "objects o WITH (NOLOCK)"
 	text := "SELECT DISTINCT CONCAT(CASE WHEN o.type IN " + moduleTypes + " THEN N'q' ELSE N't' END, o.name" + collateBinary + ")" + objects + " WHERE " + runsCodeCondition(sys) +
 		unionAll + "SELECT DISTINCT N'P'" + objects + " WHERE o.type = 'SP'" +
@@ -168,7 +169,7 @@ func readSources(ask queryFunc, database string, r reader) (*sourceList, error) 
 // protectedTables returns a rowTable row for each table with a security predicate. It is only for a database that
 // has policies, because their view does not exist before SQL Server 2016.
 func protectedTables(ask queryFunc, database string) ([]string, error) {
-	sys := bracket(database) + ".sys."
+	sys := sqlquote.Name(database) + ".sys."
 	text := "SELECT DISTINCT CONCAT(N't', o.name" + collateBinary + ") FROM " + sys + "objects o WITH (NOLOCK)" + predicatesJoin(sys) + unionAll + "SELECT N'.'"
 	rows, _, err := askForRow(ask, Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd)
 	return rows, err
@@ -193,7 +194,7 @@ func nothingHiddenCondition(sys, id string) string {
 }
 
 func nothingHiddenSelect(database string) string {
-	return "SELECT N'U' WHERE " + nothingHiddenCondition(bracket(database)+".sys.", "DB_ID("+literal(database)+")")
+	return "SELECT N'U' WHERE " + nothingHiddenCondition(sqlquote.Name(database)+".sys.", "DB_ID("+sqlquote.Unicode(database)+")")
 }
 
 // hasHiddenObjects reports whether a DENY may hide objects from r's login. rows must include the result

@@ -1,5 +1,7 @@
 package storedcode
 
+import "sluice.internal/sluice.git/internal/sqlquote"
+
 // Besides triggers and default constraints, a table has expressions that may depend on the backend:
 //
 //   - Rules are check constraints, and the objects that sp_bindefault and sp_bindrule bind to a column. A write
@@ -68,7 +70,7 @@ func expressionTablesSelects(sys, filter string, tables listing) string {
 		active, isBound = "1 = 1", "o.parent_object_id = 0"
 	}
 	list := func(tag byte, source, id, condition string) string {
-		return unionAll + "SELECT DISTINCT CONCAT(" + literal(string(tag)) + ", p.name" + collateBinary + ")" + withTable(sys, source, id) + " WHERE " + condition + filter
+		return unionAll + "SELECT DISTINCT CONCAT(" + sqlquote.Unicode(string(tag)) + ", p.name" + collateBinary + ")" + withTable(sys, source, id) + " WHERE " + condition + filter
 	}
 	return list(rowTable, sys+"check_constraints k", "k.parent_object_id", active) +
 		list(rowTable, boundObjects(sys, isBound), "b.table_id", "1 = 1") +

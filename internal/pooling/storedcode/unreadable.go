@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Code whose text the server withholds may leave any state, and may read the host and application names. A
@@ -118,7 +119,7 @@ func untrusted(database string, modules []UnreadableModule, patterns []string) (
 // ListUnreadable asks the server for the modules of a database that would pin their callers. stateless is
 // pool.stateless_procedures. The error is ErrPermission if the login may not read the database's definitions.
 func ListUnreadable(database string, stateless []string, ask func(Query) ([]string, error)) ([]UnreadableModule, error) {
-	sys := bracket(database) + ".sys."
+	sys := sqlquote.Name(database) + ".sys."
 	text := unreadableSelect(sys, "") + unionAll + unreadableDDLSelect(sys) + unionAll + endMarkerSelect(database)
 	rows, end, err := askForRow(ask, Query{Kind: roundtrip.CatalogSearch, Text: text}, rowEnd)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // A bucket with few databases is watched: in each second in which a catalog gets no routine check, it gets a poll.
@@ -39,7 +40,7 @@ const (
 // pollQuery fingerprints a database's objects. Unlike a stamp, it needs no join, conversion or cryptographic hash.
 func pollQuery(database string) Query {
 	const hash = "CAST(CHECKSUM(o.object_id, o.schema_id, o.name, o.modify_date) AS bigint)"
-	sys := bracket(database) + ".sys."
+	sys := sqlquote.Name(database) + ".sys."
 	text := "SELECT CONCAT(N'r', SUM(CASE WHEN o.type IN " + moduleTypes + " THEN " + hash + " ELSE 0 END), N' ', SUM(" + hash + ")) FROM " +
 		sys + "objects o WITH (NOLOCK)" +
 		unionAll + "SELECT CONCAT(N'G', SUM(CAST(CHECKSUM(object_id, modify_date) AS bigint))) FROM " + sys + "triggers WITH (NOLOCK) WHERE parent_class = 0 AND is_disabled = 0" +

@@ -24,13 +24,13 @@ type Console interface {
 	Open(l *tds.Login7, id actor.ID, from string) Operator
 }
 
-// Operator is a client that has logged in to the console. Its method is called by one
-// goroutine at a time and may take a while. If it has a method Reset(), that is called when
-// the client resets its connection. If it has a method RunContext(context.Context, string) Answer,
-// that replaces Run. Its context ends when the client cancels the request, or the node ends the session.
+// Operator is a client that has logged in to the console. Its methods are called by one goroutine at a time.
 type Operator interface {
-	// Run carries out the commands of a batch.
-	Run(batch string) Answer
+	// Run carries out the commands of a batch, which may take a while. ctx ends when the client cancels the request,
+	// or the node ends the session.
+	Run(ctx context.Context, batch string) Answer
+	// Reset is called when the client resets its connection.
+	Reset()
 }
 
 // Answer is the outcome of a batch: its results in order, and possibly an error.

@@ -94,16 +94,6 @@ func (p *service) receiveAttention() bool {
 	return err == nil
 }
 
-// run passes a batch to the operator.
-func (p *service) run(text string) Answer {
-	if op, ok := p.operator.(interface {
-		RunContext(context.Context, string) Answer
-	}); ok {
-		return op.RunContext(p.request.Load().ctx, text)
-	}
-	return p.operator.Run(text)
-}
-
 // buildResponse returns the response tokens for the request in p.requestBuf.
 func (p *service) buildResponse(typ tds.PacketType, status tds.Status) (body []byte, after func()) {
 	v := p.conn.Version()
@@ -119,9 +109,7 @@ func (p *service) buildResponse(typ tds.PacketType, status tds.Status) (body []b
 	p.conn.Wire.CountRequest(typ)
 	if status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
 		body = tds.EnvChange{Type: tds.EnvResetConnection}.Append(body)
-		if op, ok := p.operator.(interface{ Reset() }); ok {
-			op.Reset()
-		}
+		p.operator.Reset()
 	}
 	if p.tooLong {
 		const detail = "the console runs requests of at most %d KiB, or about %d characters, so no command was run; send fewer commands or names at a time"
@@ -154,7 +142,7 @@ func (p *service) badRequest(detail string) *refusal.Error {
 // result also ends the response.
 func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, func()) {
 	v := p.conn.Version()
-	a := p.run(text)
+	a := p.operator.Run(p.request.Load().ctx, text)
 	end := func(d tds.Done, more bool) {
 		d.Kind = done
 		if more || done != tds.TokenDone {

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // A reload waits up to oldConnectionsWait for a bucket's previous server to close its connections.
@@ -45,7 +45,7 @@ func warnOfOldConnections(old, now *configs.Config, buckets []status.Bucket, log
 		}
 		if held := census.Elsewhere(address, reloaded); held > 0 {
 			w := fmt.Sprintf("bucket %s: %s. If it hangs, and %s is a different server, run: %s %s %s",
-				b.ID, oldConnectionsText, address, command, quoted(b.ID), quoted(address))
+				b.ID, oldConnectionsText, address, command, sqlquote.String(b.ID), sqlquote.String(address))
 			log.Warn(w, "slots", held)
 			warnings = append(warnings, w)
 		}
@@ -65,5 +65,3 @@ func newAddress(old, now configs.EffectiveBucket) string {
 	}
 	return ""
 }
-
-func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

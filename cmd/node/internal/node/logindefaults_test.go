@@ -86,7 +86,7 @@ func TestChangedLoginIsRetiredByAllNodes(t *testing.T) {
 			}
 			f.AwaitGrants()
 			nodetest.Eventually(t, "the nodes know each other", func() bool {
-				return nodes[0].Fleet().VacatingNodes() == 1 && nodes[1].Fleet().VacatingNodes() == 1
+				return peerCount(nodes[0]) == 1 && peerCount(nodes[1]) == 1
 			})
 			visit := func(want string) {
 				for _, n := range nodes {

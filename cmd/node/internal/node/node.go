@@ -214,7 +214,7 @@ func (n *Node) assemble(o Options) error {
 	}
 	n.aliases.Pool = spidalias.NewPool()
 	n.fleet, err = fleet.New(n.cfg, fleet.Options{
-		System: n.sessions.System, Workers: &n.workers, Log: n.log.Logger, Version: o.Version, Observe: n.metrics.CountRedisCall, Vacate: n.vacateLocally,
+		System: n.sessions.System, Workers: &n.workers, Log: n.log.Logger, Version: o.Version, Observe: n.metrics.CountRedisCall,
 		Joins: n.joins, Predecessor: o.origin.Predecessor, Life: &n.life,
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ func attachVacating(n *Node) {
 	}, n.log.Logger)
 	n.fleet.HandlePublic(vacate.Topic, n.vacating.Receive)
 	n.sessions.Alone = func() bool { return n.fleet.Alone() && !n.fleet.Overlapping() }
-	n.sessions.VacateWithReuse = func(id, database, login string, ended <-chan struct{}, reuse bool) {
+	n.sessions.Vacate = func(id, database, login string, ended <-chan struct{}, reuse bool) {
 		// The client's request runs even if a node has not confirmed. The vacate.Relay has logged the error.
 		_ = vacateFleet(n, vacate.Target{Bucket: id, Database: database, Login: login, Reuse: reuse}, ended)
 	}
@@ -50,9 +50,9 @@ func vacateFleet(n *Node, t vacate.Target, ended <-chan struct{}) error {
 // everyServer is the address that stands for all buckets.
 const everyServer = "*"
 
-// vacateLocally closes this node's connections for a pause, or at the request of an older node.
+// vacateLocally closes this process's connections to a database on every server, for a pause.
 func (n *Node) vacateLocally(v fleet.Vacancy) {
-	vacateBuckets(n.bucketList(), vacate.Target{Address: cmp.Or(v.Address, v.LoginAt), Database: v.Database, Login: v.Login}, nil)()
+	vacateBuckets(n.bucketList(), vacate.Target{Address: v.Address, Database: v.Database}, nil)()
 }
 
 // vacateBuckets implements vacate.Pool. It applies t to every bucket on t's server, because there may be several.

@@ -93,7 +93,7 @@ func TestDatabaseIsLetGoByAllNodes(t *testing.T) {
 	r.StartAll(nodetest.Names(3)...)
 	nodetest.Eventually(t, "all have heard of each other", func() bool {
 		for _, n := range r.Nodes {
-			if n.Fleet().VacatingNodes() != 2 {
+			if peerCount(n) != 2 {
 				return false
 			}
 		}
@@ -121,4 +121,10 @@ func TestDatabaseIsLetGoByAllNodes(t *testing.T) {
 	if strings.Contains(r.Nodes[0].Log.String(), "timed out waiting for peers") {
 		t.Error("a node did not answer")
 	}
+}
+
+// peerCount returns the number of other nodes that n asks to close connections.
+func peerCount(n *nodetest.Node) int {
+	others, _ := n.Fleet().Peers()
+	return len(others)
 }

@@ -23,7 +23,7 @@ func vacatingPair(t *testing.T, pooling configs.PoolingMode) (f *nodetest.Fleet,
 	}
 	a, b = start("node-1", "127.0.0.1"), start("node-2", "localhost")
 	f.AwaitGrants()
-	nodetest.Eventually(t, "the nodes know each other", func() bool { return a.Fleet().VacatingNodes() == 1 && b.Fleet().VacatingNodes() == 1 })
+	nodetest.Eventually(t, "the nodes know each other", func() bool { return peerCount(a) == 1 && peerCount(b) == 1 })
 	return f, a, b
 }
 

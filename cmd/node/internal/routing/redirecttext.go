@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // maxShownRedirects limits the redirects in one message. SHOW REDIRECTS lists all.
@@ -57,7 +59,7 @@ func (e RedirectError) Error() string {
 	var flags, arguments []string
 	for _, r := range e[:min(len(e), maxShownRedirects)] {
 		flags = append(flags, "--redirect "+shellWord(r.Token()))
-		arguments = append(arguments, "'"+strings.ReplaceAll(r.Token(), "'", "''")+"'")
+		arguments = append(arguments, sqlquote.String(r.Token()))
 	}
 	key, others := newHostsKey, ""
 	if slices.ContainsFunc(e, func(r Redirect) bool { return !r.newHost }) {

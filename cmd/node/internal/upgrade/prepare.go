@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/passing"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -166,4 +166,4 @@ func countPreviousClients(ctx context.Context, previous []*previousProcess) (tot
 	return total, nil
 }
 
-func formatClientCount(n int64) string { return fleetsummary.Count(n, "client") }
+func formatClientCount(n int64) string { return plural.Count(n, "client") }

@@ -180,7 +180,7 @@ func (s *State) Calls() (list []storedcode.Call) {
 func (s *State) CodeRead(now time.Time) (unread bool) {
 	s.calls.resolve(&s.session, func(r lookupResult) {
 		s.recordLoginValueReads(r.Ref.Name, r.summary, now)
-		s.session.LearnCall(r.Ref, r.summary, r.failed, now)
+		s.session.Learn(r.Ref, r.summary, r.failed, now)
 		s.revision = pinsRevised
 		if s.server != nil && !r.Ref.Triggers && r.summary.MaySave() {
 			s.server.Open.MaySave = true

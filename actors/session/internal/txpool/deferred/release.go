@@ -1,9 +1,8 @@
 package deferred
 
 import (
-	"strings"
-
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Release defers the client's transaction again, after the node has ended it on the server. The
@@ -55,7 +54,7 @@ func (t *Transaction) Ended() {
 func BeginText(s *statement.Settings, name string) string {
 	text := "BEGIN TRANSACTION"
 	if name != "" {
-		text += " [" + strings.ReplaceAll(name, "]", "]]") + "]"
+		text += " " + sqlquote.Name(name)
 	}
 	switch {
 	case !s.MayBe(statement.ImplicitTransactions, false):

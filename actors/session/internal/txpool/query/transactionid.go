@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -125,4 +126,4 @@ func (p Prober) identify(id string, rows int64) (TransactionIdentity, error) {
 	return found, nil
 }
 
-func inOwnScope(sql string) string { return "EXEC ('" + strings.ReplaceAll(sql, "'", "''") + "')" }
+func inOwnScope(sql string) string { return "EXEC (" + sqlquote.String(sql) + ")" }

@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // parseClauses moves the optional parts of a command out of its arguments:
@@ -74,7 +75,7 @@ func (st parsedStatement) String() string {
 	}
 	joint := "WHERE"
 	for _, t := range st.where {
-		words, joint = append(words, joint, t.Key, "=", "'"+strings.ReplaceAll(t.Value, "'", "''")+"'"), "AND"
+		words, joint = append(words, joint, t.Key, "=", sqlquote.String(t.Value)), "AND"
 	}
 	return strings.Join(words, " ")
 }

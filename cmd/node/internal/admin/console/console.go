@@ -144,14 +144,8 @@ type operator struct {
 	remote bool // true when running this node's part of a FLEET command
 }
 
-// Run implements session.Operator.
-func (o *operator) Run(batch string) session.ConsoleAnswer {
-	return o.RunContext(context.Background(), batch)
-}
-
-// RunContext is like Run, but canceling request interrupts the batch. It escapes text values, because tools
-// print them to terminals as is.
-func (o *operator) RunContext(request context.Context, batch string) session.ConsoleAnswer {
+// Run implements session.Operator. It escapes text values, because tools print them to terminals as is.
+func (o *operator) Run(request context.Context, batch string) session.ConsoleAnswer {
 	a := o.run(request, batch)
 	results := a.Results
 	if a.Outcomes != nil {

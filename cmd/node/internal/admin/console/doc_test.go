@@ -48,13 +48,13 @@ func TestConsoleDoc(t *testing.T) {
 			return clientLine(t, n)
 		}
 		if command == "CLIENT" {
-			for _, r := range op.Run("SHOW CLIENTS").Results[0].Rows {
+			for _, r := range op.Run(t.Context(), "SHOW CLIENTS").Results[0].Rows {
 				if slices.Contains(r, any("checkout")) {
 					command = "SHOW CLIENT " + status.Text(r[0])
 				}
 			}
 		}
-		a := op.Run(command)
+		a := op.Run(t.Context(), command)
 		if a.Err != nil || len(a.Results) != 1 {
 			t.Fatalf("%s: %v", command, a.Err)
 		}

@@ -22,7 +22,7 @@ func drains(batches ...string) (ran bool) {
 		if text == "(reset)" {
 			o.Reset()
 		} else {
-			ran = o.Run(text).After != nil
+			ran = o.Run(context.Background(), text).After != nil
 		}
 	}
 	return ran

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // addKeyShortages adds a problem for each bucket whose max_connections is too low for its pool keys.
@@ -26,7 +27,7 @@ func (s *summary) addKeyShortages(rows []status.Row) {
 		}
 		if needed > b.Limit {
 			text := fmt.Sprintf("max_connections is %d, but the pool keys on %s need at least %d; connections are being closed and reopened",
-				b.Limit, Count(int64(len(keys[b.ID])), "node"), needed)
+				b.Limit, plural.Count(len(keys[b.ID]), "node"), needed)
 			s.addProblem("", Problem{Kind: status.KindPoolKeys, Bucket: b.ID, Text: text})
 			for node := range keys[b.ID] {
 				s.troubled[node] = true

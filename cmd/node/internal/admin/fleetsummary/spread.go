@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // Clients are spread unevenly if the busiest node has at least minUnevenClients, and more than unevenFactor
@@ -27,7 +29,7 @@ func (s *summary) addUnevenSpread() {
 	}
 	s.Advice = append(s.Advice, Advice{
 		Node: most.Name,
-		Text: fmt.Sprintf("uneven spread: it has %s, and %s has %d", Count(most.Clients, "client"), least.Name, least.Clients),
+		Text: fmt.Sprintf("uneven spread: it has %s, and %s has %d", plural.Count(most.Clients, "client"), least.Name, least.Clients),
 		Remedy: fmt.Sprintf("Check that the load balancer sends new connections to %s. Clients stay on their node until they reconnect, "+
 			"so restart some applications if %s is short of CPU or memory.", least.Name, most.Name),
 	})

@@ -9,6 +9,8 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/wait"
 )
 
@@ -234,11 +236,11 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	for _, b := range s.Buckets {
 		s.Waiting += b.Waiting
 		if b.Status == ok && b.OldestWaitMS >= longWait.Milliseconds() {
-			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: fmt.Sprintf("%s waiting for up to %s", Count(b.Waiting, "client"), Age(b.OldestWaitMS))})
+			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: fmt.Sprintf("%s waiting for up to %s", plural.Count(b.Waiting, "client"), Age(b.OldestWaitMS))})
 		}
 		if b.ExtendedWaits > 0 {
 			s.addProblem("", Problem{
-				Kind: status.KindQueue, Bucket: b.ID, Text: Count(b.ExtendedWaits, "client") + " waiting beyond queue_timeout",
+				Kind: status.KindQueue, Bucket: b.ID, Text: plural.Count(b.ExtendedWaits, "client") + " waiting beyond queue_timeout",
 				Remedy: "With ignores_errors or in a pause, they wait without a limit, and otherwise for 5 minutes. SHOW CLIENTS shows why they wait, and SHOW BACKENDS lists the holders",
 			})
 		}
@@ -308,17 +310,17 @@ func (s *summary) addPauses(rows []status.Row) {
 	}
 	for _, r := range rows {
 		p := &s.Pauses[at[key(r)]]
-		text := fmt.Sprintf("%s %s is paused, with %s waiting", p.Kind, p.Name, Count(p.Waiting, "client"))
+		text := fmt.Sprintf("%s %s is paused, with %s waiting", p.Kind, p.Name, plural.Count(p.Waiting, "client"))
 		if r["problem"] != "" {
 			p.Problem = cmp.Or(p.Problem, r["node"]+": "+r["problem"])
 			s.addProblem(r["node"], Problem{Kind: status.KindMoves, Text: text + ": " + r["problem"]})
 		} else {
-			remedy := fmt.Sprintf("Unless a move or other maintenance is in progress, run RESUME %s %s", strings.ToUpper(p.Kind), status.Quote(p.Name))
+			remedy := fmt.Sprintf("Unless a move or other maintenance is in progress, run RESUME %s %s", strings.ToUpper(p.Kind), sqlquote.String(p.Name))
 			s.addProblem("", Problem{Kind: status.KindPause, Text: text, Remedy: remedy})
 			s.troubled[r["node"]] = true
 		}
 		if n := r.Int("unbuffered"); n > 0 {
-			text := fmt.Sprintf("the pause of %s %s waits for %s, because the memory for unread results is full", p.Kind, p.Name, Count(n, "client"))
+			text := fmt.Sprintf("the pause of %s %s waits for %s, because the memory for unread results is full", p.Kind, p.Name, plural.Count(n, "client"))
 			s.addProblem(r["node"], Problem{Kind: status.KindPause, Text: text, Remedy: status.UnbufferedAdvice})
 		}
 	}

@@ -2,7 +2,6 @@ package fleetsummary
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -46,14 +45,6 @@ func withRemedy(text, remedy string) string {
 		return text
 	}
 	return strings.TrimSuffix(text, ".") + ". " + remedy
-}
-
-// Count formats a number with its noun.
-func Count(n int64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.FormatInt(n, 10) + " " + noun
 }
 
 // Age formats a number of milliseconds with at most two units.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 )
 
@@ -39,7 +40,7 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 	} else {
 		b.concludeObserved(s, now)
 	}
-	b.addNoteIf(b.Waiting > 0, "Waiting now for max_connections (%d): %s.", b.MaxConnections, count(int64(b.Waiting), "client"))
+	b.addNoteIf(b.Waiting > 0, "Waiting now for max_connections (%d): %s.", b.MaxConnections, plural.Count(b.Waiting, "client"))
 	b.addIdentityNotes()
 	b.addInspectionNote()
 }
@@ -85,7 +86,7 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
 	b.addNoteIf(b.Status == Ready && b.savesLittle(b.bestP99()),
 		"Nearly all clients were busy at the same time, which sets the estimate. Idle clients would keep only %s, so a lower limit may be enough if requests can wait at such times.",
-		count(int64(b.IdleHolders), "connection"))
+		plural.Count(b.IdleHolders, "connection"))
 	b.addNoteIf(b.Status == Ready && b.savesLittle(b.bestLimit()) && 2*b.IdleHolders >= b.PeakConnections,
 		"Idle clients would keep %d of %d connections, for pins or open transactions. If you cannot change the programs, keep session pooling, which needs about as many connections.",
 		b.IdleHolders, b.PeakConnections)

@@ -1,6 +1,10 @@
 package report
 
-import "fmt"
+import (
+	"fmt"
+
+	"sluice.internal/sluice.git/internal/plural"
+)
 
 // This file words the numbers of the verdicts. Each function adds up the buckets to which its verdict applies, and
 // returns whole sentences, each with a leading space.
@@ -13,11 +17,11 @@ func describeForecast(buckets []*Bucket) string {
 		best += b.bestLimit()
 		worst += b.RecommendedConnections
 	}
-	need := count(int64(worst), "connection")
+	need := plural.Count(worst, "connection")
 	if best < worst {
 		need = span(best, worst) + " connections"
 	}
-	text := fmt.Sprintf(" %s would need about %s.", count(int64(programs), "program"), need)
+	text := fmt.Sprintf(" %s would need about %s.", plural.Count(programs, "program"), need)
 	if savesLittle(best, programs) {
 		text += " That saves little or nothing."
 	}
@@ -45,7 +49,7 @@ func describeIdleHolders(buckets []*Bucket) string {
 	if programs == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" In transaction pooling, %s would still need at least %s.", count(int64(programs), "program"), count(int64(holders), "connection"))
+	return fmt.Sprintf(" In transaction pooling, %s would still need at least %s.", plural.Count(programs, "program"), plural.Count(holders, "connection"))
 }
 
 // describeLowerLimit compares the recommended limits with the current ones.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 )
 
@@ -36,7 +37,7 @@ func (b *Bucket) addHints(s settings, now time.Time) {
 	if !p.Known() || b.Measures() {
 		return
 	}
-	b.Observed = fmt.Sprintf("%s of %s in %v. What was not seen in that time may still occur.", count(p.Requests, "request"), count(p.Clients, "client"), age(b.Since, now))
+	b.Observed = fmt.Sprintf("%s of %s in %v. What was not seen in that time may still occur.", plural.Count(p.Requests, "request"), plural.Count(p.Clients, "client"), age(b.Since, now))
 	for _, topic := range []struct {
 		title, setting string
 		describe       func(settings) (Evidence, string)
@@ -65,11 +66,11 @@ func formatDrivers(p *readiness.Programs) string {
 	var list []string
 	unlisted := p.Clients
 	for _, d := range p.Drivers {
-		list = append(list, fmt.Sprintf("%s with TDS %s (%s)", cmp.Or(d.Name, "unnamed driver"), d.TDS, count(d.Clients, "client")))
+		list = append(list, fmt.Sprintf("%s with TDS %s (%s)", cmp.Or(d.Name, "unnamed driver"), d.TDS, plural.Count(d.Clients, "client")))
 		unlisted -= d.Clients
 	}
 	if unlisted > 0 {
-		list = append(list, fmt.Sprintf("others (%s)", count(unlisted, "client")))
+		list = append(list, fmt.Sprintf("others (%s)", plural.Count(unlisted, "client")))
 	}
 	return strings.Join(list, ", ")
 }
@@ -77,9 +78,9 @@ func formatDrivers(p *readiness.Programs) string {
 func (b *Bucket) describeReaders(settings) (Evidence, string) {
 	t := b.Programs.Transactions
 	if t.OpenAfterRead == 0 {
-		return NotSeen, fmt.Sprintf("Not seen in %s. Programs with autocommit off usually need inspect_transactions.", count(t.Count, "transaction"))
+		return NotSeen, fmt.Sprintf("Not seen in %s. Programs with autocommit off usually need inspect_transactions.", plural.Count(t.Count, "transaction"))
 	}
-	text := fmt.Sprintf("%d of %s stayed open without a known write or lock. ", t.OpenAfterRead, count(t.Count, "transaction"))
+	text := fmt.Sprintf("%d of %s stayed open without a known write or lock. ", t.OpenAfterRead, plural.Count(t.Count, "transaction"))
 	if t.Unproven > 0 {
 		text += fmt.Sprintf("For %d of them, only the server can show that there is none. ", t.Unproven)
 	}
@@ -95,11 +96,11 @@ func (b *Bucket) describeReaders(settings) (Evidence, string) {
 
 func (b *Bucket) describeCommits(settings) (Evidence, string) {
 	t := b.Programs.Transactions
-	failed := count(t.Failed, "transaction") + " with an error or timeout"
+	failed := plural.Count(t.Failed, "transaction") + " with an error or timeout"
 	const keep = "Keep or set ignores_errors, unless you know that every program rolls back."
 	switch {
 	case t.Failed == 0:
-		return NotSeen, fmt.Sprintf("Not seen in %s, but none had an error. %s", count(t.Count, "transaction"), keep)
+		return NotSeen, fmt.Sprintf("Not seen in %s, but none had an error. %s", plural.Count(t.Count, "transaction"), keep)
 	case t.CommitsAfterError == 0:
 		return NotSeen, fmt.Sprintf("Not seen in %s. %s", failed, keep)
 	}
@@ -111,7 +112,7 @@ func (b *Bucket) describeCommits(settings) (Evidence, string) {
 }
 
 func (b *Bucket) describeCancels(settings) (Evidence, string) {
-	c, requests := b.Programs.Cancels, count(b.Programs.Requests, "request")
+	c, requests := b.Programs.Cancels, plural.Count(b.Programs.Requests, "request")
 	unseen := fmt.Sprintf("The longest wait for a response was %v, so a longer command timeout would not have shown.", c.LongestWait.Round(time.Millisecond))
 	switch {
 	case c.Count == 0:
@@ -134,7 +135,7 @@ func (b *Bucket) describeSecondConnections(s settings) (Evidence, string) {
 	evidence, sentences := NotSeen, []string(nil)
 	if p.ClientsWithoutID > 0 {
 		evidence = Unknown
-		sentences = append(sentences, fmt.Sprintf("Unknown for %s without a process ID.", count(p.ClientsWithoutID, "client")))
+		sentences = append(sentences, fmt.Sprintf("Unknown for %s without a process ID.", plural.Count(p.ClientsWithoutID, "client")))
 	}
 	if b.observingNodes > 1 {
 		evidence = Unknown
@@ -142,9 +143,9 @@ func (b *Bucket) describeSecondConnections(s settings) (Evidence, string) {
 	}
 	if p.SecondConnection > 0 {
 		evidence = Seen
-		sentences = slices.Insert(sentences, 0, fmt.Sprintf("%d of %s used a second connection during a transaction.", p.SecondConnection, count(p.Count, "process")))
+		sentences = slices.Insert(sentences, 0, fmt.Sprintf("%d of %s used a second connection during a transaction.", p.SecondConnection, plural.Count(p.Count, "process")))
 	} else if p.Count > 0 {
-		sentences = append(sentences, fmt.Sprintf("Not seen in %s.", count(p.Count, "process")))
+		sentences = append(sentences, fmt.Sprintf("Not seen in %s.", plural.Count(p.Count, "process")))
 	}
 	return evidence, fmt.Sprintf("%s Such programs need at least %d reserve_connections (now %d), or they can stall the pool. Allow %d for each node.",
 		strings.Join(sentences, " "), s.reserve(), b.lowestReserve, reservePerNode)
@@ -161,11 +162,11 @@ func (b *Bucket) describeHostNames(s settings) (Evidence, string) {
 	case s.ignoresHostName:
 		return Unknown, "Not counted, because pool.match_host_name is false. HOST_NAME() returns the node's name."
 	case !b.SearchedCode:
-		return Unknown, fmt.Sprintf("Unknown for stored code, because Sluice has not read it; that needs a bucket login and a spare connection. Not seen in %s.", count(p.Requests, "request"))
+		return Unknown, fmt.Sprintf("Unknown for stored code, because Sluice has not read it; that needs a bucket login and a spare connection. Not seen in %s.", plural.Count(p.Requests, "request"))
 	default:
-		return NotSeen, fmt.Sprintf("Not seen in %s, or in the stored code that Sluice has read.", count(p.Requests, "request"))
+		return NotSeen, fmt.Sprintf("Not seen in %s, or in the stored code that Sluice has read.", plural.Count(p.Requests, "request"))
 	}
-	text += fmt.Sprintf("%d of %s would share connections only with clients on the same host. ", p.HostNameClients, count(p.Clients, "client"))
+	text += fmt.Sprintf("%d of %s would share connections only with clients on the same host. ", p.HostNameClients, plural.Count(p.Clients, "client"))
 	if b.Status == Ready {
 		c := b.HostNameLogins
 		text += fmt.Sprintf("With max_connections %d, that would cost a server login for %.0f%% of transactions, or %.1f per second. More hosts raise that share. ", b.bestLimit(), 100*c.Share, c.PerSecond)
@@ -176,7 +177,7 @@ func (b *Bucket) describeHostNames(s settings) (Evidence, string) {
 func (b *Bucket) describeHolders(settings) (Evidence, string) {
 	p := &b.Programs
 	if p.PeakEditsAtMost+p.PeakPins == 0 {
-		return NotSeen, fmt.Sprintf("Not seen in %s. Each would keep one of max_connections.", count(p.Clients, "client"))
+		return NotSeen, fmt.Sprintf("Not seen in %s. Each would keep one of max_connections.", plural.Count(p.Clients, "client"))
 	}
 	return Seen, fmt.Sprintf("Open edits peaked at %s, and pinned clients at %d. Each keeps a connection, so max_connections must exceed their sum.",
 		span(p.PeakEdits, p.PeakEditsAtMost), p.PeakPins)
@@ -188,16 +189,4 @@ func span(low, high int) string {
 		return strconv.Itoa(low)
 	}
 	return fmt.Sprintf("%d to %d", low, high)
-}
-
-// count formats a number with its noun.
-func count(n int64, noun string) string {
-	switch {
-	case n == 1:
-	case strings.HasSuffix(noun, "s"):
-		noun += "es"
-	default:
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // concludeMeasured sets the status and summary of a bucket that already uses transaction pooling. If the measurement
@@ -70,11 +72,11 @@ func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
 		"Measured for only %v. "+coverWholeDay, age(m.Since, now))
 	b.addNoteIf(b.expectedPins() > 0,
 		"Observe mode saw %s, but the measured peak has %d. Pins can return later in the day, so the limit's calculation adds the other %d. "+
-			"If you have removed their cause, run sluice report --reset, and measure a whole day.", count(int64(b.Programs.PeakPins), "pin"), m.PeakParts.Pins, b.expectedPins())
+			"If you have removed their cause, run sluice report --reset, and measure a whole day.", plural.Count(b.Programs.PeakPins, "pin"), m.PeakParts.Pins, b.expectedPins())
 	b.addReleaseNote()
 	b.addNoteIf(m.PeakParts.Uninspected > 0,
 		"The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
-			"Such transactions count as open edits, but may only have read. If so, a lower limit is enough.", count(int64(m.PeakParts.Uninspected), "transaction"))
+			"Such transactions count as open edits, but may only have read. If so, a lower limit is enough.", plural.Count(m.PeakParts.Uninspected, "transaction"))
 	b.addNoteIf(m.PeakParts.Delayed > 1,
 		"Of the other holds, %d waited for the inspection query. If the server answers it faster, a lower limit is enough.", m.PeakParts.Delayed)
 	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
@@ -131,14 +133,14 @@ func (b *Bucket) describeLimit(kinds, limit int, s settings) string {
 func (b *Bucket) describePeak() string {
 	d := b.Measured.PeakParts
 	parts := []string{
-		count(int64(d.Running), "running request"), count(int64(d.Edits), "open edit"), count(int64(d.Pins), "pin"), count(int64(d.Other), "other hold"),
+		plural.Count(d.Running, "running request"), plural.Count(d.Edits, "open edit"), plural.Count(d.Pins, "pin"), plural.Count(d.Other, "other hold"),
 	}
 	return strings.Join(parts, ", ")
 }
 
 // describeAverage gives the busiest average.
 func (b *Bucket) describeAverage() string {
-	return count(int64(b.Measured.BusiestAverage), "connection") + " in use on average"
+	return plural.Count(b.Measured.BusiestAverage, "connection") + " in use on average"
 }
 
 // describeReleases says how many idle transactions were released and inspected.

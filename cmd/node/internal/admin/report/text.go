@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 )
 
@@ -185,10 +186,10 @@ func writePrograms(w *page, a readiness.App) {
 		}
 	}
 	t := p.Transactions
-	line(t.OpenAfterRead, "Open after a read: %d of %s", t.OpenAfterRead, count(t.Count, "transaction"))
-	line(t.Failed, "Commits after an error: %d of %s", t.CommitsAfterError, count(t.Failed, "failed transaction"))
+	line(t.OpenAfterRead, "Open after a read: %d of %s", t.OpenAfterRead, plural.Count(t.Count, "transaction"))
+	line(t.Failed, "Commits after an error: %d of %s", t.CommitsAfterError, plural.Count(t.Failed, "failed transaction"))
 	line(p.Cancels.Timeouts, "Cancels: %d after %s", p.Cancels.Timeouts, timeoutSpan(p.Cancels))
-	line(p.Processes.SecondConnection, "Second connections: %d of %s", p.Processes.SecondConnection, count(p.Processes.Count, "process"))
+	line(p.Processes.SecondConnection, "Second connections: %d of %s", p.Processes.SecondConnection, plural.Count(p.Processes.Count, "process"))
 	line(int64(p.PeakEditsAtMost), "Open edits: %s at the peak", span(p.PeakEdits, p.PeakEditsAtMost))
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/pooling/blocking"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // showBlockers lists what the servers report about the buckets whose clients wait. Its rows cover the whole fleet.
@@ -74,7 +75,7 @@ func blockerRow(bucket string, b blocking.Blocker, age time.Duration, help strin
 		schemaChange = b.SchemaChange.String()
 	}
 	if b.MayKill() {
-		kill = fmt.Sprintf("FLEET KILL BLOCKER %s WHERE node = %s", Quote(b.Ticket().String()), Quote(b.Node))
+		kill = fmt.Sprintf("FLEET KILL BLOCKER %s WHERE node = %s", sqlquote.String(b.Ticket().String()), sqlquote.String(b.Node))
 	}
 	return []any{
 		bucket, string(b.Finding), int(b.SPID), b.Requests, b.Connections, ms(b.Longest), b.Host, b.User, b.App, b.Database,

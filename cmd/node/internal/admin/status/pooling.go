@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/pooling/inspect"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/wait"
 )
 
@@ -209,8 +210,5 @@ func ResumeCommand(verb, bucket string, isFleet bool) string {
 	if isFleet {
 		verb = "FLEET " + verb
 	}
-	return verb + " " + Quote(bucket)
+	return verb + " " + sqlquote.String(bucket)
 }
-
-// Quote returns a name as a string literal of the console.
-func Quote(name string) string { return "'" + strings.ReplaceAll(name, "'", "''") + "'" }

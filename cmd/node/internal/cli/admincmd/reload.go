@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/startupkey"
 )
 
@@ -30,7 +31,7 @@ func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks in
 		if !strings.Contains(r, "=") {
 			return fmt.Errorf("--redirect %q lacks its target; use the text from the refused reload, such as erp1=sql2", r)
 		}
-		command += separator + "'" + strings.ReplaceAll(r, "'", "''") + "'"
+		command += separator + sqlquote.String(r)
 		separator = ", "
 	}
 	tables, err := c.Console(ctx, command)

@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Snapshot is a fleet's summary that can be printed.
@@ -45,7 +46,7 @@ func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error)
 	}
 	commands := map[string]*[]adminclient.Row{}
 	for _, id := range fleetsummary.Summarize(a, time.Now()).BlockedBuckets() {
-		commands["FLEET SHOW BACKENDS "+status.Quote(id)+" LIMIT 2000"] = &a.Backends
+		commands["FLEET SHOW BACKENDS "+sqlquote.String(id)+" LIMIT 2000"] = &a.Backends
 	}
 	query(ctx, c, commands) // ignore errors: the summary is still correct without the clients that hold connections
 	return summarize(a, time.Now()), nil

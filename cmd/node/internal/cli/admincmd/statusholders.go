@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/internal/pooling/blocking"
 )
 
@@ -18,7 +19,7 @@ func (v view) headBlockers(s Snapshot) *section {
 			return "", nil
 		}
 		details = v.indented(fmt.Sprintf("The server confirms that it blocks %s, on %d of the bucket's connections. %s",
-			fleetsummary.Count(h.BlockedRequests, "request"), h.BlockedConnections, h.Remedy))
+			plural.Count(h.BlockedRequests, "request"), h.BlockedConnections, h.Remedy))
 		if h.KillCommand != "" {
 			details = append(details, v.indented("This console command disconnects it, unless it has continued since:")...)
 			details = append(details, indent+status.Printable(h.KillCommand)) // not wrapped, so that it can be copied

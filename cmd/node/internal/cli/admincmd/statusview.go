@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/tableview"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/internal/wait"
 )
 
@@ -92,7 +93,7 @@ type view struct{ terminal.Screen }
 
 func (v view) title(s Snapshot) []string {
 	text := fmt.Sprintf("%s at %s: %s, %s, %s, %d waiting", strings.ToUpper(s.Status), s.Time.Format(time.TimeOnly),
-		fleetsummary.Count(int64(len(s.Nodes)), "node"), fleetsummary.Count(int64(len(s.Buckets)), "bucket"), fleetsummary.Count(s.Clients, "client"), s.Waiting)
+		plural.Count(len(s.Nodes), "node"), plural.Count(len(s.Buckets), "bucket"), plural.Count(s.Clients, "client"), s.Waiting)
 	color := terminal.Green
 	if !s.OK() {
 		color = terminal.Red
@@ -141,7 +142,7 @@ func (v view) unshared(s Snapshot) *section {
 		}
 		text := u.Why
 		if u.Connections > 0 {
-			text = fmt.Sprintf("%s%s, up to %s, %s", fleetsummary.Count(u.Connections, "connection"), identity("", "", u.Apps), fleetsummary.Age(u.LongestMS), u.Why)
+			text = fmt.Sprintf("%s%s, up to %s, %s", plural.Count(u.Connections, "connection"), identity("", "", u.Apps), fleetsummary.Age(u.LongestMS), u.Why)
 		}
 		texts = append(texts, fmt.Sprintf("%s on %s: %s. %s", u.Bucket, u.Node, text, u.Remedy))
 	}

@@ -16,6 +16,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 const tracePollInterval = 250 * time.Millisecond
@@ -37,7 +38,7 @@ func (t *Trace) Follow(ctx context.Context) error {
 	t.started, t.failures = map[string]bool{}, map[string]string{}
 	command, where, joint := "FLEET TRACE t"+rand.Text(), "", "WHERE"
 	for _, term := range t.Filter {
-		where += fmt.Sprintf(" %s %s = '%s'", joint, term.Key, strings.ReplaceAll(term.Value, "'", "''"))
+		where += fmt.Sprintf(" %s %s = %s", joint, term.Key, sqlquote.String(term.Value))
 		joint = "AND"
 	}
 	for {

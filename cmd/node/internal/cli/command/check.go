@@ -20,6 +20,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 func checkCommand() *cobra.Command {
@@ -120,7 +121,7 @@ func (f *findings) checkDirectory(ctx context.Context, router *configs.Router, c
 	for _, w := range slices.Concat(m.Warnings, routing.DeadEntries(router, m)) {
 		f.warnings = append(f.warnings, source+": "+w)
 	}
-	f.passed = append(f.passed, source+": "+plural(m.Len(), "name"), "directory: "+m.Columns, "directory: sample: "+m.Sample(),
+	f.passed = append(f.passed, source+": "+plural.Count(m.Len(), "name"), "directory: "+m.Columns, "directory: sample: "+m.Sample(),
 		"directory: names per bucket: "+countsPerBucket(m, cfg.Buckets, verbose))
 	return nil
 }
@@ -210,7 +211,7 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accoun
 	}
 	f.passed = append(f.passed, passed...)
 	if failed > 0 {
-		return fmt.Errorf("the connection test failed for %d of %s", failed, plural(len(buckets), "bucket"))
+		return fmt.Errorf("the connection test failed for %d of %s", failed, plural.Count(len(buckets), "bucket"))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/rds"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 const (
@@ -74,5 +75,5 @@ func certificateSteps(buckets []configs.EffectiveBucket, errs []error) string {
   If the certificate has another name than the bucket's host, also add to the bucket:
     backend_tls: {server_name: NAME}
   Or skip the validation, as a self-signed certificate requires, by adding to the bucket:
-    backend_tls: {mode: required}`, plural(len(ids), "bucket"), strings.Join(ids, ", "), hint)
+    backend_tls: {mode: required}`, plural.Count(len(ids), "bucket"), strings.Join(ids, ", "), hint)
 }

@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // maxNamedBuckets is how many buckets a warning about many of them names without --verbose.
@@ -27,7 +28,7 @@ func forcedEncryptionWarnings(t configs.TLS, buckets []configs.EffectiveBucket, 
 	if more := len(servers) - maxNamedBuckets; more > 0 && !verbose {
 		names = fmt.Sprintf("%s and %d more", strings.Join(servers[:maxNamedBuckets], ", "), more)
 	}
-	text := fmt.Sprintf("SQL Server forces encryption for %s (%s)", plural(len(servers), "bucket"), names)
+	text := fmt.Sprintf("SQL Server forces encryption for %s (%s)", plural.Count(len(servers), "bucket"), names)
 	if t.Mode == configs.TLSOff {
 		return []string{text + ", but tls.mode is off, so clients exchange passwords, SQL and rows with the node unencrypted; remove that key"}
 	}

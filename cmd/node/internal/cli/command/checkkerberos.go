@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/kerberos"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 var errKerberos = errors.New("the Kerberos test failed")
@@ -49,7 +50,7 @@ func (f *findings) checkKerberos(ctx context.Context, cfg *configs.Config, accou
 			}
 		}
 		if delegated > 0 {
-			test(nil, fmt.Sprintf("%s may delegate to the servers of %s", name, plural(delegated, "bucket")))
+			test(nil, fmt.Sprintf("%s may delegate to the servers of %s", name, plural.Count(delegated, "bucket")))
 		}
 	}
 	if len(f.errors) > before {

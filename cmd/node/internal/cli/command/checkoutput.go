@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // findings are the results of check.
@@ -38,7 +39,7 @@ func (f *findings) text(cfg *configs.Config, verbose bool) string {
 		write("setting: ", abridge(changedSettings(cfg), func(line string) string { return line }))
 	}
 	if len(f.errors) == 0 { // otherwise the command's error is the last line
-		fmt.Fprintf(&w, "configuration is valid: %s, %s\n", plural(len(cfg.Buckets), "bucket"), plural(len(f.warnings), "warning"))
+		fmt.Fprintf(&w, "configuration is valid: %s, %s\n", plural.Count(len(cfg.Buckets), "bucket"), plural.Count(len(f.warnings), "warning"))
 	}
 	return w.String()
 }

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // sharedLoginSample is how many clients of one login each node lists.
@@ -23,7 +24,7 @@ func sharedLoginWarnings(ctx context.Context, client *adminclient.Client, cfg *c
 	}
 	commands := []string{"SHOW POOLING"} // it also knows of clients that have left
 	for _, b := range buckets {
-		if command := fmt.Sprintf("SHOW CLIENTS WHERE user = %s LIMIT %d", status.Quote(b.Username), sharedLoginSample); !slices.Contains(commands, command) {
+		if command := fmt.Sprintf("SHOW CLIENTS WHERE user = %s LIMIT %d", sqlquote.String(b.Username), sharedLoginSample); !slices.Contains(commands, command) {
 			commands = append(commands, command)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // maxListedBuckets is how many buckets init and check list one by one.
@@ -85,7 +86,7 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 		}
 	}
 	if len(paths) > 0 {
-		fmt.Fprintf(out, "Created %s in %s\n", plural(len(paths), "password file"), dir)
+		fmt.Fprintf(out, "Created %s in %s\n", plural.Count(len(paths), "password file"), dir)
 	}
 	if needsToken {
 		if err := writeAdminToken(token, secrets, out); err != nil {
@@ -107,13 +108,13 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 		if err := writeNew(tenants, p.directoryCSV(), settings); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "Created %s, which routes %s\n", tenants, plural(len(p.entries), directoryWording[p.directoryKey].entry))
+		fmt.Fprintf(out, "Created %s, which routes %s\n", tenants, plural.Count(len(p.entries), directoryWording[p.directoryKey].entry))
 		p.note("", directoryWording[p.directoryKey].note)
 	}
 	if err := writeNew(buckets, text, settings); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Created %s with %s:\n", buckets, plural(len(p.buckets), "bucket"))
+	fmt.Fprintf(out, "Created %s with %s:\n", buckets, plural.Count(len(p.buckets), "bucket"))
 	p.printBuckets(out)
 	if err := createOrKeep(proxy, proxyFile(presetKeys), settings, out); err != nil {
 		return err
@@ -145,13 +146,13 @@ func passwordFile(dir string, b *plannedBucket) string { return filepath.Join(di
 
 func (p *plan) printBuckets(out io.Writer) {
 	for _, b := range p.buckets[:min(len(p.buckets), maxListedBuckets)] {
-		names := plural(len(b.databases), "database")
+		names := plural.Count(len(b.databases), "database")
 		if len(b.aliases) > 0 {
 			names = "known as " + strings.Join(b.aliases, " and ")
 		}
 		line := fmt.Sprintf("  %s: %s, %s", b.id, b.servers[0], names)
 		if len(b.servers) > 1 {
-			line += ", " + plural(len(b.servers)-1, "failover host")
+			line += ", " + plural.Count(len(b.servers)-1, "failover host")
 		}
 		if b.user != "" {
 			line += ", login " + b.user
@@ -161,13 +162,6 @@ func (p *plan) printBuckets(out io.Writer) {
 	if more := len(p.buckets) - maxListedBuckets; more > 0 {
 		fmt.Fprintf(out, "  and %d more\n", more)
 	}
-}
-
-func plural(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
 }
 
 // writeNew writes a file that must not exist yet.

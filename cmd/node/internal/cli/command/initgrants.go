@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 const scratchDatabase = "sluice_scratch"
@@ -45,5 +45,5 @@ func printGrants(out io.Writer, login string, buckets []*plannedBucket) {
 
 // quoteName returns a T-SQL identifier that is safe to print.
 func quoteName(name string) string {
-	return "[" + strings.ReplaceAll(status.Printable(name), "]", "]]") + "]"
+	return sqlquote.Name(status.Printable(name))
 }

@@ -20,6 +20,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/winservice"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // controlService runs an action of sluice service. Only the service manager uses the action "run".
@@ -202,7 +203,7 @@ func runService(s winservice.Service) error {
 			},
 		})
 		if err == nil && served.interrupted > 0 {
-			return fmt.Errorf("shutdown_timeout was reached, so the node disconnected %s; open transactions roll back", plural(served.interrupted, "client"))
+			return fmt.Errorf("shutdown_timeout was reached, so the node disconnected %s; open transactions roll back", plural.Count(served.interrupted, "client"))
 		}
 		return err
 	})

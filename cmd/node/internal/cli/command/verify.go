@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/verify"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // errChecksFailed gives exit status 2, which scripts can distinguish from a run that could not be completed.
@@ -148,7 +149,7 @@ func runVerify(ctx context.Context, server verify.Server, o verifyOptions, out, 
 	case report.Failed > 0:
 		return errChecksFailed
 	case report.Inconclusive > 0:
-		return fmt.Errorf("the run is incomplete: %s met transient failures in every attempt", plural(report.Inconclusive, "check"))
+		return fmt.Errorf("the run is incomplete: %s met transient failures in every attempt", plural.Count(report.Inconclusive, "check"))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -36,7 +37,7 @@ func shareDatabases() check {
 				return
 			}
 			defer neutral.close()
-			r := neutral.reset("USE [" + strings.ReplaceAll(own, "]", "]]") + "]")
+			r := neutral.reset("USE " + sqlquote.Name(own))
 			got := neutral.batch(readPrincipal)
 			p.err = cmp.Or(p.err, neutral.err)
 			p.setup(r)

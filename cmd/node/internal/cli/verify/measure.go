@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -84,7 +85,7 @@ func (m *samples) timeResets(c *client) error {
 		}
 		// Return to the login's database, so that the next timed reset does not have to.
 		if use != "" {
-			c.batch("USE [" + strings.ReplaceAll(c.conn.Answer.Database, "]", "]]") + "]")
+			c.batch("USE " + sqlquote.Name(c.conn.Answer.Database))
 		}
 	}
 	return c.err

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // maxListed is how many check IDs one line names.
@@ -108,7 +109,7 @@ func (p Printer) Summary(report Report) {
 
 func (p Printer) printAbridged(report Report) {
 	if report.Passed > 0 {
-		p.line(label(Passed), terminal.Green, count(report.Passed, "check")+"; --verbose lists them")
+		p.line(label(Passed), terminal.Green, plural.Count(report.Passed, "check")+"; --verbose lists them")
 	}
 	p.printDurations(report.Results)
 	for _, group := range groups(report.Results, func(r Result) bool { return r.Status == Skipped }) {
@@ -240,13 +241,6 @@ func (p Printer) line(label string, color terminal.Color, text string) {
 }
 
 func label(s Status) string { return fmt.Sprintf("%-7s ", strings.ToUpper(string(s))) }
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
 
 func ids(results []Result) (all []string) {
 	for _, r := range results {

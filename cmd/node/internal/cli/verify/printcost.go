@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
@@ -39,7 +40,7 @@ func (p Printer) printCost(report Report) {
 	p.line(indent, terminal.Plain, c.LoginPerTenant.describe())
 	if s := c.ColdStart; s != nil {
 		p.line(indent, terminal.Plain, fmt.Sprintf("Cold start of a node, estimated for %s: catalog queries take %v in total with equal code, "+
-			"or %v if all code differs. Allow %v for %s.", count(s.Databases, "database"), rounded(s.EqualCode), rounded(s.DifferentCode), rounded(s.Logins), count(s.LoginCount, "login")))
+			"or %v if all code differs. Allow %v for %s.", plural.Count(s.Databases, "database"), rounded(s.EqualCode), rounded(s.DifferentCode), rounded(s.Logins), plural.Count(s.LoginCount, "login")))
 	}
 	for _, note := range c.Notes {
 		p.line(indent, terminal.Plain, "Note: "+note)

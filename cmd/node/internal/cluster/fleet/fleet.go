@@ -59,9 +59,7 @@ type Fleet struct {
 	stopListen func() // ends the goroutine that reads gossip, and waits for it
 	background sync.WaitGroup
 
-	vacating    *vacateRequests
-	vacateLocal func(Vacancy)
-	peers       peerTotals
+	peers peerTotals
 
 	mu           sync.Mutex
 	peerStatuses map[limits.Process]map[string]gossipedStatus   // by process and bucket
@@ -76,9 +74,6 @@ type Options struct {
 	Version string // the binary's version
 	// Observe is called for each Redis call.
 	Observe func(operation, status string, took time.Duration)
-	// Vacate closes this node's idle connections of a database or login, at another node's request.
-	// It returns when they are closed.
-	Vacate func(Vacancy)
 	// Joins is called before the node joins the fleet, and again after it was fenced. It must not
 	// block, and may be nil.
 	Joins func()
@@ -121,8 +116,8 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	f := &Fleet{
 		log: o.Log, self: limits.NewProcess(cfg.Proxy.InstanceID, random64()), params: paramsOf(cfg), standalone: !cfg.Fleet(),
 		version: o.Version, Protocol: protocolVersion, changed: make(chan struct{}, 1),
-		vacating: newVacateRequests(), vacateLocal: o.Vacate, peerStatuses: map[limits.Process]map[string]gossipedStatus{},
-		previousOf: map[limits.Process][MaxPrevious]limits.Process{}, life: o.Life,
+		peerStatuses: map[limits.Process]map[string]gossipedStatus{},
+		previousOf:   map[limits.Process][MaxPrevious]limits.Process{}, life: o.Life,
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	if o.Predecessor != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/keeper"
@@ -47,7 +48,7 @@ func (f *Fleet) listen(ctx context.Context) {
 		}
 		before := alive
 		alive = f.livePeers()
-		f.readGossip(ctx, alive, !slices.Equal(alive, before))
+		f.readGossip(alive, !slices.Equal(alive, before))
 		select {
 		case <-ctx.Done():
 			return
@@ -58,9 +59,8 @@ func (f *Fleet) listen(ctx context.Context) {
 
 // readGossip handles the gossip values that have arrived since its last call. If the live peers have changed, it
 // reads all values again, because it keeps only the values of live peers.
-func (f *Fleet) readGossip(ctx context.Context, alive []limits.Process, peersChanged bool) {
+func (f *Fleet) readGossip(alive []limits.Process, peersChanged bool) {
 	f.sendPeersToKeeper()
-	f.vacating.forget(alive)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	g, now := f.gossip.Load(), time.Now()
@@ -73,10 +73,6 @@ func (f *Fleet) readGossip(ctx context.Context, alive []limits.Process, peersCha
 	fresh := map[limits.Process]map[string]keeper.Status{}
 	each(func(from, key string, _ uint64, value []byte, age time.Duration) {
 		p := limits.Process(from)
-		if key == vacateKey {
-			f.vacateFor(ctx, p, value)
-			return
-		}
 		if fresh[p] == nil && !slices.Contains(alive, p) {
 			return
 		}
@@ -84,6 +80,9 @@ func (f *Fleet) readGossip(ctx context.Context, alive []limits.Process, peersCha
 			named := f.previousOf[p]
 			named[i] = limits.Process(value)
 			f.previousOf[p] = named
+			return
+		}
+		if strings.HasPrefix(key, "/") { // not a bucket, but a value of another version
 			return
 		}
 		s, err := keeper.DecodeStatus(value)

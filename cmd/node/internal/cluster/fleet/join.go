@@ -52,7 +52,6 @@ func (f *Fleet) joinPeers(c configs.Gossip) error {
 	}
 	f.links.Store(l)
 	f.gossip.Store(g)
-	f.publishVacateRequests()
 	ctx, cancel := context.WithCancel(f.ctx)
 	done := make(chan struct{})
 	f.stopListen = func() {

@@ -20,7 +20,6 @@ const (
 	kindNudge  = "nudge"
 	kindLedger = "ledger" // a call to an older process's in-memory ledger
 	kindCall   = "call"   // a call made by CallAll
-	kindVacate = "vacate"
 )
 
 // overlap is this process's record of its siblings.
@@ -132,10 +131,6 @@ func (f *Fleet) attachSibling(s *sibling) {
 	handover.Handle(l, kindCall, func(ctx context.Context, request []byte) (any, error) {
 		return f.serveTrustedCall(ctx, string(p), request), nil
 	})
-	handover.Handle(l, kindVacate, func(_ context.Context, r vacateRequest) (any, error) {
-		f.vacateLocal(r.Vacancy)
-		return nil, nil
-	})
 	if !f.life.Phase().Retired() {
 		f.overlap.markUnreleased(string(p))
 	}
@@ -145,14 +140,4 @@ func (f *Fleet) attachSibling(s *sibling) {
 // AddSuccessor is called in a previous process, and registers the new process of a later upgrade as a sibling.
 func (f *Fleet) AddSuccessor(p limits.Process, l *handover.Link) {
 	f.attachSibling(&sibling{Sibling: Sibling{Process: p, Link: l}})
-}
-
-func (f *Fleet) vacateSiblings(v Vacancy) {
-	ctx, cancel := context.WithTimeout(f.ctx, vacateTimeout)
-	defer cancel()
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	for _, s := range f.overlap.all() {
-		calls.Go(func() { _ = s.Link.Call(ctx, kindVacate, vacateRequest{Vacancy: v}, nil) }) // if the call fails, the sibling is exiting anyway
-	}
 }

@@ -181,7 +181,7 @@ type Connection struct {
 	*Link
 	// Clients is the socket over which the older process passes clients, or nil if its version cannot pass any.
 	Clients *net.UnixConn
-	// AttachSocket is nil if no later process can attach to the old version.
+	// AttachSocket lets the process of a later upgrade connect to the older one.
 	AttachSocket *AttachSocket
 }
 

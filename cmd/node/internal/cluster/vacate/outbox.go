@@ -153,9 +153,7 @@ func (o *outbox) call(key laneKey, batch []item) (result reply, err error) {
 	}
 	ctx, cancel := context.WithTimeout(o.tasks.ctx, callTimeout)
 	defer cancel()
-	if payload, err = o.network.Call(ctx, key.to, Topic, payload); errors.Is(err, fleet.ErrUntrusted) {
-		return result, fleet.ErrOlderVersion // only a version without the topic asks for a key
-	} else if err != nil {
+	if payload, err = o.network.Call(ctx, key.to, Topic, payload); err != nil {
 		return result, err
 	}
 	err = json.Unmarshal(payload, &result)

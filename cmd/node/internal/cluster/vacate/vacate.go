@@ -9,7 +9,6 @@ package vacate
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -22,8 +21,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Topic is the topic of the calls. Like the gossiped requests of older nodes, they need no
-// gossip.secret_key: they reveal nothing, and interrupt no client.
+// Topic is the topic of the calls. They need no gossip.secret_key: they reveal nothing, and interrupt no client.
 const Topic = "vacate.v1"
 
 const (
@@ -46,17 +44,8 @@ type Target struct {
 	Address  string `json:"address"`
 	Database string `json:"database,omitempty"` // empty for all databases
 	Login    string `json:"login,omitempty"`
-	// Reuse lets busy connections be reused briefly while the request runs (bucket.Vacate.Reuse). Nodes before 0.10.0
-	// neither send nor read it, and never reuse the connections.
+	// Reuse lets busy connections be reused briefly while the request runs (bucket.Vacate.Reuse).
 	Reuse bool `json:"reuse,omitempty"`
-}
-
-// vacancy returns t in the form that older nodes understand.
-func (t Target) vacancy() fleet.Vacancy {
-	if t.Login != "" {
-		return fleet.Vacancy{LoginAt: t.Address, Login: t.Login}
-	}
-	return fleet.Vacancy{Address: t.Address, Database: t.Database}
 }
 
 // The states of an item.
@@ -95,8 +84,6 @@ type Network interface {
 	Recipients() []fleet.Recipient
 	Call(ctx context.Context, to limits.Process, topic string, payload []byte) ([]byte, error)
 	Unreachable(ctx context.Context) (nodes []string)
-	AskOlderNodes(ctx context.Context, v fleet.Vacancy) (late []string)
-	AskOlderSibling(v fleet.Vacancy)
 }
 
 // Relay sends and receives the announcements of one process.
@@ -140,7 +127,7 @@ func (r *Relay) Vacate(t Target, ended <-chan struct{}) error {
 	if ended != nil {
 		r.tasks.start(func() { r.renew(it, ended) })
 	}
-	late := r.await(t, closed, sent, true)
+	late := r.await(t, closed, sent)
 	if ended == nil { // ask the ledger only for a console command, so that a client's request is not delayed
 		late = append(late, r.network.Unreachable(r.tasks.ctx)...)
 	}
@@ -167,30 +154,17 @@ func (r *Relay) renew(it item, ended <-chan struct{}) {
 	}
 }
 
-// await waits for this process, for the recipients and, if askOlder is set, for older nodes. It
-// returns those that have not confirmed.
-func (r *Relay) await(t Target, closed func() bool, sent []receipt, askOlder bool) (late []string) {
-	var (
-		others     sync.WaitGroup
-		older      []string
-		closedHere bool
-	)
-	others.Go(func() { closedHere = closed() })
-	if askOlder {
-		others.Go(func() { older = r.network.AskOlderNodes(r.tasks.ctx, t.vacancy()) })
-	}
+// await waits for this process and for the recipients. It returns those that have not confirmed.
+func (r *Relay) await(t Target, closed func() bool, sent []receipt) (late []string) {
 	ctx, cancel := context.WithTimeout(r.tasks.ctx, confirmTimeout)
 	defer cancel()
+	closedHere := closed()
 	for _, s := range sent {
-		switch err := s.await(ctx); {
-		case errors.Is(err, fleet.ErrOlderVersion) && s.to.Sibling:
-			r.network.AskOlderSibling(t.vacancy())
-		case err != nil && !errors.Is(err, fleet.ErrOlderVersion):
+		if s.await(ctx) != nil {
 			late = append(late, s.to.Process.Name())
 		}
 	}
-	others.Wait()
-	if late = append(late, older...); len(late) > 0 {
+	if len(late) > 0 {
 		r.log.Warn("timed out waiting for peers to close their connections to a database", "database", t.Database, "user", t.Login, "nodes", late)
 	}
 	if !closedHere {
@@ -220,7 +194,7 @@ func (r *Relay) Receive(_ context.Context, _ string, payload []byte) ([]byte, er
 			continue
 		}
 		all.Go(func() {
-			if len(r.await(it.Target, closed, sent, m.Sibling)) > 0 {
+			if len(r.await(it.Target, closed, sent)) > 0 {
 				mu.Lock()
 				defer mu.Unlock()
 				result.Unfinished = append(result.Unfinished, it.ID)

@@ -23,12 +23,11 @@ type process struct {
 	knows   []*process
 	closing func() // waits for the pool's connections to close
 
-	mu           sync.Mutex
-	refuses      error // the result of calls to this process
-	full         bool  // its pool accepts no request
-	vacated      []<-chan struct{}
-	askedSibling []fleet.Vacancy
-	calls, peak  int
+	mu          sync.Mutex
+	refuses     error // the result of calls to this process
+	full        bool  // its pool accepts no request
+	vacated     []<-chan struct{}
+	calls, peak int
 }
 
 func start(t *testing.T, id limits.Process) *process {
@@ -86,9 +85,7 @@ func (p *process) Call(ctx context.Context, to limits.Process, _ string, payload
 	return o.Receive(ctx, p.id.Name(), payload)
 }
 
-func (*process) Unreachable(context.Context) []string                  { return nil }
-func (*process) AskOlderNodes(context.Context, fleet.Vacancy) []string { return nil }
-func (p *process) AskOlderSibling(v fleet.Vacancy)                     { p.askedSibling = append(p.askedSibling, v) }
+func (*process) Unreachable(context.Context) []string { return nil }
 
 // want checks how often the pool was vacated, and how many of those vacancies have not ended.
 func (p *process) want(t *testing.T, when string, vacated, open int) {
@@ -214,10 +211,8 @@ func TestSiblingsTakePart(t *testing.T) {
 		preparing.want(t, "after the request", 1, 0)
 
 		preparing.refuse(fleet.ErrOlderVersion)
-		close(a.begin(t, Target{Bucket: "b1", Address: "db:1433", Login: "shop"}))
-		synctest.Wait()
-		if want := []fleet.Vacancy{{LoginAt: "db:1433", Login: "shop"}}; !slices.Equal(b.askedSibling, want) {
-			t.Errorf("the older sibling got %+v", b.askedSibling)
+		if err := a.Vacate(app1, nil); fmt.Sprint(err) != "no confirmation from b" {
+			t.Errorf("with a process that cannot close connections: %v", err)
 		}
 	})
 }

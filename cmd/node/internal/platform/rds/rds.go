@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Query returns the text 1 on RDS, which has a database for its own procedures. It recognizes an
@@ -27,5 +29,5 @@ func IsEndpoint(host string) bool {
 // ANY DATABASE, because the master user lacks that permission and cannot grant it.
 func Grants(login string) string {
 	return fmt.Sprintf("run GRANT VIEW ANY DEFINITION TO %[1]s in master, and CREATE USER %[1]s FOR LOGIN %[1]s in each database where it has no user",
-		"["+strings.ReplaceAll(login, "]", "]]")+"]")
+		sqlquote.Name(login))
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // A node without a saved copy, such as a new pod, cannot tell which names have disappeared from its
-// source. So it takes the mapping of another node. A fleet also keeps a copy in Redis, for releases
-// before 0.9.0 and for when no node is left to ask. That copy may be outdated, so it never overrides or
+// source. So it takes the mapping of another node. A fleet also keeps a copy in Redis, for when
+// no node is left to ask. That copy may be outdated, so it never overrides or
 // replaces the source.
 
 const (
