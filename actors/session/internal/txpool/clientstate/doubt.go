@@ -197,6 +197,12 @@ func (s *State) tranCountDelay() idlepolicy.Delay {
 	return idlepolicy.Delay{Quiet: noTransactionDelay}
 }
 
+// mayHaveCalledReader reports whether the query for @@TRANCOUNT is postponed only because stored code may have written.
+func (s *State) mayHaveCalledReader() bool {
+	open := &s.server.Open
+	return s.doubt == inDoubt|probablyOpen && s.obstacle == readonly.None && open.HasCalls && !open.BeyondReads && s.values.SurvivesQuery() && !s.values.IsReader()
+}
+
 // InDoubt reports whether the transaction is only assumed to be open, and AskTransaction can check that.
 func (s *State) InDoubt() bool {
 	return s.doubt&(inDoubt|noCount) == inDoubt && !s.parseFailed && !s.PinnedBy(statement.BulkLoad)

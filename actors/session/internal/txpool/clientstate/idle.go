@@ -112,6 +112,9 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		c.Edited = s.server.Open.Edited
 		c.LastingPin = s.hasLastingPin()
 		c.AskAfter = s.tranCountDelay()
+		if s.mayHaveCalledReader() {
+			c.Call = idlepolicy.UncheckedCall
+		}
 		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {
 			c.Obstacle = readonly.None
 		}

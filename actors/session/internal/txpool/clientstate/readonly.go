@@ -197,6 +197,10 @@ func isLasting(p statement.Pin) bool {
 // CheckCode updates c, the result of Idle, with any obstacle in the stored code that the transaction may have
 // run. It returns SQL from storedcode.Confirmation, or "". The server must run that SQL to confirm a release.
 func (s *State) CheckCode(c *idlepolicy.Client) (condition string) {
+	if c.Call == idlepolicy.UncheckedCall && s.HasOnlyRead() {
+		c.Call = idlepolicy.ReadingCall
+		s.readPauses.FoundRead()
+	}
 	if c.Obstacle != readonly.None && c.Inspection == idlepolicy.NoInspection {
 		return ""
 	}

@@ -126,10 +126,16 @@ func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	}
 	// A release tests @@TRANCOUNT itself, so it can replace the query. It must need no confirmation, because that
 	// could begin an implicit transaction.
-	releases := cause == Timer && demand >= Routine && c.Obstacle == readonly.None && c.ReadPauses.Usual()
+	pauses := cause == Timer && demand >= Routine && c.ReadPauses.Usual()
+	releases := pauses && c.Obstacle == readonly.None
+	// The code is not checked at once, because the COMMIT that follows a write would wait for that.
+	checksCall := pauses && c.Call == UncheckedCall && !c.Done.Has(CheckCode)
+	if checksCall || pauses && c.Call == ReadingCall {
+		limit = min(limit, minIdleAfterPauses)
+	}
 	switch {
 	case cause == Request, cause == NeedsOther: // the request may read a value that the query would destroy
-	case releases && !c.Done.Has(CheckCode):
+	case releases && !c.Done.Has(CheckCode), checksCall && idle >= limit:
 		d.Step = CheckCode
 	case releases && c.SurvivesLoss && !c.Done.Has(EndTransaction):
 		d.Step = EndTransaction

@@ -57,6 +57,17 @@ type Delay struct {
 	Quiet    time.Duration
 }
 
+// Call says whether a transaction in doubt is open only for calls that have read. A procedure that fills a #table or a
+// table variable looks like a write until its code is checked.
+type Call uint8
+
+// The states of such a check.
+const (
+	NoReadingCall Call = iota
+	UncheckedCall
+	ReadingCall // set by CheckCode
+)
+
 // Inspection says whether the node may ask the server if a transaction has written or holds locks. It applies
 // when the analysis of the SQL cannot prove that the transaction has only read.
 type Inspection uint8
@@ -102,6 +113,7 @@ type Client struct {
 	Edited       bool // the transaction is known to have written or locked rows
 	LastingPin   bool // a pin would outlast the transaction; in TDS 7.1, Pinned can be for the transaction itself
 	AskAfter     Delay
+	Call         Call          // applies with InDoubt
 	Leased       time.Duration // how long the client has had its backend without a break; only Holding reads it
 	ReadPauses   ReadPauses
 

@@ -38,6 +38,9 @@ func (r *ReadPauses) BeginIdle(d Decision) {
 	}
 }
 
+// FoundRead records that the client's last request has turned out to be a read.
+func (r *ReadPauses) FoundRead() { r.reads |= afterRead }
+
 // EndIdle records the time that the client was idle before a request.
 func (r *ReadPauses) EndIdle(idle time.Duration) {
 	switch {
