@@ -31,11 +31,11 @@ func (r guideResult) speed() []figure {
 	p99 := func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.99) }
 	slow := func(sorted []time.Duration) float64 { return float64(countSlowCalls(sorted)) }
 	all, targets := r.measuredLatencies(), r.guide.targets
-	var relative, p99Verdict, slowVerdict string
+	var relative, relativeP99, slowVerdict string
 	if r.baseline != nil {
 		direct := r.baseline.measuredLatencies()
 		relative = r.againstTarget(median(all)/median(direct), targets.latency, true)
-		p99Verdict = r.verdict(p99(all)/p99(direct), targets.p99)
+		relativeP99 = r.againstTarget(p99(all)/p99(direct), targets.p99, true)
 		slowVerdict = r.verdict(1000*(slow(all)-slow(direct))/float64(max(len(all), 1)), targets.slowCalls)
 	}
 	logins := r.perThousandCalls(r.last.logins - r.first.logins)
@@ -43,7 +43,8 @@ func (r guideResult) speed() []figure {
 		{"Calls", strconv.Itoa(len(all))},
 		{"Median (ms): Sluice / direct", r.compared("%.1f", median)},
 		{"Median relative to direct", relative},
-		{"p99 (ms): Sluice / direct", r.compared("%.1f", p99) + p99Verdict},
+		{"p99 (ms): Sluice / direct", r.compared("%.0f", p99)},
+		{"p99 relative to direct", relativeP99},
 		{"Calls over 1 s: Sluice / direct", r.compared("%.0f", slow) + slowVerdict},
 		{"Server logins per 1,000 calls", fmt.Sprintf("%.1f", logins) + r.verdict(logins, targets.logins)},
 		{"Disconnects", strconv.Itoa(r.disconnects.total())},
