@@ -31,10 +31,11 @@ func (s *Session) checkEncryption() *refusal.Error {
 	return s.conn.Error(refusal.EncryptionRequired, nil, "SQL Server forces encryption, and the client uses no TLS")
 }
 
-// refuseUnencrypted repeats checkEncryption when the bucket has accepted a login, because that may have been its first
-// contact with the server. It reports whether it has refused the login, and returned the grant.
+// refuseUnencrypted runs checkEncryption when the bucket has accepted a login, and not earlier, because that login may
+// have brought the server's first or changed answer. A relayed login is checked once it has a connection.
+// The result is true if the login was refused, and the grant returned.
 func (s *Session) refuseUnencrypted(c *actor.Context[Msg], g *granted) bool {
-	if g.Err != nil || s.state.stage != stageAcquiring {
+	if g.Err != nil || s.state.stage != stageAcquiring || g.Lease != nil && g.Lease.Conn == nil {
 		return false
 	}
 	err := s.checkEncryption()
@@ -43,16 +44,8 @@ func (s *Session) refuseUnencrypted(c *actor.Context[Msg], g *granted) bool {
 	}
 	g.Discarded()
 	if g.Lease != nil {
-		s.do(c, doRelease{g.Lease, unusedLease(g.Lease)})
+		s.do(c, doRelease{g.Lease, bucket.Unused})
 	}
 	s.refuse(c, err)
 	return true
-}
-
-// unusedLease returns how to give back a lease that has served no client.
-func unusedLease(l *bucket.Lease) bucket.GiveBack {
-	if l.Conn == nil {
-		return bucket.Gone
-	}
-	return bucket.Unused
 }

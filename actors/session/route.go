@@ -130,9 +130,6 @@ func (s *Session) route(r *Routing, claimed string) (b *Bucket, err *refusal.Err
 	if b.Disabled != nil && b.Disabled.Load() {
 		return nil, &refusal.Error{Cause: refusal.Paused, Detail: "an operator has disabled the bucket for new clients"}
 	}
-	if err := s.checkEncryption(); err != nil {
-		return nil, err
-	}
 	who := login.Applicant{User: l.UserName, Database: l.Database, Address: s.conn.IP(), Certificate: s.pending.certificate}
 	if claimed != "" && r.Terms != nil {
 		as, claimant := s.conn.Client(), who

@@ -127,7 +127,11 @@ func (s *state) onGranted(m granted) []effect {
 		if l == nil {
 			return nil
 		}
-		return []effect{doRelease{l, unusedLease(l)}, doStop{}}
+		how := bucket.Unused
+		if l.Conn == nil {
+			how = bucket.Gone
+		}
+		return []effect{doRelease{l, how}, doStop{}}
 	case m.Err != nil:
 		s.stage = stageServing // the session ends once the client has the error
 		return []effect{doRefuse{m.Err}}

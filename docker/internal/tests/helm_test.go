@@ -139,6 +139,10 @@ func TestChartRejectsMistakes(t *testing.T) {
 				config: {shutdown_timeout: 5m, tls: {cert_file: a}, proxy: {listen_port: 1}, limits: {bootstrap: true, witnesses: [a]}}}`,
 			[]string{"shutdown.timeoutSeconds", "config.tls.cert_file", "service.port", "config.limits.bootstrap", "config.limits.witnesses", "podLabels"},
 		},
+		"an exception for every server": {
+			"sluice", `{config: {backend_tls: {mode: required}}}`,
+			[]string{"config.backend_tls.mode required would not validate the certificate of bucket main"},
+		},
 		"unsafe fleet": {
 			"sluice", `{replicas: 2, existingSecret: "", podDisruptionBudget: {maxUnavailable: 2}, service: {type: LoadBalancer}}`,
 			[]string{"at least witnesses (3)", "existingSecret is required", "maxUnavailable must be at most 1", "loadBalancerSourceRanges is required"},

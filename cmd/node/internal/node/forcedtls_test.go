@@ -1,9 +1,12 @@
 package node_test
 
 import (
+	"errors"
 	"net"
 	"strings"
 	"testing"
+
+	mssql "github.com/microsoft/go-mssqldb"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
@@ -42,7 +45,8 @@ func logInWithoutTLS(t *testing.T, n *nodetest.Node, database string, options ..
 
 func wantForcedRefusal(t *testing.T, err error) {
 	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), "SQL Server forces encryption, and the client uses no TLS") {
+	refused, ok := errors.AsType[mssql.Error](err)
+	if !ok || refused.Number != 50008 || !strings.Contains(refused.Message, "SQL Server forces encryption, and the client uses no TLS") {
 		t.Errorf("a client without TLS gets %v", err)
 	}
 }
