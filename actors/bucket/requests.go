@@ -37,7 +37,10 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	s.accounts.lookUp(r)
 	s.pending[r.Session] = r
 	s.updateExpiry(r)
-	if out := s.replyFromCache(r, now); out != nil {
+	if r.Trusted {
+		r.unchecked = s.passwords.checkOwedBy(r.Session)
+	}
+	if out := s.answerLogin(r); out != nil {
 		return out
 	}
 	if s.throttled(r, now) && !s.hasVerifiedLogin(r, now) {
@@ -135,6 +138,9 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if !may {
 		return nil, false
 	}
+	if s.conns.open <= s.limit() && s.checksInPlace(r) {
+		return s.replaceOwnIdle(r), true
+	}
 	if s.conns.open < s.limit() || s.conns.open == s.limit() && s.conns.hasReplaceableSlot() && (chosen || r.Background || s.mayReplace(r, nil)) {
 		s.recordLoginStart(r, now)
 		s.accounts.chargeInAdvance(r, now)
@@ -199,10 +205,13 @@ func (s *state) regrant(r *Request, l *Lease, why string, now time.Time) []effec
 
 // cachedLoginResponse returns the response for a login that needs no connection, or nil.
 func (s *state) cachedLoginResponse(r *Request, now time.Time) *backend.Answer {
-	if !r.AnswerOnly || !s.hasVerifiedLogin(r, now) {
+	if !r.AnswerOnly || !s.wasAccepted(r, now) {
 		return nil
 	}
-	return s.logins.Answer(r.Key)
+	if a := s.logins.Answer(r.Key); !s.hasFormerDefault(r, a) {
+		return a
+	}
+	return nil
 }
 
 // replyFromCache serves a login from the cache, or returns nil if it needs a
@@ -213,6 +222,7 @@ func (s *state) replyFromCache(r *Request, now time.Time) []effect {
 		return nil
 	}
 	s.forget(r)
+	s.recordCachedLogin(r)
 	r.finished = true
 	return []effect{doReplyFromCache{r, a}}
 }
@@ -249,6 +259,9 @@ func (s *state) cancelRequest(r *Request) (out []effect) {
 
 // refuse ends a request that got no slot.
 func (s *state) refuse(r *Request, err error) []effect {
+	if r.check != nil {
+		return s.endPasswordCheck(r.check, err)
+	}
 	s.forget(r)
 	s.accounts.settleCharge(&r.charge, s.now)
 	if r.finished {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
@@ -78,11 +79,14 @@ func acceptSHA1() error {
 	return os.Setenv(name, strings.TrimPrefix(was+","+on, ","))
 }
 
+// passwordTrust is how long a disabled login or a former password can still log in.
+const passwordTrust = 5 * time.Second
+
 func settings(c *configs.Config, b configs.EffectiveBucket) bucket.Settings {
 	return bucket.Settings{
 		Limit: b.MaxConnections, MinIdle: b.MinIdle, MaxIdleTime: b.MaxIdleTime, MaxLifetime: b.MaxLifetime,
 		CheckEvery: c.Proxy.HealthCheckInterval, MaxParallelLogins: c.Pool.MaxParallelLogins, LoginRate: b.LoginRate, Reserve: b.ReserveConnections, RefuseEarly: c.Proxy.RefuseEarly, FailedLogins: c.Clients.FailedLogins, ReverifyAfter: c.Auth.ReverifyAfter,
-		BackgroundSlot: c.Inspects(b),
+		BackgroundSlot: c.Inspects(b), TrustPasswordFor: passwordTrust,
 	}
 }
 
