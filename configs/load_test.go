@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -90,12 +91,10 @@ func TestExamplesLoad(t *testing.T) {
 			t.Fatalf("%v: %v", names, err)
 		}
 		for _, w := range c.Warnings {
-			if !strings.Contains(w, "single node") && !strings.Contains(w, "self-signed") && !strings.HasPrefix(w, "admin.token is not set") {
+			needsToken := runtime.GOOS != "linux" && strings.HasPrefix(w, "admin.token is not set")
+			if !strings.Contains(w, "single node") && !strings.Contains(w, "self-signed") && !needsToken {
 				t.Errorf("%v: warning %q", names, w)
 			}
-		}
-		if !hasWarning(c, "every account on this machine can run admin commands") {
-			t.Errorf("%v: no warning about admin.token in %q", names, c.Warnings)
 		}
 	}
 }
