@@ -84,7 +84,9 @@ func (s *state) startPasswordCheck(c *passwordCheck, login *Request) (out []effe
 	login.check = c
 	login.AtOnce = true // state.refuse ends the check of a login that would have to be queued
 	c.began = s.now
-	c.running, c.overdue, c.replaces = true, false, open == limit
+	c.running = true
+	c.overdue = false
+	c.replaces = open == limit
 	s.recordLoginStart(login, s.now)
 	return append(out, s.openFor(login)...)
 }
