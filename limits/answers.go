@@ -313,6 +313,8 @@ func (n *Node) nudgePeers(items []Item, shares map[string]Share) {
 		sessions := shares[i.Bucket].Peers
 		if i.Return == 0 {
 			sessions = n.holdersToAsk(n.buckets[i.Bucket], sessions)
+		} else if n.ledger.isBusy(n.now) {
+			sessions = sessions[:min(len(sessions), i.Return)]
 		}
 		for _, s := range sessions {
 			if p := s.Process(); p != n.self {

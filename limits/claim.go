@@ -104,8 +104,8 @@ func (b *bucketState) fixed() int {
 	return max(b.use.Fixed-b.loans.borrowed(), 0) + b.loans.slotsInState(lentOut)
 }
 
-// demandOutdated reports whether the ledger should soon learn the demand, although no request may be waiting: it may
-// be keeping slots for demand that has passed, or the node lacks headroom.
+// demandOutdated reports whether the ledger should soon learn the demand, although no request may be waiting. It may
+// be keeping slots for demand or a turn that has passed, or the node lacks headroom.
 func (b *bucketState) demandOutdated() bool {
-	return b.demand() < b.reportedDemand || b.lacksHeadroom()
+	return b.demand() < b.reportedDemand || b.reportedTurn && b.use.Waiting == 0 || b.lacksHeadroom()
 }

@@ -52,10 +52,8 @@ type Usage struct {
 // on it.
 type Peers struct {
 	Processes []Process
-	// Sibling is the node's other process after an upgrade, or "". It is a further peer, which may have
-	// this process's name because only one of the two processes acts as a witness; see [Witnessing].
-	Sibling Process
-	// Siblings are further processes of the node, which count like Sibling.
+	// Siblings are the node's other processes after an upgrade. They are further peers, which may have
+	// this process's name because only one of them acts as a witness; see [Witnessing].
 	Siblings []Process
 }
 

@@ -10,6 +10,9 @@ import (
 // nudges others.
 const nudgeTimeout = 200 * time.Millisecond
 
+// busyNudgeTimeout replaces nudgeTimeout on a busy node. Holders that have waiters themselves poll within that time.
+const busyNudgeTimeout = 2 * pollMax
+
 // askedHolders records the sessions that a node has sent a Nudge since it last got a slot of a bucket.
 type askedHolders struct {
 	sessions []Session
@@ -26,10 +29,12 @@ func (n *Node) holdersToAsk(b *bucketState, listed []Session) []Session {
 		return nil
 	}
 	asked := func(s Session) bool { return slices.Contains(a.sessions, s) }
-	count := 1
+	count, timeout, busy := 1, nudgeTimeout, n.ledger.isBusy(n.now)
 	switch {
-	case n.now < a.until && slices.ContainsFunc(listed, asked):
+	case n.now < a.until && (busy || slices.ContainsFunc(listed, asked)):
 		return nil
+	case busy:
+		timeout = busyNudgeTimeout
 	case n.now >= a.until && len(a.sessions) > 0:
 		count = maxPeers
 	}
@@ -41,7 +46,7 @@ func (n *Node) holdersToAsk(b *bucketState, listed []Session) []Session {
 	}
 	holders = holders[:min(len(holders), count)]
 	a.sessions = append(a.sessions, holders...)
-	a.until = n.now + nudgeTimeout
+	a.until = n.now + timeout
 	return holders
 }
 

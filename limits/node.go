@@ -334,9 +334,6 @@ func (n *Node) setPeers(e Peers) {
 		n.note(NoteDuplicate, "another running process has the name %s", n.self.Name())
 	}
 	n.nameTaken = nameTaken
-	if e.Sibling != "" {
-		n.peers = append(n.peers, e.Sibling)
-	}
 	n.peers = append(n.peers, e.Siblings...)
 	slices.Sort(n.peers)
 	for p := range n.needs {

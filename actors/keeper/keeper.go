@@ -91,8 +91,7 @@ type (
 	// Peers are the other processes that are believed to be alive.
 	Peers struct {
 		Processes []limits.Process
-		Sibling   limits.Process // see limits.Peers
-		Siblings  []limits.Process
+		Siblings  []limits.Process // see limits.Peers
 	}
 	// Hint is the status of each bucket as another process has published it.
 	Hint struct {

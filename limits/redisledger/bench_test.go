@@ -70,9 +70,9 @@ func reportRedisTime(b *testing.B, s *store) {
 	}
 }
 
-// benchmark measures multi-bucket Syncs, sent by each session in turn with constantly
+// benchmark measures Syncs that carry some of the buckets, sent by each session in turn with constantly
 // changing demand. In the tight case, the total demand exceeds the limit.
-func benchmark(b *testing.B, buckets int) {
+func benchmark(b *testing.B, carried, buckets int) {
 	s := startInstalled(b)
 	for _, sessions := range []int{3, 16, 100} {
 		for _, tight := range []bool{false, true} {
@@ -89,7 +89,7 @@ func benchmark(b *testing.B, buckets int) {
 				}
 				for n := 0; b.Loop(); n++ {
 					st.Do(b, limits.Sync{
-						Epoch: e, Session: sessionName(n % sessions), Seq: uint64(4 + n/sessions), Ack: version, Pins: benchPins, ReportsFixed: true, Items: items(buckets, demand+n%3),
+						Epoch: e, Session: sessionName(n % sessions), Seq: uint64(4 + n/sessions), Ack: version, Pins: benchPins, ReportsFixed: true, Items: items(carried, demand+n%3),
 					})
 				}
 				reportRedisTime(b, st)
@@ -98,7 +98,7 @@ func benchmark(b *testing.B, buckets int) {
 	}
 }
 
-func BenchmarkSync1Bucket(b *testing.B)    { benchmark(b, 1) }
-func BenchmarkSync4Buckets(b *testing.B)   { benchmark(b, 4) }
-func BenchmarkSync16Buckets(b *testing.B)  { benchmark(b, 16) }
-func BenchmarkSync120Buckets(b *testing.B) { benchmark(b, 120) }
+func BenchmarkSync1Of120Buckets(b *testing.B)  { benchmark(b, 1, 120) }
+func BenchmarkSync1Of1200Buckets(b *testing.B) { benchmark(b, 1, 1200) }
+func BenchmarkSync120Buckets(b *testing.B)     { benchmark(b, 120, 120) }
+func BenchmarkSync1200Buckets(b *testing.B)    { benchmark(b, 1200, 1200) }

@@ -14,46 +14,60 @@ end
 
 local function ceil(a, b) return quotient(a + b - 1, b) end
 
--- fill divides shared among the sessions at the places in short, beyond their
--- bases and up to their tops, and writes their shares to fair. A session that wants no
--- more than the level gets its top, and what that saves raises the level for the others.
--- The remainder goes to its holders if holdersFirst is set, then to the longest
--- waits, and among equals to the first by name. It returns the slots that are left.
-local function fill(t, fair, shared, short, base, top, holdersFirst)
-  local level
+-- The numbers of the sessions, by their places in the pool. All buckets of a call
+-- use the same tables, because building them costs more than the division. So only
+-- the result of the latest allot is valid. A patience of 0 marks a session of 0.19.0.
+local fair, base, needs, unserved, patience = {}, {}, {}, {}, {}
+local short, ranks, lines = {}, {}, {}
+
+-- fill divides shared among the sessions, beyond from and up to top, and writes
+-- their shares to fair. A session that wants no more than the level gets its top,
+-- and what that saves raises the level for the others. The remainder goes to its
+-- holders if holdersFirst is set, then to the longest waits, and among equals to
+-- the first by name. It returns the slots that are left.
+local function fill(t, shared, from, top, holdersFirst)
+  local count, level = 0, 0
+  for o = FIRST, #t, WIDTH do
+    if top[o] > from[o] then
+      count = count + 1
+      short[count] = o
+    else
+      fair[o] = top[o]
+    end
+  end
   repeat
-    if #short == 0 then return shared end
-    level = quotient(shared, #short)
-    local more = {}
-    for i = 1, #short do
+    if count == 0 then return shared end
+    level = math.floor(shared / count)
+    local was = count
+    count = 0
+    for i = 1, was do
       local o = short[i]
-      local wants = top[o] - base[o]
+      local wants = top[o] - from[o]
       if wants <= level then
         fair[o] = top[o]
         shared = shared - wants
       else
-        more[#more + 1] = o
+        count = count + 1
+        short[count] = o
       end
     end
-    local settled = #more == #short
-    short = more
-  until settled
-  local ranks, sorted = {}, {}
-  for i = 1, #short do
+  until count == was
+  for i = 1, count do
     local o = short[i]
-    fair[o] = base[o] + level
-    ranks[i] = t[o + AGE]
-    if holdersFirst and t[o + HELD] > fair[o] then ranks[i] = ranks[i] + ABOVE_ANY_AGE end
-    sorted[i] = ranks[i]
+    local share = from[o] + level
+    fair[o] = share
+    ranks[i] = t[o + AGE] + (holdersFirst and t[o + HELD] > share and ABOVE_ANY_AGE or 0)
   end
-  local remainder = shared - level * #short
+  local remainder = shared - level * count
   if remainder == 0 then return 0 end
+  local sorted = {}
+  for i = 1, count do sorted[i] = ranks[i] end
   table.sort(sorted)
-  local least = sorted[#sorted - remainder + 1]
-  for i = #sorted - remainder + 1, #sorted do
+  local least = sorted[count - remainder + 1]
+  for i = count - remainder + 1, count do
     if sorted[i] > least then remainder = remainder - 1 end
   end
-  for i = 1, #short do
+  for i = 1, count do
     local o = short[i]
     if ranks[i] > least then
       fair[o] = fair[o] + 1
@@ -65,24 +79,23 @@ local function fill(t, fair, shared, short, base, top, holdersFirst)
   return 0
 end
 
--- readUsage returns the numbers of the sessions, by their places in the pool. A
--- patience of 0 marks a session of 0.19.0.
+-- readUsage sets the numbers of the sessions, and returns their sums.
 local function readUsage(p, text)
-  local t, u, lines = p.t, cjson.decode(text), {}
+  local t, u = p.t, cjson.decode(text)
   for i = 2, #u, USAGE_WIDTH do lines[u[i]] = i end
-  local all, base, needs, unserved, patience = {}, {}, {}, {}, {}
   local bases, wanting, spare, olderCompetes = 0, 0, 0, false
   for o = FIRST, #t, WIDTH do
-    local i, need, age = lines[t[o]], t[o + DEMAND], t[o + AGE]
+    local s, need, age = t[o], t[o + DEMAND], t[o + AGE]
     local fixed, waited, limit = 0, 0, 0
     if need > 0 or age > 0 then
-      if i and u[i + 1] == age then
+      local i = lines[s]
+      if i and u[i] == s and u[i + 1] == age then
         fixed, waited, limit = u[i + FIXED] + 0, u[i + UNSERVED] + 0, u[i + PATIENCE] + 0
         local unneeded = u[i + SPARE]
         if unneeded > need then unneeded = need end
         if unneeded > 0 then need, spare = need - unneeded, spare + unneeded end
       else
-        fixed = fixedInAccount(t[o], p.name)
+        fixed = fixedInAccount(s, p.name)
       end
     end
     if fixed < 0 then fixed = 0 end
@@ -93,12 +106,9 @@ local function readUsage(p, text)
       fixed = need
     end
     bases = bases + fixed
-    all[#all + 1], base[o], needs[o], unserved[o], patience[o] = o, fixed, need, waited, limit
+    base[o], needs[o], unserved[o], patience[o] = fixed, need, waited, limit
   end
-  return {
-    all = all, base = base, needs = needs, unserved = unserved, patience = patience,
-    bases = bases, wanting = wanting, spare = spare, olderCompetes = olderCompetes,
-  }
+  return {bases = bases, wanting = wanting, spare = spare, olderCompetes = olderCompetes}
 end
 
 local function usage(p)
@@ -114,35 +124,35 @@ local function divideShares(t, a, u)
   local shared = limit - u.bases
   if shared < 0 or shared < u.wanting and u.olderCompetes then
     local zero = {}
-    for _, o in ipairs(u.all) do zero[o] = 0 end
-    fill(t, a.fair, limit, u.all, zero, u.needs, false)
+    for o = FIRST, #t, WIDTH do zero[o] = 0 end
+    fill(t, limit, zero, needs, false)
     return
   end
-  local left = fill(t, a.fair, shared, u.all, u.base, u.needs, true)
+  local left = fill(t, shared, base, needs, true)
   if left > 0 and u.spare > 0 then
     local demands = {}
-    for _, o in ipairs(u.all) do demands[o] = t[o + DEMAND] end
-    fill(t, a.fair, left, u.all, u.needs, demands, true)
+    for o = FIRST, #t, WIDTH do demands[o] = t[o + DEMAND] end
+    fill(t, left, needs, demands, true)
   end
 end
 
-local function findTurns(t, a, u)
-  local base, needs, patience, quickest = u.base, u.needs, u.patience, math.huge
+local function findTurns(t, turns)
+  local quickest = math.huge
   for o = FIRST, #t, WIDTH do
     if patience[o] < quickest and t[o + HELD] > base[o] and needs[o] > base[o] then quickest = patience[o] end
   end
   for o = FIRST, #t, WIDTH do
     if t[o + AGE] >= MIN_PATIENCE then
-      local unserved, held = u.unserved[o], t[o + HELD]
-      if patience[o] == 0 and held <= base[o] and held < a.fair[o] then unserved = t[o + AGE] end
-      if unserved >= MIN_PATIENCE and (unserved >= patience[o] or unserved >= quickest) then a.turns[o] = unserved end
+      local waited, held = unserved[o], t[o + HELD]
+      if patience[o] == 0 and held <= base[o] and held < fair[o] then waited = t[o + AGE] end
+      if waited >= MIN_PATIENCE and (waited >= patience[o] or waited >= quickest) then turns[o] = waited end
     end
   end
 end
 
 -- tally sums up what the sessions lack of their fair shares, and have beyond them.
 local function tally(t, a)
-  local fair, unmet, excess = a.fair, 0, 0
+  local unmet, excess = 0, 0
   for o = FIRST, #t, WIDTH do
     local lack = fair[o] - t[o + HELD]
     if lack > 0 then unmet = unmet + lack else excess = excess - lack end
@@ -155,7 +165,7 @@ end
 -- it has been read before.
 local function allot(p, known)
   local t = p.t
-  local fair, limit = {}, t[MAX]
+  local limit = t[MAX]
   local free, wanted, waitsLong, conflict, sessions = limit, 0, false, false, 0
   for o = FIRST, #t, WIDTH do
     local demand, declared = t[o + DEMAND], t[o + DECLARED]
@@ -166,18 +176,18 @@ local function allot(p, known)
     if t[o + AGE] >= MIN_PATIENCE then waitsLong = true end
     if declared > 0 and declared ~= limit then conflict = true end
   end
-  local a = {limit = limit, free = free, fair = fair, conflict = conflict, sessions = sessions, turns = {}, tight = wanted > math.max(limit, 0)}
+  local a = {limit = limit, free = free, conflict = conflict, sessions = sessions, turns = {}, tight = wanted > math.max(limit, 0)}
   if a.tight or waitsLong then a.usage = known or usage(p) end
   if a.tight then divideShares(t, a, a.usage) end
-  if waitsLong then findTurns(t, a, a.usage) end
+  if waitsLong then findTurns(t, a.turns) end
   tally(t, a)
   return a
 end
 
 local function turnsBefore(a, o)
   local mine, n = a.turns[o] or 0, 0
-  for _, unserved in pairs(a.turns) do
-    if unserved > mine then n = n + 1 end
+  for _, waited in pairs(a.turns) do
+    if waited > mine then n = n + 1 end
   end
   return n
 end
@@ -187,7 +197,7 @@ local function grant(p, a, o, ahead)
   local free = a.free - turnsBefore(a, o)
   if free <= 0 then return 0 end
   local held = p.t[o + HELD]
-  local lack = math.max(a.fair[o] - held, 0)
+  local lack = math.max(fair[o] - held, 0)
   local n = math.min(lack, free)
   if a.turns[o] then n = math.max(n, 1) end
   if a.unmet > lack then return n end
@@ -201,7 +211,7 @@ end
 
 local function owe(p, a, o)
   local held, slots = p.t[o + HELD], 0
-  local mine, deficit = held - a.fair[o], a.unmet - a.free
+  local mine, deficit = held - fair[o], a.unmet - a.free
   if deficit > 0 and mine > 0 then slots = math.min(mine, ceil(deficit * mine, a.excess)) end
   if turnsBefore(a, o) > math.max(a.free, 0) then return math.max(slots, math.min(held, 1)) end
   if a.turns[o] and a.free >= 0 then return 0 end
@@ -240,11 +250,11 @@ local function answer(p, a, o, returned, moved)
   if o then
     held, owes = t[o + HELD], owe(p, a, o)
     if returned then
-      names = peers(p, a, o, a.fair, -1)
+      names = peers(p, a, o, fair, -1)
     elseif a.turns[o] then
-      names = peers(p, a, o, a.usage.base, 1)
-    elseif a.fair[o] > held then
-      names = peers(p, a, o, a.fair, 1)
+      names = peers(p, a, o, base, 1)
+    elseif fair[o] > held then
+      names = peers(p, a, o, fair, 1)
     end
   end
   local out = format('{"held":%.0f,"owe":%.0f,"limit":{"max":%.0f,"ver":%.0f},"free":%.0f,"unmet":%.0f',

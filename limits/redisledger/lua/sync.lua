@@ -36,11 +36,10 @@ end
 -- endTurnsBefore ends the turns that precede that of the session at o.
 local function endTurnsBefore(p, o)
   local al, t = allot(p), p.t
-  local u = al.usage
-  for x, unserved in pairs(al.turns) do
-    if unserved > (al.turns[o] or 0) then
+  for x, waited in pairs(al.turns) do
+    if waited > (al.turns[o] or 0) then
       set(p, x, AGE, 0)
-      setUsage(p, t[x], 0, u.base[x], t[x + DEMAND] - u.needs[x], 0, u.patience[x])
+      setUsage(p, t[x], 0, base[x], t[x + DEMAND] - needs[x], 0, patience[x])
     end
   end
 end
