@@ -38,10 +38,11 @@ type bucketState struct {
 
 	resting bool // the last update found atRest true, and nothing has changed the bucket since
 
-	urgent         bool // sync this bucket without waiting for the next heartbeat
-	reportedDemand int  // the demand in the last Sync that included this bucket
-	reportedFixed  int  // the fixed slots in that Sync
-	reportedTurn   bool // that Sync may have given the session a turn
+	urgent         bool          // sync this bucket without waiting for the next heartbeat
+	syncedAt       time.Duration // when a Sync last included this bucket
+	reportedDemand int           // the demand in the last Sync that included this bucket
+	reportedFixed  int           // the fixed slots in that Sync
+	reportedTurn   bool          // that Sync may have given the session a turn
 	pollAfter      time.Duration
 	nextPoll       time.Duration
 	surplusSince   time.Duration // when the node began to own more than it needs; 0 if it does not

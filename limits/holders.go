@@ -10,9 +10,6 @@ import (
 // nudges others.
 const nudgeTimeout = 200 * time.Millisecond
 
-// busyNudgeTimeout replaces nudgeTimeout on a busy node. Holders that have waiters themselves poll within that time.
-const busyNudgeTimeout = 2 * pollMax
-
 // askedHolders records the sessions that a node has sent a Nudge since it last got a slot of a bucket.
 type askedHolders struct {
 	sessions []Session
@@ -34,7 +31,7 @@ func (n *Node) holdersToAsk(b *bucketState, listed []Session) []Session {
 	case n.now < a.until && (busy || slices.ContainsFunc(listed, asked)):
 		return nil
 	case busy:
-		timeout = busyNudgeTimeout
+		timeout = busyInterval
 	case n.now >= a.until && len(a.sessions) > 0:
 		count = maxPeers
 	}

@@ -68,8 +68,8 @@ func (b *bucketState) unservedFor(now time.Duration) time.Duration {
 	return b.use.Unserved + max(now-b.useReportedAt-reportDelay, 0) + time.Duration(b.urgency)*urgencyLead
 }
 
-// turnTimeout is how long a free slot may wait for the session whose turn it is. A live one polls twice in that time.
-const turnTimeout = 2 * pollMax
+// turnTimeout is how long a free slot may wait for the session whose turn it is. A live one polls within that time.
+const turnTimeout = busyInterval + pollMax/2
 
 // recordGrant records a ledger reply that granted slots to the node, or none.
 func (b *bucketState) recordGrant(granted bool, free int, now time.Duration) {
