@@ -38,7 +38,9 @@ func (n *Node) updateClaim(b *bucketState) {
 	}
 	b.claimExpiry = n.now + claimLifetime
 	if b.need() == 0 && b.use.Keys == 0 {
-		b.claimed, b.protected, b.withHeadroom, b.lendsReserve = 0, 0, 0, false
+		b.claimed, b.protected = 0, 0
+		b.withHeadroom = 0
+		b.lendsReserve = false
 		b.urgency = ordinary
 		return
 	}
