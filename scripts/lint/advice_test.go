@@ -8,10 +8,11 @@ import (
 	"testing"
 )
 
-// An operator runs the command that a message names, and without --keep-clients it can disconnect programs that never
-// reconnect. The manual and Go comments may name the other forms, in order to explain them.
+// An operator runs the command that a message names, and the forms that drain disconnect programs that never reconnect.
+// The manual and Go comments may explain those forms, and so may the refusal that says whom they would disconnect.
 func TestAdvisedUpgradesKeepClients(t *testing.T) {
 	shipped := regexp.MustCompile(`^(actors|cmd|configs|docker|internal|scripts/dist)/.*\.(go|ya?ml|json|sh|conf|service|socket|env|tpl|txt|html|js)$`)
+	drains := regexp.MustCompile(`sluice upgrade.* --(drain|keep-clients=false)`)
 	err := walk("", func(path string) error {
 		if !shipped.MatchString(filepath.ToSlash(path)) || strings.HasSuffix(path, "_test.go") {
 			return nil
@@ -19,8 +20,8 @@ func TestAdvisedUpgradesKeepClients(t *testing.T) {
 		text, err := os.ReadFile(path)
 		for line := range strings.Lines(string(text)) {
 			line = strings.TrimSpace(line)
-			if !strings.HasPrefix(line, "//") && strings.Count(line, "sluice upgrade") > strings.Count(line, "sluice upgrade --keep-clients") {
-				t.Errorf("%s names sluice upgrade without --keep-clients: %s", path, line)
+			if !strings.HasPrefix(line, "//") && drains.MatchString(line) && !strings.Contains(line, "errWouldDrain") {
+				t.Errorf("%s advises an upgrade that drains: %s", path, line)
 			}
 		}
 		return err

@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// remoteHost leads to this machine's loopback ports on Linux and macOS, but counts as another machine.
+// remoteHost leads to this machine's loopback ports, but counts as another machine.
 const remoteHost = "0.0.0.0"
 
 // certifiedServer starts a server with a certificate for localhost, and returns that certificate's file.
