@@ -123,8 +123,8 @@ func TestReportsAreCoalesced(t *testing.T) {
 	}
 	s.intake.acknowledge()
 	var want limits.Inbox
-	want.Put(0, limits.Usage{Bucket: "b", Open: 99})
-	want.Put(0, limits.Usage{Bucket: "a", Open: -99})
+	want.Put(0, limits.Usage{Bucket: "b", Open: 99, Patience: time.Second})
+	want.Put(0, limits.Usage{Bucket: "a", Open: -99, Patience: time.Second})
 	if _, got := s.intake.take(); !reflect.DeepEqual(got, want.Take(0)) {
 		t.Errorf("took %+v", got)
 	}
