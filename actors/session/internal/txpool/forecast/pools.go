@@ -24,7 +24,7 @@ type Member struct {
 	pools   *Pools
 	offered bool // Offer was called after the last Withdraw
 
-	// pools.mu guards these fields.
+	// The mutex of Pools guards the remaining fields.
 	pool     *pool  // nil after Leave
 	supplies *tally // nil while the connection is in use
 }

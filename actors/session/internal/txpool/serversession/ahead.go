@@ -148,7 +148,9 @@ func (l *Link) sendAhead(sql string, ahead setupAhead) error {
 	s.Values.Queried(false)
 	s.conn.Session.Unread = true
 	q := setupBatch(sql, &ahead.settings, s.spare, ahead.begins, l.version())
-	ahead.reportsBegin, ahead.sent, ahead.trips = reportsSpare(q.Kind), deferred.Now(), l.Meters.RoundTrips
+	ahead.reportsBegin = reportsSpare(q.Kind)
+	ahead.sent = deferred.Now()
+	ahead.trips = l.Meters.RoundTrips
 	s.ahead = ahead
 	s.markSpareUnconfirmed(q.Kind)
 	return l.Wire.Send(l.packets(&q, status))
