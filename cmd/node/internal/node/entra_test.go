@@ -375,7 +375,10 @@ func TestIdentityFollowsAMove(t *testing.T) {
 	clients := map[string]*tdstest.Client{alice: w.client(w.Issue(nodetest.Grant{User: alice})), bob: w.client(w.Issue(nodetest.Grant{User: bob}))}
 	moved := *w.Config
 	moved.DefaultBucket = "new"
-	w.ReloadWith(t, &moved)
+	w.Next = &moved
+	if _, err := w.ReloadAndDescribe(0, "default_bucket=new"); err != nil {
+		t.Fatal(err)
+	}
 	for name, c := range clients {
 		if got := queryInt(t, c, "SELECT CASE WHEN @@SERVERNAME = 'NEW' THEN 1 ELSE 0 END"); got != "1" {
 			t.Errorf("%s has not moved", name)

@@ -247,7 +247,10 @@ func TestKerberosClientsFollowTheirDatabase(t *testing.T) {
 			w.Node = nodetest.Start(t, config(0))
 			c := w.client("alice")
 			wantServer(t, c, "OLD")
-			w.ReloadWith(t, config(1))
+			w.Next = config(1)
+			if _, err := w.ReloadAndDescribe(0, "app1=new"); err != nil {
+				t.Fatal(err)
+			}
 			wantServer(t, c, "NEW")
 			wantServerLogin(t, c, want)
 		})

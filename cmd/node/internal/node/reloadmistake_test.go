@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -177,7 +178,7 @@ func TestClientsAtAFormerServerAreAProblem(t *testing.T) {
 	first, second := config(), config()
 	n := nodetest.Start(t, first)
 	reported := func() bool {
-		return strings.Contains(fmt.Sprint(n.Status().Symptoms().Problems), "still use its former server")
+		return strings.Contains(fmt.Sprint(n.Status().Symptoms().Problems), "still hold connections to its former server")
 	}
 	pinned := n.Conn(t, "app1")
 	run := func(text string) {
@@ -190,10 +191,11 @@ func TestClientsAtAFormerServerAreAProblem(t *testing.T) {
 		t.Error("the problem is reported before the reload")
 	}
 	n.ReloadWith(t, second)
-	run("INSERT #cart VALUES (1)")
 	if !reported() {
 		t.Error("the pinned client is not reported")
 	}
-	run("DROP TABLE #cart")
-	nodetest.Eventually(t, "the problem ends with the pin", func() bool { return !reported() })
+	if _, err := pinned.ExecContext(t.Context(), "INSERT #cart VALUES (1)"); !slices.Contains(nodetest.SQLErrors(err), int32(refusal.Moved)) {
+		t.Errorf("the pinned client's next request gets %v", err)
+	}
+	nodetest.Eventually(t, "the problem ends with the client", func() bool { return !reported() })
 }

@@ -58,10 +58,10 @@ func awaitPaused(t *testing.T, want int64, nodes ...*nodetest.Node) {
 func TestBucketPauseSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	w := startGuarded(t, configs.PoolingTransaction, nil)
-	w.command("PAUSE new", "paused: no backend is open]")
+	w.command("PAUSE new", "paused: no backend is open waiting")
 	w.restart(w.Config)
 	awaitPaused(t, 1, w.Node)
-	w.command("RESUME new", "resumed]")
+	w.command("RESUME new", "result:resumed waiting")
 	w.restart(w.Config)
 	wantServer(t, w.client("app3"), "NEW")
 }
