@@ -115,6 +115,7 @@ func greet(ctx context.Context, t *Target, address string, handshake func(*Wire)
 		return nil, &DialError{stage, address, contextCauseOr(ctx, err)}
 	}
 	entry.Greeted(time.Now())
+	t.Places.recordHandshake(cmp.Or(t.origin, t.Address))
 	return w, nil
 }
 

@@ -17,12 +17,21 @@ import (
 // Two addresses are the same server only if they lead to the same IP address and port. Equal server names prove
 // nothing, because a restored copy of a server can keep its name.
 type Places struct {
-	mu        sync.Mutex
-	all       []place   // a PlaceID is an index plus one
-	changedAt time.Time // zero until the addresses change
-	addresses []string  // the configured ones in lower case, as of the last change
-	endpoints []string  // what the addresses resolve to; see endpoint
-	resolved  bool      // endpoints is complete
+	mu     sync.Mutex
+	all    []place        // a PlaceID is an index plus one
+	change *AddressChange // the last one; nil until the addresses change
+}
+
+// AddressChange is what a bucket knows about its new addresses. Places.mu guards the fields that change.
+type AddressChange struct {
+	places     *Places
+	at         time.Time
+	lookup     func(ctx context.Context, host string) ([]string, error)
+	addresses  []string // the configured ones, in lower case
+	unresolved []string // those of them that still need a lookup; only Resolve uses it
+	endpoints  []string // what the addresses resolve to; see endpoint
+	resolved   bool     // endpoints has those of the bucket's host
+	answered   bool     // one of the addresses has completed a handshake
 }
 
 // PlaceID identifies one of a bucket's Places. It takes one byte, because every client stores it. The zero value
@@ -43,7 +52,7 @@ type Standing int
 const (
 	CurrentServer Standing = iota
 	FormerServer
-	UnknownServer // the new host name has not been resolved yet
+	UnknownServer // the new address has not been resolved yet, or has not answered
 )
 
 // endpoint returns address with an IP address in place of its host. It keeps the port or the instance name.
@@ -82,7 +91,7 @@ func (p *Places) Standing(id PlaceID, asked time.Time) Standing {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.changedAt.IsZero(), id == 0 && asked.After(p.changedAt):
+	case p.change == nil, id == 0 && asked.After(p.change.at):
 		return CurrentServer
 	case id == 0 || int(id) > len(p.all):
 		return FormerServer
@@ -92,11 +101,11 @@ func (p *Places) Standing(id PlaceID, asked time.Time) Standing {
 
 // standing needs mu to be held.
 func (p *Places) standing(at place) Standing {
-	switch {
-	case slices.Contains(p.addresses, at.origin), slices.Contains(p.addresses, at.address),
-		slices.Contains(p.endpoints, at.remote), slices.Contains(p.endpoints, endpoint(hostOf(at.remote), at.address)):
+	switch c := p.change; {
+	case c == nil, slices.Contains(c.addresses, at.origin), slices.Contains(c.addresses, at.address),
+		slices.Contains(c.endpoints, at.remote), slices.Contains(c.endpoints, endpoint(hostOf(at.remote), at.address)):
 		return CurrentServer
-	case !p.resolved:
+	case !c.resolved || !c.answered:
 		return UnknownServer
 	}
 	return FormerServer
@@ -121,45 +130,67 @@ func (p *Places) IsFormerName(address string) (found bool) {
 // IsGateway reports whether a host is an Azure SQL server, many of which share an IP address.
 func IsGateway(host string) bool { return strings.Contains(strings.ToLower(host), ".database.") }
 
-// Change makes the addresses of t the current ones. It returns nil if they need no lookup. Otherwise the caller must
-// call resolve until that reports true, which it also does after another change.
-func (p *Places) Change(t *Target, now time.Time) (resolve func(context.Context) (done bool)) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.changedAt, p.addresses, p.endpoints = now, nil, nil
-	var names []string
+// Change makes the addresses of t the current ones. The caller must Resolve the result.
+func (p *Places) Change(t *Target, now time.Time) *AddressChange {
+	c := &AddressChange{places: p, at: now, lookup: t.LookupHost}
+	if c.lookup == nil {
+		c.lookup = net.DefaultResolver.LookupHost
+	}
 	for _, address := range t.Addresses() {
 		address = strings.ToLower(address)
-		p.addresses = append(p.addresses, address)
+		c.addresses = append(c.addresses, address)
 		if ip := net.ParseIP(hostOf(address)); ip != nil {
-			p.endpoints = append(p.endpoints, endpoint(ip.String(), address))
+			c.endpoints = append(c.endpoints, endpoint(ip.String(), address))
 		} else if !IsGateway(address) {
-			names = append(names, address)
+			c.unresolved = append(c.unresolved, address)
 		}
 	}
-	if p.resolved = len(names) == 0; p.resolved {
-		return nil
-	}
-	addresses, lookup := p.addresses, t.LookupHost
-	if lookup == nil {
-		lookup = net.DefaultResolver.LookupHost
-	}
-	return func(ctx context.Context) bool {
-		var found []string
-		names = slices.DeleteFunc(names, func(address string) bool {
-			ips, err := lookup(ctx, hostOf(address))
-			for _, ip := range ips {
-				found = append(found, endpoint(ip, address))
-			}
-			return err == nil
-		})
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if !slices.Equal(addresses, p.addresses) {
-			return true
+	c.resolved = len(c.unresolved) == 0
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.change = c
+	return c
+}
+
+// Resolve looks the new host names up. It returns false if it must be called again. A failover host that cannot be
+// resolved does not count, because it must not keep clients waiting.
+func (c *AddressChange) Resolve(ctx context.Context) (done bool) {
+	var found []string
+	c.unresolved = slices.DeleteFunc(c.unresolved, func(address string) bool {
+		ips, err := c.lookup(ctx, hostOf(address))
+		for _, ip := range ips {
+			found = append(found, endpoint(ip, address))
 		}
-		// Once the host is known, a failover host that cannot be resolved must not keep clients waiting.
-		p.endpoints, p.resolved = append(p.endpoints, found...), p.resolved || !slices.Contains(names, addresses[0])
-		return p.resolved
+		return err == nil
+	})
+	c.places.mu.Lock()
+	defer c.places.mu.Unlock()
+	c.endpoints, c.resolved = append(c.endpoints, found...), !slices.Contains(c.unresolved, c.addresses[0])
+	return c.resolved || c.places.change != c
+}
+
+// AwaitsAnswer reports whether c is the last change, and none of its addresses has answered.
+func (c *AddressChange) AwaitsAnswer() bool {
+	c.places.mu.Lock()
+	defer c.places.mu.Unlock()
+	return !c.answered && c.places.change == c
+}
+
+// AssumeAnswer ends the wait for an answer.
+func (c *AddressChange) AssumeAnswer() {
+	c.places.mu.Lock()
+	defer c.places.mu.Unlock()
+	c.answered = true
+}
+
+// recordHandshake notes that a configured address has led to a SQL Server. p may be nil.
+func (p *Places) recordHandshake(origin string) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c := p.change; c != nil && slices.Contains(c.addresses, strings.ToLower(origin)) {
+		c.answered = true
 	}
 }

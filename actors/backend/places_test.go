@@ -37,9 +37,11 @@ func TestStandingAfterAChangeOfAddress(t *testing.T) {
 	} {
 		var p Places
 		id, now := p.add(place{tc.was, tc.was, "192.0.2.1:1433"}), time.Now()
-		if resolve := p.Change(&Target{Address: tc.now[0], FailoverAddresses: tc.now[1:], LookupHost: lookup}, now); resolve != nil {
-			resolve(t.Context())
+		p.Change(&Target{Address: tc.now[0], FailoverAddresses: tc.now[1:], LookupHost: lookup}, now).Resolve(t.Context())
+		if p.Standing(id, now) == FormerServer {
+			t.Errorf("%s to %v: the server is a former one before the new one has answered", tc.was, tc.now)
 		}
+		p.recordHandshake(tc.now[0])
 		if got := p.Standing(id, now); got != tc.want || p.IsFormerName(tc.was) != (tc.want == CurrentServer) {
 			t.Errorf("%s to %v: got %v, want %v", tc.was, tc.now, got, tc.want)
 		}

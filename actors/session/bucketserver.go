@@ -65,7 +65,7 @@ func (s *Server) HoldLeases(bucket string, hold bool) {
 func (st *gateState) leaseWaitReason(bucket string, lease usage.Lease, standing backend.Standing) string {
 	switch {
 	case standing == backend.UnknownServer:
-		return "the new host name of bucket " + bucket + " cannot be resolved"
+		return "the new server of bucket " + bucket + " has not answered"
 	case !lease.Asked.IsZero() && st.heldLeases[bucket]:
 		return "an operator has paused bucket " + bucket
 	}

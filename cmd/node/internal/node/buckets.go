@@ -111,7 +111,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 		changed.RecordServerChange(rb.Server, changed.addressChangedAt)
 	}
 	if ch.Address {
-		n.noteNewAddresses(t)
+		n.noteNewAddresses(&changed)
 		rb.pool.learned.server.Forget()
 	}
 	if ch.Reconnect() {

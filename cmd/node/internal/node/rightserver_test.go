@@ -233,6 +233,20 @@ func TestNoNewWorkOnAFormerServer(t *testing.T) {
 	})
 }
 
+func TestMistypedAddressDisconnectsNobody(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {
+		w := startGuarded(t, mode, nil)
+		c := w.pinnedClient()
+		w.ReloadWith(t, w.edited(func(c *configs.Config) { c.Buckets[0].Port = nodetest.Port(t) }))
+		sendBatch(t, c, whichServer, 0)
+		w.await(pauseApp1, 0, 1)
+		w.ReloadWith(t, w.Config)
+		wantResponseFrom(t, c, "OLD")
+		run(t, c, "INSERT #cart VALUES (1)")
+	})
+}
+
 func TestRenamedHostDisturbsNobody(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {
