@@ -71,7 +71,9 @@ func (a acceptedRouting) withAddresses(c configs.Config, refused []Redirect) *co
 		b := &c.Buckets[i]
 		was, found := a.find(*b)
 		if found && slices.ContainsFunc(refused, func(r Redirect) bool { return r.Name == "" && r.From == b.ID }) {
-			b.Host, b.Port, b.FailoverHosts = was.Host, was.Port, was.FailoverHosts
+			b.Host = was.Host
+			b.Port = was.Port
+			b.FailoverHosts = was.FailoverHosts
 		}
 	}
 	return &c
@@ -79,7 +81,9 @@ func (a acceptedRouting) withAddresses(c configs.Config, refused []Redirect) *co
 
 // withRules returns c with the accepted rules for choosing a bucket.
 func (a acceptedRouting) withRules(c configs.Config) *configs.Config {
-	c.Routes, c.DefaultBucket, c.CombineRoutes = a.Routes, a.DefaultBucket, a.CombineRoutes
+	c.Routes = a.Routes
+	c.DefaultBucket = a.DefaultBucket
+	c.CombineRoutes = a.CombineRoutes
 	c.Buckets = slices.Clone(c.Buckets)
 	for i, b := range c.Buckets {
 		was, _ := a.find(b)
@@ -102,7 +106,9 @@ func (r refusalRecord) stillRefused(t *Table, applied []Redirect) refusalRecord 
 	keep := func(changes []Redirect) []Redirect {
 		return slices.DeleteFunc(inEffectIn(t, changes), func(c Redirect) bool { return tokens[c.Token()] })
 	}
-	r.Files, r.Mapping, r.Fallbacks = keep(r.Files), keep(r.Mapping), keep(r.Fallbacks)
+	r.Files = keep(r.Files)
+	r.Mapping = keep(r.Mapping)
+	r.Fallbacks = keep(r.Fallbacks)
 	if c := t.Router.Config(); GuardingKey(c, c) == "" { // the operator has turned confirmations off
 		r.Files, r.Mapping = nil, nil
 	}

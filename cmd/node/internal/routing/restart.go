@@ -124,7 +124,9 @@ func (l *Live) finishStart(r refusalRecord, t *Table) {
 	l.lastGood = nil
 	l.table.Store(t)
 	g := *l.guard.Load()
-	g.refusedFiles, g.refusedMapping, g.refusedFallbacks = r.Files, r.Mapping, r.Fallbacks
+	g.refusedFiles = r.Files
+	g.refusedMapping = r.Mapping
+	g.refusedFallbacks = r.Fallbacks
 	g.applied = inEffectIn(t, l.refusal.Load().Applied)
 	l.guard.Store(&g)
 	l.saveRefusal()

@@ -214,6 +214,8 @@ func TestEmptyAServerCopiesOnlyWhatItHasPaused(t *testing.T) {
 		m.wantPaused()
 	}
 	m.options = []string{"-k", "server_name"}
+	m.run(1, "no mapping names this server_name")
+	m.options = []string{"-k", "app_name"}
 	m.run(2, "cannot pause tenants")
 	if _, err := os.Stat(filepath.Join(m.dir, "copied")); err == nil {
 		t.Error("a tenant was copied")

@@ -156,9 +156,11 @@ func TestProgramUpgradeEndsConnectionsToAFormerServer(t *testing.T) {
 	p.upgrade()
 	edit(t, p.config, there, here)
 	wantMatch(t, p.mustCommand("RELOAD"), "connections to the previous server")
-	wantMatch(t, p.output("status"), "still use its former server")
+	wantMatch(t, p.output("status"), "still hold connections to its former server")
 	edit(t, p.config, "metrics_port: 0", fmt.Sprint("metrics_port: ", nodetest.Bucket("", p.server, 1).Port))
 	wantMatch(t, p.output("upgrade"), "another program uses the port")
+	edit(t, p.config, here, there) // the client may not begin new work on a former server
+	p.mustCommand("RELOAD")
 	wantMatch(t, useCart(t, pinned), "<nil>")
 	p.stop()
 }
