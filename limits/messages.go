@@ -81,13 +81,13 @@ type Borrow struct {
 	Again   bool    `json:"again,omitempty"`
 	// Epoch is the borrower's current epoch, and is set only in extension requests. It tells the
 	// lender that, in this epoch, the borrower still treats the slots as borrowed and does not own
-	// them. Older versions do not send it.
+	// them.
 	Epoch *Epoch `json:"epoch,omitempty"`
 	// Due is how many of the N slots are within the borrower's fair share. The lender gives those even
-	// if it could use them, as its connections are released. Older versions do not send it.
+	// if it could use them, as its connections are released.
 	Due int `json:"due,omitempty"`
 	// NoLedger means that the borrower cannot use the ledger now. It would not learn of a transfer, so the lender must
-	// not transfer the slots to it. Older versions do not send it.
+	// not transfer the slots to it.
 	NoLedger bool `json:"no_ledger,omitempty"`
 }
 

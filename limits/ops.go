@@ -136,8 +136,7 @@ type Declare struct {
 
 // List returns the state of every session.
 type List struct {
-	// Brief omits State.Held, whose size grows with sessions times buckets. Releases before 0.9.0
-	// ignore it when they relay the call.
+	// Brief omits State.Held, whose size grows with sessions times buckets.
 	Brief bool `json:"brief,omitempty"`
 }
 

@@ -171,13 +171,8 @@ func (s *Server) CountPaused(pauses []Pause) []PausedClients {
 	return counts
 }
 
-// PausedLogins returns up to n distinct logins of the clients that p selects. The Bucket field of each
-// login is empty. Console clients are skipped.
-func (s *Server) PausedLogins(p Pause, n int) (logins []Client) {
-	return s.LoginsOfPauses([]Pause{p}, n)[0]
-}
-
-// LoginsOfPauses is PausedLogins for each of several distinct pauses, in one scan.
+// LoginsOfPauses returns, for each of several distinct pauses, up to n distinct logins of the clients that it
+// selects. The Bucket field of each login is empty. Console clients are skipped.
 func (s *Server) LoginsOfPauses(pauses []Pause, n int) [][]Client {
 	set, found := gate.NewSet(pauses...), map[Pause][]Client{}
 	s.sessions.each(func(m member) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -75,7 +76,7 @@ func TestMoveInDirectoryOfUsers(t *testing.T) {
 			wantIncompleteMove(t, op, "RESUME DATABASE app1", `"jobs"`)
 			remap("web,new\njobs,old\nsignup,new\n")
 			nodetest.MustClose(t, jobs)
-			nodetest.Eventually(t, "jobs has left", func() bool { return len(n.Status().Sessions.PausedLogins(pauseApp1, 2)) == 1 })
+			nodetest.Eventually(t, "jobs has left", func() bool { return len(n.Status().Sessions.LoginsOfPauses([]session.Pause{pauseApp1}, 2)[0]) == 1 })
 			nodetest.Rows(t, op, "PAUSE DATABASE app1")
 			wantIncompleteMove(t, op, "RESUME DATABASE app1", `"jobs"`)
 			wantIncompleteMove(t, op, "RESUME DATABASE app1 TO new", `"jobs"`)

@@ -7,7 +7,6 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 	"sluice.internal/sluice.git/configs"
 )
@@ -17,7 +16,7 @@ func (n *Node) attachPauses() error {
 	name := url.PathEscape(n.cfg.Proxy.InstanceID)
 	o := pause.Options{
 		Sessions: n.sessions, Fleet: n.fleet, Log: n.log.Audit(),
-		Vacate: func(database string) { n.vacateLocally(fleet.Vacancy{Address: everyServer, Database: database}) }, KeepVacant: n.keepVacant,
+		Vacate: n.vacateLocally, KeepVacant: n.keepVacant,
 		FindDatabase:   func(name string) (bool, string) { return n.routing.Table().FindDatabase(name) },
 		FindUser:       func(name string) (bool, string) { return n.routing.Table().FindUser(name) },
 		FindServerName: func(name string) (bool, string) { return n.routing.Table().FindServerName(name) },

@@ -51,8 +51,8 @@ func vacateFleet(n *Node, t vacate.Target, ended <-chan struct{}) error {
 const everyServer = "*"
 
 // vacateLocally closes this process's connections to a database on every server, for a pause.
-func (n *Node) vacateLocally(v fleet.Vacancy) {
-	vacateBuckets(n.bucketList(), vacate.Target{Address: v.Address, Database: v.Database}, nil)()
+func (n *Node) vacateLocally(database string) {
+	vacateBuckets(n.bucketList(), vacate.Target{Address: everyServer, Database: database}, nil)()
 }
 
 // vacateBuckets implements vacate.Pool. It applies t to every bucket on t's server, because there may be several.

@@ -61,6 +61,3 @@ func (n *VacateNetwork) Unreachable(ctx context.Context) (nodes []string) {
 	}
 	return nodes
 }
-
-// Vacancy selects the idle connections to a database on a server.
-type Vacancy struct{ Address, Database string }

@@ -6,7 +6,7 @@ import (
 )
 
 // Redis and the node's disk each keep the moves in two parts. The checkpoint has all moves up to some
-// time, and is all that releases before 0.9 read. The journal has the moves since then. A command
+// time. The journal has the moves since then. A command
 // rewrites only the journal, so its cost does not depend on the number of earlier moves.
 
 const (
@@ -58,6 +58,6 @@ func (p *Pauses) checkpoint(ctx context.Context, final bool) (ok bool) {
 	return ok
 }
 
-// Close brings the checkpoints up to date, so that an earlier release finds every move after a rollback.
+// Close brings the checkpoints up to date, so that they have every move.
 // It may be called before Attach.
 func (p *Pauses) Close() { p.checkpoint(context.Background(), true) }

@@ -47,44 +47,32 @@ func wantOutcomes(t *testing.T, got []Outcome, want ...string) {
 	}
 }
 
-// downgrade makes a node refuse the calls that release 0.8 does not know.
-func (n *testNode) downgrade() *testNode {
-	delete(n.handlers, topicPauseList)
-	delete(n.handlers, topicLogins)
-	return n
-}
-
 func TestNamesOfAListSucceedIndependently(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		w := &world{t: t}
-		a, b := w.start("a").polled(), w.start("b").polled()
-		if older {
-			b.downgrade()
-		}
-		got := a.Pause(t.Context(), Command{Names: databases("app1", "pap1", "app2", "APP1 ", "app3")})
-		wantOutcomes(t, got, "", "did you mean", "", "")
-		if o := got[0]; !o.Paused || o.Source != "old" || len(o.Nodes) != 2 || got[1].Paused {
-			t.Errorf("%+v", got)
-		}
-		wantPaused(t, 3, a, b)
-
-		a.setRoute(onNew("app1", "app2", "app3", "signed up"))
-		b.setRoute(onNew("app1", "app3"))
-		resume := ResumeCommand{Names: databases("app1", "app2", "app3", "app4"), To: "new"}
-		got = a.Resume(t.Context(), resume)
-		wantOutcomes(t, got, "", "bucket old on b", "", "not paused")
-		if got[0].Paused || !got[1].Paused || b.writesTo("app1") != "new" || b.writesTo("app2") != "" {
-			t.Errorf("%+v", got)
-		}
-
-		resume.Names, resume.Force = resume.Names[:3], true
-		got = a.Resume(t.Context(), resume)
-		wantOutcomes(t, got, "", "", "")
-		if n := got[1].Nodes; n[0].Held != "" || !strings.Contains(n[1].Held, "routes it to bucket old") {
-			t.Errorf("%+v", n)
-		}
-		wantOutcomes(t, a.Resume(t.Context(), resume), "", "held on b", "")
+	w := &world{t: t}
+	a, b := w.start("a").polled(), w.start("b").polled()
+	got := a.Pause(t.Context(), Command{Names: databases("app1", "pap1", "app2", "APP1 ", "app3")})
+	wantOutcomes(t, got, "", "did you mean", "", "")
+	if o := got[0]; !o.Paused || o.Source != "old" || len(o.Nodes) != 2 || got[1].Paused {
+		t.Errorf("%+v", got)
 	}
+	wantPaused(t, 3, a, b)
+
+	a.setRoute(onNew("app1", "app2", "app3", "signed up"))
+	b.setRoute(onNew("app1", "app3"))
+	resume := ResumeCommand{Names: databases("app1", "app2", "app3", "app4"), To: "new"}
+	got = a.Resume(t.Context(), resume)
+	wantOutcomes(t, got, "", "bucket old on b", "", "not paused")
+	if got[0].Paused || !got[1].Paused || b.writesTo("app1") != "new" || b.writesTo("app2") != "" {
+		t.Errorf("%+v", got)
+	}
+
+	resume.Names, resume.Force = resume.Names[:3], true
+	got = a.Resume(t.Context(), resume)
+	wantOutcomes(t, got, "", "", "")
+	if n := got[1].Nodes; n[0].Held != "" || !strings.Contains(n[1].Held, "routes it to bucket old") {
+		t.Errorf("%+v", n)
+	}
+	wantOutcomes(t, a.Resume(t.Context(), resume), "", "held on b", "")
 }
 
 func TestListTakesAsManyCallsAsOneName(t *testing.T) {
@@ -136,19 +124,14 @@ func TestSourceHasTheLatestWrites(t *testing.T) {
 }
 
 func TestListFailsIfANodeDoesNotConfirm(t *testing.T) {
-	for _, topic := range []string{topicPauseList, topicPause} {
-		w := &world{t: t}
-		a, b := w.start("a").polled(), w.start("b").polled()
-		if topic == topicPause {
-			b.downgrade()
-		}
-		calls := 0
-		b.handlers[topic] = func(context.Context, string, []byte) ([]byte, error) { calls++; return nil, fleet.ErrNoAnswer }
-		got := a.Pause(t.Context(), Command{Names: numbered(0, 2)})
-		wantOutcomes(t, got, "b: timed out", "b: timed out")
-		if calls != 1 || !got[1].Paused {
-			t.Errorf("%d calls, %+v", calls, got)
-		}
+	w := &world{t: t}
+	a, b := w.start("a").polled(), w.start("b").polled()
+	calls := 0
+	b.handlers[topicPauseList] = func(context.Context, string, []byte) ([]byte, error) { calls++; return nil, fleet.ErrNoAnswer }
+	got := a.Pause(t.Context(), Command{Names: numbered(0, 2)})
+	wantOutcomes(t, got, "b: timed out", "b: timed out")
+	if calls != 1 || !got[1].Paused {
+		t.Errorf("%d calls, %+v", calls, got)
 	}
 }
 
@@ -164,16 +147,13 @@ func TestInterruptedCommandChangesNothing(t *testing.T) {
 	}
 }
 
-func TestResumeAsksAnOlderNodeForActiveClients(t *testing.T) {
+func TestResumeAsksEveryNodeForActiveClients(t *testing.T) {
 	w := &world{t: t}
-	a, b := w.start("a").polled(), w.start("b").polled().downgrade()
+	a, b := w.start("a").polled(), w.start("b").polled()
 	names := numbered(0, 3)
 	wantOutcomes(t, a.Pause(t.Context(), Command{Names: names}), "", "", "")
-	b.handlers[topicPause] = func(_ context.Context, _ string, request []byte) ([]byte, error) {
-		if strings.Contains(string(request), `"pause":{"kind":"database","name":"app0"}`) {
-			return []byte(`{"active":0}`), nil
-		}
-		return []byte(`{"active":1,"example":7}`), nil
+	b.handlers[topicPauseList] = func(context.Context, string, []byte) ([]byte, error) {
+		return []byte(`[{"active":0},{"active":1,"example":7}]`), nil
 	}
 	a.setRoute(onNew("app0", "app1"))
 	b.setRoute(onNew("app0", "app1"))

@@ -39,7 +39,7 @@ func (m move) unsettled() bool { return m.Inherited && m.Bucket != "" }
 func compareMoves(a, b move) int {
 	return cmp.Or(cmp.Compare(a.Version, b.Version), compareBools(!a.Inherited, !b.Inherited), compareBools(a.Bucket == "", b.Bucket == ""),
 		strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Server, b.Server), strings.Compare(a.Name, b.Name), strings.Compare(a.By, b.By),
-		strings.Compare(a.Left, b.Left)) // releases before 0.6 drop the field Left, so a copy that has it must win
+		strings.Compare(a.Left, b.Left)) // a copy that has the field Left wins
 }
 
 func compareBools(a, b bool) int {

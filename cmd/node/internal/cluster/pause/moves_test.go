@@ -201,20 +201,6 @@ func TestOnlyClearedRecordsAreDropped(t *testing.T) {
 	}
 }
 
-func TestOlderNodeTakesPart(t *testing.T) {
-	w := &world{t: t}
-	a, older := w.start("a").polled(), w.start("older").polled()
-	delete(older.handlers, topicExchange)
-	w.move("new", a, older)
-	wantWrites(t, "new", a, older)
-	w.noRedis, a.err = true, fleet.ErrUnreachable
-	b := w.start("b").polled()
-	wantWrites(t, "", b)
-	if b.NotReadyReason() != "" {
-		t.Error(b.NotReadyReason())
-	}
-}
-
 type fullDisk struct{ memoryFile }
 
 func (fullDisk) Swap(context.Context, []byte, []byte) (bool, error) {

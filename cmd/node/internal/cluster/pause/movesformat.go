@@ -10,7 +10,7 @@ import (
 )
 
 // Moves are encoded as JSON, compressed with gzip. The comment in the gzip header is their digest, so
-// that a reader that already has them need not decode them. Releases before 0.9 omit and ignore it.
+// that a reader that already has them need not decode them. Older data has none.
 
 const (
 	movesFormat = 1

@@ -149,13 +149,6 @@ func (p *Pauses) surveyMoves(ctx context.Context, pauses []session.Pause) (s sur
 	request, _ := json.Marshal(pauses)
 	results := p.call(ctx, replyTimeout, topicProgress, request)
 	s.progress = map[session.Pause]moveProgress{}
-	if lacksTopic(results) { // older nodes cannot report progress, so compute it here for their clients
-		entries := p.snapshot().pauses.byKey()
-		for _, pause := range pauses {
-			s.progress[pause] = p.localMoveProgress(entries[pause.Key()], s.clients[pause])
-		}
-		results = slices.DeleteFunc(results, isFromOlderNode)
-	}
 	for i, r := range results {
 		replies, err := decodeList[moveProgress](r, len(pauses))
 		results[i].Err = err

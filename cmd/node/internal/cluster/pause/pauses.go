@@ -112,9 +112,7 @@ func (p *Pauses) Attach(o Options) error {
 		o.Log.Warn("failed to read the saved record of moves; using the fleet's", "err", err)
 	}
 	p.adopt(ctx, saved)
-	o.Fleet.Handle(topicState, p.handleState)
 	o.Fleet.Handle(topicExchange, p.handleExchange)
-	o.Fleet.Handle(topicPause, p.handlePause)
 	o.Fleet.Handle(topicPauseList, p.handlePauseList)
 	o.Fleet.Handle(topicLogins, p.handleLogins)
 	o.Fleet.Handle(topicRoutes, p.handleRoutes)
@@ -307,7 +305,7 @@ func (p *Pauses) update(ctx context.Context, order record) error {
 	return err
 }
 
-// Export returns the pauses and the moves for the new process of an upgrade. Release 0.3 reads only the pauses.
+// Export returns the pauses and the moves for the new process of an upgrade.
 func (p *Pauses) Export() (pauses, moves []byte) {
 	r := p.snapshot()
 	return r.pauses.encode(), r.moves.encode()

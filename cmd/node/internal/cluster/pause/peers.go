@@ -14,9 +14,7 @@ import (
 
 // The topics of calls between nodes.
 const (
-	topicState     = "pause.state.v1" // for release 0.3, which has no moves
 	topicExchange  = "pause.state.v2"
-	topicPause     = "pause.quiesce.v1" // for releases before 0.9, which accept only one name per call
 	topicPauseList = "pause.quiesce.v2"
 	topicRoutes    = "pause.routes.v1"
 	topicLogins    = "pause.logins.v1"
@@ -50,20 +48,13 @@ func decodeList[T any](r fleet.Result, n int) (items []T, err error) {
 	return items, err
 }
 
-// lacksTopic reports whether some node is too old for a call.
-func lacksTopic(results []fleet.Result) bool {
-	return slices.ContainsFunc(results, isFromOlderNode)
-}
-
-func isFromOlderNode(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrOlderVersion) }
-
 // exchangeRequest is what exchange sends to every node. Record has all of the sender's pauses, but
 // only its new moves. About names the tenant, if any, whose quarantine the reply should report.
 type exchangeRequest struct {
 	Record encodedRecord `json:"record"`
 	Digest uint64        `json:"digest"` // hash of all the caller's moves
 	About  session.Pause `json:"about,omitzero"`
-	// Page limits the moves in the reply. Releases before 0.9 omit and ignore it.
+	// Page limits the moves in the reply.
 	Page *pageRequest `json:"page,omitempty"`
 	// Buckets has the orders about buckets. Release 0.19.0 omits and ignores it.
 	Buckets bucketOrders `json:"buckets,omitempty"`
@@ -94,12 +85,6 @@ type exchangeReply struct {
 	ServerNames bool `json:"server_names,omitempty"`
 }
 
-// stateReply is the reply to topicState, whose request is either empty or a state to merge.
-type stateReply struct {
-	State   state `json:"state"`
-	Current bool  `json:"current"`
-}
-
 func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	var request exchangeRequest
 	if err := json.Unmarshal(payload, &request); err != nil {
@@ -122,15 +107,6 @@ func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) (
 	}
 	reply.Record = r.encoded()
 	return json.Marshal(reply)
-}
-
-func (p *Pauses) handleState(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	news, err := decode(payload)
-	if err != nil {
-		return nil, err
-	}
-	current := p.isCurrent()
-	return json.Marshal(stateReply{p.adopt(ctx, record{pauses: news}).pauses, current})
 }
 
 // exchangeResults holds the call results of an exchange, and the decoded reply for each at the same index.
@@ -181,17 +157,8 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 	})
 	results := p.call(ctx, within, topicExchange, request)
 	a := exchangeResults{about, results, make([]exchangeReply, len(results))}
-	var older []fleet.Result
-	if lacksTopic(results) {
-		older = p.call(ctx, within, topicState, own.pauses.encode())
-	}
 	for i, r := range results {
 		err := decodeReply(r, &a.replies[i])
-		if j := slices.IndexFunc(older, func(o fleet.Result) bool { return o.Process == r.Process }); j >= 0 && errors.Is(err, fleet.ErrOlderVersion) {
-			var reply stateReply
-			err = decodeReply(older[j], &reply)
-			a.replies[i] = exchangeReply{Record: record{pauses: reply.State}.encoded(), Current: reply.Current}
-		}
 		if err == nil {
 			var theirs record
 			if theirs, err = a.replies[i].Record.decode(); err == nil {

@@ -34,11 +34,11 @@ func TestRemovalOnAnotherNode(t *testing.T) {
 	}
 }
 
-func TestProgressOfSilentAndOlderNodes(t *testing.T) {
+func TestProgressOfASilentNode(t *testing.T) {
 	a, b := pausedPair(t)
 	b.handlers[topicProgress] = func(context.Context, string, []byte) ([]byte, error) { return nil, fleet.ErrNoAnswer }
 	wantError(t, a.resume(false), "the mapping of some nodes is unknown")
-	delete(b.handlers, topicProgress)
+	b.handlers[topicProgress] = b.handleProgress
 	wantError(t, a.resume(false), "")
 }
 

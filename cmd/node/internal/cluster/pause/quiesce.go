@@ -5,24 +5,21 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
 // This file makes every node confirm that the clients of new pauses have stopped.
 
-// pauseRequest is the request of topicPauseList, which sets Pauses, and of topicPause, which sets Pause.
+// pauseRequest is the request of topicPauseList.
 type pauseRequest struct {
 	State  state           `json:"state"`
-	Pause  session.Pause   `json:"pause,omitzero"`
 	Pauses []session.Pause `json:"pauses,omitempty"`
 	Wait   time.Duration   `json:"wait_ns"`
-	// KeepIdle leaves the idle connections open. Releases before 0.9 ignore it.
+	// KeepIdle leaves the idle connections open.
 	KeepIdle bool `json:"keep_idle,omitempty"`
 }
 
@@ -30,7 +27,7 @@ type pauseRequest struct {
 type pauseReply struct {
 	session.PausedClients
 	Bucket string `json:"bucket"`
-	// Superseded means that the pause has changed during the wait. topicPause returns an error instead.
+	// Superseded means that the pause has changed during the wait.
 	Superseded bool `json:"superseded,omitempty"`
 }
 
@@ -49,7 +46,7 @@ func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
 // confirmQuiet asks all nodes to wait until the paused clients have no request or transaction, and sets the Nodes of
 // each outcome. For each outcome, it returns the reasons why nodes have not confirmed this.
 func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, keepIdle bool) [][]string {
-	deadline, problems := time.Now().Add(wait), make([][]string, len(b))
+	problems := make([][]string, len(b))
 	note := func(i int, node string, reply pauseReply, err error) {
 		b[i].Nodes = append(b[i].Nodes, NodeResult{Name: node, PausedClients: reply.PausedClients, Bucket: reply.Bucket, Err: err})
 		if err == nil && reply.Superseded {
@@ -67,36 +64,12 @@ func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, 
 			}
 		}
 	}
-	ask := func(topic string, r pauseRequest) []fleet.Result {
-		r.State = p.snapshot().pauses
-		r.Wait = max(time.Until(deadline), 0)
-		r.KeepIdle = keepIdle
-		request, _ := json.Marshal(r)
-		return p.call(ctx, r.Wait+replyTimeout, topic, request)
-	}
-	if results := ask(topicPauseList, pauseRequest{Pauses: b.pauses()}); !lacksTopic(results) {
-		for _, r := range results {
-			replies, err := decodeList[pauseReply](r, len(b))
-			for i := range b {
-				note(i, r.Node, replies[i], err)
-			}
-		}
-	} else {
-		// Older nodes confirm one pause per call. The first call puts all pauses in force, so the
-		// calls share one deadline.
-		var silent []fleet.Result // an unresponsive node must not cost a timeout for each name
-		for i, o := range b {
-			if results = silent; silent == nil {
-				results = ask(topicPause, pauseRequest{Pause: o.Pause})
-			}
-			for _, r := range results {
-				var reply pauseReply
-				err := decodeReply(r, &reply)
-				note(i, r.Node, reply, err)
-			}
-			if j := slices.IndexFunc(results, func(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrNoAnswer) }); j >= 0 {
-				silent = results[j : j+1]
-			}
+	wait = max(wait, 0)
+	request, _ := json.Marshal(pauseRequest{State: p.snapshot().pauses, Pauses: b.pauses(), Wait: wait, KeepIdle: keepIdle})
+	for _, r := range p.call(ctx, wait+replyTimeout, topicPauseList, request) {
+		replies, err := decodeList[pauseReply](r, len(b))
+		for i := range b {
+			note(i, r.Node, replies[i], err)
 		}
 	}
 	return problems
@@ -112,22 +85,6 @@ func (p *Pauses) handlePauseList(ctx context.Context, _ string, payload []byte) 
 		return nil, err
 	}
 	return json.Marshal(replies)
-}
-
-func (p *Pauses) handlePause(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	var r pauseRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, err
-	}
-	r.Pauses = []session.Pause{r.Pause}
-	replies, err := p.quiesce(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	if replies[0].Superseded {
-		return nil, errSuperseded
-	}
-	return json.Marshal(replies[0])
 }
 
 // quiesce puts pauses in force on this node, waits for their clients, and closes the idle connections

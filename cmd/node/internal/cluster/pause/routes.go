@@ -24,16 +24,13 @@ const (
 	maxRoutesRequest = 512 << 10
 )
 
-// routesRequest asks for the bucket of each login. If Logins is empty, it asks for the logins of
-// the pause's clients instead.
+// routesRequest asks for the bucket of each login.
 type routesRequest struct {
-	Pause  session.Pause    `json:"pause"`
 	Logins []session.Client `json:"logins"`
 }
 
 type routesReply struct {
-	Buckets []string         `json:"buckets"` // the bucket for each login in the request
-	Logins  []session.Client `json:"logins"`  // the logins of the node's own paused clients
+	Buckets []string `json:"buckets"` // the bucket for each login in the request
 }
 
 func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]byte, error) {
@@ -41,10 +38,10 @@ func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]by
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, err
 	}
-	var reply routesReply
-	if len(r.Logins) == 0 {
-		reply.Logins = p.o.Sessions.PausedLogins(r.Pause, maxLogins)
+	if len(r.Logins) == 0 { // version 0.19.0 sends this only to a fleet with an unsupported node
+		return nil, fleet.ErrOlderVersion
 	}
+	var reply routesReply
 	for _, who := range r.Logins {
 		reply.Buckets = append(reply.Buckets, p.o.Sessions.BucketOf(who))
 	}
@@ -64,29 +61,15 @@ func (p *Pauses) handleLogins(_ context.Context, _ string, payload []byte) ([]by
 func (p *Pauses) clientLogins(ctx context.Context, pauses []session.Pause) (logins map[session.Pause][]session.Client, silent string) {
 	logins = map[session.Pause][]session.Client{}
 	request, _ := json.Marshal(pauses)
-	if results := p.call(ctx, replyTimeout, topicLogins, request); !lacksTopic(results) {
-		for i, r := range results {
-			var lists [][]session.Client
-			lists, results[i].Err = decodeList[[]session.Client](r, len(pauses))
-			for j, pause := range pauses {
-				logins[pause] = append(logins[pause], lists[j]...)
-			}
-		}
-		return logins, fleet.Failures(results)
-	}
-	for _, pause := range pauses { // older nodes answer for one pause per call
-		request, _ := json.Marshal(routesRequest{Pause: pause})
-		results := p.call(ctx, replyTimeout, topicRoutes, request)
-		for i, r := range results {
-			var reply routesReply
-			results[i].Err = decodeReply(r, &reply)
-			logins[pause] = append(logins[pause], reply.Logins...)
-		}
-		if silent = fleet.Failures(results); silent != "" {
-			break
+	results := p.call(ctx, replyTimeout, topicLogins, request)
+	for i, r := range results {
+		var lists [][]session.Client
+		lists, results[i].Err = decodeList[[]session.Client](r, len(pauses))
+		for j, pause := range pauses {
+			logins[pause] = append(logins[pause], lists[j]...)
 		}
 	}
-	return logins, silent
+	return logins, fleet.Failures(results)
 }
 
 // route is the bucket to which one node routes a login.

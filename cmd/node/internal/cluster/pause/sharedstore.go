@@ -71,8 +71,7 @@ func (v *sharedMoves) replace(ctx context.Context, m moves) (swapped bool, err e
 	return swapped, err
 }
 
-// sharedStore keeps the pauses and the moves in separate stores, because release 0.3 reads the
-// pauses and would drop anything else that was stored with them.
+// sharedStore keeps the pauses and the moves in separate stores.
 type sharedStore struct {
 	mu                  sync.Mutex
 	pauses              sharedValue

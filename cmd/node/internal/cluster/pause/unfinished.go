@@ -38,7 +38,7 @@ func (p *Pauses) findUnfinished(ctx context.Context, pauses []session.Pause) map
 }
 
 // judgeUnfinished returns an error for a list. RESUME of one name gets only a warning, because scripts
-// for releases before 0.9 rely on its success.
+// rely on its success.
 func (c ResumeCommand) judgeUnfinished(why string) (warning string, err error) {
 	why = "the tenant has moved, but may still write to its old server: " + why
 	if len(c.Names) == 1 {
