@@ -54,9 +54,11 @@ func isVerbatimSafe(s string) bool {
 func (a *argument) stringLiteral() (string, bool) {
 	t := &a.value
 	s := t.value()
-	quoted, open, typ := sqlquote.String(s), "'", "varchar"
+	quoted := sqlquote.String(s)
+	open, typ := "'", "varchar"
 	if t.unicode {
-		quoted, open, typ = sqlquote.Unicode(s), "N'", "nvarchar"
+		quoted = sqlquote.Unicode(s)
+		open, typ = "N'", "nvarchar"
 	}
 	units := len(t.text) / 2
 	switch {

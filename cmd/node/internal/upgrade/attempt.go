@@ -52,7 +52,7 @@ var (
 	ErrNoNext    = errors.New("this node does not support in-place upgrades")
 	ErrUpgrading = errors.New("an upgrade or a shutdown is already in progress")
 
-	errTooOld     = errors.New("the installed version is too old to take over; roll back to 0.19.0 first")
+	errTooOld     = errors.New("the installed version is too old to take over; see the upgrade notes for the oldest supported version")
 	errWouldDrain = errors.New("the upgrade would drain")
 )
 

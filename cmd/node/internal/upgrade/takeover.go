@@ -110,7 +110,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, create CreateFunc)
 // checkVersions fails unless this process can run beside the old one, and beside its previous processes.
 func (o offer) checkVersions() error {
 	if len(o.Programs) != len(o.Fleet.Earlier)+1 {
-		return errors.New("the node is too old for this version; upgrade it to 0.19.0 first")
+		return errors.New("the node is too old for this version; see the upgrade notes for the version to install first")
 	}
 	for _, p := range o.Programs {
 		if err := fleet.CheckVersion(p.Version); err != nil {

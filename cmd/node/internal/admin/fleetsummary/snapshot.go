@@ -70,8 +70,8 @@ type Bucket struct {
 	OldestWaitMS int64    `json:"oldest_wait_ms"`
 	// ExtendedWaits counts the requests that wait beyond queue_timeout.
 	ExtendedWaits int64 `json:"extended_waits,omitempty"`
+	Clients       int64 `json:"clients"`
 	// Pooling is the bucket's own mode, which routes may override, or "mixed" if the nodes differ.
-	Clients int64  `json:"clients"`
 	Pooling string `json:"pooling,omitempty"`
 }
 

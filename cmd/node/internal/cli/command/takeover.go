@@ -87,5 +87,5 @@ func checkBinary(ctx context.Context, path string, args []string) (layout upgrad
 			return layout, err
 		}
 	}
-	return layout, errors.New("it is not a Sluice binary, or is older than 0.19.0")
+	return layout, errors.New("it is not a Sluice binary, or its version is no longer supported")
 }
