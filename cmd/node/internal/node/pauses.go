@@ -34,7 +34,9 @@ func (n *Node) attachPauses() error {
 		o.List = n.stateFile(name + ".pause-list")
 	}
 	o.Copy, o.CopyJournal = n.stateFile(name+".moves"), n.stateFile(name+".moves-journal")
-	o.Buckets.Node, o.Buckets.File, o.Buckets.Enforce = n.cfg.Proxy.InstanceID, n.stateFile(name+".bucket-pauses"), n.enforceBucketPauses
+	o.Buckets.Node = n.cfg.Proxy.InstanceID
+	o.Buckets.File = n.stateFile(name+".bucket-pauses")
+	o.Buckets.Enforce = n.enforceBucketPauses
 	return n.pauses.Attach(o)
 }
 

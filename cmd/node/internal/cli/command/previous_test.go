@@ -171,6 +171,7 @@ func portOf(s *sandbox.Server) string { return fmt.Sprint(" port: ", nodetest.Bu
 func TestProgramHoldsClientsWhoseRoutesAreOutOfDate(t *testing.T) {
 	t.Parallel()
 	p, port := newLongDrainProgram(t, true)
+	edit(t, p.config, "shutdown_timeout", "confirm_redirects: false\nshutdown_timeout") // otherwise such an upgrade is refused
 	p.start()
 	old := pinnedClient(t, port)
 	newer := p.readNewerConfig()
