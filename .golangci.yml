@@ -57,7 +57,7 @@ linters:
         configs:
           list-mode: lax
           files: ["**/configs/**", "!$test"]
-          allow: [sluice.internal/sluice.git/configs/internal]
+          allow: [sluice.internal/sluice.git/configs/certfile]
           deny:
             - pkg: sluice.internal/sluice.git/
               desc: configs depends on nothing else of this module
@@ -80,7 +80,7 @@ linters:
             - pkg: sluice.internal/sluice.git/configs
               desc: cmd hands settings to actors as their own types
         queue-backend:
-          files: ["**/actors/queue/**", "**/actors/backend/**", "!$test"]
+          files: ["**/actors/queue/**", "**/backend/**", "!$test"]
           deny:
             - pkg: sluice.internal/sluice.git/actors/session
               desc: session -> bucket -> queue, backend

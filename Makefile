@@ -12,7 +12,7 @@ export GOFLAGS     := $(BUILD_FLAGS) $(filter-out $(BUILD_FLAGS),$(shell $(GO) e
 
 # The release number, and in a Git checkout the commit: 0.3.0+912.g0123abc.
 COMMIT   = $(shell n=$$(git rev-list --count HEAD 2>/dev/null) && echo +$$n.g$$(git describe --always --exclude '*' --dirty=.dirty))
-VERSION ?= $(shell cat cmd/node/internal/cli/command/VERSION)$(COMMIT)
+VERSION ?= $(shell cat cmd/node/cli/command/VERSION)$(COMMIT)
 
 # Time limit of one package's tests, packages tested at a time, time of each fuzz
 # target, and repetitions of `make race`. Most tests wait for something, so more of
@@ -43,20 +43,24 @@ except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
 
 # `make test` leaves these to `make test-rest`: packages whose tests start many whole nodes, and what
 # is not the product. Package command stays, and runs the demo through a node.
-REST := $(addprefix ./cmd/node/internal/,node testing/brief testing/churn testing/leak testing/mishap cluster/fleet cluster/availability admin/console admin/telemetry admin/web cli/verify cli/admincmd) \
+REST := $(addprefix ./cmd/node/,node testing/brief testing/churn testing/leak testing/mishap cli/verify cli/admincmd) \
+	./cluster/fleet ./cluster/availability ./admin/console ./admin/telemetry ./admin/web \
 	./docker/... ./scripts/...
 
 # The packages of the sluice binary on a system, as directories.
 PORTED = $(shell GOOS=$(1) $(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/node/sluice)
 
+# The layers above the actors. Many of their tests start whole nodes.
+UPPER_LAYERS := ./cmd/... ./admin/... ./cluster/... ./routing/...
+
 # Packages whose tests give the race detector nothing to find.
-SEQUENTIAL := . ./actors/prepared ./actors/statement ./cmd/node/internal/cli/connstring ./configs ./docker ./docker/internal/tests \
-	./internal/pooling/readiness ./scripts/plot ./scripts/stats ./tds
+SEQUENTIAL := . ./analysis/prepared ./analysis/statement ./cmd/node/cli/connstring ./configs ./docker ./docker/internal/tests \
+	./analysis/readiness ./scripts/plot ./scripts/stats ./tds
 
 # Packages that run both ways. Without the race detector, sessions use other system
 # calls, and the simulations of buckets, pauses, stored code and limits are ten times as long.
 # The churn test measures memory only without it.
-BOTH_WAYS := ./actors/bucket ./actors/session ./cmd/node/internal/cluster/pause ./cmd/node/internal/testing/churn ./internal/pooling/storedcode ./limits ./limits/redisledger
+BOTH_WAYS := ./actors/bucket ./actors/session ./cluster/pause ./cmd/node/testing/churn ./analysis/storedcode ./limits ./limits/redisledger
 
 # These variants of the leak oracle run without the race detector, which makes them several times as
 # long. It still sees the oracle, its faults and restarts, and the ordinary day.
@@ -111,7 +115,7 @@ build: ## build bin/sluice and bin/loadgen
 	$(GO) build -o bin/loadgen ./cmd/loadgen
 
 generate: ## write the generated references, manual page, chart schema and figures; with helm, also docker/kubernetes
-	$(GO) generate ./configs ./cmd/node/internal/admin/telemetry ./cmd/node/internal/cli/command ./docker/internal/tests ./internal/wait
+	$(GO) generate ./configs ./admin/telemetry ./cmd/node/cli/command ./docker/internal/tests ./internal/wait
 	$(TEST) -count=1 ./scripts/lint -run 'TestReadmeQuotesTheResults|TestResultsBeginWithTheirConclusion' -update
 
 release-check: $(RELEASE_STAGES) ## run every test at its full length
@@ -136,8 +140,8 @@ test-privileged: ## run the short tests that need capabilities, and fail without
 	TESTCAP_REQUIRED=1 $(TEST) -short -count=1 -run '^($(PRIVILEGED_TESTS))$$' -skip '$(SEPARATE)' $(sort $(dir $(PRIVILEGED_FILES)))
 
 test-race-short: ## run the short tests of the concurrent core with the race detector (needs a C compiler)
-	$(RACE_TEST) $(RACE_LIMITS) -short -skip '$(SEPARATE)' ./cmd/node/internal/node \
-		$(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./actors/... ./limits/... ./gossip/...))
+	$(RACE_TEST) $(RACE_LIMITS) -short -skip '$(SEPARATE)' ./cmd/node/node \
+		$(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./actors/... ./backend/... ./analysis/workload ./internal/netio/... ./limits/... ./gossip/...))
 
 MAIN_PROGRAMS := StoresWholeTransactions|KeepsItsBudgets|FollowsTheAWSGuide|FollowsThePilot|ServesRecommendedSetup|KeepsItsLimit|PassesItsClientsThroughUpgrades
 
@@ -146,7 +150,7 @@ program-main: ## test the binary: whole transactions, the AWS guide's setup, the
 		$(call packages_with,^func TestProgram($(MAIN_PROGRAMS)|.*EarlierRelease))
 
 drivers-main: ## compare FreeTDS, ODBC and jTDS through a node and directly
-	$(TEST) -shuffle=on -parallel 4 -run '^TestDrivers/^(freetds|odbc|jtds)$$' ./cmd/node/internal/cli/command
+	$(TEST) -shuffle=on -parallel 4 -run '^TestDrivers/^(freetds|odbc|jtds)$$' ./cmd/node/cli/command
 
 typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm ci in scripts/drivers/tedious
 	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py odbc/odbcreaders.py odbc/odbccatalog.py pylib/readers.py pylib/lines.py pylib/outage.py pylib/stall.py
@@ -154,20 +158,20 @@ typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm c
 	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py scripts/mission/recordings/program.py
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --module node16 --target es2022 --typeRoots node_modules/@types stall.js ../mssql/stall.js
-	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom cmd/node/internal/admin/web/page/*.js
+	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom admin/web/page/*.js
 
 ##@ Stages of make release-check
 
-test-race-core: ## run the concurrent packages outside cmd at full length, with the race detector (needs a C compiler)
-	$(RACE_TEST) $(RACE_LIMITS) -skip '$(SEPARATE)' $(call except,./cmd/... ./scripts/lint $(SEQUENTIAL))
+test-race-core: ## run the concurrent packages up to the actors at full length, with the race detector (needs a C compiler)
+	$(RACE_TEST) $(RACE_LIMITS) -skip '$(SEPARATE)' $(call except,$(UPPER_LAYERS) ./scripts/lint $(SEQUENTIAL))
 
-test-race-node: ## the same for the packages in cmd
-	$(RACE_TEST) $(RACE_LIMITS) -skip '$(SEPARATE)|$(LONG_ORACLE_TESTS)' $(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./cmd/...))
+test-race-node: ## the same for the layers above the actors
+	$(RACE_TEST) $(RACE_LIMITS) -skip '$(SEPARATE)|$(LONG_ORACLE_TESTS)' $(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list $(UPPER_LAYERS)))
 
 # Redis failovers take as long without the race detector, so they run only with it.
 test-norace: ## run sequential packages and long simulations at full length
 	$(TEST) -shuffle=on -skip Failover $(BOTH_WAYS)
-	$(TEST) -shuffle=on -run '$(LONG_ORACLE_TESTS)' ./cmd/node/internal/testing/leak
+	$(TEST) -shuffle=on -run '$(LONG_ORACLE_TESTS)' ./cmd/node/testing/leak
 	$(TEST) -shuffle=on -skip '$(SEPARATE)' $(SEQUENTIAL)
 	cd scripts/dist && $(TEST) -shuffle=on .
 
@@ -176,8 +180,8 @@ test-norace: ## run sequential packages and long simulations at full length
 LONG_DRIVER_TESTS := ^TestDrivers(SeeNoDifference|DoNotPin|InSeparateProcesses)
 
 drivers: ## compare all real SQL Server drivers through a node and directly
-	$(TEST) -shuffle=on -parallel 4 -timeout 60m -run '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
-	$(RACE_TEST) -parallel 3 -run '^TestDrivers' -skip '$(LONG_DRIVER_TESTS)' ./cmd/node/internal/cli/command
+	$(TEST) -shuffle=on -parallel 4 -timeout 60m -run '$(LONG_DRIVER_TESTS)' ./cmd/node/cli/command
+	$(RACE_TEST) -parallel 3 -run '^TestDrivers' -skip '$(LONG_DRIVER_TESTS)' ./cmd/node/cli/command
 
 PROGRAM_TESTS = $(call packages_with,^func TestProgram)
 
@@ -185,7 +189,7 @@ PROGRAM_TESTS = $(call packages_with,^func TestProgram)
 RIG_TESTS = $(filter ./docker/% ./scripts/%,$(PROGRAM_TESTS))
 
 # The packages whose tests put a node or a fleet under load, and judge the outcome.
-NODE_LOAD_TESTS  := ./cmd/node/internal/node/
+NODE_LOAD_TESTS  := ./cmd/node/node/
 FLEET_LOAD_TESTS := $(foreach name,bench chaos drivers failover mission overload overload/pools scenarios tenants,./scripts/$(name)/)
 
 PROGRAM := -parallel 2 -run '^TestProgram'
@@ -252,13 +256,13 @@ leak: ## compare a million pooled responses with those of a private connection
 	scripts/leak/run.sh
 
 day: ## compare responses during DAYS schedules of restores, migrations and restarts, starting at SEED
-	$(GO) test -count=1 -timeout 0 -parallel 16 -run '^TestOrdinaryDay$$' -v ./cmd/node/internal/testing/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
+	$(GO) test -count=1 -timeout 0 -parallel 16 -run '^TestOrdinaryDay$$' -v ./cmd/node/testing/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
 
 atomicity: ## check that commits store whole transactions, for SEEDS programs starting at SEED; BINARY tests another build, LIMIT=5m with its longest waits
 	$(GO) test -count=1 -timeout 0 -parallel 4 -v ./scripts/internal/atomicity -atomicity.seeds=$(SEEDS) -atomicity.seed=$(or $(SEED),1) -atomicity.sluice=$(abspath $(BINARY)) -atomicity.limit=$(or $(LIMIT),0)
 
 mishaps: ## cross mishaps of the server with habits of programs, for ROUNDS seeds starting at SEED
-	$(GO) test -count=1 -timeout 0 -run '^TestMishapsAndHabits$$' ./cmd/node/internal/testing/mishap -mishap.seeds=$(ROUNDS) -mishap.seed=$(or $(SEED),1)
+	$(GO) test -count=1 -timeout 0 -run '^TestMishapsAndHabits$$' ./cmd/node/testing/mishap -mishap.seeds=$(ROUNDS) -mishap.seed=$(or $(SEED),1)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)
@@ -287,7 +291,7 @@ bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant
 	scripts/bench/run.sh storm
 	scripts/bench/run.sh walk
 	$(GO) test -run '^$$' -bench 'GrantLocalSlot|Sync1Bucket' -benchtime 2s ./actors/bucket ./limits/redisledger
-	$(GO) test -run '^$$' -bench FleetAcquire -benchtime 10s ./cmd/node/internal/cli/command
+	$(GO) test -run '^$$' -bench FleetAcquire -benchtime 10s ./cmd/node/cli/command
 
 pooling: ## measure transaction pooling and write docs/results/pooling.md
 	scripts/bench/pooling.sh

@@ -9,7 +9,7 @@ import (
 	"errors"
 	"fmt"
 
-	"sluice.internal/sluice.git/configs/internal/certfile"
+	"sluice.internal/sluice.git/configs/certfile"
 )
 
 var (

@@ -17,7 +17,7 @@ const pfxPassword = "pä€密"
 // readExportedFile returns the content of a file that another program exported.
 func readExportedFile(t *testing.T, name string) string {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join("internal", "certfile", "testdata", name))
+	data, err := os.ReadFile(filepath.Join("certfile", "testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}

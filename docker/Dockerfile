@@ -13,12 +13,18 @@ RUN go build -trimpath modernc.org/sqlite github.com/microsoft/go-mssqldb github
 # your passwords.
 COPY configs/*.go configs/doc_reference.md configs/
 COPY configs/example configs/example
-COPY configs/internal configs/internal
+COPY configs/certfile configs/certfile
 COPY actors actors
+COPY admin admin
+COPY analysis analysis
+COPY auth auth
+COPY backend backend
+COPY cluster cluster
 COPY cmd cmd
 COPY gossip gossip
 COPY internal internal
 COPY limits limits
+COPY routing routing
 COPY sandbox sandbox
 COPY tds tds
 ARG VERSION=

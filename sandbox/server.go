@@ -12,7 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"sluice.internal/sluice.git/internal/accept"
+	"sluice.internal/sluice.git/internal/netio/accept"
 	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/testcert"

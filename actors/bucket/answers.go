@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // A cached login response is valid only while its database exists. Any open connection to that database

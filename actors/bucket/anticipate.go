@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // A released connection stays idle briefly if its own tenant would be served next.

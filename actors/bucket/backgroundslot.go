@@ -3,7 +3,7 @@ package bucket
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // With Settings.BackgroundSlot, clients may use all of the node's slots but one, the background slot. Idle clients can

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
-	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

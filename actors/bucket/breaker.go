@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // breaker is a circuit breaker for backend logins. After a failure it blocks

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/panics"
 	"sluice.internal/sluice.git/tds"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/backend"
 )
 
 // connections tracks the bucket's connections. The open field counts each

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
-	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/actors/bucket/logins"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // dedicatedSocket is the governor's handle on the socket that a session opens

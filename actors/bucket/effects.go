@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // run carries out effects, and those that they cause, in order.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // A request prefers a connection with its own pool key. Failing that, it takes an equivalent

@@ -3,7 +3,7 @@ package bucket
 import (
 	"testing"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // Some features change the encoding of results, so only those that the server has ignored may differ.

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/loglimit"
 )
 

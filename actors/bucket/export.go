@@ -1,8 +1,8 @@
 package bucket
 
 import (
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // Package backend finds the primary and decides which connections are retired. The governor closes

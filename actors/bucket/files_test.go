@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

@@ -3,7 +3,7 @@ package bucket
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // maxFitCandidates limits how many idle connections of a pool key, and how many pool keys, are compared to find the best fit.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/netio/idle"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // errClosed is the internal error for a request to a bucket that has received

@@ -3,7 +3,7 @@ package bucket
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // idleSet holds idle connections in a LIFO stack per pool key, ordered by idle

@@ -3,7 +3,7 @@ package bucket
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // keyGroups groups the waiting requests by pool key, and marks the groups for which a connection is

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
-	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/backend"
 )
 
 // Lease is the right to use one backend connection until it is released or

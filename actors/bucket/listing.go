@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // ListConnections asks for all pooled connections. Reply runs in the governor's turn, and must not block.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 var (

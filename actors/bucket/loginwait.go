@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // errSlowServer fails a login before the client's own timeout expires, so that the

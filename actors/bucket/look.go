@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/queue"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

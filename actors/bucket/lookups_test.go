@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

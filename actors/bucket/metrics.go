@@ -4,8 +4,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/backend"
 	pacing "sluice.internal/sluice.git/internal/retry"
 )
 

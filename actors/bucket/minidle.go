@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
+	"sluice.internal/sluice.git/backend"
 )
 
 // minIdle tracks the logins that a bucket makes itself to keep MinIdle

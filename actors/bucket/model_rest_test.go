@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
 )
 
 // settle releases the leases one by one until no work is left.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/queue"
+	"sluice.internal/sluice.git/backend"
 )
 
 // place is the state of a connection in the model.

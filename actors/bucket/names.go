@@ -1,6 +1,6 @@
 package bucket
 
-import "sluice.internal/sluice.git/actors/bucket/internal/logins"
+import "sluice.internal/sluice.git/actors/bucket/logins"
 
 // FoldName returns the canonical form of a name. SQL Server's usual collations
 // ignore case and trailing spaces, so a limit that compared the exact text could

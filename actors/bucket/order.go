@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/internal/patience"
+	"sluice.internal/sluice.git/actors/queue/patience"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

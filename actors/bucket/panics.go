@@ -3,7 +3,7 @@ package bucket
 import (
 	"context"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/panics"
 	"sluice.internal/sluice.git/tds"
 )

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
+	"sluice.internal/sluice.git/backend"
 )
 
 // passwordCheckWait is how long a check may run before a tick answers its logins from the cache.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // passwordSchedule plays random events on a trustRig, whose login the server disables at some point.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // When the server refuses a password that used to work, one test login decides whether the password

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // The server may disable a login or change its password at any time. So a client that logs in with a password can use

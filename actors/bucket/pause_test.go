@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 func (r *rig) tell(m Msg) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 	pacing "sluice.internal/sluice.git/internal/retry"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // throughput measures how many queued requests get a connection per second. That rate shows the

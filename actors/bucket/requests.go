@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/backend"
 )
 
 // errDuplicateRequest refuses a session that already has a request or a lease. A second

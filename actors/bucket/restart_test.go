@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // A governor that panics is replaced, and its connections are aborted. Until the last one is closed,

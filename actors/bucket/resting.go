@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
-	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/backend"
 )
 
 // restEpoch is the base time for a lease's Rest and Resume timestamps, which are

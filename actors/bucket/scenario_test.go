@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
 	"sluice.internal/sluice.git/actors/queue"
+	"sluice.internal/sluice.git/backend"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected effects in testdata")

@@ -3,7 +3,7 @@ package bucket
 import (
 	"strings"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // A connection to backend.NeutralDatabase helps only a login that uses several databases. For any other

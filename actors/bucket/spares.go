@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // Replacing a connection takes a close, a TCP handshake, PRELOGIN and TLS before the login. None of

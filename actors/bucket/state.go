@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/internal/auth/credential"
-	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )

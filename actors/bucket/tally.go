@@ -3,7 +3,7 @@ package bucket
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // A bucket may have several servers, such as failover partners, and the limit protects each one

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
+	"sluice.internal/sluice.git/backend"
 )
 
 // tickInterval is the interval of expiry, health checks and MinIdle maintenance.

@@ -3,7 +3,7 @@ package bucket
 import (
 	"context"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // After the node closes a connection, the session may still exist on the server. The connection

@@ -3,10 +3,10 @@ package bucket
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
-	"sluice.internal/sluice.git/actors/bucket/internal/poolsize"
-	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/actors/bucket/logins"
+	"sluice.internal/sluice.git/actors/bucket/poolsize"
+	"sluice.internal/sluice.git/backend"
 )
 
 // In transaction pooling, each client prefers its last connection. Clients that take turns therefore keep every

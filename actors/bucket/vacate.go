@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/actors/bucket/logins"
+	"sluice.internal/sluice.git/backend"
 )
 
 // Vacate closes the idle connections to a database, for a client that needs

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // A request can run for hours, and the governor does not know when it reaches the statement that caused

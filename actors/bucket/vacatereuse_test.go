@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // longRequest is a pool with one client, during another client's request that caused a Vacate.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/internal/patience"
+	"sluice.internal/sluice.git/actors/queue/patience"
 )
 
 // waitList is the state's view of the queue actor, which holds the waiting

@@ -3,7 +3,7 @@ package bucket
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

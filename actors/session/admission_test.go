@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sluice.internal/sluice.git/actors/idle"
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/admission"
-	"sluice.internal/sluice.git/internal/patience"
+	"sluice.internal/sluice.git/actors/admission"
+	"sluice.internal/sluice.git/actors/queue/patience"
+	"sluice.internal/sluice.git/internal/netio/idle"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/mars"
-	"sluice.internal/sluice.git/internal/auth/credential"
-	"sluice.internal/sluice.git/internal/pooling/passed"
-	"sluice.internal/sluice.git/internal/resident"
+	"sluice.internal/sluice.git/actors/session/resident"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/internal/passed"
 )
 
 // ErrRefused means that the configuration would refuse the login of an arriving client.

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
+	"sluice.internal/sluice.git/backend"
 )
 
 // A reload can give a bucket another address while clients keep their backends. So a client's server follows from

@@ -1,11 +1,11 @@
 package session
 
 import (
+	"sluice.internal/sluice.git/actors/session/conversion"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/conversion"
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/passed"
 )
 
 // After a reload, a client in transaction pooling is "unconverted" if a new login would get session pooling,

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/conversion"
+	"sluice.internal/sluice.git/actors/session/conversion"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

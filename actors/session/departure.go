@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/internal/passed"
 )
 
 const (

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -3,8 +3,8 @@ package session
 import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/resident"
+	"sluice.internal/sluice.git/actors/session/resident"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // ForcedEncryption reports which servers force encryption. Their clients must encrypt all traffic, as on a direct

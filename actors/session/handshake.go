@@ -7,16 +7,16 @@ import (
 	"os"
 	"time"
 
+	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/rawio"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/internal/stack"
 	"sluice.internal/sluice.git/actors/session/mars"
-	"sluice.internal/sluice.git/internal/admission"
-	"sluice.internal/sluice.git/internal/auth/credential"
-	"sluice.internal/sluice.git/internal/resident"
+	"sluice.internal/sluice.git/actors/session/resident"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/internal/netio/rawio"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // runHandshake reads from the client up to its LOGIN7, and passes that to the actor. A new goroutine takes

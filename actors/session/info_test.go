@@ -7,7 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // serverWithSessions returns a Server with n sessions. One in 100 waits for a backend, and one in 1,000 is

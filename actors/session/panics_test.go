@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/panics"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // The timer of the identity hold saves the client's values, which is counted as a round trip.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/pooling/passed"
-	"sluice.internal/sluice.git/internal/pooling/spidalias"
+	"sluice.internal/sluice.git/actors/session/spidalias"
+	"sluice.internal/sluice.git/internal/passed"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

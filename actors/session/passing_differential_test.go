@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/internal/passed"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/recovery"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )

@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/recovery"
-	"sluice.internal/sluice.git/internal/auth/credential"
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/internal/passed"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // checkNewDatabases returns an error unless the databases that a client creates belong on the client's server. It may

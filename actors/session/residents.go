@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 	"sluice.internal/sluice.git/actors/session/internal/login"
-	"sluice.internal/sluice.git/internal/resident"
+	"sluice.internal/sluice.git/actors/session/resident"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/console"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/recovery"
-	"sluice.internal/sluice.git/internal/auth/credential"
-	"sluice.internal/sluice.git/internal/auth/throttle"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/auth/throttle"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

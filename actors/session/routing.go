@@ -5,12 +5,12 @@ import (
 	"time"
 	"unique"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
-	"sluice.internal/sluice.git/actors/workload"
-	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -1,9 +1,9 @@
 package session
 
 import (
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // state is the session's state machine. It maps messages to effects, without sockets, goroutines

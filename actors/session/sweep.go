@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/actors/idle"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/stall"
+	"sluice.internal/sluice.git/internal/netio/idle"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Timeouts, parking and drains visit sessions periodically, so that an idle client costs

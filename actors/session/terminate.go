@@ -2,7 +2,7 @@ package session
 
 import (
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Terminate ends a session for an operator, and reports whether there is one with that id. Unlike

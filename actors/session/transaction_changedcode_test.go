@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/analysis/prepared"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"

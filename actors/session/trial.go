@@ -1,9 +1,9 @@
 package session
 
 import (
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/trial"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // Try checks that a server supports one kind of request that Sluice itself sends in transaction

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/liveness"
+	"sluice.internal/sluice.git/internal/netio/liveness"
 	"sluice.internal/sluice.git/internal/testing/testcap"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"

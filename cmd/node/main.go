@@ -2,7 +2,7 @@
 // under the name sluice.
 package main
 
-import "sluice.internal/sluice.git/cmd/node/internal/cli/command"
+import "sluice.internal/sluice.git/cmd/node/cli/command"
 
 // version is set by the build: -ldflags "-X main.version=...".
 var version string

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 //go:generate go test -count=1 -run ^TestPageIsCurrent$ . -update

@@ -1,6 +1,6 @@
 package wait
 
-import "sluice.internal/sluice.git/actors/refusal"
+import "sluice.internal/sluice.git/internal/refusal"
 
 // Reasons that apply before a request joins its bucket's queue.
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 
-	"sluice.internal/sluice.git/internal/accept"
+	"sluice.internal/sluice.git/internal/netio/accept"
 )
 
 // ErrClosed is returned by a server that was closed for good.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"sluice.internal/sluice.git/internal/accept"
+	"sluice.internal/sluice.git/internal/netio/accept"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"sluice.internal/sluice.git/actors/session/packets"
-	"sluice.internal/sluice.git/internal/accept"
+	"sluice.internal/sluice.git/internal/netio/accept"
 	"sluice.internal/sluice.git/tds"
 )
 

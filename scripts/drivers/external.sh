@@ -20,7 +20,7 @@ fi
 go_test() { "${GO:-go}" test -vet=off -count=1 -timeout 0 -v "$@"; }
 
 oracle() {
-  go_test "$@" ./cmd/node/internal/testing/leak -leak.external \
+  go_test "$@" ./cmd/node/testing/leak -leak.external \
     -leak.statements="${STATEMENTS:-20000}" -leak.seed="${SEED:-1}" -leak.skip="${SKIP:-}"
 }
 
@@ -33,7 +33,7 @@ drivers() {
   local suites pattern
   read -ra suites <<<"${SUITES:-}"
   pattern=$(IFS='|' && echo "${suites[*]:-.*}")
-  go_test "$@" -run "^TestDrivers/^($pattern)\$" ./cmd/node/internal/cli/command -drivers.external
+  go_test "$@" -run "^TestDrivers/^($pattern)\$" ./cmd/node/cli/command -drivers.external
 }
 
 case ${1:-} in

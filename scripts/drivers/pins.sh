@@ -10,5 +10,5 @@ set -euo pipefail
 
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 mkdir -p docs/results
-exec "${GO:-go}" test ./cmd/node/internal/cli/command -count=1 -timeout 60m -run '^TestDriversDoNotPin$' -v \
+exec "${GO:-go}" test ./cmd/node/cli/command -count=1 -timeout 60m -run '^TestDriversDoNotPin$' -v \
   -pins.turns="${1:-200}" -pins.table="$PWD/docs/results/pins.md"

@@ -16,8 +16,8 @@ backends=${BACKENDS:-8}
 faults=${FAULTS:-100}      # one after this number of answers
 restarts=${RESTARTS:-2000} # of a node, likewise
 bin=$PWD/bin/sluice-leak.test
-"$go" test -trimpath -c -o "$bin" ./cmd/node/internal/testing/leak
-cd cmd/node/internal/testing/leak # where the test finds its files
+"$go" test -trimpath -c -o "$bin" ./cmd/node/testing/leak
+cd cmd/node/testing/leak # where the test finds its files
 ulimit -Sn "$(ulimit -Hn)"
 export GOGC=${GOGC:-400} # the emulator allocates much and keeps little
 

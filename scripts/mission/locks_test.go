@@ -14,7 +14,7 @@ cycles/second=2000000000
 sampling period=10
 4000000000 20 @ 0x1 0x2 0x3
 #	0x1	sync.(*Mutex).Unlock+0x124	sync/mutex.go:65
-#	0x2	` + module + `internal/admission.(*Queue).Enter+0x2c	queue.go:10
+#	0x2	` + module + `actors/admission.(*Queue).Enter+0x2c	queue.go:10
 #	0x3	` + module + `actors/session.serve+0x1	serve.go:20
 
 6000000000 10 @ 0x4
@@ -22,7 +22,7 @@ sampling period=10
 
 1000000000 10 @ 0x1 0x5
 #	0x1	sync.(*Mutex).Unlock+0x124	sync/mutex.go:65
-#	0x5	` + module + `internal/admission.(*Queue).Enter+0x90	queue.go:15
+#	0x5	` + module + `actors/admission.(*Queue).Enter+0x90	queue.go:15
 `
 	waits := lockWaits{}
 	want := lockWaits{"admission.(*Queue).Enter": 2500 * time.Millisecond}

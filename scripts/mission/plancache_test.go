@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
 func TestServerCompilesEachCatalogTextOnce(t *testing.T) {

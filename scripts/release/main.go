@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	versionFile   = "cmd/node/internal/cli/command/VERSION"
+	versionFile   = "cmd/node/cli/command/VERSION"
 	changelogFile = "CHANGELOG.md"
 	registry      = "ghcr.io"
 )

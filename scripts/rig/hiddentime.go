@@ -21,7 +21,7 @@ import (
 var clockSource []byte
 
 const (
-	clockPackage      = "sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	clockPackage      = "sluice.internal/sluice.git/cluster/fleet"
 	clockFile         = "clock_linux.go"
 	overlayFile       = "overlay.json"
 	clockFileVariable = "RIG_HIDDEN_TIME" // environment variable with the path of a node's clock file

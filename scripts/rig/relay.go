@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/internal/accept"
+	"sluice.internal/sluice.git/internal/netio/accept"
 	"sluice.internal/sluice.git/sandbox"
 )
 

@@ -1,6 +1,6 @@
 package mars
 
-import "sluice.internal/sluice.git/internal/pooling/passed"
+import "sluice.internal/sluice.git/internal/passed"
 
 // Export returns the state of a client for which Rest has returned true, or nil without MARS.
 func (l *Lane) Export() *passed.MARS {

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"sluice.internal/sluice.git/actors/session/packets"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"syscall"
 
-	"sluice.internal/sluice.git/actors/rawio"
+	"sluice.internal/sluice.git/internal/netio/rawio"
 )
 
 // ErrNotSilent means that the peer sent data or closed the connection before the request was sent.

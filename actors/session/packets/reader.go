@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"sluice.internal/sluice.git/actors/rawio"
+	"sluice.internal/sluice.git/internal/netio/rawio"
 	"sluice.internal/sluice.git/tds"
 )
 

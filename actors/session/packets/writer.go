@@ -6,7 +6,7 @@ import (
 	"sync"
 	"syscall"
 
-	"sluice.internal/sluice.git/actors/rawio"
+	"sluice.internal/sluice.git/internal/netio/rawio"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -1,7 +1,7 @@
 // Command sluice is a connection-pooling proxy for SQL Server.
 package main
 
-import "sluice.internal/sluice.git/cmd/node/internal/cli/command"
+import "sluice.internal/sluice.git/cmd/node/cli/command"
 
 // version is set by the build: -ldflags "-X main.version=...".
 var version string

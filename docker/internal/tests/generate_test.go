@@ -30,7 +30,7 @@ func checkGenerated(t *testing.T, file, text string) {
 // A chart can read only its own files, so it has copies of the shared files
 // that it needs.
 func TestGeneratedChartFiles(t *testing.T) {
-	version := strings.TrimSpace(string(read(t, "../cmd/node/internal/cli/command/VERSION")))
+	version := strings.TrimSpace(string(read(t, "../cmd/node/cli/command/VERSION")))
 	checkGenerated(t, chart+"/Chart.yaml",
 		regexp.MustCompile(`(?m)^(version|appVersion): .*$`).ReplaceAllString(string(read(t, chart+"/Chart.yaml")), "$1: "+version))
 	checkGenerated(t, chart+"/generated/alerts.yml",

@@ -11,7 +11,7 @@ import (
 // Operators search the log for the messages that the runbook quotes.
 func TestRunbookQuotesExistingLogMessages(t *testing.T) {
 	var source strings.Builder
-	for _, dir := range []string{"../actors", "../cmd/node"} {
+	for _, dir := range []string{"../actors", "../admin", "../backend", "../cluster", "../cmd/node", "../internal", "../routing"} {
 		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				source.WriteString(read(t, path))

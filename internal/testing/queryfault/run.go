@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -66,7 +66,7 @@ func checkout(ctx context.Context) (commit string, dirty bool) {
 	return strings.TrimSpace(string(head)), err != nil || len(changes) > 0
 }
 
-const versionFile = "cmd/node/internal/cli/command/VERSION"
+const versionFile = "cmd/node/cli/command/VERSION"
 
 // version returns the release number at the checkout's HEAD.
 func version(ctx context.Context) string {

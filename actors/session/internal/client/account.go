@@ -3,11 +3,11 @@ package client
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/timeout"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
-	"sluice.internal/sluice.git/actors/tenantstats"
-	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/report"
-	"sluice.internal/sluice.git/actors/tenantstats"
+	"sluice.internal/sluice.git/internal/stats/tenantstats"
 )
 
 // charged returns the milliseconds that are recorded in the tenant table.

@@ -8,9 +8,9 @@ import (
 	"os"
 	"time"
 
-	"sluice.internal/sluice.git/actors/idle"
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/admission"
+	"sluice.internal/sluice.git/actors/admission"
+	"sluice.internal/sluice.git/internal/netio/idle"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )

@@ -4,8 +4,8 @@ import (
 	"crypto/tls"
 	"time"
 
-	"sluice.internal/sluice.git/actors/rawio"
 	"sluice.internal/sluice.git/actors/session/internal/backlog"
+	"sluice.internal/sluice.git/internal/netio/rawio"
 )
 
 // The server may finish a request while a part of the response is still buffered for the client (package

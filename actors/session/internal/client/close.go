@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Close ends the session. Only the first call counts. The arguments are the state of the backend and

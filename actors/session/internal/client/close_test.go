@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // disconnectingSocket is a client socket that simulates a disconnect before its Write returns.

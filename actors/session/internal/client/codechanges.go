@@ -3,7 +3,7 @@ package client
 import (
 	"sync/atomic"
 
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
 // CodeChanges is notified of the databases in which the session-pooled clients of a bucket may have

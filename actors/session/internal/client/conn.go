@@ -32,8 +32,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/actors/session/mars"
+	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/internal/panics"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )

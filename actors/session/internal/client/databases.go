@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

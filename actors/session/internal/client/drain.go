@@ -4,10 +4,10 @@ import (
 	"errors"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/drain"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Drain disconnects the client as soon as it is idle and has no session state to lose. A cause

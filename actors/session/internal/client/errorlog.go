@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/clienterrors"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/startupkey"
-	"sluice.internal/sluice.git/internal/trace"
+	"sluice.internal/sluice.git/internal/stats/clienterrors"
+	"sluice.internal/sluice.git/internal/stats/trace"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

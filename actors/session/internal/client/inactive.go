@@ -3,8 +3,8 @@ package client
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // inactiveSince returns when the client became idle or stopped reading its result, in Unix milliseconds. It returns 0

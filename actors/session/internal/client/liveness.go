@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"sluice.internal/sluice.git/actors/session/internal/phase"
-	"sluice.internal/sluice.git/internal/liveness"
+	"sluice.internal/sluice.git/internal/netio/liveness"
 )
 
 // A client whose machine has vanished must not keep a backend or a buffered result. It gets either only by

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
-	"sluice.internal/sluice.git/internal/outcomes"
+	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/stats/outcomes"
 	"sluice.internal/sluice.git/tds"
 )
 

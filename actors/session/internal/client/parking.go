@@ -6,9 +6,9 @@ import (
 	"os"
 	"time"
 
-	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/session/internal/stack"
+	"sluice.internal/sluice.git/internal/netio/idle"
 )
 
 // parking is the state of a connection that gives up its goroutine while its client is idle. A

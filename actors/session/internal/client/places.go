@@ -3,8 +3,8 @@ package client
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // places lists the databases that a client uses besides the one that its login names. A stored

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/drain"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

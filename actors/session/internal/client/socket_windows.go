@@ -4,7 +4,7 @@ import (
 	"net"
 	"syscall"
 
-	"sluice.internal/sluice.git/actors/internal/winsock"
+	"sluice.internal/sluice.git/internal/netio/winsock"
 )
 
 // hungUp reports, without reading, whether the peer has closed the connection. It returns false if

@@ -3,9 +3,9 @@ package client
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/session/internal/timeout"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Terminate ends the session as a timeout would, so that the client learns the cause. TDS

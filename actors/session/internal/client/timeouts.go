@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/session/internal/report"
 	"sluice.internal/sluice.git/actors/session/internal/timeout"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // SetTimeouts replaces the client's timeouts; nil means none.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
-	"sluice.internal/sluice.git/internal/trace"
+	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/stats/trace"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
 )
 
 // Transaction is the state of a client's transaction, as drains, timeouts and operators see it.

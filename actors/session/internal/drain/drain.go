@@ -7,8 +7,8 @@ import (
 	"cmp"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 const (

@@ -1,6 +1,6 @@
 package drain
 
-import "sluice.internal/sluice.git/internal/pooling/passed"
+import "sluice.internal/sluice.git/internal/passed"
 
 // Export copies into p the state that another process of the node needs to drain the client.
 func (s *State) Export(p *passed.Connection) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Certificate has the names in a client's TLS certificate. It is nil if the client presented none.

@@ -9,9 +9,9 @@ import (
 	"net/netip"
 	"time"
 
-	"sluice.internal/sluice.git/actors/rawio"
-	"sluice.internal/sluice.git/internal/admission"
-	"sluice.internal/sluice.git/internal/resident"
+	"sluice.internal/sluice.git/actors/admission"
+	"sluice.internal/sluice.git/actors/session/resident"
+	"sluice.internal/sluice.git/internal/netio/rawio"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/auth/credential"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

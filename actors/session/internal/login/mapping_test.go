@@ -3,7 +3,7 @@ package login
 import (
 	"testing"
 
-	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/auth/credential"
 )
 
 func TestOnlyTheNodesDomainIsMappedByAlias(t *testing.T) {

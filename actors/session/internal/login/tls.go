@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/internal/admission"
-	"sluice.internal/sluice.git/internal/resident"
+	"sluice.internal/sluice.git/actors/admission"
+	"sluice.internal/sluice.git/actors/session/resident"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/admission"
+	"sluice.internal/sluice.git/actors/admission"
 )
 
 type openGate struct{}

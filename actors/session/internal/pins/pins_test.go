@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // events implements Metrics by recording its calls.

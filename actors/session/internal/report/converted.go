@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/actors/session/internal/pins"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // convertedToSessionPooling reports whether a reload has given the client session pooling. Its pin is then intended, so

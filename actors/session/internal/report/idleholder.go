@@ -3,7 +3,7 @@ package report
 import (
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
 )
 
 // minIdleHold is how long a client must have had its backend before idleHoldReason reports the client. The time since

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/session/internal/pins"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
-	"sluice.internal/sluice.git/actors/tenantstats"
-	"sluice.internal/sluice.git/actors/workload"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

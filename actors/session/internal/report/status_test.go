@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/session/internal/pins"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
-	"sluice.internal/sluice.git/actors/tenantstats"
+	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/pins"
-	"sluice.internal/sluice.git/actors/tenantstats"
-	"sluice.internal/sluice.git/actors/workload"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

@@ -3,12 +3,12 @@ package sessionpool
 import (
 	"cmp"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
 	"sluice.internal/sluice.git/actors/session/internal/onlookers"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/session/packets"
-	"sluice.internal/sluice.git/internal/utf16word"
+	"sluice.internal/sluice.git/analysis/utf16word"
 	"sluice.internal/sluice.git/tds"
 )
 

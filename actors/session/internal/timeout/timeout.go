@@ -4,7 +4,7 @@ package timeout
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Limits holds a client's timeouts. 0 means no timeout.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 func TestTimeoutsExceeded(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"io"
 	"time"
 
+	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/queue/patience"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
-	"sluice.internal/sluice.git/internal/admission"
-	"sluice.internal/sluice.git/internal/patience"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )

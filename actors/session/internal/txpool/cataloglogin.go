@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/internal/pooling/catalogconn"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/actors/bucket/catalogconn"
+	"sluice.internal/sluice.git/analysis/storedcode"
+	"sluice.internal/sluice.git/backend"
 )
 
 // catalogLogin is the catalogconn.Login of a client. Catalog queries use it on connections of

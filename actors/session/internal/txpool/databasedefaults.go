@@ -1,6 +1,6 @@
 package txpool
 
-import "sluice.internal/sluice.git/actors/statement"
+import "sluice.internal/sluice.git/analysis/statement"
 
 // forgetDefaultsBeforeUse lets a request that changes the database run without the options that the node has only read
 // back in the current one. If they were restored by SET, they would override the next database's defaults.

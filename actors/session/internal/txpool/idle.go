@@ -4,11 +4,11 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/bucket/holding"
 	"sluice.internal/sluice.git/actors/session/internal/stack"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/reclaim"
-	"sluice.internal/sluice.git/internal/pooling/holding"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // A review decides whether an idle client still keeps its backend (review.go). This file schedules reviews.

@@ -5,7 +5,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
 // This file decides which requests run while their client has a mark (see skipped.go), and when the mark ends.

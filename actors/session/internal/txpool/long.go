@@ -1,10 +1,10 @@
 package txpool
 
 import (
-	"sluice.internal/sluice.git/actors/prepared"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/internal/watch"
+	"sluice.internal/sluice.git/analysis/prepared"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 

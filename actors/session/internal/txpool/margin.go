@@ -3,7 +3,7 @@ package txpool
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // willPin reports whether the request is known to leave its client pinned. Unanalyzed stored code does not

@@ -2,8 +2,8 @@ package txpool
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 

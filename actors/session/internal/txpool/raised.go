@@ -3,7 +3,7 @@ package txpool
 import (
 	"sync/atomic"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // A reload can add pin reasons for a client, from pins.raise or for session pooling. The node "offers"

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // release gives up the client's backend, if it has one. With bucket.Known, the lease is usually

@@ -3,7 +3,7 @@ package txpool
 import (
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // maxUndecidedChunks limits the chunks that are withheld while a response may be the refusal of a reset. A

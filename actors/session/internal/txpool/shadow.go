@@ -3,7 +3,6 @@ package txpool
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
@@ -12,10 +11,11 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/readiness"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/storedcode"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )
 

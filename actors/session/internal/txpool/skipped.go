@@ -3,9 +3,9 @@ package txpool
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/prepared"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
-	"sluice.internal/sluice.git/internal/trace"
+	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/stats/trace"
 )
 
 // maxTracedBatches limits the batches in a trace line, because a request may run any number of

@@ -3,7 +3,7 @@ package unserved
 import (
 	"strings"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // Options that no server has seen are replayed before every later request of their client. A value that the server

@@ -3,7 +3,7 @@ package unserved
 import (
 	"testing"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
 

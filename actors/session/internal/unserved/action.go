@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"sluice.internal/sluice.git/actors/prepared"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/prepared"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
 

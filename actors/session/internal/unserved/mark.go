@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // A request is skipped if the node refuses it, or if its client cancels it after it has waited in the node. The client

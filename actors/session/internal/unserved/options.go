@@ -3,7 +3,7 @@ package unserved
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // On a direct connection a SET never waits, and clients rely on it. So a batch that only sets options takes effect instead

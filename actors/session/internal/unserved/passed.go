@@ -3,8 +3,8 @@ package unserved
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/internal/passed"
+	"sluice.internal/sluice.git/internal/refusal"
 )
 
 // Export returns the mark for another process of the node, or nil.

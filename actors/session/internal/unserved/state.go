@@ -3,8 +3,8 @@ package unserved
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/prepared"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/prepared"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // A rollback does not make up for session state. If a skipped request would have left some, later requests could store

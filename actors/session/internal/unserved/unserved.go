@@ -8,8 +8,8 @@ package unserved
 import (
 	"errors"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/passed"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"sluice.internal/sluice.git/actors/prepared"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/analysis/prepared"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/tds"
 )
 

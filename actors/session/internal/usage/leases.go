@@ -3,8 +3,8 @@ package usage
 import (
 	"time"
 
-	backends "sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
+	backends "sluice.internal/sluice.git/backend"
 )
 
 // Backend describes the backend that a client has.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

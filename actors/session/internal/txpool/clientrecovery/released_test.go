@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
 

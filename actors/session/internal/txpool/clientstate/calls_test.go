@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
 // changedLibrary is a Code whose client may have uncommitted DDL.

@@ -1,8 +1,8 @@
 package clientstate
 
 import (
-	"sluice.internal/sluice.git/actors/prepared"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/prepared"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // recordHandles pins the client for each cursor or server handle that it has received, and ends

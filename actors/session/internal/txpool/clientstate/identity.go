@@ -3,7 +3,7 @@ package clientstate
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // recordLoginValueReads records the login values and @@SPID that the named code has read before it was analyzed.

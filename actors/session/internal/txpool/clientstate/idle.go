@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // A client retries its code lookups at these intervals, because lookups pause after a failure.

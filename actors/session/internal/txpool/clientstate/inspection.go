@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/inspect"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/inspect"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
 // An inspection asks the server whether an idle transaction has written or holds locks (package inspect).

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/auth/credential"
 )
 
 func TestHabitsOutlastThePolicyAndTheServer(t *testing.T) {

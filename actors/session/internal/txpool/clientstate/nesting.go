@@ -2,7 +2,7 @@ package clientstate
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/response"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // Transaction pooling learns from the server whether a transaction is open (doubt.go). It counts levels only to

@@ -2,8 +2,8 @@ package clientstate
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/passed"
 )
 
 // raisableReasons are the raised pin reasons (see raised.go) that Import accepts from another process.

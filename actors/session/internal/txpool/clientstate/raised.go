@@ -3,7 +3,7 @@ package clientstate
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // A "raised" reason pins only because the configuration says so, as in pins.raise. A client starts with

@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"strings"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -1,6 +1,6 @@
 package clientstate
 
-import "sluice.internal/sluice.git/actors/statement"
+import "sluice.internal/sluice.git/analysis/statement"
 
 // Presumed returns the login values that a request may read in code that no analysis shows: dynamic SQL
 // of unknown origin, and triggers on the server that no login can list. The request gets a backend

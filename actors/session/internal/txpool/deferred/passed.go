@@ -1,6 +1,6 @@
 package deferred
 
-import "sluice.internal/sluice.git/internal/pooling/passed"
+import "sluice.internal/sluice.git/internal/passed"
 
 // Export returns a deferred or released transaction, for another process of the node.
 func (t *Transaction) Export() passed.Transaction {

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/internal/passed"
 	"sluice.internal/sluice.git/tds"
 )
 

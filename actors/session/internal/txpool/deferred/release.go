@@ -1,7 +1,7 @@
 package deferred
 
 import (
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/sqlquote"
 )
 

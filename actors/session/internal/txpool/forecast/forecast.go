@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // Setup is what a client needs on a connection after a reset. The zero value needs no batch, and also stands for

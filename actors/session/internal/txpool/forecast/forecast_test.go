@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/backend"
 )
 
 var (

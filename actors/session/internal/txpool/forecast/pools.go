@@ -3,7 +3,7 @@ package forecast
 import (
 	"sync"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 )
 
 // Pools has the forecasts of one bucket, each for as long as its pool has a connection. The zero value is ready

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
 )
 
 func TestCallThatHasOnlyReadIsNotHeldLikeAWrite(t *testing.T) {

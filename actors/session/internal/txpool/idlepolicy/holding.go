@@ -3,8 +3,8 @@ package idlepolicy
 import (
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/holding"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/analysis/readonly"
 )
 
 // Holding returns what an idle client would hold its backend for if another request waited for it. asked means that

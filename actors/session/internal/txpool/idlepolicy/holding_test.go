@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/holding"
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/analysis/readonly"
 )
 
 func TestHolding(t *testing.T) {

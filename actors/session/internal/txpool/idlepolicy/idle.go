@@ -7,7 +7,7 @@ import (
 	"cmp"
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
 )
 
 const (

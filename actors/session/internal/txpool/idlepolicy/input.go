@@ -3,7 +3,7 @@ package idlepolicy
 import (
 	"time"
 
-	"sluice.internal/sluice.git/internal/pooling/readonly"
+	"sluice.internal/sluice.git/analysis/readonly"
 )
 
 // Reason is why an idle client keeps its backend, or why it releases it.

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // A client's SCOPE_IDENTITY(), @@IDENTITY, @@FETCH_STATUS and @@CURSOR_ROWS each have a version: the number of the last

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
-	"sluice.internal/sluice.git/internal/pooling/passed"
+	"sluice.internal/sluice.git/internal/passed"
 )
 
 // Restorable reports whether every value is available on any backend.

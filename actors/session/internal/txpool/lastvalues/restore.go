@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // Server runs the node's queries on a backend. query.Prober implements it. The sender of the

@@ -2,7 +2,7 @@ package lastvalues
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // SaveAll saves every value that only the backend has. It may be called inside a transaction. It reports whether the

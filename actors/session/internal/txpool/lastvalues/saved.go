@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 )
 
 // A nonzero @@ERROR or a large @@ROWCOUNT cannot be restored on a server. The node reads them before it runs anything

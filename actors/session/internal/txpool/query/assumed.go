@@ -1,8 +1,8 @@
 package query
 
 import (
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // Assumer is a Runner without a server. It returns the likely results of the node's queries in observe

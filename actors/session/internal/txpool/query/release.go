@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"sluice.internal/sluice.git/internal/pooling/readonly"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

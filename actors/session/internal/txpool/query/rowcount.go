@@ -5,8 +5,8 @@ import (
 	"math"
 	"strconv"
 
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // RowCount is a value of @@ROWCOUNT plus one; 0 means that the value is not known.

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"sluice.internal/sluice.git/actors/backend"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -3,7 +3,7 @@ package serversession
 import (
 	"testing"
 
-	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )
 

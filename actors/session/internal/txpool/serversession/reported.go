@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

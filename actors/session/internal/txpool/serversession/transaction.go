@@ -3,8 +3,8 @@ package serversession
 import (
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
-	"sluice.internal/sluice.git/internal/pooling/inspect"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/inspect"
+	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
 // Transaction is what is known of the open transaction of a session's owner.

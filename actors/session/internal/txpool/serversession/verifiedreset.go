@@ -2,8 +2,8 @@ package serversession
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
-	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // maxCleanupResponse limits the response to a cleanup batch, in bytes.

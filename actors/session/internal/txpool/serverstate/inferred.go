@@ -1,6 +1,6 @@
 package serverstate
 
-import "sluice.internal/sluice.git/actors/statement"
+import "sluice.internal/sluice.git/analysis/statement"
 
 // Inferred is the set of ON/OFF options whose values came from a read-back, not from a SET by the
 // client. A read-back returns all options, and the node would have to restore each of them at every

@@ -3,7 +3,7 @@ package trial
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
-	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -2,7 +2,7 @@ package trial
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
 

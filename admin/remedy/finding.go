@@ -1,0 +1,34 @@
+package remedy
+
+import (
+	"strings"
+
+	"sluice.internal/sluice.git/analysis/readiness"
+)
+
+const (
+	dynamicSQL             = "dynamic SQL" // ends the object of a pin for SQL whose text is built at run time
+	dynamicSQLIsUnreadable = "No login or permission lets Sluice read dynamic SQL. "
+	checkBucketUser        = "Check that the bucket's login works, and has VIEW DEFINITION in the database."
+)
+
+// ForFinding returns the remedies for a finding of the report. hasLogin means that the bucket has its own login.
+func ForFinding(f readiness.Finding, hasLogin bool) string {
+	text := For(f.Reason)
+	if hasLogin {
+		text = strings.Replace(text, setBucketUser, checkBucketUser, 1)
+	}
+	dynamic := 0
+	for _, e := range f.Examples {
+		if strings.HasSuffix(e.Object, dynamicSQL) {
+			dynamic++
+		}
+	}
+	switch {
+	case f.Reason != "unseen_code" || dynamic == 0:
+		return text
+	case dynamic == len(f.Examples):
+		return dynamicSQLIsUnreadable + silenceCode
+	}
+	return dynamicSQLIsUnreadable + "For the other code: " + text
+}

@@ -1,0 +1,63 @@
+package status
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/internal/stats/outcomes"
+)
+
+const (
+	overdueTTL     = 2 * time.Second // limits how often all sessions are scanned, whatever the number of viewers
+	minHarmfulWait = time.Second     // the minimum queue wait at which overdue requests count as delaying other clients
+)
+
+// cachedOverdue holds the latest result of session.Server.Overdue.
+type cachedOverdue struct {
+	mu       sync.Mutex
+	at       time.Time
+	byBucket map[string]int64
+}
+
+func (n *Node) overdueRequests(bucket string) int64 {
+	c := &n.overdue
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.at) >= overdueTTL {
+		c.byBucket = n.Sessions.Overdue(time.Now())
+		c.at = time.Now()
+	}
+	return c.byBucket[bucket]
+}
+
+// showTimeouts serves SHOW TIMEOUTS: how each bucket's recent requests have ended.
+func showTimeouts(_ context.Context, n *Node, q Query) Table {
+	t := NewTable("bucket", "period_s:i", "completed:i", "timed_out:i", "timed_out_in_queue:i", "unanswered:i", "failed_clients:i")
+	for _, b := range n.bucketsNamed(q.Bucket) {
+		oldest := b.Gauges.Oldest.Load()
+		live := outcomes.Live{
+			Overdue:    n.overdueRequests(b.ID),
+			OthersWait: b.Gauges.Waiting.Load() > 0 && oldest != 0 && time.Since(time.Unix(0, oldest)) >= minHarmfulWait,
+		}
+		c, period := b.Sessions.Outcomes.Worst(time.Now(), live)
+		t.Add(b.ID, int64(period.Seconds()), c.Completed, c.TimedOut, c.Queued, c.Unanswered, c.Clients)
+	}
+	return t
+}
+
+// OutcomesOf returns the counts in a row of SHOW TIMEOUTS.
+func OutcomesOf(r Row) outcomes.Counts {
+	return outcomes.Counts{
+		Completed: r.Int("completed"), TimedOut: r.Int("timed_out"), Queued: r.Int("timed_out_in_queue"), Unanswered: r.Int("unanswered"), Clients: r.Int("failed_clients"),
+	}
+}
+
+// suffersFromRejectedLogin reports whether the server rejects the bucket's own login, and clients are pinned or
+// delayed because their own logins cannot read the stored code either.
+func (b Bucket) suffersFromRejectedLogin() bool {
+	if b.Code == nil || b.Code.Status().RejectedUser == "" {
+		return false
+	}
+	return b.Code.PinsClients() || b.Sessions.AwaitingCode.Load() > 0 && len(b.Code.Problems()) > 0
+}

@@ -1,0 +1,267 @@
+package statement
+
+import (
+	"strings"
+
+	"sluice.internal/sluice.git/analysis/readonly"
+)
+
+// readAnalysis records whether a request is a plain read, which leaves no write or lock in its
+// transaction. A readonly.Obstacle is a reason why it may not be one. The footprint is that obstacle, and
+// the objects that the request reads or calls.
+type readAnalysis struct {
+	readonly.Footprint
+	complete bool // the request was analyzed to its end
+	withCode bool // Judge.Code was set
+}
+
+func (a *readAnalysis) finish(j *Judge) {
+	a.complete = !j.Blind
+	a.withCode = j.Code != nil
+}
+
+// Obstacle returns why the request's own text may not be a plain read. If the result is None, the views and functions
+// of the Footprint remain to be checked. If it is CodeNotYetRead, its procedures do too.
+func (v *Verdict) Obstacle() readonly.Obstacle {
+	switch {
+	case v.reads.Obstacle != readonly.None:
+		return v.reads.Obstacle
+	case !v.reads.complete:
+		return readonly.OtherStatement
+	case v.reads.Has(readonly.Calls):
+		return readonly.CodeNotYetRead
+	}
+	return readonly.None
+}
+
+// ReadsOrLocks reports whether the request's own text is a plain read, apart from any locks that it takes. The objects
+// of the Footprint remain to be checked.
+func (v *Verdict) ReadsOrLocks() bool { return v.reads.complete && !v.reads.BeyondLocks }
+
+// Footprint returns the objects that the request reads or calls, and whether Judge.Code was set.
+func (v *Verdict) Footprint() (f *readonly.Footprint, withCode bool) {
+	f = &v.reads.Footprint
+	return f, v.reads.withCode
+}
+
+// FullFootprint reports whether the whole request was analyzed with Judge.FullFootprint. Otherwise the analysis may
+// have stopped at an Inspectable obstacle, and missed a Final one later in the text. The Footprint's objects and
+// unreadable code may have Final obstacles in either case.
+func (v *Verdict) FullFootprint() bool { return v.reads.Full && v.reads.complete && !v.reads.Partial }
+
+// FootprintOf analyzes the CREATE statement of a procedure. If procedure is false, the text is one that
+// cannot write: the definition of a view or function, or an expression. The analysis uses
+// Judge.FullFootprint, and reports @@SPID as the hazard readonly.ReadsSPID.
+func FootprintOf(definition string, procedure bool) readonly.Footprint {
+	var r reader
+	r.beginStored(Judge{Code: Unread{}, FullFootprint: true})
+	r.lex.b = toUTF16(definition)
+	r.lex.final = true
+	if procedure {
+		r.skipModuleHeader()
+		r.v.reads.Impersonates = impersonates(r.lex.b[:r.lex.pos])
+		r.text = r.lex.b[r.lex.pos:]
+		r.run()
+		r.end()
+		return r.v.reads.Footprint
+	}
+	r.v.reads.Impersonates = impersonates(r.lex.b)
+	var t token
+	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
+		if r.prev == kwExec && t.kw != kwAs { // a function may call an extended procedure
+			r.v.reads.Note(readonly.UnreadableCode)
+		}
+		r.followQuery(&t)
+		r.prev = t.kw
+	}
+	r.endReads()
+	return r.v.reads.Footprint
+}
+
+// followReads checks a token for obstacles, after the reader has handled it.
+func (r *reader) followReads(t *token) {
+	if r.isModule && r.reads.impersonation.step(t, r.prev) {
+		r.v.reads.Impersonates = true
+	}
+	if r.v.reads.Settled() {
+		return
+	}
+	if !r.v.reads.BeyondLocks && !r.followWrites(t) {
+		r.v.reads.Note(readonly.Writes)
+	}
+	if r.stmt == kwExec && r.reads.clauses.lastPunct == ')' && equalsWord(t.text, "AT") {
+		r.noteRemoteCall()
+	}
+	r.v.reads.Note(r.reads.statements.step(t, r.prev, r.stmt == kwExec))
+	r.followQuery(t)
+}
+
+func (r *reader) followQuery(t *token) {
+	if o := r.reads.clauses.step(t, r.prev); o == readonly.SessionID && r.isModule {
+		r.v.reads.Hazards |= readonly.ReadsSPID // clients with different settings share the footprint
+	} else {
+		r.v.reads.Note(o)
+	}
+	r.followSources(t)
+}
+
+// endReads completes the analysis of a text.
+func (r *reader) endReads() {
+	if !r.endWrites() {
+		r.v.reads.Note(readonly.Writes)
+	}
+	r.endSource(false)
+	r.v.reads.Note(r.reads.statements.end())
+	r.v.reads.Hazards |= r.transactionHazards()
+	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous) { // a fragment of dynamic SQL already counts as unreadable code
+		r.v.reads.NoteGap(readonly.OtherStatement)
+	}
+	r.v.reads.finish(&r.j)
+}
+
+// transactionHazards returns the hazards of the text's own transaction statements.
+func (r *reader) transactionHazards() readonly.Hazards {
+	switch {
+	case r.v.tranControl.own == 0, r.balancesTransactions():
+		return 0
+	case r.reads.statements.hasNamedBegin:
+		return readonly.Unbalanced | readonly.LeavesNamed
+	}
+	return readonly.Unbalanced
+}
+
+// noteAnalysisGap records an obstacle for any part of a request that was not analyzed.
+func (r *reader) noteAnalysisGap(e *event) {
+	if e.reason == NotUnderstood || e.reason == TooLong {
+		r.v.reads.NoteGap(readonly.OtherStatement)
+	}
+}
+
+func (r *reader) noteUnreadableCall() {
+	r.v.reads.Note(readonly.UnreadableCode)
+	r.v.tranNames.unknownCode = true
+}
+
+// noteDynamicSQL is noteUnseenCode for a text or procedure name that is computed at run time.
+func (r *reader) noteDynamicSQL(name string) {
+	r.v.reads.Note(readonly.DynamicSQL)
+	r.noteUnseenCode(name)
+}
+
+// noteRemoteCall records a call on a linked server. Only Judge.FullFootprint reports readonly.Remote
+// instead of readonly.UnreadableCode.
+func (r *reader) noteRemoteCall() {
+	r.noteUnreadableCall()
+	r.v.reads.Note(readonly.Remote)
+}
+
+// noteUserCall records the call of a user procedure. Its summary m may be nil. If m shows that the
+// procedure writes, no lookup is needed.
+func (r *reader) noteUserCall(n ObjectName, m *Module) {
+	switch {
+	case m != nil && m.lastingWrites && m.effects&Unseen == 0 && m.Unseen() == "":
+		r.v.reads.Note(readonly.Writes)
+	case len(n.Schema) == 0 && r.isModule && r.level > 0: // the schema depends on the module's EXECUTE AS
+		r.v.reads.Note(readonly.UnreadableCode)
+		n.Schema = []byte(anyName)
+	}
+	r.addToFootprint(readonly.Calls, n)
+}
+
+// addToFootprint records a name, unless dynamic SQL computes a part of it.
+func (r *reader) addToFootprint(a readonly.Access, n ObjectName) {
+	if !r.placeholderIn(n.Database, n.Schema, n.Name) {
+		r.v.reads.Add(a, n.Database, n.Schema, n.Name)
+	}
+}
+
+// noteSystemCall checks a call for obstacles. User procedures and SQL texts are checked where they
+// are analyzed.
+func (r *reader) noteSystemCall(p procedure, name string, args []argument) {
+	const (
+		refreshOrPosition = 0x08 | 0x20 | 0x40 // operations of sp_cursor
+		setConcurrency    = 5                  // a code of sp_cursoroption
+	)
+	reads := &r.v.reads
+	allowed := true
+	switch p {
+	case procUser, procText, procSessionContext, procCursorUnprepare:
+	case procHandle:
+		allowed = strings.EqualFold(name, "sp_unprepare")
+	case procHarmless: // a list of users may be refused, and must then count as a skipped read
+		allowed = traitsOf(name, r.callee.Schema).onlyReads || r.sessionProcedureReads(name, args).otherSessions()&(ListsSessionIDs|ListsUsers) != 0
+	case procMetadataCursor: // the cursor reads a private copy of the result, so its options lock nothing else
+		source, _ := findArgument(args, "@procname", 1).text()
+		allowed = traitsOfQualifiedName(source).onlyReads
+		reads.Cursors.Opened++
+	case procCursorClose:
+		reads.Cursors.Closed++
+	case procCursorUse:
+		code, known := integerAt(args, 1, "@code")
+		allowed = strings.EqualFold(name, "sp_cursorfetch") || known && code != setConcurrency
+		reads.Cursors.Fetched = true
+	case procCursorWrite:
+		operation, known := integerAt(args, 1, "@optype")
+		allowed = known && operation != 0 && operation&^refreshOrPosition == 0
+		reads.Cursors.Fetched = true
+	default:
+		allowed = false
+	}
+	if !allowed {
+		reads.Note(readonly.OtherStatement)
+	}
+	if p == procBind || strings.EqualFold(name, "sp_getbindtoken") { // another session may share the transaction
+		reads.Note(readonly.TransactionID)
+	}
+}
+
+// noteRPCObstacles checks a call of an RPC request for obstacles, unless analyzeCall will.
+func (r *reader) noteRPCObstacles(q *rpcCall) {
+	switch q.proc {
+	case procCursorUse, procCursorClose, procCursorWrite:
+	case procPrepare, procCursorOpen:
+		if !q.textAnalyzed {
+			r.v.reads.Note(readonly.UnreadableCode)
+		}
+		if q.opensCursor() {
+			r.v.reads.Cursors.Opened++
+			r.v.reads.Note(q.concurrencyObstacle())
+		}
+	case procMetadataCursor:
+		r.noteSystemCall(q.proc, q.name, q.args[:min(q.n, maxArgs)])
+	default:
+		r.noteSystemCall(q.proc, q.name, nil)
+	}
+}
+
+// concurrencyObstacle checks the argument ccopt of a call that opens an API cursor.
+func (q *rpcCall) concurrencyObstacle() readonly.Obstacle {
+	const (
+		lockFree    = 0x1 | 0x4 | 0x8 // READ_ONLY and both kinds of OPTIMISTIC
+		scrollLocks = 0x2 | 0x20000   // requested, or acceptable as a substitute
+	)
+	position := 3
+	if q.name == "sp_cursorprepexec" {
+		position = 5
+	}
+	args := q.args[:min(q.n, maxArgs)]
+	if q.name == "sp_cursoropen" && q.n <= position && !anyNamed(args) { // the default is OPTIMISTIC
+		return readonly.None
+	}
+	if ccopt, known := integerAt(args, position, "@ccopt"); known && ccopt&lockFree != 0 && ccopt&scrollLocks == 0 {
+		return readonly.None
+	}
+	return readonly.LockHint
+}
+
+// integerAt returns an argument's value, if the server finds the same one by position and by name.
+func integerAt(args []argument, position int, name string) (n int64, known bool) {
+	if position >= len(args) {
+		return 0, false
+	}
+	a := &args[position]
+	if named := findAny(args, name, len(args)); a.omitted || a.minus || named != nil && named != a {
+		return 0, false
+	}
+	return a.value.integer()
+}

@@ -1,0 +1,227 @@
+package availability
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/bucket/prelogin"
+	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/tds"
+)
+
+// topicReach asks a node to probe buckets. The request is a JSON array of bucket ids. The reply is
+// the JSON string of one whose server has responded, or "" if none has or the node is not ready.
+const topicReach = "reach.v1"
+
+const (
+	roundInterval = 3 * time.Second
+	probeTimeout  = 3 * time.Second
+	askTimeout    = probeTimeout + 2*time.Second
+	// maxAsked is the number of buckets in one question. Each probe needs a slot.
+	maxAsked = 4
+	// recheckRounds is the number of rounds between probes of the servers that have failed a probe.
+	recheckRounds = 5
+)
+
+// Bucket is one of the node's buckets.
+type Bucket struct {
+	ID       string
+	Governor bucket.Ref
+	Gauges   *bucket.Gauges
+}
+
+func (b Bucket) server() server {
+	g := b.Gauges
+	return server{bucket: b.ID, paused: g.Paused.Load() != 0, connected: g.Idle.Load()+g.Leased.Load() > 0, failing: g.Failure.Load() != nil}
+}
+
+// Isolation finds out whether the node reaches no server while a peer does.
+type Isolation struct {
+	fleet   *fleet.Fleet
+	buckets func() []Bucket
+	ready   func() bool
+	log     *slog.Logger
+	turn    int // rotates the buckets that peers are asked about
+
+	mu       sync.Mutex
+	standing standing
+	reason   string
+	silent   map[string]bool // buckets whose last probe got no response
+}
+
+// NewIsolation returns an Isolation that answers the peers' questions. Call it before f.Start.
+func NewIsolation(f *fleet.Fleet, buckets func() []Bucket, ready func() bool, log *slog.Logger) *Isolation {
+	i := &Isolation{fleet: f, buckets: buckets, ready: ready, log: log, silent: map[string]bool{}}
+	f.Handle(topicReach, i.answer)
+	return i
+}
+
+// Reason describes the node's isolation. It is "" if the node is not isolated.
+func (i *Isolation) Reason() string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if !i.standing.isolated(time.Now()) {
+		return ""
+	}
+	return i.reason
+}
+
+// Run checks the node until ctx ends.
+func (i *Isolation) Run(ctx context.Context) {
+	for was, round := "", 1; pause(ctx, roundInterval); round++ {
+		i.check(ctx)
+		why := i.Reason()
+		switch {
+		case was == "" && why != "":
+			i.log.Warn("node is cut off from the servers; reporting not ready", "why", why)
+		case was != "" && why == "":
+			i.log.Info("node no longer reports that it is cut off from the servers")
+			i.recheck(ctx)
+		case why == "" && round%recheckRounds == 0:
+			i.recheck(ctx)
+		}
+		was = why
+	}
+}
+
+// recheck probes the buckets that a probe has marked as unreachable. They may get no client for a
+// long time, and would keep that mark after their servers have recovered.
+func (i *Isolation) recheck(ctx context.Context) {
+	i.mu.Lock()
+	silent := i.silent
+	i.silent = map[string]bool{}
+	i.mu.Unlock()
+	i.probe(ctx, func(s server) bool { return s.failing && silent[s.bucket] })
+}
+
+func (i *Isolation) suspects() (failing []string, all bool) {
+	var servers []server
+	for _, b := range i.buckets() {
+		servers = append(servers, b.server())
+	}
+	return suspects(servers)
+}
+
+// check asks the peers before it probes the failing buckets. A server that has just returned thus isolates nobody.
+func (i *Isolation) check(ctx context.Context) {
+	failing, all := i.suspects()
+	asked := time.Now()
+	i.mu.Lock()
+	if !all {
+		i.standing.withdraw()
+	}
+	before := i.standing
+	i.mu.Unlock()
+	if len(failing) == 0 || before.held(asked) {
+		return
+	}
+	others := 0
+	if i.probe(ctx, func(s server) bool {
+		if !s.failing {
+			others++
+		}
+		return !s.failing && others <= maxAsked
+	}) != "" {
+		return // only some servers are down, so the peers need not be troubled
+	}
+	asked = time.Now()
+	peer, id := i.ask(ctx, failing)
+	if id == "" {
+		return
+	}
+	// Once isolated, probe only one bucket, and leave the slots of the others to the peers.
+	i.probe(ctx, func(s server) bool { return s.bucket == id || !before.isolated(asked) })
+	if _, all = i.suspects(); all && ctx.Err() == nil {
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		i.standing.confirm(asked, time.Now())
+		i.reason = fmt.Sprintf("this node reaches no server, while node %s reaches bucket %s", peer, id)
+	}
+}
+
+// ask returns a ready peer and one of the failing buckets that it has just reached, or empty strings.
+func (i *Isolation) ask(ctx context.Context, failing []string) (peer, id string) {
+	ids := make([]string, min(maxAsked, len(failing)))
+	for k := range ids {
+		ids[k] = failing[i.turn%len(failing)]
+		i.turn++
+	}
+	question, _ := json.Marshal(ids) // strings always encode
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for r := range i.fleet.CallEach(ctx, topicReach, question) {
+		if r.Err == nil && !r.Self && json.Unmarshal(r.Reply, &id) == nil && slices.Contains(ids, id) {
+			return r.Node, id
+		}
+	}
+	return "", ""
+}
+
+// answer handles topicReach. It skips servers that this node fails to reach too, so the peers'
+// questions cause at most one probe of each server in an outage.
+func (i *Isolation) answer(ctx context.Context, _ string, question []byte) ([]byte, error) {
+	var ids []string
+	if err := json.Unmarshal(question, &ids); err != nil {
+		return nil, err
+	}
+	ids, id := ids[:min(len(ids), maxAsked)], ""
+	if i.ready() {
+		id = i.probe(ctx, func(s server) bool { return !s.failing && slices.Contains(ids, s.bucket) })
+	}
+	return json.Marshal(id)
+}
+
+// probe probes the selected buckets that are not paused. It returns one whose server has responded, or "".
+func (i *Isolation) probe(ctx context.Context, selected func(server) bool) (id string) {
+	buckets := slices.DeleteFunc(i.buckets(), func(b Bucket) bool { s := b.server(); return s.paused || !selected(s) })
+	responded, done := make(chan string, 1), make(chan struct{}, len(buckets))
+	for _, b := range buckets {
+		i.mu.Lock()
+		i.silent[b.ID] = true
+		i.mu.Unlock()
+		cancel := prelogin.Probe{
+			Background: true,
+			Responded: func(tds.PreLogin) {
+				i.mu.Lock()
+				defer i.mu.Unlock()
+				i.standing.reached(time.Now())
+				delete(i.silent, b.ID)
+				select {
+				case responded <- b.ID:
+				default:
+				}
+			},
+			Done: func() { done <- struct{}{} },
+		}.Start(b.Governor)
+		defer cancel()
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	for range buckets {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+	select {
+	case id = <-responded:
+	default:
+	}
+	return id
+}
+
+// pause waits for d. It returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,70 @@
+package blockers
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/cluster/fleet"
+)
+
+// AnswersTopic is the call for the answers that a process has from its servers. It includes the format's version.
+const AnswersTopic = "lock-waits/1"
+
+// answerRequest asks about one bucket. The payloads of both topics are JSON objects with bucket IDs as their keys.
+type answerRequest struct {
+	Waiting bool `json:"waiting"` // the caller's own clients wait, so the callee must watch the bucket too
+}
+
+// agedAnswer has an age instead of a time, because the nodes' clocks differ.
+type agedAnswer struct {
+	blocking.Answer
+	Age time.Duration `json:"age_ns"`
+}
+
+// ServeAnswers is the fleet.Handler of AnswersTopic.
+func (m *Monitor) ServeAnswers(_ context.Context, _ string, payload []byte) ([]byte, error) {
+	var requests map[string]answerRequest
+	if err := json.Unmarshal(payload, &requests); err != nil {
+		return nil, fmt.Errorf("invalid request for lock waits: %w", err)
+	}
+	answers := map[string]agedAnswer{}
+	for _, b := range m.Buckets() {
+		r, asked := requests[b.ID]
+		if r.Waiting {
+			b.peerWaits.Store(true)
+		}
+		if a := b.ownAnswer(); asked && a.ValidAt(time.Now()) {
+			answers[b.ID] = agedAnswer{*a, time.Since(a.AskedAt)}
+		}
+	}
+	return json.Marshal(answers)
+}
+
+func (m *Monitor) adoptPeerAnswers(ctx context.Context, due []Bucket) {
+	began, requests := time.Now(), map[string]answerRequest{}
+	for _, b := range due {
+		requests[b.ID] = answerRequest{Waiting: b.hasLastingQueue()}
+	}
+	for _, r := range m.call(ctx, AnswersTopic, requests) {
+		var answers map[string]agedAnswer
+		if r.Self || r.Err != nil || json.Unmarshal(r.Reply, &answers) != nil {
+			continue
+		}
+		for _, b := range due {
+			if a, found := answers[b.ID]; found {
+				a.AskedAt = began.Add(-a.Age) // too early by the time of the call, which is the safe side
+				b.adopt(&a.Answer)
+			}
+		}
+	}
+}
+
+func (m *Monitor) call(ctx context.Context, topic string, request any) []fleet.Result {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	payload, _ := json.Marshal(request) // encoding plain values cannot fail
+	return m.CallAll(ctx, topic, payload)
+}

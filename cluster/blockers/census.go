@@ -1,0 +1,120 @@
+package blockers
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/analysis/blocking"
+)
+
+// CensusTopic is the call for a process's connections and waiting clients. It includes the format's version.
+const CensusTopic = "lock-owners/1"
+
+type censusRequest struct {
+	Scope blocking.Scope  `json:"scope"`
+	Named []blocking.SPID `json:"named"` // the sessions whose clients the caller needs
+}
+
+// takeCensus asks all processes, this one included. An answer may be nil.
+func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.Answer) map[string]blocking.Census {
+	requests := map[string]censusRequest{}
+	for id, a := range answers {
+		requests[id] = censusRequest{}
+		if a != nil {
+			requests[id] = censusRequest{a.Scope, a.Named()}
+		}
+	}
+	totals := map[string]blocking.Census{}
+	for _, r := range m.call(ctx, CensusTopic, requests) {
+		var parts map[string]blocking.Census
+		if r.Err != nil || json.Unmarshal(r.Reply, &parts) != nil {
+			parts = nil
+		}
+		for id := range answers {
+			part, found := parts[id]
+			for _, conn := range part.Connections {
+				if conn.Client != nil {
+					conn.Client.Local = r.Self
+				}
+			}
+			total := totals[id]
+			total.Add(part)
+			total.Partial = total.Partial || !found
+			totals[id] = total
+		}
+	}
+	return totals
+}
+
+// ServeCensus is the fleet.Handler of CensusTopic. Its cost depends on the number of connections and waiters,
+// not of idle clients.
+func (m *Monitor) ServeCensus(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var requests map[string]censusRequest
+	if err := json.Unmarshal(payload, &requests); err != nil {
+		return nil, fmt.Errorf("invalid request for lock owners: %w", err)
+	}
+	parts := map[string]blocking.Census{}
+	for _, b := range m.Buckets() {
+		r, asked := requests[b.ID]
+		reply := make(chan bucket.Listing, 1)
+		if !asked || b.Governor.Tell(bucket.ListConnections{Reply: func(l bucket.Listing) { reply <- l }}) != nil {
+			continue
+		}
+		select {
+		case l := <-reply:
+			parts[b.ID] = m.censusOf(l, r)
+		case <-b.Governor.Done():
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return json.Marshal(parts)
+}
+
+func (m *Monitor) censusOf(l bucket.Listing, r censusRequest) blocking.Census {
+	c := blocking.Census{Waiting: l.Waiting, AtOwnLimit: l.AtOwnLimit}
+	for _, listed := range l.Connections {
+		info, found := m.Sessions.Look(listed.Session)
+		conn := blocking.Connection{SPID: blocking.SPID(listed.SPID), InUse: found && info.BackendPID == listed.SPID, Held: listed.Held}
+		switch {
+		case !conn.InUse:
+		case info.InactiveSince != 0:
+			c.Inactive++
+		default:
+			c.Running++
+		}
+		if conn.InUse && slices.Contains(r.Named, conn.SPID) {
+			conn.Client = m.clientOf(info)
+			if info.ID != listed.Session { // a MARS branch, whose client may be active in another request
+				conn.Client.InactiveSince = 0
+			}
+		}
+		if r.Scope.Covers(listed.Address, listed.Database) {
+			c.Connections = append(c.Connections, conn)
+		} else if conn.InUse {
+			c.Elsewhere++
+		}
+	}
+	return c
+}
+
+func (m *Monitor) clientOf(i session.Info) *blocking.Client {
+	var pins []string
+	for _, p := range i.Pins {
+		pins = append(pins, p.Reason)
+	}
+	c := &blocking.Client{
+		Session: blocking.Session{User: i.User, Host: i.Host, App: i.App, Database: i.Database, Running: i.Phase != "idle", InTransaction: i.InTx},
+		Node:    m.Sessions.Node, ID: uint64(i.ID), Address: i.Client, Pins: strings.Join(slices.Compact(pins), ", "), Wrote: i.TxWrote,
+		NotReading: i.Wait.For == session.WaitReader, InactiveSince: i.InactiveSince,
+	}
+	if c.InactiveSince != 0 {
+		c.Idle = i.Wait.Time
+	}
+	return c
+}

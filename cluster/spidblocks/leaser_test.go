@@ -1,0 +1,231 @@
+package spidblocks
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/spidalias"
+	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/limits"
+)
+
+// testFleet is a fleet with a register, in which nothing runs concurrently.
+type testFleet struct {
+	t          *testing.T
+	members    []*member
+	started    int
+	value      []byte
+	redisDown  bool
+	beforeCall func() // may be nil
+}
+
+type member struct {
+	Leaser
+	bucket           *spidalias.Bucket
+	aliases          []*spidalias.Alias
+	silent, older    bool
+	inRound, removed bool
+}
+
+var errDown = errors.New("no connection to Redis")
+
+func (f *testFleet) Load(context.Context) ([]byte, error) {
+	if f.redisDown {
+		return nil, errDown
+	}
+	return f.value, nil
+}
+
+func (f *testFleet) Swap(_ context.Context, old, next []byte) (bool, error) {
+	same := bytes.Equal(old, f.value)
+	if same {
+		f.value = next
+	}
+	return same, nil
+}
+
+func (f *testFleet) start(node string) *member {
+	f.started++
+	m := &member{Leaser: Leaser{Pool: spidalias.NewPool(), Self: limits.Process(fmt.Sprint(node, "#", f.started)), Store: f, Log: slog.New(slog.DiscardHandler)}}
+	m.bucket = m.Pool.NewBucket()
+	m.CallAll = func(ctx context.Context, _ string, payload []byte) (results []fleet.Result) {
+		for _, to := range f.members {
+			if f.beforeCall != nil {
+				f.beforeCall()
+			}
+			r := fleet.Result{Node: to.Self.Name(), Process: to.Self, Self: to == m}
+			switch {
+			case to.removed:
+				continue
+			case to.silent || m.silent:
+				r.Err = fleet.ErrUnreachable
+			case to.older:
+				r.Err = fleet.ErrOlderVersion
+			default:
+				r.Reply, r.Err = to.Serve(ctx, m.Self.Name(), payload)
+			}
+			results = append(results, r)
+		}
+		return results
+	}
+	f.members = append(f.members, m)
+	return m
+}
+
+// lease runs a round, and gives up to n clients an alias. It returns how many have got one.
+func (f *testFleet) lease(m *member, n int) (got int) {
+	if m.inRound {
+		return 0
+	}
+	m.inRound = true
+	m.round(f.t.Context())
+	m.inRound = false
+	for ; got < n; got++ {
+		a, ok := m.bucket.Take()
+		if !ok {
+			break
+		}
+		m.aliases = append(m.aliases, &a)
+	}
+	return got
+}
+
+// checkUnique returns how many aliases are lost.
+func (f *testFleet) checkUnique() (lost int) {
+	f.t.Helper()
+	owners := map[uint16]limits.Process{}
+	for _, m := range f.members {
+		for _, a := range m.aliases {
+			switch other := owners[a.Number()]; {
+			case a.Lost():
+				lost++
+			case other != "":
+				f.t.Fatalf("%s and %s have handed out %d", other, m.Self, a.Number())
+			default:
+				owners[a.Number()] = m.Self
+			}
+		}
+	}
+	return lost
+}
+
+func TestAliasesStayUniqueThroughFaults(t *testing.T) {
+	for seed := range uint64(6) {
+		f, rng := &testFleet{t: t}, rand.New(rand.NewPCG(seed, 0))
+		for i := range 4 {
+			f.start(fmt.Sprint("node-", i))
+		}
+		pick := func() *member { return f.members[rng.IntN(len(f.members))] }
+		f.beforeCall = func() { // rounds overlap
+			if rng.IntN(8) == 0 {
+				f.lease(pick(), 300)
+			}
+		}
+		total := 0
+		for range 60 {
+			switch m := pick(); rng.IntN(10) {
+			case 0:
+				f.value = nil
+			case 1:
+				f.redisDown = !f.redisDown
+			case 2:
+				m.silent = !m.silent
+			case 3: // an upgrade, after which the old process exits
+				next := f.start(m.Self.Name())
+				f.lease(next, 10)
+				for _, a := range m.aliases {
+					a.Pass()
+					next.aliases = append(next.aliases, new(next.bucket.Adopt(a.Number())))
+					a.Release()
+				}
+				f.lease(next, 10)
+				fallthrough
+			case 4:
+				f.members = slices.DeleteFunc(f.members, func(other *member) bool { return other == m })
+				if len(f.members) < 4 {
+					f.start(m.Self.Name())
+				}
+			default:
+				total += f.lease(m, 500)
+			}
+			if lost := f.checkUnique(); lost > 0 {
+				t.Fatalf("seed %d: %d aliases were lost", seed, lost)
+			}
+		}
+		if total == 0 {
+			t.Errorf("seed %d: no alias was handed out", seed)
+		}
+	}
+}
+
+func TestLeaseNeedsEveryProcess(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*testFleet, *member)
+		leases bool
+	}{
+		"Redis is down":          {func(f *testFleet, _ *member) { f.redisDown = true }, true},
+		"Redis is empty":         {func(f *testFleet, _ *member) { f.value = nil }, true},
+		"the node is silent":     {func(_ *testFleet, m *member) { m.silent = true }, true},
+		"the node is older":      {func(f *testFleet, m *member) { f.value, m.older, m.aliases = nil, true, nil }, true},
+		"silent, Redis is empty": {func(f *testFleet, m *member) { f.value, m.silent = nil, true }, false},
+		"silent, Redis is down":  {func(f *testFleet, m *member) { f.redisDown, m.silent = true, true }, false},
+	} {
+		f := &testFleet{t: t}
+		first := f.start("a")
+		f.lease(first, 3000)
+		tc.change(f, first)
+		if got := f.lease(f.start("b"), 3000); (got == 3000) != tc.leases || !tc.leases && got > 0 {
+			t.Errorf("%s: %d aliases were handed out", name, got)
+		}
+		f.checkUnique()
+	}
+}
+
+func TestNodeThatWasTakenForDeadLosesOnlyDuplicates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &testFleet{t: t}
+		away, other := f.start("a"), f.start("b")
+		f.lease(away, 3000)
+		f.lease(other, 0)
+		away.removed = true
+		for range 20 {
+			f.lease(other, spidalias.Count)
+		}
+		f.checkUnique()
+
+		testwait.Pause(t.Context(), quarantine+time.Second)
+		f.lease(other, 0)
+		if f.lease(other, spidalias.Count) == 0 || bytes.Contains(f.value, []byte(away.Self)) {
+			t.Fatal("the blocks of the removed node were not freed")
+		}
+		away.removed = false
+		f.lease(away, 0)
+		if lost := f.checkUnique(); lost == 0 || lost == len(away.aliases) || slices.ContainsFunc(other.aliases, (*spidalias.Alias).Lost) {
+			t.Errorf("%d of %d aliases were lost", lost, len(away.aliases))
+		}
+	})
+}
+
+func TestFleetLearnsWhoStoresAliases(t *testing.T) {
+	f := &testFleet{t: t}
+	first, running := f.start("node-1"), f.start("node-2")
+	desk, till := spidalias.ApplicationOf("app", "desk"), spidalias.ApplicationOf("app", "till")
+	first.bucket.NoteStored(desk)
+	f.lease(first, 0)
+	joining := f.start("node-3")
+	f.lease(joining, 0)
+	for _, m := range []*member{first, running, joining} {
+		if !m.bucket.Stores(desk) || m.bucket.Stores(till) {
+			t.Errorf("%s: desk %t, till %t", m.Self, m.bucket.Stores(desk), m.bucket.Stores(till))
+		}
+	}
+}

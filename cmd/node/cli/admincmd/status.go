@@ -1,0 +1,93 @@
+package admincmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/admin/fleetsummary"
+	"sluice.internal/sluice.git/admin/status"
+	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
+	"sluice.internal/sluice.git/internal/sqlquote"
+)
+
+// Snapshot is a fleet's summary that can be printed.
+type Snapshot struct{ fleetsummary.Snapshot }
+
+// CollectStatus queries all nodes through the node that c calls.
+func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
+	var (
+		a     fleetsummary.Responses
+		local []adminclient.Row
+	)
+	failed := query(ctx, c, map[string]*[]adminclient.Row{
+		"SHOW VERSION": &local, "FLEET SHOW VERSION": &a.Versions, "FLEET SHOW LISTS": &a.Lists, "FLEET SHOW BUCKETS": &a.Buckets,
+		"FLEET SHOW QUEUE LIMIT 2000": &a.Queue, "FLEET SHOW PAUSES": &a.Pauses, "FLEET SHOW HEALTH": &a.Health,
+		"FLEET SHOW ERRORS": &a.Errors, "FLEET SHOW POOLING": &a.Pooling, "FLEET SHOW TIMEOUTS": &a.Outcomes, "FLEET SHOW BLOCKERS": &a.Blockers,
+	})
+	for _, command := range []string{"SHOW VERSION", "FLEET SHOW VERSION", "FLEET SHOW BUCKETS", "FLEET SHOW LISTS", "FLEET SHOW QUEUE LIMIT 2000", "FLEET SHOW PAUSES", "FLEET SHOW TIMEOUTS"} {
+		if err := failed[command]; err != nil {
+			return Snapshot{}, explain(err)
+		}
+	}
+	if len(local) > 0 {
+		a.Asked = local[0]["node"]
+	}
+	if !hasResponse(a.Health, a.Asked) {
+		// Ignore errors: status 503 has a body too, and with admin.debug_addr the health port may be
+		// unknown.
+		r, _ := c.Health(ctx, "/health")
+		if h := new(status.Health); json.Unmarshal(r.Body, h) == nil && h.Node == a.Asked {
+			a.AskedHealth = h
+		}
+	}
+	commands := map[string]*[]adminclient.Row{}
+	for _, id := range fleetsummary.Summarize(a, time.Now()).BlockedBuckets() {
+		commands["FLEET SHOW BACKENDS "+sqlquote.String(id)+" LIMIT 2000"] = &a.Backends
+	}
+	query(ctx, c, commands) // ignore errors: the summary is still correct without the clients that hold connections
+	return summarize(a, time.Now()), nil
+}
+
+func summarize(a fleetsummary.Responses, now time.Time) Snapshot {
+	return Snapshot{fleetsummary.Summarize(a, now)}
+}
+
+// query runs commands concurrently, because each can wait several seconds for a node that hangs. It appends each
+// command's rows to its slice, and returns the errors by command.
+func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]adminclient.Row) map[string]error {
+	var (
+		mu      sync.Mutex
+		running sync.WaitGroup
+	)
+	failed := map[string]error{}
+	for command, rows := range commands {
+		running.Go(func() {
+			tables, err := c.Console(ctx, command)
+			mu.Lock()
+			defer mu.Unlock()
+			*rows, failed[command] = append(*rows, adminclient.Rows(tables...)...), err
+		})
+	}
+	running.Wait()
+	return failed
+}
+
+func explain(err error) error {
+	if e, ok := errors.AsType[*adminclient.CommandError](err); ok && strings.Contains(e.Text, "unknown command") {
+		return errors.New("the node's version is too old for sluice status: " + e.Text)
+	}
+	return err
+}
+
+func hasResponse(rows []adminclient.Row, node string) bool {
+	for _, r := range rows {
+		if r["node"] == node && r[adminclient.NodeError] == "" {
+			return true
+		}
+	}
+	return false
+}

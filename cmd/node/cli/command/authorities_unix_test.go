@@ -1,0 +1,34 @@
+//go:build unix
+
+package command
+
+import (
+	"path/filepath"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
+)
+
+// Amazon RDS rotates its certificate authorities, and the operator then overwrites the bundle.
+func TestProgramReloadsAReplacedCAFile(t *testing.T) {
+	t.Parallel()
+	o := operator{t, t.TempDir()}
+	sites, list, caFile := startSites(t, 1)
+	initForAWS(o, list, caFile)
+	p, node := installForAWS(o)
+	edit(t, filepath.Join(o.dir, "buckets.yaml"), "pooling: observe", "pooling: transaction")
+	p.start()
+	o.expect(0, []string{"status"}, "OK")
+	sites[0].restartPrograms(node)
+	sites[0].write()
+	o.do(0, []string{"reload"}, "no changes")
+
+	unrelated, _ := nodetest.CertificateFiles(t)
+	o.write(serverCAFile, fileText(t, unrelated))
+	o.do(0, []string{"reload"}, "backend_tls changed", "unknown authority")
+
+	o.write(serverCAFile, fileText(t, caFile))
+	o.do(0, []string{"reload"}, "backend_tls changed")
+	sites[0].write()
+	sites[0].checkRows()
+}

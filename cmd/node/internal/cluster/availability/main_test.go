@@ -1,9 +1,0 @@
-package availability_test
-
-import (
-	"testing"
-
-	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
-)
-
-func TestMain(m *testing.M) { nodetest.Main(m) }

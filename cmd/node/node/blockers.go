@@ -1,0 +1,18 @@
+package node
+
+import "sluice.internal/sluice.git/cluster/blockers"
+
+// attachBlockers creates the monitor of head blockers, and lets other nodes call it.
+func attachBlockers(n *Node) {
+	inspected := func() (all []blockers.Bucket) {
+		for _, b := range n.bucketList() {
+			if p := b.pool; p.inspector.Enabled() {
+				all = append(all, blockers.Bucket{ID: b.ID, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Ask: p.inspector.AskBlockers, Watch: &p.blockers})
+			}
+		}
+		return all
+	}
+	n.blockers = &blockers.Monitor{Buckets: inspected, Sessions: n.sessions, CallAll: n.fleet.CallAll, Log: n.log.Logger}
+	n.fleet.Handle(blockers.AnswersTopic, n.blockers.ServeAnswers)
+	n.fleet.Handle(blockers.CensusTopic, n.blockers.ServeCensus)
+}

@@ -1,0 +1,47 @@
+package node_test
+
+import (
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/analysis/storedcode"
+	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds"
+)
+
+func TestUnreadCodeIsAwaitedOnlyAfterAnUnknownSavepoint(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		lookupTime time.Duration
+		continues  bool
+	}{
+		"late lookup": {time.Second, true},
+		"hung lookup": {time.Hour, false},
+	} {
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
+			c := newInspectedClient(t, tds.V71)
+			c.runThenShare(t, true, implicitOn, "EXEC built 1")
+			run(t, c.Client, "DELETE stock")
+			catalog := c.node.server.SetCatalogFault(sandbox.CatalogFault{Block: true})
+			defer catalog.Release()
+			defer time.AfterFunc(test.lookupTime, catalog.Release).Stop()
+
+			began := time.Now()
+			run(t, c.Client, "EXEC may_begin")
+			if waited := time.Since(began); waited != 0 {
+				t.Errorf("a call without an error waited for %s", waited)
+			}
+			r, err := c.Query("EXEC sells")
+			if errs := r.Errors(); err != nil || len(errs) == 0 || errs[0].Number != 6401 {
+				t.Fatalf("the request returned %v, %v", errs, err)
+			}
+			if waited := time.Since(began); waited < time.Second || waited > storedcode.MaxWait {
+				t.Errorf("error 6401 arrived after %s", waited)
+			}
+			if _, err = c.Query("COMMIT"); (err == nil) != test.continues {
+				t.Errorf("the commit returned %v", err)
+			}
+		}))
+	}
+}

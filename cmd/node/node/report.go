@@ -1,0 +1,115 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/admin/console"
+	"sluice.internal/sluice.git/admin/report"
+	"sluice.internal/sluice.git/admin/status"
+	"sluice.internal/sluice.git/configs"
+)
+
+// reportTopic is the topic of the calls between nodes for the readiness report. The reply has its
+// own version, report.PartVersion.
+const reportTopic = "report/1"
+
+type reportRequest struct {
+	Caller console.Caller `json:"caller"`
+	Query  report.Query   `json:"query"`
+}
+
+// report collects the readiness report from this node or from all nodes.
+func (n *Node) report(ctx context.Context, who, role string, q report.Query) report.Report {
+	if q.Local {
+		return report.Build([]report.Part{n.observations(q)}, time.Now())
+	}
+	payload, _ := json.Marshal(reportRequest{console.NewCaller(n.config().Admin, who, role), q}) // encoding plain values cannot fail
+	var parts []report.Part
+	for _, r := range n.fleet.CallAll(ctx, reportTopic, payload) {
+		var part report.Part
+		if r.Err == nil {
+			r.Err = json.Unmarshal(r.Reply, &part)
+		}
+		if r.Err != nil {
+			part = report.Part{Error: r.Err.Error()}
+		}
+		part.Node = r.Node
+		parts = append(parts, part)
+	}
+	return report.Build(parts, time.Now())
+}
+
+func (n *Node) serveReport(_ context.Context, _ string, payload []byte) ([]byte, error) {
+	var r reportRequest
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, fmt.Errorf("invalid report request: %w", err)
+	}
+	role := configs.RoleStats
+	if r.Query.Reset {
+		role = configs.RoleOperator
+	}
+	if !r.Caller.Has(n.config().Admin, role) {
+		return nil, fmt.Errorf("permission denied: the user or token does not have the role %s on this node", role)
+	}
+	return json.Marshal(n.observations(r.Query))
+}
+
+// observations returns this node's part of the report.
+func (n *Node) observations(q report.Query) report.Part {
+	cfg := n.config()
+	part := report.Part{
+		Version: report.PartVersion, Node: n.sessions.Node, OmitsFleet: q.Local && !n.fleet.Alone(),
+		SharesDatabases: cfg.Pool.ShareDatabases,
+		IgnoresHostName: !cfg.Pool.MatchHostName && !cfg.DetectsHostName(),
+	}
+	if cfg.Pool.Procedures == configs.ProceduresRead {
+		part.CodeChecks = cfg.Pool.CodeChecksPerSecond
+	}
+	sessionClients := n.status.SessionClients()
+	for _, rb := range n.bucketList() {
+		b, ok := cfg.Bucket(rb.ID)
+		if !ok || q.Bucket != "" && !strings.EqualFold(q.Bucket, b.ID) {
+			continue
+		}
+		if q.Reset {
+			rb.pool.observed.Reset()
+			rb.pool.measured.Reset()
+		}
+		rb.sampleUse(time.Now())
+		g, o := &rb.metrics.Governor.Gauges, reportSettings(cfg, b)
+		o.MaxConnections = int(g.Limit.Load())
+		o.ResetCheckFailed = g.Reset().Failed
+		o.Waiting = rb.waitingForLimit(time.Now())
+		o.SessionClients = sessionClients[rb.ID]
+		o.Snapshot, o.Measured = rb.pool.observed.Snapshot(), rb.pool.measured.Use()
+		o.LoginTime = rb.metrics.Logins.Total()
+		o.Unobserved = max(int(g.InUse())-o.Connections, 0)
+		o.SearchedCode = rb.pool.code.HasSearched()
+		unreadable, total := rb.pool.code.UnreadableModules(status.MaxUnreadable)
+		o.Unreadable = report.Unreadable{Modules: status.UnreadableNames(unreadable), Total: total}
+		for _, c := range rb.pool.code.LoginCallers() {
+			if status.LimitsSharing(c, cfg) && len(o.Callers) < report.MaxCallers {
+				o.Callers = append(o.Callers, report.Caller{Function: c.Function(), Database: c.Database, Module: c.Module})
+			}
+		}
+		part.Buckets = append(part.Buckets, o)
+	}
+	return part
+}
+
+// reportSettings returns the part of an observation that comes from the configuration.
+func reportSettings(c *configs.Config, b configs.EffectiveBucket) report.Observation {
+	o := report.Observation{ID: b.ID, Pooling: string(b.Pooling), HasLogin: b.HasLogin(), MinIdle: b.MinIdle, Reserve: b.ReserveConnections}
+	o.InspectTransactions = b.InspectTransactions
+	for _, r := range c.Routes {
+		if r.Pooling != "" && r.AppliesTo(b.ID) {
+			o.ObservedRoutes = o.ObservedRoutes || r.Pooling == configs.PoolingObserve
+			o.TransactionRoutes = o.TransactionRoutes || r.Pooling == configs.PoolingTransaction
+		}
+	}
+	return o
+}

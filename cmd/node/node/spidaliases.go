@@ -1,0 +1,21 @@
+package node
+
+import "sluice.internal/sluice.git/cluster/spidblocks"
+
+// attachAliases connects the leases of aliases for @@SPID to the fleet.
+func attachAliases(n *Node) {
+	l := &n.aliases
+	l.Self = n.fleet.Self()
+	l.CallAll = n.fleet.CallAll
+	l.Log = n.log.Logger
+	if !n.fleet.Alone() {
+		l.Store = n.fleet.Register(spidblocks.Register)
+	}
+	n.fleet.HandlePublic(spidblocks.Topic, l.Serve)
+}
+
+// joins is called before the node joins or rejoins the ledger. The fleet may have changed anything in its absence.
+func (n *Node) joins() {
+	n.pauses.Invalidate()
+	n.aliases.Pool.Wake()
+}

@@ -1,0 +1,51 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"sluice.internal/sluice.git/cluster/directorycopy"
+	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing"
+	"sluice.internal/sluice.git/routing/directory"
+)
+
+// refusalTimeout limits how long a starting node waits to learn what the other nodes have refused.
+const refusalTimeout = 2 * time.Second
+
+// startRouting completes the routing with what the node has saved, and what the other nodes know.
+func (n *Node) startRouting() error {
+	var others routing.Fleet
+	if !n.fleet.Alone() {
+		others.Ask = n.askForRefusals
+		others.Fetch = func(ctx context.Context, own directory.Offer) (*directory.Copy, error) {
+			return directorycopy.Fetch(ctx, n.fleet, own)
+		}
+	}
+	if err := n.routing.Join(n.runCtx, others.Fetch); err != nil {
+		return err
+	}
+	if n.takesOver {
+		n.routing.SettleUpgrade()
+		return nil
+	}
+	refusedFiles, err := n.routing.Settle(n.runCtx, others, func(c *configs.Config) { n.apply(c, n.keytabs) })
+	if refusedFiles {
+		redirects, _ := n.routing.Redirects()
+		n.status.ReloadRefused.Store(true)
+		n.status.ReloadUnconfirmed.Store(len(redirects) > 0)
+	}
+	return err
+}
+
+func (n *Node) askForRefusals(ctx context.Context, request []byte) (replies [][]byte) {
+	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
+	defer cancel()
+	for _, r := range fleet.AskOthers(ctx, n.fleet.CallAll, routing.RefusalTopic, request) {
+		if r.Err == nil {
+			replies = append(replies, r.Reply)
+		}
+	}
+	return replies
+}

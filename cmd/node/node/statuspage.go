@@ -1,0 +1,71 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"sluice.internal/sluice.git/admin/console"
+	"sluice.internal/sluice.git/admin/status"
+	"sluice.internal/sluice.git/configs"
+)
+
+// pageTopic is the topic of the calls between nodes for the status page. It includes the
+// version of their JSON format.
+const pageTopic = "page/1"
+
+const (
+	pageResponseTimeout = 5 * time.Second // timeout for another node's response
+	pageInspectTimeout  = time.Second     // timeout for a node's queries to its actors and the ledger
+)
+
+type pageRequest struct {
+	Caller console.Caller `json:"caller"`
+	Search *status.Search `json:"search,omitempty"` // nil requests the summary
+}
+
+// askNodes yields each node's summary or search result as it arrives.
+func (n *Node) askNodes(ctx context.Context, who, role string, search *status.Search) iter.Seq[status.NodeAnswer] {
+	return func(yield func(status.NodeAnswer) bool) {
+		ctx, cancel := context.WithTimeout(ctx, pageResponseTimeout)
+		defer cancel()
+		payload, _ := json.Marshal(pageRequest{console.NewCaller(n.config().Admin, who, role), search}) // encoding plain values cannot fail
+		for r := range n.fleet.CallEach(ctx, pageTopic, payload) {
+			a := status.NodeAnswer{Node: r.Node, Process: string(r.Process)}
+			switch {
+			case r.Err != nil:
+				a.Error = r.Err.Error()
+			case !json.Valid(r.Reply):
+				a.Error = "invalid response"
+			default:
+				a.Data = r.Reply
+			}
+			if !yield(a) {
+				return
+			}
+		}
+	}
+}
+
+func (n *Node) servePage(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var r pageRequest
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, fmt.Errorf("invalid status page request: %w", err)
+	}
+	if !r.Caller.Has(n.config().Admin, configs.RoleStats) {
+		return nil, errors.New("permission denied: the user or token does not have the role stats on this node")
+	}
+	// The overview is cached for all viewers, so a viewer who disconnects must not cancel it.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pageInspectTimeout)
+	defer cancel()
+	if r.Search == nil {
+		return json.Marshal(n.status.Summary(ctx))
+	}
+	if err := r.Search.Check(); err != nil {
+		return nil, err
+	}
+	return json.Marshal(n.status.Search(ctx, *r.Search))
+}

@@ -1,0 +1,109 @@
+package directory
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/microsoft/go-mssqldb/msdsn"
+
+	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/platform/rds"
+)
+
+// connectionSettings parses the directory's connection string. Unlike the driver, it encrypts everything and validates
+// the certificate by default, as for a bucket.
+func connectionSettings(c *configs.Config) (msdsn.Config, error) {
+	s, err := parseConnectionString(c.Directory.ConnectionString)
+	if err != nil || !needsValidation(s) {
+		return s, err
+	}
+	if s.Encryption == msdsn.EncryptionOff { // the driver would send the password in clear text if the server declined TLS
+		s.Encryption = msdsn.EncryptionRequired
+	}
+	if s.TLSConfig.VerifyPeerCertificate != nil || s.TLSConfig.VerifyConnection != nil { // the string names the certificate
+		return s, nil
+	}
+	if s.TLSConfig.RootCAs == nil && c.BackendTLS.CAFile != "" {
+		if s.TLSConfig.RootCAs, err = systemRootsWith(c.BackendTLS.CAFile); err != nil {
+			return s, fmt.Errorf("backend_tls.ca_file: %w", err)
+		}
+	}
+	s.TLSConfig.InsecureSkipVerify = false
+	if s.FailOverPartner != "" && !s.HostInCertificateProvided { // the driver expects the first server's name from both
+		partner, _, _ := strings.Cut(s.FailOverPartner, `\`)
+		backend.AcceptNames(s.TLSConfig, s.Host, partner)
+	}
+	return s, nil
+}
+
+// needsValidation reports whether a connection string leads to another machine, and makes no explicit exception.
+func needsValidation(s msdsn.Config) bool {
+	_, hasTrust := s.Parameters[msdsn.TrustServerCertificate]
+	partner, _, _ := strings.Cut(s.FailOverPartner, `\`)
+	onLoopback := configs.IsLoopback(s.Host) && (partner == "" || configs.IsLoopback(partner))
+	return !onLoopback && s.Encryption != msdsn.EncryptionDisabled && !(hasTrust && s.TrustServerCertificate)
+}
+
+// systemRootsWith returns the system's CAs and those of a file. The file is for the buckets, and the catalog may be on
+// another kind of server.
+func systemRootsWith(path string) (*x509.CertPool, error) {
+	certificates, err := configs.LoadCertificates(path)
+	if err != nil {
+		return nil, err
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}
+
+// explainTLS adds the remedies to an error of the catalog server's encryption. It returns nil for any other error.
+// The driver's errors have only a text.
+func explainTLS(host string, err error) error {
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		err = rejected // without the advice for buckets
+	}
+	switch {
+	case err == nil:
+	case strings.Contains(err.Error(), "failed to verify certificate"):
+		authority := "set backend_tls.ca_file to the CA that issued it"
+		if hint := rds.CertificateHint(host, err); hint != "" {
+			authority += " (" + hint + ")"
+		}
+		return fmt.Errorf("%w; to validate the certificate, %s, and add HostNameInCertificate to directory.connection_string if it has another name; "+
+			"or skip the validation by adding TrustServerCertificate=true to that string", err, authority)
+	case errors.Is(err, backend.ErrNoEncryption), strings.Contains(err.Error(), "server does not support encryption"):
+		return errors.New("the server does not support encryption; enable TLS on it, or add Encrypt=disable to directory.connection_string, which sends the password unencrypted")
+	}
+	return nil
+}
+
+// CheckCertificate fails if the catalog's server responds, but its encryption is not accepted. It sends no login.
+func CheckCertificate(ctx context.Context, c *configs.Config) error {
+	if c.Directory.Query == "" {
+		return nil
+	}
+	s, err := connectionSettings(c)
+	if err != nil || !needsValidation(s) {
+		return err
+	}
+	t := catalogServer(s)
+	for _, address := range t.Addresses() {
+		w, err := backend.Open(ctx, t, address, false)
+		if err == nil {
+			w.Close()
+		} else if err = explainTLS(s.Host, err); err != nil {
+			return sourceError(c.Directory, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package routing
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/platform/statedir"
+	"sluice.internal/sluice.git/routing/directory"
+)
+
+// This file keeps a restart from applying a change that a reload has refused. A node saves its refusal, and a starting
+// node also asks the others for theirs, because it may have a new disk.
+
+// RefusalTopic is the topic of those calls. It includes the version of their format.
+const RefusalTopic = "routing.refusal.v1"
+
+// Fleet is how a starting node reaches the others.
+type Fleet struct {
+	// Ask returns the replies of the nodes that respond to RefusalTopic.
+	Ask func(ctx context.Context, request []byte) [][]byte
+	// Fetch returns another node's mapping, or nil.
+	Fetch func(context.Context, directory.Offer) (*directory.Copy, error)
+}
+
+func refusalPath(c *configs.Config) string { return statedir.Shared(c, ".refusal").Path }
+
+// loadRefusal reads what the node had refused before it started. It must precede the first Commit of the directory.
+func (l *Live) loadRefusal(c *configs.Config) {
+	if c.StateDir() == "" {
+		return
+	}
+	var r refusalRecord
+	found, err := loadJSON(refusalPath(c), &r)
+	if found && r.Version != refusalVersion {
+		err = fmt.Errorf("its format version is %d, and the latest known is %d", r.Version, refusalVersion)
+	}
+	if err != nil {
+		l.o.Log.Warn("saved refusal cannot be used; a change that a reload has refused may now apply", "file", refusalPath(c), "err", err)
+		return
+	}
+	l.refusal.Store(&r)
+	if slices.ContainsFunc(r.changes(), func(r Redirect) bool { return r.Name != "" }) {
+		l.lastGood = directory.Saved(c)
+	}
+}
+
+// saveRefusal brings the saved refusal up to date. The caller must have locked updating.
+func (l *Live) saveRefusal() {
+	g, c := l.guard.Load(), l.Table().Router.Config()
+	r := refusalRecord{Files: g.refusedFiles, Mapping: g.refusedMapping, Fallbacks: g.refusedFallbacks, Applied: inEffectIn(l.Table(), g.applied)}
+	if len(r.changes()) > 0 {
+		r.Accepted = acceptedRoutingOf(c)
+	}
+	var content any
+	if len(r.changes())+len(r.Applied) > 0 {
+		r.Version, content = refusalVersion, &r
+	} else {
+		r = refusalRecord{}
+	}
+	if before := l.refusal.Swap(&r); c.StateDir() == "" || l.o.Replaced != nil && l.o.Replaced() || !l.refusalUnsaved && reflect.DeepEqual(before, &r) {
+		return
+	}
+	err := saveJSON(refusalPath(c), content)
+	if err != nil && !l.refusalUnsaved {
+		l.o.Log.Error("failed to save the outcome of a reload in limits.state_dir; a restart could apply a refused change", "err", err)
+	}
+	l.refusalUnsaved = err != nil
+}
+
+// ServeRefusal handles RefusalTopic. The request lists the changes that the caller has refused.
+func (l *Live) ServeRefusal(_ context.Context, _ string, request []byte) ([]byte, error) {
+	var theirs []Redirect
+	if err := json.Unmarshal(request, &theirs); err != nil {
+		return nil, err
+	}
+	r := *l.refusal.Load()
+	if l.settled.Load() { // until then, the table may have refused changes
+		r.Applied = append(inEffectIn(l.Table(), theirs), r.Applied...)
+	}
+	return json.Marshal(r)
+}
+
+// Settle completes the start of a node. It takes the changes out of the table that this node or another has refused,
+// and fails if that is impossible. If it has changed the table, it calls use, which must Publish. refusedFiles means
+// that the running configuration now differs from the files. Call Settle after Join, and before the node serves clients.
+func (l *Live) Settle(ctx context.Context, f Fleet, use func(*configs.Config)) (refusedFiles bool, _ error) {
+	l.Lock()
+	defer l.Unlock()
+	t := l.Table()
+	r := l.findRefusal(ctx, f)
+	next := t
+	if len(r.changes()) > 0 {
+		var err error
+		if next, err = r.undo(t, sync.OnceValue(func() *directory.State { return l.lastGoodMapping(ctx, f) })); err != nil {
+			return false, err
+		}
+		for _, line := range DescribeRedirects("", r.changes()) {
+			l.o.Log.Error("starting without a change that a reload has refused; correct it or confirm it, and reload", "change", line)
+		}
+	}
+	l.finishStart(r, next)
+	if next != t {
+		use(next.Router.Config())
+	}
+	return len(r.Files)+len(r.Fallbacks) > 0, nil
+}
+
+// SettleUpgrade replaces Settle in the new process of an upgrade, whose files the old process has accepted.
+func (l *Live) SettleUpgrade() {
+	l.Lock()
+	defer l.Unlock()
+	l.finishStart(refusalRecord{}, l.Table())
+}
+
+func (l *Live) finishStart(r refusalRecord, t *Table) {
+	if l.lastGood != nil || t.Directory != l.Table().Directory { // with lastGood, Open has not committed
+		t.Directory.Commit(nil, l.o.Log)
+	}
+	l.lastGood = nil
+	l.table.Store(t)
+	g := *l.guard.Load()
+	g.refusedFiles = r.Files
+	g.refusedMapping = r.Mapping
+	g.refusedFallbacks = r.Fallbacks
+	g.applied = inEffectIn(t, l.refusal.Load().Applied)
+	l.guard.Store(&g)
+	l.saveRefusal()
+	l.settled.Store(true)
+}
+
+// findRefusal returns the refused changes that the table has. Those of a running node come first, because its accepted
+// routing is the most recent.
+func (l *Live) findRefusal(ctx context.Context, f Fleet) (found refusalRecord) {
+	own := *l.refusal.Load()
+	var all []refusalRecord
+	applied := own.Applied
+	if f.Ask != nil {
+		request, _ := json.Marshal(own.changes()) // this type always marshals
+		for _, reply := range f.Ask(ctx, request) {
+			var r refusalRecord
+			if json.Unmarshal(reply, &r) == nil {
+				all, applied = append(all, r), slices.Concat(applied, r.Applied)
+			}
+		}
+	}
+	for _, r := range append(all, own) {
+		r = r.stillRefused(l.Table(), slices.Concat(applied, found.changes()))
+		if len(found.changes()) == 0 {
+			found.Accepted = r.Accepted
+		}
+		found.Files, found.Mapping = append(found.Files, r.Files...), append(found.Mapping, r.Mapping...)
+		found.Fallbacks = append(found.Fallbacks, r.Fallbacks...)
+	}
+	return found
+}
+
+// lastGoodMapping returns the directory as it was before the refused change, or nil.
+func (l *Live) lastGoodMapping(ctx context.Context, f Fleet) *directory.State {
+	c := l.Table().Router.Config()
+	if l.lastGood != nil || f.Fetch == nil || !c.Directory.Enabled() {
+		return l.lastGood
+	}
+	peer, err := f.Fetch(ctx, l.Table().Directory.Offer())
+	if err != nil {
+		l.o.Log.Warn("failed to copy the directory from another node", "err", err)
+	}
+	return directory.Copied(c, peer)
+}

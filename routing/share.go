@@ -1,0 +1,66 @@
+package routing
+
+import (
+	"context"
+	"time"
+	"weak"
+
+	"sluice.internal/sluice.git/routing/directory"
+)
+
+// Store reads and writes one value that the nodes of a fleet share.
+type Store interface {
+	Load(ctx context.Context) ([]byte, error)
+	// Swap stores next if the stored value equals old, and otherwise returns false.
+	Swap(ctx context.Context, old, next []byte) (bool, error)
+}
+
+const storeTimeout = 2 * time.Second
+
+// shareNames keeps the fleet's copy of the directory current until ctx ends.
+func (l *Live) shareNames(ctx context.Context) {
+	var shared weak.Pointer[directory.Mapping]
+	for failing := false; ; {
+		s := l.Table().Directory
+		if s != nil && s.Err == nil {
+			stored, err := storeNames(ctx, l.o.Names, s, s.Mapping != shared.Value(), time.Now())
+			if stored {
+				shared = weak.Make(s.Mapping)
+			}
+			if err != nil && !failing && ctx.Err() == nil {
+				l.o.Log.Warn("failed to store the directory's names in Redis; new nodes may not detect removed names", "err", err)
+			}
+			failing = err != nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(s.ShareInterval()):
+		}
+	}
+}
+
+// storeNames writes the names if they have changed, or if the store has lost them. It reports
+// whether the store now has the changed names.
+func storeNames(ctx context.Context, store Store, s *directory.State, changed bool, now time.Time) (bool, error) {
+	old, err := load(ctx, store)
+	if err != nil || len(old) > 0 && !changed {
+		return false, err
+	}
+	next, current, err := s.Replacement(old, now)
+	if err != nil || next == nil {
+		return current, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return store.Swap(ctx, old, next)
+}
+
+func load(ctx context.Context, store Store) ([]byte, error) {
+	if store == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return store.Load(ctx)
+}
