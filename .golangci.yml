@@ -3,7 +3,6 @@ version: "2"
 linters:
   default: none
   enable:
-    - depguard
     - errcheck
     - errorlint
     - forbidigo
@@ -44,58 +43,6 @@ linters:
     # The direction of dependence: cmd -> session -> bucket -> queue, backend ->
     # actor, tds, limits. deps_test.go checks it through indirect imports too;
     # here an editor shows it while the import is typed.
-    depguard:
-      rules:
-        tds:
-          list-mode: strict
-          files: ["**/tds/**", "!$test"]
-          allow: [$gostd, sluice.internal/sluice.git/tds]
-        actor:
-          list-mode: strict
-          files: ["**/actors/actor/**", "!$test"]
-          allow: [$gostd]
-        configs:
-          list-mode: lax
-          files: ["**/configs/**", "!$test"]
-          allow: [sluice.internal/sluice.git/configs/certfile]
-          deny:
-            - pkg: sluice.internal/sluice.git/
-              desc: configs depends on nothing else of this module
-        gossip:
-          files: ["**/gossip/**", "!$test"]
-          deny:
-            - pkg: sluice.internal/sluice.git/actors
-              desc: gossip depends on nothing else of this module
-            - pkg: sluice.internal/sluice.git/tds
-              desc: gossip depends on nothing else of this module
-            - pkg: sluice.internal/sluice.git/limits
-              desc: gossip depends on nothing else of this module
-            - pkg: sluice.internal/sluice.git/configs
-              desc: gossip depends on nothing else of this module
-        actors:
-          files: ["**/actors/**", "!$test"]
-          deny:
-            - pkg: sluice.internal/sluice.git/cmd
-              desc: cmd imports actors, not the other way round
-            - pkg: sluice.internal/sluice.git/configs
-              desc: cmd hands settings to actors as their own types
-        queue-backend:
-          files: ["**/actors/queue/**", "**/backend/**", "!$test"]
-          deny:
-            - pkg: sluice.internal/sluice.git/actors/session
-              desc: session -> bucket -> queue, backend
-            - pkg: sluice.internal/sluice.git/actors/bucket
-              desc: session -> bucket -> queue, backend
-        bucket:
-          files: ["**/actors/bucket/**", "!$test"]
-          deny:
-            - pkg: sluice.internal/sluice.git/actors/session
-              desc: session -> bucket -> queue, backend
-        sandbox-users:
-          files: ["**/*.go", "!**/cmd/**", "!**/sandbox/**", "!**/scripts/rig/**", "!**/scripts/internal/scripted/**", "!**/scripts/mission/**", "!**/scripts/overload/**", "!**/scripts/tenants/**", "!$test"]
-          deny:
-            - pkg: sluice.internal/sluice.git/sandbox
-              desc: the sandbox is for cmd, for tests, the rig, the mission benchmark, the overload test and the tenants scenario
 
   exclusions:
     generated: strict

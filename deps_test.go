@@ -36,9 +36,11 @@ var rules = []rule{
 	{folder: "actors/actor", only: []string{"actors/actor"}, stdOnly: true},
 	{folder: "configs", only: []string{"configs"}},
 	{folder: "gossip", only: []string{"gossip"}},
-	{folder: "actors", never: []string{"cmd", "sandbox", "configs"}},
+	{folder: "sandbox", only: []string{"sandbox", "internal", "tds"}},
+	{folder: "actors", never: []string{"configs"}},
+	{folder: "backend", never: []string{"configs"}},
+	{folder: "analysis", never: []string{"configs"}},
 	{folder: "actors/queue", never: []string{"actors/session", "actors/bucket", "backend"}},
-	{folder: "backend", never: []string{"actors/session", "actors/bucket", "actors/queue"}},
 	{folder: "actors/bucket", never: []string{"actors/session", "actors/keeper"}},
 	{folder: "actors/bucket/logins", never: []string{"actors/actor", "actors/queue"}},
 	{folder: "actors/session", never: []string{"actors/keeper"}},
@@ -69,8 +71,6 @@ var rules = []rule{
 	{folder: "analysis/prepared", only: []string{"tds", "internal/passed", "analysis/utf16word", "internal/sqlquote", "analysis/readonly", "analysis/statement", "analysis/prepared"}},
 	{folder: "internal/refusal", only: []string{"tds", "internal/refusal"}},
 	{folder: "analysis/storedcode", only: []string{"tds", "internal/passed", "analysis/utf16word", "internal/sqlquote", "analysis/readonly", "analysis/statement", "internal/retry", "analysis/storedcode", "internal/stats/roundtrip", "internal/loglimit", "internal/panics", "analysis/coderisk", "internal/wait", "internal/refusal"}},
-	{folder: "analysis/inspect", never: []string{"actors/session", "actors/bucket", "backend", "cmd", "sandbox", "configs"}},
-	{folder: "actors/bucket/catalogconn", never: []string{"actors/session", "cmd", "sandbox", "configs"}},
 	{folder: "analysis/statement", only: []string{"tds", "internal/passed", "analysis/utf16word", "internal/sqlquote", "analysis/readonly", "analysis/statement"}},
 	{folder: "actors/session/conversion", only: []string{"actors/session/conversion"}, stdOnly: true},
 	{folder: "analysis/blocking", only: []string{"analysis/blocking"}, stdOnly: true},
@@ -85,21 +85,19 @@ var rules = []rule{
 	{folder: "auth/kerberos", only: []string{"tds", "internal/passed", "auth/credential", "auth/kerberos"}},
 	{folder: "internal/netio/rawio", only: []string{"internal/netio/rawio"}, stdOnly: true},
 	{folder: "internal/stats/tenantstats", only: []string{"internal/stats/tenantstats"}, stdOnly: true},
-	{folder: "limits", never: []string{"actors", "cmd", "sandbox", "configs"}},
-	{folder: "sandbox", never: []string{"actors", "cmd", "configs"}},
-	{folder: "routing/directory", never: []string{"actors/session", "actors/bucket", "gossip", "limits", "cmd/node/node"}},
 	{folder: "auth/keytabs", only: []string{"internal/platform/fileaccess", "configs", "tds", "internal/passed", "auth/credential", "auth/kerberos"}},
-	{folder: "cmd/node/upgrade", never: []string{"cmd/node/node", "admin/web"}},
+	{folder: "routing/directory", never: []string{"actors/session", "actors/bucket", "gossip", "limits"}},
+	{folder: "cmd/node/node", never: []string{"cmd/node/cli"}},
+	{folder: "cmd/node/upgrade", never: []string{"cmd/node/cli", "cmd/node/node", "admin/web"}},
+	{folder: "admin/web", never: []string{"admin/console"}},
 	{folder: "admin/status", never: []string{"admin/telemetry", "admin/web", "admin/console"}},
-	{folder: "admin/telemetry", never: []string{"cmd/node/node", "admin/web", "admin/console"}},
-	{folder: "admin/web", never: []string{"cmd/node/node", "admin/console"}},
-	{folder: "admin/console", never: []string{"cmd/node/node", "admin/telemetry", "admin/web"}},
+	{folder: "admin/telemetry", never: []string{"admin/web", "admin/console"}},
+	{folder: "admin/console", never: []string{"admin/telemetry", "admin/web"}},
 }
 
 // importers maps a folder to the only folders that may import it directly.
 var importers = map[string][]string{
 	"sandbox":                     {"cmd", "sandbox", "scripts/rig", "scripts/internal/scripted", "scripts/mission", "scripts/overload", "scripts/tenants"},
-	"cmd":                         {"cmd"},
 	"internal/testing/testdriver": {"cmd/node/testing/nodetest"},
 	"internal/testing/testleak":   {"cmd/node/testing/nodetest"},
 	"internal/testing/testwait":   {"cmd/node/testing/nodetest", "internal/testing/realmtest"},
@@ -219,7 +217,7 @@ func (l rule) forbids(folder string) bool {
 	})
 }
 
-// documentedLayers returns the depth of each folder in the architecture page's diagram.
+// documentedLayers returns the depth of each top-level folder in the architecture page's diagram.
 func documentedLayers(t *testing.T) map[string]int {
 	t.Helper()
 	page, err := os.ReadFile("docs/dev/architecture.md")
@@ -244,24 +242,36 @@ func documentedLayers(t *testing.T) map[string]int {
 	return depths
 }
 
+func topFolder(folder string) string {
+	top, _, _ := strings.Cut(folder, "/")
+	return top
+}
+
 func TestLayers(t *testing.T) {
 	watchSources(t)
 	depths := documentedLayers(t)
-	depth := func(folder string) int {
-		for at := folder; at != "."; at = filepath.ToSlash(filepath.Dir(at)) {
-			if d, ok := depths[at]; ok {
-				return d
+	for path, p := range packages(t) {
+		from, ok := moduleFolder(path)
+		if !ok {
+			continue
+		}
+		if depths[topFolder(from)] == 0 {
+			t.Errorf("%s is in no layer", from)
+		}
+		for _, dep := range p.Imports {
+			to, ok := moduleFolder(dep)
+			if ok && topFolder(to) != topFolder(from) && depths[topFolder(to)] <= depths[topFolder(from)] {
+				t.Errorf("%s imports %s, which is not in a lower layer", from, to)
 			}
 		}
-		t.Fatalf("%s is in no layer", folder)
-		return 0
 	}
-	for path, p := range packages(t) {
-		for _, dep := range p.Imports {
-			from, _ := moduleFolder(path)
-			if to, ok := moduleFolder(dep); ok && depth(to) < depth(from) {
-				t.Errorf("%s imports %s, which is in a higher layer", from, to)
-			}
+}
+
+func TestEachLayerSaysWhatItMayImport(t *testing.T) {
+	for folder := range documentedLayers(t) {
+		doc, err := os.ReadFile(filepath.Join(folder, "doc.go"))
+		if err != nil || !strings.Contains(string(doc), "// It may import ") {
+			t.Errorf("%s/doc.go does not say what the folder may import (%v)", folder, err)
 		}
 	}
 }

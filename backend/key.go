@@ -1,5 +1,3 @@
-// Package backend opens, cleans and closes connections to SQL Server. A
-// bucket's governor decides when, and provides the goroutines.
 package backend
 
 import (

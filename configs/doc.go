@@ -12,6 +12,8 @@
 // docs/reference/configuration.md is written by [WriteReference]: the tables come from the
 // struct tags and from doc_meanings.go, the text between them from
 // doc_reference.md. After a change run go generate ./configs.
+//
+// It may import no other folder.
 package configs
 
 //go:generate sh -c "go run sluice.internal/sluice.git/cmd/node config-doc > ../docs/reference/configuration.md"

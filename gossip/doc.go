@@ -9,4 +9,6 @@
 // most once.
 //
 // Both carry opaque bytes. DESIGN.md lists sizes and limits.
+//
+// It may import no other folder.
 package gossip

@@ -13,4 +13,6 @@
 //
 // DESIGN.md defines the terms, the rules R1 to R20 that comments cite, and the limits
 // of the guarantee.
+//
+// It may import only tds. The fields of the ledger in Redis are in package redisledger.
 package limits

@@ -5,4 +5,6 @@
 //
 // Unlike a real server, it counts connections exactly enough to verify a proxy's limits (Stats,
 // Events), and it supports fault injection (SetFault).
+//
+// It may import internal and tds.
 package sandbox

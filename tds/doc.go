@@ -8,4 +8,6 @@
 // check every length, never panic, and return values that do not alias their
 // input unless they say so. Names are those of the specification; section
 // numbers refer to MS-TDS v20260617.
+//
+// It may import only the standard library.
 package tds
