@@ -122,7 +122,7 @@ func (b EffectiveBucket) Addr() string {
 func (c *Config) Effective(b Bucket) EffectiveBucket {
 	e := EffectiveBucket{
 		ID: b.ID, SlotsID: cmp.Or(b.FormerID, b.ID),
-		Databases: databases(b),
+		Databases: b.DistinctDatabases(),
 		Username:  b.Username, Password: b.Password, KeytabFile: b.KeytabFile,
 		MaxConnections:     b.MaxConnections,
 		MinIdle:            or(b.MinIdle, min(c.Pool.MinIdle, b.MaxConnections)),
@@ -205,8 +205,8 @@ func (c *Config) backendTLS(b Bucket) BackendTLS {
 	return t
 }
 
-// listedDatabases yields the names in Database and Databases.
-func (b Bucket) listedDatabases(yield func(string) bool) {
+// ListedDatabases yields the names in Database and Databases.
+func (b Bucket) ListedDatabases(yield func(string) bool) {
 	if b.Database != "" && !yield(b.Database) {
 		return
 	}
@@ -217,11 +217,11 @@ func (b Bucket) listedDatabases(yield func(string) bool) {
 	}
 }
 
-// databases returns the databases that a bucket lists, without duplicates.
-func databases(b Bucket) []string {
+// DistinctDatabases returns the databases that a bucket lists, without duplicates.
+func (b Bucket) DistinctDatabases() []string {
 	var names []string
 	seen := make(map[string]struct{}, len(b.Databases))
-	for name := range b.listedDatabases {
+	for name := range b.ListedDatabases {
 		if seen[FoldName(name)] = struct{}{}; len(seen) > len(names) {
 			names = append(names, name)
 		}

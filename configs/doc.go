@@ -1,5 +1,5 @@
 // Package configs holds the configuration of a node: its types, their defaults,
-// how they are read, and what makes them valid. [Router] applies the routing rules to a login.
+// how they are read, and what makes them valid.
 //
 // Values come from four sources, each overriding the one before: the defaults, the YAML files in
 // the order given, environment variables that begin with SLUICE_, and command-line flags. [Load]

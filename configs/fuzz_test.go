@@ -42,6 +42,8 @@ func FuzzLoad(f *testing.F) {
 			t.Fatalf("differs from itself: %+v", d)
 		}
 		_ = c.Dump()
-		c.routeLogin(Login{Database: string(data), ServerName: "b1"})
+		for _, r := range c.Routes {
+			_ = r.Matches(Login{Database: string(data), ServerName: "b1"})
+		}
 	})
 }

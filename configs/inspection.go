@@ -69,5 +69,5 @@ func (c *Config) inspectionWarnings() []string {
 				"give that user a backend_user other than the bucket's username", b.ID, user))
 		}
 	}
-	return abridge(w)
+	return Abridge(w)
 }

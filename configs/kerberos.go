@@ -80,5 +80,5 @@ func (c *Config) kerberosWarnings() []string {
 			w = append(w, fmt.Sprintf("bucket %s: Kerberos logins fail with backend_tls.mode %s; use required or verify-full", b.ID, mode))
 		}
 	}
-	return abridge(w)
+	return Abridge(w)
 }

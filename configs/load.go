@@ -81,7 +81,7 @@ func loadWith(files []file, env environment, flags *pflag.FlagSet, ps *problems)
 	if err := ps.err(); err != nil {
 		return nil, err
 	}
-	c.Warnings = slices.Concat(abridge(ps.warnings), warnings, c.findWarnings())
+	c.Warnings = slices.Concat(Abridge(ps.warnings), warnings, c.findWarnings())
 	return c, nil
 }
 

@@ -67,7 +67,7 @@ func TestLoadProofOfConceptFiles(t *testing.T) {
 	for _, part := range []string{
 		"redis.heartbeat_ttl is obsolete", "redis.password is not set", "limits.witnesses is not set",
 		"fallback.local_limit_divisor is obsolete", "fallback.enabled is obsolete",
-		"proxy.session_timeout closes", "database tenant_db is in 3 buckets",
+		"proxy.session_timeout closes",
 	} {
 		if !hasWarning(c, part) {
 			t.Errorf("no warning %q in\n%s", part, strings.Join(c.Warnings, "\n"))
@@ -353,15 +353,4 @@ func TestDetectsHostName(t *testing.T) {
 // load is like Load, but takes file contents and reads no environment file.
 func load(files []file, flags *pflag.FlagSet, ps *problems) (*Config, error) {
 	return loadWith(files, environment{}, flags, ps)
-}
-
-func TestSharedDatabaseIsNormalWithADirectoryOfLogins(t *testing.T) {
-	c := &Config{Buckets: []Bucket{{ID: "a", Databases: []string{"app"}}, {ID: "b", Databases: []string{"app"}}}}
-	c.Directory.File = "tenants.csv"
-	for key, want := range map[DirectoryKey]int{DirectoryByUser: 0, DirectoryByServerName: 0, DirectoryByDatabase: 1} {
-		c.Directory.Key = key
-		if got := NewRouter(c).sharedDatabaseWarnings(); len(got) != want {
-			t.Errorf("key %v: %q", key, got)
-		}
-	}
 }

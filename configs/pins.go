@@ -159,5 +159,5 @@ func (c *Config) poolingWarnings() []string {
 	for i, r := range c.Routes {
 		entry(indexPath("routes", i), cmp.Or(r.Pooling, own[FoldName(r.Bucket)]), r.Pins)
 	}
-	return abridge(w)
+	return Abridge(w)
 }

@@ -132,3 +132,11 @@ func (ps *problems) sort() {
 		return cmp.Or(cmp.Compare(rank[a.Source], rank[b.Source]), cmp.Compare(a.Line, b.Line))
 	})
 }
+
+// ErrorAt returns an [*Error] for the place where a key of c is set.
+func (c *Config) ErrorAt(key, description string) error {
+	from, _ := c.origins.find(key)
+	p := problemAt(from, "")
+	p.Want = description
+	return &Error{Problems: []Problem{p}}
+}

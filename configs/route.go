@@ -17,19 +17,27 @@ type Login struct {
 	UserAlias string
 }
 
-// appliesToAlias reports whether a user pattern should also be matched against a Windows account's
+// AppliesToAlias reports whether a user pattern should also be matched against a Windows account's
 // alias, DOMAIN\user. The pattern must contain a backslash. Otherwise the pattern corp*, meant for
 // SQL logins, would match every account of the domain CORP.
-func appliesToAlias(pattern, alias string) bool { return alias != "" && strings.Contains(pattern, `\`) }
+func AppliesToAlias(pattern, alias string) bool { return alias != "" && strings.Contains(pattern, `\`) }
 
-// usesLists reports whether logins are routed by the buckets' database lists and ids.
-func (c *Config) usesLists() bool {
+// UsesLists reports whether logins are routed by the buckets' database lists and ids.
+func (c *Config) UsesLists() bool {
 	return or(c.CombineRoutes, c.Directory.Enabled()) || !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Bucket != "" })
 }
 
 // onlyBucketTakesAll reports whether the only bucket gets all logins, as if it were default_bucket.
 func (c *Config) onlyBucketTakesAll() bool {
-	return len(c.Buckets) == 1 && c.DefaultBucket == "" && c.usesLists() && !c.Directory.Enabled()
+	return len(c.Buckets) == 1 && c.DefaultBucket == "" && c.UsesLists() && !c.Directory.Enabled()
+}
+
+// OnlyBucket returns the bucket that gets all logins because there is no other, or "".
+func (c *Config) OnlyBucket() string {
+	if !c.onlyBucketTakesAll() || c.leftoverBucket {
+		return ""
+	}
+	return c.Buckets[0].ID
 }
 
 // Follow prepares c to replace the old configuration in a reload.
@@ -51,7 +59,7 @@ func (c *Config) Follow(old *Config) {
 func (r Route) Matches(l Login) bool {
 	return matchOrUnset(r.ServerName, l.ServerName) &&
 		matchOrUnset(r.Database, l.Database) &&
-		(matchOrUnset(r.User, l.User) || appliesToAlias(r.User, l.UserAlias) && matchOrUnset(r.User, l.UserAlias)) &&
+		(matchOrUnset(r.User, l.User) || AppliesToAlias(r.User, l.UserAlias) && matchOrUnset(r.User, l.UserAlias)) &&
 		matchOrUnset(r.AppName, l.AppName) &&
 		(r.ReadOnly == nil || *r.ReadOnly == l.ReadOnly)
 }
@@ -72,12 +80,12 @@ func (r Route) catchesAll() bool {
 // matchOrUnset reports whether pattern is empty or matches s. Like SQL Server, it ignores trailing
 // spaces; otherwise a user could bypass a rule by appending one.
 func matchOrUnset(pattern, s string) bool {
-	return pattern == "" || matchPattern([]rune(normalizePattern(pattern)), []rune(normalizePattern(s)))
+	return pattern == "" || MatchPattern([]rune(NormalizePattern(pattern)), []rune(NormalizePattern(s)))
 }
 
-// matchPattern matches * and ? in time proportional to len(pattern)*len(s): it
+// MatchPattern matches * and ? in time proportional to len(pattern)*len(s): it
 // backtracks only to the last star.
-func matchPattern(pattern, s []rune) bool {
+func MatchPattern(pattern, s []rune) bool {
 	p, i := 0, 0
 	star, retry := -1, 0
 	for i < len(s) {
@@ -100,3 +108,6 @@ func matchPattern(pattern, s []rune) bool {
 	}
 	return p == len(pattern)
 }
+
+// NormalizePattern prepares a pattern or a name for MatchPattern.
+func NormalizePattern(s string) string { return strings.ToLower(strings.TrimRight(s, " ")) }

@@ -100,19 +100,14 @@ func (v *checker) timeouts() {
 	}
 }
 
-// timeoutWarnings warns about timeouts and user entries that can never take effect.
-func (c *Config) timeoutWarnings(r *Router) []string {
+// timeoutWarnings warns about timeouts that can never take effect.
+func (c *Config) timeoutWarnings() []string {
 	var w []string
-	for i, u := range c.Users {
-		if first := r.MatchUser(u.User); first >= 0 && first < i {
-			w = append(w, fmt.Sprintf("users[%d] (%s) is never reached: users[%d] matches first", i, u.User, first))
-		}
-	}
 	for _, b := range c.Buckets {
 		t := c.ClientTimeouts(-1, -1, b)
 		if t.Transaction > 0 && cmp.Or(t.IdleTransaction, t.Transaction) > t.Transaction {
 			w = append(w, fmt.Sprintf("bucket %s: idle_transaction_timeout has no effect, because transaction_timeout is shorter", b.ID))
 		}
 	}
-	return abridge(w)
+	return Abridge(w)
 }

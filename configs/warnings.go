@@ -3,7 +3,6 @@ package configs
 import (
 	"crypto/tls"
 	"fmt"
-	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -47,20 +46,16 @@ func (c *Config) findWarnings() []string {
 			break
 		}
 	}
-	router := NewRouter(c)
-	if description, found := router.describeStranded(func(Login) bool { return true }); found {
-		w = append(w, description)
-	}
 	w = append(w, c.poolingWarnings()...)
 	w = append(w, c.inspectionWarnings()...)
-	w = append(w, c.timeoutWarnings(router)...)
+	w = append(w, c.timeoutWarnings()...)
 	w = append(w, c.fairnessWarnings()...)
 	w = append(w, c.kerberosWarnings()...)
-	return slices.Concat(w, c.trustWarnings(), c.bucketWarnings(), router.sharedDatabaseWarnings())
+	return slices.Concat(w, c.trustWarnings(), c.bucketWarnings())
 }
 
-// abridge truncates a list of warnings of one kind.
-func abridge(warnings []string) []string {
+// Abridge truncates a list of warnings of one kind.
+func Abridge(warnings []string) []string {
 	if more := len(warnings) - maxShownEntries; more > 0 {
 		return append(warnings[:maxShownEntries:maxShownEntries], fmt.Sprintf("%d more warnings like the previous one are not shown", more))
 	}
@@ -88,30 +83,4 @@ func (c *Config) bucketWarnings() []string {
 		}
 	}
 	return w
-}
-
-// sharedDatabaseWarnings warns of databases that several buckets list. That is normal if a directory
-// routes by something other than the database.
-func (r *Router) sharedDatabaseWarnings() []string {
-	d := r.c.Directory
-	if !r.c.usesLists() || d.Enabled() && (d.Key == DirectoryByUser || d.Key == DirectoryByServerName) {
-		return nil
-	}
-	buckets := map[string][]string{}
-	for _, b := range r.c.Buckets {
-		for name := range b.listedDatabases {
-			if r.bucketByDatabase[FoldName(name)] != inSeveralBuckets {
-				continue
-			}
-			if key := strings.ToLower(name); !slices.Contains(buckets[key], b.ID) {
-				buckets[key] = append(buckets[key], b.ID)
-			}
-		}
-	}
-	var w []string
-	for _, name := range slices.Sorted(maps.Keys(buckets)) {
-		ids := buckets[name]
-		w = append(w, fmt.Sprintf("database %s is in %d buckets (%s): its logins are routed by server name, which must be a bucket's id", name, len(ids), strings.Join(ids[:min(3, len(ids))], ", ")))
-	}
-	return abridge(w)
 }

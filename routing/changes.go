@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // Changes describes how a reload would reroute existing names. A name is a database that a bucket
@@ -27,7 +28,7 @@ type Changes struct {
 const maxExamples = 3
 
 // precedence lists the routing steps, most specific first.
-var precedence = []configs.RoutedBy{configs.ByRoute, configs.ByDirectory, configs.ByDatabaseList, configs.ByServerName, configs.ByDefaultBucket, configs.ByOnlyBucket}
+var precedence = []rules.RoutedBy{rules.ByRoute, rules.ByDirectory, rules.ByDatabaseList, rules.ByServerName, rules.ByDefaultBucket, rules.ByOnlyBucket}
 
 // Compare counts the names that would go to a different server if the table next replaced old. A name
 // that next routes nowhere is not counted, because its logins are refused.
@@ -42,7 +43,7 @@ func Compare(old, next *Table) Changes {
 	// under the setting that routes it in the old table.
 	cfg := old.Router.Config()
 	typical := map[string]configs.Login{"": {}} // one sample login for each bucket of the new table
-	known := func(l configs.Login, by configs.RoutedBy) {
+	known := func(l configs.Login, by rules.RoutedBy) {
 		from, to := old.Resolve(l), next.Resolve(l)
 		typical[to.Bucket] = l
 		if from.By == by {
@@ -50,14 +51,14 @@ func Compare(old, next *Table) Changes {
 		}
 	}
 	for name, id := range old.Listed {
-		known(configs.Login{Database: name}, configs.ByDatabaseList)
-		if old.Resolve(configs.Login{Database: name}).By != configs.ByDatabaseList { // several buckets may list the database
-			known(configs.Login{Database: name, ServerName: id}, configs.ByServerName)
+		known(configs.Login{Database: name}, rules.ByDatabaseList)
+		if old.Resolve(configs.Login{Database: name}).By != rules.ByDatabaseList { // several buckets may list the database
+			known(configs.Login{Database: name, ServerName: id}, rules.ByServerName)
 		}
 	}
 	if old.Directory != nil {
 		for name := range affectedNames(old, next) {
-			known(WithName(configs.Login{}, cfg.Directory.Key, name), configs.ByDirectory)
+			known(WithName(configs.Login{}, cfg.Directory.Key, name), rules.ByDirectory)
 		}
 	}
 	for _, r := range cfg.Routes {
@@ -112,7 +113,7 @@ func (c *comparison) count(l configs.Login, from, to Destination) bool {
 	}
 	c.Moved++
 	lost := slices.Index(precedence, to.By) > slices.Index(precedence, from.By) ||
-		from.By == configs.ByRoute && !c.routes[sampleLogin(c.old.Router.Config().Routes[from.Route])]
+		from.By == rules.ByRoute && !c.routes[sampleLogin(c.old.Router.Config().Routes[from.Route])]
 	if lost && c.next.servers[from.Bucket] != to.Server {
 		c.FallBack++
 		if len(c.fallbacks) < maxRemembered {

@@ -1,5 +1,5 @@
 // Package routing determines which server a login reaches. A Table is a snapshot of the routing,
-// and Live keeps a node's table current. The rules and their precedence are in [configs.Router];
+// and Live keeps a node's table current. The rules and their precedence are in [rules.Router];
 // package directory adds those of the tenant directory.
 //
 // Several files list the conditions of a route. A new condition must be

@@ -9,6 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // A database that disappears from buckets[].databases is treated like a name that disappears from the
@@ -53,7 +54,7 @@ func (t *Table) keeping(previous map[string]string) *Table {
 			id = current
 		}
 		to := t.Resolve(configs.Login{Database: name})
-		if (to.By == configs.ByDefaultBucket || to.By == configs.ByOnlyBucket) && to.Server != t.servers[id] {
+		if (to.By == rules.ByDefaultBucket || to.By == rules.ByOnlyBucket) && to.Server != t.servers[id] {
 			kept[name] = id
 		}
 	}
@@ -74,7 +75,7 @@ func Succeed(old, next *Table, confirmed int) (*Table, Changes, error) {
 	}
 	previous := map[string]string{}
 	for name, id := range old.Listed {
-		if old.Resolve(configs.Login{Database: name}).By == configs.ByDatabaseList {
+		if old.Resolve(configs.Login{Database: name}).By == rules.ByDatabaseList {
 			previous[configs.FoldName(name)] = id
 		}
 	}

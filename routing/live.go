@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -37,7 +38,7 @@ type Live struct {
 	o             Options
 	table         atomic.Pointer[Table]
 	guard         atomic.Pointer[guardState] // written only with updating locked
-	startupRouter *configs.Router            // router for the configuration at startup
+	startupRouter *rules.Router              // router for the configuration at startup
 	joining       atomic.Bool                // the directory awaits Join
 	startErr      error                      // why Open found no mapping
 
@@ -168,7 +169,7 @@ func (l *Live) publish(r session.Routing) {
 	r.Route = func(login *tds.Login7) string { return t.Resolve(Login(login)).Bucket }
 	r.Placed = func(login *tds.Login7) bool {
 		now := t.Resolve(Login(login))
-		if now.By == configs.ByDirectory {
+		if now.By == rules.ByDirectory {
 			return true
 		}
 		was := l.startupRouter.Route(Login(login), nil).Bucket

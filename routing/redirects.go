@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // This file decides which changes are redirects. It does no I/O; guard.go applies its decisions.
@@ -259,19 +260,19 @@ func nameRedirects(old, next *Table, groups []ClientGroup) []Redirect {
 func (t *Table) decidingName(l configs.Login, d Destination) string {
 	c := t.Router.Config()
 	switch d.By {
-	case configs.ByRoute:
+	case rules.ByRoute:
 		r := sampleLogin(c.Routes[d.Route])
 		conditions := slices.DeleteFunc([]string{r.Database, r.User, r.ServerName, r.AppName}, func(s string) bool { return s == "" })
 		return cmp.Or(displayName(strings.Join(conditions, "/")), "routes")
-	case configs.ByDirectory:
+	case rules.ByDirectory:
 		name := c.Directory.Key.Of(l)
 		if _, found := t.Mapping().Lookup(name); !found {
 			name = l.UserAlias
 		}
 		return displayName(name)
-	case configs.ByDatabaseList:
+	case rules.ByDatabaseList:
 		return displayName(l.Database)
-	case configs.ByServerName:
+	case rules.ByServerName:
 		return displayName(l.ServerName)
 	}
 	return "default_bucket"

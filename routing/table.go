@@ -8,12 +8,13 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 	"sluice.internal/sluice.git/tds"
 )
 
 // Table is one configuration with one state of the directory. It is immutable and does no I/O.
 type Table struct {
-	Router    *configs.Router
+	Router    *rules.Router
 	Directory *directory.State // nil if there is none
 
 	servers   map[string]string // addresses in lower case, by bucket id
@@ -23,7 +24,7 @@ type Table struct {
 
 // NewTable indexes c, which must not change afterwards.
 func NewTable(c *configs.Config, d *directory.State) *Table {
-	t := &Table{Router: configs.NewRouter(c), Directory: d, servers: map[string]string{}}
+	t := &Table{Router: rules.NewRouter(c), Directory: d, servers: map[string]string{}}
 	for _, b := range c.EffectiveBuckets() {
 		t.servers[b.ID] = strings.ToLower(b.Addr())
 		t.loginWait = min(cmp.Or(t.loginWait, b.LoginWait), b.LoginWait)
@@ -47,7 +48,7 @@ func (t *Table) Mapping() *directory.Mapping {
 
 // Destination is where a login goes, and why.
 type Destination struct {
-	configs.Decision
+	rules.Decision
 	Server string // the bucket's configured address; "": the login is refused
 }
 

@@ -8,13 +8,14 @@ import (
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // This file finds routing rules that probably do not work as intended. It only warns, because a corrected rule
 // would move connected clients to another server.
 
 // DeadRoutes returns a warning for each route that cannot match.
-func DeadRoutes(r *configs.Router) (warnings []string) {
+func DeadRoutes(r *rules.Router) (warnings []string) {
 	routes := r.Config().Routes
 	for i, route := range routes {
 		if problem := serverNameProblem(route.ServerName); problem != "" {
@@ -27,7 +28,7 @@ func DeadRoutes(r *configs.Router) (warnings []string) {
 }
 
 // DeadEntries returns a warning for each entry of the directory that cannot match.
-func DeadEntries(r *configs.Router, m *directory.Mapping) (warnings []string) {
+func DeadEntries(r *rules.Router, m *directory.Mapping) (warnings []string) {
 	key := r.Config().Directory.Key
 	for name, bucket := range m.All {
 		name = directory.DisplayName(name)
@@ -40,7 +41,7 @@ func DeadEntries(r *configs.Router, m *directory.Mapping) (warnings []string) {
 		l := WithName(configs.Login{}, key, name)
 		d := r.Route(l, nil)
 		l.ReadOnly = true
-		if d.By == configs.ByRoute && !strings.EqualFold(d.Bucket, bucket) && r.Route(l, nil).By == configs.ByRoute {
+		if d.By == rules.ByRoute && !strings.EqualFold(d.Bucket, bucket) && r.Route(l, nil).By == rules.ByRoute {
 			warnings = append(warnings, fmt.Sprintf("the entry %q never matches, because routes[%d] sends its logins to bucket %q first", name, d.Route, d.Bucket))
 		}
 	}
@@ -74,7 +75,7 @@ func hasConditions(r configs.Route) bool {
 
 // shadowingRoute returns the index of an earlier route if earlier routes match all the logins of route i, and
 // otherwise -1. It tests sample logins with the shortest and the longest names that the patterns allow.
-func shadowingRoute(r *configs.Router, i int) (earlier int) {
+func shadowingRoute(r *rules.Router, i int) (earlier int) {
 	route := r.Config().Routes[i]
 	if strings.Contains(route.User, `\`) { // Windows accounts can still match by their alias
 		return -1
@@ -107,7 +108,7 @@ const maxNameLength = 128
 
 // AliasFallbacks returns a warning for each way in which a login with an unknown server name still
 // reaches a bucket. It considers only the databases that are routed by server name.
-func AliasFallbacks(r *configs.Router) (warnings []string) {
+func AliasFallbacks(r *rules.Router) (warnings []string) {
 	c := r.Config()
 	var scopes []configs.Route // the databases that are routed by server name
 	if c.Directory.Enabled() && c.Directory.Key == configs.DirectoryByServerName {
@@ -126,8 +127,8 @@ func AliasFallbacks(r *configs.Router) (warnings []string) {
 	for _, b := range c.Buckets {
 		databases = append(append(databases, b.Database), b.Databases...)
 	}
-	inScope, seen := configs.NewRouter(&configs.Config{Routes: scopes}), map[string]bool{}
-	var general configs.Decision // the decision for unlisted databases, which is reported only once
+	inScope, seen := rules.NewRouter(&configs.Config{Routes: scopes}), map[string]bool{}
+	var general rules.Decision // the decision for unlisted databases, which is reported only once
 	for _, name := range databases {
 		l := configs.Login{Database: name}
 		d := r.Route(l, nil)
@@ -145,13 +146,13 @@ func AliasFallbacks(r *configs.Router) (warnings []string) {
 	return warnings
 }
 
-func fallbackRemedy(d configs.Decision) string {
+func fallbackRemedy(d rules.Decision) string {
 	switch d.By {
-	case configs.ByRoute:
+	case rules.ByRoute:
 		return fmt.Sprintf("add a server_name to routes[%d]", d.Route)
-	case configs.ByDatabaseList:
+	case rules.ByDatabaseList:
 		return "remove the database from the bucket's list"
-	case configs.ByDefaultBucket:
+	case rules.ByDefaultBucket:
 		return "remove default_bucket"
 	default:
 		return "set combine_routes: false"

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 func TestServerHost(t *testing.T) {
@@ -46,7 +47,7 @@ func TestDeadRoutes(t *testing.T) {
 		"Windows accounts":     {routes: []route{{User: "corp*", Bucket: "b1"}, {User: `corp\ann`, Bucket: "b2"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			expectWarnings(t, DeadRoutes(configs.NewRouter(&configs.Config{Routes: tc.routes})), tc.want...)
+			expectWarnings(t, DeadRoutes(rules.NewRouter(&configs.Config{Routes: tc.routes})), tc.want...)
 		})
 	}
 }
@@ -96,6 +97,6 @@ func TestAliasFallbacks(t *testing.T) {
 			[]string{`bucket "b1" for database "master"`},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { expectWarnings(t, AliasFallbacks(configs.NewRouter(&tc.config)), tc.want...) })
+		t.Run(name, func(t *testing.T) { expectWarnings(t, AliasFallbacks(rules.NewRouter(&tc.config)), tc.want...) })
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // DirectoryHealth is the state of the tenant directory in /health.
@@ -52,14 +53,14 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 	login := routing.WithName(configs.Login{}, key, q.Name)
 	d := r.Router.Route(login, r.Directory.Lookup())
 	for i, route := range c.Routes {
-		if d.By == configs.ByRoute && i == d.Route || len(t.Rows) == maxConditional {
+		if d.By == rules.ByRoute && i == d.Route || len(t.Rows) == maxConditional {
 			break
 		}
 		// Test whether any login with this name could match the route. A pattern matches its own text,
 		// so the route's patterns serve as the login's other fields.
 		other := configs.Login{Database: route.Database, User: route.User, ServerName: route.ServerName, AppName: route.AppName, ReadOnly: route.ReadOnly != nil && *route.ReadOnly}
 		if route.Bucket != "" && route.Matches(routing.WithName(other, key, q.Name)) {
-			t.Add(string(key), q.Name, route.Bucket, string(configs.ByRoute), fmt.Sprintf("routes[%d], only if%s", i, conditions(route)))
+			t.Add(string(key), q.Name, route.Bucket, string(rules.ByRoute), fmt.Sprintf("routes[%d], only if%s", i, conditions(route)))
 		}
 	}
 	var bucket any
@@ -100,11 +101,11 @@ func conditions(r configs.Route) (text string) {
 	return text
 }
 
-func explainRoute(r *routing.Table, d configs.Decision, name string) string {
+func explainRoute(r *routing.Table, d rules.Decision, name string) string {
 	switch d.By {
-	case configs.ByRoute:
+	case rules.ByRoute:
 		return fmt.Sprintf("routes[%d]%s", d.Route, conditions(r.Router.Config().Routes[d.Route]))
-	case configs.ByDirectory:
+	case rules.ByDirectory:
 		text := r.Directory.Source + ", read " + r.Directory.Read.UTC().Format(time.RFC3339)
 		if id, _ := r.Directory.Mapping.Lookup(name); id == "" {
 			text += "; refused: the name has no bucket"
@@ -118,14 +119,14 @@ func explainRoute(r *routing.Table, d configs.Decision, name string) string {
 			text += "; the latest read failed, see SHOW HEALTH"
 		}
 		return text
-	case configs.ByDatabaseList:
+	case rules.ByDatabaseList:
 		if r.Keeps(name) {
 			return "no bucket lists the database any longer, see SHOW REMOVALS"
 		}
 		return "the bucket lists the database"
-	case configs.ByServerName:
+	case rules.ByServerName:
 		return "the server name is the bucket's id"
-	case configs.ByNothing:
+	case rules.ByNothing:
 		return "refused: nothing matches, and there is no default_bucket"
 	}
 	return "nothing else matches"

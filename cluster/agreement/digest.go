@@ -14,6 +14,7 @@ import (
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // Digest summarizes the routing settings that must be equal on all nodes. Apart from bucket ids it
@@ -144,7 +145,7 @@ func (s *snapshot) digest(buckets []configs.EffectiveBucket) Digest {
 	for name, id := range t.Listed {
 		// Skip a listed database if another rule decides where it goes. Asking the router also
 		// captures the effect of combine_routes.
-		if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == configs.ByDatabaseList {
+		if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == rules.ByDatabaseList {
 			lists += mix(hash(name, target(id)))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/limits"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // DetailTopic is the topic of the calls that return a detailed Digest, limited to the routing of the requested
@@ -152,7 +153,7 @@ func (s *snapshot) concerning(names []string) Digest {
 	// If a bucket is the fallback for unknown names, every name affects it.
 	all := len(names) == 0 || slices.ContainsFunc(s.table.Router.Fallbacks(""), inScope)
 	for name, id := range s.table.Listed {
-		if len(s.ledgerNames) > 1 && (all || inScope(id)) && s.table.Resolve(configs.Login{Database: name}).By == configs.ByDatabaseList {
+		if len(s.ledgerNames) > 1 && (all || inScope(id)) && s.table.Resolve(configs.Login{Database: name}).By == rules.ByDatabaseList {
 			lists += mix(hash(name, s.ledgerName(id)))
 		}
 	}

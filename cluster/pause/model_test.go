@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -48,7 +49,7 @@ type machine struct {
 type model struct {
 	*world
 	rng      *rand.Rand
-	router   *configs.Router
+	router   *rules.Router
 	reroutes func(name, bucket string) bool
 	machines []*machine
 	started  int
@@ -94,7 +95,7 @@ func newModel(t *testing.T, seed uint64, coverage map[string]int) *model {
 		c.Buckets = append(c.Buckets, configs.Bucket{ID: id, Host: id})
 	}
 	m := &model{
-		world: &world{t: t, limit: int(seed % 2)}, rng: rand.New(rand.NewPCG(seed, 1)), router: configs.NewRouter(c), reroutes: directory.Reroutes(c),
+		world: &world{t: t, limit: int(seed % 2)}, rng: rand.New(rand.NewPCG(seed, 1)), router: rules.NewRouter(c), reroutes: directory.Reroutes(c),
 		home:    map[string]string{"app0": "third", "app1": "old", "app2": "old", "app3": "new"},
 		copying: map[string]bool{}, copied: map[string]bool{}, coverage: coverage, history: []string{fmt.Sprint("seed ", seed)},
 	}

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // Each node remembers the bucket of each of a tenant's logins at PAUSE, and reports their current buckets at
@@ -84,7 +85,7 @@ func (p *Pauses) newOrigin(pause entry, logins []session.Client) origin {
 // localMoveProgress compares a tenant's routing at PAUSE with this node's current routing.
 func (p *Pauses) localMoveProgress(pause entry, connected []session.Client) (g moveProgress) {
 	o := p.origins.of(pause)
-	explain := func(who session.Client) configs.RoutedBy {
+	explain := func(who session.Client) rules.RoutedBy {
 		by, name := p.o.Explain(who)
 		if o.pendingRemovals[configs.FoldName(name)] {
 			g.RemovedBefore = name
@@ -108,19 +109,19 @@ func (p *Pauses) localMoveProgress(pause entry, connected []session.Client) (g m
 }
 
 // matchesName reports whether a routing rule depends on a name in the login.
-func matchesName(by configs.RoutedBy) bool {
-	return by != configs.ByDefaultBucket && by != configs.ByOnlyBucket && by != configs.ByNothing
+func matchesName(by rules.RoutedBy) bool {
+	return by != rules.ByDefaultBucket && by != rules.ByOnlyBucket && by != rules.ByNothing
 }
 
 // mustMoveWith reports whether a login must follow a tenant to its new bucket. As in Routing.Strands, a login need
 // not if it is routed by its read-only intent, or belongs to another database.
-func (p *Pauses) mustMoveWith(tenant session.Pause, who session.Client, by configs.RoutedBy) bool {
+func (p *Pauses) mustMoveWith(tenant session.Pause, who session.Client, by rules.RoutedBy) bool {
 	plain := who
 	plain.ReadOnly = false
 	switch {
 	case tenant.Kind != session.PauseDatabase:
 		plain.Database = ""
-	case who.Database == "" && by == configs.ByDirectory: // the tenant is the login's default database
+	case who.Database == "" && by == rules.ByDirectory: // the tenant is the login's default database
 	case configs.FoldName(who.Database) != configs.FoldName(tenant.Name):
 		return false
 	}

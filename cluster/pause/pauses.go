@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // Fleet is the part of *fleet.Fleet that Pauses uses.
@@ -55,7 +56,7 @@ type Options struct {
 	DirectoryUse func(bucket string) (key configs.DirectoryKey, used bool)
 	// Explain returns the kind of routing rule that chooses a login's bucket. If the login keeps that bucket only
 	// until an operator confirms a removal from the mapping, removed is the removed name.
-	Explain func(session.Client) (by configs.RoutedBy, removed string)
+	Explain func(session.Client) (by rules.RoutedBy, removed string)
 
 	journalLimit, pageLimit int // tests lower maxJournal and maxPage
 }

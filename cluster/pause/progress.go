@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // moveProgress is how far the routing of a paused tenant has changed. It is a node's reply to topicProgress,
@@ -24,10 +24,10 @@ type moveProgress struct {
 
 // loginPath represents all logins that had the bucket From at PAUSE, and have the bucket To now.
 type loginPath struct {
-	Login session.Client   `json:"login"` // an example
-	From  string           `json:"from"`  // equals To if the bucket at PAUSE is unknown
-	To    string           `json:"to"`
-	By    configs.RoutedBy `json:"by"`
+	Login session.Client `json:"login"` // an example
+	From  string         `json:"from"`  // equals To if the bucket at PAUSE is unknown
+	To    string         `json:"to"`
+	By    rules.RoutedBy `json:"by"`
 }
 
 func (l loginPath) String() string {
@@ -79,7 +79,7 @@ func (g moveProgress) routedByLogin(home session.Home) bool {
 }
 
 func (g moveProgress) usesDirectory() bool {
-	return slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.By == configs.ByDirectory })
+	return slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.By == rules.ByDirectory })
 }
 
 // checkRemovals returns an error if a move may be waiting for CONFIRM REMOVALS.
@@ -119,7 +119,7 @@ func (g moveProgress) checkNotSplit(r *session.Routing) error {
 func (g moveProgress) checkTarget(r *session.Routing, to string, nameArrived bool) error {
 	arrived := nameArrived || slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.reaches(r, to) && !l.reaches(r, l.From) })
 	for _, l := range g.Paths {
-		exception := l.By == configs.ByRoute && g.usesDirectory()
+		exception := l.By == rules.ByRoute && g.usesDirectory()
 		if mayStay := (arrived || exception) && l.reaches(r, l.From); !mayStay && !l.reaches(r, to) {
 			return fmt.Errorf("%v, not %s. Change the mapping, and run FLEET RELOAD", l, to)
 		}

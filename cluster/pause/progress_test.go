@@ -7,7 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
-	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 func pausedPair(t *testing.T) (a, b *testNode) {
@@ -43,8 +43,8 @@ func TestProgressOfASilentNode(t *testing.T) {
 }
 
 func TestLoginsOfDifferentNodesAreCompared(t *testing.T) {
-	path := func(from, to string) loginPath { return loginPath{From: from, To: to, By: configs.ByDirectory} }
-	replica := loginPath{From: "third", To: "third", By: configs.ByRoute}
+	path := func(from, to string) loginPath { return loginPath{From: from, To: to, By: rules.ByDirectory} }
+	replica := loginPath{From: "third", To: "third", By: rules.ByRoute}
 	for name, tc := range map[string]struct {
 		onA, onB loginPath
 		to, want string

@@ -11,8 +11,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/limits"
+	"sluice.internal/sluice.git/routing/rules"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -69,7 +69,7 @@ func (w *world) startOn(name string, disk *[]byte, route func(*tds.Login7) strin
 		Sessions: n.sessions, Fleet: n, Store: register{n, &w.pauses}, MovesStore: register{n, &w.moves}, Copy: memoryFile{w, disk},
 		Log: slog.New(slog.DiscardHandler), Vacate: func(string) {}, KeepVacant: func(string) {},
 		FindDatabase: func(name string) (bool, string) { return strings.HasPrefix(name, "app"), "app1" },
-		Explain:      func(session.Client) (configs.RoutedBy, string) { return configs.ByDatabaseList, n.removed },
+		Explain:      func(session.Client) (rules.RoutedBy, string) { return rules.ByDatabaseList, n.removed },
 		FindUser:     func(name string) (bool, string) { return name != "reprots", "reports" },
 	}); err != nil {
 		w.t.Fatal(err)

@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // Logins decides whether a login should wait while the directory is read again, because it may belong
 // to a new tenant. A Logins value is valid for only one configuration and one mapping.
 type Logins struct {
-	Router   *configs.Router
+	Router   *rules.Router
 	Mapping  *Mapping
 	Rereader *Rereader
 	Unlisted *Unlisted
@@ -21,9 +22,9 @@ type Logins struct {
 func (d Logins) unknownName(l configs.Login) (name string, refused bool) {
 	c, decision := d.Router.Config().Directory, d.Router.Route(l, d.Mapping.Lookup)
 	switch {
-	case decision.By == configs.ByRoute,
-		decision.By == configs.ByDirectory && decision.Bucket != "",
-		decision.By == configs.ByDatabaseList && c.Key == configs.DirectoryByDatabase:
+	case decision.By == rules.ByRoute,
+		decision.By == rules.ByDirectory && decision.Bucket != "",
+		decision.By == rules.ByDatabaseList && c.Key == configs.DirectoryByDatabase:
 		return "", false
 	}
 	return c.Key.Of(l), decision.Bucket == ""
@@ -68,7 +69,7 @@ func (d Logins) request(l configs.Login, mayMisroute bool) (wait func() bool) {
 	}
 	return d.Rereader.Request(mayMisroute, func(m *Mapping) bool {
 		now := d.Router.Route(l, m.Lookup)
-		return now.By == configs.ByDirectory && now.Bucket != ""
+		return now.By == rules.ByDirectory && now.Bucket != ""
 	})
 }
 
@@ -82,7 +83,7 @@ func (d Logins) Accepted(l configs.Login) {
 
 // BucketOf returns the bucket to which the directory sends a database, or "".
 func (d Logins) BucketOf(database string) string {
-	if decision := d.Router.Route(configs.Login{Database: database}, d.Mapping.Lookup); decision.By == configs.ByDirectory {
+	if decision := d.Router.Route(configs.Login{Database: database}, d.Mapping.Lookup); decision.By == rules.ByDirectory {
 		return decision.Bucket
 	}
 	return ""

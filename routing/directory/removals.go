@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // A name may be missing from the source because it was removed, or because the source is incomplete.
@@ -38,7 +39,7 @@ func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bo
 // If the name would reach no bucket, the result is false. If the given bucket is not configured, the name's logins
 // are currently refused, so every server counts as different.
 func Reroutes(c *configs.Config) func(name, bucket string) bool {
-	router, servers := configs.NewRouter(c), map[string]string{}
+	router, servers := rules.NewRouter(c), map[string]string{}
 	for _, b := range c.EffectiveBuckets() {
 		servers[configs.FoldName(b.ID)] = strings.ToLower(b.Addr())
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 func expectMissing(t *testing.T, m *Mapping, names ...string) {
@@ -106,7 +107,7 @@ func TestMissingNamesSurviveChangesOfTheConfiguration(t *testing.T) {
 	c.Buckets = c.Buckets[:2]
 	s = advance(t, s, c, "t0,b1\n")
 	for _, s := range []*State{s, advance(t, nil, c, "t0,b1\n")} {
-		if d := configs.NewRouter(c).Route(configs.Login{Database: "acme"}, s.Lookup()); d.Bucket != "" {
+		if d := rules.NewRouter(c).Route(configs.Login{Database: "acme"}, s.Lookup()); d.Bucket != "" {
 			t.Errorf("a name whose bucket was removed goes to %s", d.Bucket)
 		}
 	}

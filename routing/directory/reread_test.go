@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 const maxWait = 12 * time.Second
@@ -146,7 +147,7 @@ func testLogins(t *testing.T, r *Rereader, change func(*configs.Config)) Logins 
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Logins{configs.NewRouter(c), m, r, new(Unlisted)}
+	return Logins{rules.NewRouter(c), m, r, new(Unlisted)}
 }
 
 func TestWhichLoginsReread(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // ErrStale marks the error of a reload that applied the configuration, but kept the last good
@@ -204,7 +205,7 @@ func (s *State) WarningsSince(previous *State) (added []string) {
 }
 
 // Lookup returns the function that routing uses, or nil if there is no directory.
-func (s *State) Lookup() configs.DirectoryLookup {
+func (s *State) Lookup() rules.DirectoryLookup {
 	if s == nil {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/pause"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // attachPauses connects the node's pauses to its sessions and its fleet.
@@ -21,7 +22,7 @@ func (n *Node) attachPauses() error {
 		FindUser:       func(name string) (bool, string) { return n.routing.Table().FindUser(name) },
 		FindServerName: func(name string) (bool, string) { return n.routing.Table().FindServerName(name) },
 		DirectoryUse:   func(bucket string) (configs.DirectoryKey, bool) { return n.routing.Table().DirectoryUse(bucket) },
-		Explain:        func(who session.Client) (configs.RoutedBy, string) { return n.routing.Table().Explain(who) },
+		Explain:        func(who session.Client) (rules.RoutedBy, string) { return n.routing.Table().Explain(who) },
 	}
 	if n.fleet.Alone() {
 		o.Store = n.stateFile(name + ".pauses")

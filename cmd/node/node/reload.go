@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/internal/startupkey"
 	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // ErrNoFiles means that the node has no configuration files to reload.
@@ -154,7 +155,7 @@ func prepareReload(n *Node, consent routing.Consent) (p pendingReload, err error
 	if p.cfg, err = n.read(); err != nil {
 		return p, err
 	}
-	if err := p.cfg.CheckReload(old.Router); err != nil {
+	if err := rules.CheckReload(p.cfg, old.Router); err != nil {
 		return p, err
 	}
 	if p.useTLS, err = n.tls.reload(n.config(), p.cfg, n.sessions.SetTLS); err != nil {

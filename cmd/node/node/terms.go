@@ -8,12 +8,13 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // clientTermsFunc returns a function that looks up a client's limits, access restrictions and fairness
 // tenant. It returns nil if the configuration has none of these. verifiesNames is true if the node
 // verifies the names of Windows or Entra ID accounts, so that the users list applies to them too.
-func clientTermsFunc(r *configs.Router, verifiesNames bool) func(session.Client) session.Terms {
+func clientTermsFunc(r *rules.Router, verifiesNames bool) func(session.Client) session.Terms {
 	c := r.Config()
 	bounded := c.Fairness.Tenant != configs.TenantOff || c.Clients.MaxPerAddress > 0 || c.Clients.LoginsPerAddress > 0
 	for _, u := range c.Users {
@@ -51,7 +52,7 @@ func clientTermsFunc(r *configs.Router, verifiesNames bool) func(session.Client)
 }
 
 // ignoresErrorsFunc returns a function that looks up a client's ignores_errors, or nil if it is set nowhere.
-func ignoresErrorsFunc(r *configs.Router) func(session.Client) bool {
+func ignoresErrorsFunc(r *rules.Router) func(session.Client) bool {
 	c, buckets := r.Config(), map[string]bool{}
 	for _, b := range c.Buckets {
 		if b.IgnoresErrors {
@@ -72,7 +73,7 @@ func ignoresErrorsFunc(r *configs.Router) func(session.Client) bool {
 }
 
 // matchRoute returns the index of the route that supplies a client's options, or -1.
-func matchRoute(r *configs.Router, who session.Client) int {
+func matchRoute(r *rules.Router, who session.Client) int {
 	return r.MatchRoute(configs.Login{
 		ServerName: routing.ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
 	})
@@ -81,7 +82,7 @@ func matchRoute(r *configs.Router, who session.Client) int {
 // accountRules returns the entries of the users list that could apply to a Windows or Entra ID
 // account: those whose name contains @, \ or a wildcard. It stops before the first entry that matches
 // everyone.
-func accountRules(r *configs.Router) []configs.UserRule {
+func accountRules(r *rules.Router) []configs.UserRule {
 	rules := r.Config().Users
 	if everyone := r.MatchUser(""); everyone >= 0 {
 		rules = rules[:everyone]

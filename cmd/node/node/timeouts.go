@@ -4,12 +4,12 @@ import (
 	"sync"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // clientTimeoutsFunc returns the function that gives a session its client's timeouts, or nil if none are
 // configured.
-func clientTimeoutsFunc(r *configs.Router) func(session.Client) *session.Timeouts {
+func clientTimeoutsFunc(r *rules.Router) func(session.Client) *session.Timeouts {
 	c := r.Config()
 	if c.ShortestTimeout() == 0 {
 		return nil

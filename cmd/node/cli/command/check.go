@@ -21,6 +21,7 @@ import (
 	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 func checkCommand() *cobra.Command {
@@ -78,7 +79,7 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 	if err != nil {
 		return err
 	}
-	router := configs.NewRouter(cfg)
+	router := rules.NewRouter(cfg)
 	f := findings{warnings: slices.Concat(routing.AliasFallbacks(router), cfg.Warnings, routing.DeadRoutes(router), accounts.Warnings(), node.CertificateWarnings(cfg))}
 	f.passed = reserveNotes(cfg)
 	failure := f.checkDirectory(ctx, router, connect, verbose)
@@ -101,7 +102,7 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 }
 
 // checkDirectory reads the tenant directory. A directory query runs only if connect is set.
-func (f *findings) checkDirectory(ctx context.Context, router *configs.Router, connect, verbose bool) error {
+func (f *findings) checkDirectory(ctx context.Context, router *rules.Router, connect, verbose bool) error {
 	cfg := router.Config()
 	source := directory.Describe(cfg.Directory)
 	switch {

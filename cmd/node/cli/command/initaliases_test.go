@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -36,7 +37,7 @@ func TestInitRoutesByServerName(t *testing.T) {
 		if err != nil || len(cfg.Buckets) != servers {
 			t.Fatal(err, len(cfg.Buckets))
 		}
-		router := configs.NewRouter(cfg)
+		router := rules.NewRouter(cfg)
 		route := func(name string) string {
 			return router.Route(routing.Login(&tds.Login7{ServerName: name, Database: "erp"}), m.Lookup).Bucket
 		}

@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/routing/directory"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // If tenants share a database name, a tenant directory routes them by login or DNS alias.
@@ -179,7 +180,7 @@ func (p *plan) checkDirectory(cfg *configs.Config) error {
 			return fmt.Errorf("%s cannot route the %s %q; add a route for it", directoryFile, directoryWording[p.directoryKey].entry, e.name)
 		}
 	}
-	if w := routing.AliasFallbacks(configs.NewRouter(cfg)); len(w) > 0 && p.directoryKey == configs.DirectoryByServerName {
+	if w := routing.AliasFallbacks(rules.NewRouter(cfg)); len(w) > 0 && p.directoryKey == configs.DirectoryByServerName {
 		return errors.New(w[0])
 	}
 	return nil

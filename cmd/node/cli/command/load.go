@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/platform/statedir"
+	"sluice.internal/sluice.git/routing/rules"
 )
 
 // addConfigFlags adds the flags that load reads: the files, and one flag per
@@ -69,6 +70,7 @@ func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *con
 		}
 		if err == nil {
 			statedir.Find(cfg)
+			cfg.Warnings = append(cfg.Warnings, rules.Warnings(cfg)...)
 		}
 		switch {
 		case stray == nil:

@@ -1,8 +1,10 @@
-package configs
+package rules
 
 import (
 	"fmt"
 	"strings"
+
+	"sluice.internal/sluice.git/configs"
 )
 
 // Unless combine_routes is set, configuring any route switches off routing by buckets[].databases.
@@ -11,23 +13,23 @@ import (
 
 const combineFix = "set combine_routes: true to use the lists after the routes, or combine_routes: false if this is intended"
 
-func (c *Config) ignoresListsByDefault() bool { return !c.usesLists() && c.CombineRoutes == nil }
+func ignoresListsByDefault(c *configs.Config) bool { return !c.UsesLists() && c.CombineRoutes == nil }
 
 // describeStranded returns a message about the stranded databases, and reports whether there are
 // any. A database is stranded if a bucket lists it, but a login to it neither matches a route nor
 // reaches that bucket. The "counts" function can exclude a login by returning false.
-func (r *Router) describeStranded(counts func(Login) bool) (description string, found bool) {
+func (r *Router) describeStranded(counts func(configs.Login) bool) (description string, found bool) {
 	c := r.c
-	if !c.ignoresListsByDefault() {
+	if !ignoresListsByDefault(c) {
 		return "", false
 	}
 	const shown = 3
 	var examples []string
 	total := 0
 	for _, b := range c.Buckets {
-		for _, name := range databases(b) {
-			l := Login{Database: name}
-			if r.bucketByDatabase[FoldName(name)] == inSeveralBuckets {
+		for _, name := range b.DistinctDatabases() {
+			l := configs.Login{Database: name}
+			if r.bucketByDatabase[configs.FoldName(name)] == inSeveralBuckets {
 				l.ServerName = b.ID
 			}
 			if d := r.Route(l, nil); d.By == ByRoute || d.Bucket == b.ID || !counts(l) {
@@ -49,22 +51,19 @@ func (r *Router) describeStranded(counts func(Login) bool) (description string, 
 	return fmt.Sprintf("routes switch off routing by buckets[].databases, so logins to %s %s unless a route matches them: %s", list, fate, combineFix), total > 0
 }
 
-// CheckReload returns an [*Error] if a reload to c would cut a database off from its bucket. This
+// CheckReload returns an [*configs.Error] if a reload to c would cut a database off from its bucket. This
 // can happen when c has routes but does not set combine_routes, because buckets[].databases is then
 // ignored. Only databases that the old router found through those lists count.
-func (c *Config) CheckReload(old *Router) error {
-	if !c.ignoresListsByDefault() {
+func CheckReload(c *configs.Config, old *Router) error {
+	if !ignoresListsByDefault(c) {
 		return nil
 	}
-	description, found := NewRouter(c).describeStranded(func(l Login) bool {
+	description, found := NewRouter(c).describeStranded(func(l configs.Login) bool {
 		by := old.Route(l, nil).By
 		return by == ByDatabaseList || by == ByServerName
 	})
 	if !found {
 		return nil
 	}
-	from, _ := c.origins.find("routes")
-	p := problemAt(from, "")
-	p.Want = description
-	return &Error{Problems: []Problem{p}}
+	return c.ErrorAt("routes", description)
 }

@@ -1,17 +1,17 @@
-package configs
+// Package rules applies the routes, user entries and database lists of a configuration to a login. It does no I/O.
+package rules
 
 import (
 	"fmt"
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
+
+	"sluice.internal/sluice.git/configs"
 )
 
 // Router finds the bucket and the rules that apply to a login, in time that does not depend
 // on the number of databases, routes or users. It is immutable and safe for concurrent use.
 type Router struct {
-	c                *Config
+	c                *configs.Config
 	ids              map[string]string // configured bucket ids, keyed by their case-folded form
 	bucketByDatabase map[string]int32  // case-folded database name to its index in c.Buckets, or inSeveralBuckets
 	more             map[string]string // bucket ids of the databases added by WithDatabases, by folded name
@@ -27,18 +27,18 @@ type Router struct {
 const inSeveralBuckets = -1
 
 // NewRouter indexes c, which must not change afterwards.
-func NewRouter(c *Config) *Router {
-	r := &Router{c: c, usesLists: c.usesLists(), ids: make(map[string]string, len(c.Buckets))}
+func NewRouter(c *configs.Config) *Router {
+	r := &Router{c: c, usesLists: c.UsesLists(), ids: make(map[string]string, len(c.Buckets))}
 	count := 0
 	for _, b := range c.Buckets {
 		count += len(b.Databases)
 	}
 	r.bucketByDatabase = make(map[string]int32, count)
 	for i, b := range c.Buckets {
-		r.ids[FoldName(b.ID)] = b.ID
+		r.ids[configs.FoldName(b.ID)] = b.ID
 		before := len(r.bucketByDatabase)
-		for name := range b.listedDatabases {
-			key, at := FoldName(name), int32(i)
+		for name := range b.ListedDatabases {
+			key, at := configs.FoldName(name), int32(i)
 			if other, taken := r.bucketByDatabase[key]; taken && other != at {
 				at = inSeveralBuckets
 			}
@@ -62,7 +62,7 @@ func NewRouter(c *Config) *Router {
 }
 
 // WithDatabases returns a router that also routes the given databases as if a bucket listed them. more
-// maps names, folded by [FoldName], to bucket ids, and replaces the argument of an earlier call.
+// maps names, folded by [configs.FoldName], to bucket ids, and replaces the argument of an earlier call.
 func (r *Router) WithDatabases(more map[string]string) *Router {
 	next := *r
 	next.more = more
@@ -70,7 +70,7 @@ func (r *Router) WithDatabases(more map[string]string) *Router {
 }
 
 // Config returns the configuration that r indexes.
-func (r *Router) Config() *Config { return r.c }
+func (r *Router) Config() *configs.Config { return r.c }
 
 // RoutedBy is the step of routing that decided where a login goes.
 type RoutedBy string
@@ -99,44 +99,44 @@ type DirectoryLookup func(name string) (bucket string, found bool)
 
 // Route decides where l goes; directory is nil if there is none. The first step that matches the
 // login decides, even if its bucket does not exist: an unknown target is never guessed.
-func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
+func (r *Router) Route(l configs.Login, directory DirectoryLookup) Decision {
 	c := r.c
 	if i := r.matchRoute(l, true); i >= 0 {
-		return Decision{Bucket: r.ids[FoldName(c.Routes[i].Bucket)], By: ByRoute, Route: i}
+		return Decision{Bucket: r.ids[configs.FoldName(c.Routes[i].Bucket)], By: ByRoute, Route: i}
 	}
 	if directory != nil {
 		id, found := directory(c.Directory.Key.Of(l))
-		if !found && c.Directory.Key == DirectoryByUser && l.UserAlias != "" {
+		if !found && c.Directory.Key == configs.DirectoryByUser && l.UserAlias != "" {
 			id, found = directory(l.UserAlias)
 		}
 		if found {
-			return Decision{Bucket: r.ids[FoldName(id)], By: ByDirectory}
+			return Decision{Bucket: r.ids[configs.FoldName(id)], By: ByDirectory}
 		}
 	}
 	return r.fallback(l)
 }
 
 // fallback routes a login that matches neither a route nor the directory.
-func (r *Router) fallback(l Login) Decision {
+func (r *Router) fallback(l configs.Login) Decision {
 	c := r.c
 	if len(r.more) > 0 {
-		if id, ok := r.more[FoldName(l.Database)]; ok {
-			return Decision{Bucket: r.ids[FoldName(id)], By: ByDatabaseList}
+		if id, ok := r.more[configs.FoldName(l.Database)]; ok {
+			return Decision{Bucket: r.ids[configs.FoldName(id)], By: ByDatabaseList}
 		}
 	}
 	if r.usesLists {
-		if i, ok := r.bucketByDatabase[FoldName(l.Database)]; ok && i != inSeveralBuckets {
+		if i, ok := r.bucketByDatabase[configs.FoldName(l.Database)]; ok && i != inSeveralBuckets {
 			return Decision{Bucket: c.Buckets[i].ID, By: ByDatabaseList}
 		}
-		if id, ok := r.ids[FoldName(l.ServerName)]; ok {
+		if id, ok := r.ids[configs.FoldName(l.ServerName)]; ok {
 			return Decision{Bucket: id, By: ByServerName}
 		}
 	}
 	switch {
 	case c.DefaultBucket != "":
-		return Decision{Bucket: r.ids[FoldName(c.DefaultBucket)], By: ByDefaultBucket}
-	case c.onlyBucketTakesAll() && !c.leftoverBucket:
-		return Decision{Bucket: c.Buckets[0].ID, By: ByOnlyBucket}
+		return Decision{Bucket: r.ids[configs.FoldName(c.DefaultBucket)], By: ByDefaultBucket}
+	case c.OnlyBucket() != "":
+		return Decision{Bucket: c.OnlyBucket(), By: ByOnlyBucket}
 	}
 	return Decision{By: ByNothing}
 }
@@ -144,11 +144,11 @@ func (r *Router) fallback(l Login) Decision {
 // Fallbacks returns the buckets that logins with this name can reach if the directory lacks the name. It
 // ignores logins that choose a bucket by server name, unless the directory is keyed by server name.
 func (r *Router) Fallbacks(name string) (buckets []string) {
-	var l Login
+	var l configs.Login
 	switch r.c.Directory.Key {
-	case DirectoryByUser:
+	case configs.DirectoryByUser:
 		buckets = slices.Clone(r.bucketsWithLists)
-	case DirectoryByServerName:
+	case configs.DirectoryByServerName:
 		buckets, l.ServerName = slices.Clone(r.bucketsWithLists), name
 	default:
 		l.Database = name
@@ -161,9 +161,9 @@ func (r *Router) Fallbacks(name string) (buckets []string) {
 
 // MatchRoute returns the index of the first route that matches l, or -1. That route supplies the
 // login's options, and may have no bucket.
-func (r *Router) MatchRoute(l Login) int { return r.matchRoute(l, false) }
+func (r *Router) MatchRoute(l configs.Login) int { return r.matchRoute(l, false) }
 
-func (r *Router) matchRoute(l Login, needsBucket bool) int {
+func (r *Router) matchRoute(l configs.Login, needsBucket bool) int {
 	eligible := func(i int) bool {
 		route := &r.c.Routes[i]
 		return or(route.ReadOnly, l.ReadOnly) == l.ReadOnly && (route.Bucket != "" || !needsBucket)
@@ -172,7 +172,7 @@ func (r *Router) matchRoute(l Login, needsBucket bool) int {
 	if l.UserAlias == "" {
 		return first
 	}
-	byAlias := func(i int) bool { return eligible(i) && appliesToAlias(r.c.Routes[i].User, l.UserAlias) }
+	byAlias := func(i int) bool { return eligible(i) && configs.AppliesToAlias(r.c.Routes[i].User, l.UserAlias) }
 	return earlierRule(first, r.routes.first(byAlias, l.Database, l.UserAlias, l.ServerName, l.AppName))
 }
 
@@ -190,10 +190,10 @@ func (x *ruleIndex) firstForAccount(name, alias string) int {
 	if alias == "" {
 		return first
 	}
-	return earlierRule(first, x.first(func(i int) bool { return appliesToAlias(string(x.patterns[i]), alias) }, alias))
+	return earlierRule(first, x.first(func(i int) bool { return configs.AppliesToAlias(string(x.patterns[i]), alias) }, alias))
 }
 
-// MatchAccount is MatchUser for a user who may have an alias; see [Login].
+// MatchAccount is MatchUser for a user who may have an alias; see [configs.Login].
 func (r *Router) MatchAccount(name, alias string) int { return r.users.firstForAccount(name, alias) }
 
 // MatchUser returns the index of the first entry of the users list that matches
@@ -205,10 +205,10 @@ func (r *Router) TenantTerms(name string) (weight, maxConnections int) {
 	return r.AccountTerms(name, "")
 }
 
-// AccountTerms is TenantTerms for a client whose user may have an alias; see [Login].
+// AccountTerms is TenantTerms for a client whose user may have an alias; see [configs.Login].
 func (r *Router) AccountTerms(tenant, userAlias string) (weight, maxConnections int) {
 	f := r.c.Fairness
-	if f.Tenant != TenantUser {
+	if f.Tenant != configs.TenantUser {
 		userAlias = ""
 	}
 	if i := r.tenants.firstForAccount(tenant, userAlias); i >= 0 {
@@ -217,31 +217,9 @@ func (r *Router) AccountTerms(tenant, userAlias string) (weight, maxConnections 
 	return 1, f.MaxConnections
 }
 
-// FoldName returns the form in which names are compared. Case (as in [strings.EqualFold]) and
-// trailing spaces are ignored, as in SQL Server's usual collations.
-func FoldName(name string) string {
-	name = strings.TrimRight(name, " ")
-	if isLowerASCII(name) {
-		return name
+func or[T any](p *T, unset T) T {
+	if p == nil {
+		return unset
 	}
-	return strings.Map(func(r rune) rune {
-		if r >= utf8.RuneSelf {
-			for first, next := r, unicode.SimpleFold(r); next != first; next = unicode.SimpleFold(next) {
-				r = min(r, next)
-			}
-		}
-		if 'A' <= r && r <= 'Z' {
-			r += 'a' - 'A'
-		}
-		return r
-	}, name)
-}
-
-func isLowerASCII(s string) bool {
-	for _, c := range []byte(s) {
-		if c >= utf8.RuneSelf || 'A' <= c && c <= 'Z' {
-			return false
-		}
-	}
-	return true
+	return *p
 }

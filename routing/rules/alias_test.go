@@ -1,9 +1,13 @@
-package configs
+package rules
 
-import "testing"
+import (
+	"testing"
+
+	"sluice.internal/sluice.git/configs"
+)
 
 func TestRulesMatchBothSpellingsOfAnAccount(t *testing.T) {
-	bob := Login{User: "bob@CORP.TEST", UserAlias: `CORP\bob`}
+	bob := configs.Login{User: "bob@CORP.TEST", UserAlias: `CORP\bob`}
 	for patterns, want := range map[[2]string]int{
 		{`corp\BOB`, "bob@CORP.TEST"}: 0,
 		{"bob@corp.test", `CORP\bob`}: 0,
@@ -11,10 +15,10 @@ func TestRulesMatchBothSpellingsOfAnAccount(t *testing.T) {
 		{`OTHER\bob`, `*\bob`}:        1,
 		{"corp*", "*bob"}:             -1,
 	} {
-		c := &Config{Fairness: Fairness{Tenant: TenantUser}}
+		c := &configs.Config{Fairness: configs.Fairness{Tenant: configs.TenantUser}}
 		for i, p := range patterns {
-			c.Routes, c.Users = append(c.Routes, Route{User: p}), append(c.Users, UserRule{User: p})
-			c.Fairness.Tenants = append(c.Fairness.Tenants, TenantRule{Tenant: p, Weight: i + 2})
+			c.Routes, c.Users = append(c.Routes, configs.Route{User: p}), append(c.Users, configs.UserRule{User: p})
+			c.Fairness.Tenants = append(c.Fairness.Tenants, configs.TenantRule{Tenant: p, Weight: i + 2})
 		}
 		r := NewRouter(c)
 		weight, _ := r.AccountTerms(bob.User, bob.UserAlias)
@@ -22,7 +26,7 @@ func TestRulesMatchBothSpellingsOfAnAccount(t *testing.T) {
 			t.Errorf("%q: the route, user and tenant are %v, want %d", patterns, got, want)
 		}
 	}
-	r := NewRouter(&Config{Buckets: []Bucket{{ID: "b"}}, Directory: Directory{Key: DirectoryByUser}})
+	r := NewRouter(&configs.Config{Buckets: []configs.Bucket{{ID: "b"}}, Directory: configs.Directory{Key: configs.DirectoryByUser}})
 	if d := r.Route(bob, func(name string) (string, bool) { return "b", name == bob.UserAlias }); d.By != ByDirectory {
 		t.Errorf("the directory was not used: %+v", d)
 	}

@@ -1,9 +1,11 @@
-package configs
+package rules
 
 import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"sluice.internal/sluice.git/configs"
 )
 
 // ruleIndex finds the first of a list of rules that matches a login, without trying each rule. A rule has one
@@ -41,14 +43,11 @@ type keyShape struct {
 // maxKeyText limits the length of a partial key, and with it the number of shapes.
 const maxKeyText = 128
 
-// normalizePattern prepares a pattern or a name for matchPattern.
-func normalizePattern(s string) string { return strings.ToLower(strings.TrimRight(s, " ")) }
-
 func isWildcard(r rune) bool { return r == '*' || r == '?' }
 
 // appendKeys appends the keys under which a pattern could be indexed.
 func appendKeys(keys []ruleKey, field int, pattern string) []ruleKey {
-	text := normalizePattern(pattern)
+	text := configs.NormalizePattern(pattern)
 	first := strings.IndexFunc(text, isWildcard)
 	if first < 0 {
 		return append(keys, ruleKey{field, wholeName, text})
@@ -69,7 +68,7 @@ func newRuleIndex(count, fields int, pattern func(rule, field int) string) *rule
 	for i := range count {
 		for f := range fields {
 			if p := pattern(i, f); p != "" {
-				x.patterns[i*fields+f] = append([]rune{}, []rune(normalizePattern(p))...)
+				x.patterns[i*fields+f] = append([]rune{}, []rune(configs.NormalizePattern(p))...)
 				keys[i] = appendKeys(keys[i], f, p)
 			}
 		}
@@ -119,7 +118,7 @@ func (x *ruleIndex) first(accept func(rule int) bool, values ...string) int {
 	}
 	texts, runes := make([]string, x.fields), make([][]rune, x.fields)
 	for f, v := range values {
-		texts[f] = normalizePattern(v)
+		texts[f] = configs.NormalizePattern(v)
 		runes[f] = []rune(texts[f])
 	}
 	found := -1
@@ -148,7 +147,7 @@ func (x *ruleIndex) first(accept func(rule int) bool, values ...string) int {
 
 func (x *ruleIndex) matches(rule int, values [][]rune) bool {
 	for f, v := range values {
-		if p := x.patterns[rule*x.fields+f]; p != nil && !matchPattern(p, v) {
+		if p := x.patterns[rule*x.fields+f]; p != nil && !configs.MatchPattern(p, v) {
 			return false
 		}
 	}
