@@ -55,9 +55,9 @@ func (e *LoginError) Tokens(dst []byte, v tds.Version) []byte {
 	return dst
 }
 
-// ErrNoLoginAck means that a login response neither accepted nor refused the
+// errNoLoginAck means that a login response neither accepted nor refused the
 // login.
-var ErrNoLoginAck = errors.New("backend: login response has no LOGINACK")
+var errNoLoginAck = errors.New("backend: login response has no LOGINACK")
 
 // parseLoginResponse reads the payload of a login response. A refusal is a *LoginError.
 func parseLoginResponse(payload []byte, v tds.Version, askedSize int) (*Answer, error) {
@@ -99,7 +99,7 @@ func parseLoginResponse(payload []byte, v tds.Version, askedSize int) (*Answer, 
 			refused.Infos = a.Infos
 			return nil, &refused
 		}
-		return nil, ErrNoLoginAck
+		return nil, errNoLoginAck
 	}
 	return a, nil
 }

@@ -167,8 +167,8 @@ func TestParseAnswerRefusals(t *testing.T) {
 	}{
 		{"refused", slices.Concat(e, failed), []int32{18456}, nil},
 		{"two errors and an info", slices.Concat(info, e2, e, failed), []int32{4060, 18456}, nil},
-		{"no answer at all", failed, nil, ErrNoLoginAck},
-		{"empty", nil, nil, ErrNoLoginAck},
+		{"no answer at all", failed, nil, errNoLoginAck},
+		{"empty", nil, nil, errNoLoginAck},
 		{"truncated", ok[:len(ok)-20], nil, tds.ErrShort},
 		{"unknown token", []byte{0x02, 1, 2}, nil, tds.ErrUnknownToken},
 		{"packet size out of range", slices.Concat(badSize, ok), nil, nil},

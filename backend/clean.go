@@ -16,10 +16,10 @@ import (
 
 // Statements that clear the state that RESETCONNECTION leaves. Some servers end
 // a transaction at a reset but keep counting it, so a plain ROLLBACK fails or
-// leaves a wrong count. The BEGIN in EndTransaction ensures that there is
+// leaves a wrong count. The BEGIN in endTransaction ensures that there is
 // something to roll back, so that all nesting levels end.
 const (
-	EndTransaction   = "IF @@TRANCOUNT > 0 BEGIN BEGIN TRAN ROLLBACK END"
+	endTransaction   = "IF @@TRANCOUNT > 0 BEGIN BEGIN TRAN ROLLBACK END"
 	setReadCommitted = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED" // MS-TDS 2.2.3.1.2
 	closeKeys        = "CLOSE ALL SYMMETRIC KEYS"                       // also closes the master key; needs no permission
 	reseed           = "DECLARE @seeded float SET @seeded = RAND(CHECKSUM(NEWID()))"
@@ -36,9 +36,9 @@ const (
 // ErrKept means that a session has state that no reset clears.
 var ErrKept = errors.New("backend: the connection has state that a reset does not clear")
 
-// ErrNotReset means that a server answered a request with RESETCONNECTION
+// errNotReset means that a server answered a request with RESETCONNECTION
 // without acknowledging the reset.
-var ErrNotReset = errors.New("backend: reset was not acknowledged")
+var errNotReset = errors.New("backend: reset was not acknowledged")
 
 // cleanupBatch returns the batch that is sent with a reset. It clears the state
 // that a reset keeps or may keep: the isolation level, open keys and the seed of
@@ -58,7 +58,7 @@ func (a *Answer) cleanupBatchWith(zero bool) string {
 		parts = append(parts, closeKeys)
 	}
 	if !a.Traits.Uncounted {
-		parts = append(parts, EndTransaction)
+		parts = append(parts, endTransaction)
 	}
 	doubtful := a.Traits.Keeps || a.Database != "" && !a.Recovers()
 	if doubtful && zero {
@@ -74,13 +74,13 @@ func (a *Answer) cleanupBatchWith(zero bool) string {
 }
 
 // AfterReset completes a setup batch that is sent with a reset. If the reset may leave a
-// transaction open, it appends EndTransaction to text. That statement comes last, because Babelfish
+// transaction open, it appends endTransaction to text. That statement comes last, because Babelfish
 // refuses to change the isolation level after an expression.
 func (t Traits) AfterReset(text string) string {
 	if !t.Leaves() || t.Uncounted {
 		return text
 	}
-	return text + " " + EndTransaction
+	return text + " " + endTransaction
 }
 
 // maxCleanResponse limits the response to one of the node's own batches, in
@@ -266,7 +266,7 @@ func (r *resetReply) Token(t tds.Token, body []byte, _ int) error {
 
 func (r *resetReply) end() error {
 	if !r.acknowledged && r.version.AtLeast(tds.V72) { // TDS 7.1 has no acknowledgement
-		return ErrNotReset
+		return errNotReset
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func TestClean(t *testing.T) {
 	}{
 		{"acknowledged", tdstest.Script{answer(reset, done(0)), wait}, nil, "", true},
 		{"acknowledged with an info", tdstest.Script{answer(info, reset, done(tds.DoneMore), done(0)), wait}, nil, "", true},
-		{"not acknowledged", tdstest.Script{answer(done(0)), wait}, ErrNotReset, "", false},
+		{"not acknowledged", tdstest.Script{answer(done(0)), wait}, errNotReset, "", false},
 		{"error", tdstest.Script{answer(reset, failed, done(tds.DoneError)), wait}, nil, "3902", false},
 		{"error without a token", tdstest.Script{answer(reset, done(tds.DoneError)), wait}, ErrUnsynced, "", false},
 		{"the end of an attention", tdstest.Script{answer(reset, done(tds.DoneAttention)), wait}, ErrUnsynced, "", false},
@@ -148,7 +148,7 @@ func TestCleaning(t *testing.T) {
 	t.Parallel()
 	recovery := []tds.Feature{{ID: tds.FeatureSessionRecovery}}
 	const secrets = reseed + " " + closeKeys
-	const all = setReadCommitted + " " + secrets + " " + EndTransaction // the order matters: Babelfish refuses an isolation level after an expression
+	const all = setReadCommitted + " " + secrets + " " + endTransaction // the order matters: Babelfish refuses an isolation level after an expression
 	for _, tc := range []struct {
 		a    Answer
 		want string
@@ -159,7 +159,7 @@ func TestCleaning(t *testing.T) {
 		{Answer{}, all},
 		{Answer{Database: "app1", Traits: Traits{Contextless: true}}, all + " USE [app1]"},
 		{Answer{Traits: Traits{Uncounted: true}}, setReadCommitted + " " + secrets},
-		{Answer{Traits: Traits{OneLevel: true, Keyless: true}}, reseed + " " + EndTransaction},
+		{Answer{Traits: Traits{OneLevel: true, Keyless: true}}, reseed + " " + endTransaction},
 		{Answer{Traits: Traits{Uncounted: true, OneLevel: true, Keyless: true, Seedless: true}}, noOpBatch},
 	} {
 		if got := tc.a.cleanupBatch(); got != tc.want {
@@ -177,8 +177,8 @@ func TestAfterReset(t *testing.T) {
 		want string
 	}{
 		{Traits{}, setReadCommitted},
-		{Traits{Keeps: true}, setReadCommitted + " " + EndTransaction},
-		{Traits{Lasting: true}, setReadCommitted + " " + EndTransaction},
+		{Traits{Keeps: true}, setReadCommitted + " " + endTransaction},
+		{Traits{Lasting: true}, setReadCommitted + " " + endTransaction},
 		{Traits{Keeps: true, Uncounted: true}, setReadCommitted},
 	} {
 		if got := tc.t.AfterReset(setReadCommitted); got != tc.want {

@@ -80,10 +80,10 @@ const (
 	largePacket = 8000
 )
 
-// PacketSize returns the packet size to request from a server for a client
+// packetSize returns the packet size to request from a server for a client
 // that requested n bytes. Drivers default to 4096 or 8000. Sizes between them
 // are rounded down, so that clients can share connections.
-func PacketSize(n, limit int) int {
+func packetSize(n, limit int) int {
 	if limit <= 0 {
 		limit = largePacket
 	}
@@ -157,7 +157,7 @@ func Request(l *tds.Login7, m Match) (tds.Login7, Key) {
 	}
 	r := tds.Login7{
 		Version:        version.Tokens(),
-		PacketSize:     PacketSize(l.PacketSize, m.MaxPacket),
+		PacketSize:     packetSize(l.PacketSize, m.MaxPacket),
 		ClientProgVer:  l.ClientProgVer,
 		OptionFlags1:   tds.LoginUseDB | tds.LoginSetLang | tds.LoginInitDBFatal | tds.LoginDumpLoadOff,
 		OptionFlags2:   l.OptionFlags2&^tds.LoginIntegratedSecurity | tds.LoginLanguageFatal,

@@ -28,7 +28,7 @@ func TestPacketSize(t *testing.T) {
 		{40000, 32767, 32764},
 		{8000, 100, 512},
 	} {
-		got := PacketSize(tc.asked, tc.limit)
+		got := packetSize(tc.asked, tc.limit)
 		if got != tc.want {
 			t.Errorf("PacketSize(%d, %d) = %d, want %d", tc.asked, tc.limit, got, tc.want)
 		}

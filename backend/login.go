@@ -74,7 +74,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 		if exchange == nil || err != nil {
 			return a, m, outcome
 		}
-		pending, size := errors.Is(outcome, ErrNoLoginAck), len(m.Payload)
+		pending, size := errors.Is(outcome, errNoLoginAck), len(m.Payload)
 		if m.Payload, err = w.respondToChallenges(exchange, m.Payload, l.Version, pending); err != nil {
 			return nil, m, err
 		}

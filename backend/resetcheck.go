@@ -99,7 +99,7 @@ func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 // it back, because the server would otherwise refuse later requests.
 func (p *resetProbe) afterReset(test string) probeReply {
 	if strings.Contains(test, "@@TRANCOUNT") { // not every server has @@TRANCOUNT
-		test += " " + EndTransaction
+		test += " " + endTransaction
 	}
 	r := p.run(tds.StatusReset, test)
 	p.conn.probeTransaction = 0

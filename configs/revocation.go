@@ -21,8 +21,8 @@ type caRevocations struct {
 
 // Errors for a refused client certificate.
 var (
-	ErrRevoked   = errors.New("the certificate is revoked")
-	ErrNoCurrent = errors.New("tls.client_crl_file has no current revocation list for the certificate's CA")
+	errRevoked   = errors.New("the certificate is revoked")
+	errNoCurrent = errors.New("tls.client_crl_file has no current revocation list for the certificate's CA")
 )
 
 var (
@@ -158,9 +158,9 @@ func (r *Revocations) Check(chains [][]*x509.Certificate, now time.Time) error {
 			of := r.byCA[authorityKey(chain[i+1])]
 			switch {
 			case of == nil, now.Before(of.from), !of.till.IsZero() && now.After(of.till):
-				return fmt.Errorf("%w: %s", ErrNoCurrent, chain[i+1].Subject)
+				return fmt.Errorf("%w: %s", errNoCurrent, chain[i+1].Subject)
 			case of.serials[string(c.SerialNumber.Bytes())]:
-				return fmt.Errorf("%w: %s, serial number %x", ErrRevoked, c.Subject, c.SerialNumber)
+				return fmt.Errorf("%w: %s, serial number %x", errRevoked, c.Subject, c.SerialNumber)
 			}
 		}
 	}

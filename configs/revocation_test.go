@@ -71,12 +71,12 @@ func TestRevocations(t *testing.T) {
 		want  error
 	}{
 		{what: "another certificate is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(8), root.Certificate}},
-		{what: "it is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
-		{what: "the second list has it", text: inPEM("X509 CRL", root.revocationList(t, soon, nil), root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
-		{what: "its authority is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 99), below.revocationList(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate, root.Certificate}, want: ErrRevoked},
-		{what: "no list of its authority", text: inPEM("X509 CRL", root.revocationList(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate}, want: ErrNoCurrent},
-		{what: "DER", text: root.revocationList(t, soon, nil, 7), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
-		{what: "an old list", text: root.revocationList(t, time.Now().Add(-time.Second), nil), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrNoCurrent},
+		{what: "it is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: errRevoked},
+		{what: "the second list has it", text: inPEM("X509 CRL", root.revocationList(t, soon, nil), root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: errRevoked},
+		{what: "its authority is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 99), below.revocationList(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate, root.Certificate}, want: errRevoked},
+		{what: "no list of its authority", text: inPEM("X509 CRL", root.revocationList(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate}, want: errNoCurrent},
+		{what: "DER", text: root.revocationList(t, soon, nil, 7), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: errRevoked},
+		{what: "an old list", text: root.revocationList(t, time.Now().Add(-time.Second), nil), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: errNoCurrent},
 		{what: "a list that says where it is found", text: root.revocationList(t, soon, part(0x80)), chain: []*x509.Certificate{leaf(7), root.Certificate}},
 		{what: "a list of authorities only", text: root.revocationList(t, soon, part(0x82)), load: errPartialList},
 		{what: "changes to a list", text: root.revocationList(t, soon, []pkix.Extension{{Id: deltaIndicator, Critical: true, Value: []byte{2, 1, 1}}}), load: errPartialList},

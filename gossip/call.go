@@ -28,10 +28,10 @@ const (
 // one would treat the connection as a persistent message link.
 func (l *Links) Call(ctx context.Context, to string, request []byte) ([]byte, error) {
 	if len(request) > MaxRequest {
-		return nil, fmt.Errorf("request of %d bytes, limit %d: %w", len(request), MaxRequest, ErrTooLarge)
+		return nil, fmt.Errorf("request of %d bytes, limit %d: %w", len(request), MaxRequest, errTooLarge)
 	}
 	if l.ctx.Err() != nil {
-		return nil, ErrClosed
+		return nil, errClosed
 	}
 	ctx, cancel := context.WithTimeout(ctx, MaxCallTime)
 	defer cancel()
@@ -56,7 +56,7 @@ func (l *Links) exchange(ctx context.Context, to string, request []byte) ([]byte
 		conn.Close()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoReply, err)
+		return nil, fmt.Errorf("%w: %w", errNoReply, err)
 	}
 	return reply, nil
 }
@@ -151,7 +151,7 @@ func (l *Links) serveCall(from string, conn net.Conn) <-chan bool {
 
 // writeBody writes b as message frames, terminated by an empty frame.
 func writeBody(w io.Writer, b []byte) error {
-	for part := range slices.Chunk(b, MaxMessage) {
+	for part := range slices.Chunk(b, maxMessage) {
 		if _, err := w.Write(append(appendFrameHeader(nil, frameMessage, len(part)), part...)); err != nil {
 			return err
 		}
@@ -163,12 +163,12 @@ func writeBody(w io.Writer, b []byte) error {
 // readBody reads what writeBody wrote, up to limit bytes.
 func readBody(r io.Reader, limit int) (body []byte, err error) {
 	for {
-		kind, part, err := readFrame(r, min(MaxMessage, limit-len(body)))
+		kind, part, err := readFrame(r, min(maxMessage, limit-len(body)))
 		switch {
 		case err != nil:
 			return nil, err
 		case kind != frameMessage:
-			return nil, fmt.Errorf("frame of kind %d in a call: %w", kind, ErrNotPeer)
+			return nil, fmt.Errorf("frame of kind %d in a call: %w", kind, errNotPeer)
 		case len(part) == 0:
 			return body, nil
 		}

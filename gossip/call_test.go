@@ -29,7 +29,7 @@ func TestCallSizes(t *testing.T) {
 				t.Errorf("request of %d bytes: reply of %d, %v", size, len(got), err)
 			}
 		}
-		if _, err := a.Call(t.Context(), "b", make([]byte, MaxRequest+1)); !errors.Is(err, ErrTooLarge) {
+		if _, err := a.Call(t.Context(), "b", make([]byte, MaxRequest+1)); !errors.Is(err, errTooLarge) {
 			t.Errorf("oversized request: %v", err)
 		}
 		if _, err := a.Call(t.Context(), "c", nil); !errors.Is(err, ErrUnknownPeer) {
@@ -82,7 +82,7 @@ func TestPendingCallsAreBoundedAndDelayNoMessage(t *testing.T) {
 			}()
 			<-started
 		}
-		if _, err := a.Call(ctx, "b", nil); !errors.Is(err, ErrNoReply) {
+		if _, err := a.Call(ctx, "b", nil); !errors.Is(err, errNoReply) {
 			t.Errorf("one call too many: %v", err)
 		}
 		send(t, a, "b", "heartbeat")

@@ -13,15 +13,15 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Size limits. Even with the longest ID and cluster name, an entry of MaxEntry bytes
+// Size limits. Even with the longest ID and cluster name, an entry of maxEntry bytes
 // fits into one 1400-byte packet.
 const (
-	MaxID      = 128  // bytes of Config.ID
-	MaxCluster = 64   // bytes of Config.Cluster
-	MaxEntry   = 1000 // bytes of a key and its value together
-	MaxKey     = 255  // bytes of a key
-	MaxKeys    = 4096 // keys per member
-	MaxMeta    = memberlist.MetaMaxSize
+	maxID      = 128  // bytes of Config.ID
+	maxCluster = 64   // bytes of Config.Cluster
+	maxEntry   = 1000 // bytes of a key and its value together
+	maxKey     = 255  // bytes of a key
+	maxKeys    = 4096 // keys per member
+	maxMeta    = memberlist.MetaMaxSize
 )
 
 // Preset selects intervals and timeouts for a type of network.
@@ -37,7 +37,7 @@ const (
 )
 
 // Info is the metadata that a member announces. Together with Config.Name and about 10
-// bytes of framing, it must fit into MaxMeta bytes.
+// bytes of framing, it must fit into maxMeta bytes.
 type Info struct {
 	// PeerAddr is the host:port of the member's Links. An empty host means the member's
 	// gossip address.
@@ -105,16 +105,16 @@ type timings struct {
 func (c *Config) check() error {
 	var errs []error
 	bad := func(format string, args ...any) {
-		errs = append(errs, fmt.Errorf("%w: "+format, append([]any{ErrConfig}, args...)...))
+		errs = append(errs, fmt.Errorf("%w: "+format, append([]any{errConfig}, args...)...))
 	}
-	if !printable(c.ID, MaxID) {
-		bad("ID %.40q must be printable and have 1 to %d bytes", c.ID, MaxID)
+	if !printable(c.ID, maxID) {
+		bad("ID %.40q must be printable and have 1 to %d bytes", c.ID, maxID)
 	}
-	if !printable(c.Name, MaxID) {
-		bad("name %.40q must be printable and have 1 to %d bytes", c.Name, MaxID)
+	if !printable(c.Name, maxID) {
+		bad("name %.40q must be printable and have 1 to %d bytes", c.Name, maxID)
 	}
-	if !printable(c.Cluster, MaxCluster) {
-		bad("cluster %.40q must be printable and have 1 to %d bytes", c.Cluster, MaxCluster)
+	if !printable(c.Cluster, maxCluster) {
+		bad("cluster %.40q must be printable and have 1 to %d bytes", c.Cluster, maxCluster)
 	}
 	if c.Protocol < 0 {
 		bad("protocol %d is negative", c.Protocol)
@@ -149,7 +149,7 @@ func checkKey(key []byte) error {
 	case 0, 16, 24, 32:
 		return nil
 	}
-	return fmt.Errorf("%w: secret key has %d bytes, not 16, 24 or 32", ErrConfig, len(key))
+	return fmt.Errorf("%w: secret key has %d bytes, not 16, 24 or 32", errConfig, len(key))
 }
 
 func (p Preset) settings() (*memberlist.Config, timings, error) {
@@ -168,7 +168,7 @@ func (p Preset) settings() (*memberlist.Config, timings, error) {
 		far.predecessorGrace = 3 * time.Minute
 		return memberlist.DefaultWANConfig(), far, nil
 	}
-	return nil, timings{}, fmt.Errorf("%w: preset %.40q is not lan, wan or local", ErrConfig, string(p))
+	return nil, timings{}, fmt.Errorf("%w: preset %.40q is not lan, wan or local", errConfig, string(p))
 }
 
 func printable(s string, most int) bool {

@@ -117,7 +117,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 		return err
 	case m.protocol != g.cfg.Protocol:
 		g.noteProblem(OtherProtocol, sanitize(n.Name), fmt.Sprintf("ignoring %s at %s: it uses protocol version %d, and this node uses %d", sanitize(n.Name), nodeAddr(n), m.protocol, g.cfg.Protocol))
-		return fmt.Errorf("protocol version %d: %w", m.protocol, ErrOtherProtocol)
+		return fmt.Errorf("protocol version %d: %w", m.protocol, errOtherProtocol)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (g *Gossip) mergeValues(b []byte, rebroadcast bool) {
 			g.queue.add(o.id, k, e, 0)
 		}
 	})
-	if err != nil && !errors.Is(err, ErrOtherProtocol) {
+	if err != nil && !errors.Is(err, errOtherProtocol) {
 		g.malformed.Add(1)
 	}
 	if news {

@@ -183,12 +183,12 @@ func TestTooLarge(t *testing.T) {
 		c := newCluster(t)
 		longest := func(c *Config) {
 			c.SecretKey = []byte("0123456789abcdef")
-			c.Cluster = strings.Repeat("c", MaxCluster)
-			c.ID += strings.Repeat("i", MaxID-len(c.ID))
+			c.Cluster = strings.Repeat("c", maxCluster)
+			c.ID += strings.Repeat("i", maxID-len(c.ID))
 		}
 		a, b := c.start(0, longest), c.start(1, longest)
 		c.converge(2, a, b)
-		if err := a.Publish("k", make([]byte, MaxEntry)); err == nil {
+		if err := a.Publish("k", make([]byte, maxEntry)); err == nil {
 			t.Error("no error")
 		}
 		if err := a.Publish("", nil); err == nil {
@@ -197,7 +197,7 @@ func TestTooLarge(t *testing.T) {
 		if _, err := (meta{info: Info{Version: strings.Repeat("v", 600)}}).encode(); err == nil {
 			t.Error("no error for a description above the limit")
 		}
-		most := strings.Repeat("v", MaxEntry-1)
+		most := strings.Repeat("v", maxEntry-1)
 		publish(a, "k", most)
 		testwait.Within(t, 2*time.Second, "the largest value", func() bool { v, _ := value(b, a.cfg.ID, "k"); return v == most })
 	})

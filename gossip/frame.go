@@ -8,8 +8,8 @@ import (
 	"io"
 )
 
-// MaxMessage is the largest message of a link, in bytes.
-const MaxMessage = 1 << 20
+// maxMessage is the largest message of a link, in bytes.
+const maxMessage = 1 << 20
 
 // A frame consists of a one-byte kind, a three-byte length and the payload.
 const (
@@ -29,7 +29,7 @@ func appendFrameHeader(b []byte, kind byte, length int) []byte {
 type badFrame [frameHeader]byte
 
 func (h badFrame) Error() string { return fmt.Sprintf("bytes %x are not a frame", h[:]) }
-func (h badFrame) Unwrap() error { return ErrNotPeer }
+func (h badFrame) Unwrap() error { return errNotPeer }
 
 // isTLS reports whether h starts a TLS handshake or alert record.
 func (h badFrame) isTLS() bool { return (h[0] == 0x16 || h[0] == 0x15) && h[1] == 3 }
@@ -47,7 +47,7 @@ func readFrame(r io.Reader, limit int) (kind byte, data []byte, err error) {
 	case kind > frameHello, kind != frameMessage && kind != frameHello && length > 0:
 		return 0, nil, badFrame(h)
 	case length > limit:
-		return 0, nil, fmt.Errorf("frame of %d bytes, limit %d: %w", length, limit, ErrTooLarge)
+		return 0, nil, fmt.Errorf("frame of %d bytes, limit %d: %w", length, limit, errTooLarge)
 	case length == 0:
 		return kind, nil, nil
 	}
@@ -96,13 +96,13 @@ func (h hello) frame() []byte {
 func decodeHello(b []byte) (hello, error) {
 	rest, ok := bytes.CutPrefix(b, []byte(helloMagic))
 	if !ok {
-		return hello{}, fmt.Errorf("greeting %.16q: %w", b, ErrNotPeer)
+		return hello{}, fmt.Errorf("greeting %.16q: %w", b, errNotPeer)
 	}
 	r := reader{b: rest}
 	p := r.uvarint()
-	h := hello{cluster: string(r.field(MaxCluster)), id: string(r.field(MaxID))}
-	if r.bad || p > 1<<30 || !printable(h.cluster, MaxCluster) || !printable(h.id, MaxID) {
-		return hello{}, fmt.Errorf("greeting: %w", ErrNotPeer)
+	h := hello{cluster: string(r.field(maxCluster)), id: string(r.field(maxID))}
+	if r.bad || p > 1<<30 || !printable(h.cluster, maxCluster) || !printable(h.id, maxID) {
+		return hello{}, fmt.Errorf("greeting: %w", errNotPeer)
 	}
 	h.protocol, h.call = int(p), r.byte() == helloCall
 	return h, nil
@@ -115,13 +115,13 @@ func readHello(r io.Reader) (hello, error) {
 	var bad badFrame
 	switch {
 	case errors.As(err, &bad) && bad.isTLS():
-		return hello{}, fmt.Errorf("the peer uses TLS, but this node has no secret key: %w", ErrOtherKey)
-	case errors.Is(err, ErrTooLarge):
-		return hello{}, fmt.Errorf("greeting: %w: %w", err, ErrNotPeer)
+		return hello{}, fmt.Errorf("the peer uses TLS, but this node has no secret key: %w", errOtherKey)
+	case errors.Is(err, errTooLarge):
+		return hello{}, fmt.Errorf("greeting: %w: %w", err, errNotPeer)
 	case err != nil:
 		return hello{}, err
 	case kind != frameHello:
-		return hello{}, fmt.Errorf("no greeting: %w", ErrNotPeer)
+		return hello{}, fmt.Errorf("no greeting: %w", errNotPeer)
 	}
 	return decodeHello(data)
 }
@@ -130,9 +130,9 @@ func readHello(r io.Reader) (hello, error) {
 func (h hello) check(other hello) error {
 	switch {
 	case other.cluster != h.cluster:
-		return fmt.Errorf("peer %s is in cluster %s, and this node is in %s: %w", sanitize(other.id), sanitize(other.cluster), h.cluster, ErrOtherCluster)
+		return fmt.Errorf("peer %s is in cluster %s, and this node is in %s: %w", sanitize(other.id), sanitize(other.cluster), h.cluster, errOtherCluster)
 	case other.protocol != h.protocol:
-		return fmt.Errorf("%s uses version %d, and this node uses %d: %w", sanitize(other.id), other.protocol, h.protocol, ErrOtherProtocol)
+		return fmt.Errorf("%s uses version %d, and this node uses %d: %w", sanitize(other.id), other.protocol, h.protocol, errOtherProtocol)
 	}
 	return nil
 }

@@ -167,11 +167,11 @@ func (g *Gossip) Alive(id string) bool {
 func (g *Gossip) Publish(key string, value []byte) error {
 	switch {
 	case g.closed.Load():
-		return ErrClosed
-	case key == "" || len(key) > MaxKey:
-		return fmt.Errorf("%w: key has %d bytes, not 1 to %d", ErrConfig, len(key), MaxKey)
-	case len(key)+len(value) > MaxEntry:
-		return fmt.Errorf("value of %.40q has %d bytes with its key, limit %d: %w", key, len(key)+len(value), MaxEntry, ErrTooLarge)
+		return errClosed
+	case key == "" || len(key) > maxKey:
+		return fmt.Errorf("%w: key has %d bytes, not 1 to %d", errConfig, len(key), maxKey)
+	case len(key)+len(value) > maxEntry:
+		return fmt.Errorf("value of %.40q has %d bytes with its key, limit %d: %w", key, len(key)+len(value), maxEntry, errTooLarge)
 	}
 	e, err := g.store.put(g.cfg.ID, key, value, time.Now())
 	if err != nil {
@@ -285,7 +285,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	g.leaveMu.Lock()
 	defer g.leaveMu.Unlock()
 	if g.closed.Load() {
-		return ErrClosed
+		return errClosed
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)

@@ -145,7 +145,7 @@ func (l *Links) read(p *peer, conn net.Conn) error {
 		if err := conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return err
 		}
-		kind, data, err := readFrame(r, MaxMessage)
+		kind, data, err := readFrame(r, maxMessage)
 		if err != nil {
 			return err
 		}
@@ -163,7 +163,7 @@ func (l *Links) read(p *peer, conn net.Conn) error {
 				return err
 			}
 		default:
-			return fmt.Errorf("frame of kind %d: %w", kind, ErrNotPeer)
+			return fmt.Errorf("frame of kind %d: %w", kind, errNotPeer)
 		}
 	}
 }

@@ -171,7 +171,7 @@ func (g *Gossip) splitJoin(entry string) (host, port string, err error) {
 		err = nil
 	}
 	if n, e := strconv.Atoi(port); e != nil || n < 1 || n > 65535 || host == "" {
-		err = fmt.Errorf("%w: %.60q is not host or host:port", ErrConfig, entry)
+		err = fmt.Errorf("%w: %.60q is not host or host:port", errConfig, entry)
 	}
 	return host, port, err
 }

@@ -47,11 +47,11 @@ type LinkConfig struct {
 
 // Limits and timeouts of links.
 const (
-	QueueMessages = 1024    // messages queued per peer
-	QueueBytes    = 4 << 20 // bytes queued per peer
-	// MaxWait is how long a message may be queued before it is dropped. An older heartbeat
+	queueMessages = 1024    // messages queued per peer
+	queueBytes    = 4 << 20 // bytes queued per peer
+	// maxWait is how long a message may be queued before it is dropped. An older heartbeat
 	// would be useless.
-	MaxWait = 10 * time.Second
+	maxWait = 10 * time.Second
 
 	dialTimeout       = 3 * time.Second
 	helloTimeout      = 5 * time.Second
@@ -134,17 +134,17 @@ func Listen(cfg LinkConfig) (*Links, error) {
 
 func (c *LinkConfig) check() error {
 	var errs []error
-	if !printable(c.ID, MaxID) || !printable(c.Cluster, MaxCluster) || c.Protocol < 0 {
-		errs = append(errs, fmt.Errorf("%w: ID %.40q, cluster %.40q or protocol %d", ErrConfig, c.ID, c.Cluster, c.Protocol))
+	if !printable(c.ID, maxID) || !printable(c.Cluster, maxCluster) || c.Protocol < 0 {
+		errs = append(errs, fmt.Errorf("%w: ID %.40q, cluster %.40q or protocol %d", errConfig, c.ID, c.Cluster, c.Protocol))
 	}
 	if net.ParseIP(c.BindAddr) == nil && c.BindAddr != "" {
-		errs = append(errs, fmt.Errorf("%w: bind address %q is not an IP address", ErrConfig, c.BindAddr))
+		errs = append(errs, fmt.Errorf("%w: bind address %q is not an IP address", errConfig, c.BindAddr))
 	}
 	if c.Port < 0 || c.Port > 65535 {
-		errs = append(errs, fmt.Errorf("%w: port %d is out of range", ErrConfig, c.Port))
+		errs = append(errs, fmt.Errorf("%w: port %d is out of range", errConfig, c.Port))
 	}
 	if c.Resolve == nil || c.Handle == nil {
-		errs = append(errs, fmt.Errorf("%w: links need Resolve and Handle", ErrConfig))
+		errs = append(errs, fmt.Errorf("%w: links need Resolve and Handle", errConfig))
 	}
 	return errors.Join(append(errs, checkKey(c.SecretKey))...)
 }
@@ -154,7 +154,7 @@ func (l *Links) Addr() net.Addr { return l.listener.Addr() }
 
 // Send queues a message for a peer without blocking, and takes ownership of msg. The
 // message arrives at most once, and in order within one connection. Messages in transit
-// are lost if the connection breaks. The error is ErrFull, ErrUnknownPeer, ErrTooLarge
+// are lost if the connection breaks. The error is errFull, ErrUnknownPeer, errTooLarge
 // or ErrClosed.
 func (l *Links) Send(to string, msg []byte) error { return l.send(to, msg, false) }
 
@@ -163,13 +163,13 @@ func (l *Links) Send(to string, msg []byte) error { return l.send(to, msg, false
 func (l *Links) SendUrgent(to string, msg []byte) error { return l.send(to, msg, true) }
 
 func (l *Links) send(to string, msg []byte, urgent bool) error {
-	if len(msg) > MaxMessage {
-		return fmt.Errorf("message of %d bytes, limit %d: %w", len(msg), MaxMessage, ErrTooLarge)
+	if len(msg) > maxMessage {
+		return fmt.Errorf("message of %d bytes, limit %d: %w", len(msg), maxMessage, errTooLarge)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		return ErrClosed
+		return errClosed
 	}
 	p := l.peers[to]
 	if p == nil || p.stop == nil {
@@ -204,7 +204,7 @@ func (l *Links) peer(id string) (*peer, error) {
 	p := l.peers[id]
 	if p == nil {
 		if len(l.peers) >= maxPeers {
-			return nil, fmt.Errorf("limit of %d peers reached: %w", maxPeers, ErrFull)
+			return nil, fmt.Errorf("limit of %d peers reached: %w", maxPeers, errFull)
 		}
 		p = &peer{links: l, id: id, queue: newOutbox()}
 		p.lastUsed.Store(time.Now())
@@ -248,13 +248,13 @@ func (l *Links) Problems() []Problem { return l.problems.list() }
 func (l *Links) noteMismatch(subject string, err error) {
 	var kind Kind
 	switch {
-	case errors.Is(err, ErrOtherKey):
+	case errors.Is(err, errOtherKey):
 		kind = OtherKey
-	case errors.Is(err, ErrOtherCluster):
+	case errors.Is(err, errOtherCluster):
 		kind = OtherCluster
-	case errors.Is(err, ErrOtherProtocol):
+	case errors.Is(err, errOtherProtocol):
 		kind = OtherProtocol
-	case errors.Is(err, ErrNotPeer), errors.Is(err, ErrTooLarge):
+	case errors.Is(err, errNotPeer), errors.Is(err, errTooLarge):
 		kind = NotPeer
 	default:
 		return

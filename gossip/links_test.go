@@ -126,14 +126,14 @@ func TestLinkOrder(t *testing.T) {
 		a, b := r.listen("a", "10.0.0.1", key), r.listen("b", "10.0.0.2", key)
 		const count = 3000
 		for i := range count {
-			for errors.Is(a.Send("b", []byte(fmt.Sprint(i))), ErrFull) {
+			for errors.Is(a.Send("b", []byte(fmt.Sprint(i))), errFull) {
 				<-time.After(time.Millisecond)
 			}
 			if i%3 == 0 {
 				send(t, b, "a", fmt.Sprint(i))
 			}
 		}
-		big := strings.Repeat("x", MaxMessage)
+		big := strings.Repeat("x", maxMessage)
 		send(t, a, "b", big)
 		send(t, a, "b", "")
 		testwait.Within(t, 5*time.Second, "all messages", func() bool { return len(b.received()) == count+2 && len(a.received()) == count/3 })
@@ -146,7 +146,7 @@ func TestLinkOrder(t *testing.T) {
 		if got[count] != "a: "+big || got[count+1] != "a: " {
 			t.Error("the largest or the empty message is wrong")
 		}
-		if err := a.Send("b", make([]byte, MaxMessage+1)); !errors.Is(err, ErrTooLarge) {
+		if err := a.Send("b", make([]byte, maxMessage+1)); !errors.Is(err, errTooLarge) {
 			t.Error(err)
 		}
 		for _, to := range []string{"nobody", "a"} {
@@ -231,23 +231,23 @@ func TestLinkFull(t *testing.T) {
 		a := r.listen("a", "10.0.0.1")
 		r.dir.set("b", "10.0.0.9:1") // nothing responds at this address
 		full := 0
-		for range QueueMessages + 100 {
-			if err := a.Send("b", []byte("m")); errors.Is(err, ErrFull) {
+		for range queueMessages + 100 {
+			if err := a.Send("b", []byte("m")); errors.Is(err, errFull) {
 				full++
 			} else if err != nil {
 				t.Fatal(err)
 			}
 		}
-		if s := a.of("b"); full < 99 || s.Dropped != uint64(full) || s.Queued > QueueMessages {
+		if s := a.of("b"); full < 99 || s.Dropped != uint64(full) || s.Queued > queueMessages {
 			t.Errorf("%d refused, %+v", full, s)
 		}
 		testwait.Within(t, time.Minute, "all late", func() bool { return a.of("b").Queued == 0 })
-		big := make([]byte, MaxMessage)
+		big := make([]byte, maxMessage)
 		var err error
-		for range 2 * QueueBytes / MaxMessage {
+		for range 2 * queueBytes / maxMessage {
 			err = errors.Join(err, a.Send("b", big))
 		}
-		if !errors.Is(err, ErrFull) {
+		if !errors.Is(err, errFull) {
 			t.Error("bytes are not bounded")
 		}
 		testwait.Within(t, time.Minute, "all late", func() bool { return a.of("b").Queued == 0 })

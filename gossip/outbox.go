@@ -35,7 +35,7 @@ func (o *outbox) push(m outgoing, urgent bool) bool {
 	if urgent {
 		l = &o.urgent
 	}
-	if len(l.msgs) >= QueueMessages || l.bytes+len(m.msg) > QueueBytes {
+	if len(l.msgs) >= queueMessages || l.bytes+len(m.msg) > queueBytes {
 		return false
 	}
 	l.msgs = append(l.msgs, m)

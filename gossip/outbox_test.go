@@ -11,7 +11,7 @@ func TestUrgentMessagesOvertakeAFullQueue(t *testing.T) {
 			t.Fatalf("%s was refused", text)
 		}
 	}
-	if n := o.len(); n != QueueMessages+2 {
+	if n := o.len(); n != queueMessages+2 {
 		t.Errorf("%d messages are queued", n)
 	}
 	for _, want := range []string{"first", "second", "normal"} {

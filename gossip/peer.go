@@ -44,7 +44,7 @@ var errGone = fmt.Errorf("address is no longer known: %w", ErrUnknownPeer)
 func (p *peer) enqueue(msg []byte, urgent bool, now time.Time) error {
 	if !p.queue.push(outgoing{msg, now}, urgent) {
 		p.dropped.Add(1)
-		return fmt.Errorf("%s: %w", p.id, ErrFull)
+		return fmt.Errorf("%s: %w", p.id, errFull)
 	}
 	p.lastUsed.Store(now)
 	return nil
@@ -53,7 +53,7 @@ func (p *peer) enqueue(msg []byte, urgent bool, now time.Time) error {
 // stillFresh reports whether m is recent enough to send, and counts it as dropped if
 // not.
 func (p *peer) stillFresh(m outgoing) bool {
-	if time.Since(m.at) > MaxWait {
+	if time.Since(m.at) > maxWait {
 		p.dropped.Add(1)
 		return false
 	}
@@ -186,7 +186,7 @@ func (l *Links) dialHandshake(ctx context.Context, conn net.Conn, id string, our
 		return nil, err
 	}
 	if theirs.id != id {
-		return nil, fmt.Errorf("connected to %s: %w", sanitize(theirs.id), ErrOtherPeer)
+		return nil, fmt.Errorf("connected to %s: %w", sanitize(theirs.id), errOtherPeer)
 	}
 	return conn, nil
 }
@@ -293,7 +293,7 @@ func readPongs(conn net.Conn) error {
 		case err != nil:
 			return fmt.Errorf("read: %w", err)
 		case kind != framePong:
-			return fmt.Errorf("frame of kind %d instead of a pong: %w", kind, ErrNotPeer)
+			return fmt.Errorf("frame of kind %d instead of a pong: %w", kind, errNotPeer)
 		}
 	}
 }

@@ -43,8 +43,8 @@ func (s *store) put(id, key string, value []byte, now time.Time) (entry, error) 
 	defer s.mu.Unlock()
 	o := s.origin(id, now)
 	old, known := o.entries[key]
-	if !known && len(o.entries) >= MaxKeys {
-		return entry{}, ErrTooMany
+	if !known && len(o.entries) >= maxKeys {
+		return entry{}, errTooMany
 	}
 	e := entry{version: old.version + 1, value: value, at: now}
 	o.entries[key] = e
@@ -64,7 +64,7 @@ func (s *store) merge(id, key []byte, version uint64, age time.Duration, value [
 		o = s.origin(string(id), now)
 	}
 	old, known := o.entries[string(key)]
-	if known && version <= old.version || !known && len(o.entries) >= MaxKeys {
+	if known && version <= old.version || !known && len(o.entries) >= maxKeys {
 		return nil, "", entry{}, false
 	}
 	e := entry{version: version, value: append([]byte(nil), value...), at: now.Add(-age)}

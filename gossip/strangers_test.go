@@ -38,7 +38,7 @@ func TestLinkStrangers(t *testing.T) {
 				a := r.listen("a", "10.0.0.1", tt.ours)
 				b := r.listen("b", "10.0.0.2", tt.theirs)
 				send(t, b, "a", "hello")
-				<-time.After(MaxWait + 3*time.Second)
+				<-time.After(maxWait + 3*time.Second)
 				p, ok := linkProblem(a, tt.at)
 				t.Logf("%+v", p)
 				if !ok || p.Subject != "10.0.0.2" {
@@ -66,7 +66,7 @@ func TestLinkOtherPeer(t *testing.T) {
 		r.dir.set("b#1", addr)
 		send(t, a, "b#1", "for the dead")
 		<-time.After(time.Second)
-		if s := a.of("b#1"); !strings.Contains(s.LastError, ErrOtherPeer.Error()) {
+		if s := a.of("b#1"); !strings.Contains(s.LastError, errOtherPeer.Error()) {
 			t.Errorf("%+v", s)
 		}
 		if len(b.received()) > 0 {
@@ -91,7 +91,7 @@ func TestLinkGarbage(t *testing.T) {
 		{"wrong magic", append(appendFrameHeader(nil, frameHello, 8), "nonsense"...), true},
 		{"unknown frame", frame(9, 4), false},
 		{"second hello", append(slices.Clone(hi), hi...), false},
-		{"too large", frame(frameMessage, MaxMessage+1), false},
+		{"too large", frame(frameMessage, maxMessage+1), false},
 		{"ping with bytes", frame(framePing, 3), false},
 		{"half a message", append(frame(frameMessage, 1000), 'x'), false},
 	} {
@@ -176,7 +176,7 @@ func FuzzFrame(f *testing.F) {
 	f.Add(appendFrameHeader(nil, frameMessage, 5))
 	f.Add([]byte("GET / HTTP/1.1\r\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if kind, data, err := readFrame(bytes.NewReader(b), MaxMessage); err == nil {
+		if kind, data, err := readFrame(bytes.NewReader(b), maxMessage); err == nil {
 			again := append(appendFrameHeader(nil, kind, len(data)), data...)
 			if !bytes.HasPrefix(b, again) {
 				t.Errorf("%x read as %x", b, again)

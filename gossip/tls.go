@@ -113,9 +113,9 @@ func handshakeError(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &plain):
-		return fmt.Errorf("the peer does not use TLS, but this node has a secret key: %w: %w", ErrOtherKey, err)
+		return fmt.Errorf("the peer does not use TLS, but this node has a secret key: %w: %w", errOtherKey, err)
 	case errors.As(err, &unknown), errors.As(err, &alert), strings.Contains(err.Error(), "remote error: tls:"):
-		return fmt.Errorf("handshake: %w: %w", ErrOtherKey, err)
+		return fmt.Errorf("handshake: %w: %w", errOtherKey, err)
 	}
 	if errors.Is(err, io.EOF) {
 		return fmt.Errorf("connection closed during the TLS handshake; the peer may have no secret key: %w", err)

@@ -80,8 +80,8 @@ func (m meta) encode() ([]byte, error) {
 	for _, s := range []string{m.name, m.info.PeerAddr, m.info.Version, m.info.Witnesses, m.info.Config, m.info.Settings} {
 		b = appendField(b, s)
 	}
-	if len(b) > MaxMeta {
-		return nil, fmt.Errorf("%w: name and info have %d bytes, %d too many: %w", ErrConfig, len(b), len(b)-MaxMeta, ErrTooLarge)
+	if len(b) > maxMeta {
+		return nil, fmt.Errorf("%w: name and info have %d bytes, %d too many: %w", errConfig, len(b), len(b)-maxMeta, errTooLarge)
 	}
 	return b, nil
 }
@@ -95,8 +95,8 @@ func decodeMeta(b []byte, protocol int) (meta, error) {
 		return m, fmt.Errorf("%w member metadata", errMalformed)
 	}
 	p := r.uvarint()
-	m.name = string(r.field(MaxMeta))
-	if r.bad || p > 1<<30 || !printable(m.name, MaxID) {
+	m.name = string(r.field(maxMeta))
+	if r.bad || p > 1<<30 || !printable(m.name, maxID) {
 		return meta{}, fmt.Errorf("%w member metadata", errMalformed)
 	}
 	m.protocol = int(p)
@@ -104,10 +104,10 @@ func decodeMeta(b []byte, protocol int) (meta, error) {
 		return m, nil
 	}
 	for _, s := range []*string{&m.info.PeerAddr, &m.info.Version, &m.info.Witnesses, &m.info.Config} {
-		*s = string(r.field(MaxMeta))
+		*s = string(r.field(maxMeta))
 	}
 	if len(r.b) > 0 {
-		m.info.Settings = string(r.field(MaxMeta))
+		m.info.Settings = string(r.field(maxMeta))
 	}
 	if r.bad {
 		return meta{}, fmt.Errorf("%w member metadata", errMalformed)
@@ -154,15 +154,15 @@ func decodeEntries(b []byte, protocol int, visit func(id, key []byte, version ui
 		return fmt.Errorf("%w values", errMalformed)
 	}
 	if p := r.uvarint(); r.bad || p != uint64(protocol) {
-		return fmt.Errorf("values: %w", ErrOtherProtocol)
+		return fmt.Errorf("values: %w", errOtherProtocol)
 	}
 	for len(r.b) > 0 {
-		id := r.field(MaxID)
+		id := r.field(maxID)
 		for n := r.uvarint(); n > 0 && !r.bad; n-- {
-			key := r.field(MaxKey)
+			key := r.field(maxKey)
 			version := r.uvarint()
 			age := time.Duration(min(r.uvarint(), uint64(maxAge/ageUnit))) * ageUnit
-			value := r.field(MaxEntry)
+			value := r.field(maxEntry)
 			if !r.bad {
 				visit(id, key, version, age, value)
 			}

@@ -29,8 +29,8 @@ func TestMeta(t *testing.T) {
 			t.Errorf("%d bytes: %+v, %v", i, got, err)
 		}
 	}
-	m.info.Config = strings.Repeat("c", MaxMeta)
-	if _, err := m.encode(); !errors.Is(err, ErrTooLarge) {
+	m.info.Config = strings.Repeat("c", maxMeta)
+	if _, err := m.encode(); !errors.Is(err, errTooLarge) {
 		t.Error(err)
 	}
 }
@@ -200,7 +200,7 @@ func TestConfig(t *testing.T) {
 	for _, change := range []func(*Config){
 		func(c *Config) { c.ID = "" },
 		func(c *Config) { c.ID = "a\n" },
-		func(c *Config) { c.ID = strings.Repeat("a", MaxID+1) },
+		func(c *Config) { c.ID = strings.Repeat("a", maxID+1) },
 		func(c *Config) { c.Cluster = "" },
 		func(c *Config) { c.Protocol = -1 },
 		func(c *Config) { c.BindAddr = "localhost" },
@@ -212,7 +212,7 @@ func TestConfig(t *testing.T) {
 	} {
 		c := good
 		change(&c)
-		if _, err := Start(c); !errors.Is(err, ErrConfig) {
+		if _, err := Start(c); !errors.Is(err, errConfig) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

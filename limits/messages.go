@@ -129,8 +129,8 @@ func (Lend) msg()         {}
 func (Return) msg()       {}
 func (Nudge) msg()        {}
 
-// ErrMessage means that bytes from another node are not a message.
-var ErrMessage = errors.New("limits: invalid slot protocol message")
+// errMessage means that bytes from another node are not a message.
+var errMessage = errors.New("limits: invalid slot protocol message")
 
 var msgKinds = map[string]func([]byte) (Msg, error){
 	"beat": decodeAs[Heartbeat], "beat-ack": decodeAs[HeartbeatAck],
@@ -184,19 +184,19 @@ func EncodeMsg(m Msg) ([]byte, error) {
 	return json.Marshal(envelope{kindOf(m), body})
 }
 
-// DecodeMsg parses the output of EncodeMsg. The error wraps [ErrMessage].
+// DecodeMsg parses the output of EncodeMsg. The error wraps [errMessage].
 func DecodeMsg(b []byte) (Msg, error) {
 	var e envelope
 	if err := json.Unmarshal(b, &e); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrMessage, err)
+		return nil, fmt.Errorf("%w: %w", errMessage, err)
 	}
 	decode := msgKinds[e.Kind]
 	if decode == nil {
-		return nil, fmt.Errorf("%w: unknown kind %q", ErrMessage, e.Kind)
+		return nil, fmt.Errorf("%w: unknown kind %q", errMessage, e.Kind)
 	}
 	m, err := decode(e.Body)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrMessage, e.Kind, err)
+		return nil, fmt.Errorf("%w: %s: %w", errMessage, e.Kind, err)
 	}
 	return m, nil
 }

@@ -40,7 +40,7 @@ func TestMessagesComeBack(t *testing.T) {
 
 func TestDecodeMsgRefuses(t *testing.T) {
 	for _, s := range []string{"", "{", "null", `{"k":"beat"}`, `{"k":"what","m":{}}`, `{"k":"lend","m":{"n":"two"}}`, `{"k":"nudge","m":[]}`} {
-		if m, err := DecodeMsg([]byte(s)); !errors.Is(err, ErrMessage) {
+		if m, err := DecodeMsg([]byte(s)); !errors.Is(err, errMessage) {
 			t.Errorf("%q gives %v, %v", s, m, err)
 		}
 	}
@@ -59,7 +59,7 @@ func FuzzDecodeMsg(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeMsg(b)
 		if err != nil {
-			if !errors.Is(err, ErrMessage) {
+			if !errors.Is(err, errMessage) {
 				t.Fatalf("error of another kind: %v", err)
 			}
 			return

@@ -79,7 +79,7 @@ func NewNode(self Process, p Params, tag func() string, now time.Duration) *Node
 	}
 	n.lending = newLending(p, n.emit)
 	if p.isWitness(self.Name()) {
-		n.witness = NewWitness(self.Name(), string(self), p, now)
+		n.witness = newWitness(self.Name(), string(self), p, now)
 	}
 	n.watching = newFailureDetector(p, n.witness != nil)
 	n.newSession()
@@ -320,7 +320,7 @@ func (n *Node) setWitnessing(on bool) {
 	case !on:
 		n.witness = nil
 	case n.witness == nil && n.p.isWitness(n.self.Name()):
-		n.witness = NewWitness(n.self.Name(), string(n.self), n.p, n.now)
+		n.witness = newWitness(n.self.Name(), string(n.self), n.p, n.now)
 	}
 }
 

@@ -145,7 +145,7 @@ func TestWitnessesKeep(t *testing.T) {
 	r.step(Peers{Processes: []Process{"w1#1", "w2#1", "w3#1"}})
 	ws := map[Process]*Witness{}
 	for _, p := range []Process{"w1#1", "w2#1"} {
-		ws[p] = NewWitness(p.Name(), string(p), r.n.p, r.now)
+		ws[p] = newWitness(p.Name(), string(p), r.n.p, r.now)
 	}
 	minute := func() {
 		for end := r.now + time.Minute; r.now < end; {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// ErrOp means that bytes from another node are not a call to the ledger.
-var ErrOp = errors.New("limits: invalid ledger call")
+// errOp means that bytes from another node are not a call to the ledger.
+var errOp = errors.New("limits: invalid ledger call")
 
 // OpName returns an op's name in scripts, in metrics and on the wire.
 func OpName(op Op) string {
@@ -55,19 +55,19 @@ func EncodeOp(op Op) ([]byte, error) {
 	return json.Marshal(envelope{OpName(op), body})
 }
 
-// DecodeOp parses the output of EncodeOp. The error wraps [ErrOp].
+// DecodeOp parses the output of EncodeOp. The error wraps [errOp].
 func DecodeOp(b []byte) (Op, error) {
 	var e envelope
 	if err := json.Unmarshal(b, &e); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOp, err)
+		return nil, fmt.Errorf("%w: %w", errOp, err)
 	}
 	decode := opKinds[e.Kind]
 	if decode == nil {
-		return nil, fmt.Errorf("%w: unknown op %q", ErrOp, e.Kind)
+		return nil, fmt.Errorf("%w: unknown op %q", errOp, e.Kind)
 	}
 	op, err := decode(e.Body)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrOp, e.Kind, err)
+		return nil, fmt.Errorf("%w: %s: %w", errOp, e.Kind, err)
 	}
 	return op, nil
 }

@@ -27,8 +27,8 @@ type promise struct {
 	Promise
 }
 
-// NewWitness returns a witness that starts at the given time. boot must be unique to this start.
-func NewWitness(name, boot string, p Params, now time.Duration) *Witness {
+// newWitness returns a witness that starts at the given time. boot must be unique to this start.
+func newWitness(name, boot string, p Params, now time.Duration) *Witness {
 	return &Witness{
 		name: name, boot: boot, startedAt: now, p: p, config: p.Fingerprint(),
 		promises: map[Session]promise{}, dead: map[Session]time.Duration{},

@@ -6,7 +6,7 @@ import (
 )
 
 func testWitness(off ruleSet) *Witness {
-	w := NewWitness("w", "w#1", Params{Hold: 10 * time.Second}, 0)
+	w := newWitness("w", "w#1", Params{Hold: 10 * time.Second}, 0)
 	w.disabledRules = off
 	return w
 }

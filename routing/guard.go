@@ -216,12 +216,12 @@ func (l *Live) Plan(ctx context.Context, c *configs.Config, consent Consent) (Pl
 }
 
 func (l *Live) check(ctx context.Context, next *Table, consent Consent) (p Plan, unconfirmed RedirectError, err error) {
-	if p.Table, p.Rerouted, err = Succeed(l.Table(), next, consent.Fallbacks); err == nil {
+	if p.Table, p.Rerouted, err = succeed(l.Table(), next, consent.Fallbacks); err == nil {
 		p.Redirects, unconfirmed = l.review(ctx, p.Table, consent)
 		return p, unconfirmed, nil
 	}
 	_, unconfirmed = l.review(ctx, next, consent)
-	return p, nil, FallbackError{err, p.Rerouted.fallbacks, unconfirmed}
+	return p, nil, fallbackError{err, p.Rerouted.fallbacks, unconfirmed}
 }
 
 // Refuse records why a reload or an upgrade was refused. The caller must have called Lock.
@@ -229,7 +229,7 @@ func (l *Live) Refuse(why error) {
 	g := *l.guard.Load()
 	if redirects, ok := errors.AsType[RedirectError](why); ok {
 		g.refusedFiles = redirects
-	} else if e, ok := errors.AsType[FallbackError](why); ok {
+	} else if e, ok := errors.AsType[fallbackError](why); ok {
 		g.refusedFiles, g.refusedFallbacks = e.redirects, e.fallbacks
 	}
 	l.guard.Store(&g)

@@ -64,10 +64,10 @@ func (t *Table) keeping(previous map[string]string) *Table {
 	return t.withKept(kept)
 }
 
-// Succeed returns the table that replaces old in a reload, and the resulting changes. next is the table built from
+// succeed returns the table that replaces old in a reload, and the resulting changes. next is the table built from
 // the new files. confirmed is the number of names that the operator allows to fall back to another server. Removed
 // databases keep their bucket unless that number covers them. Any other name that would fall back is an error.
-func Succeed(old, next *Table, confirmed int) (*Table, Changes, error) {
+func succeed(old, next *Table, confirmed int) (*Table, Changes, error) {
 	changes := Compare(old, next)
 	err := changes.Check(confirmed)
 	if err == nil {

@@ -155,8 +155,8 @@ func appliedAfter(before []Redirect, old *Table, p Plan) []Redirect {
 	return all[:min(len(all), maxRemembered)]
 }
 
-// FallbackError means that a reload was refused, because names would fall back to another server.
-type FallbackError struct {
+// fallbackError means that a reload was refused, because names would fall back to another server.
+type fallbackError struct {
 	error
 	fallbacks []Redirect
 	redirects RedirectError // the same files' redirects that lack a confirmation

@@ -133,7 +133,7 @@ func TestWhichRemovedDatabasesAreKept(t *testing.T) {
 		}, 0, " 1"},
 	} {
 		got := "error"
-		if next, _, err := Succeed(old, start(t, tc.rows, nil, tc.change), tc.confirmed); err == nil {
+		if next, _, err := succeed(old, start(t, tc.rows, nil, tc.change), tc.confirmed); err == nil {
 			got = fmt.Sprint(next.Resolve(configs.Login{Database: "b"}).Bucket, " ", next.Unconfirmed())
 		}
 		if got != tc.want {

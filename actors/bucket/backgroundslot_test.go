@@ -72,7 +72,7 @@ func TestBackgroundSlotIsKeptFromClients(t *testing.T) {
 			}
 			x.wantLeases(time.Second, c.clients)
 			last := x.risky(c.level, holdForever)
-			why := (&Governor{state: x.st}).explainQueue()
+			why := (&governor{state: x.st}).explainQueue()
 			if last.waitReason != c.reason || why.Reason != c.reason {
 				t.Errorf("a client waits for %s, and the queue for %s", last.waitReason, why.Reason)
 			}

@@ -16,7 +16,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time) {
+func (g *governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 	r := m.dial.req
 	g.recordSpareOutcome(m.dial)
 	if m.conn != nil {
@@ -55,7 +55,7 @@ func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time
 // A login's shape is what the driver fixes at login, such as the application name and feature
 // extensions. The shape decides which clients can use the connection. A client of another database
 // is ignored, because the same credentials may belong to another user there.
-func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
+func (g *governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	w := g.cfg.Warm
 	if w == nil || r.Digest != w.Digest || w.Key.Database != "" && !strings.EqualFold(r.Key.Database, w.Key.Database) {
 		return
@@ -75,7 +75,7 @@ func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 // normally updates the slots sooner.
 const admitRetryDelay = 100 * time.Millisecond
 
-func (g *Governor) dial(d *dial) {
+func (g *governor) dial(d *dial) {
 	r, cfg := d.req, g.cfg
 	target := new(*cfg.Target)
 	target.Spare = g.takeSpare(d.spare)
@@ -147,7 +147,7 @@ func (g *Governor) dial(d *dial) {
 }
 
 // dialError converts a dial's error to the error that the client gets.
-func (g *Governor) dialError(ctx context.Context, err error) error {
+func (g *governor) dialError(ctx context.Context, err error) error {
 	if p := panics.In(err); p != nil {
 		return &refusal.Error{Cause: refusal.Internal, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: p}
 	}

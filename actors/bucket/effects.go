@@ -12,7 +12,7 @@ import (
 )
 
 // run carries out effects, and those that they cause, in order.
-func (g *Governor) run(c *actor.Context[Msg], effects []effect) {
+func (g *governor) run(c *actor.Context[Msg], effects []effect) {
 	g.updateCensusLimit()
 	for len(effects) > 0 {
 		e := effects[0]
@@ -28,7 +28,7 @@ func join(a, b []effect) []effect {
 	return append(a, b...)
 }
 
-func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
+func (g *governor) do(c *actor.Context[Msg], e effect) []effect {
 	switch e := e.(type) {
 	case doGrant:
 		return g.grant(c, e)
@@ -96,7 +96,7 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 
 // goAndReport runs f on a goroutine and sends its result to the governor. It blocks
 // on a full mailbox, so the message is never lost while the governor runs.
-func (g *Governor) goAndReport(f func() Msg) {
+func (g *governor) goAndReport(f func() Msg) {
 	g.goTask(func() {
 		m := Msg(governorTaggedMsg{g, f()})
 		err := g.self.TellHere(m)
@@ -114,7 +114,7 @@ func (g *Governor) goAndReport(f func() Msg) {
 // replyRetryDelay is the delay before a reply is sent again if the session's mailbox was full.
 const replyRetryDelay = 5 * time.Millisecond
 
-func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
+func (g *governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	now := time.Now()
 	l, m := e.lease, g.cfg.Metrics
 	l.Target, l.Granted = g.cfg.Target, now
@@ -177,12 +177,12 @@ const (
 
 // mayBeDead reports whether an idle connection must be checked before it is
 // granted.
-func (g *Governor) mayBeDead(c *backend.Conn, now time.Time) bool {
+func (g *governor) mayBeDead(c *backend.Conn, now time.Time) bool {
 	return !c.Key.Transaction || now.Sub(c.IdleSince) > assumeAliveDuration || now.Sub(g.lastConnDeathAt) < suspectAfterDeath
 }
 
 // sendCachedLoginResponse replies to a login from the cache, without granting a connection.
-func (g *Governor) sendCachedLoginResponse(c *actor.Context[Msg], e doReplyFromCache) {
+func (g *governor) sendCachedLoginResponse(c *actor.Context[Msg], e doReplyFromCache) {
 	e.req.cancelWatch()
 	e.req.keepCredential()
 	kept := g.state.logins.Retain(e.req.loginID(), e.req.Login)
@@ -199,7 +199,7 @@ func (g *Governor) sendCachedLoginResponse(c *actor.Context[Msg], e doReplyFromC
 	g.cfg.Metrics.QueueWait.Update(0)
 }
 
-func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
+func (g *governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	if why := queue.Reason(0); errors.As(e.err, &why) {
 		e.err = g.queueError(e.req, why)
 	}
@@ -236,13 +236,13 @@ func causedBy(err error, c refusal.Cause) bool {
 	return errors.As(err, &refused) && refused.Cause == c
 }
 
-func (g *Governor) slotLostError() error {
+func (g *governor) slotLostError() error {
 	return &refusal.Error{Cause: refusal.SlotLost, Bucket: g.cfg.ID, Node: g.cfg.Node}
 }
 
 // revokeLease revokes a lease and aborts its connection. It notifies the session in
 // this turn, so that the session knows why its connection breaks.
-func (g *Governor) revokeLease(l *Lease) {
+func (g *governor) revokeLease(l *Lease) {
 	l.onConnDied.BackendDied(l)
 	if l.socket == nil {
 		untrack(g.conns, l.Conn)

@@ -31,7 +31,7 @@ type failoverState struct {
 // trackServers returns the record of which server is primary for each of t's databases. It starts a
 // new record only if the addresses have changed. Other reloads must keep the record, because the
 // configured host may be down by then.
-func (g *Governor) trackServers(t *backend.Target) *backend.Servers {
+func (g *governor) trackServers(t *backend.Target) *backend.Servers {
 	if was := g.cfg.Target; g.failovers.servers == nil || was.Address != t.Address || !slices.Equal(was.FailoverAddresses, t.FailoverAddresses) {
 		g.failovers.servers = backend.NewServers(func(e backend.Event) { _ = g.self.Tell(failoverEvent{e}) })
 	}
@@ -39,7 +39,7 @@ func (g *Governor) trackServers(t *backend.Target) *backend.Servers {
 }
 
 // checkNames starts the DNS checks that are due.
-func (g *Governor) checkNames(now time.Time) {
+func (g *governor) checkNames(now time.Time) {
 	if t := g.cfg.Target; !g.failovers.checking && t.NamesDue(now) {
 		g.failovers.checking = true
 		g.goAndReport(func() Msg {
@@ -50,7 +50,7 @@ func (g *Governor) checkNames(now time.Time) {
 }
 
 // publishOldAddresses updates Gauges.OldAddresses, and logs when their use begins and ends.
-func (g *Governor) publishOldAddresses() {
+func (g *governor) publishOldAddresses() {
 	gauge := &g.cfg.Metrics.Gauges.OldAddresses
 	hosts, err := g.failovers.servers.OldAddresses()
 	switch was := gauge.Load(); {
@@ -79,7 +79,7 @@ func (s *state) closeRetired(now time.Time) []effect {
 // detectStuckIPs makes the census look for unresponsive IP addresses that DNS has removed from the host
 // name. Slow logins may hang at such an address, and would use up MaxParallelLogins, so they are
 // restarted.
-func (g *Governor) detectStuckIPs(now time.Time) {
+func (g *governor) detectStuckIPs(now time.Time) {
 	timeout := g.cfg.Target.SuspectAfter()
 	if timeout <= 0 {
 		return
@@ -157,7 +157,7 @@ func isFailingOver(err error) bool {
 }
 
 // publishPrimary updates Gauges.Primary.
-func (g *Governor) publishPrimary() {
+func (g *governor) publishPrimary() {
 	var primary *string
 	if t := g.cfg.Target; t != nil {
 		if current := t.Current(); current != t.Address {

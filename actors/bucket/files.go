@@ -2,7 +2,7 @@ package bucket
 
 // updateFileCeiling runs before the governor handles each message. File descriptors become free without a
 // message, so a waiter may notice that only at the next tick.
-func (g *Governor) updateFileCeiling() {
+func (g *governor) updateFileCeiling() {
 	if g.cfg.FileCeiling != nil {
 		g.state.fileCeiling = g.cfg.FileCeiling(g.state.conns.open)
 	}

@@ -17,9 +17,9 @@ import (
 // Shut. The governor replaces it with Shut.Cause.
 var errClosed = errors.New("bucket: closed")
 
-// Governor is the actor that manages a bucket's pool. Type state makes the
+// governor is the actor that manages a bucket's pool. Type state makes the
 // decisions, and the Governor performs the resulting effects.
-type Governor struct {
+type governor struct {
 	cfg   Config
 	state *state
 	queue actor.Ref[queue.Msg[*Request]]
@@ -61,7 +61,7 @@ func Spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Po
 	return ref
 }
 
-func spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller) (*Governor, Ref) {
+func spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller) (*governor, Ref) {
 	cfg.setDefaults()
 	ready := make(chan struct{})
 	var self Ref
@@ -70,7 +70,7 @@ func spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Po
 		return self.Tell(m)
 	}
 	first := newGovernor(s, cfg, workers, poller, nil, tell)
-	var last *Governor
+	var last *governor
 	self = actor.Spawn(s, "bucket", func() actor.Actor[Msg] {
 		if last == nil {
 			last = first
@@ -84,7 +84,7 @@ func spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Po
 }
 
 // Started implements actor.Starter.
-func (g *Governor) Started(c *actor.Context[Msg]) {
+func (g *governor) Started(c *actor.Context[Msg]) {
 	g.self = c.Self() // must be set before any worker starts
 	g.openQueue(c)
 	g.run(c, g.state.tick(time.Now(), g.minIdleKey()))
@@ -95,7 +95,7 @@ func (g *Governor) Started(c *actor.Context[Msg]) {
 
 // Stopped implements actor.Stopper. It aborts the open connections, which
 // nothing counts any longer, and fails all pending requests.
-func (g *Governor) Stopped(reason error) {
+func (g *governor) Stopped(reason error) {
 	g.cancel()
 	g.state.conns.forbidResume()
 	p := panicOf(reason)
@@ -134,7 +134,7 @@ func (g *Governor) Stopped(reason error) {
 
 // Receive implements actor.Actor. The most frequent messages bypass g.receive,
 // whose stack frame is too large for a new goroutine's initial stack.
-func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
+func (g *governor) Receive(c *actor.Context[Msg], m Msg) {
 	ticked, now := false, time.Now()
 	if own, ok := m.(governorTaggedMsg); ok {
 		if own.governor != g {
@@ -169,7 +169,7 @@ func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 	}
 }
 
-func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked bool) {
+func (g *governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked bool) {
 	switch m := m.(type) {
 	case Withdraw:
 		if m.Again {
@@ -290,7 +290,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 
 // handleSessionGone reclaims a stopped session's request or lease. If the session's dedicated
 // socket may still be open, a goroutine waits for the close and then sends m again.
-func (g *Governor) handleSessionGone(c *actor.Context[Msg], m gone, now time.Time) {
+func (g *governor) handleSessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 	if l := g.state.conns.leases[m.session]; l != nil && l.socket != nil && !l.socket.abandon() {
 		g.goAndReport(func() Msg {
 			select {
@@ -306,7 +306,7 @@ func (g *Governor) handleSessionGone(c *actor.Context[Msg], m gone, now time.Tim
 
 // minIdleKey returns the pool key of MinIdle connections, or nil if there is no
 // login for them.
-func (g *Governor) minIdleKey() *backend.Key {
+func (g *governor) minIdleKey() *backend.Key {
 	if g.cfg.Warm == nil {
 		return nil
 	}
@@ -316,7 +316,7 @@ func (g *Governor) minIdleKey() *backend.Key {
 // retryReply retries a reply, unless the session has stopped and its lease has
 // ended. If the lease was revoked before delivery, the request is refused
 // instead.
-func (g *Governor) retryReply(c *actor.Context[Msg], e effect) {
+func (g *governor) retryReply(c *actor.Context[Msg], e effect) {
 	if d, ok := e.(doGrant); ok && g.state.conns.leases[d.lease.session] != d.lease {
 		if !d.lease.Lost() {
 			return
@@ -326,7 +326,7 @@ func (g *Governor) retryReply(c *actor.Context[Msg], e effect) {
 	g.run(c, []effect{e})
 }
 
-func (g *Governor) acquire(c *actor.Context[Msg], m *Acquire, now time.Time) {
+func (g *governor) acquire(c *actor.Context[Msg], m *Acquire, now time.Time) {
 	r := m.Request
 	r.arrived = now
 	r.reply = m.Reply
@@ -338,7 +338,7 @@ func (g *Governor) acquire(c *actor.Context[Msg], m *Acquire, now time.Time) {
 	g.run(c, g.state.acquire(r, now))
 }
 
-func (g *Governor) release(c *actor.Context[Msg], m *Release, now time.Time) {
+func (g *governor) release(c *actor.Context[Msg], m *Release, now time.Time) {
 	if m.Lease.cancelWatch != nil {
 		m.Lease.cancelWatch()
 	}
@@ -348,7 +348,7 @@ func (g *Governor) release(c *actor.Context[Msg], m *Release, now time.Time) {
 
 // queueError returns the error for a request that the queue rejected or timed
 // out.
-func (g *Governor) queueError(r *Request, why queue.Reason) error {
+func (g *governor) queueError(r *Request, why queue.Reason) error {
 	now := g.state.now
 	err := &refusal.Error{Bucket: g.cfg.ID, Node: g.cfg.Node, Waited: now.Sub(r.arrived)}
 	m := g.cfg.Metrics
@@ -377,7 +377,7 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 	return err
 }
 
-func (g *Governor) entitle(c *actor.Context[Msg], m Entitle) {
+func (g *governor) entitle(c *actor.Context[Msg], m Entitle) {
 	leases := len(g.state.conns.leases)
 	g.sampleInspection()
 	g.run(c, g.state.entitle(m))
@@ -386,7 +386,7 @@ func (g *Governor) entitle(c *actor.Context[Msg], m Entitle) {
 	}
 }
 
-func (g *Governor) handleSettled(c *actor.Context[Msg]) {
+func (g *governor) handleSettled(c *actor.Context[Msg]) {
 	out := g.state.handlePredecessorClosed()
 	if !g.state.conns.recovering() {
 		g.cfg.Metrics.Gauges.Fault.Store(nil)
@@ -395,7 +395,7 @@ func (g *Governor) handleSettled(c *actor.Context[Msg]) {
 	g.run(c, out)
 }
 
-func (g *Governor) shutWithCause(cause error) {
+func (g *governor) shutWithCause(cause error) {
 	if g.shutCause == nil {
 		g.shutCause = cause
 	}
@@ -404,7 +404,7 @@ func (g *Governor) shutWithCause(cause error) {
 	}
 }
 
-func (g *Governor) shut(c *actor.Context[Msg], m Shut) {
+func (g *governor) shut(c *actor.Context[Msg], m Shut) {
 	if g.state.closed {
 		return
 	}

@@ -28,7 +28,7 @@ type ListedConnection struct {
 	Held     time.Duration
 }
 
-func (g *Governor) listConnections(now time.Time) (all Listing) {
+func (g *governor) listConnections(now time.Time) (all Listing) {
 	s := g.state
 	if !s.paused {
 		all.Waiting = max(s.queue.waiting-len(s.queue.background), 0)

@@ -97,6 +97,6 @@ func (s *state) handleLoginFailure(r *Request, err error, now time.Time) (out []
 	return out
 }
 
-func (g *Governor) tooManyFailedLoginsError() error {
+func (g *governor) tooManyFailedLoginsError() error {
 	return &refusal.Error{Cause: refusal.TooManyFailedLogins, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: errThrottled}
 }

@@ -38,7 +38,7 @@ func (s *state) refuseOverdueLogins(now time.Time) (out []effect) {
 	return out
 }
 
-func (g *Governor) slowServerError(r *Request) error {
+func (g *governor) slowServerError(r *Request) error {
 	return &refusal.Error{
 		Cause: refusal.BackendUnavailable, Bucket: g.cfg.ID, Node: g.cfg.Node, Waited: time.Since(r.arrived),
 		Detail: "the server has not responded to the login yet", Err: errSlowServer,

@@ -67,7 +67,7 @@ func TestRequestsArePatient(t *testing.T) {
 }
 
 func TestSlowLoginNamesTheSetting(t *testing.T) {
-	if err := new(Governor).slowServerError(&Request{}); !strings.Contains(err.Error(), "login_wait") {
+	if err := new(governor).slowServerError(&Request{}); !strings.Contains(err.Error(), "login_wait") {
 		t.Error(err)
 	}
 }

@@ -91,7 +91,7 @@ type LeaseInfo struct {
 }
 
 // Inspect implements actor.Inspector.
-func (g *Governor) Inspect() any {
+func (g *governor) Inspect() any {
 	s := g.state
 	resting := s.conns.restingLeases()
 	info := Info{

@@ -141,7 +141,7 @@ func (g *Gauges) InUse() int64 { return max(g.Leased.Load()-g.Resting.Load(), 0)
 func (g *Gauges) Unused() int64 { return g.Idle.Load() + g.Resting.Load() }
 
 // countEviction counts a close that sharing connections among databases or hosts would have avoided.
-func (g *Governor) countEviction(e doClose) {
+func (g *governor) countEviction(e doClose) {
 	var wanted *backend.Key
 	switch {
 	case e.plannedSpare != nil:
@@ -162,7 +162,7 @@ func (g *Governor) countEviction(e doClose) {
 	}
 }
 
-func (g *Governor) publish() {
+func (g *governor) publish() {
 	s, m := g.state, &g.cfg.Metrics.Gauges
 	setGauge(&m.Limit, s.settings.Limit)
 	setGauge(&m.Slots, s.slots())
@@ -194,7 +194,7 @@ func (g *Governor) publish() {
 }
 
 // announceWaiting calls Config.OnWaiting if that is due.
-func (g *Governor) announceWaiting() {
+func (g *governor) announceWaiting() {
 	s := g.state
 	waiting := s.queue.waiting > len(s.queue.background) || s.owesSlot()
 	if g.cfg.OnWaiting != nil && (g.announcedWaiting == nil || *g.announcedWaiting != waiting) {
@@ -204,7 +204,7 @@ func (g *Governor) announceWaiting() {
 }
 
 // publishRefusal updates Gauges.Refused. It runs at each tick.
-func (g *Governor) publishRefusal() {
+func (g *governor) publishRefusal() {
 	m := &g.cfg.Metrics.Gauges
 	text := g.state.minIdle.status(g.minIdleKey())
 	switch was := m.Refused.Load(); {
@@ -216,7 +216,7 @@ func (g *Governor) publishRefusal() {
 }
 
 // publishKeys updates Gauges.Keys, SharedKeys and ActiveKeys. It runs at each tick.
-func (g *Governor) publishKeys() {
+func (g *governor) publishKeys() {
 	keys, shared := map[backend.Key]struct{}{}, map[backend.Key]struct{}{}
 	add := func(c *backend.Conn) {
 		if c != nil && c.Key.Transaction {
@@ -239,7 +239,7 @@ func (g *Governor) publishKeys() {
 }
 
 // publishSettings updates the gauges that only Configure changes.
-func (g *Governor) publishSettings() {
+func (g *governor) publishSettings() {
 	m := &g.cfg.Metrics.Gauges
 	m.MinIdle.Store(int64(g.cfg.Settings.MinIdle))
 	m.QueueMax.Store(int64(g.cfg.Queue.MaxSize))

@@ -31,7 +31,7 @@ func (s *state) resume() []effect {
 }
 
 // attributeToPause makes a queue error report the pause, if the bucket is paused.
-func (g *Governor) attributeToPause(e *refusal.Error) {
+func (g *governor) attributeToPause(e *refusal.Error) {
 	if !g.state.paused {
 		return
 	}

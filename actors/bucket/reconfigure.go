@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-func (g *Governor) configure(c *actor.Context[Msg], m Configure) {
+func (g *governor) configure(c *actor.Context[Msg], m Configure) {
 	if m.Target != nil {
 		g.run(c, g.state.closeSpares()) // their handshakes used the old address and TLS settings
 		g.cfg.Target, g.state.reach.address = g.bindTarget(m.Target), m.Target.Address
@@ -35,7 +35,7 @@ const silentTicks = 3
 func (d *dial) silent() bool { return d.ticksSinceProgress.Load() >= silentTicks }
 
 // restartOutdatedDials cancels the silent logins that use former settings, so that their requests try again.
-func (g *Governor) restartOutdatedDials() {
+func (g *governor) restartOutdatedDials() {
 	for _, d := range g.state.conns.dials {
 		if d.silent() && d.began.Before(g.state.retireBefore) && !d.canceled {
 			d.cancel(errNoLoginResponse)
@@ -44,7 +44,7 @@ func (g *Governor) restartOutdatedDials() {
 }
 
 // reportSilentServer reports a server that has not responded since a reload changed its settings.
-func (g *Governor) reportSilentServer(now time.Time) {
+func (g *governor) reportSilentServer(now time.Time) {
 	s, changedAt := g.state, g.state.retireBefore
 	if changedAt.IsZero() || s.reach.hasResponded || g.events.failingSince(changedAt) {
 		return

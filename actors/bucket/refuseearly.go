@@ -56,7 +56,7 @@ func (s *state) wouldTimeOut(r *Request) bool {
 	return wait > earlyRefusalFactor*r.deadline.Sub(r.arrived)
 }
 
-func (g *Governor) earlyRefusalError() error {
+func (g *governor) earlyRefusalError() error {
 	g.cfg.Metrics.QueueFull.Inc()
 	return &refusal.Error{
 		Cause: refusal.QueueFull, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: errWouldTimeOut,

@@ -103,7 +103,7 @@ func (s *state) report() Usage {
 }
 
 // endTurn publishes the gauges and, if due, reports the usage.
-func (g *Governor) endTurn(ticked bool) {
+func (g *governor) endTurn(ticked bool) {
 	g.updateCensusLimit() // must come first: the report may let another node take a slot
 	g.publish()
 	g.announceWaiting()

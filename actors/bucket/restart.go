@@ -28,7 +28,7 @@ type (
 	// started the sender. After a restart, the new governor discards messages for the old one,
 	// whose connections were all aborted.
 	governorTaggedMsg struct {
-		governor *Governor
+		governor *governor
 		msg      Msg
 	}
 	// settled is the message that all connections of one failed governor are closed.
@@ -49,9 +49,9 @@ func (m governorTaggedMsg) Discarded() {
 
 // newGovernor creates a bucket's governor. It is passed the previous governor if that one
 // panicked, and otherwise nil. The queue sends its messages through the tell function.
-func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller, before *Governor, tell func(Msg) error) *Governor {
+func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller, before *governor, tell func(Msg) error) *governor {
 	ctx, cancel := context.WithCancel(context.Background())
-	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
+	g := &governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
 	g.spares = map[*spare]*backend.Spare{}
 	g.state.sparePlan.enabled = cfg.dialSupportsSpares
 	g.events = eventLog{bucket: cfg.ID, log: cfg.Log, metrics: cfg.Metrics}
@@ -73,14 +73,14 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 }
 
 // openQueue starts the bucket's queue.
-func (g *Governor) openQueue(c *actor.Context[Msg]) {
+func (g *governor) openQueue(c *actor.Context[Msg]) {
 	g.queue = g.newQueue()
 	actor.Watch(c, g.queue, func(actor.Down) Msg { return governorTaggedMsg{g, queueDown{}} })
 }
 
 // inheritFrom copies the state that survives a governor's panic, such as the settings, the slots, a
 // pause and the stored logins. The failed governor's connections are counted as closing.
-func (g *Governor) inheritFrom(before *Governor) {
+func (g *governor) inheritFrom(before *governor) {
 	old, s := before.state, g.state
 	g.cfg = before.cfg
 	g.shutCause = before.shutCause
@@ -119,7 +119,7 @@ const maxQueueFailures = 5
 // waiters move to a new queue. Repeated failures leave all requests unanswered, and the governor's
 // own state may be the cause. So at maxQueueFailures, recordQueueFailure panics to restart the
 // governor. A minute without a failure resets the count.
-func (g *Governor) recordQueueFailure(now time.Time) {
+func (g *governor) recordQueueFailure(now time.Time) {
 	if now.Sub(g.queueFailedAt) > time.Minute {
 		g.queueFailures = 0
 	}
@@ -131,7 +131,7 @@ func (g *Governor) recordQueueFailure(now time.Time) {
 }
 
 // goTask runs f on a goroutine of this governor.
-func (g *Governor) goTask(f func()) {
+func (g *governor) goTask(f func()) {
 	g.tasks.Add(1)
 	g.workers.Go(func() {
 		defer g.tasks.Done()
@@ -141,14 +141,14 @@ func (g *Governor) goTask(f func()) {
 
 // publishPanic publishes the panic for /health. It runs before the connections
 // are aborted, so that the fault is visible even if that fails too.
-func (g *Governor) publishPanic(p *actor.PanicError) {
+func (g *governor) publishPanic(p *actor.PanicError) {
 	text := "the governor failed and is restarting: " + p.Error()
 	g.cfg.Metrics.Gauges.Fault.Store(&text)
 }
 
 // abortAll aborts all connections of a governor that panicked, and sends the
 // settled message when they are closed.
-func (g *Governor) abortAll() {
+func (g *governor) abortAll() {
 	s := g.state
 	cut := func(c *backend.Conn) {
 		g.goTask(func() {
@@ -173,7 +173,7 @@ func (g *Governor) abortAll() {
 }
 
 // discardStale handles a message that was addressed to an earlier governor.
-func (g *Governor) discardStale(m Msg) {
+func (g *governor) discardStale(m Msg) {
 	switch m := m.(type) {
 	case dialed:
 		if m.conn != nil {
@@ -184,7 +184,7 @@ func (g *Governor) discardStale(m Msg) {
 	}
 }
 
-func (g *Governor) stoppedCause() error {
+func (g *governor) stoppedCause() error {
 	if g.shutCause != nil {
 		return g.shutCause
 	}

@@ -21,7 +21,7 @@ func (n *backgroundNeed) tick() {
 func (n *backgroundNeed) exists() bool { return n.current || n.previous }
 
 // sampleInspection must precede state.tick and state.entitle.
-func (g *Governor) sampleInspection() {
+func (g *governor) sampleInspection() {
 	g.state.backgroundNeed.awaited = g.cfg.AwaitsInspection != nil && g.cfg.AwaitsInspection()
 }
 

@@ -107,7 +107,7 @@ type rig struct {
 	srv *server
 	gov Ref
 	// governor may be used only to read fields that never change.
-	governor *Governor
+	governor *governor
 	metrics  *Metrics
 	workers  sync.WaitGroup
 }

@@ -25,7 +25,7 @@ type (
 func (spareOpened) bucketMsg()    {}
 func (closedForSpare) bucketMsg() {}
 
-func (g *Governor) openSpare(p *spare) {
+func (g *governor) openSpare(p *spare) {
 	ctx, cancel := context.WithTimeout(context.Background(), spareLifetime)
 	conn := backend.NewSpare(ctx, g.cfg.Target, p.poolKey, p.federated)
 	g.spares[p] = conn
@@ -40,13 +40,13 @@ func (g *Governor) openSpare(p *spare) {
 }
 
 // takeSpare returns the connection of p, which the caller must close. It returns nil if p is nil.
-func (g *Governor) takeSpare(p *spare) *backend.Spare {
+func (g *governor) takeSpare(p *spare) *backend.Spare {
 	conn := g.spares[p]
 	delete(g.spares, p)
 	return conn
 }
 
-func (g *Governor) closeSpare(e doCloseSpare) {
+func (g *governor) closeSpare(e doCloseSpare) {
 	conn := g.takeSpare(e.spare)
 	inc(g.cfg.Metrics.SparesAbandoned)
 	g.goAndReport(func() Msg {
@@ -56,7 +56,7 @@ func (g *Governor) closeSpare(e doCloseSpare) {
 }
 
 // abortSpares aborts the spares of a governor that has stopped.
-func (g *Governor) abortSpares() {
+func (g *governor) abortSpares() {
 	for p := range g.spares {
 		conn := g.takeSpare(p)
 		g.goTask(func() { conn.Close(true) })
@@ -64,7 +64,7 @@ func (g *Governor) abortSpares() {
 }
 
 // recordSpareOutcome records what a finished dial did with its spare.
-func (g *Governor) recordSpareOutcome(d *dial) {
+func (g *governor) recordSpareOutcome(d *dial) {
 	switch {
 	case d.spare == nil:
 	case d.usedSpare:

@@ -39,7 +39,7 @@ type exemptConns struct {
 // After the node loses slots, that limit falls only as connections close, so that dials in progress
 // can finish. This is safe only while slotsInUse reports every open connection. So with exempt
 // connections, the limit falls at once.
-func (g *Governor) updateCensusLimit() {
+func (g *governor) updateCensusLimit() {
 	t, s := &g.counts, g.state
 	limit := s.slots()
 	if s.conns.exempt.maxAtOneServer == nil {
@@ -54,7 +54,7 @@ func (g *Governor) updateCensusLimit() {
 // retargetCensus stores the addresses of a new target, and recounts the connections that are exempt
 // from the limit. It publishes the governor's census for metrics, and returns it. All targets share
 // that one census, because connections to an earlier target may still be open.
-func (g *Governor) retargetCensus(t *backend.Target) *backend.Census {
+func (g *governor) retargetCensus(t *backend.Target) *backend.Census {
 	g.counts.addresses = t.Addresses()
 	g.cfg.Metrics.Gauges.Census.Store(&g.counts.census)
 	g.recountExemptConnections()
@@ -63,7 +63,7 @@ func (g *Governor) retargetCensus(t *backend.Target) *backend.Census {
 
 // recountExemptConnections updates the number of connections that are exempt from the limit. It runs at the
 // start of each turn, because a connection leaves the census before the governor is notified.
-func (g *Governor) recountExemptConnections() {
+func (g *governor) recountExemptConnections() {
 	s, e := g.state, &g.state.conns.exempt
 	switch e.all, e.closed = g.counts.census.Excused(g.counts.addresses); {
 	case e.all > 0 && e.maxAtOneServer == nil:
@@ -76,7 +76,7 @@ func (g *Governor) recountExemptConnections() {
 // detectUnresponsiveServers makes the census check which servers have stopped responding. It logs those
 // servers, and recounts the exempt connections. Detection is off without a DeadServerTimeout. A bucket
 // with one address only checks whether DNS has moved its host name.
-func (g *Governor) detectUnresponsiveServers(now time.Time) {
+func (g *governor) detectUnresponsiveServers(now time.Time) {
 	g.detectStuckIPs(now)
 	t, timeout := &g.counts, g.cfg.Target.SuspectAfter()
 	if len(t.addresses) < 2 || timeout <= 0 {

@@ -29,7 +29,7 @@ func (m unanswered) Discarded() { m.ending.GiveUp() }
 // bindTarget returns the governor's own copy of t, and points the census and the failover tracking
 // at t's servers. Connections opened with the copy report unacknowledged closes to this governor.
 // The copy starts without any cached knowledge of how the servers behave.
-func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
+func (g *governor) bindTarget(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)
 	own.Census = g.retargetCensus(t)
@@ -45,7 +45,7 @@ func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	return &own
 }
 
-func (g *Governor) awaitUnansweredClose(m unanswered) {
+func (g *governor) awaitUnansweredClose(m unanswered) {
 	if g.state.conns.unacknowledgedCloses == 0 {
 		g.cfg.Log.Warn("server has not acknowledged closed connections; their slots stay reserved until it does", "bucket", g.cfg.ID)
 	}

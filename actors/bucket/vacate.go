@@ -295,13 +295,13 @@ const (
 	vacatePollInterval = 5 * time.Millisecond
 )
 
-func (g *Governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
+func (g *governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
 	g.run(c, append(g.state.vacate(m, now), g.state.serveNext()...))
 	g.scheduleReuseCheck(c)
 	g.pollVacate(c, vacatePoll{m, now.Add(vacateLeaseGrace)}, now)
 }
 
-func (g *Governor) pollVacate(c *actor.Context[Msg], m vacatePoll, now time.Time) {
+func (g *governor) pollVacate(c *actor.Context[Msg], m vacatePoll, now time.Time) {
 	switch {
 	case m.Done == nil:
 	case g.state.vacancies.mayBeConnected(&g.state.conns, m.scope(), now.Before(m.grace)):

@@ -82,14 +82,14 @@ type reuseCheck struct{}
 
 func (reuseCheck) bucketMsg() {}
 
-func (g *Governor) scheduleReuseCheck(c *actor.Context[Msg]) {
+func (g *governor) scheduleReuseCheck(c *actor.Context[Msg]) {
 	if v := &g.state.vacancies; len(v.open) > 0 && !v.checkScheduled {
 		v.checkScheduled = true
 		c.After(reuseCheckInterval, reuseCheck{})
 	}
 }
 
-func (g *Governor) checkReuse(c *actor.Context[Msg], now time.Time) {
+func (g *governor) checkReuse(c *actor.Context[Msg], now time.Time) {
 	g.state.vacancies.checkScheduled = false
 	g.run(c, g.state.limitReuse(now))
 	g.scheduleReuseCheck(c)

@@ -101,7 +101,7 @@ func (s *state) explainWaiter(r *Request) wait.Explanation {
 }
 
 // explainQueue returns the wait reason of the requests for which explainWaiter has none.
-func (g *Governor) explainQueue() wait.Explanation {
+func (g *governor) explainQueue() wait.Explanation {
 	s := g.state
 	head, full := s.queue.head, s.conns.open >= s.limit() || s.onlyBackgroundSlotLeft()
 	switch {
@@ -146,7 +146,7 @@ func (g *Governor) explainQueue() wait.Explanation {
 }
 
 // explainSlotShortage returns why a node with only part of the bucket's slots has no free connection.
-func (g *Governor) explainSlotShortage() wait.Explanation {
+func (g *governor) explainSlotShortage() wait.Explanation {
 	s := g.state
 	why := wait.NodeFull.Explain(s.conns.open, s.settings.Limit)
 	if s.limit() == 0 {
@@ -159,7 +159,7 @@ func (g *Governor) explainSlotShortage() wait.Explanation {
 }
 
 // fleetProblem returns why the ledger cannot grant this node more slots, or "".
-func (g *Governor) fleetProblem() string {
+func (g *governor) fleetProblem() string {
 	if g.cfg.Why == nil {
 		return ""
 	}
@@ -170,7 +170,7 @@ func (g *Governor) fleetProblem() string {
 const fleetProblemRemedy = "Retry later. Check that Redis is running, and that this node can reach it."
 
 // timeoutError returns the error for a request that has reached its deadline in the queue.
-func (g *Governor) timeoutError(r *Request) *refusal.Error {
+func (g *governor) timeoutError(r *Request) *refusal.Error {
 	s := g.state
 	why := s.explainWaiter(r)
 	if why.Reason == "" && s.conns.open >= s.limit() && s.shortOfDescriptors() {

@@ -29,8 +29,8 @@ type Status struct {
 	Reserve   int `json:"reserve,omitempty"`
 }
 
-// ErrStatus means that bytes from another node are not a Status.
-var ErrStatus = errors.New("keeper: invalid status")
+// errStatus means that bytes from another node are not a Status.
+var errStatus = errors.New("keeper: invalid status")
 
 // StatusOf returns the status to publish for a bucket.
 func StatusOf(b limits.BucketView) Status {
@@ -60,20 +60,20 @@ func (s Status) Encode() []byte {
 }
 
 // DecodeStatus parses the output of Encode, ignoring extra numbers from later versions.
-// The error wraps [ErrStatus].
+// The error wraps [errStatus].
 func DecodeStatus(b []byte) (Status, error) {
 	// Every node decodes every peer's changes, so this avoids the cost of encoding/json.
 	list, opened := bytes.CutPrefix(b, []byte("["))
 	list, closed := bytes.CutSuffix(list, []byte("]"))
 	if !opened || !closed {
-		return Status{}, fmt.Errorf("%w: not an array", ErrStatus)
+		return Status{}, fmt.Errorf("%w: not an array", errStatus)
 	}
 	var n [13]int
 	count := 0
 	for text := range bytes.SplitSeq(list, []byte(",")) {
 		x, err := strconv.Atoi(string(bytes.TrimSpace(text)))
 		if err != nil || x < 0 {
-			return Status{}, fmt.Errorf("%w: element %d is not a count", ErrStatus, count+1)
+			return Status{}, fmt.Errorf("%w: element %d is not a count", errStatus, count+1)
 		}
 		if count < len(n) {
 			n[count] = x
@@ -81,7 +81,7 @@ func DecodeStatus(b []byte) (Status, error) {
 		count++
 	}
 	if count < len(n) {
-		return Status{}, fmt.Errorf("%w: %d numbers", ErrStatus, count)
+		return Status{}, fmt.Errorf("%w: %d numbers", errStatus, count)
 	}
 	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11], n[12]}, nil
 }

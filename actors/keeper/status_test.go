@@ -25,7 +25,7 @@ func TestStatus(t *testing.T) {
 	for _, bad := range []string{
 		"", "[]", "{}", "null", "[1,2,3,4,5,6,7,8,9,10,11,12]", "[1,2,3,4,5,6,7,8,9,10,11,12,-1]", "[1,2,3,4,5,6,7,8,9,10,11,12,1.5]", `["1",2,3,4,5,6,7,8,9,10,11,12,1]`,
 	} {
-		if _, err := DecodeStatus([]byte(bad)); !errors.Is(err, ErrStatus) {
+		if _, err := DecodeStatus([]byte(bad)); !errors.Is(err, errStatus) {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
@@ -39,7 +39,7 @@ func FuzzStatus(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := DecodeStatus(b)
 		if err != nil {
-			if !errors.Is(err, ErrStatus) {
+			if !errors.Is(err, errStatus) {
 				t.Errorf("%v is not ErrStatus", err)
 			}
 			return

@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/internal/passed"
 )
 
-// ErrRefused means that the configuration would refuse the login of an arriving client.
-var ErrRefused = errors.New("the configuration refuses the client")
+// errRefused means that the configuration would refuse the login of an arriving client.
+var errRefused = errors.New("the configuration refuses the client")
 
 // Arrival is a client that another process of the node has offered. It has no actor and is not registered,
 // so nothing uses its socket. Call either Commit or Abort, before the Server is closed.
@@ -61,7 +61,7 @@ func (s *Server) Arrive(state []byte, socket net.Conn) (*Arrival, error) {
 func (a *Arrival) importConnection(p *passed.Client) error {
 	s := a.session
 	if why := s.srv.tlsPolicy().Refusal(resident.Security(p.Connection.Security)); why != "" {
-		return fmt.Errorf("%w: %s", ErrRefused, why)
+		return fmt.Errorf("%w: %s", errRefused, why)
 	}
 	var lane *mars.Lane
 	if p.MARS != nil {
@@ -93,7 +93,7 @@ func (a *Arrival) route(r *Routing, p *passed.Connection) (*Bucket, *Transaction
 	switch t := conn.Terms(); {
 	case t == nil:
 	case t.Forbidden:
-		return nil, nil, fmt.Errorf("%w: its user may not access bucket %s", ErrRefused, b.ID)
+		return nil, nil, fmt.Errorf("%w: its user may not access bucket %s", errRefused, b.ID)
 	case t.Certificate != "" && t.Certificate != p.CertificateRule:
 		return nil, nil, errors.New("the rule for the client's certificate has changed")
 	}

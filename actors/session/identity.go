@@ -149,7 +149,7 @@ func (cs *identifiedClients) drainExpired(now time.Time) {
 		case h.Outlived(now) && h.Connections.Load() > 0:
 			c.conn.DrainIfUnnoticed(refusal.CredentialExpired)
 		default:
-			_ = c.ref.Tell(Drain{refusal.CredentialExpired}) // on failure, the next sweep retries
+			_ = c.ref.Tell(drain{refusal.CredentialExpired}) // on failure, the next sweep retries
 		}
 	}
 }

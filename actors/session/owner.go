@@ -41,7 +41,7 @@ func (o *owner) tell(m Msg, reason error) {
 	}
 }
 
-func (o *owner) Expired() bool { return o.ref.Tell(Drain{refusal.SessionExpired}) == nil }
+func (o *owner) Expired() bool { return o.ref.Tell(drain{refusal.SessionExpired}) == nil }
 
 func (o *owner) BackendDied(l *bucket.Lease) { _ = o.ref.Tell(backendDied{l}) }
 

@@ -92,7 +92,7 @@ func (s *Server) importLogin(r *Routing, b *Bucket, p *passed.Client) (*passedLo
 	}
 	holder, allowed := login.Remap(&r.Mapping, p.Connection.User, l.identity, &hello, b.target())
 	if !allowed {
-		return nil, fmt.Errorf("%w: auth.users does not allow it to use bucket %s", ErrRefused, b.ID)
+		return nil, fmt.Errorf("%w: auth.users does not allow it to use bucket %s", errRefused, b.ID)
 	}
 	if l.identity != nil && !l.Mapped {
 		ticket, err := importTicket(r, p.Identity)

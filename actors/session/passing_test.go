@@ -300,13 +300,13 @@ func TestArrivalAppliesTheConfiguration(t *testing.T) {
 	} {
 		p.to.srv.Routing.Store(original)
 		p.to.changeRouting(tc.change)
-		if err := p.to.tryArrival(d.State); (err == nil) != tc.accepted || errors.Is(err, ErrRefused) != tc.refused {
+		if err := p.to.tryArrival(d.State); (err == nil) != tc.accepted || errors.Is(err, errRefused) != tc.refused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	p.to.srv.Routing.Store(original)
 	p.to.srv.Encryption = tds.OfferRequired
-	if err := p.to.tryArrival(d.State); !errors.Is(err, ErrRefused) {
+	if err := p.to.tryArrival(d.State); !errors.Is(err, errRefused) {
 		t.Errorf("required encryption: %v", err)
 	}
 }

@@ -18,9 +18,9 @@ import (
 // Msg is a message to a session.
 type Msg interface{ sessionMsg() }
 
-// Drain makes the session end as soon as its client is idle outside a
+// drain makes the session end as soon as its client is idle outside a
 // transaction.
-type Drain struct{ Cause refusal.Cause } // a Cause of 0 means refusal.Draining
+type drain struct{ Cause refusal.Cause } // a Cause of 0 means refusal.Draining
 
 // Kill ends the session now.
 type Kill struct{ Cause refusal.Cause }
@@ -57,7 +57,7 @@ type (
 	rolledBack struct{ how bucket.GiveBack }
 )
 
-func (Drain) sessionMsg()         {}
+func (drain) sessionMsg()         {}
 func (Kill) sessionMsg()          {}
 func (loginReceived) sessionMsg() {}
 func (loginResumed) sessionMsg()  {}

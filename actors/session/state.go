@@ -97,7 +97,7 @@ func (s *state) step(m Msg) []effect {
 		if s.stage == stageServing && !s.ending && (s.transactionPooling || s.lease == m.lease) {
 			return []effect{doBackendDied(m)}
 		}
-	case Drain:
+	case drain:
 		if s.console {
 			return nil // operators use the console to watch a drain
 		}

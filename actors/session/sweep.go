@@ -164,7 +164,7 @@ func (s *Server) Drain() {
 		all = movable[:few]
 	}
 	for _, r := range all {
-		_ = r.Tell(Drain{}) // a session with a full mailbox is ending anyway
+		_ = r.Tell(drain{}) // a session with a full mailbox is ending anyway
 	}
 }
 

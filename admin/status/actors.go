@@ -59,13 +59,13 @@ func (n *Node) Actor(ctx context.Context, id actor.ID) (Actor, error) {
 // ActorQuery selects actors.
 type ActorQuery struct {
 	Kind, Bucket string
-	Order        string // a sort order listed in ErrOrder; "" means id
+	Order        string // a sort order listed in errOrder; "" means id
 	Limit        int
 	State        bool // include each actor's state
 }
 
-// ErrOrder is the error for an unknown sort order.
-var ErrOrder = errors.New("sort must be id, queued, handled, dropped, busy or age; sessions can also be sorted by wait or pinned")
+// errOrder is the error for an unknown sort order.
+var errOrder = errors.New("sort must be id, queued, handled, dropped, busy or age; sessions can also be sorted by wait or pinned")
 
 // sessionOrders are the sort orders that apply only to sessions.
 var sessionOrders = map[string]session.Order{"wait": session.ByWait, "pinned": session.ByPinned}
@@ -91,7 +91,7 @@ func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left in
 	}
 	by, ok := orders[cmp.Or(q.Order, "id")]
 	if !ok {
-		return nil, 0, ErrOrder
+		return nil, 0, errOrder
 	}
 	var first []actor.Info
 	all := 0

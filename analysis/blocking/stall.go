@@ -8,8 +8,8 @@ import (
 // Stalls reports whether blocked requests hold at least a quarter of max_connections.
 func Stalls(blocked, limit int) bool { return limit > 0 && 4*blocked >= limit }
 
-// MayTimeOut reports whether the blocker is a client that is idle in a transaction, with no schema lock in its chain.
-func (b Blocker) MayTimeOut() bool {
+// mayTimeOut reports whether the blocker is a client that is idle in a transaction, with no schema lock in its chain.
+func (b Blocker) mayTimeOut() bool {
 	return b.Unchanged && b.InTransaction && !b.NotReading && b.SchemaChange == nil
 }
 
@@ -20,7 +20,7 @@ func (r *Report) Candidates(limit int) []Blocker {
 	if r == nil || r.Waiting == 0 {
 		return nil
 	}
-	idle := selectBlockers(r.Blockers, Blocker.MayTimeOut)
+	idle := selectBlockers(r.Blockers, Blocker.mayTimeOut)
 	all := selectBlockers(idle, func(b Blocker) bool { return Stalls(b.Connections, limit) })
 	if len(all) == 0 && !r.allWaitForOwnLimits() && r.isStalledBy(idle) {
 		longest := idle[0].Connections

@@ -60,7 +60,7 @@ func (b Blocker) Remedy() string {
 func (r *Report) DescribeTimeout(b Blocker, limit int, timeout time.Duration) string {
 	candidates := r.Candidates(limit)
 	switch place := slices.IndexFunc(candidates, b.Is); {
-	case !b.MayTimeOut():
+	case !b.mayTimeOut():
 		return ""
 	case len(candidates) == 0 && r.Partial:
 		return " idle_blocker_timeout does not apply below a quarter of max_connections while a node does not respond."

@@ -107,7 +107,7 @@ func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) 
 	}
 	switch {
 	case all && p.transactionChanged:
-		return nil, ErrTransaction
+		return nil, errTransaction
 	case all && p.writeHandles(payload, r):
 		p.finishNamedCalls(payload)
 		return nil, nil

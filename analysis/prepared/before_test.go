@@ -61,7 +61,7 @@ func TestBeforeChangesTransaction(t *testing.T) {
 		_ = c.plan.BeforeToken(tds.TokenDoneProc, nil)
 		answer, err := c.plan.BeforeEnd(payload, &r)
 		c.plan.End()
-		if fails != (err == nil) || !fails && !errors.Is(err, ErrTransaction) {
+		if fails != (err == nil) || !fails && !errors.Is(err, errTransaction) {
 			t.Errorf("fails %t: %v", fails, err)
 		}
 		if fails && !bytes.Contains(answer, rollback) {

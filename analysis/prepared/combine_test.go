@@ -97,7 +97,7 @@ func (c *client) sendLongRequest(b *backend, size int, calls []byte) (held int) 
 	Decide(&r, &c.handles, nil)
 	c.plan.Prepare(first, &r, &c.handles, b.cache, c.scope, 0)
 	c.plan.Add(first)
-	part := slices.Repeat(calls, MaxPart/len(calls))
+	part := slices.Repeat(calls, maxPart/len(calls))
 	for ; size > 0; size -= len(part) {
 		c.plan.Add(part)
 		for w.Feed(part, false); w.Next(); {

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// ErrNotUnderstood means that a request's calls could not be parsed. The session must
+// errNotUnderstood means that a request's calls could not be parsed. The session must
 // be pinned and the request relayed unchanged.
-var ErrNotUnderstood = errors.New("prepared: cannot parse RPC request")
+var errNotUnderstood = errors.New("prepared: cannot parse RPC request")
 
 // maxCalls bounds the calls of one message; a call takes five bytes at least.
 const maxCalls = 16 << 10
@@ -19,7 +19,7 @@ const maxCalls = 16 << 10
 // flag means that payload is the entire message, not just its beginning. It does
 // not allocate for a single call, unless a text is sent in chunks.
 //
-// A message with enclave packages or encrypted parameters yields ErrNotUnderstood.
+// A message with enclave packages or encrypted parameters yields errNotUnderstood.
 func Inspect(payload []byte, whole bool, v tds.Version) (Request, error) {
 	var (
 		r Request
@@ -27,7 +27,7 @@ func Inspect(payload []byte, whole bool, v tds.Version) (Request, error) {
 	)
 	h, err := tds.DecodeAllHeaders(payload, v)
 	if err != nil {
-		return r, fmt.Errorf("%w: %w", ErrNotUnderstood, err)
+		return r, fmt.Errorf("%w: %w", errNotUnderstood, err)
 	}
 	r.Begin(h, whole, v)
 	w.Reset(v, true)
@@ -54,7 +54,7 @@ func (r *Request) Take(w *tds.RPCWalker) {
 		switch {
 		case r.First.OptionsAt == 0:
 		case r.Len() == maxCalls:
-			r.err = fmt.Errorf("%w: more than %d calls", ErrNotUnderstood, maxCalls)
+			r.err = fmt.Errorf("%w: more than %d calls", errNotUnderstood, maxCalls)
 			return
 		default:
 			r.More = append(r.More, Call{})
@@ -73,16 +73,16 @@ func (r *Request) Take(w *tds.RPCWalker) {
 	case tds.RPCSeparator: // a separator may also end the message
 		c.Cut = false
 	case tds.RPCCut:
-		r.err = fmt.Errorf("call %d: %w: %w", r.Len(), ErrNotUnderstood, tds.ErrShort)
+		r.err = fmt.Errorf("call %d: %w: %w", r.Len(), errNotUnderstood, tds.ErrShort)
 	case tds.RPCLost:
-		r.err = fmt.Errorf("call %d: %w: %w", r.Len(), ErrNotUnderstood, w.Err())
+		r.err = fmt.Errorf("call %d: %w: %w", r.Len(), errNotUnderstood, w.Err())
 	}
 }
 
 // Err returns why the message could not be parsed. Call it after the last Take.
 func (r *Request) Err() error {
 	if r.err == nil && r.First.OptionsAt == 0 {
-		return fmt.Errorf("%w: no call", ErrNotUnderstood)
+		return fmt.Errorf("%w: no call", errNotUnderstood)
 	}
 	return r.err
 }

@@ -148,7 +148,7 @@ func TestInspectForms(t *testing.T) {
 		"headers lie":    {0xFF, 0xFF, 0xFF, 0x7F, 0},
 		"too many calls": append(tds.AppendAllHeaders(nil, 0, tds.V74), bytes.Repeat([]byte{0, 0, 0, 0, 0xFF}, maxCalls+1)...),
 	} {
-		if r, err := Inspect(b, true, tds.V74); !errors.Is(err, ErrNotUnderstood) {
+		if r, err := Inspect(b, true, tds.V74); !errors.Is(err, errNotUnderstood) {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}

@@ -48,17 +48,17 @@ func (l *streamedRequest) takesHandle() bool {
 // inspected part to Take. Ready returns the bytes to send.
 func (p *Plan) Long() bool { return p.long != nil }
 
-// MaxPart is the most bytes that a caller should pass to Add at a time. It is small because the
+// maxPart is the most bytes that a caller should pass to Add at a time. It is small because the
 // output of Ready can be much larger: each short call may be replaced by its statement's whole
 // text.
-const MaxPart = 1 << 10
+const maxPart = 1 << 10
 
-// PartSize is like MaxPart, but smaller for a session that may have very long statements.
+// PartSize is like maxPart, but smaller for a session that may have very long statements.
 func (p *Plan) PartSize() int {
 	if p.handles.bytes() > maxStatementBytes/16 {
-		return MaxPart / 16
+		return maxPart / 16
 	}
-	return MaxPart
+	return maxPart
 }
 
 // Streamed returns call i of a long request if Take is reading it, and otherwise nil.

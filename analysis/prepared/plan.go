@@ -350,9 +350,9 @@ func (p *Plan) invalidate(k key) {
 var (
 	// ErrNoHandle means that sp_prepare neither failed nor returned a handle.
 	ErrNoHandle = errors.New("prepared: no handle in the response to sp_prepare")
-	// ErrTransaction means that sp_prepare began or ended a transaction.
-	ErrTransaction = errors.New("prepared: sp_prepare changed the transaction")
-	// ErrHeldTooLate means that a handle cannot be translated, because the packet
+	// errTransaction means that sp_prepare began or ended a transaction.
+	errTransaction = errors.New("prepared: sp_prepare changed the transaction")
+	// errHeldTooLate means that a handle cannot be translated, because the packet
 	// with its first bytes was already sent.
-	ErrHeldTooLate = errors.New("prepared: handle spread over packets that were not held")
+	errHeldTooLate = errors.New("prepared: handle spread over packets that were not held")
 )

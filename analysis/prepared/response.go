@@ -135,7 +135,7 @@ func (p *Plan) overwrite(body []byte, off, at int, b []byte) error {
 		case n < 0 && -n <= len(p.held):
 			p.held[len(p.held)+n] = v
 		default:
-			return fmt.Errorf("%w: byte %d", ErrHeldTooLate, n)
+			return fmt.Errorf("%w: byte %d", errHeldTooLate, n)
 		}
 	}
 	return nil

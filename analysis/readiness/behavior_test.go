@@ -73,7 +73,7 @@ func TestProgramsStayConsistent(t *testing.T) {
 		}
 		p := r.Snapshot().Programs
 		if n := p.Transactions; n.OpenAfterRead > n.Count || n.Unproven > n.OpenAfterRead || n.CommitsAfterError > n.Failed ||
-			p.Processes.SecondConnection > p.Processes.Count || p.InspectionSaves < 0 || p.InspectionSavesP99 < 0 || len(p.Drivers) > MaxDrivers {
+			p.Processes.SecondConnection > p.Processes.Count || p.InspectionSaves < 0 || p.InspectionSavesP99 < 0 || len(p.Drivers) > maxDrivers {
 			t.Fatalf("step %d: %+v", step, p)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// MaxDrivers is how many drivers are listed for a bucket or an application.
-const MaxDrivers = 10
+// maxDrivers is how many drivers are listed for a bucket or an application.
+const maxDrivers = 10
 
 // Programs counts the behavior of a bucket's or an application's clients that settings depend on.
 type Programs struct {
@@ -104,7 +104,7 @@ func (p *Programs) add(o Programs) {
 func (p *Programs) addDriver(d DriverUse) {
 	if i := slices.IndexFunc(p.Drivers, func(have DriverUse) bool { return have.Driver == d.Driver }); i >= 0 {
 		p.Drivers[i].Clients += d.Clients
-	} else if len(p.Drivers) < MaxDrivers {
+	} else if len(p.Drivers) < maxDrivers {
 		p.Drivers = append(p.Drivers, d)
 	}
 }

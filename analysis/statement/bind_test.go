@@ -160,7 +160,7 @@ func TestTextsWithVariableArgumentsAreNotCached(t *testing.T) {
 		j.Text(u16(text), true, Settings{})
 	}
 	var st State
-	st.Pin(Cursor, CursorName(7), "", Outcome{}.Now)
+	st.Pin(Cursor, cursorName(7), "", Outcome{}.Now)
 	v := j.RPC(executeSQL(text, "@p1 int", 7), true, Settings{})
 	st.Apply(&v, Outcome{})
 	if st.Pinned() {

@@ -25,16 +25,16 @@ const (
 	carriesCostLimit
 )
 
-// ErrNotCarried means that settings cannot be serialized for another node, or
+// errNotCarried means that settings cannot be serialized for another node, or
 // parsed from one.
-var ErrNotCarried = errors.New("statement: settings cannot be restored")
+var errNotCarried = errors.New("statement: settings cannot be restored")
 
 // AppendCarried serializes settings for another node. It fails for settings
 // that the format cannot represent: an unknown option, an option that is ON and
 // not in serializedFlags, or a read-only session context key.
 func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	if s.unknown != 0 || s.on&offAtLogin != 0 || hasReadOnly(s.keys) {
-		return dst, ErrNotCarried
+		return dst, errNotCarried
 	}
 	known, on := uint16(0), uint16(0)
 	for bit, o := range serializedFlags {
@@ -60,7 +60,7 @@ func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	}
 	for _, text := range [...]string{s.database, s.language, s.contextInfo, s.keys} {
 		if len(text) > maxSerializedText {
-			return dst, ErrNotCarried
+			return dst, errNotCarried
 		}
 		dst = append(binary.LittleEndian.AppendUint16(dst, uint16(len(text))), text...)
 	}
@@ -75,7 +75,7 @@ const maxSerializedText = 2 * maxContextBytes
 func ParseCarried(b []byte) (s Settings, err error) {
 	const fixed = 1 + 2 + 2 + 5 + 4*4
 	if len(b) < fixed || b[0] != serializedVersion {
-		return s, fmt.Errorf("%w: %d bytes", ErrNotCarried, len(b))
+		return s, fmt.Errorf("%w: %d bytes", errNotCarried, len(b))
 	}
 	known, on := binary.LittleEndian.Uint16(b[1:]), binary.LittleEndian.Uint16(b[3:])
 	for bit, o := range serializedFlags {
@@ -95,13 +95,13 @@ func ParseCarried(b []byte) (s Settings, err error) {
 	b = b[fixed:]
 	for _, text := range [...]*string{&s.database, &s.language, &s.contextInfo, &s.keys} {
 		if len(b) < 2 || len(b)-2 < int(binary.LittleEndian.Uint16(b)) {
-			return Settings{}, fmt.Errorf("%w: truncated", ErrNotCarried)
+			return Settings{}, fmt.Errorf("%w: truncated", errNotCarried)
 		}
 		n := int(binary.LittleEndian.Uint16(b))
 		*text, b = string(b[2:2+n]), b[2+n:]
 	}
 	if len(b) > 0 || values >= 2*carriesCostLimit || !s.valid() {
-		return Settings{}, fmt.Errorf("%w: no such settings", ErrNotCarried)
+		return Settings{}, fmt.Errorf("%w: no such settings", errNotCarried)
 	}
 	return s, nil
 }

@@ -31,14 +31,14 @@ func TestCarriedSettingsComeBack(t *testing.T) {
 			t.Errorf("%s: %+v became %+v, %v", text, want, got, err)
 		}
 		for n := range b[len("before"):] {
-			if _, err := ParseCarried(b[len("before") : len("before")+n]); !errors.Is(err, ErrNotCarried) {
+			if _, err := ParseCarried(b[len("before") : len("before")+n]); !errors.Is(err, errNotCarried) {
 				t.Errorf("%s: %d bytes were taken for the whole: %v", text, n, err)
 			}
 		}
 	}
 	for _, text := range []string{"SET FORCEPLAN ON", "SET ROWCOUNT @n", "SET CONTEXT_INFO @c"} {
 		s := batch(text).Settings
-		if _, err := s.AppendCarried(nil); !errors.Is(err, ErrNotCarried) {
+		if _, err := s.AppendCarried(nil); !errors.Is(err, errNotCarried) {
 			t.Errorf("%s is carried, %v", text, err)
 		}
 	}
@@ -84,7 +84,7 @@ func TestUnsoundSettingsAreRefused(t *testing.T) {
 		if err == nil {
 			_, err = ParseCarried(b)
 		}
-		if !errors.Is(err, ErrNotCarried) {
+		if !errors.Is(err, errNotCarried) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

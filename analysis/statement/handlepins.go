@@ -21,7 +21,7 @@ type handleSet struct{ names map[string]struct{} }
 
 func handleName(r Reason, handle int32) string {
 	if r == Cursor {
-		return CursorName(handle)
+		return cursorName(handle)
 	}
 	return preparedCursorName(handle)
 }
@@ -57,13 +57,13 @@ func (st *State) freeHandle(r Reason, name string) {
 	if r != Cursor && r != Prepared {
 		return
 	}
-	all := name == CursorName(-1)
+	all := name == cursorName(-1)
 	st.drop(func(p *Pin) bool {
 		switch {
 		case p.Reason != r:
 			return false
 		case p.handles == nil:
-			return all && strings.HasPrefix(p.Name, CursorName(0))
+			return all && strings.HasPrefix(p.Name, cursorName(0))
 		}
 		delete(p.handles.names, name)
 		return all || len(p.handles.names) == 0

@@ -145,8 +145,8 @@ func lastPart(s string) string {
 	return s
 }
 
-// CursorName returns the pin name for an API cursor.
-func CursorName(handle int32) string {
+// cursorName returns the pin name for an API cursor.
+func cursorName(handle int32) string {
 	if handle == 0 {
 		return "API cursor"
 	}

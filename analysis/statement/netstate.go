@@ -102,7 +102,7 @@ func (c *change) isKnownState() bool {
 	switch c.reason {
 	case TempTable, GlobalTemp, Cursor, TraceFlag:
 		// Without a name, the pin is a precaution, as for a computed table name in dynamic SQL.
-		return !slices.Contains([]string{"", CursorName(0), textCursorPin}, c.name)
+		return !slices.Contains([]string{"", cursorName(0), textCursorPin}, c.name)
 	case AppLock, ExecuteAs, AppRole, DTC, XMLDocument, IdentityInsert, SessionContext, SessionContextReadOnly, OpenKey, SingleUser, RandSeed:
 		return true
 	}

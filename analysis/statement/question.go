@@ -142,7 +142,7 @@ func (p *Pin) endedCondition() string {
 	case TempTable, GlobalTemp:
 		return "OBJECT_ID(" + sqlquote.Unicode("tempdb.."+sqlquote.Name(p.Name)) + ") IS NULL"
 	case Cursor:
-		if !strings.HasPrefix(p.Name, CursorName(0)) { // no function reports on an API cursor
+		if !strings.HasPrefix(p.Name, cursorName(0)) { // no function reports on an API cursor
 			return "CURSOR_STATUS('global', " + sqlquote.Unicode(p.Name) + ") = -3"
 		}
 	case AppLock:

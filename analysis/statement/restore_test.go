@@ -125,7 +125,7 @@ func TestReadOnlyKey(t *testing.T) {
 func TestRestoredButNotCarried(t *testing.T) {
 	for _, text := range []string{"SET NO_BROWSETABLE ON", "SET STATISTICS TIME ON", "EXEC sp_set_session_context 'k', 1, 1"} {
 		s := batch(text).Settings
-		if _, err := s.AppendCarried(nil); !errors.Is(err, ErrNotCarried) || s.Unfollowed() != 0 {
+		if _, err := s.AppendCarried(nil); !errors.Is(err, errNotCarried) || s.Unfollowed() != 0 {
 			t.Errorf("%s: %v, unfollowed %b", text, err, s.Unfollowed())
 		}
 	}

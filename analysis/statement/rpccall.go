@@ -143,13 +143,13 @@ func (c *rpc) endCall() {
 		} else {
 			r.noteCursorOpen(nil)
 		}
-		r.addEvent(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
+		r.addEvent(event{kind: pinMade, reason: Cursor, name: cursorName(0)})
 		if q.name == "sp_cursorprepexec" {
 			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursorName(0)})
 		}
 	case procMetadataCursor:
 		r.v.Effects |= OpensCursor
-		r.addEvent(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
+		r.addEvent(event{kind: pinMade, reason: Cursor, name: cursorName(0)})
 	case procReset:
 		r.resetConnectionCall(c.calls == 1 && q.firstArgIndex == 0)
 	default:

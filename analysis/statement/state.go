@@ -224,7 +224,7 @@ func (st *State) Settle(s Settings, now time.Time) {
 // NameCursor renames the pin of a newly opened API cursor, once the response has supplied the handle.
 // Handle 0 releases the pin instead: no cursor was opened, or the server has already closed it.
 func (st *State) NameCursor(handle int32) {
-	st.rename(Cursor, CursorName(0), CursorName(handle))
+	st.rename(Cursor, cursorName(0), cursorName(handle))
 }
 
 // NamePreparedCursor is like NameCursor, but for a prepared cursor.

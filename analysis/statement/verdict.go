@@ -46,7 +46,7 @@ const (
 	// Bulk: the request has INSERT BULK, whose rows follow in a separate message.
 	Bulk
 	// OpensCursor: the request is an RPC that returns a cursor handle. The pin is named
-	// CursorName(0) until State.NameCursor renames it.
+	// cursorName(0) until State.NameCursor renames it.
 	OpensCursor
 	// Cut: the text was not read to its end.
 	Cut

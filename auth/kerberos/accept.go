@@ -33,8 +33,8 @@ type Client struct {
 	userTicket  messages.Ticket // the user's encrypted ticket, presented to the KDC for delegation
 }
 
-// Delegable returns an error if no KDC would delegate the client's ticket.
-func (c *Client) Delegable() error {
+// delegable returns an error if no KDC would delegate the client's ticket.
+func (c *Client) delegable() error {
 	if c.forwardable {
 		return nil
 	}

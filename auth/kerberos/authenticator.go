@@ -46,7 +46,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 	case cause == NotKerberos, cause == ForeignTicket:
 		return nil, a.decline(ctx, c.Login, err)
 	case err == nil && !a.Mapped:
-		if p, err = a.Account.currentPeriod(user), user.Delegable(); err == nil {
+		if p, err = a.Account.currentPeriod(user), user.delegable(); err == nil {
 			err = a.Account.refuseDuringOutage(ctx, p)
 		}
 	}

@@ -74,7 +74,7 @@ func TestProgramSamba(t *testing.T) {
 
 	admin, err := accept(r.Login(t, "admin"), realmtest.TokenOptions{})
 	wantCause(t, err, "")
-	wantCause(t, admin.Delegable(), Sensitive)
+	wantCause(t, admin.delegable(), Sensitive)
 
 	r.RemoveFromGroup(t, "alice", "sales")
 	if later, err := accept(r.Login(t, "alice"), realmtest.TokenOptions{}); err != nil || later.Key == alice.Key {

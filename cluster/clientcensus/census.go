@@ -67,8 +67,8 @@ func clientOf(l configs.Login) session.Client {
 	return session.Client{User: l.User, UserAlias: l.UserAlias, Database: l.Database, App: l.AppName, Server: l.ServerName, ReadOnly: l.ReadOnly}
 }
 
-// LoginOf returns the fields of a connected client that routes are matched with.
-func LoginOf(n resident.Names) configs.Login {
+// loginOf returns the fields of a connected client that routes are matched with.
+func loginOf(n resident.Names) configs.Login {
 	return configs.Login{ServerName: routing.ServerHost(n.Server), Database: n.Database, User: n.User, UserAlias: n.UserAlias, AppName: n.App, ReadOnly: n.ReadOnly}
 }
 
@@ -85,7 +85,7 @@ func (c *Counter) local(scope routing.Scope) routing.Census {
 			if i == 0 {
 				census.ByBucket[configs.FoldName(l.Bucket)]++
 			}
-			if login := LoginOf(l.Names); scope.Covers(login) {
+			if login := loginOf(l.Names); scope.Covers(login) {
 				groups[routing.ClientGroup{Login: login, Bucket: l.Bucket, Entered: i > 0}]++
 			}
 		}
@@ -107,7 +107,7 @@ func (c *Counter) countUnpaused(clients []resident.Client) map[string]int {
 	groups := map[routing.ClientGroup]int{}
 	for _, client := range clients {
 		if !client.Console {
-			groups[routing.ClientGroup{Login: LoginOf(client.Login.Names), Bucket: client.Login.Bucket}]++
+			groups[routing.ClientGroup{Login: loginOf(client.Login.Names), Bucket: client.Login.Bucket}]++
 		}
 	}
 	counts, awaitsMove := map[string]int{}, c.pauseTest()

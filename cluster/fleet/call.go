@@ -33,10 +33,10 @@ const (
 
 // Size, time and concurrency limits of calls.
 const (
-	// MaxReply is the largest reply of a Handler, in bytes.
-	MaxReply = gossip.MaxReply - 1
-	// DefaultCallTimeout bounds a CallAll whose context has no deadline.
-	DefaultCallTimeout = 10 * time.Second
+	// maxReply is the largest reply of a Handler, in bytes.
+	maxReply = gossip.MaxReply - 1
+	// defaultCallTimeout bounds a CallAll whose context has no deadline.
+	defaultCallTimeout = 10 * time.Second
 
 	maxConcurrentCalls = 16 // concurrent CallAll calls; further ones wait
 )
@@ -120,7 +120,7 @@ func (c *Calls) CallAgain(ctx context.Context, node Result, topic string, payloa
 func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yield func(Result) bool) {
 	deadline, bounded := ctx.Deadline()
 	if !bounded {
-		deadline = time.Now().Add(DefaultCallTimeout)
+		deadline = time.Now().Add(defaultCallTimeout)
 	}
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -199,8 +199,8 @@ func (c *Calls) handle(ctx context.Context, from limits.Process, topic string, p
 		return nil, ErrOlderVersion
 	}
 	reply, err := h.(Handler)(ctx, from.Name(), payload)
-	if len(reply) > MaxReply {
-		return nil, fmt.Errorf("the reply has %d bytes, the limit is %d", len(reply), MaxReply)
+	if len(reply) > maxReply {
+		return nil, fmt.Errorf("the reply has %d bytes, the limit is %d", len(reply), maxReply)
 	}
 	return reply, err
 }

@@ -249,7 +249,7 @@ func (f *Fleet) receiveFromPeer(from string, msg []byte) {
 
 // callPeer calls another node through s, the gateway.
 func (s *sibling) callPeer(ctx context.Context, to limits.Process, request []byte) (reply []byte, err error) {
-	c := peerCall{To: to, Request: request, Timeout: DefaultCallTimeout}
+	c := peerCall{To: to, Request: request, Timeout: defaultCallTimeout}
 	if deadline, ok := ctx.Deadline(); ok {
 		c.Timeout = time.Until(deadline)
 	}

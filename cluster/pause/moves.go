@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// MaxMoves is the number of tenants whose moves can be recorded.
-const MaxMoves = 1_000_000
+// maxMoves is the number of tenants whose moves can be recorded.
+const maxMoves = 1_000_000
 
 // move records where a tenant (a database or user) lives, as of its last RESUME. A node that routes
 // the tenant elsewhere quarantines it. The bucket is empty if the tenant has not moved, or an operator

@@ -238,8 +238,8 @@ func (p *Pauses) begin(ctx context.Context, by string, b batch) error {
 		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", MaxPauses)
 	case newPauses > 0 && active+newPauses > MaxPauses:
 		return fmt.Errorf("nothing was changed: the limit of %d active pauses leaves room for only %d more", MaxPauses, MaxPauses-active)
-	case newMoves > 0 && r.moves.recorded+newMoves > MaxMoves:
-		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", MaxMoves)
+	case newMoves > 0 && r.moves.recorded+newMoves > maxMoves:
+		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", maxMoves)
 	}
 	if err := p.update(ctx, record{pauses: order}); err != nil {
 		return fmt.Errorf("the pause could not be stored: %w", err)

@@ -18,7 +18,7 @@ const (
 	fanout, leafCount = 1 << levelBits, 1 << (levelBits * levels)
 
 	// maxLeaf is the size above which a leaf drops its oldest records without a bucket. It is twice
-	// a leaf's share of MaxMoves.
+	// a leaf's share of maxMoves.
 	maxLeaf = 512
 )
 

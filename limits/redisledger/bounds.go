@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// ErrRange means that an op contains a number too large for the scripts, because Lua's
+// errRange means that an op contains a number too large for the scripts, because Lua's
 // numbers are exact only up to 2^53. The op was not sent.
-var ErrRange = errors.New("number out of range")
+var errRange = errors.New("number out of range")
 
 const (
 	maxNumber = 1 << 50 // limit for counters and times; leaves room for a few additions
@@ -21,19 +21,19 @@ type bounds struct{ err error }
 
 func (b *bounds) number(what string, n uint64) {
 	if n > maxNumber && b.err == nil {
-		b.err = fmt.Errorf("%w: %s %d", ErrRange, what, n)
+		b.err = fmt.Errorf("%w: %s %d", errRange, what, n)
 	}
 }
 
 func (b *bounds) slots(what string, n int) {
 	if (n > maxSlots || n < -maxSlots) && b.err == nil {
-		b.err = fmt.Errorf("%w: %s %d", ErrRange, what, n)
+		b.err = fmt.Errorf("%w: %s %d", errRange, what, n)
 	}
 }
 
 func (b *bounds) millis(what string, n int64) {
 	if (n > maxNumber || n < -maxNumber) && b.err == nil {
-		b.err = fmt.Errorf("%w: %s %d", ErrRange, what, n)
+		b.err = fmt.Errorf("%w: %s %d", errRange, what, n)
 	}
 }
 

@@ -72,7 +72,7 @@ func TestLedgerOfAnotherVersion(t *testing.T) {
 		before := s.client.HGetAll(t.Context(), st.key).Val()
 		for _, op := range everyOp(e, st.replid) {
 			_, err := st.ledger.Do(t.Context(), op)
-			var format *FormatError
+			var format *formatError
 			if !errors.As(err, &format) || format.Found != "2" || format.Known != "1" {
 				t.Errorf("%T: %v", op, err)
 			}
@@ -159,7 +159,7 @@ func TestDamageIsNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err := st.ledger.Do(t.Context(), c.op)
-			if !errors.Is(err, ErrData) || !strings.Contains(err.Error(), `"`+c.field+`"`) {
+			if !errors.Is(err, errData) || !strings.Contains(err.Error(), `"`+c.field+`"`) {
 				t.Errorf("field %s = %s: %v", c.field, c.text, err)
 			}
 			if was == "" {
@@ -280,7 +280,7 @@ func TestNumbersOutOfRange(t *testing.T) {
 		limits.Reap{Epoch: e, Renewals: 1 << 60},
 		limits.Declare{Epoch: e, Session: "a", No: 1 << 60},
 	} {
-		if _, err := st.ledger.Do(t.Context(), op); !errors.Is(err, ErrRange) {
+		if _, err := st.ledger.Do(t.Context(), op); !errors.Is(err, errRange) {
 			t.Errorf("%T: %v", op, err)
 		}
 	}

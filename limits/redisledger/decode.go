@@ -8,15 +8,15 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// ErrData means that the hash in Redis contains data that no version of the ledger
+// errData means that the hash in Redis contains data that no version of the ledger
 // writes.
-var ErrData = errors.New("the ledger data in Redis is corrupt")
+var errData = errors.New("the ledger data in Redis is corrupt")
 
-// FormatError means that the hash was written by another version, in a format
+// formatError means that the hash was written by another version, in a format
 // that this one does not read.
-type FormatError struct{ Found, Known string }
+type formatError struct{ Found, Known string }
 
-func (e *FormatError) Error() string {
+func (e *formatError) Error() string {
 	return fmt.Sprintf("the ledger in Redis has format %s, but this version supports format %s", e.Found, e.Known)
 }
 
@@ -32,15 +32,15 @@ type scriptResult struct {
 func decode(text []byte) (limits.Reply, error) {
 	var a scriptResult
 	if err := json.Unmarshal(text, &a); err != nil {
-		return limits.Reply{}, fmt.Errorf("%w: reply: %w", ErrData, err)
+		return limits.Reply{}, fmt.Errorf("%w: reply: %w", errData, err)
 	}
 	switch a.Fault {
 	case "":
 		return a.Reply, nil
 	case "format":
-		return limits.Reply{}, &FormatError{Found: a.Found, Known: a.Known}
+		return limits.Reply{}, &formatError{Found: a.Found, Known: a.Known}
 	case "data":
-		return limits.Reply{}, fmt.Errorf("%w: %s", ErrData, a.Detail)
+		return limits.Reply{}, fmt.Errorf("%w: %s", errData, a.Detail)
 	}
 	return limits.Reply{}, fmt.Errorf("script: %s", a.Detail)
 }

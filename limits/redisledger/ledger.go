@@ -53,7 +53,7 @@ func (l *Ledger) Close() error { return l.client.Close() }
 
 // Do executes op. After an error the outcome is unknown: the op may have taken effect,
 // may do so later, or may never, and must be retried unchanged. The error wraps
-// [ErrRange], [ErrData], a [*FormatError] or a connection error. A key that holds other
+// [errRange], [errData], a [*formatError] or a connection error. A key that holds other
 // data yields the status [limits.WrongType], not an error.
 func (l *Ledger) Do(ctx context.Context, op limits.Op) (limits.Reply, error) {
 	name, began := limits.OpName(op), time.Now()
@@ -77,7 +77,7 @@ func (l *Ledger) do(ctx context.Context, name string, op limits.Op) (limits.Repl
 	text, err := l.scripts[name].Run(ctx, l.client, []string{l.key}, arg).Text()
 	switch {
 	case errors.Is(err, redis.Nil): // these scripts never return nil
-		return limits.Reply{}, fmt.Errorf("%w: no reply", ErrData)
+		return limits.Reply{}, fmt.Errorf("%w: no reply", errData)
 	case err != nil:
 		return limits.Reply{}, err
 	}

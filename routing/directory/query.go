@@ -62,7 +62,7 @@ func queryServer(ctx context.Context, c *configs.Config, settings msdsn.Config, 
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var dialer mssql.Dialer = closingDialer{ctx}
-	if UsesKeytab(settings) {
+	if usesKeytab(settings) {
 		if dialer, settings, err = windowsLogin(ctx, c, settings); err != nil {
 			return nil, markRefusal(err)
 		}

@@ -25,8 +25,8 @@ import (
 
 var errNoKeytab = errors.New("directory.connection_string has Integrated Security, which needs kerberos.keytab_file")
 
-// UsesKeytab reports whether a connection string asks for a Windows login without a password.
-func UsesKeytab(c msdsn.Config) bool {
+// usesKeytab reports whether a connection string asks for a Windows login without a password.
+func usesKeytab(c msdsn.Config) bool {
 	asked := strings.ToLower(c.Parameters["integrated security"] + c.Parameters["trusted_connection"])
 	return c.User == "" && slices.Contains([]string{"true", "yes", "sspi"}, asked)
 }

@@ -77,14 +77,14 @@ func (l *Lockout) ForNode(id ID, now time.Time) Permission {
 		return Never
 	case len(l.suspected) > 0 && l.suspected[FoldName(id.Key.User)]:
 		return Later
-	case l.Fresh(id.Digest, now):
+	case l.fresh(id.Digest, now):
 		return Parallel
 	}
 	return Alone
 }
 
-// Fresh reports whether the server has just accepted a password.
-func (l *Lockout) Fresh(d Digest, now time.Time) bool {
+// fresh reports whether the server has just accepted a password.
+func (l *Lockout) fresh(d Digest, now time.Time) bool {
 	return now.Sub(l.acceptedAt[d]) < recentAcceptanceWindow
 }
 

@@ -64,8 +64,8 @@ func (k *Keys) Bind(l Login) Bound {
 	return all
 }
 
-// ErrForeign means that the session state belongs to another login, or is damaged.
-var ErrForeign = errors.New("recovery: the session state belongs to another login")
+// errForeign means that the session state belongs to another login, or is damaged.
+var errForeign = errors.New("recovery: the session state belongs to another login")
 
 // overhead is the number of bytes that sealing adds: a nonce and a tag.
 const overhead = 12 + 16
@@ -96,5 +96,5 @@ func (b Bound) open(sealed []byte) ([]byte, error) {
 			return plain, nil
 		}
 	}
-	return nil, ErrForeign
+	return nil, errForeign
 }

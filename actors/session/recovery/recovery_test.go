@@ -56,7 +56,7 @@ func TestASessionIsGoodForItsLoginAlone(t *testing.T) {
 		"names that run into one another": {keys(t, "east", "one"), shifted, false},
 	} {
 		got, err := tc.keys.Bind(tc.login).Open(d)
-		if tc.ok != (err == nil && string(got) == "state") || !tc.ok && !errors.Is(err, ErrForeign) {
+		if tc.ok != (err == nil && string(got) == "state") || !tc.ok && !errors.Is(err, errForeign) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestSessionsOfAllLengths(t *testing.T) {
 	for n := 0; ; n++ {
 		want := bytes.Repeat([]byte{7}, n)
 		states, err := b[0].Seal(want, Update())
-		if errors.Is(err, ErrTooLong) {
+		if errors.Is(err, errTooLong) {
 			if n < 1900 {
 				t.Errorf("%d bytes are too many", n)
 			}
@@ -102,12 +102,12 @@ func TestDamagedSessions(t *testing.T) {
 		v := slices.Clone(states[at/partLen].Value)
 		v[at%partLen] ^= 1
 		states[at/partLen].Value = v
-		if _, err := b.Open(tds.RecoveryData{Initial: tds.RecoveryRecord{States: states}}); !errors.Is(err, ErrForeign) {
+		if _, err := b.Open(tds.RecoveryData{Initial: tds.RecoveryRecord{States: states}}); !errors.Is(err, errForeign) {
 			t.Errorf("with byte %d changed: %v", at, err)
 		}
 	}
 	for _, states := range [][]tds.SessionStateValue{nil, whole[:1], whole[1:], {{ID: Update().firstID, Value: []byte{1}}}} {
-		if _, err := b.Open(tds.RecoveryData{Current: tds.RecoveryRecord{States: states}}); !errors.Is(err, ErrForeign) {
+		if _, err := b.Open(tds.RecoveryData{Current: tds.RecoveryRecord{States: states}}); !errors.Is(err, errForeign) {
 			t.Errorf("%d parts: %v", len(states), err)
 		}
 	}

@@ -31,14 +31,14 @@ func Update() Layout { return Layout{firstID: 0xD1, partLen: 128} }
 // It has IDs of its own, so that no ID changes its length when a client passes between versions.
 func Initial() Layout { return Layout{firstID: 0xE1, partLen: 127} }
 
-// ErrTooLong means that a session is too large for the client to carry.
-var ErrTooLong = errors.New("recovery: the session state is too large")
+// errTooLong means that a session is too large for the client to carry.
+var errTooLong = errors.New("recovery: the session state is too large")
 
 // Seal encrypts a session and returns it as state values.
 func (k *Key) Seal(session []byte, l Layout) ([]tds.SessionStateValue, error) {
 	size := headLen + len(session) + overhead
 	if size > maxSealed {
-		return nil, ErrTooLong
+		return nil, errTooLong
 	}
 	b := make([]byte, headLen, (size+l.partLen-1)/l.partLen*l.partLen)
 	binary.LittleEndian.PutUint16(b, uint16(size))
@@ -74,11 +74,11 @@ func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
 	for id, size := l.firstID, headLen; ; id++ {
 		v, ok := d.State(id)
 		if !ok || len(v) != l.partLen {
-			return nil, ErrForeign
+			return nil, errForeign
 		}
 		if sealed = append(sealed, v...); id == l.firstID {
 			if size = int(binary.LittleEndian.Uint16(v)); size < headLen+overhead || size > maxSealed {
-				return nil, ErrForeign
+				return nil, errForeign
 			}
 		}
 		if len(sealed) >= size {

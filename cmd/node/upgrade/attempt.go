@@ -50,7 +50,7 @@ const AcceptsClients = "the new version accepts clients"
 // Errors that prevent an upgrade.
 var (
 	ErrNoNext    = errors.New("this node does not support in-place upgrades")
-	ErrUpgrading = errors.New("an upgrade or a shutdown is already in progress")
+	errUpgrading = errors.New("an upgrade or a shutdown is already in progress")
 
 	errTooOld     = errors.New("the installed version is too old to take over; see the upgrade notes for the oldest supported version")
 	errWouldDrain = errors.New("the upgrade would drain")
@@ -90,11 +90,11 @@ func (c *Coordinator) runAttempt(ctx context.Context, attempt *Attempt) error {
 		return ErrNoNext
 	}
 	if !c.attemptMu.TryLock() {
-		return ErrUpgrading
+		return errUpgrading
 	}
 	defer c.attemptMu.Unlock()
 	if c.life.Phase().Leaving() || c.untilCancelled.Err() != nil {
-		return ErrUpgrading
+		return errUpgrading
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

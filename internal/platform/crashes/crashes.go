@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// Period is how long a crash is reported.
-	Period = 15 * time.Minute
+	// period is how long a crash is reported.
+	period = 15 * time.Minute
 	// scanInterval is how often Watch looks for crashes. It is well below the time for which
 	// `sluice upgrade` watches a node.
 	scanInterval = time.Second
@@ -137,7 +137,7 @@ func (r *Record) Recent(now time.Time) []Crash {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := slices.DeleteFunc(slices.Concat(r.found, r.added), func(c Crash) bool { return now.Sub(c.Noticed) > Period })
+	all := slices.DeleteFunc(slices.Concat(r.found, r.added), func(c Crash) bool { return now.Sub(c.Noticed) > period })
 	slices.SortStableFunc(all, latestFirst)
 	return all
 }
@@ -163,7 +163,7 @@ func (r *Record) scan(now time.Time) {
 	slices.SortStableFunc(traces, func(a, b crashFile) int { return latestFirst(a.Crash, b.Crash) })
 	var found []Crash
 	for _, t := range traces {
-		if len(found) < maxCrashes && now.Sub(t.Noticed) <= Period {
+		if len(found) < maxCrashes && now.Sub(t.Noticed) <= period {
 			found = append(found, t.Crash)
 		} else {
 			_ = os.Remove(t.path)

@@ -44,7 +44,7 @@ func TestOnlyACrashIsReported(t *testing.T) {
 	if later := enter(t, dir, "later").Recent(now); !slices.EqualFunc(later, got, Crash.Same) {
 		t.Errorf("a later process reports %v, want %v", later, got)
 	}
-	serving.scan(now.Add(Period + time.Second))
+	serving.scan(now.Add(period + time.Second))
 	if got, files := serving.Recent(now), serving.paths(); len(got) > 0 || len(files) != 3 {
 		t.Errorf("after the period: %v, and the files %v", got, files)
 	}
@@ -64,7 +64,7 @@ func TestRepeatedCrashesLeaveFewFiles(t *testing.T) {
 func TestWithoutADirectoryOnlyAddedCrashesAreReported(t *testing.T) {
 	r, now := enter(t, "", "serving"), time.Now()
 	r.Add(Crash{PID: 7, Noticed: now})
-	if got, later := r.Recent(now), r.Recent(now.Add(2*Period)); len(got) != 1 || len(later) > 0 {
+	if got, later := r.Recent(now), r.Recent(now.Add(2*period)); len(got) != 1 || len(later) > 0 {
 		t.Errorf("got %v, and later %v", got, later)
 	}
 }

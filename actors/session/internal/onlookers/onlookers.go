@@ -96,8 +96,8 @@ func (r *Registry) lock() (unlock func()) {
 	return r.mu.Unlock
 }
 
-// Known returns what is read of the sessions with a pool key. database is the key's, or the one that the server chose.
-func (r *Registry) Known(k *backend.Key, database string) Reads {
+// known returns what is read of the sessions with a pool key. database is the key's, or the one that the server chose.
+func (r *Registry) known(k *backend.Key, database string) Reads {
 	defer r.lock()()
 	reads, _ := r.requested.Get(Scope{Database: database}.folded())
 	ofUser, _ := r.requested.Get(Scope{User: k.User}.folded())
@@ -121,14 +121,14 @@ func (r *Registry) Add(s Scope, reads Reads) (added Reads) {
 // Admit gives a login its process ID, and adds that to its pool key if anything may read it.
 func (r *Registry) Admit(processID uint32, l *tds.Login7, k *backend.Key) {
 	l.ClientPID = processID
-	if r.Known(k, k.Database)&ProcessID != 0 {
+	if r.known(k, k.Database)&ProcessID != 0 {
 		k.ProcessID = processID
 	}
 }
 
 // reusable reports whether c may serve another client with its pool key.
 func (r *Registry) reusable(c *backend.Conn) bool {
-	reads := r.Known(&c.Key, c.Answer.Database) | r.Known(&c.Key, c.Key.Database)&ProcessID
+	reads := r.known(&c.Key, c.Answer.Database) | r.known(&c.Key, c.Key.Database)&ProcessID
 	return reads&OtherSessions == 0 && (reads&ProcessID == 0 || c.ProcessID == c.Key.ProcessID)
 }
 

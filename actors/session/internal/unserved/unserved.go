@@ -84,8 +84,8 @@ type Request struct {
 	BulkRows       bool // the server is waiting for this message
 }
 
-// Decide returns what happens to a request that cannot run for this cause.
-func Decide(c Cause, r Request) Outcome {
+// decide returns what happens to a request that cannot run for this cause.
+func decide(c Cause, r Request) Outcome {
 	transactional := r.Transaction != Autocommit
 	indispensable := r.IgnoresErrors && (transactional || r.ChangesSession || r.Writes)
 	reliedOn := r.Transaction == Started || transactional && r.XactAbort
@@ -112,9 +112,9 @@ func AfterWait(c Cause, r Request) Outcome {
 // Scope returns when Decide extends the request's wait, so that a queue need not refuse it first.
 func Scope(r Request) wait.Scope {
 	switch {
-	case Decide(Busy, r) == Wait:
+	case decide(Busy, r) == Wait:
 		return wait.Always
-	case Decide(Outage, r) == Wait:
+	case decide(Outage, r) == Wait:
 		return wait.InOutage
 	}
 	return wait.Never

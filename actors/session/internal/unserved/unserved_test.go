@@ -41,10 +41,10 @@ func TestDecide(t *testing.T) {
 		"ignored, first statement": {Request{IgnoresErrors: true, Transaction: Empty}, outcomes{Wait, Wait, Fail, Fail}},
 		"ignored, started":         {Request{IgnoresErrors: true, Transaction: Started}, outcomes{Wait, Wait, Fail, Fail}},
 	} {
-		if got := (outcomes{Decide(Busy, tc.r), Decide(Outage, tc.r), Decide(Rejected, tc.r), Decide(Unfit, tc.r)}); got != tc.want {
+		if got := (outcomes{decide(Busy, tc.r), decide(Outage, tc.r), decide(Rejected, tc.r), decide(Unfit, tc.r)}); got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)
 		}
-		if Decide(Fatal, tc.r) != Close {
+		if decide(Fatal, tc.r) != Close {
 			t.Errorf("%s: the session survives a fatal error", name)
 		}
 		if s := Scope(tc.r); (s == wait.Always) != (tc.want.busy == Wait) || (s != wait.Never) != (tc.want.outage == Wait) {

@@ -29,19 +29,19 @@ type Client struct {
 // Address is the host and port of the node's /debug routes.
 func (c *Client) Address() string { return c.debug.Host }
 
-// StatusError is a response other than 200.
-type StatusError struct {
+// statusError is a response other than 200.
+type statusError struct {
 	Code int
 	Body string
 
 	text string
 }
 
-func (e *StatusError) Error() string { return e.text }
+func (e *statusError) Error() string { return e.text }
 
 // HasStatus reports whether err is a response with the given status code, and returns its printable text.
 func HasStatus(err error, code int) (text string, ok bool) {
-	e, ok := errors.AsType[*StatusError](err)
+	e, ok := errors.AsType[*statusError](err)
 	if !ok || e.Code != code {
 		return "", false
 	}
@@ -86,7 +86,7 @@ func (c *Client) Debug(ctx context.Context, method, path string, query url.Value
 	}
 	c.authorize(req)
 	r, err := c.do(req)
-	if e, ok := errors.AsType[*StatusError](err); ok {
+	if e, ok := errors.AsType[*statusError](err); ok {
 		switch e.Code {
 		case http.StatusUnauthorized, http.StatusForbidden:
 			e.text += "\n" + c.deniedHint
@@ -132,7 +132,7 @@ func (c *Client) do(req *http.Request) (Response, error) {
 	}
 	if resp.StatusCode != http.StatusOK {
 		text := fmt.Sprintf("%s returned %d %s: %.1000s", req.URL.Host, resp.StatusCode, http.StatusText(resp.StatusCode), status.Printable(strings.TrimSpace(string(r.Body))))
-		return r, &StatusError{Code: resp.StatusCode, Body: string(r.Body), text: text}
+		return r, &statusError{Code: resp.StatusCode, Body: string(r.Body), text: text}
 	}
 	return r, nil
 }

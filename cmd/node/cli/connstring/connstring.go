@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// DefaultPort is the port of a default instance.
-const DefaultPort = 1433
+// defaultPort is the port of a default instance.
+const defaultPort = 1433
 
 // Connection holds the parts of a connection string that a bucket needs.
 type Connection struct {
@@ -208,7 +208,7 @@ func parseServer(text, instance, port string) (Server, error) {
 		return s, errNoHost
 	}
 	if s.Port != 0 || s.Instance == "" || strings.EqualFold(s.Instance, "MSSQLSERVER") {
-		s.Instance, s.Port = "", cmp.Or(s.Port, DefaultPort)
+		s.Instance, s.Port = "", cmp.Or(s.Port, defaultPort)
 	} else if strings.ContainsAny(s.Instance, " \t\\/=:") {
 		return s, errInstance
 	}

@@ -34,8 +34,8 @@ type Session struct {
 	pendingReset      driver.PendingReset
 }
 
-// ErrNotTheUsers means that a session may belong to the previous user of a pooled connection.
-var ErrNotTheUsers = errors.New("recovery: the session state may belong to the pooled connection's previous user")
+// errNotTheUsers means that a session may belong to the previous user of a pooled connection.
+var errNotTheUsers = errors.New("recovery: the session state may belong to the pooled connection's previous user")
 
 // Login is a client's login, and the response that it would get without recovery.
 type Login struct {
@@ -80,12 +80,12 @@ func (s *Session) resume(d tds.RecoveryData, l *Login, state *statement.State) e
 	database, language := cmp.Or(d.Current.Database, d.Initial.Database), cmp.Or(d.Current.Language, d.Initial.Language)
 	if namesDiffer(database, settings.Database()) || namesDiffer(language, settings.Language()) {
 		if namesDiffer(database, l.Defaults.Database()) || namesDiffer(language, l.Defaults.Language()) {
-			return ErrNotTheUsers
+			return errNotTheUsers
 		}
 		settings = settings.AfterReset()
 	}
 	if s.Withholds(&settings, cmp.Or(d.Initial.Database, l.Defaults.Database())) {
-		return ErrNotTheUsers
+		return errNotTheUsers
 	}
 	state.Settle(settings.Relative(*l.Defaults), time.Now())
 	s.record(&state.Settings)

@@ -70,7 +70,7 @@ func (s *State) applyInspection(c *idlepolicy.Client) (confirmation string) {
 	}
 	switch open, answer := &s.server.Open, s.inspectionResult(); {
 	case open.MaySave, open.Unwatched && open.Reads.Hazards()&readonly.LeavesNamed != 0: // a release would lose the name
-		s.KeepTransaction(readonly.Nested)
+		s.keepTransaction(readonly.Nested)
 		c.Obstacle = readonly.Nested
 		c.Inspection = idlepolicy.NoInspection
 	case open.Question == nil:

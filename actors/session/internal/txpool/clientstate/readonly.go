@@ -34,7 +34,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 	c.recordEdit()
 	reads := &s.server.Open.Reads
 	recordedAll := s.obstacle == readonly.None || reads.Full()
-	s.KeepTransaction(c.obstacle(wasOpen, before))
+	s.keepTransaction(c.obstacle(wasOpen, before))
 	if s.obstacle == readonly.None || s.obstacle.Inspectable() && recordedAll && c.Verdict.FullFootprint() {
 		s.calls.code.RecordReads(reads, c.Verdict, c.Response.Error)
 		c.scanLiteralsForState()
@@ -123,15 +123,15 @@ func readsKeepNoLocks(s *statement.Settings) bool {
 	return !s.Unknown().Has(statement.Isolation) && s.Level() <= statement.ReadCommitted
 }
 
-// KeepTransaction makes the open transaction keep its backend until it ends, unless o is None.
-func (s *State) KeepTransaction(o readonly.Obstacle) { s.obstacle = s.obstacle.Or(o) }
+// keepTransaction makes the open transaction keep its backend until it ends, unless o is None.
+func (s *State) keepTransaction(o readonly.Obstacle) { s.obstacle = s.obstacle.Or(o) }
 
 // keepForSilencedPins prevents the release of a transaction that has state whose pin is silenced. Such
 // state may be discarded only between transactions. A use of @@SPID leaves no state in the session.
 func (s *State) keepForSilencedPins(open bool) {
 	withState := s.Silenced() &^ statement.SetOf(statement.SPID)
 	if open && slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool { return withState.Has(p.Reason) }) {
-		s.KeepTransaction(readonly.SilencedState)
+		s.keepTransaction(readonly.SilencedState)
 	}
 }
 
@@ -207,7 +207,7 @@ func (s *State) CheckCode(c *idlepolicy.Client) (condition string) {
 	reads := &s.server.Open.Reads
 	inCode, condition := s.calls.code.CheckReads(reads)
 	if inCode.Final() && s.obstacle.Inspectable() { // so that the console does not show the weaker obstacle again
-		s.KeepTransaction(inCode)
+		s.keepTransaction(inCode)
 	}
 	c.Obstacle = c.Obstacle.Or(inCode)
 	c.AwaitsAccess = reads.AwaitsAccess()
@@ -236,7 +236,7 @@ func (s *State) EndTransaction(server *query.Prober, condition string) (ended bo
 	case s.foundEmpty() && len(s.Reads().CallConditions()) > 0: // the next attempt omits them
 		s.Reads().CallsUnconfirmed()
 	default:
-		s.KeepTransaction(readonly.Nested)
+		s.keepTransaction(readonly.Nested)
 	}
 	return ended, err
 }

@@ -116,7 +116,7 @@ func (s *stateDriver) run(text string, failed bool) {
 		s.step(change)
 	}
 	c.Decide()
-	s.KeepTransaction(readonly.Writes) // the driver releases no transactions
+	s.keepTransaction(readonly.Writes) // the driver releases no transactions
 	s.step(c.Event)
 	s.step(txstate.Event{Kind: txstate.EvWritten})
 	s.Finished(s.age)

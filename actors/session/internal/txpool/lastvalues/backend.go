@@ -41,10 +41,10 @@ func (c *Client) BackendReset(b *Backend) { *b = Backend{requestSeq: b.requestSe
 // still has older identity values of the client, and must be reset.
 func (c *Client) Outdated(b *Backend) bool { return b.writes != c.writes }
 
-// Probe calls query, which must run an internal query on b and return true if it left @@ROWCOUNT
+// probe calls query, which must run an internal query on b and return true if it left @@ROWCOUNT
 // unchanged. In that case Probe undoes the effect of Backend.Queried, so that @@ROWCOUNT need not
 // be restored. The exception is a client whose @@ERROR may be nonzero.
-func (c *Client) Probe(b *Backend, query func() (preserved bool)) {
+func (c *Client) probe(b *Backend, query func() (preserved bool)) {
 	before := *b
 	if query() && !c.last.hasError() { // any query clears @@ERROR
 		b.requestSeq, b.wrongRowCount = before.requestSeq, before.wrongRowCount

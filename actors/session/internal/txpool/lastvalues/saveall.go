@@ -12,7 +12,7 @@ func (c *Client) SaveAll(b *Backend, server *query.Prober, transaction uint64) (
 		return false, err
 	}
 	if c.last.rows == 0 && c.isCurrent(b) {
-		c.Probe(b, func() (kept bool) {
+		c.probe(b, func() (kept bool) {
 			c.last.rows, kept, err = server.PeekRowCount(transaction)
 			return kept
 		})
@@ -34,7 +34,7 @@ func (c *Client) InTransaction(b *Backend, server *query.Prober, keepRowCount bo
 	}
 	var answer query.TransactionState
 	unsaved := c.last.rows == 0 && c.isCurrent(b)
-	c.Probe(b, func() bool {
+	c.probe(b, func() bool {
 		answer, err = server.InTransaction(keepRowCount)
 		return answer.KeptRowCount
 	})
@@ -51,7 +51,7 @@ func (c *Client) IdentifyTransaction(b *Backend, server *query.Prober, v query.S
 			return found, err
 		}
 	}
-	c.Probe(b, func() bool {
+	c.probe(b, func() bool {
 		found, err = server.IdentifyTransaction(v)
 		return found.KeptRowCount
 	})
