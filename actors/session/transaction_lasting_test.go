@@ -185,7 +185,7 @@ func testDatabaseDefaults(t *testing.T, first string, readsAll bool) {
 		switch {
 		case strings.Contains(text, statement.ReadBack):
 			return c.Reply(textResponse("512|2147483647|-1|7|mdy|2|us_english|db")(c))
-		case text == first:
+		case text == first, strings.Contains(text, "NOCOUNT ON"): // a setup batch is reported too
 			b = stateToken(1, true, 0, 4)
 		case strings.HasPrefix(text, "USE "):
 			b = tds.EnvChange{Type: tds.EnvDatabase, New: "other", Old: "db"}.Append(b)
@@ -198,7 +198,7 @@ func testDatabaseDefaults(t *testing.T, first string, readsAll bool) {
 	for _, step := range []struct {
 		text     string
 		restores bool
-	}{{"SELECT 1", readsAll}, {"USE other", false}, {"SELECT 2", false}} {
+	}{{"SELECT 1", readsAll}, {"SELECT 1", readsAll}, {"USE other", false}, {"SELECT 2", false}} {
 		query(t, other, "SELECT 0")
 		before := len(batches(t, srv, tds.V74))
 		query(t, c, step.text)

@@ -129,6 +129,7 @@ func (t *Tracker) Check(predicted statement.Settings, inferred *Inferred, login 
 		}
 		key := cacheKey{login, options, maphash.Bytes(cache.seed, c.value), stated}
 		if c.id == idFlags {
+			key.predicted = stated.Adopt(statement.Settings{}, statement.Options(*inferred)&^stated.Unknown())
 			key.options &^= leftToDatabase(&s)
 			if !t.expected && !cache.known.Contains(key) { // SQL that the analyzer has missed may have set any option
 				key.options = options
