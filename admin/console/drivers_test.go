@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
-	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/sandbox"
 )
 
 // Common tools and drivers can display the console's results.
@@ -18,7 +18,7 @@ func TestConsoleInToolsAndDrivers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := configs.Bucket{ID: "bucket-001", Host: "127.0.0.1", Port: 1, Databases: []string{"app1"}, MaxConnections: 5}
+	b := nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 5, "app1")
 	n := nodetest.Start(t, nodetest.ConsoleConfig(b))
 	port := strconv.Itoa(n.TDS().Port)
 	batches := "SHOW BUCKETS\nGO\nSHOW LISTS\nGO\nPAUSE bucket-001 0\nGO\nRESUME bucket-001\nGO\nFLY\nGO\n"
