@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket/logins"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
@@ -8,12 +9,13 @@ import (
 
 // Export asks for the stored login of a session that moves to another bucket or process.
 type Export struct {
-	Key    backend.Key
-	Digest Digest
+	Session actor.ID
+	Key     backend.Key
+	Digest  Digest
 	// Reply is called once, with nil if the login is not stored. It must not block.
 	Reply func(*tds.Login7)
 	// Current asks for the login that would open the session's next connection. It may have a newer
-	// password than Digest, and Reply gets nil if the server has stopped accepting that password.
+	// password than Digest, and Reply gets nil if the server has stopped accepting that password, or has yet to check it.
 	Current bool
 }
 
@@ -40,7 +42,7 @@ func (s *state) exportLogin(m Export) *tds.Login7 {
 	id := logins.ID{Key: m.Key, Digest: m.Digest}
 	if m.Current {
 		id, _ = s.credentials(&Request{Key: m.Key, Digest: m.Digest, Trusted: true})
-		if s.lockout.ForNode(id, s.now) == logins.Never {
+		if s.lockout.ForNode(id, s.now) == logins.Never || s.passwords.checkOwedBy(m.Session) != nil {
 			return nil
 		}
 	}

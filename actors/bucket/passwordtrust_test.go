@@ -177,6 +177,22 @@ func TestAnUncheckedSessionRunsNothingWithARejectedPassword(t *testing.T) {
 	}
 }
 
+func TestAnUncheckedSessionDoesNotPassToAnotherProcess(t *testing.T) {
+	x, release := fullTrustRig(t)
+	passes := func(session actor.ID) bool {
+		r := x.request(session)
+		return x.exportLogin(Export{Session: session, Key: r.Key, Digest: r.Digest, Current: true}) != nil
+	}
+	if !passes(1) || passes(2) {
+		t.Errorf("the verified session passes: %t; the unchecked one: %t", passes(1), passes(2))
+	}
+	release()
+	x.accept(x.tick(x.now, nil))
+	if !passes(2) {
+		t.Error("the session does not pass after its check")
+	}
+}
+
 func TestIdleSessionsAreCheckedOnceThePoolHasRoom(t *testing.T) {
 	x, release := fullTrustRig(t)
 	release()

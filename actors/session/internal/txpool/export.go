@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
@@ -18,7 +19,7 @@ const unsavedValueWait = 2 * time.Second
 // ErrNeedsBackend means that a client cannot be exported now, but perhaps after its next request.
 var ErrNeedsBackend = errors.New("the client needs its server connection")
 
-var errLoginNotStored = errors.New("the client's login is no longer stored, or its password has changed")
+var errLoginNotStored = errors.New("the client's login is no longer stored, or its password has changed or awaits a check")
 
 // Export returns the state of a client that no goroutine reads, for another process of the node. It first releases a
 // backend that the client can do without. The client can be served afterwards, whatever the result.
@@ -33,7 +34,7 @@ func (c *Client) Export() (*passed.Client, error) {
 	if !ok || c.machine.Open() || c.machine.Pinned() {
 		return nil, ErrNeedsBackend
 	}
-	login, err := c.login.export()
+	login, err := c.login.export(c.conn.Owner().ID())
 	if err != nil {
 		return nil, err
 	}
@@ -56,16 +57,16 @@ func (c *Client) mayStillReadValue() bool {
 }
 
 // fetchStored gets the client's login from its bucket, or nil. If current is set, its password must still be valid.
-func (l *backendLogin) fetchStored(current bool) (*tds.Login7, error) {
+func (l *backendLogin) fetchStored(session actor.ID, current bool) (*tds.Login7, error) {
 	reply := make(chan *tds.Login7, 1)
-	if err := l.governor.Tell(bucket.Export{Key: l.Key, Digest: l.digest, Current: current, Reply: func(l *tds.Login7) { reply <- l }}); err != nil {
+	if err := l.governor.Tell(bucket.Export{Session: session, Key: l.Key, Digest: l.digest, Current: current, Reply: func(l *tds.Login7) { reply <- l }}); err != nil {
 		return nil, err
 	}
 	return <-reply, nil
 }
 
-func (l *backendLogin) export() (passed.Login, error) {
-	stored, err := l.fetchStored(true)
+func (l *backendLogin) export(session actor.ID) (passed.Login, error) {
+	stored, err := l.fetchStored(session, true)
 	if err != nil {
 		return passed.Login{}, ErrNeedsBackend
 	}

@@ -97,7 +97,7 @@ func (r *request) moveToBucket(id string) error {
 	case c.conn.Pass.Database() != "":
 		return moveError("the client has changed to another database")
 	}
-	stored, err := c.login.fetchStored(false)
+	stored, err := c.login.fetchStored(c.conn.Owner().ID(), false)
 	if err != nil && c.conn.Unreachable(err).Cause != refusal.BucketRemoved {
 		return c.conn.Unreachable(err)
 	}
