@@ -75,8 +75,8 @@ var (
 func Scripts() []Script {
 	old, recent := tds.V71, tds.V74
 	chain := []step{option, begin, handover, write(1), chainedCommit, idle, write(2), chainedRollback, idle, write("@@DATEFIRST"), chainedCommit, handover, write(4), rollback}
-	// A poll of the catalog may take the connection during a pause, and end the BEGIN that was sent in advance.
-	unusedBegins := slices.Repeat([]step{begin, read, idle, read, idle, commit, read}, 4)
+	// It has no pause, in which a poll of the catalog could end the BEGIN that was sent in advance.
+	unusedBegins := slices.Repeat([]step{begin, read, chainedCommit, read, chainedCommit, commit, read}, 2)
 	managerBegin := manager("BEGIN", tds.TransMgr{Type: tds.TMBegin, Isolation: 4})
 	shared := script("a reset on a shared connection", recent, always, eviction, pin, arm, reset, write(1)).sends(roundtrip.EnterDatabase)
 	shared.SharesDatabases = true
@@ -92,7 +92,7 @@ func Scripts() []Script {
 		script("RAISERROR under XACT_ABORT", old, atRollback, batch("SET XACT_ABORT ON"), begin, write(1), batch("RAISERROR('no', 16, 1)"), write(2), commit),
 		script("chained transactions", old, never, chain...).sends(roundtrip.SetupBeginReported, roundtrip.BeginAheadReported, roundtrip.RollBackSpare),
 		script("chained transactions", recent, never, chain...).sends(roundtrip.SetupBegin, roundtrip.BeginAhead),
-		script("a read after a released transaction", recent, never, unusedBegins...).sends(roundtrip.RollBackSpare),
+		script("a read after an unused BEGIN", recent, never, unusedBegins...).sends(roundtrip.RollBackSpare),
 		script("a nested chain", old, atRollback, begin, write(1), begin, arm, chainedCommit, write(2), commit, write(3), rollback).sends(roundtrip.BeginBatch),
 		script("a nested chain", recent, always, managerBegin, write(1), begin, manager("COMMIT and BEGIN", tds.TransMgr{Type: tds.TMCommit, BeginNext: true}),
 			write(2), commit, write(3), rollback).sends(roundtrip.BeginNested),
