@@ -17,6 +17,11 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
+// offerOf returns what an old process with configuration c tells its successor.
+func offerOf(c *configs.Config) map[string]any {
+	return map[string]any{"layout": upgrade.LayoutOf(c), "programs": []map[string]any{{"pid": 1, "version": "0.19.0"}}}
+}
+
 func TestSuccessorThatCannotStartReportsWhy(t *testing.T) {
 	t.Parallel()
 	c, missing := nodetest.Config(), filepath.Join(t.TempDir(), "missing.pem")
@@ -26,7 +31,7 @@ func TestSuccessorThatCannotStartReportsWhy(t *testing.T) {
 	defer old.Close()
 	defer next.Close()
 	reported := make(chan error, 1)
-	go func() { reported <- old.Step(t.Context(), "prepare", map[string]any{"layout": upgrade.LayoutOf(c)}) }()
+	go func() { reported <- old.Step(t.Context(), "prepare", offerOf(c)) }()
 	_, failure := node.TakeOver(t.Context(), &handover.Predecessor{Connection: handover.Connection{Link: next}}, func() (*configs.Config, node.Options, error) {
 		return c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log)}, nil
 	})
@@ -45,7 +50,7 @@ func TestSuccessorGivesUpWhenTheOldProcessDies(t *testing.T) {
 	defer next.Close()
 	handover.Handle(old, "ledger", func(context.Context, any) (any, error) { return nil, near.Close() })
 	old.Serve()
-	go func() { _ = old.Step(t.Context(), "prepare", map[string]any{"layout": upgrade.LayoutOf(c)}) }()
+	go func() { _ = old.Step(t.Context(), "prepare", offerOf(c)) }()
 	ctx, cancel := context.WithTimeout(t.Context(), upgrade.StartTimeout/2)
 	defer cancel()
 	_, err := node.TakeOver(ctx, &handover.Predecessor{Connection: handover.Connection{Link: next}}, func() (*configs.Config, node.Options, error) {

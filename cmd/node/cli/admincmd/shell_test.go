@@ -110,7 +110,7 @@ func TestScriptStopsAtTheFirstError(t *testing.T) {
 	if got := out.String(); err == nil || !strings.HasPrefix(got, "kind,name,") || strings.Count(got, "\n") != 1 {
 		t.Errorf("printed %q, and returned %v", got, err)
 	}
-	for text, want := range map[string]string{"": "no console command", "USE app1": "no console command", "SHOW\x00H\x00": "zero bytes", strings.Repeat("SHOW HELP;", 7000): "64 KiB"} {
+	for text, want := range map[string]string{"": "no console command", "USE app1": "no console command", "SHOW\x00H\x00": "line 1 has an invalid character", strings.Repeat("SHOW HELP;", 7000): "64 KiB"} {
 		if err := s.RunAll(t.Context(), strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: %v", text, err)
 		}

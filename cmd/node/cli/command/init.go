@@ -72,7 +72,7 @@ the recommended settings of one node or a fleet. See docs/pilot.md.`,
 	var o initOptions
 	c.Flags().StringVar(&o.dir, "dir", ".", "`directory` to write the files to")
 	c.Flags().IntVar(&o.limit, "max-connections", 0, "maximum number of connections to each server from all nodes together (0: prompt, or "+strconv.Itoa(defaultConnections)+" if connection strings are given)")
-	c.Flags().BoolVar(&o.adminToken, "admin-token", true, "generate the file "+adminTokenFile+" for the status page and admin commands, unless a token is already set")
+	c.Flags().BoolVar(&o.adminToken, "admin-token", true, "generate the file "+adminTokenFile+" for admin commands, unless a token is set")
 	c.Flags().StringVar(&o.routeBy, "route-by", routeAuto, "`field` of a login that selects its bucket: database, user, server_name, or auto (user if database names are ambiguous)")
 	o.preset.register(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {

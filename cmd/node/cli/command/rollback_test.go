@@ -156,7 +156,7 @@ func TestProgramReportsACrashAfterAnUpgrade(t *testing.T) {
 	})
 
 	before, upgraded := p.status().PID, make(chan string, 1)
-	go func() { upgraded <- p.output("upgrade", "--watch", "1h", "--timeout", "1h") }()
+	go func() { upgraded <- p.output("upgrade", "--keep-clients=false", "--watch", "1h", "--timeout", "1h") }()
 	nodetest.Eventually(t, "the last process is ready", func() bool {
 		pid := p.status().PID
 		rows, _ := p.command("SHOW PROCESSES")

@@ -79,6 +79,7 @@ func startScriptSite(t *testing.T, script queryfault.Script) *queryfault.Site {
 	config := func(r *relay) *configs.Config {
 		c := nodeConfig(r.listener.Addr().(*net.TCPAddr), 1)
 		c.Pool.InspectTransactions = false // it would need a second connection
+		c.ConfirmRedirects = false         // the scripts move a database without a pause
 		c.Pool.ShareDatabases = script.SharesDatabases
 		if script.SessionPooling {
 			c.Proxy.Pooling = configs.PoolingSession
