@@ -28,15 +28,15 @@ type Actor[M any] interface {
 	Receive(c *Context[M], m M)
 }
 
-// starter is implemented by actors that need setup before their first message, such as arming timers.
+// Starter is implemented by actors that need setup before their first message, such as arming timers.
 // Each instance, including one created by a restart, is started once, unless it is stopped first.
-type starter[M any] interface {
+type Starter[M any] interface {
 	Started(c *Context[M])
 }
 
-// stopper is implemented by actors that hold resources. Stopped is the last call that
+// Stopper is implemented by actors that hold resources. Stopped is the last call that
 // an instance gets. After a panic, reason is the *PanicError. It must not block.
-type stopper interface {
+type Stopper interface {
 	Stopped(reason error)
 }
 

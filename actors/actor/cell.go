@@ -164,7 +164,7 @@ func (c *cell[M]) start() {
 	if c.actor == nil {
 		c.actor = c.newActor()
 	}
-	if s, ok := c.actor.(starter[M]); ok {
+	if s, ok := c.actor.(Starter[M]); ok {
 		s.Started(&c.ctx)
 	}
 }

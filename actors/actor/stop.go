@@ -58,7 +58,7 @@ func (c *cell[M]) handlePanic(p *PanicError) {
 
 // callStoppedHook calls an instance's Stopped hook. A panic in the hook is reported and otherwise ignored.
 func (c *cell[M]) callStoppedHook(a Actor[M], reason error) {
-	s, ok := a.(stopper)
+	s, ok := a.(Stopper)
 	if !ok {
 		return
 	}

@@ -90,7 +90,7 @@ func Spawn[M any](s *System, kind string, mk func() Actor[M], o *Options) Ref[M]
 	if o.restarts > 0 {
 		c.newActor = mk
 	}
-	_, starts := c.actor.(starter[M])
+	_, starts := c.actor.(Starter[M])
 	c.needsStart = starts
 	c.kind.live.Add(1)
 	closing, reason := s.add(&c.cellBase) // from here on, other goroutines may stop the actor

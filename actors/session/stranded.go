@@ -48,7 +48,9 @@ func (r *Routing) Strands(who Client, tenant Pause, home Home) string {
 // message is "" if the client is not stranded.
 func (st *gateState) stranded(who Client) (Pause, string) {
 	for _, tenant := range [...]Pause{
-		{Kind: PauseDatabase, Name: who.Database}, {Kind: PauseUser, Name: who.User}, {Kind: PauseUser, Name: who.UserAlias},
+		{Kind: PauseDatabase, Name: who.Database},
+		{Kind: PauseUser, Name: who.User},
+		{Kind: PauseUser, Name: who.UserAlias},
 		{Kind: PauseServerName, Name: ServerHost(who.Server)},
 	} {
 		if home, moved := st.home(tenant); moved {

@@ -11,7 +11,7 @@ import (
 )
 
 // Diagnosis is the stable name of a finding, in the column "diagnosis". Code that reads another node's rows must
-// test this name, never the description. Only oldernodes.go parses descriptions.
+// test this name, never the description.
 type Diagnosis string
 
 // The diagnoses of SHOW POOLING.

@@ -1,5 +1,6 @@
 // Package status reads the state of a running node: its buckets, clients, actors and fleet. The
-// console and the HTTP pages both use it.
+// console and the HTTP pages both use it. It defines the columns of every SHOW command; a new numeric column also
+// needs its rule in admin/console/combine.go.
 package status
 
 import (

@@ -1,6 +1,7 @@
 package statement
 
-// Reason identifies why a client must keep its backend.
+// Reason identifies why a client must keep its backend. A new reason also needs its name in configs/pins.go, its advice
+// in admin/remedy, and a row in docs/reference/pins.md.
 type Reason uint8
 
 // Pin reasons. Each comment gives the cause of the pin, and how the pin ends without a reset. A

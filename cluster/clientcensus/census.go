@@ -24,7 +24,7 @@ const Topic = "census.v1"
 const (
 	// callTimeout is short, because a paused tenant or a login with a new name may wait for the change.
 	callTimeout = 3 * time.Second
-	// pageSize keeps a reply below fleet.MaxReply, unless most names are of nearly the maximum length.
+	// pageSize keeps a reply below the limit of a call, unless most names are of nearly the maximum length.
 	pageSize = 20_000
 	maxPages = 32
 )

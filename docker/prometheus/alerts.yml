@@ -110,15 +110,15 @@ groups:
           description: 'The nodes need at least {{ printf "%.0f" $value }} connections to {{ $labels.bucket_id }}, more than max_connections, so they keep closing and reopening them.'
           runbook_url: docs/runbook.md#sluicetoomanypoolkeys
 
-      # The limit applies to each server. Nodes before 0.6.0 report only their total.
+      # The limit applies to each server.
       # Nodes are scraped seconds apart while slots move between them, so a single sum proves nothing: in a
       # full pool, a quarter of the sums can be above the limit. The first condition adds up each node's
       # minimum. The second finds a small excess that those moves hide, from 45 of the last 60 sums.
       - alert: SluiceLimitExceeded
         expr: >-
-          sum by (bucket_id) (min_over_time(proxy_connections_counted[1m]) or min_over_time(proxy_connections_open[1m]))
+          sum by (bucket_id) (min_over_time(proxy_connections_counted[1m]))
           > max by (bucket_id) (proxy_fleet_limit > 0)
-          or sum_over_time((sum by (bucket_id) (proxy_connections_counted or proxy_connections_open)
+          or sum_over_time((sum by (bucket_id) (proxy_connections_counted)
           > bool max by (bucket_id) (proxy_fleet_limit > 0))[10m:10s]) >= 45
         for: 1m
         labels: {severity: critical}

@@ -278,10 +278,8 @@ tests:
   - name: SluiceLimitExceeded fires
     interval: 15s
     input_series:
-      - series: 'proxy_connections_open{bucket_id="b1",instance="n1:9090"}'
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n1:9090"}'
         values: '60x60'
-      - series: 'proxy_connections_open{bucket_id="b1",instance="n2:9090"}'
-        values: '41x60'
       - series: 'proxy_connections_counted{bucket_id="b1",instance="n2:9090"}'
         values: '41x60'
       - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'

@@ -69,7 +69,7 @@ type counters struct {
 }
 
 // waitedRoundTrips counts the extra requests that the nodes sent to the server while a client
-// waited. The second result is false if the nodes lack this metric, as releases before 0.3.1 do.
+// waited. The second result is false if the nodes lack this metric.
 func (c counters) waitedRoundTrips() (n float64, reported bool) {
 	for name, value := range c.nodes {
 		if strings.HasPrefix(name, "proxy_node_round_trips_total{") {

@@ -28,9 +28,6 @@ var flagName = regexp.MustCompile(`--([a-z_]+\.[a-z_]+)`)
 // AskCapabilities reads the keys from the binary's help, where every key except secrets has a flag.
 func AskCapabilities(sluice string) (Capabilities, error) {
 	out, err := exec.Command(sluice, "serve", "--help-all").CombinedOutput()
-	if err != nil { // before 0.4.0, --help listed all flags
-		out, err = exec.Command(sluice, "serve", "--help").CombinedOutput()
-	}
 	found := Capabilities{}
 	for _, m := range flagName.FindAllStringSubmatch(string(out), -1) {
 		found[m[1]] = true

@@ -36,7 +36,7 @@ func (n *Node) attachPauses() error {
 	}
 	o.Copy, o.CopyJournal = n.stateFile(name+".moves"), n.stateFile(name+".moves-journal")
 	o.Buckets.Node = n.cfg.Proxy.InstanceID
-	o.Buckets.File = n.stateFile(name+".bucket-pauses")
+	o.Buckets.File = n.stateFile(name + ".bucket-pauses")
 	o.Buckets.Enforce = n.enforceBucketPauses
 	return n.pauses.Attach(o)
 }

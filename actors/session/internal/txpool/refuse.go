@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Every request that gets an error instead of running passes through this file, which asks unserved.Decide whether
+// Every request that gets an error instead of running passes through this file, which asks unserved.AfterWait whether
 // the client stays connected, and then marks it. extension.go uses the same rule to decide whether a request keeps waiting.
 
 // unservedRequest describes a request with verdict v for package unserved.

@@ -96,7 +96,7 @@ func decide(c Cause, r Request) Outcome {
 	return AfterWait(c, r)
 }
 
-// AfterWait is Decide for a request that cannot wait, or can wait no longer. It never returns Wait.
+// AfterWait is decide for a request that cannot wait, or can wait no longer. It never returns Wait.
 func AfterWait(c Cause, r Request) Outcome {
 	switch {
 	case c == Fatal, r.BulkRows:
@@ -109,7 +109,7 @@ func AfterWait(c Cause, r Request) Outcome {
 	return Fail
 }
 
-// Scope returns when Decide extends the request's wait, so that a queue need not refuse it first.
+// Scope returns when decide extends the request's wait, so that a queue need not refuse it first.
 func Scope(r Request) wait.Scope {
 	switch {
 	case decide(Busy, r) == Wait:

@@ -31,8 +31,16 @@ func TestOneConnectionFollowsItsLastTwoClients(t *testing.T) {
 		needed *Setup
 		want   Setup
 	}{
-		{&strict, Setup{}}, {&strict, strict}, {&strictAndBegin, strictAndBegin}, {&strict, strict}, {&snapshot, Setup{}},
-		{&snapshot, snapshot}, {nil, Setup{}}, {&begin, Setup{}}, {&begin, begin}, {&Setup{}, Setup{}},
+		{&strict, Setup{}},
+		{&strict, strict},
+		{&strictAndBegin, strictAndBegin},
+		{&strict, strict},
+		{&snapshot, Setup{}},
+		{&snapshot, snapshot},
+		{nil, Setup{}},
+		{&begin, Setup{}},
+		{&begin, begin},
+		{&Setup{}, Setup{}},
 	} {
 		if got := m.Offer(step.needed, true); got != step.want {
 			t.Errorf("handoff %d: %+v, want %+v", i, got, step.want)
