@@ -59,6 +59,14 @@ func (n *Node) tryNewLogins(cfg *configs.Config, accounts *keytabs.Set) ([]*logi
 	return trials, nil
 }
 
+// tryLoginsOfUpgrade is tryNewLogins for the files that a new process would read. Only that process must accept their keytabs.
+func (n *Node) tryLoginsOfUpgrade(cfg *configs.Config) (rejection error) {
+	if accounts, err := keytabs.Load(cfg, n.keytabs); err == nil {
+		_, rejection = n.tryNewLogins(cfg, accounts)
+	}
+	return rejection
+}
+
 func (n *Node) planLoginTrials(cfg *configs.Config, accounts *keytabs.Set) (trials []*loginTrial) {
 	changes, pools := configs.Compare(n.config(), cfg), n.bucketList()
 	buckets := changes.Added

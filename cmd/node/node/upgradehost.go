@@ -124,7 +124,7 @@ func (h upgradeHost) Files() (limit, used int) {
 	return fileLimit(), u.clients + u.backends + reservedFiles
 }
 
-func (h upgradeHost) CheckRedirects(ctx context.Context) ([]routing.Redirect, routing.History, error) {
+func (h upgradeHost) CheckFiles(ctx context.Context) ([]routing.Redirect, routing.History, error) {
 	n := h.node
 	n.routing.Lock()
 	defer n.routing.Unlock()
@@ -136,6 +136,9 @@ func (h upgradeHost) CheckRedirects(ctx context.Context) ([]routing.Redirect, ro
 	history := n.routing.History()
 	cfg, err := n.read()
 	if err == nil {
+		if err := n.tryLoginsOfUpgrade(cfg.Running(running)); err != nil {
+			return nil, history, err
+		}
 		redirects, history, err = n.routing.PlanUpgrade(ctx, cfg.Running(running))
 	} else {
 		cfg = running

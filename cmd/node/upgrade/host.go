@@ -19,9 +19,10 @@ type Host interface {
 	// Files returns the process's limit of file descriptors, or 0 for unlimited, and how many are used or reserved.
 	Files() (limit, used int)
 
-	// CheckRedirects returns the redirects that a new process would cause with the present files, and the history
-	// for that process. It fails if confirm_redirects or confirm_new_hosts forbids the upgrade.
-	CheckRedirects(context.Context) ([]routing.Redirect, routing.History, error)
+	// CheckFiles returns the redirects that a new process would cause with the present files, and the history
+	// for that process. It fails if confirm_redirects or confirm_new_hosts forbids the upgrade, or if a server rejects a changed
+	// bucket login.
+	CheckFiles(context.Context) ([]routing.Redirect, routing.History, error)
 	// ReloadReplaced reloads a process that an upgrade has replaced. It leaves min_idle to the serving process, and
 	// returns only the warnings about this process's own connections.
 	ReloadReplaced(routing.Consent) (warnings []string, err error)

@@ -68,7 +68,7 @@ func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
 
 // checkRedirects notes the redirects that the upgrade causes, or fails if they need a confirmation.
 func (a *Attempt) checkRedirects(ctx context.Context) error {
-	redirects, history, err := a.coordinator.host.CheckRedirects(ctx)
+	redirects, history, err := a.coordinator.host.CheckFiles(ctx)
 	a.history = history
 	for _, line := range routing.DescribeRedirects("", redirects) {
 		a.coordinator.log.Warn("upgrade redirects clients to another bucket's server", "redirect", line)

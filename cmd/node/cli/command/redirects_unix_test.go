@@ -39,6 +39,12 @@ func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
 	}
 	first, second := "bucket-001="+sites[1].server.Addr().String(), "bucket-002="+sites[0].server.Addr().String()
 
+	t.Log("an upgrade does not apply a login that the server rejects")
+	o.write("bucket-001.password", "wrong\n")
+	o.do(1, upgrade, "bucket bucket-001: the server rejects the bucket's login")
+	o.write("bucket-001.password", bucketPassword+"\n")
+	checkWrites()
+
 	exchange()
 	if err := syscall.Kill(p.status().PID, syscall.SIGHUP); err != nil {
 		t.Fatal(err)
