@@ -30,6 +30,8 @@ func (c *Config) findWarnings() []string {
 	w = append(w, c.tlsWarnings()...)
 	if t := c.Admin.Token; t == "" && runtime.GOOS != "linux" { // Linux can identify root and the node's account instead
 		warn("admin.token is not set, so the status page and commands such as sluice reload need a console user on this operating system; set admin.token_file")
+	} else if t == "" && len(c.Admin.Users) > 0 {
+		warn("admin.token is not set, so root and the node's own account can run admin commands without a console login; set admin.token_file to require one")
 	} else if t != "" && len(t) < minSafeTokenLength {
 		warn("admin.token is shorter than %d characters and easy to guess; use a longer one", minSafeTokenLength)
 	}

@@ -27,7 +27,7 @@ func (s *summary) addFailedUpgrade(r status.Row) {
 	if failure := r["failed_upgrade"]; failure != "" {
 		remedy := "The previous version keeps serving, but a restart may fail. Correct the cause and run sluice upgrade --keep-clients, or reinstall that version."
 		if routing.IsRefusal(failure) {
-			remedy = "The previous version keeps serving, but a restart would apply the redirect. Correct or confirm it, and run sluice upgrade --keep-clients."
+			remedy = "The previous version keeps serving, and a restart does not apply the redirect either. Correct or confirm it, and run sluice upgrade --keep-clients."
 		}
 		s.Advice = append(s.Advice, Advice{Node: r["node"], Text: "the upgrade failed at " + failure, Remedy: remedy})
 	}

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/routing"
 )
 
-func TestRefusedRedirectWarnsThatARestartAppliesIt(t *testing.T) {
+func TestRefusedRedirectSaysThatARestartDoesNotApplyIt(t *testing.T) {
 	refusal := routing.RedirectError{{Name: "erp1", From: "b1", To: "b2"}}.Error()
 	var s summary
 	s.addFailedUpgrade(status.Row{"failed_upgrade": "noon: " + refusal})
@@ -18,7 +18,7 @@ func TestRefusedRedirectWarnsThatARestartAppliesIt(t *testing.T) {
 		fmt.Sprint(status.Health{ReloadRefused: true, ReloadUnconfirmed: true}.Problems()),
 		fmt.Sprint(status.Health{Directory: &status.DirectoryHealth{Error: refusal}}.Public().Problems()),
 	} {
-		if !strings.Contains(text, "a restart would apply") || strings.Contains(text, "may fail") || strings.Contains(text, "cannot be read") {
+		if !strings.Contains(text, "a restart does not apply") || strings.Contains(text, "may fail") || strings.Contains(text, "cannot be read") {
 			t.Error(text)
 		}
 	}

@@ -152,14 +152,14 @@ func (h Health) ProblemList() (all []Problem) {
 		add("certificate", "the TLS certificate expired at ", h.CertificateExpired.UTC().Format(time.RFC3339)+"; replace tls.cert_file and reload")
 	}
 	if h.ReloadUnconfirmed {
-		add("reload", "", "the last reload was refused because of a redirect, which a restart would apply. Correct the files or confirm it; see SHOW REDIRECTS")
+		add("reload", "", "the last reload was refused because of a redirect, which a restart does not apply either. Correct the files or confirm it; see SHOW REDIRECTS")
 	} else if h.ReloadRefused {
 		add("reload", "", "the last reload was refused, so a restart may fail; sluice check or the log shows why. Correct the files and reload")
 	}
 	add("directory", "", h.RemovedDatabases)
 	if d := h.Directory; d != nil {
 		if routing.IsRefusal(d.Error) {
-			add("directory", "the directory was refused because of a redirect, which a restart would apply: ", d.Error)
+			add("directory", "the directory was refused because of a redirect, which a restart does not apply either: ", d.Error)
 		} else {
 			add("directory", "the directory cannot be read: ", d.Error)
 		}
