@@ -24,7 +24,7 @@ func TestInputThatWouldFillTheMemory(t *testing.T) {
 		if !errors.Is(err, tt.want) {
 			t.Errorf("%s: got %v", name, err)
 		}
-		if tt.want != errValues {
+		if !errors.Is(tt.want, errValues) {
 			continue
 		}
 		_, err = yamlText([]byte(tt.text))

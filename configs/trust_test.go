@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 )
@@ -45,7 +46,7 @@ func TestAFleetNeedsAKeyExceptOnLoopback(t *testing.T) {
 	const fleet = "redis: {addr: '127.0.0.1:6379'}\n"
 	for _, gossip := range []string{"", "gossip: {secret_key: ''}", "gossip: {bind_addr: 10.0.0.1}", "gossip: {advertise_addr: 127.0.0.1}"} {
 		c, err := parse(t, oneBucket+fleet+gossip)
-		if c != nil || err.(*Error).Problems[0].Key != "gossip.secret_key" {
+		if invalid, ok := errors.AsType[*Error](err); c != nil || !ok || invalid.Problems[0].Key != "gossip.secret_key" {
 			t.Errorf("%q: %v", gossip, err)
 		}
 		mustParse(t, oneBucket+gossip)

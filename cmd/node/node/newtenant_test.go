@@ -127,19 +127,19 @@ func TestCreateDatabaseRunsOnlyOnItsOwnServer(t *testing.T) {
 				"EXEC ('CREATE DATABASE acme')":                   elsewhere,
 				"IF DB_ID('acme') IS NULL CREATE DATABASE [acme]": elsewhere,
 			} {
-				expect(text, problem).Close()
+				nodetest.MustClose(t, expect(text, problem))
 			}
 			for i := range 12 { // one of these names is cut after "acme" by the end of the first packet
-				expect(fmt.Sprintf("%*sCREATE DATABASE acme_%d", 2007+i, "", i), "").Close()
+				nodetest.MustClose(t, expect(fmt.Sprintf("%*sCREATE DATABASE acme_%d", 2007+i, "", i), ""))
 			}
 			client := expect("CREATE DATABASE acme", elsewhere)
 			r, err := client.Query("IF DB_ID('acme') IS NOT NULL RAISERROR ('the database exists', 16, 1)")
 			if err != nil || r.Err() != nil {
 				t.Fatalf("after the refusal: %v, %v", err, r)
 			}
-			client.Close()
+			nodetest.MustClose(t, client)
 			replaceDirectory(t, c, tenants+"newco,b2\ntypo,b22\n")
-			expect("CREATE DATABASE newco", "directory must be read").Close()
+			nodetest.MustClose(t, expect("CREATE DATABASE newco", "directory must be read"))
 		}))
 	}
 }
