@@ -118,8 +118,8 @@ func concludeResources(p resultsPage) string {
 
 func concludeTimeouts(p resultsPage) string {
 	const programs = "Write twice, and ignore errors"
-	return fmt.Sprintf("Of programs that have a 30 s command timeout, write twice per transaction and ignore errors, a failover of 90 s disconnected %.0f%%, and a pause of that length %.0f%%. "+
-		"If they also call a procedure, that failover disconnected %.0f%%. Programs that write only once stay connected, but can lose that write.",
+	return fmt.Sprintf("Of programs that have a 30 s command timeout, write twice per transaction and ignore errors, a failover of 90 s disconnected %.1f%%, and a pause of that length %.1f%%. "+
+		"If they also call a procedure, that failover disconnected %.1f%%. The others stay connected, but lose a transaction whose write has timed out.",
 		p.first(programs, "Failover of 90 s"), p.first(programs, "Pause of 90 s"), p.first("The same, and call a procedure", "Failover of 90 s"))
 }
 
