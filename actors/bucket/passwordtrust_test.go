@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/tds"
 )
 
 const testTrust = 5 * time.Second
@@ -34,6 +35,7 @@ func newTrustRig(t *testing.T, limit int, transaction bool) *trustRig {
 func (x *trustRig) request(session actor.ID) *Request {
 	r := request(session, "ann", "", "p")
 	r.Key.Transaction = x.transaction
+	r.Login.Version = tds.V74
 	r.arrived, r.deadline = x.now, x.now.Add(time.Minute)
 	return r
 }

@@ -43,7 +43,7 @@ func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 		{session, called, &yes, 2, 2 * rounds * names, rounds, true},
 		{session, called, &no, 2, 2, 1, false},
 	} {
-		t.Run(fmt.Sprint(tc.pooling, tc.limit), func(t *testing.T) {
+		t.Run(fmt.Sprint(tc.pooling, tc.limit), nodetest.Virtual(func(t *testing.T) { // in real time, password checks add logins
 			s := nodetest.Server(t, sandbox.Options{})
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, tc.limit, "app1"))
 			c.Proxy.Pooling, c.Pool.MatchAppName = tc.pooling, tc.match
@@ -68,7 +68,7 @@ func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 				t.Errorf("%d logins for %d requests, %d of which saw their own name; want %d to %d", st.TotalLogins, rounds*names, own, tc.least, tc.most)
 			}
 			t.Logf("%d logins for %d requests, %d with their own name", st.TotalLogins, rounds*names, own)
-		})
+		}))
 	}
 }
 

@@ -170,30 +170,31 @@ func TestIdleConnectionsOfOthersAreEvicted(t *testing.T) {
 }
 
 func TestWarmBackendCostsNoLogin(t *testing.T) {
-	t.Parallel()
-	s := nodetest.Server(t, sandbox.Options{})
-	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
-	spids := map[int]bool{}
-	for range 20 {
-		db := n.Open(t, "app1")
-		spids[nodetest.One[int](t, db, "SELECT SESSION_ID()")] = true
-		_ = db.Close()
-		nodetest.Eventually(t, "the backend is idle again", func() bool {
-			v, _ := n.Metric(t, `proxy_connections_idle{bucket_id="bucket-001"}`)
-			return v == 1
-		})
-	}
-	if st := s.Stats(); st.TotalLogins != 1 || len(spids) != 1 {
-		t.Errorf("%d logins, sessions %v; one was to be expected", st.TotalLogins, spids)
-	}
-	// A wrong password must be refused even if an idle backend is available.
-	err := n.Open(t, "app1", "password", "wrong").PingContext(t.Context())
-	if nodetest.SQLError(err) != 18456 {
-		t.Errorf("wrong password: %v", err)
-	}
-	if st := s.Stats(); st.FailedLogins != 1 {
-		t.Errorf("the server saw %d failed logins, not 1", st.FailedLogins)
-	}
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		s := nodetest.Server(t, sandbox.Options{})
+		n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
+		spids := map[int]bool{}
+		for range 20 {
+			db := n.Open(t, "app1")
+			spids[nodetest.One[int](t, db, "SELECT SESSION_ID()")] = true
+			_ = db.Close()
+			nodetest.Eventually(t, "the backend is idle again", func() bool {
+				v, _ := n.Metric(t, `proxy_connections_idle{bucket_id="bucket-001"}`)
+				return v == 1
+			})
+		}
+		if st := s.Stats(); st.TotalLogins != 1 || len(spids) != 1 {
+			t.Errorf("%d logins, sessions %v; one was to be expected", st.TotalLogins, spids)
+		}
+		// A wrong password must be refused even if an idle backend is available.
+		err := n.Open(t, "app1", "password", "wrong").PingContext(t.Context())
+		if nodetest.SQLError(err) != 18456 {
+			t.Errorf("wrong password: %v", err)
+		}
+		if st := s.Stats(); st.FailedLogins != 1 {
+			t.Errorf("the server saw %d failed logins, not 1", st.FailedLogins)
+		}
+	})
 }
 
 // Connections opened for min_idle must be usable by the clients that arrive.

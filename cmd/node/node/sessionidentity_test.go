@@ -24,41 +24,42 @@ var harmlessSessionQueries = []string{
 }
 
 func TestDisconnectEndsAStoredSession(t *testing.T) {
-	t.Parallel()
-	const store = "INSERT locks VALUES (@@SPID)"
-	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
-		s := nodetest.Server(t, sandbox.Options{})
-		direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
-		mustExec(t, direct, "CREATE TABLE locks (owner int)")
-		c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
-		c.Proxy.Pooling = pooling
-		c.Pool.Procedures = configs.ProceduresTrust // so that only clients cause logins
-		n := nodetest.Start(t, c)
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		const store = "INSERT locks VALUES (@@SPID)"
+		for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
+			s := nodetest.Server(t, sandbox.Options{})
+			direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
+			mustExec(t, direct, "CREATE TABLE locks (owner int)")
+			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
+			c.Proxy.Pooling = pooling
+			c.Pool.Procedures = configs.ProceduresTrust // so that only clients cause logins
+			n := nodetest.Start(t, c)
 
-		before := s.Stats().TotalLogins
-		for range 3 {
-			client := loginTo(t, n, login("app1"))
-			for _, query := range harmlessSessionQueries {
-				run(t, client, query)
+			before := s.Stats().TotalLogins
+			for range 3 {
+				client := loginTo(t, n, login("app1"))
+				for _, query := range harmlessSessionQueries {
+					run(t, client, query)
+				}
+				if pooling == configs.PoolingTransaction { // a reset ends the pin
+					run(t, client, store)
+					expectIn(t, client, "app1", tds.StatusReset)
+				}
+				nodetest.MustClose(t, client)
 			}
-			if pooling == configs.PoolingTransaction { // a reset ends the pin
-				run(t, client, store)
-				expectIn(t, client, "app1", tds.StatusReset)
+			if got := s.Stats().TotalLogins - before; got != 1 {
+				t.Errorf("%s pooling: three clients needed %d logins", pooling, got)
 			}
-			nodetest.MustClose(t, client)
-		}
-		if got := s.Stats().TotalLogins - before; got != 1 {
-			t.Errorf("%s pooling: three clients needed %d logins", pooling, got)
-		}
 
-		for _, text := range []string{store, strings.Repeat(" ", 9000) + store, "SELECT login_time" + ownProcessRow} {
-			client := loginTo(t, n, login("app1"))
-			run(t, client, text)
-			alive := "SELECT COUNT(*) FROM sys.sysprocesses WHERE spid = " + queryInt(t, client, "SELECT CAST(@@SPID AS int)")
-			nodetest.MustClose(t, client)
-			nodetest.Eventually(t, "the session ends", func() bool { return nodetest.One[int](t, direct, alive) == 0 })
+			for _, text := range []string{store, strings.Repeat(" ", 9000) + store, "SELECT login_time" + ownProcessRow} {
+				client := loginTo(t, n, login("app1"))
+				run(t, client, text)
+				alive := "SELECT COUNT(*) FROM sys.sysprocesses WHERE spid = " + queryInt(t, client, "SELECT CAST(@@SPID AS int)")
+				nodetest.MustClose(t, client)
+				nodetest.Eventually(t, "the session ends", func() bool { return nodetest.One[int](t, direct, alive) == 0 })
+			}
 		}
-	}
+	})
 }
 
 func TestMonitoringQueriesShareOneBackend(t *testing.T) {

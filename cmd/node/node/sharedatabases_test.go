@@ -59,27 +59,28 @@ func expectIn(t *testing.T, c *tdstest.Client, database string, status tds.Statu
 }
 
 func TestOneConnectionServesAllDatabases(t *testing.T) {
-	t.Parallel()
-	for _, v := range []tds.Version{tds.V74, tds.V71} {
-		n, s := sharingNode(t, sandbox.Options{}, true)
-		var clients []*tdstest.Client
-		for _, database := range tenantDatabases {
-			l := login(database)
-			l.Version = v
-			clients = append(clients, loginTo(t, n, l))
-		}
-		expectIn(t, clients[0], "app1", 0)
-		before := s.Stats().TotalLogins
-		for _, status := range []tds.Status{0, tds.StatusReset, 0, tds.StatusResetSkipTran} {
-			for i, c := range clients {
-				expectIn(t, c, tenantDatabases[i], status)
-				expectIn(t, c, tenantDatabases[i], status)
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		for _, v := range []tds.Version{tds.V74, tds.V71} {
+			n, s := sharingNode(t, sandbox.Options{}, true)
+			var clients []*tdstest.Client
+			for _, database := range tenantDatabases {
+				l := login(database)
+				l.Version = v
+				clients = append(clients, loginTo(t, n, l))
+			}
+			expectIn(t, clients[0], "app1", 0)
+			before := s.Stats().TotalLogins
+			for _, status := range []tds.Status{0, tds.StatusReset, 0, tds.StatusResetSkipTran} {
+				for i, c := range clients {
+					expectIn(t, c, tenantDatabases[i], status)
+					expectIn(t, c, tenantDatabases[i], status)
+				}
+			}
+			if got := s.Stats().TotalLogins - before; got != 0 {
+				t.Errorf("%v: %d more logins", v, got)
 			}
 		}
-		if got := s.Stats().TotalLogins - before; got != 0 {
-			t.Errorf("%v: %d more logins", v, got)
-		}
-	}
+	})
 }
 
 // Whatever session state a client has, every kind of reset returns it to its login's database.
@@ -126,18 +127,19 @@ func TestResetReturnsToOwnDatabase(t *testing.T) {
 
 // A contained user does not share connections with a server login of the same name and password.
 func TestContainedUserDoesNotShare(t *testing.T) {
-	t.Parallel()
-	n, s := sharingNode(t, sandbox.Options{Contained: []sandbox.ContainedUser{{Database: "app2", Name: nodetest.User, Password: nodetest.Password}}}, true)
-	server, contained := loginTo(t, n, login("app1")), loginTo(t, n, login("app2"))
-	expectIn(t, server, "app1", 0)
-	before := s.Stats().TotalLogins
-	expectIn(t, contained, "app2", 0)
-	if got := s.Stats().TotalLogins - before; got != 1 {
-		t.Errorf("%d logins for the contained user", got)
-	}
-	if got := queryInt(t, contained, "SELECT authenticating_database_id - DB_ID() FROM sys.dm_exec_sessions WHERE session_id = @@SPID"); got != "0" {
-		t.Error("the contained user runs as the server login")
-	}
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, s := sharingNode(t, sandbox.Options{Contained: []sandbox.ContainedUser{{Database: "app2", Name: nodetest.User, Password: nodetest.Password}}}, true)
+		server, contained := loginTo(t, n, login("app1")), loginTo(t, n, login("app2"))
+		expectIn(t, server, "app1", 0)
+		before := s.Stats().TotalLogins
+		expectIn(t, contained, "app2", 0)
+		if got := s.Stats().TotalLogins - before; got != 1 {
+			t.Errorf("%d logins for the contained user", got)
+		}
+		if got := queryInt(t, contained, "SELECT authenticating_database_id - DB_ID() FROM sys.dm_exec_sessions WHERE session_id = @@SPID"); got != "0" {
+			t.Error("the contained user runs as the server login")
+		}
+	})
 }
 
 // A request of a tenant whose database is gone does not run in any other database.

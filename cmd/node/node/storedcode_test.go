@@ -351,8 +351,12 @@ func TestUnreadCodeOfADroppedDatabase(t *testing.T) {
 }
 
 // With a single connection, code that ran in a transaction before it was analyzed is read on that connection.
+// In real time, a poll of the catalog could take that connection between two requests.
 func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
-	t.Parallel()
+	nodetest.InVirtualTime(t, testUnreadCodeOnItsOwnConnection)
+}
+
+func testUnreadCodeOnItsOwnConnection(t *testing.T) {
 	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7",
 		"CREATE PROCEDURE third AS RETURN", "CREATE TABLE t (id int IDENTITY(40, 1), a int)")
 	// A client that has read these values does not wait for its stored code to be looked up.

@@ -50,28 +50,29 @@ func TestTenantsLogInOnSpares(t *testing.T) {
 }
 
 func TestSharingBeginsWithTheSecondDatabase(t *testing.T) {
-	t.Parallel()
-	n, s, logins := tenantLogins(t, 2, 1)
-	first := loginTo(t, n, logins[0])
-	before := s.TotalLogins()
-	expectIn(t, first, "app1", 0)
-	if got := s.TotalLogins() - before; got != 0 {
-		t.Errorf("the first call cost %d logins", got)
-	}
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, s, logins := tenantLogins(t, 2, 1)
+		first := loginTo(t, n, logins[0])
+		before := s.TotalLogins()
+		expectIn(t, first, "app1", 0)
+		if got := s.TotalLogins() - before; got != 0 {
+			t.Errorf("the first call cost %d logins", got)
+		}
 
-	// This client gets the response to a login that skipped the test of whether its database can share connections.
-	loginTo(t, n, logins[1])
-	expectIn(t, first, "app1", 0)
-	later := loginTo(t, n, logins[0])
+		// This client gets the response to a login that skipped the test of whether its database can share connections.
+		loginTo(t, n, logins[1])
+		expectIn(t, first, "app1", 0)
+		later := loginTo(t, n, logins[0])
 
-	logins[0].Database = "app2"
-	second := loginTo(t, n, logins[0])
-	expectIn(t, second, "app2", 0)
-	before = s.TotalLogins()
-	expectIn(t, first, "app1", 0)
-	expectIn(t, later, "app1", 0)
-	expectIn(t, second, "app2", 0)
-	if got := s.TotalLogins() - before; got != 0 {
-		t.Errorf("calls in two databases cost %d logins", got)
-	}
+		logins[0].Database = "app2"
+		second := loginTo(t, n, logins[0])
+		expectIn(t, second, "app2", 0)
+		before = s.TotalLogins()
+		expectIn(t, first, "app1", 0)
+		expectIn(t, later, "app1", 0)
+		expectIn(t, second, "app2", 0)
+		if got := s.TotalLogins() - before; got != 0 {
+			t.Errorf("calls in two databases cost %d logins", got)
+		}
+	})
 }
