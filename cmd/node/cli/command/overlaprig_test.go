@@ -143,7 +143,7 @@ func openTransactions(t *testing.T, port net.Addr, n int) []holder {
 	for range n {
 		db := nodetest.Open(t, nodetest.DSN(port, "app1"))
 		tx := nodetest.Begin(t, db)
-		all = append(all, holder{tx, db, nodetest.One[int](t, tx, "SELECT @@SPID")})
+		all = append(all, holder{tx, db, nodetest.One[int](t, tx, backendID)})
 	}
 	return all
 }
@@ -215,3 +215,6 @@ func (p *program) awaitWaiting() {
 	p.t.Helper()
 	nodetest.Eventually(p.t, "a client waits", func() bool { b := p.status().Buckets; return len(b) > 0 && b[0].Waiting > 0 })
 }
+
+// backendID returns the server's session ID, and not an alias. Its @@SPID makes a transaction keep the connection.
+const backendID = "SELECT SESSION_ID() + 0 * @@SPID"
