@@ -53,15 +53,15 @@ func (c *client) update(ctx context.Context, tx *sql.Tx) error {
 	return c.recordWrite(v, tx.Commit())
 }
 
-// keepOpen keeps a transaction open for a while, and checks that it is still open on the same server
-// session.
+// keepOpen keeps a transaction open for a while, and checks that the same one is still open. It needs
+// SQL Server 2016 or later.
 func (c *client) keepOpen(ctx context.Context, tx *sql.Tx) error {
 	if err := c.read(ctx, tx); err != nil {
 		return err
 	}
-	// A plain SELECT @@SPID would pin the client. Inside CASE, a query of a system view only describes the session.
-	const text = "SELECT CASE WHEN 1 = 1 THEN @@SPID END, @@TRANCOUNT FROM sys.databases WHERE database_id = DB_ID()"
-	var before, after, open int
+	// Reading its ID keeps the transaction on its connection. @@SPID would pin the client beyond that.
+	const text = "SELECT CURRENT_TRANSACTION_ID(), @@TRANCOUNT"
+	var before, after, open int64
 	if err := tx.QueryRowContext(ctx, text).Scan(&before, &open); err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
@@ -72,7 +72,7 @@ func (c *client) keepOpen(ctx context.Context, tx *sql.Tx) error {
 		return fmt.Errorf("transaction: %w", err)
 	}
 	if before != after || open != 1 {
-		return fmt.Errorf("%w: begun in session %d of the server, %d transactions open in session %d behind the pause", ErrWrong, before, open, after)
+		return fmt.Errorf("%w: transaction %d was begun, but after the pause %d are open, with the ID %d", ErrWrong, before, open, after)
 	}
 	if err := tx.Commit(); err != nil {
 		return fmt.Errorf("commit: %w", err)
