@@ -132,6 +132,8 @@ type result struct {
 	waited   time.Duration // at least as long as the request has waited
 
 	reachedServer bool // set only after a cancel
+	// discardedRefusal means that the cancel has crossed an error of the node, which the program has not seen.
+	discardedRefusal bool
 }
 
 func (r result) succeeded() bool { return r.err == nil && !r.canceled }
@@ -221,9 +223,11 @@ func (p *program) cancel(when string) {
 
 // awaitAcknowledgement discards responses, starting with r, as a driver does after a cancel.
 func (p *program) awaitAcknowledgement(r result, timeout string) result {
+	refused := false
 	for ; !endsConnection(r.err); r = p.receive() {
+		refused = refused || errorNumber(r.Response) >= firstSluiceError
 		if done, _ := r.Done(); done.Status&tds.DoneAttention != 0 {
-			return result{canceled: true, timeout: timeout, reachedServer: p.relay.hasForwarded()}
+			return result{canceled: true, timeout: timeout, reachedServer: p.relay.hasForwarded(), discardedRefusal: refused}
 		}
 	}
 	return r

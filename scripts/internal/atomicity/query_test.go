@@ -95,7 +95,7 @@ func runScript(t *testing.T, binary string, script queryfault.Script, f queryfau
 // configureForScript changes the settings of a node that has not started.
 func (s *site) configureForScript(bucket rig.Settings) {
 	bucket["max_connections"] = 1
-	s.node.Settings.Add(rig.Settings{"proxy.queue_timeout": "3m", "pool.share_databases": s.script.SharesDatabases})
+	s.node.Settings.Add(rig.Settings{"proxy.queue_timeout": "3m", "confirm_redirects": false, "pool.share_databases": s.script.SharesDatabases})
 	if s.script.SharesDatabases {
 		bucket["databases"] = []string{otherDatabase}
 	}

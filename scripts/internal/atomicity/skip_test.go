@@ -177,7 +177,7 @@ func (p *program) causeOfSkip(r result) string {
 	switch {
 	case r.timeout != "":
 		return r.timeout
-	case r.canceled && r.waited > blameTime:
+	case r.canceled && (r.waited > blameTime || r.discardedRefusal):
 		return "a late cancel"
 	case number < firstSluiceError:
 		return ""
