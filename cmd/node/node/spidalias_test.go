@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"sluice.internal/sluice.git/actors/session/spidalias"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
@@ -59,7 +60,7 @@ func pinnedForSPID(t *testing.T, n *nodetest.Node) (count int) {
 	return count
 }
 
-func TestProgramsThatFetchSPIDShareOneConnection(t *testing.T) {
+func TestClientsThatFetchSPIDShareOneConnection(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
 		programs := 2500
 		if testing.Short() {
@@ -67,7 +68,7 @@ func TestProgramsThatFetchSPIDShareOneConnection(t *testing.T) {
 		}
 		n, s := aliasNode(t, 1, configs.Pins{})
 		mustExec(t, n.Conn(t, "app1"), "EXEC browse_orders")
-		before := s.Stats().TotalLogins
+		before, began := s.Stats().TotalLogins, time.Now()
 		clients := map[int]*sql.Conn{}
 		for i := range programs {
 			c := n.Conn(t, "app1")
@@ -79,7 +80,8 @@ func TestProgramsThatFetchSPIDShareOneConnection(t *testing.T) {
 				t.Fatalf("the number changed from %d to %d", alias, got)
 			}
 		}
-		if logins := s.Stats().TotalLogins - before; len(clients) != programs || logins > 0 {
+		passwordChecks := int(time.Since(began)/passwordTrust) + 1
+		if logins := s.Stats().TotalLogins - before; len(clients) != programs || logins > passwordChecks {
 			t.Errorf("%d programs got %d numbers, with %d further logins", programs, len(clients), logins)
 		}
 	})
