@@ -347,7 +347,13 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			continue
 		}
 		n.active.add(b)
+		b.limit, b.recalled = sh.Limit, sh.Owe
 		if held {
+			if sh.Free >= 0 {
+				// A grant ends the node's turn, so the same reply may recall that slot for the next turn. The node uses it
+				// first. Otherwise the slot could pass between the waiting nodes without serving any.
+				b.recalled = min(sh.Owe, b.owned)
+			}
 			b.recordGrant(sh.Held > b.owned, sh.Free, n.now)
 			if sh.Held > b.owned {
 				b.growth = min(b.growth+float64(sh.Held-b.owned), 64)
@@ -358,7 +364,6 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			}
 			b.owned = sh.Held
 		}
-		b.limit, b.recalled = sh.Limit, sh.Owe
 		b.freeAfterDemand = sh.Free - sh.Unmet
 		b.overLimit = sh.Free < 0
 		b.claimExpiry = 0
