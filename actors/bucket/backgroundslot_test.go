@@ -265,7 +265,9 @@ func TestFixedConnections(t *testing.T) {
 	x.holdConnections(2)
 	x.run(2 * longLeaseThreshold)
 	x.st.now = x.now
-	for _, kind := range []holding.Kind{holding.Running, holding.Available, holding.Edit, holding.Pin, holding.Other, holding.Prolonged} {
+	for _, kind := range []holding.Kind{
+		holding.Running, holding.Available, holding.Edit, holding.Pin, holding.Other, holding.Inspectable, holding.Uninspected, holding.Prolonged,
+	} {
 		for _, l := range x.st.conns.leases {
 			l.Holding.Set(kind)
 		}
@@ -288,7 +290,7 @@ func TestLackingBackgroundSlotIsFixed(t *testing.T) {
 	x.holdConnections(2)
 	x.run(2 * longLeaseThreshold)
 	x.st.now = x.now
-	if u := x.st.usage(); u.InUse != 1 || u.Waiting != 2 || u.Fixed != u.InUse+1 {
+	if u := x.st.usage(); u.InUse != 1 || u.Waiting != 2 || u.Fixed != 2 {
 		t.Errorf("usage: %+v", u)
 	}
 }
