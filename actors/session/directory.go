@@ -43,7 +43,7 @@ func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
 	return true
 }
 
-// unknownTenantError is the error for a login that has waited for the directory in vain.
+// unknownTenantError is the error for a login whose name is still unknown after its wait for the directory.
 func unknownTenantError(d Directory) *refusal.Error {
 	if d.Unreadable() {
 		return &refusal.Error{
