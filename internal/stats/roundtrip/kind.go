@@ -66,6 +66,11 @@ const (
 	InspectionSelfTest
 	LockWaits
 
+	CheckTables
+	SaveTables
+	RestoreTables
+	DropTrialTables
+
 	kindLimit
 )
 
@@ -78,6 +83,7 @@ const (
 	BySession                     // actors/session, on a client's connection
 	ByCatalog                     // analysis/storedcode, on a connection that is leased for catalog queries
 	ByInspector                   // analysis/inspect, on a connection with the bucket's login
+	ByTables                      // backend/savedtables, on a client's connection
 )
 
 // kindTable describes the kinds. Requests of ByBackend are not counted, so their purpose is unused.
@@ -143,6 +149,11 @@ var kindTable = [kindLimit]struct {
 	Inspection:         {"inspect", "The query for the writes and locks of idle transactions", ByInspector, Inspect},
 	InspectionSelfTest: {"inspect-self-test", "The self-test of the query for writes and locks", ByInspector, Inspect},
 	LockWaits:          {"blockers", "The query for head blockers", ByInspector, Inspect},
+
+	CheckTables:     {"tables-self-check", "The self-check for saved tables", ByTables, TablesSave},
+	SaveTables:      {"save-tables", "Copying temporary tables, and proving the copy", ByTables, TablesSave},
+	RestoreTables:   {"restore-tables", "Restoring saved tables", ByTables, TablesRestore},
+	DropTrialTables: {"drop-trial-tables", "Dropping the tables of a trial restore", ByTables, TablesSave},
 }
 
 // Kinds returns all kinds.
@@ -165,10 +176,11 @@ func (k Kind) Sender() Sender { return kindTable[k].sender }
 
 // Cancelable reports whether a request of this kind may get an attention. After an attention, the node
 // would not know whether its BEGIN has run. An attention can also roll back the transaction that a query
-// asks about.
+// asks about. Trial tables must not stay in a client's session.
 func (k Kind) Cancelable() bool {
 	switch k {
-	case SetupBegin, BeginAhead, SetupBeginReported, BeginAheadReported, BeginRequest, BeginNested, BeginBatch, BeginImplicit, TranCount, TranCountKept, TransactionID:
+	case SetupBegin, BeginAhead, SetupBeginReported, BeginAheadReported, BeginRequest, BeginNested, BeginBatch, BeginImplicit, TranCount, TranCountKept, TransactionID,
+		DropTrialTables:
 		return false
 	default:
 		return true

@@ -19,10 +19,12 @@ const (
 	Probe                        // queries the session state that a request has left
 	Release                      // ends an idle transaction that has only read
 	Inspect                      // asks whether idle transactions have written or hold locks
+	TablesSave                   // copies temporary tables and proves the copy, or runs the self-check
+	TablesRestore                // restores saved tables
 	purposes
 )
 
-var names = [purposes]string{"setup", "begin", "prepare", "unprepare", "catalog", "save_values", "restore_values", "probe", "release", "inspect"}
+var names = [purposes]string{"setup", "begin", "prepare", "unprepare", "catalog", "save_values", "restore_values", "probe", "release", "inspect", "save_tables", "restore_tables"}
 
 func (p Purpose) String() string { return names[p] }
 
