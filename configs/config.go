@@ -173,6 +173,7 @@ type Pool struct {
 
 	CodeChecksPerSecond int `mapstructure:"code_checks_per_second" live:"true" usage:"maximum number of routine checks for changed procedures and triggers per second and bucket, for the whole fleet (0: no routine checks)"`
 	CodeCacheMemory     int `mapstructure:"code_cache_memory" live:"true" usage:"maximum memory, in MiB, for the analyzed procedures and triggers of all buckets (0: the default)"`
+	SavedTableMemory    int `mapstructure:"saved_table_memory" live:"true" usage:"maximum memory, in MiB, for the saved temporary tables of all clients (0: the default)"`
 
 	AskTransactions AskTransactions `mapstructure:"ask_transactions" live:"true" usage:"which servers are queried for @@TRANCOUNT in transaction pooling: auto, always or never"`
 }

@@ -55,6 +55,7 @@ func staticDefaults() *Config {
 
 			CodeChecksPerSecond: 10,
 			CodeCacheMemory:     defaultMemoryBudget,
+			SavedTableMemory:    defaultMemoryBudget,
 		},
 		Errors: Errors{Style: ErrorStyleSluice},
 		Log:    Log{Level: "info", Format: "text", ClientSlow: 5 * time.Second},

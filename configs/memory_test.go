@@ -27,3 +27,26 @@ func TestMemoryBudgets(t *testing.T) {
 		}
 	}
 }
+
+func TestSavedTableBudget(t *testing.T) {
+	for _, c := range []struct {
+		yaml        string
+		limit, want int64
+	}{
+		{"{}", math.MaxInt64, 256},
+		{"{}", 4 << 30, 1024},
+		{"{}", 400 << 20, 22},
+		{"{}", 0, 1},
+		{"{proxy: {mars_memory: 4096}}", 4 << 30, 128},
+		{"{pool: {saved_table_memory: 0}}", 4 << 30, 1024},
+		{"{pool: {saved_table_memory: 256}}", 4 << 30, 256},
+		{"{pool: {saved_table_memory: 3}}", math.MaxInt64, 3},
+	} {
+		ps := new(problems)
+		env, _ := readEnvironment("", nativeEnvDialect())
+		cfg, _ := merge([]file{{"proxy.yaml", []byte(c.yaml)}}, env, nil, ps)
+		if got := cfg.SavedTableBudget(c.limit); got != c.want<<20 || ps.err() != nil {
+			t.Errorf("%+v: %d MiB, %v", c, got>>20, ps.err())
+		}
+	}
+}

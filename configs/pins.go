@@ -33,7 +33,7 @@ var (
 		"prepared_statement", "unseen_code", "server_state", "rand_seed", "spid", "session_list",
 	}
 	// RaisableReasons do not pin by default, but pins.raise can make them pin.
-	RaisableReasons = []string{"set_option", "prepared_statement", "unseen_code", "spid", "transaction"}
+	RaisableReasons = []string{"set_option", "prepared_statement", "unseen_code", "spid", "transaction", "temp_table"}
 	// FixedReasons maps the reasons that cannot be silenced to an explanation.
 	FixedReasons = map[string]string{
 		"transaction":              "a transaction is bound to its connection",

@@ -74,7 +74,7 @@ auth:
 # routes:
 #   - { database: "app1_*", bucket: bucket-001 }
 #   - { app_name: "reports*", read_only: true, bucket: bucket-002 }
-#   - { app_name: "shop", bucket: bucket-001, pooling: transaction, pins: { silence: [temp_table] } }
+#   - { app_name: "shop", bucket: bucket-001, pooling: transaction, pins: { silence: [cursor] } }
 # default_bucket: bucket-001
 
 # Limits and timeouts per user.
@@ -92,6 +92,7 @@ pool:
   # procedures: read            # read (analyze definitions), trust or pin
   # code_checks_per_second: 10  # per bucket and fleet, for changes that bypass Sluice; 0: none
   # code_cache_memory: 256      # MiB for analyzed procedures and triggers
+  # saved_table_memory: 256     # MiB for the #tables of idle clients
   # identity_hold: 10ms         # keep the backend after an INSERT, for SCOPE_IDENTITY()
   # share_databases: false      # let one backend serve all databases of a login
   # ask_transactions: auto      # which servers to query for @@TRANCOUNT: auto, always or never

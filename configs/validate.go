@@ -223,6 +223,8 @@ func (v *checker) pool() {
 			"must be name, schema.name or database.schema.name, without brackets or quotes; * is the only wildcard, as in dbo.usp_*")
 	}
 	v.require(p.CodeChecksPerSecond >= 0 && p.CodeChecksPerSecond <= 10_000, "pool.code_checks_per_second", p.CodeChecksPerSecond, "must be from 0 (no routine checks) to 10000")
+	v.require(p.SavedTableMemory >= 0 && p.SavedTableMemory <= 1<<20, "pool.saved_table_memory", p.SavedTableMemory,
+		"must be from 1 to 1048576 MiB, or 0 for the default")
 	v.require(p.CodeCacheMemory >= 0 && p.CodeCacheMemory <= 1<<20, "pool.code_cache_memory", p.CodeCacheMemory, "must be from 1 to 1048576 MiB, or 0 for the default")
 	v.notNegative("pool.identity_hold", p.IdentityHold, "off")
 	oneOf(v, "pool.ask_transactions", p.AskTransactions, AskAuto, AskAlways, AskNever)

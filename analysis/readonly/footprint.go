@@ -41,8 +41,10 @@ type Footprint struct {
 	Impersonates bool
 	// BeyondLocks means that there is an obstacle other than LockHint, even if that was the first.
 	BeyondLocks bool
-	Cursors     Cursors
-	Hazards     Hazards // complete only with Full, and without a final obstacle
+	// TempTables means that the text may depend on the session's #tables. It is complete only without an obstacle.
+	TempTables bool
+	Cursors    Cursors
+	Hazards    Hazards // complete only with Full, and without a final obstacle
 
 	// An object is encoded as its Access and three zero-terminated parts.
 	inlineLen uint8
@@ -133,6 +135,7 @@ func (f *Footprint) Merge(o *Footprint) {
 	f.Full = f.Full || o.Full
 	f.Partial = f.Partial || o.Partial
 	f.Impersonates = f.Impersonates || o.Impersonates
+	f.TempTables = f.TempTables || o.TempTables
 	f.Hazards |= o.Hazards
 	f.Note(o.Obstacle)
 	f.BeyondLocks = f.BeyondLocks || o.BeyondLocks

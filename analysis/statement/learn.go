@@ -82,8 +82,10 @@ func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 			p.uncounted = true
 			p.inTran = false
 			p.probed = false
+			p.noteTempProcedure(m.effects)
 		}
 	}
+	st.noteTableObstacles(m.effects)
 	if m.setsContextInfo {
 		st.Settings = st.Settings.Forget(1 << ContextInfo)
 	}

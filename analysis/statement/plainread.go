@@ -72,6 +72,7 @@ func FootprintOf(definition string, procedure bool) readonly.Footprint {
 			r.v.reads.Note(readonly.UnreadableCode)
 		}
 		r.followQuery(&t)
+		r.followTempdb(&t)
 		r.prev = t.kw
 	}
 	r.endReads()
@@ -209,6 +210,9 @@ func (r *reader) noteSystemCall(p procedure, name string, args []argument) {
 	}
 	if !allowed {
 		reads.Note(readonly.OtherStatement)
+	}
+	if !reads.Settled() && p != procUser && p != procText && p != procHandle && p != procSessionContext { // an argument may name a #table
+		reads.TempTables = true
 	}
 	if p == procBind || strings.EqualFold(name, "sp_getbindtoken") { // another session may share the transaction
 		reads.Note(readonly.TransactionID)

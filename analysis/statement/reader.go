@@ -55,6 +55,7 @@ type readerState struct {
 	params        parameters
 	spid          spidUse
 	reads         readScan
+	tempdb        tempdbScan
 	setConfig     setConfigCall
 	loginFunction LoginValues // the value that the last token names, if it is a function such as HOST_NAME
 
@@ -181,6 +182,7 @@ func (r *reader) run() {
 		r.handleToken(&t)
 		r.followSPID(&t)
 		r.followReads(&t)
+		r.followTempdb(&t)
 		r.followLoginValues(&t)
 		r.followSetConfig(&t)
 		r.followContinuation(&t)

@@ -100,9 +100,9 @@ func (r Reason) CanBeSilenced() bool {
 
 // CanBeRaised reports whether r can be configured to pin where it normally
 // does not: for replayed options, statements prepared by RPC, unseen code, a
-// fetched @@SPID, and a transaction that has only read.
+// fetched @@SPID, a transaction that has only read, and #tables that could be saved.
 func (r Reason) CanBeRaised() bool {
-	return SetOf(SetOption, Prepared, UnseenCode, SPID, Transaction).Has(r)
+	return SetOf(SetOption, Prepared, UnseenCode, SPID, Transaction, TempTable).Has(r)
 }
 
 // counted reports whether the state must be released as often as it was

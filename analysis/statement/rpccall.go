@@ -81,6 +81,7 @@ func (c *rpc) resolveProcedure(text []byte) {
 	n := lexInto(toks[:], text)
 	parsed := parseName(toks[:n])
 	c.outer.callee = parsed.objectName()
+	c.outer.noteTempdbCall(c.outer.callee)
 	switch t := parsed.last(); {
 	case t == nil:
 		c.outer.noteUnseenCode("RPC")

@@ -74,6 +74,7 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 			st.applyEvent(&v.events[i], v, o)
 		}
 	}
+	st.noteTableObstacles(v.tempdbEffects())
 	for _, ref := range v.unread {
 		st.pinUnread(ref, v, o)
 	}
@@ -201,6 +202,7 @@ func (st *State) addEventPin(e *event, v *Verdict, o Outcome) {
 	if !e.reason.transactional() {
 		return
 	}
+	p.noteTempProcedure(v.Effects)
 	before := o.WasOpen || v.Effects&Implicit != 0 && o.IsOpen
 	// A rollback keeps or restores an object of the same name that is older than the transaction.
 	p.inTran = (isNew || p.inTran) && !o.Errors && (e.tran == tranInside || e.tran == tranAsBefore && before)

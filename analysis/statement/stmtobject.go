@@ -64,6 +64,7 @@ func (r *reader) doCreate() {
 	n := parseName(toks[1:])
 	reason, name, ok := r.temporaryName(n.last())
 	if ok && toks[0].kw == kwProcedure { // a #procedure outlives EXEC('CREATE PROCEDURE #p ...')
+		r.v.Effects |= makesTempProcedure
 		r.addEvent(event{kind: pinMade, reason: reason, name: name})
 		return
 	}

@@ -32,6 +32,7 @@ type footprint struct {
 	obstacle    readonly.Obstacle
 	hazards     readonly.Hazards
 	beyondLocks bool // see readonly.Footprint.BeyondLocks
+	tempTables  bool // see readonly.Footprint.TempTables
 	uses        []readonly.Object
 	// impersonates means that the module, or a part of it, may run as another user than its caller.
 	impersonates bool
@@ -130,6 +131,7 @@ func (o *footprint) analyze(text string, called bool) {
 	o.obstacle = f.Obstacle
 	o.hazards = f.Hazards
 	o.beyondLocks = f.BeyondLocks
+	o.tempTables = f.TempTables
 	o.impersonates = f.Impersonates
 	o.uses = slices.Collect(f.Objects())
 	for i, name := range o.uses {

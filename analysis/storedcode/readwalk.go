@@ -43,6 +43,7 @@ type readWalk struct {
 	unknown         bool     // a lookup has no result yet
 	refused         bool     // a lookup could not read some code, which prevents the release; a later lookup may succeed
 	inSourceList    bool     // a source list has one of the names
+	tempTables      bool     // a definition may depend on the session's #tables
 	unreadDatabases []string // the databases whose catalogs lack a footprint
 	pending         progress
 	procedures      []usedModule // for the server to confirm
@@ -150,6 +151,7 @@ func (w *readWalk) visitUses(o *footprint, from nameUse) {
 	w.noteIn(o.obstacle, from)
 	w.hazards |= o.hazards
 	w.beyondLocks = w.beyondLocks || o.beyondLocks
+	w.tempTables = w.tempTables || o.tempTables
 	for _, name := range o.uses {
 		next := nameUse{name, o.schema, from.impersonated || o.impersonates}
 		if name.Schema != statement.AnyName || next.impersonated || o.kind == "SN" && name.Access == readonly.Calls {

@@ -28,6 +28,7 @@ import (
 	"sluice.internal/sluice.git/internal/stats/clienterrors"
 	"sluice.internal/sluice.git/internal/stats/outcomes"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
+	"sluice.internal/sluice.git/internal/stats/savedstats"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/stats/trace"
 )
@@ -183,6 +184,8 @@ type BucketMetrics struct {
 	Setups retry.Group
 	// AwaitingSetup counts the requests that wait for such an attempt.
 	AwaitingSetup atomic.Int64
+	// SavedTables counts the saves and restores of #tables.
+	SavedTables savedstats.Bucket
 	// Pool is the state of the bucket's governor.
 	Pool *bucket.Gauges
 

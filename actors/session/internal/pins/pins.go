@@ -37,6 +37,7 @@ type Snapshot struct {
 	pins      []Info
 	metrics   Metrics // the Metrics that counted pins; nil if they were not counted
 	dedicated *Info   // why the client has a dedicated connection; nil: it has none
+	tables    *tables // nil: no #tables are saved, and no save has failed
 	closed    bool    // the List is closed, so pins stays empty
 }
 
@@ -65,7 +66,7 @@ func (l *List) update(change func(Snapshot) Snapshot) (was, is *Snapshot) {
 			was = empty
 		}
 		switch next := change(*was); {
-		case next.Any() || next.dedicated != nil:
+		case next.Any() || next.dedicated != nil || next.tables != nil:
 			is = new(Snapshot)
 			*is = next
 		case next.closed:
@@ -120,9 +121,10 @@ func publicName(p statement.Pin) string {
 // Close ends all pins, and makes later calls of Set do nothing.
 func (l *List) Close() {
 	was, _ := l.update(func(s Snapshot) Snapshot {
-		s.pins, s.closed = nil, true
+		s.pins, s.tables, s.closed = nil, nil, true
 		return s
 	})
+	countTables(was.tables, nil)
 	count(was.metrics, was.pins, nil)
 }
 

@@ -1,0 +1,134 @@
+package statement
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/tds"
+)
+
+func TestWhichRequestsNeedTables(t *testing.T) {
+	for want, texts := range map[bool][]string{
+		false: {
+			"SELECT a FROM t WHERE b = 'order 5'", "SELECT t.a FROM dbo.t t JOIN v ON v.a = dbo.f(t.a) -- #t",
+			"SET NOCOUNT ON SET TEXTSIZE 100", "SELECT @@TRANCOUNT, GETDATE()", "SELECT part#, name FROM sys.tables",
+			"DECLARE @t TABLE (a int) INSERT @t SELECT a FROM t SELECT a FROM @t",
+		},
+		true: {
+			"SELECT a FROM #t", "SELECT a FROM [#t]", `SELECT a FROM "#t"`, "SELECT a FROM ##t", "SELECT a INTO #u FROM t",
+			"SELECT 1 FROM TempDB.sys.objects", "SELECT 1 FROM [tempdb]..sysobjects", "USE tempdb", "SELECT DB_ID('tempdb')",
+			"SELECT OBJECT_ID(name) FROM t", "SELECT col_length(a, b) FROM t", "SELECT IDENT_CURRENT(@p)", "SELECT dbo.f('#t')",
+			"SELECT * FROM sys.dm_exec_describe_first_result_set(@p, NULL, 0)", "SELECT * FROM sys.dm_db_session_space_usage",
+			"EXEC ('SELECT a FROM #t')", "EXEC (@q)", "EXEC p", "EXEC sp_columns @p", "EXEC sp_describe_first_result_set @p",
+			"UPDATE t SET a = 1", "SELECT a FROM t WITH (UPDLOCK)", "BEGIN TRAN", "DECLARE c CURSOR FOR SELECT a FROM t",
+			"SELECT RAND(1)", "SELECT 'unterminated", "DBCC CHECKIDENT (@p)",
+		},
+	} {
+		for _, text := range texts {
+			inEveryForm(text, func(form string, v *Verdict) {
+				if got := v.NeedsTables(); got != (want || strings.Contains(form, "cursor")) {
+					t.Errorf("%s, as %s: %t", text, form, got)
+				}
+			})
+		}
+	}
+	for name, v := range map[string]Verdict{
+		"an incomplete text": Judge{}.Batch(u16("SELECT a FROM t"), false, Settings{}),
+		"an unknown handle":  Judge{}.RPC(rpcOf(tds.ProcExecute, 1), true, Settings{}),
+		"a cursor fetch":     Judge{}.RPC(rpcOf(tds.ProcCursorFetch, 1), true, Settings{}),
+		"a catalog call":     Judge{}.RPC(byName("sp_columns"), true, Settings{}),
+		"no analysis":        Judge{Blind: true}.Batch(u16("SELECT 1"), true, Settings{}),
+	} {
+		if !v.NeedsTables() {
+			t.Errorf("%s runs without the tables", name)
+		}
+	}
+}
+
+func TestUsesThatKeepTablesPinned(t *testing.T) {
+	const id = "OBJECT_ID('tempdb..#t')"
+	code := newFakeCode(
+		[2]string{"keeps", "CREATE PROC keeps @n sysname AS INSERT log VALUES (OBJECT_ID(@n))"},
+		[2]string{"caller", "CREATE PROC caller AS EXEC keeps 'x'"},
+		[2]string{"tests", "CREATE PROC tests AS IF " + id + " IS NOT NULL DELETE #t"},
+		[2]string{"defines", "CREATE PROC defines AS EXEC ('CREATE PROC #p AS SELECT 1')"})
+	for want, texts := range map[TableObstacle][]string{
+		0: {
+			"IF " + id + " IS NULL PRINT 1", "IF ISNULL(" + id + ", 0) <> 0 SELECT a FROM #t", "EXEC tests",
+			"IF EXISTS (SELECT * FROM tempdb..sysobjects WITH (NOLOCK) WHERE id = " + id + " AND type = 'U') DELETE #t",
+			"IF (SELECT COUNT(*) FROM tempdb.sys.objects WHERE name LIKE '#t%') > 0 PRINT 1",
+			"SELECT CASE WHEN " + id + " IS NULL THEN 0 ELSE 1 END", "SELECT 1 WHERE " + id + " IS NOT NULL",
+			"SELECT OBJECT_ID('dbo.orders', 'U'), object_id FROM sys.tables", "SELECT a FROM tempdb..#t, tempdb.dbo.[#t]",
+			"EXEC tempdb..sp_tablecollations_100 N'.[#t]'", "SELECT 'tempdb' AS tempdb",
+		},
+		TempdbExposed: {
+			"SELECT " + id, "SELECT id = " + id, "UPDATE t SET id = " + id, "DECLARE @i int SET @i = " + id, "SELECT OBJECT_ID(@p)",
+			"SELECT OBJECT_ID('temp' + @rest)", "SELECT CASE WHEN 1 = 1 THEN " + id + " END", "IF 1 = 1 SELECT " + id,
+			"IF 1 = 1 (SELECT " + id + ")", "SET NOCOUNT ON PRINT " + id, "SELECT (SELECT 1 WHERE 1 = 1), " + id,
+			"SELECT name FROM tempdb.sys.columns WHERE object_id = " + id, "SELECT * FROM [tempdb]..sysobjects",
+			"SELECT o.id FROM t JOIN u ON t.a = u.a JOIN tempdb..sysobjects o ON 1 = 1", "SELECT * FROM t JOIN u ON 1 = 1, tempdb..sysobjects",
+			"EXEC tempdb..sp_rename '#t', '#u'", "EXEC tempdb..sp_help '#t'", "EXEC ('SELECT OBJECT_ID(''tempdb..#t'')')", "EXEC caller",
+			"DECLARE @q varchar(99) SET @q = 'SELECT * FROM tempdb..sysobjects' EXEC (@q)",
+		},
+		TextPointer:     {"SELECT TEXTPTR(a) FROM #t", "WRITETEXT #t.a @p 'x'"},
+		OtherTempObject: {"CREATE PROC #p AS SELECT 1", "EXEC defines"},
+		TempdbIsCurrent: {"USE tempdb"},
+	} {
+		for _, text := range texts {
+			var st State
+			for _, step := range []string{"CREATE TABLE #t (a int)", text} {
+				v := Judge{Code: code, Texts: NewTexts()}.Batch(u16(step), true, st.Settings)
+				st.Apply(&v, Outcome{})
+			}
+			names, why := st.TempTables("db")
+			if why != want || want == 0 && !slices.Equal(names, []string{"#t"}) {
+				t.Errorf("%s: %q, %q; want %q", text, names, why, want)
+			}
+		}
+	}
+}
+
+func TestTableObstaclesEnd(t *testing.T) {
+	var st State
+	expect := func(text string, o Outcome, want TableObstacle) {
+		t.Helper()
+		applyBatch(&st, text, o)
+		if _, why := st.TempTables("db"); why != want {
+			t.Errorf("after %s: %q, want %q", text, why, want)
+		}
+	}
+	expect("SELECT 1 AS a INTO #t SELECT OBJECT_ID('tempdb..#t')", Outcome{}, TempdbExposed)
+	expect("CREATE TABLE #u (a int)", Outcome{}, TempdbExposed)
+	expect("DROP TABLE #t", Outcome{}, 0)
+	expect("CREATE PROC #p AS SELECT 1", Outcome{}, OtherTempObject)
+	expect("DROP PROC #p", Outcome{}, 0)
+	expect("BEGIN TRAN CREATE TABLE #v (a int)", Outcome{IsOpen: true}, TableUncommitted)
+	expect("COMMIT", Outcome{WasOpen: true}, 0)
+	expect("USE tempdb", Outcome{}, TempdbIsCurrent)
+	expect("USE db", Outcome{}, TempdbExposed)
+	expect("DROP TABLE #u, #v CREATE TABLE #w (a int)", Outcome{}, 0)
+	if _, why := st.TempTables("TEMPDB"); why != TempdbIsCurrent {
+		t.Errorf("a login to tempdb: %q", why)
+	}
+}
+
+func TestTableObstaclesOfCalls(t *testing.T) {
+	for name, run := range map[string]func(*State){
+		"an RPC in tempdb": func(st *State) {
+			v := Judge{}.RPC(byName("tempdb..sp_columns"), true, st.Settings)
+			st.Apply(&v, Outcome{})
+		},
+		"code that is read later": func(st *State) {
+			st.Learn(Reference{Name: "p"}, Judge{Code: Unread{}}.Module("CREATE PROC p AS SELECT OBJECT_ID('tempdb..#t')"), false, time.Time{})
+		},
+	} {
+		var st State
+		applyBatch(&st, "CREATE TABLE #t (a int)", Outcome{})
+		run(&st)
+		if _, why := st.TempTables("db"); why != TempdbExposed {
+			t.Errorf("%s: %q", name, why)
+		}
+	}
+}
