@@ -60,10 +60,15 @@ func (s *session) handleWithdrawnBulk(attention bool) error {
 }
 
 func (s *session) load(ctx context.Context, stmt string, r *bulkReader) (int64, error) {
-	if s.streams != nil { // buffer the whole load, because the client may wait for another MARS stream
+	// Buffer the whole load if the client may wait for another MARS stream, or a fault may block it.
+	if s.streams != nil || len(s.conn.srv.requestFaults.active()) > 0 {
 		if err := r.readAll(); err != nil {
 			return 0, err
 		}
+	}
+	request, err := s.disturb(ctx, stmt, true)
+	if err != nil {
+		return 0, err
 	}
 	if err := s.enter(ctx); err != nil {
 		return 0, err
@@ -73,13 +78,19 @@ func (s *session) load(ctx context.Context, stmt string, r *bulkReader) (int64, 
 	if err != nil {
 		return 0, err
 	}
-	return s.engine.BulkInsert(ctx, stmt, cols, func() ([]tsql.Value, error) {
+	var dropped int64
+	n, err := s.engine.BulkInsert(ctx, request.text, cols, func() ([]tsql.Value, error) {
 		row, err := r.row()
+		for err == nil && request.changeRow != nil && !request.changeRow(row) {
+			dropped++
+			row, err = r.row()
+		}
 		if errors.Is(err, io.EOF) {
 			s.in.watch.arm() // all rows have been read, so watch for an attention
 		}
 		return row, err
 	})
+	return n + dropped, err
 }
 
 // bulkReader decodes a bulk-load message packet by packet.

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 
-// CatalogFault slows down or fails the statements that read system views. Without Delay,
-// Block or a failure, it only counts them.
+// CatalogFault slows down, fails or misleads the statements that read system views. Without an
+// effect, it only counts them.
 type CatalogFault struct {
 	Database string // the database whose views are affected; empty: all
 	View     string // such as "sys.sql_modules"; empty: all but the sys.dm_ views
@@ -21,6 +21,9 @@ type CatalogFault struct {
 	Block       bool // block until Release, regardless of LOCK_TIMEOUT
 	LockTimeout bool // fail with error 1222, after Delay
 	Denied      bool // fail with error 229, after Delay
+
+	HideColumns []string // these columns read as NULL, or as 0 if they are bits
+	HideRows    bool     // the views are empty
 }
 
 func (f CatalogFault) affects(r tsql.CatalogRead) bool {
@@ -91,6 +94,17 @@ func (c *catalogFaults) hook(ctx context.Context, reads []tsql.CatalogRead) erro
 	return nil
 }
 
+func (c *catalogFaults) mask(read tsql.CatalogRead) (columns []string, rows bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, a := range c.list {
+		if a.fault.affects(read) {
+			columns, rows = append(columns, a.fault.HideColumns...), rows || a.fault.HideRows
+		}
+	}
+	return columns, rows
+}
+
 func (c *catalogFaults) add(f CatalogFault) *ActiveCatalogFault {
 	a := &ActiveCatalogFault{fault: f, released: make(chan struct{})}
 	a.release = sync.OnceFunc(func() {
@@ -107,13 +121,16 @@ func (c *catalogFaults) add(f CatalogFault) *ActiveCatalogFault {
 
 // SetCatalogFault adds a fault, which lasts until its Release. An attention or a closed
 // connection ends a statement's wait. Replicas share the faults of their primary. A
-// custom Options.Engine is affected only if it has the SetCatalogHook of tsql.Engine.
+// custom Options.Engine is affected only if it has the SetCatalogHook and SetCatalogMask of tsql.Engine.
 func (s *Server) SetCatalogFault(f CatalogFault) *ActiveCatalogFault {
 	if s.opts.ReplicaOf != nil {
 		return s.opts.ReplicaOf.SetCatalogFault(f)
 	}
 	if e, ok := s.engine.(interface{ SetCatalogHook(tsql.CatalogHook) }); ok {
 		e.SetCatalogHook(s.catalogFaults.hook)
+	}
+	if e, ok := s.engine.(interface{ SetCatalogMask(tsql.CatalogMask) }); ok {
+		e.SetCatalogMask(s.catalogFaults.mask)
 	}
 	return s.catalogFaults.add(f)
 }

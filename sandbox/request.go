@@ -94,6 +94,11 @@ func (s *session) batch(ctx context.Context, text string) error {
 	if err := s.delayResponse(ctx); err != nil {
 		return err
 	}
+	request, err := s.disturb(ctx, text, false)
+	if err != nil {
+		return err
+	}
+	text = request.text
 	if isInsertBulk(text) {
 		// The statement takes effect when its data comes, in the next message.
 		s.bulk = text

@@ -37,6 +37,7 @@ type Server struct {
 	counter       *connCounter
 	faults        faults
 	catalogFaults catalogFaults
+	requestFaults requestFaults
 	watchdog      watchdog
 
 	handshake tds.ServerHandshake

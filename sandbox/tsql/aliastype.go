@@ -116,7 +116,9 @@ func typeRows(s *Session) (rows [][]Value) {
 		}
 		rows = append(rows, row(st.name, int64(st.id), int64(st.id), t, true))
 	}
-	rows = append(rows, row("sysname", 231, 256, tSysName, false))
+	rows = append(rows, row("sysname", 231, sysNameTypeID, tSysName, false),
+		row("timestamp", rowVersionTypeID, rowVersionTypeID, typ{kind: kBinary, size: 8}, false),
+		row("sql_variant", variantTypeID, variantTypeID, typ{kind: kVarBinary, size: 8016}, true))
 	s.eachAlias(func(a *aliasType) {
 		r := row(a.name, int64(sysTypeOf(a.t).id), a.id, a.t, !a.notNull)
 		r[3] = s.schemaID(a.db, a.schema)

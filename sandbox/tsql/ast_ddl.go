@@ -9,6 +9,8 @@ type (
 		name        tableName
 		cols        []columnDef
 		constraints []constraintDef
+		indexes     []*createIndexStmt // inline indexes, without their table
+		compression int64
 	}
 	columnDef struct {
 		name         string
@@ -27,20 +29,23 @@ type (
 		computed     expr
 		computedText string
 		rowversion   bool
+		columnTraits
 	}
 	constraintDef struct {
 		indexOptions
-		kind     string // PRIMARY KEY, UNIQUE, CHECK, FOREIGN KEY, DEFAULT
-		name     string
-		cols     []string
-		check    expr
-		text     string
-		refTable tableName
-		refCols  []string
-		onDelete string
-		onUpdate string
-		forCol   string
-		deflt    expr
+		kind       string // PRIMARY KEY, UNIQUE, CHECK, FOREIGN KEY, DEFAULT
+		name       string
+		cols       []string
+		desc       []bool
+		clustering string // CLUSTERED, NONCLUSTERED or empty
+		check      expr
+		text       string
+		refTable   tableName
+		refCols    []string
+		onDelete   string
+		onUpdate   string
+		forCol     string
+		deflt      expr
 	}
 	alterTableStmt struct {
 		stmtPos
@@ -54,7 +59,9 @@ type (
 		alter        *columnDef
 		unchecked    bool              // WITH NOCHECK: existing rows may violate new constraints
 		enforce      *constraintSwitch // CHECK and NOCHECK CONSTRAINT
-		nop          bool              // true for SET and REBUILD
+		nop          bool              // true for most forms of SET and REBUILD
+
+		lockEscalation *int64
 	}
 	constraintSwitch struct {
 		names []string // constraint names; nil means ALL
@@ -77,6 +84,17 @@ type (
 		cols   []orderItem
 		names  []string
 		where  expr
+
+		clustered bool
+		included  []string
+		whereText string
+	}
+	// alterIndexStmt is ALTER INDEX with DISABLE or REBUILD.
+	alterIndexStmt struct {
+		stmtPos
+		name    string // empty for ALL
+		table   tableName
+		disable bool
 	}
 	createViewStmt struct {
 		stmtPos

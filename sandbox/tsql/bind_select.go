@@ -150,6 +150,7 @@ func (c *compiler) specSQL(spec *querySpec, outer *scope, sel *selectStmt, exist
 	if exists {
 		c.seek = c.findNameSeek(spec)
 	}
+	c.findTempSeeks(spec)
 	from, err := c.fromSQL(spec.from, sc)
 	c.seek = nameSeek{}
 	if err != nil {
@@ -157,7 +158,7 @@ func (c *compiler) specSQL(spec *querySpec, outer *scope, sel *selectStmt, exist
 	}
 	var b strings.Builder
 	if from != "" {
-		b.WriteString(" FROM " + from)
+		b.WriteString(" FROM " + from + clusteredScan(sc))
 	}
 	if spec.where != nil {
 		w, err := c.bindCond(spec.where, sc)

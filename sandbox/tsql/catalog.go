@@ -46,6 +46,7 @@ type table struct {
 	session  bool   // lives in the session's temp database
 	readOnly bool   // a table-valued parameter
 	dates
+	tableOptions
 	cols     []*column
 	keys     []*index
 	checks   []*check
@@ -67,6 +68,17 @@ type column struct {
 	compText     string
 	isRowVersion bool  // the column is a rowversion
 	alias        int64 // the ID of the column's alias type, if any
+
+	id               int // see table.columnID
+	defltSystemNamed bool
+	unpadded         bool // created with ANSI_PADDING OFF
+	columnTraits
+}
+
+// columnTraits are the parts of a column's definition that only the catalog shows.
+type columnTraits struct {
+	variant                                               bool // declared as sql_variant
+	sparse, rowGUID, masked, notForReplication, persisted bool
 }
 
 // index is a primary key, a unique constraint or an index.
@@ -81,11 +93,20 @@ type index struct {
 
 	filter           string // the WHERE condition of a unique index, for SQLite
 	ignoreDuplicates bool   // IGNORE_DUP_KEY
+
+	// These show in the catalog, but do not change how rows are stored.
+	systemNamed bool
+	clustered   bool
+	disabled    bool
+	included    []int
+	filterText  string
+	indexStorage
 }
 
 type check struct {
 	name, text, col string
 	e               expr
+	systemNamed     bool
 	enforcement
 }
 
@@ -386,7 +407,7 @@ func (s *Session) lookup(f *frame, n tableName) (*table, *view, error) {
 	}
 	if strings.HasPrefix(n.name, "#") {
 		for i := len(s.temps) - 1; i >= 0; i-- {
-			if strings.EqualFold(s.temps[i].t.name, n.name) {
+			if s.temps[i].t.answersTo(n.name) {
 				return s.temps[i].t, nil, nil
 			}
 		}

@@ -3,6 +3,7 @@ package tsql
 import (
 	"context"
 	"errors"
+	"slices"
 )
 
 // CatalogRead is a system view that a statement reads.
@@ -38,4 +39,39 @@ func (e *Engine) beforeCatalogRead(ctx context.Context, reads []CatalogRead) err
 		return errf(229, "The SELECT permission was denied on a catalog view.")
 	}
 	return err
+}
+
+// CatalogMask returns what a system view hides from a statement: the values of the named columns, or all rows.
+// It is not called for the views that are written in T-SQL, but for those that they read.
+type CatalogMask func(read CatalogRead) (columns []string, rows bool)
+
+// SetCatalogMask replaces the engine's mask.
+func (e *Engine) SetCatalogMask(m CatalogMask) { e.catalogMask.Store(&m) }
+
+// masked returns the view without what the mask hides. A hidden bit is 0, and any other hidden value is NULL.
+func (e *Engine) masked(read CatalogRead, v sysRows) sysRows {
+	mask := e.catalogMask.Load()
+	if mask == nil {
+		return v
+	}
+	columns, hideRows := (*mask)(read)
+	all, cols := v.rows, v.cols
+	v.rows = func(s *Session) [][]Value {
+		if hideRows {
+			return nil
+		}
+		rows := all(s)
+		for i, c := range cols {
+			if !slices.Contains(columns, c.name) {
+				continue
+			}
+			for _, row := range rows {
+				if row[i] = nil; c.t.kind == kBit {
+					row[i] = false
+				}
+			}
+		}
+		return rows
+	}
+	return v
 }

@@ -75,6 +75,8 @@ type compiler struct {
 	sources map[string]*source
 	seek    nameSeek   // of the FROM clause that is being compiled
 	top     *querySpec // the statement's top-level query
+	// tempSeeks holds the system views that the statement needs only for one #table.
+	tempSeeks map[*namedTable]*table
 	// recursion is the value of OPTION (MAXRECURSION), or nil.
 	recursion *int64
 }

@@ -145,22 +145,11 @@ func toBinary(v Value, from, to typ, o convOpts) (Value, error) {
 	case GUID:
 		g := swapGUID(x)
 		b = g[:]
-	case bool, int64:
-		n, _ := toInt(x)
-		w := from.maxLength()
-		b = binary.BigEndian.AppendUint64(nil, uint64(n))[8-min(w, 8):]
-		if to.kind == kBinary && to.size > len(b) {
-			return append(make([]byte, to.size-len(b)), b...), nil
-		}
-		if !to.isMax() && len(b) > to.size {
-			return b[len(b)-to.size:], nil
-		}
-	case Money:
-		b = binary.BigEndian.AppendUint64(nil, uint64(x))
-	case float64:
-		b = binary.BigEndian.AppendUint64(nil, math.Float64bits(x))
 	default:
-		return nil, errConversionNotAllowed(from, to)
+		if b = scalarBytes(v, from); b == nil {
+			return nil, errConversionNotAllowed(from, to)
+		}
+		return fitLeft(b, to), nil
 	}
 	if !to.isMax() {
 		if len(b) > to.size {

@@ -76,6 +76,7 @@ type Engine struct {
 	nextTx     atomic.Uint64
 	rowVersion atomic.Uint64 // rowversion counter
 	locks      appLocks
+	temps      tempRegistry
 	plans      planCache
 	empty      emptyStores
 	started    time.Time
@@ -90,6 +91,7 @@ type Engine struct {
 	lockWaits   sync.Map                // session ID -> lockWait
 
 	catalogHook atomic.Pointer[CatalogHook]
+	catalogMask atomic.Pointer[CatalogMask]
 
 	// Built-in objects by name; read-only.
 	views    map[string]sysRows

@@ -74,6 +74,11 @@ func objectFuncs(m map[string]scalarFunc) {
 				return int64(c.t.maxLength()), nil
 			}
 		}
+		for _, c := range x.s.eng.views[objectKey(n.schema, n.name)].cols {
+			if strings.EqualFold(c.name, str(v[1])) {
+				return int64(c.t.maxLength()), nil
+			}
+		}
 		return nil, nil
 	}}
 	m["IDENT_CURRENT"] = scalarFunc{1, 1, "n", fixed(numericType(38, 0)), false, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
@@ -168,7 +173,7 @@ func objectID(x *ectx, v []Value, _ []typ) (Value, error) {
 	case w != nil && (kind == "" || kind == "V"):
 		return w.id, nil
 	}
-	if d := x.s.database(n.db); d != nil {
+	if d := x.s.homeOf(n); d != nil {
 		switch o := x.s.eng.cat.get(d, n.schema, n.name).(type) {
 		case *proc:
 			if kind == "" || kind == "P" {

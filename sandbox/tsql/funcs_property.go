@@ -14,8 +14,8 @@ func partFuncs(m map[string]scalarFunc) {
 				continue
 			}
 			return map[string]Value{
-				"indexid": int64(i + 1), "isunique": boolInt(k.unique), "isclustered": boolInt(k.primary), "indexfillfactor": int64(0), "ispadindex": int64(0),
-				"isstatistics": int64(0), "isautostatistics": int64(0), "ishypothetical": int64(0), "isdisabled": int64(0), "isfulltextkey": int64(0),
+				"indexid": t.indexID(i), "isunique": boolInt(k.unique), "isclustered": boolInt(k.clustered), "indexfillfactor": k.fillFactor, "ispadindex": int64(0),
+				"isstatistics": int64(0), "isautostatistics": int64(0), "ishypothetical": int64(0), "isdisabled": boolInt(k.disabled), "isfulltextkey": int64(0),
 				"isoptimizedforsequentialkey": int64(0), "isrowlockdisallowed": int64(0), "ispagelockdisallowed": int64(0), "indexdepth": int64(1),
 			}[strings.ToLower(str(v[2]))], nil
 		}
@@ -116,7 +116,7 @@ func (s *Session) tableProperty(t *table, name string) Value {
 	for _, k := range t.keys {
 		has["isindexed"], has["tablehasindex"] = true, true
 		has["tablehasprimarykey"] = has["tablehasprimarykey"] || k.primary
-		has["tablehasclustindex"] = has["tablehasclustindex"] || k.primary
+		has["tablehasclustindex"] = has["tablehasclustindex"] || k.clustered
 		has["tablehasuniquecnst"] = has["tablehasuniquecnst"] || k.constraint && !k.primary
 	}
 	has["tablehasidentity"] = t.identity != nil

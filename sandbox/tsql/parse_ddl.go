@@ -66,13 +66,14 @@ func (p *parser) ddl(t *token) (stmt, error) {
 		return &createSchemaStmt{at, name}, err
 	case p.is("UNIQUE"), p.is("INDEX"), p.is("CLUSTERED"), p.is("NONCLUSTERED"):
 		if alter {
-			p.skipStatement()
-			return &nopStmt{at}, nil
+			return p.alterIndex(at)
 		}
 		return p.createIndex(at)
 	case p.is("LOGIN"), p.is("USER"), p.is("ROLE"), p.is("SERVER", "ROLE"):
 		return p.principalStatement(at, t.upper)
-	case p.is("STATISTICS"), p.is("AUTHORIZATION"):
+	case !alter && p.acceptWords("STATISTICS"):
+		return p.createStatistics(at)
+	case p.is("AUTHORIZATION"):
 		p.skipStatement()
 		return &nopStmt{at}, nil
 	}
@@ -87,66 +88,6 @@ func (p *parser) skipStatement() {
 	for p.cur().kind != tokEOF && !p.isOp(";") {
 		p.advance()
 	}
-}
-
-func (p *parser) indexColumns() (names []string, items []orderItem, err error) {
-	if err = p.expectOp("("); err != nil {
-		return nil, nil, err
-	}
-	for {
-		id, err := p.ident()
-		if err != nil {
-			return nil, nil, err
-		}
-		it := orderItem{desc: p.acceptWords("DESC")}
-		if !it.desc {
-			p.acceptWords("ASC")
-		}
-		names, items = append(names, id), append(items, it)
-		if !p.acceptOp(",") {
-			return names, items, p.expectOp(")")
-		}
-	}
-}
-
-func (p *parser) createIndex(at stmtPos) (stmt, error) {
-	s := &createIndexStmt{stmtPos: at, unique: p.acceptWords("UNIQUE")}
-	if !p.acceptWords("CLUSTERED") {
-		p.acceptWords("NONCLUSTERED")
-	}
-	var err error
-	if err = p.expectWord("INDEX"); err != nil {
-		return nil, err
-	}
-	if s.name, err = p.ident(); err != nil {
-		return nil, err
-	}
-	if err = p.expectWord("ON"); err != nil {
-		return nil, err
-	}
-	if s.table, err = p.tableName(); err != nil {
-		return nil, err
-	}
-	if s.names, s.cols, err = p.indexColumns(); err != nil {
-		return nil, err
-	}
-	if p.acceptWords("INCLUDE") {
-		if _, err = p.identList(); err != nil {
-			return nil, err
-		}
-	}
-	if p.acceptWords("WHERE") {
-		if s.where, err = p.expression(); err != nil {
-			return nil, err
-		}
-	}
-	if s.indexOptions, err = p.indexOptions(); err != nil {
-		return nil, err
-	}
-	if p.acceptWords("ON") {
-		_, err = p.anyIdent()
-	}
-	return s, err
 }
 
 func (p *parser) createView(at stmtPos, start int, alter, orNew bool) (stmt, error) {

@@ -22,14 +22,8 @@ func (p *parser) tableBody(s *createTableStmt) error {
 			}
 			s.constraints = append(s.constraints, c)
 		} else if p.is("INDEX") {
-			for !p.isOp(",") && !p.isOp(")") && p.cur().kind != tokEOF {
-				if p.isOp("(") {
-					if err := p.skipParens(); err != nil {
-						return err
-					}
-					continue
-				}
-				p.advance()
+			if err := p.inlineIndex(s, ""); err != nil {
+				return err
 			}
 		} else {
 			c, err := p.columnDef()
@@ -37,6 +31,11 @@ func (p *parser) tableBody(s *createTableStmt) error {
 				return err
 			}
 			s.cols = append(s.cols, c)
+			if p.is("INDEX") {
+				if err := p.inlineIndex(s, c.name); err != nil {
+					return err
+				}
+			}
 		}
 		if !p.acceptOp(",") {
 			break
@@ -52,11 +51,9 @@ func (p *parser) tableBody(s *createTableStmt) error {
 			return err
 		}
 	}
-	if p.is("WITH") && p.peek(1).text == "(" {
-		p.advance()
-		return p.skipParens()
-	}
-	return nil
+	options, err := p.indexOptions()
+	s.compression = options.compression
+	return err
 }
 
 func (p *parser) startsConstraint() bool {
@@ -75,10 +72,14 @@ func (p *parser) columnDef() (columnDef, error) {
 			return c, err
 		}
 		c.computedText = p.source(start)
-		p.acceptWords("PERSISTED")
+		c.persisted = p.acceptWords("PERSISTED")
 		return c, nil
 	}
 	c.rowversion = p.is("ROWVERSION") || p.is("TIMESTAMP")
+	c.variant = p.is("SQL_VARIANT")
+	if p.is("SYSNAME") {
+		c.alias = sysNameTypeID
+	}
 	if start := p.i; p.types != nil {
 		if a := p.aliasOf(); a != nil {
 			c.alias, c.notNull, c.nullSet = a.id, a.notNull, a.notNull
@@ -121,14 +122,25 @@ func (p *parser) columnOptions(c *columnDef) error {
 					return err
 				}
 			}
-			p.acceptWords("NOT", "FOR", "REPLICATION")
+			c.notForReplication = p.acceptWords("NOT", "FOR", "REPLICATION")
 		case p.acceptWords("COLLATE"):
-			if _, err := p.anyIdent(); err != nil {
+			name, err := p.anyIdent()
+			if err != nil {
 				return err
 			}
-		case p.is("GENERATED"), p.is("MASKED"), p.is("ENCRYPTED"):
+			c.t.collation = collationNamed(name)
+		case p.is("GENERATED"), p.is("ENCRYPTED"):
 			return errUnsupported("columns that are " + p.cur().upper).line(p.line())
-		case p.acceptWords("ROWGUIDCOL"), p.acceptWords("SPARSE"), p.acceptWords("PERSISTED"):
+		case p.acceptWords("MASKED", "WITH"): // every login may see unmasked data
+			c.masked = true
+			if err := p.skipParens(); err != nil {
+				return err
+			}
+		case p.acceptWords("ROWGUIDCOL"):
+			c.rowGUID = true
+		case p.acceptWords("SPARSE"):
+			c.sparse = true
+		case p.acceptWords("PERSISTED"):
 		case p.is("DEFAULT"), p.is("CONSTRAINT") && p.peek(2).upper == "DEFAULT":
 			d, err := p.constraint(c.name)
 			if err != nil {
@@ -198,12 +210,14 @@ func (p *parser) constraint(col string) (constraintDef, error) {
 		} else {
 			p.advance()
 		}
-		if !p.acceptWords("CLUSTERED") {
-			p.acceptWords("NONCLUSTERED")
-		}
+		c.clustering = p.clustering()
 		if p.isOp("(") {
-			if c.cols, _, err = p.indexColumns(); err != nil {
+			var items []orderItem
+			if c.cols, items, err = p.indexColumns(); err != nil {
 				return c, err
+			}
+			for _, it := range items {
+				c.desc = append(c.desc, it.desc)
 			}
 		}
 		if len(c.cols) == 0 {
@@ -331,6 +345,8 @@ func (p *parser) alterTable(at stmtPos) (stmt, error) {
 		s.indexOptions, err = p.indexOptions()
 		s.nop = s.ignoreDuplicates == nil
 		return s, err
+	case p.is("SET") && p.peek(1).text == "(":
+		return s, p.setTableOptions(s)
 	case p.is("ENABLE"), p.is("DISABLE"), p.is("SET"), p.is("REBUILD"):
 		p.skipStatement()
 		s.nop = true

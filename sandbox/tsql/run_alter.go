@@ -33,6 +33,8 @@ func (r *runner) alterTable(x *alterTableStmt) error {
 		switch {
 		case x.ignoreDuplicates != nil:
 			n.rebuild(*x.ignoreDuplicates)
+		case x.lockEscalation != nil:
+			n.lockEscalation = *x.lockEscalation
 		case x.enforce != nil:
 			err = r.enforce(st, n, x.enforce)
 		case x.alter != nil:
@@ -207,7 +209,7 @@ func (t *table) columnDependents(i int) (names []string) {
 		names = append(names, c.defltName)
 	}
 	for _, k := range t.keys {
-		if slices.Contains(k.cols, i) {
+		if slices.Contains(k.cols, i) || slices.Contains(k.included, i) {
 			names = append(names, k.name)
 		}
 	}
@@ -238,7 +240,7 @@ func (t *table) removeColumn(i int) {
 	}
 	for j, k := range t.keys {
 		n := *k
-		n.cols = shift(k.cols)
+		n.cols, n.included = shift(k.cols), shift(k.included)
 		t.keys[j] = &n
 	}
 	for j, fk := range t.foreign {
@@ -287,7 +289,7 @@ func (r *runner) alterColumn(st *store, t, n *table, def *columnDef) error {
 		return errf(4924, "ALTER TABLE ALTER COLUMN failed because column '%s' does not exist in table '%s'.", def.name, n.name)
 	}
 	next := *c
-	next.t, next.alias = def.t, def.alias
+	next.t, next.alias, next.variant, next.unpadded = def.t, def.alias, def.variant, false // ALTER COLUMN always pads
 	next.nullable = !def.notNull
 	n.cols[i] = &next
 	comp := r.s.newCompiler(&frame{s: r.s})

@@ -13,6 +13,7 @@ func (r *runner) addColumn(t *table, def columnDef) ([]constraintDef, error) {
 	}
 	t.nextCol++
 	c := &column{name: def.name, sql: "k" + strconv.Itoa(t.nextCol), t: def.t, nullable: !def.notNull, isRowVersion: def.rowversion, alias: def.alias}
+	c.id, c.columnTraits, c.unpadded = t.nextCol, def.columnTraits, !r.s.opts.on("ANSI_PADDING")
 	for _, con := range def.constraints {
 		if con.kind == "PRIMARY KEY" {
 			c.nullable = false
@@ -35,9 +36,8 @@ func (r *runner) addColumn(t *table, def columnDef) ([]constraintDef, error) {
 		t.identity = &identity{seed: def.seed, inc: def.inc, base: def.wideSeed}
 	}
 	if def.deflt != nil {
-		c.deflt, c.defltName, c.defltText = def.deflt, def.defltName, def.defltText
-		if c.defltName == "" {
-			c.defltName = r.autoName("DF", t.name)
+		if err := r.setDefault(t, c, def.deflt, def.defltName, def.defltText); err != nil {
+			return nil, err
 		}
 	}
 	t.cols = append(t.cols, c)
@@ -55,6 +55,18 @@ func (r *runner) addColumn(t *table, def columnDef) ([]constraintDef, error) {
 	return def.constraints, nil
 }
 
+// setDefault gives column c of t a default; an empty name is generated.
+func (r *runner) setDefault(t *table, c *column, value expr, name, text string) error {
+	if err := r.checkConstraintName(t, name); err != nil {
+		return err
+	}
+	c.deflt, c.defltName, c.defltText, c.defltSystemNamed = value, name, text, name == ""
+	if name == "" {
+		c.defltName = r.autoName("DF", t.name)
+	}
+	return nil
+}
+
 // autoName generates a constraint name. As on SQL Server, its suffix is new each time.
 func (r *runner) autoName(prefix, table string) string {
 	return fmt.Sprintf("%s__%s__%08X", prefix, clip(table, 9), r.s.eng.cat.newID())
@@ -70,9 +82,19 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 		}
 		cols[i] = n
 	}
+	if def.kind != "DEFAULT" && def.kind != "FOREIGN KEY" {
+		if err := r.checkConstraintName(t, def.name); err != nil {
+			return err
+		}
+	}
 	switch def.kind {
 	case "PRIMARY KEY", "UNIQUE":
 		k := &index{name: def.name, cols: cols, unique: true, constraint: true, primary: def.kind == "PRIMARY KEY", ignoreDuplicates: def.ignores()}
+		k.desc, k.indexStorage, k.systemNamed = def.desc, def.indexStorage, def.name == ""
+		k.clustered = def.clustering == "CLUSTERED" || def.clustering == "" && k.primary && t.isHeap()
+		if k.clustered {
+			t.uncluster()
+		}
 		prefix := "UQ"
 		if k.primary {
 			prefix = "PK"
@@ -93,7 +115,7 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 		k.sql = "i" + strconv.FormatInt(r.s.eng.cat.newID(), 10)
 		t.keys = append(t.keys, k)
 	case "CHECK":
-		ck := &check{name: def.name, text: def.text, e: def.check}
+		ck := &check{name: def.name, text: def.text, e: def.check, systemNamed: def.name == ""}
 		if len(def.cols) == 1 {
 			ck.col = def.cols[0]
 		}
@@ -107,9 +129,8 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 			return errNoColumn(def.forCol)
 		}
 		n := *c
-		n.deflt, n.defltName, n.defltText = def.deflt, def.name, def.text
-		if n.defltName == "" {
-			n.defltName = r.autoName("DF", t.name)
+		if err := r.setDefault(t, &n, def.deflt, def.name, def.text); err != nil {
+			return err
 		}
 		t.cols[i] = &n
 	case "FOREIGN KEY":

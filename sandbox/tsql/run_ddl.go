@@ -1,6 +1,7 @@
 package tsql
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -27,6 +28,10 @@ func (r *runner) ddl(st stmt) error {
 		err = r.truncate(x)
 	case *createIndexStmt:
 		err = r.createIndex(x)
+	case *alterIndexStmt:
+		err = r.alterIndex(x)
+	case *statisticsStmt:
+		err = r.changeOptions(x.table, func(t *table) { t.statistics = append(slices.Clone(t.statistics), x.name) })
 	case *createViewStmt:
 		err = r.createView(x)
 	case *createProcStmt:
@@ -69,6 +74,7 @@ func (r *runner) ddl(st stmt) error {
 	if err != nil {
 		return err
 	}
+	r.s.shareTemps()
 	r.doneWithoutCount(cmdOf(st))
 	return nil
 }
@@ -141,6 +147,7 @@ func (r *runner) newTable(x *createTableStmt, session bool) (*table, error) {
 	if t.schema == "" || session || global {
 		t.schema = "dbo"
 	}
+	t.ansiNullsOff, t.compression = !s.opts.on("ANSI_NULLS"), x.compression
 	var cons []constraintDef
 	for _, def := range x.cols {
 		more, err := r.addColumn(t, def)
@@ -152,6 +159,11 @@ func (r *runner) newTable(x *createTableStmt, session bool) (*table, error) {
 	cons = append(cons, x.constraints...)
 	for _, c := range cons {
 		if err := r.addConstraint(t, c); err != nil {
+			return nil, err
+		}
+	}
+	for _, def := range x.indexes {
+		if _, err := r.addIndex(t, def); err != nil {
 			return nil, err
 		}
 	}
@@ -277,10 +289,7 @@ func (r *runner) createProc(x *createProcStmt) error {
 			}
 		}
 	}
-	d := r.s.database(x.name.db)
-	if strings.HasPrefix(x.name.name, "#") {
-		d = r.s.eng.tempdb
-	}
+	d := r.s.homeOf(x.name)
 	p := &proc{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, params: x.params, body: x.body, text: x.text, module: newModule(x.hidden)}
 	if old, ok := r.s.eng.cat.get(d, p.schema, p.name).(*proc); ok { // ALTER of an existing procedure
 		p.id, p.dates = old.id, old.dates
@@ -300,7 +309,7 @@ func orDBO(s string) string {
 
 // checkDefinable checks the object name in CREATE, ALTER or CREATE OR ALTER.
 func (r *runner) checkDefinable(n tableName, alter, orNew bool, same func(any) bool) error {
-	d := r.s.database(n.db)
+	d := r.s.homeOf(n)
 	if d == nil {
 		return errNoDatabase(n.db)
 	}

@@ -96,7 +96,7 @@ func (r *runner) dropObject(x *dropStmt, n tableName) error {
 		}
 		return r.dropTable(t)
 	}
-	d := s.database(n.db)
+	d := s.homeOf(n)
 	if d == nil {
 		return errDrop(x.what, n.full())
 	}

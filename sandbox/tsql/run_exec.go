@@ -165,10 +165,7 @@ func (r *runner) call(name tableName, args []procArg) (int64, error) {
 }
 
 func (r *runner) findProc(n tableName) (*proc, error) {
-	d := r.s.database(n.db)
-	if strings.HasPrefix(n.name, "#") {
-		d = r.s.eng.tempdb
-	}
+	d := r.s.homeOf(n)
 	if d == nil {
 		return nil, errNoProcedure(n.full())
 	}

@@ -1,6 +1,8 @@
 package tsql
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -38,26 +40,11 @@ func (r *runner) createIndex(x *createIndexStmt) error {
 		}
 		return err
 	}
-	k := &index{name: x.name, unique: x.unique, ignoreDuplicates: x.ignores(), sql: "i" + strconv.FormatInt(r.s.eng.cat.newID(), 10)}
-	for _, old := range t.keys {
-		if strings.EqualFold(old.name, x.name) {
-			return errf(1913, "The operation failed because an index or statistics with name '%s' already exists on table '%s'.", x.name, x.table.full())
-		}
-	}
-	for i, name := range x.names {
-		n, c := t.col(name)
-		if c == nil {
-			return abortf(1911, "Column name '%s' does not exist in the target table or view.", name)
-		}
-		k.cols, k.desc = append(k.cols, n), append(k.desc, x.cols[i].desc)
-	}
-	if x.where != nil && k.unique {
-		if k.filter, err = r.indexFilter(t, x.where); err != nil {
-			return err
-		}
-	}
 	n := t.clone()
-	n.keys = append(n.keys, k)
+	k, err := r.addIndex(n, x)
+	if err != nil {
+		return err
+	}
 	return r.s.writeTable(r.ctx, t, func(st *store) error {
 		if err := r.createStoreIndex(st, t, k); err != nil {
 			return err
@@ -65,6 +52,47 @@ func (r *runner) createIndex(x *createIndexStmt) error {
 		r.replace(t, n)
 		return nil
 	})
+}
+
+// addIndex adds an index to the definition of a table.
+func (r *runner) addIndex(t *table, x *createIndexStmt) (k *index, err error) {
+	k = &index{name: x.name, unique: x.unique, ignoreDuplicates: x.ignores(), sql: "i" + strconv.FormatInt(r.s.eng.cat.newID(), 10)}
+	k.clustered, k.filterText, k.indexStorage = x.clustered, x.whereText, x.indexStorage
+	for _, old := range t.keys {
+		if strings.EqualFold(old.name, x.name) {
+			return nil, errf(1913, "The operation failed because an index or statistics with name '%s' already exists on table '%s'.", x.name, cmp.Or(x.table.full(), t.name))
+		}
+	}
+	for i, name := range slices.Concat(x.names, x.included) {
+		switch n, c := t.col(name); {
+		case c == nil:
+			return nil, abortf(1911, "Column name '%s' does not exist in the target table or view.", name)
+		case i < len(x.names):
+			k.cols, k.desc = append(k.cols, n), append(k.desc, x.cols[i].desc)
+		default:
+			k.included = append(k.included, n)
+		}
+	}
+	if x.where != nil && k.unique {
+		if k.filter, err = r.indexFilter(t, x.where); err != nil {
+			return nil, err
+		}
+	}
+	if k.clustered {
+		t.uncluster()
+	}
+	t.keys = append(t.keys, k)
+	return k, nil
+}
+
+// uncluster makes room for a new clustered index. In CREATE TABLE, an explicit one takes precedence over the
+// primary key. Elsewhere SQL Server would refuse the second.
+func (t *table) uncluster() {
+	for i, k := range t.keys {
+		next := *k
+		next.clustered = false
+		t.keys[i] = &next
+	}
 }
 
 func (r *runner) dropIndex(x *dropStmt, n, on tableName) error {
@@ -110,4 +138,20 @@ func (r *runner) replace(old, next *table) {
 		return
 	}
 	s.onRollback(s.eng.cat.put(old.db, old.schema, old.name, next))
+}
+
+// clusteredScan returns the clause that makes SQLite read a #table in the order of its clustered index, if that
+// table is all that an outermost query reads.
+func clusteredScan(sc *scope) string {
+	if len(sc.sources) != 1 || sc.parent.parent != nil {
+		return ""
+	}
+	if t := sc.sources[0].table; t != nil && t.session && strings.HasPrefix(t.name, "#") {
+		for _, k := range t.keys {
+			if k.clustered && k.filter == "" {
+				return " INDEXED BY " + k.sql
+			}
+		}
+	}
+	return ""
 }

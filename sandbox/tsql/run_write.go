@@ -205,24 +205,23 @@ func (w *rowWriter) insert(row []Value) (int64, error) {
 	}
 	if w.sql == "" {
 		var cols, marks []string
-		for i, c := range w.t.cols {
+		for _, c := range w.t.cols {
 			cols = append(cols, c.sql)
-			marks = append(marks, "?"+strconv.Itoa(i+1))
+			marks = append(marks, "?")
 		}
-		w.sql = "INSERT INTO " + w.t.store + "(" + strings.Join(cols, ",") + ") VALUES(" + strings.Join(marks, ",") + ")" + w.onConflict() + " RETURNING rowid"
+		w.sql = "INSERT INTO " + w.t.store + "(" + strings.Join(cols, ",") + ") VALUES(" + strings.Join(marks, ",") + ")" + w.onConflict()
 	}
 	args := make([]driverValue, len(row))
 	for i, v := range row {
 		args[i] = encode(v, w.t.cols[i].t)
 	}
-	out, err := w.st.firstRow(w.r.ctx, w.sql, args...)
+	if err := w.r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	id, err := w.st.insert(w.sql, args)
 	if err != nil {
 		return 0, w.constraintError(err, row)
 	}
-	if out == nil {
-		return ignoredRow, nil
-	}
-	id, _ := out[0].(int64)
 	return id, nil
 }
 

@@ -24,6 +24,10 @@ type Session struct {
 	tran  transaction
 	temps []tempTable
 
+	sharedTemps []*table  // the #tables that other sessions see
+	soughtTemp  *table    // see sysRows.onlyTemp
+	tempProcs   *database // see homeOf
+
 	schemaLocks []lockedObject // held until the transaction ends
 	activity    activity
 
@@ -102,6 +106,7 @@ func (s *Session) publish(running bool) {
 		status = "running"
 	} else {
 		s.bound.Store(uint32(s.boundState()))
+		s.shareTemps()
 	}
 	authenticatedBy := ""
 	if s.login.Contained {
@@ -132,6 +137,8 @@ func (s *Session) Close() {
 	s.rollbackAll()
 	s.eng.locks.releaseSession(s)
 	s.dropGlobals()
+	s.temps = nil
+	s.shareTemps()
 	if s.store != nil {
 		_ = s.store.close() // an error is harmless, because there is no unsaved data
 		s.store = nil
@@ -155,6 +162,7 @@ func (s *Session) Reset(keepTransaction bool) {
 	}
 	s.eng.locks.releaseSession(s)
 	s.dropTemps(0)
+	s.tempProcs = nil
 	s.dropGlobals()
 	iso := s.opts.isolation
 	s.opts = initialOptions(s.login)
@@ -285,7 +293,7 @@ var (
 )
 
 func initialOptions(o LoginOptions) options {
-	opt := options{isolation: 2, textSize: 4096, dateFormat: "mdy", dateFirst: 7, language: "us_english", lockTimeout: -1, flags: plainFlags}
+	opt := options{isolation: 2, textSize: defaultTextSize, dateFormat: "mdy", dateFirst: 7, language: "us_english", lockTimeout: -1, flags: plainFlags}
 	if o.ANSIDefaults {
 		opt.flags, opt.textSize = ansiFlags, 2147483647
 	}

@@ -102,20 +102,37 @@ func named(args []driver.Value) []driver.NamedValue {
 
 // exec runs a statement to its end and returns the rows changed.
 func (st *store) exec(ctx context.Context, sql string, args ...driver.Value) (int64, error) {
-	p, done, err := st.prepare(sql)
-	if err != nil {
-		return 0, err
-	}
-	defer done()
-	x, ok := p.(driver.StmtExecContext)
-	if !ok {
-		return 0, errors.New("tsql: statement cannot execute")
-	}
-	r, err := x.ExecContext(ctx, named(args))
+	r, err := st.run(ctx, sql, args)
 	if err != nil {
 		return 0, err
 	}
 	return r.RowsAffected()
+}
+
+// insert runs an INSERT of one row, and returns its rowid or ignoredRow. It cannot be interrupted, because
+// the driver would start a goroutine for each row.
+func (st *store) insert(sql string, args []driver.Value) (int64, error) {
+	r, err := st.run(context.Background(), sql, args)
+	if err != nil {
+		return 0, err
+	}
+	if n, err := r.RowsAffected(); err != nil || n == 0 {
+		return ignoredRow, err
+	}
+	return r.LastInsertId()
+}
+
+func (st *store) run(ctx context.Context, sql string, args []driver.Value) (driver.Result, error) {
+	p, done, err := st.prepare(sql)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	x, ok := p.(driver.StmtExecContext)
+	if !ok {
+		return nil, errors.New("tsql: statement cannot execute")
+	}
+	return x.ExecContext(ctx, named(args))
 }
 
 // control runs a statement that must not be interrupted.

@@ -63,9 +63,9 @@ func define(cols string, rows func(s *Session) [][]Value) sysRows {
 // emptyView defines a view without rows, for a feature that this server lacks.
 func emptyView(cols string) sysRows { return define(cols, func(*Session) [][]Value { return nil }) }
 
-const columnCols = "object_id:i name:n column_id:i system_type_id:t user_type_id:i max_length:s precision:t scale:t collation_name:n is_nullable:b is_identity:b is_computed:b default_object_id:i encryption_type:i " +
-	"is_ansi_padded:b rule_object_id:i=0 xml_collection_id:i=0 generated_always_type:t=0 graph_type:i column_encryption_key_id:i encryption_algorithm_name:n " +
-	"is_rowguidcol:b is_sparse:b is_column_set:b is_filestream:b is_xml_document:b is_hidden:b is_masked:b is_replicated:b is_dropped_ledger_column:b"
+const columnCols = "object_id:i name:n column_id:i system_type_id:t user_type_id:i max_length:s precision:t scale:t collation_name:n is_nullable:b is_identity:b is_computed:b default_object_id:i " +
+	"is_ansi_padded:b is_rowguidcol:b is_sparse:b is_masked:b is_xml_document:b encryption_type:i rule_object_id:i=0 xml_collection_id:i=0 generated_always_type:t=0 graph_type:i column_encryption_key_id:i encryption_algorithm_name:n " +
+	"is_column_set:b is_filestream:b is_hidden:b is_replicated:b is_dropped_ledger_column:b"
 
 // Queries use sys.all_objects and sys.all_columns as number tables, so these views have 2000 and
 // 4000 filler rows in place of system objects.
@@ -92,9 +92,7 @@ func systemViews() map[string]sysRows {
 			}
 			return rows
 		}),
-		"sys.tables": define("name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b parent_object_id:i principal_id:i history_table_id:i temporal_type:t=0 ledger_type:t=0 durability:t=0 is_memory_optimized:b is_node:b is_edge:b is_external:b is_filetable:b is_dropped_ledger_table:b is_replicated:b is_tracked_by_cdc:b", func(s *Session) (rows [][]Value) {
-			return filterRows(objectRows(s), 3, "U ")
-		}),
+		"sys.tables": define("name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b parent_object_id:i uses_ansi_nulls:b lock_escalation:t principal_id:i history_table_id:i temporal_type:t=0 ledger_type:t=0 durability:t=0 is_memory_optimized:b is_node:b is_edge:b is_external:b is_filetable:b is_dropped_ledger_table:b is_replicated:b is_tracked_by_cdc:b", tableRows),
 		"sys.views": define("name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b parent_object_id:i", func(s *Session) (rows [][]Value) {
 			return filterRows(objectRows(s), 3, "V ")
 		}),
@@ -112,22 +110,9 @@ func systemViews() map[string]sysRows {
 		"sys.columns":         define(columnCols, columnRows),
 		"sys.all_columns":     define(columnCols, allColumnRows).with(ownColumns),
 		"sys.types":           define("name:n system_type_id:t user_type_id:i schema_id:i max_length:s precision:t scale:t is_nullable:b is_user_defined:b is_table_type:b is_assembly_type:b collation_name:n default_object_id:i=0", typeRows),
-		"sys.indexes": define("object_id:i name:n index_id:i type:t type_desc:n is_unique:b is_primary_key:b is_unique_constraint:b data_space_id:i=1 fill_factor:t=0 is_disabled:b is_hypothetical:b has_filter:b filter_definition:m ignore_dup_key:b", func(s *Session) (rows [][]Value) {
-			s.eachVisible(func(o any) {
-				if t, ok := o.(*table); ok {
-					for i, k := range t.keys {
-						kind, desc := int64(2), "NONCLUSTERED"
-						if k.primary {
-							kind, desc = 1, "CLUSTERED"
-						}
-						rows = append(rows, []Value{t.id, k.name, int64(i + 1), kind, desc, k.unique, k.primary, k.constraint && !k.primary})
-					}
-				}
-			})
-			return rows
-		}),
-		"sys.servers":  define("server_id:i name:n", func(s *Session) [][]Value { return [][]Value{{int64(0), s.serverName()}} }),
-		"sys.messages": define("message_id:i language_id:s severity:t is_event_logged:b text:m", func(*Session) [][]Value { return nil }),
+		"sys.indexes":         define("object_id:i name:n index_id:i type:t type_desc:n is_unique:b is_primary_key:b is_unique_constraint:b has_filter:b filter_definition:m ignore_dup_key:b is_disabled:b fill_factor:t=0 is_padded:b allow_row_locks:b=1 allow_page_locks:b=1 data_space_id:i=1 is_hypothetical:b", indexRows),
+		"sys.servers":         define("server_id:i name:n", func(s *Session) [][]Value { return [][]Value{{int64(0), s.serverName()}} }),
+		"sys.messages":        define("message_id:i language_id:s severity:t is_event_logged:b text:m", func(*Session) [][]Value { return nil }),
 		"information_schema.tables": define("TABLE_CATALOG:n TABLE_SCHEMA:n TABLE_NAME:n TABLE_TYPE:v", func(s *Session) (rows [][]Value) {
 			s.eachVisible(func(o any) {
 				schema, name, kind := describe(o)
@@ -167,7 +152,8 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 	n, s := x.name, c.s
 	schema := strings.ToLower(n.schema)
 	switch {
-	case (schema == "dbo" || schema == "") && strings.EqualFold(n.db, "master"), schema == "" && n.db == "" && strings.HasPrefix(strings.ToLower(n.name), "sys"):
+	case (schema == "dbo" || schema == "") && strings.EqualFold(n.db, "master"), schema == "" && n.db == "" && strings.HasPrefix(strings.ToLower(n.name), "sys"),
+		(schema == "dbo" || schema == "") && strings.EqualFold(n.db, "tempdb") && strings.HasPrefix(strings.ToLower(n.name), "sys"):
 		schema = "sys"
 	case schema == "" && n.db != "":
 		schema = "dbo"
@@ -207,9 +193,14 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 	if written != nil {
 		return c.viewSQL(written, x, sc)
 	}
+	v = s.eng.masked(read, v)
 	if c.seek.table == x && read.View == "sys.objects" {
 		read.View += " named " + c.seek.name // other uses of the view in this statement need all rows
 		v = c.seek.narrow(v)
+	}
+	if t := c.tempSeeks[x]; t != nil {
+		read.View += " of " + itoa(t.id)
+		v = v.onlyTemp(t)
 	}
 	rows, err := c.viewRows(read, v)
 	if err != nil {
@@ -286,107 +277,11 @@ func objectRows(s *Session) (rows [][]Value) {
 			rows = append(rows, row[:strings.Count(objectCols, " ")])
 		}
 	}
-	if s.db == s.eng.tempdb {
-		for _, t := range s.temps {
-			rows = append(rows, []Value{t.t.name, t.t.id, int64(1), "U ", "USER_TABLE", t.t.created, t.t.created, false, int64(0)})
-		}
-	}
+	rows = append(rows, s.tempObjectRows()...)
 	sort.Slice(rows, func(i, j int) bool { return num(rows[i][1]) < num(rows[j][1]) })
 	return rows
 }
 
 func allObjectRows(s *Session) [][]Value {
 	return append(objectRows(s), []Value{"sysobject_0", int64(-100), int64(4), "V ", "VIEW", s.eng.started, s.eng.started, true, int64(0)})
-}
-
-// columnsOfObject lists the columns of a table or view.
-func (s *Session) columnsOfObject(o any) []sourceColumn {
-	switch x := o.(type) {
-	case *table:
-		return x.scols()
-	case *view:
-		c := s.newCompiler(&frame{s: s})
-		sc := &scope{}
-		if _, err := c.viewSQL(x, &namedTable{name: tableName{name: x.name}}, sc); err != nil {
-			return nil
-		}
-		return sc.sources[0].cols
-	}
-	return nil
-}
-
-func columnRows(s *Session) (rows [][]Value) {
-	add := func(o any) {
-		var id int64
-		t, _ := o.(*table)
-		if v, ok := o.(*view); ok {
-			id = v.id
-		} else if t != nil {
-			id = t.id
-		}
-		for i, c := range s.columnsOfObject(o) {
-			st := sysTypeOf(c.t)
-			var coll Value
-			if c.t.isString() {
-				coll = "SQL_Latin1_General_CP1_CI_AS"
-			}
-			p, scale := c.t.digits()
-			user := int64(st.id)
-			if t != nil && t.cols[i].alias != 0 {
-				user = t.cols[i].alias
-			}
-			rows = append(rows, []Value{id, c.name, int64(i + 1), int64(st.id), user, int64(c.t.maxLength()), p, scale, coll, c.nullable, c.identity, t != nil && t.cols[i].computed != nil, t.defaultID(i), nil})
-		}
-	}
-	s.eachVisible(add)
-	if s.db == s.eng.tempdb {
-		for _, t := range s.temps {
-			add(t.t)
-		}
-	}
-	return rows
-}
-
-func allColumnRows(s *Session) [][]Value {
-	return append(columnRows(s), []Value{int64(-100), "column_1", int64(1), int64(56), int64(56), int64(4), int64(10), int64(0), nil, true, false, false, int64(0)})
-}
-
-func schemaColumns(s *Session) (rows [][]Value) {
-	s.eachVisible(func(o any) {
-		schema, name, kind := describe(o)
-		if kind == "" {
-			return
-		}
-		for i, c := range s.columnsOfObject(o) {
-			var deflt, chars, octets, precision, radix, scale, fraction, charset, coll Value
-			if t, ok := o.(*table); ok && t.cols[i].deflt != nil {
-				deflt = defaultText(t.cols[i])
-			}
-			switch {
-			case c.t.isString() || c.t.isBinary():
-				chars, octets = int64(c.t.size), int64(c.t.maxLength())
-				if c.t.isString() {
-					charset, coll = "iso_1", "SQL_Latin1_General_CP1_CI_AS"
-					if c.t.isNational() {
-						charset = "UNICODE"
-					}
-				}
-			case c.t.isDecimal():
-				precision, radix, scale = int64(c.t.prec), int64(10), int64(c.t.scale)
-			case c.t.isNumeric() && c.t.kind != kBit:
-				precision, radix, scale = int64(sysTypeOf(c.t).precision), int64(10), int64(0)
-			case c.t.isDateTime():
-				fraction = int64(c.t.scale)
-				if c.t.kind == kDateTime {
-					fraction = int64(3)
-				}
-			}
-			yes := "NO"
-			if c.nullable {
-				yes = "YES"
-			}
-			rows = append(rows, []Value{s.db.name, schema, name, c.name, int64(i + 1), deflt, yes, kindNames[c.t.kind], chars, octets, precision, radix, scale, fraction, charset, coll})
-		}
-	})
-	return rows
 }

@@ -20,16 +20,7 @@ func keyViews() map[string]sysRows {
 	return map[string]sysRows{
 		"sys.sequences":                define("name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b start_value:l increment:l minimum_value:l maximum_value:l is_cycling:b is_cached:b cache_size:i system_type_id:t user_type_id:i precision:t scale:t current_value:l", sequenceRows),
 		"information_schema.sequences": define("SEQUENCE_CATALOG:n SEQUENCE_SCHEMA:n SEQUENCE_NAME:n DATA_TYPE:n NUMERIC_PRECISION:t NUMERIC_PRECISION_RADIX:s NUMERIC_SCALE:i START_VALUE:l MINIMUM_VALUE:l MAXIMUM_VALUE:l INCREMENT:l CYCLE_OPTION:i", schemaSequences),
-		"sys.index_columns": define("object_id:i index_id:i index_column_id:i column_id:i key_ordinal:t partition_ordinal:t is_descending_key:b is_included_column:b", func(s *Session) (rows [][]Value) {
-			s.eachTable(func(t *table) {
-				for i, k := range t.keys {
-					for j, c := range k.cols {
-						rows = append(rows, []Value{t.id, int64(i + 1), int64(j + 1), int64(c + 1), int64(j + 1), int64(0), j < len(k.desc) && k.desc[j], false})
-					}
-				}
-			})
-			return rows
-		}),
+		"sys.index_columns":            define("object_id:i index_id:i index_column_id:i column_id:i key_ordinal:t partition_ordinal:t is_descending_key:b is_included_column:b", indexColumnRows),
 		"sys.key_constraints": define(objectCols+"unique_index_id:i is_system_named:b", func(s *Session) (rows [][]Value) {
 			s.eachTable(func(t *table) {
 				for i, k := range t.keys {
@@ -38,7 +29,7 @@ func keyViews() map[string]sysRows {
 						kind, text = "PK", "PRIMARY_KEY_CONSTRAINT"
 					}
 					if k.constraint {
-						rows = append(rows, append(s.constraintRow(t, k.name, i, kind, text), int64(i+1), false))
+						rows = append(rows, append(s.constraintRow(t, k.name, i, kind, text), t.indexID(i), k.systemNamed))
 					}
 				}
 			})
@@ -63,20 +54,20 @@ func keyViews() map[string]sysRows {
 			})
 			return rows
 		}),
-		"sys.check_constraints": define(objectCols+"parent_column_id:i definition:m is_disabled:b is_not_trusted:b", func(s *Session) (rows [][]Value) {
+		"sys.check_constraints": define(objectCols+"parent_column_id:i definition:m is_disabled:b is_not_trusted:b is_system_named:b", func(s *Session) (rows [][]Value) {
 			s.eachTable(func(t *table) {
 				for i, c := range t.checks {
 					col, _ := t.col(c.col) // -1 for a table-level constraint
-					rows = append(rows, append(s.constraintRow(t, c.name, checkIDOffset+i, "C ", "CHECK_CONSTRAINT"), int64(col+1), c.text, c.disabled, c.untrusted))
+					rows = append(rows, append(s.constraintRow(t, c.name, checkIDOffset+i, "C ", "CHECK_CONSTRAINT"), t.columnID(col), c.text, c.disabled, c.untrusted, c.systemNamed))
 				}
 			})
 			return rows
 		}),
-		"sys.default_constraints": define(objectCols+"parent_column_id:i definition:m", func(s *Session) (rows [][]Value) {
+		"sys.default_constraints": define(objectCols+"parent_column_id:i definition:m is_system_named:b", func(s *Session) (rows [][]Value) {
 			s.eachTable(func(t *table) {
 				for i, c := range t.cols {
 					if c.deflt != nil {
-						rows = append(rows, append(s.constraintRow(t, c.defltName, int(t.defaultID(i)%constraintIDs), "D ", "DEFAULT_CONSTRAINT"), int64(i+1), defaultText(c)))
+						rows = append(rows, append(s.constraintRow(t, c.defltName, int(t.defaultID(i)%constraintIDs), "D ", "DEFAULT_CONSTRAINT"), t.columnID(i), defaultText(c), c.defltSystemNamed))
 					}
 				}
 			})
@@ -89,7 +80,7 @@ func keyViews() map[string]sysRows {
 					if n, used := t.identity.current(); used {
 						last = n
 					}
-					rows = append(rows, []Value{t.id, t.cols[i].name, int64(i + 1), t.identity.seed, t.identity.inc, last, true})
+					rows = append(rows, []Value{t.id, t.cols[i].name, t.columnID(i), t.identity.seed, t.identity.inc, last, true, t.cols[i].notForReplication})
 				}
 			})
 			return rows
@@ -98,7 +89,7 @@ func keyViews() map[string]sysRows {
 			s.eachTable(func(t *table) {
 				for i, c := range t.cols {
 					if c.computed != nil {
-						rows = append(rows, []Value{t.id, c.name, int64(i + 1), c.compText, false})
+						rows = append(rows, []Value{t.id, c.name, t.columnID(i), c.compText, c.persisted})
 					}
 				}
 			})
@@ -172,6 +163,7 @@ func (s *Session) eachTable(f func(t *table)) {
 			all = append(all, t)
 		}
 	})
+	all = append(all, s.describedTemps()...)
 	slices.SortFunc(all, func(a, b *table) int { return int(a.id - b.id) })
 	for _, t := range all {
 		f(t)
@@ -219,10 +211,23 @@ func (t *table) defaultID(col int) int64 {
 // into a second pair of parentheses.
 func defaultText(c *column) string {
 	text := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(c.defltText), "DEFAULT"))
+	for isEnclosed(text) { // so that a definition survives being used in another
+		text = strings.TrimSpace(text[1 : len(text)-1])
+	}
 	if l, ok := c.deflt.(*litExpr); ok && (l.kind == tokInt || l.kind == tokDecimal || l.kind == tokFloat) {
 		text = "(" + text + ")"
 	}
 	return "(" + text + ")"
+}
+
+// isEnclosed reports whether one pair of parentheses encloses all of text.
+func isEnclosed(text string) bool {
+	toks, err := tokenize(text, true)
+	if err != nil || !strings.HasPrefix(text, "(") || !strings.HasSuffix(text, ")") {
+		return false
+	}
+	p := &parser{src: text, toks: toks}
+	return p.skipParens() == nil && p.cur().kind == tokEOF
 }
 
 func schemaViews(s *Session) (rows [][]Value) {

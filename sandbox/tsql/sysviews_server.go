@@ -100,7 +100,7 @@ var serverSettings = []serverSetting{
 func partitionRows(s *Session) (rows [][]Value) {
 	s.eachPartition(func(t *table, index, count int64) {
 		id := t.id<<16 | index
-		rows = append(rows, []Value{id, t.id, index, int64(1), id, count, int64(0), "NONE"})
+		rows = append(rows, []Value{id, t.id, index, int64(1), id, count, t.compressionOf(index), compressions[t.compressionOf(index)]})
 	})
 	return rows
 }
@@ -116,11 +116,11 @@ func partitionSizes(s *Session) (rows [][]Value) {
 func (s *Session) eachPartition(f func(t *table, index, rows int64)) {
 	s.eachTable(func(t *table) {
 		count := s.countRows(t)
-		if len(t.keys) == 0 {
+		if t.isHeap() {
 			f(t, 0, count)
 		}
 		for i := range t.keys {
-			f(t, int64(i+1), count)
+			f(t, t.indexID(i), count)
 		}
 	})
 }

@@ -43,7 +43,7 @@ func toolViews() map[string]sysRows {
 		"sys.partition_schemes":               emptyView("name:n data_space_id:i function_id:i"),
 		"sys.partition_functions":             emptyView("name:n function_id:i"),
 		"sys.fulltext_indexes":                emptyView("object_id:i is_enabled:b"),
-		"sys.stats":                           emptyView("object_id:i name:n stats_id:i auto_created:b user_created:b"),
+		"sys.stats":                           define("object_id:i name:n stats_id:i auto_created:b user_created:b", statisticsRows),
 		"dbo.syspolicy_configuration": define("name:n current_value:i", func(*Session) [][]Value {
 			return [][]Value{{"Enabled", int64(0)}, {"HistoryRetentionInDays", int64(0)}, {"LogOnSuccess", int64(0)}}
 		}),

@@ -50,6 +50,7 @@ type typ struct {
 	kind        kind
 	size        int
 	prec, scale uint8
+	collation   namedCollation
 }
 
 const maxSize = -1

@@ -16,6 +16,7 @@ func (t typ) info() tds.TypeInfo {
 	if t.isMax() {
 		n = tds.Max
 	}
+	collation := t.collation.wire()
 	switch t.kind {
 	case kBool, kBit:
 		return tds.TypeInfo{ID: tds.TypeBitN, Size: 1}

@@ -62,7 +62,7 @@ SELECT name AS index_name,
 	LOWER(type_desc) + CASE is_unique WHEN 1 THEN ', unique' ELSE '' END + CASE is_primary_key WHEN 1 THEN ', primary key' ELSE '' END
 		+ CASE is_unique_constraint WHEN 1 THEN ', unique key' ELSE '' END + ' located on PRIMARY' AS index_description,
 	(SELECT STRING_AGG(COL_NAME(c.object_id, c.column_id) + CASE c.is_descending_key WHEN 1 THEN '(-)' ELSE '' END, ', ') WITHIN GROUP (ORDER BY c.key_ordinal)
-		FROM sys.index_columns c WHERE c.object_id = i.object_id AND c.index_id = i.index_id) AS index_keys
+		FROM sys.index_columns c WHERE c.object_id = i.object_id AND c.index_id = i.index_id AND c.key_ordinal > 0) AS index_keys
 FROM sys.indexes i WHERE object_id = @id AND index_id > 0 ORDER BY name
 GO
 CREATE PROCEDURE sp_helpconstraint @objname nvarchar(776), @nomsg varchar(5) = 'msg' AS
