@@ -130,12 +130,30 @@ func (s *Server) Census(f func(Standing)) {
 func (s *Server) Work(f func(Doing)) {
 	visit := func(m member) {
 		m.conn.Usage.Flush() // so that Metrics.Statements is complete afterwards
-		if d, ok := m.conn.Status(m.conn.Now()).Doing(); ok {
+		if d, ok := m.doing(); ok {
 			f(d)
 		}
 	}
 	s.sessions.each(visit)
 	s.branches.each(visit)
+}
+
+// DoingOf describes one session or MARS branch as Work does. The result is zero if it has neither a backend nor a request.
+func (s *Server) DoingOf(id actor.ID) (d Doing) {
+	m, ok := s.sessions.get(id)
+	if !ok {
+		m, ok = s.branches.get(id)
+	}
+	if ok {
+		d, _ = m.doing()
+	}
+	return d
+}
+
+func (m member) doing() (d Doing, ok bool) {
+	d, ok = m.conn.Status(m.conn.Now()).Doing()
+	d.IgnoresErrors = ok && m.conn.IgnoresErrors()
+	return d, ok
 }
 
 // Lost is a session that outlives its client's socket.

@@ -24,6 +24,7 @@ var commands = []struct {
 	{"SHOW", "SHOW STATS [bucket]", configs.RoleStats, "request counts, durations and wait times since the node started"},
 	{"SHOW", "SHOW STATEMENTS [bucket]", configs.RoleStats, "normalized statements, ordered by total connection time"},
 	{"SHOW", "SHOW TENANTS [bucket]", configs.RoleStats, "tenants, ordered by total connection time"},
+	{"SHOW", "SHOW HOLDERS [bucket]", configs.RoleStats, "on all nodes, who holds each connection, why and for how long; full buckets first"},
 	{"SHOW", "SHOW POOLING [bucket]", configs.RoleStats, "why connections are not available to other clients, with remedies"},
 	{"SHOW", "SHOW BLOCKERS [bucket]", configs.RoleStats, "head blockers of buckets whose clients wait, on any node or outside Sluice, with remedies"},
 	{"SHOW", "SHOW POOLS", configs.RoleStats, "idle backends, grouped by login and database"},

@@ -257,6 +257,8 @@ func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t stat
 		t, err = o.pauseClients(st, a)
 	case st.verb == "SHOW" && len(st.args) > 0 && st.args[0].is("OUTCOMES"):
 		t, err = o.showOutcomes(st)
+	case st.verb == "SHOW" && len(st.args) > 0 && st.args[0].is("HOLDERS") && !o.remote:
+		t, err = o.showHolders(st)
 	case st.fleet:
 		t, err = o.runOnAllNodes(st, a)
 	default:
@@ -313,7 +315,7 @@ func (o *operator) show(st parsedStatement) (status.Table, *refusal.Error) {
 	}
 	view, ok := o.status.Tables[strings.ToLower(args[0].text)]
 	if !ok {
-		return status.Table{}, badCommand("unknown command SHOW %s%s; SHOW HELP lists the commands", args[0].text, didYouMean(args[0].text, sorted(o.status.Tables)))
+		return status.Table{}, badCommand("unknown command SHOW %s%s; SHOW HELP lists the commands", args[0].text, didYouMean(args[0].text, append(sorted(o.status.Tables), "holders")))
 	}
 	t, err := o.status.Show(ctx, view, q)
 	if err != nil {

@@ -39,7 +39,7 @@ func ProblemsOf(s status.Symptoms) []Problem {
 	return Summarize(a, time.Now()).Problems
 }
 
-// Add appends the tables of one node's status.Summary.
+// Add appends the tables of one node's status.Summary, apart from its shortened list of backends.
 func (a *Responses) Add(from status.NodeAnswer) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(from.Data, &fields) != nil {
@@ -48,8 +48,8 @@ func (a *Responses) Add(from status.NodeAnswer) {
 	}
 	version := status.Row{"node": from.Node}
 	for name, list := range map[string]*[]status.Row{
-		"buckets": &a.Buckets, "waiters": &a.Queue, "pauses": &a.Pauses, "health": &a.Health, "errors": &a.Errors, "held_for": &a.Pooling, "backends": &a.Backends,
-		"holders": &a.Backends, "outcomes": &a.Outcomes, "blockers": &a.Blockers,
+		"buckets": &a.Buckets, "waiters": &a.Queue, "pauses": &a.Pauses, "health": &a.Health, "errors": &a.Errors, "held_for": &a.Pooling,
+		"outcomes": &a.Outcomes, "blockers": &a.Blockers,
 	} {
 		t, _ := status.Result{Rows: fields[name]}.Table() // a missing table has no rows
 		for _, r := range status.Rows(t) {
@@ -63,4 +63,25 @@ func (a *Responses) Add(from status.NodeAnswer) {
 	}
 	a.Versions = append(a.Versions, version)
 	a.Lists = append(a.Lists, status.Row{"node": from.Node, "list": "clients", "items": string(fields["clients"])})
+}
+
+// AddBackends appends one node's status.BucketBackends. Version 0.19.0 answers with its summary instead, in which two
+// shortened lists overlap.
+func (a *Responses) AddBackends(from status.NodeAnswer) {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(from.Data, &fields) != nil {
+		return // Add reports a node that does not respond
+	}
+	seen := map[[3]string]bool{}
+	for _, name := range []string{"backends", "holders"} {
+		t, _ := status.Result{Rows: fields[name]}.Table() // a missing table has no rows
+		for _, r := range status.Rows(t) {
+			key := [3]string{r["bucket"], r["client"], r["spid"]}
+			if name == "backends" || !seen[key] {
+				seen[key] = true
+				r["node"] = from.Node
+				a.Backends = append(a.Backends, r)
+			}
+		}
+	}
 }

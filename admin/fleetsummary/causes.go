@@ -75,10 +75,9 @@ func (s *summary) addHolders(all []status.Row, answers map[string][]status.Row) 
 	}
 	for _, id := range unexplained {
 		var rows []status.Row
-		seen := map[[3]string]bool{} // the rows from Summary.Backends and Summary.Holders overlap
 		for _, r := range all {
-			if key := [3]string{r["node"], r["client"], r["spid"]}; r["state"] == "in use" && r["bucket"] == id && !seen[key] {
-				seen[key], rows = true, append(rows, r)
+			if r["state"] == "in use" && r["bucket"] == id {
+				rows = append(rows, r)
 			}
 		}
 		if len(rows) == 0 {
@@ -181,6 +180,7 @@ func chooseHolder(rows, answer []status.Row) Holder {
 	all := rankSuspects(rows)
 	h := all[0].Holder
 	h.LikelyBlocker = all[0].mayBlock
+	h.Suspect = !h.LikelyBlocker && slices.ContainsFunc(all, func(s suspect) bool { return s.HeldMS > h.HeldMS })
 	for i, s := range all {
 		if !s.mayBlock {
 			break

@@ -53,7 +53,8 @@ func TestLikelyBlocker(t *testing.T) {
 				if len(s.Holders) > 0 {
 					t.Errorf("%s: a harmless client is named without a queue: %+v", name, s.Holders)
 				}
-			} else if len(s.Holders) != 1 || s.Holders[0].SPID != tc.spid || s.Holders[0].LikelyBlocker != tc.blocks {
+			} else if len(s.Holders) != 1 || s.Holders[0].SPID != tc.spid || s.Holders[0].LikelyBlocker != tc.blocks ||
+				s.Holders[0].Suspect != (!tc.blocks && tc.spid != 1) {
 				t.Errorf("%s, %s waiting: %+v", name, waiting, s.Holders)
 			}
 		}

@@ -33,7 +33,9 @@ func (s *summary) addErrors(rows []status.Row) {
 		}
 		if _, known := at[key]; !known {
 			at[key] = len(s.Errors)
-			s.Errors = append(s.Errors, Errors{Cause: r["cause"], Bucket: r["bucket"], User: r["user"], Database: r["database"], App: r["app"], Address: r["address"], Message: r["message"]})
+			s.Errors = append(s.Errors, Errors{
+				Cause: r["cause"], Bucket: r["bucket"], User: r["user"], Database: r["database"], App: r["app"], Host: r["host"], Address: r["address"], Message: r["message"],
+			})
 		}
 		counted[onNode] = true
 		s.Errors[at[key]].Count += n

@@ -7,7 +7,7 @@ import (
 )
 
 // addIdleHolderAdvice adds advice for each bucket in which idle holders (clients that keep a connection
-// without using it) have half of the limit across the fleet, or cause one node's queue. That advice replaces
+// without using it) crowd the pool across the fleet, or cause one node's queue. That advice replaces
 // the diagnosis "overloaded", which nodes without idle holders report for the same state.
 // rows are those of SHOW POOLING.
 func (s *summary) addIdleHolderAdvice(rows []status.Row) {
@@ -38,11 +38,7 @@ func (s *summary) addIdleHolderAdvice(rows []status.Row) {
 
 // addLockoutProblem adds a problem if idle holders leave no connection for other clients, even if none is waiting now.
 func (s *summary) addLockoutProblem(b Bucket, rows []status.Row) {
-	var withheld int64
-	for _, r := range rows {
-		withheld += r.Int("withheld")
-	}
-	if withheld < max(b.Limit, 2) { // one idle holder is normal if max_connections is 1
+	if !isLockedOut(b, rows) {
 		return
 	}
 	for _, r := range rows {
@@ -55,18 +51,28 @@ func (s *summary) addLockoutProblem(b Bucket, rows []status.Row) {
 	}
 }
 
+func isLockedOut(b Bucket, rows []status.Row) bool {
+	var withheld int64
+	for _, r := range rows {
+		withheld += r.Int("withheld")
+	}
+	return withheld >= max(b.Limit, 2) // one idle holder is normal if max_connections is 1
+}
+
 // idleHolderAdvice returns the advice for one bucket. It names the node with the most idle holders.
 func idleHolderAdvice(b Bucket, rows []status.Row) (a Advice, found bool) {
 	var all status.IdleHolders
 	byNode := map[string]int64{}
 	a.Bucket = b.ID
+	clientsWait := b.hasQueue() || isLockedOut(b, rows)
 	for _, r := range rows {
+		clientsWait = clientsWait || status.Diagnosis(r["diagnosis"]).IsOverload()
 		byNode[r["node"]] += all.AddRow(r)
 		if byNode[r["node"]] > byNode[a.Node] {
 			a.Node = r["node"]
 		}
 	}
-	if all.HaveHalfOf(b.Limit) {
+	if all.Crowd(b.Limit, clientsWait) {
 		a.Text, a.Remedy = all.Describe(b.Limit)
 		return a, true
 	}

@@ -24,7 +24,11 @@ func TestIdleHoldersOfAllNodes(t *testing.T) {
 			[]row{holders("n1", writes, "7", "EXEC a"), holders("n2", writes, "8", "EXEC b"), holders("n2", "pinned: cursor", "10", "OPEN c"), overload, queue},
 			"b on n2: idle holders: idle clients keep 25 of 50 connections. The most common reason, for 15 of them: " + writes + ". Example: EXEC b. See FLEET SHOW PINS.",
 		},
-		"less than half": {[]row{holders("n1", writes, "24", "")}, ""},
+		"a healthy pool": {[]row{holders("n1", writes, "39", "")}, ""},
+		"nearly full": {
+			[]row{holders("n1", writes, "40", "")},
+			"b on n1: idle holders: idle clients keep 40 of 50 connections. The most common reason, for 40 of them: " + writes + ". See FLEET SHOW PINS.",
+		},
 		"an overload":    {[]row{holders("n1", writes, "2", ""), overload}, "b on n3: overloaded: queued requests are timing out. Reduce that load."},
 		"a node's queue": {[]row{holders("n2", writes, "4", ""), queue, overload}, "b on n2: idle holders: 4 of 5. Commit."},
 	} {
@@ -49,6 +53,7 @@ func TestLockoutIsAProblem(t *testing.T) {
 	}{
 		"all, on two nodes":       {[]row{pooling("n1", "4", "4"), pooling("n2", "6", "6")}, true},
 		"all but a reserved one":  {[]row{pooling("n1", "9", "9"), pooling("n1", "0", "1")}, true},
+		"all but three reserved":  {[]row{pooling("n1", "7", "7"), pooling("n1", "0", "1"), pooling("n2", "0", "1"), pooling("n3", "0", "1")}, true},
 		"all but one":             {[]row{pooling("n1", "9", "9")}, false},
 		"all, but one gives way":  {[]row{pooling("n1", "10", "9")}, false},
 		"all, on an earlier node": {[]row{pooling("n1", "10", "")}, false},
@@ -62,7 +67,7 @@ func TestLockoutIsAProblem(t *testing.T) {
 
 func TestSlowInspectionOnOneNodeChangesTheRemedy(t *testing.T) {
 	for _, prefix := range []string{"", status.ReadersAreReleased} {
-		a := Responses{Buckets: []row{{"node": "n1", "bucket": "b", "status": "ok", "limit": "8"}}}
+		a := Responses{Buckets: []row{{"node": "n1", "bucket": "b", "status": "ok", "limit": "7"}}}
 		for _, r := range [][2]string{{"n1", prefix + remedy.For(remedy.IdleInTransaction)}, {"n2", status.AwaitsSlowInspection}} {
 			a.Pooling = append(a.Pooling, row{"node": r[0], "bucket": "b", "why": "idle in a transaction", "idle_holders": "3", "what_helps": r[1]})
 		}

@@ -90,8 +90,8 @@ type Waiters struct {
 }
 
 // Holder is a head blocker that the server has confirmed, or without the server's answer the likely blocker of a
-// bucket that is slow or has a queue. If a bucket with a queue has neither, it is the client that has held a
-// connection longest.
+// bucket that is slow or has a queue. If a bucket with a queue has neither, it is a Suspect, or else the client
+// that has held a connection longest.
 type Holder struct {
 	Bucket        string `json:"bucket"`
 	Node          string `json:"node"`
@@ -109,6 +109,9 @@ type Holder struct {
 	Host          string `json:"host,omitempty"` // the host name in the client's login
 	LikelyBlocker bool   `json:"likely_blocker"`
 	InactiveMS    int64  `json:"inactive_ms"` // how long a likely blocker has been idle, or has not read its result
+
+	// Suspect means that the client is no likely blocker, but may hold locks. It is named instead of an older holder.
+	Suspect bool `json:"suspect,omitempty"`
 
 	MayHaveWritten  bool     `json:"may_have_written,omitempty"` // the client's open transaction may have written
 	Candidates      int      `json:"candidates,omitempty"`       // the number of possible blockers, including this one
@@ -159,6 +162,7 @@ type Errors struct {
 	User     string `json:"user"`
 	Database string `json:"database"`
 	App      string `json:"app"`
+	Host     string `json:"host,omitempty"`
 	Address  string `json:"address"`
 	Message  string `json:"message"`
 }

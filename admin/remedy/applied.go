@@ -14,6 +14,8 @@ type Applied struct {
 	IdleTimeout        bool // idle_transaction_timeout
 	ReleasesReaders    bool // pins.raise does not list transaction
 	FairnessLimit      bool // fairness.max_connections
+	// Unchangeable stands for ignores_errors. Such a program is taken to be one that cannot be changed, and never reconnects.
+	Unchangeable bool
 
 	bucketLogin, keytab, entraID, noIdentityHold bool
 	silenced                                     []string
@@ -27,6 +29,7 @@ func AppliedTo(c *configs.Config, b configs.EffectiveBucket) Applied {
 		Inspection:         b.InspectTransactions,
 		IdleTimeout:        b.Timeouts.IdleTransaction > 0,
 		FairnessLimit:      c.Fairness.MaxConnections > 0,
+		Unchangeable:       b.IgnoresErrors,
 		bucketLogin:        b.HasLogin(),
 		keytab:             c.Kerberos.KeytabFile != "",
 		entraID:            c.Auth.PoolEntraID,
@@ -40,6 +43,7 @@ func AppliedTo(c *configs.Config, b configs.EffectiveBucket) Applied {
 			continue
 		}
 		a.IdleTimeout = a.IdleTimeout || isPositive(r.IdleTransactionTimeout)
+		a.Unchangeable = a.Unchangeable || r.IgnoresErrors != nil && *r.IgnoresErrors
 		if r.Pins != nil {
 			a.silenced = append(a.silenced, r.Pins.Silence...)
 			raised = raised || slices.Contains(r.Pins.Raise, TransactionPin)
@@ -57,7 +61,7 @@ func isPositive(d *time.Duration) bool { return d != nil && *d > 0 }
 // remaining returns the part of a remedy that is still to be done, or "".
 func (a Applied) remaining(text string) string {
 	switch {
-	case text == setBucketUser && a.bucketLogin, text == setIdleTimeout && a.IdleTimeout:
+	case text == setBucketUser && a.bucketLogin, text == setIdleTimeout && (a.IdleTimeout || a.Unchangeable):
 		return ""
 	case text == silenceCode && slices.Contains(a.silenced, "unseen_code"), text == silenceSPID && slices.Contains(a.silenced, "spid"):
 		return "Reconnect the client, if you have silenced this pin for it since its login."

@@ -7,6 +7,7 @@ package remedy
 
 import (
 	"iter"
+	"slices"
 	"strings"
 
 	"sluice.internal/sluice.git/analysis/readiness"
@@ -29,6 +30,9 @@ const TransactionPin = "transaction"
 // can tell whether they have.
 const Inspect = "To release those that have neither written nor locked, set pool.inspect_transactions: true once sluice verify passes."
 
+// AllowFor replaces the remedies that an unchangeable program cannot follow.
+const AllowFor = "Allow for these connections in max_connections; sluice report recommends a limit."
+
 // None is the text for a reason without a remedy.
 const None = "Sluice has no remedy to suggest. See docs/reference/pins.md."
 
@@ -45,8 +49,8 @@ const (
 	lowerIdentityHold = "Lower pool.identity_hold."
 )
 
-// remedies lists the alternatives for each reason. Each begins with a verb.
-var remedies = map[string][]string{
+// programChanges lists, for each reason, the alternatives that change the application's code. Each begins with a verb.
+var programChanges = map[string][]string{
 	"temp_table":               {"Drop the temporary table after use.", "Create it inside the stored procedure that uses it."},
 	"global_temp":              {"Drop the global temporary table after use.", "Use a permanent table."},
 	"cursor":                   {"Declare the cursor LOCAL.", "Deallocate it after use.", "Run the query without a driver cursor, as a forward-only, read-only result set."},
@@ -62,16 +66,24 @@ var remedies = map[string][]string{
 	"set_option":               {"Set the option back after use.", "Set it to a constant."},
 	"open_key":                 {"Close the key after use."},
 	"prepared_statement":       {"Prepare statements through the driver, not with sp_prepare inside a batch."},
+	"too_long":                 {"Send long SQL text as a batch, not as a string in EXEC."},
+	"single_user":              {"Run ALTER DATABASE ... SET MULTI_USER when the work is done."},
+	"rand_seed":                {"Call RAND() without a seed.", "Seed it with CHECKSUM(NEWID())."},
+	"spid":                     {"Use SESSION_CONTEXT instead of storing @@SPID."},
+
+	readiness.ReasonEarlierValue: {"Read @@ERROR and @@ROWCOUNT in the batch that sets them, to avoid error 50035."},
+	IdleInTransaction:            {"Commit sooner."},
+}
+
+// otherRemedies lists the remaining alternatives, which follow those of programChanges.
+var otherRemedies = map[string][]string{
 	"unseen_code": {
 		setBucketUser,
 		"List an encrypted or CLR module in pool.stateless_procedures, if it leaves no session state.",
 		silenceCode,
 	},
-	"too_long":     {"Send long SQL text as a batch, not as a string in EXEC."},
-	"single_user":  {"Run ALTER DATABASE ... SET MULTI_USER when the work is done."},
 	"session_list": {"Give the application a route with pooling: session, if it counts or lists its users.", "Set pins.silence: [session_list], if it only monitors the server's connections."},
-	"rand_seed":    {"Call RAND() without a seed.", "Seed it with CHECKSUM(NEWID())."},
-	"spid":         {"Use SESSION_CONTEXT instead of storing @@SPID.", silenceSPID},
+	"spid":         {silenceSPID},
 
 	"integrated_security":      {setKeytab, useSQLLogin},
 	"federated_authentication": {poolEntraID, useSQLLogin},
@@ -84,12 +96,11 @@ var remedies = map[string][]string{
 	readiness.ReasonUnread:       {setBucketUser},
 	readiness.ReasonHostName:     {"Only if clients get error 50038, set pool.match_host_name: true. Different hosts then share no connections, which can cost a server login per call."},
 	readiness.ReasonSPIDReturned: {"Only if clients get error 50047, set pins.raise: [spid].", "Give the application a route with pooling: session, if it needs the server's own @@SPID."},
-	readiness.ReasonEarlierValue: {"Read @@ERROR and @@ROWCOUNT in the batch that sets them, to avoid error 50035."},
 
 	SessionPooling:    {"Set pooling: observe, reconnect the clients, and follow the steps of sluice report."},
 	Observed:          {"Follow the steps of sluice report to enable transaction pooling."},
 	EarlierLogin:      {"Reconnect the client, unless its route has another pooling mode."},
-	IdleInTransaction: {"Commit sooner.", setIdleTimeout},
+	IdleInTransaction: {setIdleTimeout},
 	IdentityHold:      {lowerIdentityHold},
 }
 
@@ -102,10 +113,16 @@ func (a Applied) For(reason string) string {
 		reason = IdleInTransaction
 	}
 	var alternatives []string
-	for _, text := range remedies[reason] {
+	if !a.Unchangeable {
+		alternatives = slices.Clone(programChanges[reason])
+	}
+	for _, text := range otherRemedies[reason] {
 		if text = a.remaining(text); text != "" {
 			alternatives = append(alternatives, text)
 		}
+	}
+	if len(alternatives) == 0 && len(programChanges[reason]) > 0 && reason != readiness.ReasonEarlierValue {
+		return AllowFor
 	}
 	if len(alternatives) == 0 {
 		return None
@@ -120,10 +137,12 @@ func (a Applied) For(reason string) string {
 // All yields each remedy with its reason.
 func All() iter.Seq2[string, string] {
 	return func(yield func(reason, remedy string) bool) {
-		for reason, alternatives := range remedies {
-			for _, text := range alternatives {
-				if !yield(reason, text) {
-					return
+		for _, table := range []map[string][]string{programChanges, otherRemedies} {
+			for reason, alternatives := range table {
+				for _, text := range alternatives {
+					if !yield(reason, text) {
+						return
+					}
 				}
 			}
 		}

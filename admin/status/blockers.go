@@ -1,8 +1,6 @@
 package status
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -54,43 +52,4 @@ func WriteEvidence(r Row) int {
 // MayBeBlocked reports whether a row of SHOW BACKENDS has a request that may be waiting for a lock.
 func MayBeBlocked(r Row) bool {
 	return r["phase"] == "busy" && r.Int("unread_ms") == 0 && (r["held_ms"] == "" || r.Int("held_ms") >= ms(blockingTime))
-}
-
-// blockingCandidates returns the rows of SHOW BACKENDS from which a fleet's summary picks likely
-// blockers. They belong to the buckets with the longest queues in the fleet, or with inactive clients.
-// buckets is the table of SHOW BUCKETS.
-func blockingCandidates(backends, buckets Table) Table {
-	const maxBuckets, maxRows = 6, 10 // maxRows applies to a bucket's inactive clients, and to its others
-	waiting := map[string]int64{}
-	for _, r := range Rows(buckets) {
-		waiting[r["bucket"]] = max(r.Int("waiting"), r.Int("fleet_waiting"))
-	}
-	rows := Rows(backends)
-	inactive, others, relevant := map[string][]int{}, map[string][]int{}, []string{}
-	for i, r := range rows {
-		id, isInactive := r["bucket"], InactiveMS(r) > 0
-		if isInactive {
-			inactive[id] = append(inactive[id], i)
-		} else if MayBeBlocked(r) || waiting[id] > 0 {
-			others[id] = append(others[id], i)
-		}
-		if (isInactive || waiting[id] > 0) && !slices.Contains(relevant, id) {
-			relevant = append(relevant, id)
-		}
-	}
-	slices.SortStableFunc(relevant, func(x, y string) int {
-		return cmp.Or(cmp.Compare(waiting[y], waiting[x]), cmp.Compare(len(others[y]), len(others[x])))
-	})
-	t := Table{Columns: backends.Columns}
-	for _, id := range relevant[:min(len(relevant), maxBuckets)] {
-		slices.SortStableFunc(inactive[id], func(x, y int) int {
-			return cmp.Or(cmp.Compare(WriteEvidence(rows[y]), WriteEvidence(rows[x])), cmp.Compare(InactiveMS(rows[y]), InactiveMS(rows[x])))
-		})
-		for _, list := range [][]int{inactive[id], others[id]} {
-			for _, i := range list[:min(len(list), maxRows)] {
-				t.Rows = append(t.Rows, backends.Rows[i])
-			}
-		}
-	}
-	return t
 }

@@ -82,22 +82,15 @@ func TestDiagnosis(t *testing.T) {
 }
 
 // The page's lists are short, but must not lose what explains a delay.
-func TestOverviewKeepsBlockersAndDiagnoses(t *testing.T) {
-	backends, buckets, pooling := NewTable("bucket", "phase", "in_transaction:b", "held_ms:i", "idle_ms:i"), NewTable("bucket", "fleet_waiting:i"), NewTable("backends:i", "diagnosis")
+func TestOverviewKeepsDiagnoses(t *testing.T) {
+	pooling := NewTable("backends:i", "diagnosis")
 	pooling.Add(0, string(slowResponses))
-	for i := range 120 {
-		buckets.Add(Text(i), i)
+	for range 120 {
 		pooling.Add(30, "")
-		for range 30 {
-			backends.Add(Text(i), "busy", false, 60_000, nil)
-		}
 	}
-	backends.Add("119", "idle", true, 2000, 2000)
-	if got := Rows(blockingCandidates(backends, buckets)); len(got) > 120 || InactiveMS(got[0]) != 2000 || !MayBeBlocked(got[1]) {
-		t.Errorf("%d rows: %v", len(got), got[:2])
-	}
-	if got := Rows(shortenPooling(pooling)); len(got) != 2*overviewRows+1 || got[len(got)-1]["diagnosis"] != string(slowResponses) {
-		t.Errorf("%v", got)
+	short := shortenPooling(pooling)
+	if got := Rows(short); len(got) != 2*overviewRows+1 || got[len(got)-1]["diagnosis"] != string(slowResponses) || short.LeftOut != 121-len(got) {
+		t.Errorf("%v, and %d more", got, short.LeftOut)
 	}
 }
 

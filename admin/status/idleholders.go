@@ -90,8 +90,17 @@ func (h *IdleHolders) add(why, help string, n int64, statement string) {
 	if h.byReason[why] == nil {
 		h.byReason[why] = &holderGroup{help: help}
 	}
+	h.byReason[why].help = sharedRemedy(h.byReason[why].help, help)
 	h.byReason[why].add(n, statement)
 	h.total += n
+}
+
+// sharedRemedy chooses between the remedies of two clients with the same reason. It prefers one that suits both.
+func sharedRemedy(first, second string) string {
+	if strings.Contains(second, remedy.AllowFor) && !strings.Contains(first, remedy.AllowFor) {
+		return second
+	}
+	return first
 }
 
 // AddRow adds a row of SHOW POOLING, and returns its number of idle holders.
@@ -103,11 +112,19 @@ func (h *IdleHolders) AddRow(r Row) int64 {
 	return n
 }
 
-// HaveHalfOf reports whether the idle holders have at least half of limit connections. It is false for a single idle
-// holder, which is normal in a tiny pool.
-func (h *IdleHolders) HaveHalfOf(limit int64) bool {
-	return h.total > 1 && limit > 0 && 2*h.total >= limit
+// Crowd reports whether the idle holders have so many of limit connections that an operator should know: half if
+// clients wait, and otherwise the share at which SluiceIdleHolders alerts. It is false for a single idle holder, which is
+// normal in a tiny pool.
+func (h *IdleHolders) Crowd(limit int64, clientsWait bool) bool {
+	percent := int64(80)
+	if clientsWait {
+		percent = 50
+	}
+	return h.total > 1 && limit > 0 && 100*h.total >= percent*limit
 }
+
+// NoticeableWait is the wait at which a queue is more than the time to open or reset a connection.
+const NoticeableWait = noisyWait
 
 // Describe returns the finding and the remedy for a pool of the given size. There must be an idle holder.
 func (h *IdleHolders) Describe(pool int64) (text, help string) {
@@ -123,11 +140,11 @@ func (h *IdleHolders) Describe(pool int64) (text, help string) {
 	return text, g.help
 }
 
-// explainIdleHolders reports idle holders that have half of the bucket's limit, or that explain the node's queue.
+// explainIdleHolders reports idle holders that crowd the bucket, or that explain the node's queue.
 func (l *load) explainIdleHolders(c circumstances) (why finding, help string) {
 	pool := c.limit
 	switch {
-	case l.idleHolders.HaveHalfOf(c.limit):
+	case l.idleHolders.Crowd(c.limit, c.overloaded || c.oldestWait >= noisyWait):
 	case c.oldestWait >= noisyWait && 2*l.idleHolders.total > int64(l.inUse):
 		pool = int64(l.inUse)
 	default:
@@ -146,15 +163,15 @@ const ReadersAreReleased = "Sluice releases those without a write or lock. For t
 // SplitTransactionRemedy takes apart a text that transactionRemedy has built. It has to parse the text, because other
 // nodes send only that, in the column what_helps of SHOW POOLING.
 //
-// usual is the advice for every idle transaction, which begins with "Commit sooner." specific is what follows it, if
-// anything: the advice for one cause, such as "To release those that have only read, ...". Any text before the usual
+// usual is the advice for every idle transaction, which begins with "Commit sooner." or is remedy.AllowFor.
+// specific is what follows it, if anything: the advice for one cause, such as "To release those that have only read, ...". Any text before the usual
 // advice, such as ReadersAreReleased, is dropped. Both results are empty if help does not contain the usual advice.
 func SplitTransactionRemedy(help string) (usual, specific string) {
 	// The usual advice also suggests idle_transaction_timeout, unless the bucket already has one. The short form is a
 	// prefix of the long form, so the long form must be tried first.
 	longForm := remedy.For(remedy.IdleInTransaction)
 	shortForm := remedy.Applied{IdleTimeout: true}.For(remedy.IdleInTransaction)
-	for _, form := range []string{longForm, shortForm} {
+	for _, form := range []string{longForm, shortForm, remedy.AllowFor} {
 		if _, rest, found := strings.Cut(help, form); found {
 			return form, strings.TrimSpace(rest)
 		}
@@ -170,7 +187,7 @@ func transactionRemedy(o readonly.Obstacle, inspection inspect.Status, applied r
 		return help + " To release those that have only read, reconnect the clients, which keep the pin settings of their login."
 	case o == readonly.Disabled:
 		return help + " To release those that have only read, remove transaction from pins.raise."
-	case o == readonly.UnrestorableValue:
+	case o == readonly.UnrestorableValue && !applied.Unchangeable:
 		return help + " The application reads @@ERROR or @@ROWCOUNT of an earlier batch where Sluice cannot supply it, as in a procedure. Read the value in the batch that sets it."
 	case inspection.Limiting > 0 && (o.Inspectable() || o.Temporary()):
 		return AwaitsSlowInspection

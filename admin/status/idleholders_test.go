@@ -18,12 +18,13 @@ func TestIdleHoldersAreNoOverload(t *testing.T) {
 		in             circumstances
 		want           string
 	}{
-		"half, without a queue": {25, 25, circumstances{limit: 50}, "idle holders: idle clients keep 25 of 50"},
-		"less than half":        {24, 24, circumstances{limit: 50}, ""},
-		"one client":            {1, 1, circumstances{limit: 2}, ""},
-		"all":                   {50, 50, queue, "idle holders: idle clients keep 50 of 50"},
-		"most of a node's":      {4, 5, queue, "idle holders: idle clients keep 4 of 5"},
-		"a few":                 {4, 50, queue, "overloaded"},
+		"80%, without a queue": {40, 40, circumstances{limit: 50}, "idle holders: idle clients keep 40 of 50"},
+		"a healthy pool":       {39, 39, circumstances{limit: 50}, ""},
+		"half, with a queue":   {25, 50, queue, "idle holders: idle clients keep 25 of 50"},
+		"one client":           {1, 1, circumstances{limit: 2}, ""},
+		"all":                  {50, 50, queue, "idle holders: idle clients keep 50 of 50"},
+		"most of a node's":     {4, 5, queue, "idle holders: idle clients keep 4 of 5"},
+		"a few":                {4, 50, queue, "overloaded"},
 	} {
 		l := load{inUse: tc.inUse}
 		l.idleHolders.add("pinned: cursor", "Close it.", int64(tc.holders), "")
@@ -124,5 +125,15 @@ func TestAdviceOmitsKeysThatAreSet(t *testing.T) {
 	got := l.diagnose(circumstances{hasQueue: true, oldestWait: time.Second, applied: applied})
 	if len(got) != 2 || got[0].help != "KILL them (SHOW CLIENTS)." || !strings.HasPrefix(got[1].help, "Reconnect these clients") {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestAdviceSuitsAnUnchangeableProgramAmongOthers(t *testing.T) {
+	var h IdleHolders
+	for _, unchangeable := range []bool{false, true, false} {
+		h.add("why", transactionRemedy(readonly.Writes, inspect.Status{Mode: inspect.Off}, remedy.Applied{Unchangeable: unchangeable}), 1, "")
+	}
+	if _, help := h.Describe(3); help != remedy.Inspect+" Otherwise, a"+remedy.AllowFor[1:] {
+		t.Error(help)
 	}
 }

@@ -34,7 +34,6 @@ type Overview struct {
 	History  History        `json:"history"`
 	pauses   Table
 	errors   Table
-	holders  Table // the rows of SHOW BACKENDS from which sluice status picks likely blockers
 	builtAt  time.Time
 }
 
@@ -76,10 +75,9 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 		o.Buckets = append(o.Buckets, b.Health())
 	}
 	o.Waiters = showQueue(ctx, n, Query{})
-	o.Waiters.keepHighest(overviewRows, "waited_ms")
+	o.Waiters.LeftOut += o.Waiters.keepHighest(overviewRows, "waited_ms")
 	o.Backends = showBackends(ctx, n, Query{})
 	o.Backends.Rows = slices.DeleteFunc(o.Backends.Rows, func(r []any) bool { return r[o.Backends.column("state")] != "in use" })
-	o.holders = blockingCandidates(o.Backends, o.List)
 	o.Backends.keepHighest(overviewRows, "held_ms")
 	o.LeftOut = o.List.keepHighest(overviewBuckets, "waiting", "in_use")
 	o.Pins, o.Nodes = showPins(ctx, n, Query{Rows: overviewRows}), NewTable("none")
@@ -108,7 +106,7 @@ func shortenPooling(t Table) Table {
 		}
 	}
 	t.Rows = others
-	t.keepHighest(2*overviewRows, "backends")
+	t.LeftOut += t.keepHighest(2*overviewRows, "backends") + max(len(diagnoses)-overviewRows, 0)
 	t.Rows = append(t.Rows, diagnoses[:min(len(diagnoses), overviewRows)]...)
 	return t
 }

@@ -60,6 +60,8 @@ func explainBackendUse(d session.Doing, mode configs.PoolingMode, inspection ins
 	switch {
 	case !d.Idle && d.ClientWait > 0 && d.Unbuffered:
 		return unreadResult.newFinding(", and the memory for unread results is full"), UnbufferedAdvice
+	case !d.Idle && d.ClientWait > 0 && applied.Unchangeable:
+		return unreadResult.newFinding(""), remedy.AllowFor
 	case !d.Idle && d.ClientWait > 0:
 		return unreadResult.newFinding(""), "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
 	case d.NotPooled != "":
@@ -77,7 +79,7 @@ func explainBackendUse(d session.Doing, mode configs.PoolingMode, inspection ins
 	case d.Idle:
 		return finding{text: "held in case the next request reads an identity value or row count"}, applied.For(remedy.IdentityHold)
 	}
-	return finding{text: "running a request"}, "SHOW STATEMENTS"
+	return finding{text: reasonRunning}, "SHOW STATEMENTS"
 }
 
 // appliedAdvice returns the advice that a bucket's configuration already follows.
@@ -126,13 +128,16 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		if !d.Has {
 			return
 		}
-		why, help := explainBackendUse(d, modes[d.Bucket], inspections[d.Bucket], applied[d.Bucket])
+		advice := applied[d.Bucket]
+		advice.Unchangeable = d.IgnoresErrors
+		why, help := explainBackendUse(d, modes[d.Bucket], inspections[d.Bucket], advice)
 		g := all[key{d.Bucket, why}]
 		if g == nil {
 			g = &group{help: help}
 			all[key{d.Bucket, why}] = g
 		}
 		g.backends++
+		g.help = sharedRemedy(g.help, help)
 		if d.IdleHold != "" {
 			g.idleHolders.add(1, holdingStatement(&d))
 			loads[d.Bucket].idleHolders.add(why.text, help, 1, holdingStatement(&d))

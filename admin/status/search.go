@@ -1,10 +1,14 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 
 	"sluice.internal/sluice.git/actors/session"
 )
@@ -14,12 +18,14 @@ import (
 type Search struct {
 	Text  string `json:"text"`
 	Field string `json:"field,omitempty"` // one of searchFields, or "" for all but bucket
+	Rows  int    `json:"rows,omitempty"`  // results per node; 0 means searchRows
 }
 
 var searchFields = []string{"database", "user", "app", "host", "address", "spid", "client", "bucket"}
 
 const (
-	searchRows    = 50 // maximum number of results per node
+	searchRows    = 50 // the usual number of results per node
+	maxSearchRows = 1000
 	maxSearchText = 4096
 )
 
@@ -34,6 +40,8 @@ func (s Search) Check() error {
 	switch {
 	case s.Text == "" || len(s.Text) > maxSearchText:
 		return fmt.Errorf("search must have 1 to %d bytes", maxSearchText)
+	case s.Rows < 0 || s.Rows > maxSearchRows:
+		return fmt.Errorf("n must be a number from 1 to %d", maxSearchRows)
 	case s.Field != "" && !slices.Contains(searchFields, s.Field):
 		return fmt.Errorf("field must be one of %s", strings.Join(searchFields, ", "))
 	case s.Field == "spid" || s.Field == "client":
@@ -47,6 +55,22 @@ func (s Search) covers(field string) bool {
 	return s.Field == field || s.Field == "" && field != "bucket"
 }
 
+// typographic replaces the punctuation that phones and word processors substitute for what was typed.
+var typographic = strings.NewReplacer("‘", "'", "’", "'", "ʼ", "'", "´", "'", "“", `"`, "”", `"`, "–", "-", "—", "-")
+
+// searchForm returns s without case, accents and typographic punctuation.
+func searchForm(s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return strings.ToLower(s)
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Mn, r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, norm.NFKD.String(typographic.Replace(s)))
+}
+
 // matchers returns two predicates. The first matches a field that equals the search text, and the
 // second a field that contains it. Numbers, bucket ids and complete addresses match only in full.
 func (s Search) matchers() (whole, part func(session.Info) bool) {
@@ -56,9 +80,9 @@ func (s Search) matchers() (whole, part func(session.Info) bool) {
 			filters = append(filters, Filter{term})
 		}
 	}
-	text := strings.ToLower(s.Text)
+	text := searchForm(s.Text)
 	in := func(field, value string) bool {
-		return s.covers(field) && (strings.Contains(strings.ToLower(value), text) || strings.Contains(strings.ToLower(Printable(value)), text))
+		return s.covers(field) && text != "" && (strings.Contains(searchForm(value), text) || strings.Contains(searchForm(Printable(value)), text))
 	}
 	_, _, isAddress := parseAddress(text)
 	partOfAddress := !isAddress && (s.Field == "address" || strings.ContainsAny(text, ".:"))
@@ -71,15 +95,15 @@ func (s Search) matchers() (whole, part func(session.Info) bool) {
 	return whole, part
 }
 
-// Search returns up to searchRows matching clients, with exact matches first. So a search for 57 lists
+// Search returns the first matching clients, with exact matches first. So a search for 57 lists
 // the client with SPID 57, even if many host names contain "57".
 func (n *Node) Search(ctx context.Context, s Search) SearchResult {
 	whole, part := s.matchers()
-	q := Query{Rows: searchRows}
+	q := Query{Rows: cmp.Or(s.Rows, searchRows)}
 	first, moreWhole := n.find(q, session.ByWait, whole)
 	rest, moreParts := n.find(q, session.ByWait, func(c session.Info) bool { return part(c) && !whole(c) })
 	all := slices.Concat(first, rest)
-	shown := all[:min(len(all), searchRows)]
+	shown := all[:min(len(all), q.Rows)]
 	n.explainWaits(ctx, shown)
 	return SearchResult{clientsTable(shown), moreWhole + moreParts + len(all) - len(shown)}
 }

@@ -14,9 +14,9 @@ func TestSearchMatches(t *testing.T) {
 		App: "Microsoft SQL Server Management Studio - Query", Client: "10.0.0.11:50123",
 	}
 	for s, want := range map[Search]string{
-		{"management studio", ""}: "part", {"4711", ""}: "part", {"üll", "user"}: "part", {`c\n`, "host"}: "part", {"10.0.", ""}: "part", {"501", "address"}: "part",
-		{"tenant_4711", ""}: "whole", {"57", ""}: "whole", {"100123", "client"}: "whole", {"10.0.0.0/24", ""}: "whole", {"SQL-10", "bucket"}: "whole",
-		{"studio", "user"}: "", {"5", "spid"}: "", {"123", ""}: "", {"10.0.0.1", ""}: "", {"sql-1", "bucket"}: "", {"sql-10", ""}: "", {"%", ""}: "", {"t.*", ""}: "",
+		{"management studio", "", 0}: "part", {"4711", "", 0}: "part", {"üll", "user", 0}: "part", {`c\n`, "host", 0}: "part", {"10.0.", "", 0}: "part", {"501", "address", 0}: "part",
+		{"tenant_4711", "", 0}: "whole", {"57", "", 0}: "whole", {"100123", "client", 0}: "whole", {"10.0.0.0/24", "", 0}: "whole", {"SQL-10", "bucket", 0}: "whole",
+		{"studio", "user", 0}: "", {"5", "spid", 0}: "", {"123", "", 0}: "", {"10.0.0.1", "", 0}: "", {"sql-1", "bucket", 0}: "", {"sql-10", "", 0}: "", {"%", "", 0}: "", {"t.*", "", 0}: "",
 	} {
 		got := ""
 		if whole, part := s.matchers(); whole(c) {
@@ -28,9 +28,21 @@ func TestSearchMatches(t *testing.T) {
 			t.Errorf("%+v matches %q, want %q; error %v", s, got, want, err)
 		}
 	}
-	for _, s := range []Search{{}, {"x", "node"}, {"x", "spid"}, {strings.Repeat("x", maxSearchText+1), ""}} {
+	for _, s := range []Search{{}, {"x", "", maxSearchRows + 1}, {"x", "node", 0}, {"x", "spid", 0}, {strings.Repeat("x", maxSearchText+1), "", 0}} {
 		if s.Check() == nil {
 			t.Errorf("%.20q in %q is accepted", s.Text, s.Field)
+		}
+	}
+}
+
+func TestSearchIgnoresAccentsAndTypography(t *testing.T) {
+	t.Parallel()
+	for names, want := range map[[2]string]bool{
+		{"jose", "JOSÉ-PC"}: true, {"jose\u0301", "JOSÉ-PC"}: true, {"josé", "JOSE\u0301-PC"}: true, {"josé–pc", "JOSE-PC"}: true,
+		{"tom’s", "Tom's"}: true, {"tom's", "Tom’s"}: true, {"ｐｃ", "PC-7"}: true, {"\u0301", "PC-7"}: false, {"josa", "JOSÉ-PC"}: false,
+	} {
+		if _, part := (Search{Text: names[0]}).matchers(); part(session.Info{Host: names[1]}) != want {
+			t.Errorf("%q: want %v", names, want)
 		}
 	}
 }

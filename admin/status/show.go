@@ -81,7 +81,7 @@ func idlePools(i bucket.Info) []bucket.PoolInfo {
 }
 
 func showQueue(ctx context.Context, n *Node, q Query) Table {
-	t := NewTable("bucket", "position:i", "of:i", "client:i", "waited_ms:i", "left_ms:i", "user", "database", "app", "address", "why", "wait_type")
+	t := NewTable("bucket", "position:i", "of:i", "client:i", "waited_ms:i", "left_ms:i", "user", "database", "app", "address", "why", "wait_type", "host")
 	// A governor's snapshot may list only the start of a queue. Note those buckets, and the clients
 	// already listed, so that the remaining waiters can be found below.
 	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{}
@@ -95,7 +95,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 		for at, w := range i.Waiters {
 			c, _ := n.Sessions.Look(w.Session)
 			listed[c.ID] = true
-			t.Add(b.ID, at+1, i.Waiting, uint64(w.Session), ms(w.Waited), ms(w.Left), w.User, c.Database, c.App, c.Client, cmp.Or(w.Why, i.Why), string(cmp.Or(w.Reason, i.Reason)))
+			t.Add(b.ID, at+1, i.Waiting, uint64(w.Session), ms(w.Waited), ms(w.Left), w.User, c.Database, c.App, c.Client, cmp.Or(w.Why, i.Why), string(cmp.Or(w.Reason, i.Reason)), c.Host)
 		}
 		if i.Waiting > len(i.Waiters) {
 			longer[b.ID] = i
@@ -122,69 +122,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 			of = longer[c.Bucket].Waiting
 		}
 		t.Add(c.Bucket, nil, of, uint64(c.ID), ms(c.Wait.Time), nil, c.User, c.Database, c.App, c.Client, cmp.Or(c.Wait.Why, longer[c.Bucket].Why),
-			string(cmp.Or(c.Wait.Reason, longer[c.Bucket].Reason)))
-	}
-	return t
-}
-
-func showBackends(ctx context.Context, n *Node, q Query) Table {
-	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i", "idle_ms:i",
-		"running_ms:i", "may_have_written:b", "host")
-	type lease struct {
-		client actor.ID
-		spid   uint16
-	}
-	// A governor's snapshot may list only some of the connections in use. Note those buckets, and the
-	// connections already listed, so that the rest can be found below.
-	longer, listed := map[string]bool{}, map[lease]bool{}
-	add := func(c session.Info, held any) {
-		listed[lease{c.ID, c.BackendPID}] = true
-		var unread, idle, running, wrote any
-		if c.Phase == "busy" {
-			running = ms(c.For)
-		}
-		if c.InTx && c.Pooling != "" { // session pooling does not analyze requests
-			wrote = c.TxWrote
-		}
-		if c.Wait.For == session.WaitReader {
-			unread = ms(c.Wait.Time)
-		}
-		if c.Wait.For == session.WaitClient || c.Wait.Buffered {
-			idle = ms(c.Wait.Time)
-		}
-		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread, idle, running, wrote, c.Host)
-	}
-	for _, b := range n.bucketsNamed(q.Bucket) {
-		if b.Gauges.Open.Load() == 0 {
-			continue
-		}
-		i := n.inspect(ctx, b)
-		for _, l := range i.Leases {
-			c, _ := n.Sessions.Look(l.Session) // with MARS a client may have several sessions
-			c.ID = cmp.Or(c.ID, l.Session)
-			c.Bucket = b.ID
-			c.BackendPID = cmp.Or(l.SPID, c.BackendPID)
-			add(c, ms(l.Held))
-		}
-		if i.Leased > len(i.Leases) {
-			longer[b.ID] = true
-			t.LeftOut += i.Leased - len(i.Leases)
-		}
-		for _, p := range idlePools(i) {
-			for range p.Idle {
-				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil, nil, nil, nil)
-			}
-		}
-	}
-	if len(longer) == 0 || !q.needsFullScan() {
-		return t
-	}
-	var rest []session.Info
-	rest, t.LeftOut = n.find(q, session.ByAge, func(c session.Info) bool {
-		return c.BackendPID != 0 && longer[c.Bucket] && !listed[lease{c.ID, c.BackendPID}]
-	})
-	for _, c := range rest {
-		add(c, nil)
+			string(cmp.Or(c.Wait.Reason, longer[c.Bucket].Reason)), c.Host)
 	}
 	return t
 }
@@ -201,12 +139,12 @@ func describePins(pins []session.PinInfo) string {
 }
 
 func showPins(_ context.Context, n *Node, q Query) Table {
-	t := NewTable("bucket", "client:i", "reason", "name", "pinned_ms:i", "statement", "spid:i", "phase", "in_transaction:b", "user", "app", "address", "database")
+	t := NewTable("bucket", "client:i", "reason", "name", "pinned_ms:i", "statement", "spid:i", "phase", "in_transaction:b", "user", "app", "address", "database", "host")
 	found, more := n.find(q, session.ByPinned, nil)
 	t.LeftOut = more
 	for _, c := range found {
 		for _, p := range c.Pins {
-			t.Add(c.Bucket, uint64(c.ID), p.Reason, p.Name, ms(p.For), p.Statement, c.BackendPID, c.Phase, c.InTx, c.User, c.App, c.Client, c.Database)
+			t.Add(c.Bucket, uint64(c.ID), p.Reason, p.Name, ms(p.For), p.Statement, c.BackendPID, c.Phase, c.InTx, c.User, c.App, c.Client, c.Database, c.Host)
 		}
 	}
 	return t

@@ -15,10 +15,10 @@ import (
 // stallThreshold is how long a request or a client must make no progress to count as stalled.
 const stallThreshold = 2 * time.Second
 
-// withIdleTimeoutAdvice adds idle_transaction_timeout to help, unless it is set. It warns that the timeout disconnects
-// clients, because an application that never reconnects then fails until it is restarted.
+// withIdleTimeoutAdvice adds idle_transaction_timeout to help, unless it is set or cannot suit the clients. It warns that
+// the timeout disconnects clients, because an application that never reconnects then fails until it is restarted.
 func withIdleTimeoutAdvice(help string, applied remedy.Applied) string {
-	if applied.IdleTimeout {
+	if applied.IdleTimeout || applied.Unchangeable {
 		return help
 	}
 	return help + " Set idle_transaction_timeout only if the applications can reconnect: it disconnects clients that are idle in a transaction, even if they have only read."
@@ -153,10 +153,10 @@ func (s *stall) explain(c circumstances) (why finding, help string) {
 		return stalledPool.newFinding("%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), help + " SHOW PINS shows the statement."
 	case s.dormant > 0 && s.dormant == s.holders && !holderWaits:
 		return stalledPool.newFinding("%d idle clients hold a transaction or pin while requests are queued", s.holders),
-			"SHOW CLIENTS lists the holders. To restore service, raise max_connections"
+			"SHOW HOLDERS lists them. To restore service, raise max_connections"
 	case s.dormant > 0 && s.dormant == s.holders:
 		return stalledPool.newFinding("%d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
-			"SHOW CLIENTS lists the holders. To restore service, raise max_connections. If they need a second connection, run fewer of them at once, or " + moreRoom
+			"SHOW HOLDERS lists them. To restore service, raise max_connections. If they need a second connection, run fewer of them at once, or " + moreRoom
 	}
 	return finding{}, ""
 }

@@ -21,16 +21,23 @@ type Summary struct {
 	Statements Table            `json:"statements"`
 	Health     Table            `json:"health"`
 	Errors     Table            `json:"errors"`
-	Holders    Table            `json:"holders"`
 	Outcomes   Table            `json:"outcomes"`
 	Blockers   Table            `json:"blockers"`
+	// LeftOut counts the rows that the shortened lists omit, by their keys.
+	LeftOut map[string]int `json:"left_out"`
+}
+
+// PageQuery is what the status page asks every node. The zero value asks for a Summary.
+type PageQuery struct {
+	Search  *Search  `json:"search,omitempty"`  // asks for a SearchResult
+	Buckets []string `json:"buckets,omitempty"` // asks for BucketBackends
 }
 
 // NodeAnswer is one line of /debug/fleet.
 type NodeAnswer struct {
 	Node    string          `json:"node"`
 	Process string          `json:"process"`        // a node can have several processes after an upgrade
-	Data    json.RawMessage `json:"data,omitempty"` // a Summary, or a SearchResult for a search
+	Data    json.RawMessage `json:"data,omitempty"` // depends on the PageQuery
 	Error   string          `json:"error,omitempty"`
 }
 
@@ -39,7 +46,8 @@ func (n *Node) Summary(ctx context.Context) Summary {
 	o, h := n.Overview(ctx), n.Health()
 	return Summary{
 		Status: h.Status, Clients: h.Clients, Pooling: o.Pooling, Directory: h.Directory, Buckets: showBuckets(ctx, n, Query{}), Pauses: o.pauses,
-		Waiters: o.Waiters, Backends: o.Backends, Pins: o.Pins, Held: o.Held, Statements: o.Work, Health: n.healthTable(h), Errors: o.errors, Holders: o.holders,
+		Waiters: o.Waiters, Backends: o.Backends, Pins: o.Pins, Held: o.Held, Statements: o.Work, Health: n.healthTable(h), Errors: o.errors,
 		Outcomes: showTimeouts(ctx, n, Query{}), Blockers: showBlockers(ctx, n, Query{}),
+		LeftOut: map[string]int{"waiters": o.Waiters.LeftOut, "pins": o.Pins.LeftOut, "held_for": o.Held.LeftOut, "statements": o.Work.LeftOut},
 	}
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 
@@ -13,13 +14,17 @@ func (p *Pages) fleet(w http.ResponseWriter, r *http.Request) {
 	var search *status.Search
 	if q := r.URL.Query(); q.Has("search") {
 		search = &status.Search{Text: q.Get("search"), Field: q.Get("field")}
-		if err := search.Check(); err != nil {
+		var err error
+		if q.Has("n") {
+			search.Rows, err = limitOf(q, 0, maxActors)
+		}
+		if err = cmp.Or(err, search.Check()); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
 	}
 	c, send := callerOf(r), streamJSON(w)
-	for a := range p.AskNodes(r.Context(), c.name, c.role, search) {
+	for a := range p.AskNodes(r.Context(), c.name, c.role, status.PageQuery{Search: search}) {
 		if !send(a) {
 			return
 		}

@@ -39,8 +39,8 @@ type Pages struct {
 	Command func(ctx context.Context, who, role, from, text string) session.ConsoleAnswer
 	// Report collects the readiness report for a user with a role.
 	Report func(ctx context.Context, who, role string, q report.Query) report.Report
-	// AskNodes yields each node's summary, or its result of a search, as it arrives.
-	AskNodes func(ctx context.Context, who, role string, search *status.Search) iter.Seq[status.NodeAnswer]
+	// AskNodes yields each node's answer as it arrives.
+	AskNodes func(ctx context.Context, who, role string, q status.PageQuery) iter.Seq[status.NodeAnswer]
 	// Reload reads the configuration again.
 	Reload func() error
 	// TryReload returns why Reload would fail, and changes nothing.
@@ -48,8 +48,8 @@ type Pages struct {
 	// Upgrade replaces the running version by the installed one, and describes the outcome.
 	Upgrade func(ctx context.Context, mode status.UpgradeMode, timeout time.Duration) (lines []string, err error)
 
-	waits          waitHistory
-	responseCaches sync.Map // *responseCache values, kept per user and role because nodes may refuse some users
+	waits   waitHistory
+	viewers sync.Map // *viewer values, by user and role
 }
 
 func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {

@@ -1,11 +1,10 @@
 package web
 
 import (
-	"cmp"
-	"maps"
+	"context"
+	"fmt"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/admin/fleetsummary"
@@ -13,85 +12,120 @@ import (
 )
 
 const (
-	interimAfter = 500 * time.Millisecond // how long a slow node may delay the others' figures
-	responseTTL  = 30 * time.Second       // how long a node's response is kept; longer than a round of queries
+	interimAfter = 500 * time.Millisecond // how long a slow node may delay the others' answers to one query
+
+	listedBuckets = 3    // the number of buckets whose holders are listed
+	holderRows    = 100  // the rows of each such list
+	allHolderRows = 1000 // the rows of a bucket that is requested with all=1
 )
 
 // fleetState is a line of /debug/status.
 type fleetState struct {
 	fleetsummary.Snapshot
-	ProblemTexts []string            `json:"problem_texts"`
-	AdviceTexts  []string            `json:"advice_texts"`
-	Answers      []status.NodeAnswer `json:"answers"`
-	Complete     bool                `json:"complete"` // false in the interim line that is sent while a node is slow
+	HolderLists  []fleetsummary.HolderList `json:"holder_lists"` // for all buckets, but only some have connections
+	ProblemTexts []string                  `json:"problem_texts"`
+	AdviceTexts  []string                  `json:"advice_texts"`
+	Answers      []status.NodeAnswer       `json:"answers"`
+	Complete     bool                      `json:"complete"` // false in the interim line that is sent while a node is slow
 }
 
-// summary serves /debug/status: it queries all nodes, and sends the fleet's state as one line of JSON.
-// If that takes longer than interimAfter, it sends a provisional line first. That line uses cached
-// responses for the nodes that have not answered yet.
+// viewer holds the nodes' latest answers to one user with one role. Nodes may refuse some users.
+type viewer struct{ summaries, backends answerCache }
+
+// summary serves /debug/status: it sends the fleet's state as one line of JSON. Like sluice status, it first asks all
+// nodes for their summaries, and then for all connections of the buckets that matter. If a node is slow, it sends a
+// provisional line first, with that node's previous answers.
 func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
-	c, start, done := callerOf(r), time.Now(), make(chan struct{})
-	stored, _ := p.responseCaches.LoadOrStore([2]string{c.name, c.role}, &responseCache{byProcess: map[[2]string]datedResponse{}})
-	latest, _ := stored.(*responseCache)
-	latest.dropBefore(start.Add(-responseTTL))
-	go func() {
-		defer close(done)
-		for a := range p.AskNodes(r.Context(), c.name, c.role, nil) {
-			if r.Context().Err() != nil {
-				return // the viewer has disconnected; do not record that as a node failure
-			}
-			latest.put(a, start)
+	c, q := callerOf(r), r.URL.Query()
+	listed := q["bucket"]
+	if len(listed) > listedBuckets {
+		http.Error(w, fmt.Sprintf("at most %d buckets can be listed", listedBuckets), http.StatusBadRequest)
+		return
+	}
+	stored, _ := p.viewers.LoadOrStore([2]string{c.name, c.role}, new(viewer))
+	v, _ := stored.(*viewer)
+	summaries := p.ask(r.Context(), c, status.PageQuery{}, &v.summaries)
+	complete := summaries.await(interimAfter)
+	first := fleetsummary.Summarize(p.responsesOf(summaries.answers()), time.Now())
+	if listed == nil {
+		listed = busiest(first)
+	}
+	var needed []string
+	blocked := first.BlockedBuckets()
+	for _, b := range first.Buckets {
+		if slices.Contains(listed, b.ID) || slices.Contains(blocked, b.ID) {
+			needed = append(needed, b.ID)
 		}
-		latest.dropBefore(start) // forget processes that have left the fleet
-	}()
+	}
+	backends := noRound()
+	if len(needed) > 0 {
+		backends = p.ask(r.Context(), c, status.PageQuery{Buckets: needed}, &v.backends)
+	}
+	complete = backends.await(interimAfter) && complete
+	state := func(complete bool) fleetState {
+		s := p.stateOf(summaries.answers(), backends.answers(), needed)
+		s.Complete = complete
+		shortenHolderLists(s.HolderLists, listed, q.Get("all") == "1")
+		return s
+	}
 	send := streamJSON(w)
-	select {
-	case <-done:
-	case <-time.After(interimAfter):
-		send(latest.state(p.Node.Name(), false))
-		<-done
+	if !complete {
+		send(state(false))
+		<-summaries.done
+		<-backends.done
 	}
-	send(latest.state(p.Node.Name(), true))
+	send(state(true))
 }
 
-// responseCache holds the latest response of each process in the fleet, as one user sees it. While a
-// node is unresponsive, that user's page refreshes overlap. So each response is dated, and an earlier
-// refresh cannot overwrite a later one.
-type responseCache struct {
-	mu        sync.Mutex
-	byProcess map[[2]string]datedResponse // by node and process
+// ask sends a query to all nodes.
+func (p *Pages) ask(ctx context.Context, c caller, q status.PageQuery, cache *answerCache) *round {
+	return startRound(ctx, p.AskNodes(ctx, c.name, c.role, q), cache)
 }
 
-type datedResponse struct {
-	status.NodeAnswer
-	requestedAt time.Time
-}
-
-func (l *responseCache) put(a status.NodeAnswer, asked time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if key := [2]string{a.Node, a.Process}; !asked.Before(l.byProcess[key].requestedAt) {
-		l.byProcess[key] = datedResponse{a, asked}
+func (p *Pages) responsesOf(summaries []status.NodeAnswer) fleetsummary.Responses {
+	rows := fleetsummary.Responses{Asked: p.Node.Name()}
+	for _, a := range summaries {
+		rows.Add(a)
 	}
+	return rows
 }
 
-func (l *responseCache) dropBefore(t time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	maps.DeleteFunc(l.byProcess, func(_ [2]string, a datedResponse) bool { return a.requestedAt.Before(t) })
-}
-
-func (l *responseCache) state(self string, complete bool) fleetState {
-	l.mu.Lock()
-	all := slices.SortedFunc(maps.Values(l.byProcess), func(x, y datedResponse) int {
-		return cmp.Or(cmp.Compare(x.Node, y.Node), cmp.Compare(x.Process, y.Process))
-	})
-	l.mu.Unlock()
-	answers, rows := []status.NodeAnswer{}, fleetsummary.Responses{Asked: self}
-	for _, a := range all {
-		answers = append(answers, a.NodeAnswer)
-		rows.Add(a.NodeAnswer)
+// stateOf combines the nodes' answers. It uses only the backends of the needed buckets, because an earlier answer, or
+// one of version 0.19.0, has a part of the others.
+func (p *Pages) stateOf(summaries, backends []status.NodeAnswer, needed []string) fleetState {
+	rows := p.responsesOf(summaries)
+	for _, a := range backends {
+		rows.AddBackends(a)
 	}
+	rows.Backends = slices.DeleteFunc(rows.Backends, func(r status.Row) bool { return !slices.Contains(needed, r["bucket"]) })
 	s := fleetsummary.Summarize(rows, time.Now())
-	return fleetState{s, s.ProblemTexts(), s.AdviceTexts(), answers, complete}
+	return fleetState{Snapshot: s, HolderLists: s.HolderLists(rows.Backends), ProblemTexts: s.ProblemTexts(), AdviceTexts: s.AdviceTexts(), Answers: summaries}
+}
+
+// busiest returns the buckets whose holders are listed by default.
+func busiest(s fleetsummary.Snapshot) (ids []string) {
+	for _, l := range s.HolderLists(nil) {
+		if l.InUse > 0 && len(ids) < listedBuckets {
+			ids = append(ids, l.Bucket)
+		}
+	}
+	return ids
+}
+
+// shortenHolderLists keeps the connections of the listed buckets. Unless all is true, it keeps only those in use.
+func shortenHolderLists(lists []fleetsummary.HolderList, listed []string, all bool) {
+	for i := range lists {
+		l := &lists[i]
+		firstIdle := slices.IndexFunc(l.Connections, func(c fleetsummary.Connection) bool { return !c.InUse })
+		switch {
+		case !slices.Contains(listed, l.Bucket):
+			l.Totals, l.Connections = nil, nil
+		case all:
+			l.Shorten(allHolderRows)
+		case firstIdle >= 0:
+			l.Shorten(min(firstIdle, holderRows))
+		default:
+			l.Shorten(holderRows)
+		}
+	}
 }

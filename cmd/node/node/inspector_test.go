@@ -106,9 +106,9 @@ func TestInactiveInspectionIsShown(t *testing.T) {
 
 func TestIdleHoldersAreNamedBeforeAnyoneWaits(t *testing.T) {
 	t.Parallel()
-	n := nodetest.Start(t, inspectingConfig(nodetest.Server(t, sandbox.Options{}), 4, false))
+	n := nodetest.Start(t, inspectingConfig(nodetest.Server(t, sandbox.Options{}), 5, false))
 	executeAll(t, n.Conn(t, "app1"), "CREATE TABLE orders (a int)")
-	for range 2 {
+	for range 4 {
 		tx := nodetest.Begin(t, n.Conn(t, "app1"))
 		t.Cleanup(func() { _ = tx.Rollback() }) // the connection cannot be closed until then
 		nodetest.One[int](t, tx, "IF 1 = 0 DELETE orders WHERE a = 4711 SELECT 1")
@@ -125,7 +125,7 @@ func TestIdleHoldersAreNamedBeforeAnyoneWaits(t *testing.T) {
 		return found != nil
 	})
 	text := fmt.Sprint(found)
-	for _, want := range []string{"2 of 4 connections", "it may have written", "DELETE orders", "set pool.inspect_transactions"} {
+	for _, want := range []string{"4 of 5 connections", "it may have written", "DELETE orders", "set pool.inspect_transactions"} {
 		if !strings.Contains(text, want) || strings.Contains(found["why"], "4711") {
 			t.Errorf("want %q without literals: %s", want, text)
 		}

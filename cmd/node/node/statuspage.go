@@ -24,15 +24,15 @@ const (
 
 type pageRequest struct {
 	Caller console.Caller `json:"caller"`
-	Search *status.Search `json:"search,omitempty"` // nil requests the summary
+	status.PageQuery
 }
 
-// askNodes yields each node's summary or search result as it arrives.
-func (n *Node) askNodes(ctx context.Context, who, role string, search *status.Search) iter.Seq[status.NodeAnswer] {
+// askNodes yields each node's answer as it arrives.
+func (n *Node) askNodes(ctx context.Context, who, role string, q status.PageQuery) iter.Seq[status.NodeAnswer] {
 	return func(yield func(status.NodeAnswer) bool) {
 		ctx, cancel := context.WithTimeout(ctx, pageResponseTimeout)
 		defer cancel()
-		payload, _ := json.Marshal(pageRequest{console.NewCaller(n.config().Admin, who, role), search}) // encoding plain values cannot fail
+		payload, _ := json.Marshal(pageRequest{console.NewCaller(n.config().Admin, who, role), q}) // encoding plain values cannot fail
 		for r := range n.fleet.CallEach(ctx, pageTopic, payload) {
 			a := status.NodeAnswer{Node: r.Node, Process: string(r.Process)}
 			switch {
@@ -61,6 +61,9 @@ func (n *Node) servePage(ctx context.Context, _ string, payload []byte) ([]byte,
 	// The overview is cached for all viewers, so a viewer who disconnects must not cancel it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pageInspectTimeout)
 	defer cancel()
+	if len(r.Buckets) > 0 {
+		return json.Marshal(n.status.BackendsOf(ctx, r.Buckets))
+	}
 	if r.Search == nil {
 		return json.Marshal(n.status.Summary(ctx))
 	}

@@ -27,8 +27,8 @@ type Source struct{ Cause, Bucket string }
 // Key identifies the errors that share an Entry.
 type Key struct {
 	Source
-	Number                       int32 // 0 if the client got no message
-	User, Database, App, Address string
+	Number                             int32 // 0 if the client got no message
+	User, Database, App, Host, Address string
 }
 
 // Entry is a repeated error.

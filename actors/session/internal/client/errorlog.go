@@ -17,7 +17,7 @@ func (a account) addError(cause string, number int32, message string) {
 	m, who := a.p.host.Metrics, a.tenant()
 	m.Errors.Add(a.p.Now(), clienterrors.Key{
 		Source: clienterrors.Source{Cause: cause, Bucket: who.Bucket},
-		Number: number, User: who.Login, Database: who.Database, App: who.App, Address: a.p.IP(),
+		Number: number, User: who.Login, Database: who.Database, App: who.App, Host: a.p.loadHandshake().host, Address: a.p.IP(),
 	}, message)
 	if a.p.Tracing() {
 		a.p.Trace(trace.Line{Event: "error", Error: number, Reason: cause})

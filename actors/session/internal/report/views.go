@@ -129,6 +129,8 @@ type Doing struct {
 	Obstacle readonly.Obstacle
 	Blamed   string
 	Process  uint32 // as in Info
+	// IgnoresErrors is the client's setting ignores_errors.
+	IgnoresErrors bool
 }
 
 // Activity is the part of a client's state that matters to a pause.

@@ -41,9 +41,19 @@ func (v view) guessedBlockers(s Snapshot) *section {
 	})
 }
 
+// suspects lists the clients that may hold locks, in buckets that have a queue but no likely blocker.
+func (v view) suspects(s Snapshot) *section {
+	return v.holderSection("EXAMINE FIRST", terminal.Plain, s, func(h fleetsummary.Holder) (text string, details []string) {
+		if !h.Suspect {
+			return "", nil
+		}
+		return describeHolder(h, h.HeldMS), nil
+	})
+}
+
 func (v view) holders(s Snapshot) *section {
 	return v.holderSection("HELD LONGEST", terminal.Plain, s, func(h fleetsummary.Holder) (text string, details []string) {
-		if h.LikelyBlocker {
+		if h.LikelyBlocker || h.Suspect {
 			return "", nil
 		}
 		if h.Remedy != "" {

@@ -33,7 +33,7 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	problems, errors, unshared := v.sentences("PROBLEMS", terminal.Red, s.ProblemTexts()), v.errors(s), v.unshared(s)
 	blockers, guesses, advice := v.headBlockers(s), v.guessedBlockers(s), v.advice(s)
 	sections := slices.DeleteFunc([]*section{
-		problems, blockers, guesses, advice, errors, v.waiters(s), v.holders(s), unshared, v.nodes(s), v.buckets(s),
+		problems, blockers, guesses, advice, errors, v.waiters(s), v.suspects(s), v.holders(s), unshared, v.nodes(s), v.buckets(s),
 	}, func(c *section) bool { return len(c.entries) == 0 })
 	used := len(title)
 	for _, c := range sections {

@@ -1,0 +1,139 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/admin/remedy"
+	"sluice.internal/sluice.git/analysis/inspect"
+)
+
+// Values of the column "reason" in SHOW BACKENDS. The others are those of the column "why" in SHOW POOLING.
+const (
+	reasonIdle     = "idle in the pool"
+	reasonOwnQuery = "used by Sluice"
+	reasonRunning  = "running a request"
+	reasonSession  = "session pooling"
+)
+
+func showBackends(ctx context.Context, n *Node, q Query) Table {
+	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i", "idle_ms:i",
+		"running_ms:i", "may_have_written:b", "host", "reason")
+	type lease struct {
+		client actor.ID
+		spid   uint16
+	}
+	// A governor's snapshot may list only some of the connections in use. Note those buckets, and the
+	// connections already listed, so that the rest can be found below.
+	longer, listed := map[string]bool{}, map[lease]bool{}
+	add := func(c session.Info, held int64, reason string) {
+		listed[lease{c.ID, c.BackendPID}] = true
+		var unread, idle, running, wrote any
+		if c.Phase == "busy" {
+			running = ms(c.For)
+		}
+		if c.InTx && c.Pooling != "" { // session pooling does not analyze requests
+			wrote = c.TxWrote
+		}
+		if c.Wait.For == session.WaitReader {
+			unread = ms(c.Wait.Time)
+		}
+		if c.Wait.For == session.WaitClient || c.Wait.Buffered {
+			idle = ms(c.Wait.Time)
+		}
+		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread, idle, running, wrote, c.Host, reason)
+	}
+	for _, b := range n.bucketsNamed(q.Bucket) {
+		if b.Gauges.Open.Load() == 0 {
+			continue
+		}
+		i := n.inspect(ctx, b)
+		for _, l := range i.Leases {
+			c, isClient := n.Sessions.Look(l.Session) // with MARS a client may have several sessions
+			c.ID = cmp.Or(c.ID, l.Session)
+			c.Bucket = b.ID
+			c.BackendPID = cmp.Or(l.SPID, c.BackendPID)
+			reason := reasonOwnQuery
+			if isClient {
+				reason = holdingReason(n.Sessions.DoingOf(l.Session))
+			}
+			add(c, ms(l.Held), reason)
+		}
+		if i.Leased > len(i.Leases) {
+			longer[b.ID] = true
+			t.LeftOut += i.Leased - len(i.Leases)
+		}
+		for _, p := range idlePools(i) {
+			for range p.Idle {
+				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil, nil, nil, nil, reasonIdle)
+			}
+		}
+	}
+	if len(longer) == 0 || !q.needsFullScan() {
+		return t
+	}
+	var rest []session.Info
+	rest, t.LeftOut = n.find(q, session.ByAge, func(c session.Info) bool {
+		return c.BackendPID != 0 && longer[c.Bucket] && !listed[lease{c.ID, c.BackendPID}]
+	})
+	for _, c := range rest {
+		d := n.Sessions.DoingOf(c.ID)
+		add(c, ms(d.Held), holdingReason(d))
+	}
+	return t
+}
+
+// holdingReason returns why a client has a connection.
+func holdingReason(d session.Doing) string {
+	switch {
+	case !d.Has: // the client is about to get the connection, or has just released it
+		return reasonRunning
+	case !d.Pool && d.NotPooled == "" && (d.Idle || d.ClientWait == 0):
+		return reasonSession
+	}
+	why, _ := explainBackendUse(withoutTransactionPin(d), "", inspect.Status{}, remedy.Applied{})
+	return why.text
+}
+
+// ReasonOf returns the column "reason" of a row of SHOW BACKENDS. Version 0.19.0 lacks the column, so its rows get what
+// their other columns imply.
+func ReasonOf(r Row) string {
+	pin, _, _ := strings.Cut(strings.ReplaceAll(r["pins"], ",", ""), " ")
+	inTransaction := r["in_transaction"] == "true" || pin == remedy.TransactionPin
+	switch {
+	case r["reason"] != "":
+		return r["reason"]
+	case r["state"] != "in use":
+		return reasonIdle
+	case r["address"] == "":
+		return reasonOwnQuery
+	case pin != "" && pin != remedy.TransactionPin:
+		return headings[pinnedClient] + pin
+	case r["phase"] != "idle":
+		return reasonRunning
+	case inTransaction:
+		return headings[idleInTransaction]
+	}
+	return "idle client"
+}
+
+// maxPageBackends limits the rows that a node sends to the status page for one bucket, beyond its governor's snapshot.
+const maxPageBackends = 2000
+
+// BucketBackends is one node's answer to a PageQuery with Buckets.
+type BucketBackends struct {
+	Backends Table `json:"backends"` // as in SHOW BACKENDS; a Summary has the same key
+}
+
+// BackendsOf returns the node's connections to the given buckets.
+func (n *Node) BackendsOf(ctx context.Context, buckets []string) (all BucketBackends) {
+	for _, id := range buckets {
+		t := showBackends(ctx, n, Query{Bucket: id, Rows: maxPageBackends, Limit: maxPageBackends})
+		all.Backends.Columns = t.Columns
+		all.Backends.Rows = append(all.Backends.Rows, t.Rows...)
+	}
+	return all
+}
