@@ -278,7 +278,7 @@ sqlserver: ## test against SQL Server in Docker and write a report to bin (ACCEP
 ##@ Benchmarks
 
 # The workloads of docs/results/mission.md.
-ONLY ?= all-guide,all-day,realistic
+ONLY ?= all-guide,all-tables,all-day,realistic
 
 mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY selects workloads, as in ONLY=all-guide
 	$(GO) run ./scripts/mission --runs 3 --document docs/results/mission.md$(if $(ONLY), --only $(ONLY))

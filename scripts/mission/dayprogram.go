@@ -28,11 +28,17 @@ func (p *program) onlyReads() bool {
 	return p.id/driversInRotation%2 == 0
 }
 
-// performDaily makes an ordinary call of a working day. Browsing goes through the view.
-func (p *program) performDaily(ctx context.Context, c call) error {
+// dailyCall replaces a write by a read, if the program never writes.
+func (p *program) dailyCall(c call) call {
 	if p.onlyReads() {
 		c.choice = c.choice * readPermille / 1000
 	}
+	return c
+}
+
+// performDaily makes an ordinary call of a working day. Browsing goes through the view.
+func (p *program) performDaily(ctx context.Context, c call) error {
+	c = p.dailyCall(c)
 	if c.permille() >= browsePermille {
 		return p.perform(ctx, c)
 	}

@@ -31,6 +31,7 @@ type dayLoad struct {
 	habitOf    map[call]habit
 	builtEvery int
 	deployer   *deployer
+	tables     *tableLoad // may be nil
 
 	reports, habits, missedView atomic.Int64
 }
@@ -42,11 +43,13 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 		habitOf:    habitCalls(schedule(r.loadOptions()), r.day.habitEvery),
 		builtEvery: r.day.builtEvery,
 		deployer:   &deployer{engine: r.engine.Engine},
+		tables:     newTableLoad(r.legacyVariant, len(r.programs)),
 	}
-	if err := d.deployer.install(ctx); err != nil {
+	defer func() { r.tableCounts = d.tables.result() }()
+	if err := errors.Join(d.deployer.install(ctx), d.tables.install(ctx, r.engine.Engine)); err != nil {
 		return err
 	}
-	if !r.forEach(ctx, "start: ", startProgram) {
+	if !r.forEach(ctx, "start: ", d.tables.start) {
 		return ctx.Err()
 	}
 	deployed := make(chan error, 1)
@@ -60,6 +63,9 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	}
 	r.dayCounts = dayCounts{
 		reports: int(d.reports.Load()), habits: int(d.habits.Load()), missedView: int(d.missedView.Load()), deployments: d.deployer.version,
+	}
+	if r.tables != nil && !r.tables.absent && len(r.faults()) == 0 {
+		r.forEach(ctx, "end: ", d.tables.verifyAll)
 	}
 	if r.direct {
 		return r.checkEnd(ctx)
@@ -113,13 +119,16 @@ func (d *dayLoad) perform(ctx context.Context, p *program, c call) error {
 	if h, ok := d.habitOf[c]; ok {
 		return count(&d.habits, h(p))
 	}
+	if d.tables.namesTable(p) {
+		return d.tables.useTable(p, c)
+	}
 	if d.builtEvery > 0 && p.random.IntN(d.builtEvery) == 0 {
 		return p.searchInAnyWay()
 	}
 	if p.random.IntN(reportEvery) == 0 {
 		return count(&d.reports, p.report(c.procedure%reportProcedures))
 	}
-	return p.performDaily(ctx, c)
+	return d.tables.performDaily(ctx, p, c)
 }
 
 func errorNumber(err error) int32 {

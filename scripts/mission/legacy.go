@@ -18,8 +18,9 @@ type legacyVariant struct {
 	drivers []*legacyDriver // assigned to the programs in rotation
 	direct  bool
 
-	day   *dayPlan   // nil unless the variant is a working day
-	guide *guidePlan // nil unless the variant follows the AWS guide; it then also has day
+	day    *dayPlan   // nil unless the variant is a working day
+	guide  *guidePlan // nil unless the variant follows the AWS guide; it then also has day
+	tables *tablePlan // nil unless the programs keep #tables; it then also has guide
 }
 
 func (v legacyVariant) layout() layout {

@@ -77,8 +77,9 @@ func (p *program) logIn() error {
 
 func (p *program) randomAccount() int { return p.random.IntN(len(p.expected) - pageRows + 1) }
 
-// A call browses if call.permille is below browsePermille, and only reads if it is below readPermille.
-const browsePermille, readPermille = 400, 700
+// A call browses if call.permille is below browsePermille, and only reads if it is below readPermille. Below
+// lookUpPermille, it uses no cursor.
+const browsePermille, lookUpPermille, readPermille = 400, 600, 700
 
 func (c call) permille() int { return 1000 * c.choice / procedures }
 
@@ -88,7 +89,7 @@ func (p *program) perform(ctx context.Context, c call) error {
 	switch permille := c.permille(); {
 	case permille < browsePermille:
 		return p.browse(id)
-	case permille < 600:
+	case permille < lookUpPermille:
 		return p.lookUp(id)
 	case permille < readPermille:
 		return p.scroll(id)

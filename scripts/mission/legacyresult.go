@@ -33,7 +33,8 @@ type legacyResult struct {
 	updates     updateCheck
 	advice      advice // only for the variants of the AWS guide
 
-	dayCounts dayCounts
+	dayCounts   dayCounts
+	tableCounts tableCounts
 
 	// In the variants of the AWS guide:
 	connectionTime connectionTime

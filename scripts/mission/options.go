@@ -29,6 +29,7 @@ type options struct {
 	failoverTime         time.Duration
 	skipDirect           bool
 	runs                 int
+	tableOptions
 
 	// Options of the realistic workload:
 	compare                    string
@@ -55,7 +56,7 @@ func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("mission", flag.ContinueOnError)
 	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
 	f.StringVar(&o.nodeFlags, "node-flags", "", "additional flags for the node")
-	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allLegacy+", "+allDay+", "+allRealistic+" or "+allSimple+" (default: all)")
+	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allTables+", "+allLegacy+", "+allDay+", "+allRealistic+" or "+allSimple+" (default: all)")
 	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
 	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
 	f.IntVar(&o.edits, "edits", halfOfPool, "variants with long edits: how many are open at all times (-1: half of --connections)")
@@ -91,6 +92,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.BoolVar(&o.reconnect, "reconnect", false, "realistic: each tenant logs in as part of its first call")
 	f.BoolVar(&o.trust, "trust", false, "realistic: set pool.procedures to trust, so that no stored code is read")
 	f.BoolVar(&o.lockTimes, "lock-times", false, "realistic: report the waits for mutexes, from the nodes' mutex profiles")
+	o.register(f)
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -152,7 +154,7 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 				simple = append(simple, w)
 			}
 		}
-		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isGuideName(name) {
+		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isGuideName(name) && !isTablesName(name) {
 			return nil, nil, fmt.Errorf("unknown workload %q", name)
 		}
 	}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Upper limits for the medians, compared with the same calls without tables.
+const (
+	plainReadTarget = 1.05 // relative; two runs of the same setup differ by about that much
+	restoreTarget   = 25   // further milliseconds
+)
+
+// A tablesResult is a run with #tables, and the run of the same calls without them.
+type tablesResult struct {
+	legacyResult
+	baseline *legacyResult // nil with --skip-direct, and for an earlier release
+}
+
+// compared formats a quantile of some calls, followed by that of the run without tables.
+func (r tablesResult) compared(of func(legacyResult) []time.Duration, q float64) string {
+	if len(of(r.legacyResult)) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%.1f", milliseconds(of(r.legacyResult), q))
+	if r.baseline != nil {
+		text += fmt.Sprintf(" / %.1f", milliseconds(of(*r.baseline), q))
+	}
+	return text
+}
+
+func plainReads(r legacyResult) []time.Duration { return r.tableCounts.plain }
+func timedReads(r legacyResult) []time.Duration { return r.tableCounts.timed }
+
+func (r tablesResult) service() []figure {
+	out := r.total().out
+	return []figure{
+		{"Programs / connections / open edits", fmt.Sprintf("%d / %d / %d", r.tenants, r.connections, r.longEdits())},
+		{"Programs that could start", strconv.Itoa(r.tableCounts.started)},
+		{"Calls", strconv.Itoa(len(out.samples))},
+		{"Failed calls", strconv.Itoa(out.notServed())},
+		{"All calls: median (ms), with / without tables", r.compared(legacyResult.measuredLatencies, 0.5)},
+		{"All calls: p99 (ms), with / without tables", r.compared(legacyResult.measuredLatencies, 0.99)},
+		{"Correctness", r.faults().verdict()},
+	}
+}
+
+func (r tablesResult) cost() []figure {
+	var relative, added, resident, copies string
+	if r.baseline != nil {
+		median := func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.5) }
+		relative = r.againstTarget(median(r.tableCounts.plain)/median(r.baseline.tableCounts.plain), plainReadTarget, true)
+		if len(r.tableCounts.timed) > 0 {
+			more := median(r.tableCounts.timed) - median(r.baseline.tableCounts.timed)
+			added = fmt.Sprintf("%.1f", more) + r.verdict(more, restoreTarget*float64(r.rowFactor*r.tableFactor))
+		}
+		const metric = "process_resident_memory_bytes"
+		resident = fmt.Sprintf("%.0f", (r.last.nodes.Sum(metric)-r.baseline.last.nodes.Sum(metric))/float64(r.tenants)/1000)
+	}
+	if clients := r.last.nodes.Sum("proxy_saved_table_clients"); clients > 0 {
+		copies = fmt.Sprintf("%.1f", r.last.nodes.Sum("proxy_saved_table_bytes")/clients/1000)
+	}
+	return []figure{
+		{"Reads without a restore: median (ms), with / without tables", r.compared(plainReads, 0.5)},
+		{"Relative", relative},
+		{fmt.Sprintf("Reads that restore %d rows: median (ms), with / without tables", timedRows*r.rowFactor*r.tableFactor), r.compared(timedReads, 0.5)},
+		{"Added (ms)", added},
+		{"Saved copy per program (KB)", copies},
+		{"Further resident memory per program (KB)", resident},
+		{"Cores used", r.cpuUseIfMeasured()},
+	}
+}
+
+// cpuUseIfMeasured returns "" for a run that has ended before its load.
+func (r tablesResult) cpuUseIfMeasured() string {
+	if r.last.at == 0 {
+		return ""
+	}
+	return r.cpuUse()
+}
+
+// text returns a result for the terminal.
+func (r tablesResult) text() string {
+	increase := func(metric string) float64 { return r.last.nodes.Sum(metric) - r.first.nodes.Sum(metric) }
+	return figureText(r.name, slices.Concat(r.service(), r.cost(), []figure{
+		{"Timed reads: without / with a restore", fmt.Sprintf("%d / %d", len(r.tableCounts.plain), len(r.tableCounts.timed))},
+		{"Saves / restores", fmt.Sprintf("%.0f / %.0f", increase("proxy_table_saves_total"), increase("proxy_table_restores_total"))},
+		{"Failed saves", r.increases("proxy_table_save_failures_total", "reason")},
+		{"Sluice's own round trips", r.increases("proxy_node_round_trips_total", "purpose")},
+	}))
+}
+
+// tablesSection returns the part of the page about programs that keep #tables.
+func tablesSection(o options, results []tablesResult) string {
+	return strings.Join([]string{
+		fmt.Sprintf("In [the recommended setup](#the-recommended-setup), every program keeps one to three committed `#tables`, which Sluice [saves](../reference/saved-tables.md). "+
+			"Nine programs in ten have %d to %d rows in each, and the others up to %d. One call in %d names a table. Writes, procedures and cursors restore the tables too. "+
+			"The emulated server is not Microsoft SQL Server, whose time for a restore is unmeasured. "+
+			"[scripts/mission](../../scripts/mission/README.md#programs-with-temporary-tables) explains the method.",
+			minRows*o.rowFactor, maxSmallRows*o.rowFactor, maxLargeRows*o.rowFactor, namesTableEvery),
+		provenance(o),
+		"Each variant is compared with the same calls through Sluice without tables. `guide-tables-share` is one node with its share of the connections and the load. " +
+			"A name that ends with a release number is that release. If each table pins its program, the pool is full once a few programs have started.",
+		legacyTable(results, tablesResult.service),
+		fmt.Sprintf("The targets are at most %g times the median for reads that need no restore, and at most %d ms more for each %d rows that a call restores.",
+			plainReadTarget, restoreTarget, timedRows),
+		legacyTable(results, tablesResult.cost),
+	}, "\n\n") + "\n"
+}
