@@ -137,6 +137,37 @@ func TestHeldConnectionsOfActivePrograms(t *testing.T) {
 	}
 }
 
+// A full pool would buffer the result, and then release a transaction that has only read.
+func TestHeldConnectionsBehindAnUnreadResult(t *testing.T) {
+	t.Parallel()
+	const browse = "SELECT REPLICATE(CAST('x' AS varchar(max)), 2000000) FROM goods"
+	for name, tc := range map[string]struct {
+		first, unread string
+		early, late   int
+	}{
+		"read":               {readGoods, browse, 0, 0},
+		"write":              {changeGoods, browse, 1, 1},
+		"pin":                {leftTable, browse, 1, 1},
+		"lock in built SQL":  {hiddenEdit, browse, 0, 1},
+		"lock in the browse": {readGoods, browse + " WITH (HOLDLOCK)", 1, 1},
+	} {
+		t.Run(name, nodetest.Virtual(func(t *testing.T) {
+			n := startInspectingNode(t)
+			c := commitStyles["FreeTDS"].dial(t, n, tds.Login7{})
+			c.run(tc.first)
+			if err := c.Batch(tc.unread, 0); err != nil {
+				t.Fatal(err)
+			}
+			testwait.Pause(t.Context(), 5*time.Second)
+			early := heldConnections(t, n)
+			testwait.Pause(t.Context(), 10*time.Second)
+			if late := heldConnections(t, n); early != tc.early || late != tc.late || n.InUse() == 0 {
+				t.Errorf("%d and then %d of %d connections are held, want %d and %d", early, late, n.InUse(), tc.early, tc.late)
+			}
+		}))
+	}
+}
+
 // holdingPeriod is a minute of the day.
 type holdingPeriod struct {
 	holders [3]int // on each node

@@ -52,7 +52,11 @@ const (
 )
 
 // Sender is the source of a response. Only Queue.Send calls it, on the caller's goroutine.
-type Sender interface{ Demand() Demand }
+type Sender interface {
+	Demand() Demand
+	// Stalled is called repeatedly while Send waits for a client that has stalled.
+	Stalled()
+}
 
 // Queue writes the parts of one response in order. It needs no closing: once the client's connection
 // is closed, its write fails, and the memory is freed.
@@ -100,6 +104,7 @@ func (q *Queue) Send(b []byte) error {
 			q.poll.Stop()
 			drained = nil
 		case <-q.poll.C:
+			q.sender.Stalled()
 		}
 	}
 	return q.Wait()

@@ -26,7 +26,9 @@ func (r *rig) Write(b []byte) error {
 	return err
 }
 
-func (r *rig) Go(f func())    { go f() }
+func (r *rig) Go(f func()) { go f() }
+func (*rig) Stalled()      {}
+
 func (r *rig) Demand() Demand { return Demand(r.demand.Load()) }
 func (r *rig) Release(n int)  { r.used.Add(int64(-n)) }
 

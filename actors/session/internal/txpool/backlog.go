@@ -13,21 +13,32 @@ import (
 func (f *relayedResponse) forward(packets []byte, eom bool) error {
 	c := f.r.client
 	f.forwardedBytes += len(packets)
-	return c.conn.Relay(packets, eom, f.forwardedBytes, (*backlogSender)(c))
+	return c.conn.Relay(packets, eom, f.forwardedBytes, (*backlogSender)(f.r))
 }
 
-// backlogSender adapts a Client to backlog.Sender. Only the Client's owner writes to the client.
-type backlogSender Client
+// backlogSender adapts a request to backlog.Sender. Only the Client's owner writes to the client.
+type backlogSender request
 
 // Demand implements backlog.Sender.
 func (s *backlogSender) Demand() backlog.Demand {
-	switch {
-	case s.lease == nil:
+	switch c := s.client; {
+	case c.lease == nil:
 		return backlog.NoBackend
-	case s.lease.Contended(s.conn.Now()), s.conn.Pass.Check() != nil:
+	case c.lease.Contended(c.conn.Now()), c.conn.Pass.Check() != nil:
 		return backlog.Needed
 	}
 	return backlog.Quiet
+}
+
+// Stalled implements backlog.Sender. It shows the bucket what the backend is held for, because the client may leave the
+// result unread for hours.
+func (s *backlogSender) Stalled() {
+	c := s.client
+	if c.lease == nil {
+		return
+	}
+	since, _ := c.lease.Held()
+	c.lease.Holding.Set(c.state.HoldingWhileUnread(&s.analysis.verdict, c.conn.Now().Sub(since)))
 }
 
 // idleUntilClientReads waits until the client has accepted the response of a request that ended at the given

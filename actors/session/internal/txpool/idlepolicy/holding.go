@@ -69,15 +69,15 @@ func holdingOfReader(c *Client, idle time.Duration) holding.Kind {
 	return holding.Other
 }
 
-// prolongedHold is how long a transaction must keep its backend to count as holding.Prolonged. A burst of requests and
+// ProlongedHold is how long a transaction must keep its backend to count as holding.Prolonged. A burst of requests and
 // the routine inspection after it take less time.
-const prolongedHold = 10 * time.Second
+const ProlongedHold = 10 * time.Second
 
 // holdingUninspected classifies a transaction for which no answer can be expected in a pool with room: its client
 // continues before a routine inspection, or its backend has the only copy of a value.
 func holdingUninspected(c *Client) holding.Kind {
 	switch {
-	case c.Continued && c.Leased >= prolongedHold:
+	case c.Continued && c.Leased >= ProlongedHold:
 		return holding.Prolonged
 	case c.Continued:
 		return holding.Uninspected
