@@ -130,6 +130,7 @@ func (p *Pauses) Pause(ctx context.Context, c Command) []Outcome {
 	}
 	if pending := b.pending(); len(pending) > 0 {
 		p.awaitNodes(ctx, pending, c.Wait)
+		p.warnOfUnmatched(ctx, b.pending())
 	}
 	return b.outcomes(p.snapshot())
 }
