@@ -32,6 +32,7 @@ type AddressChange struct {
 	endpoints  []string // what the addresses resolve to; see endpoint
 	resolved   bool     // endpoints has those of the bucket's host
 	answered   bool     // one of the addresses has completed a handshake
+	settled    chan struct{}
 }
 
 // PlaceID identifies one of a bucket's Places. It takes one byte, because every client stores it. The zero value
@@ -132,7 +133,7 @@ func IsGateway(host string) bool { return strings.Contains(strings.ToLower(host)
 
 // Change makes the addresses of t the current ones. The caller must Resolve the result.
 func (p *Places) Change(t *Target, now time.Time) *AddressChange {
-	c := &AddressChange{places: p, at: now, lookup: t.LookupHost}
+	c := &AddressChange{places: p, at: now, lookup: t.LookupHost, settled: make(chan struct{})}
 	if c.lookup == nil {
 		c.lookup = net.DefaultResolver.LookupHost
 	}
@@ -148,6 +149,9 @@ func (p *Places) Change(t *Target, now time.Time) *AddressChange {
 	c.resolved = len(c.unresolved) == 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if was := p.change; was != nil && !was.answered {
+		close(was.settled)
+	}
 	p.change = c
 	return c
 }
@@ -169,18 +173,14 @@ func (c *AddressChange) Resolve(ctx context.Context) (done bool) {
 	return c.resolved || c.places.change != c
 }
 
-// AwaitsAnswer reports whether c is the last change, and none of its addresses has answered.
-func (c *AddressChange) AwaitsAnswer() bool {
-	c.places.mu.Lock()
-	defer c.places.mu.Unlock()
-	return !c.answered && c.places.change == c
-}
+// Settled returns a channel that is closed once one of the addresses has answered, or another change has replaced c.
+func (c *AddressChange) Settled() <-chan struct{} { return c.settled }
 
-// AssumeAnswer ends the wait for an answer.
-func (c *AddressChange) AssumeAnswer() {
-	c.places.mu.Lock()
-	defer c.places.mu.Unlock()
-	c.answered = true
+// AwaitsAnswer reports whether the addresses have changed, and none of the new ones has answered.
+func (p *Places) AwaitsAnswer() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.change != nil && !p.change.answered
 }
 
 // recordHandshake notes that a configured address has led to a SQL Server. p may be nil.
@@ -190,7 +190,8 @@ func (p *Places) recordHandshake(origin string) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.change; c != nil && slices.Contains(c.addresses, strings.ToLower(origin)) {
+	if c := p.change; c != nil && !c.answered && slices.Contains(c.addresses, strings.ToLower(origin)) {
 		c.answered = true
+		close(c.settled)
 	}
 }

@@ -18,7 +18,9 @@ type Config struct {
 	Target   *backend.Target
 	// Warm is the login that opens connections for MinIdle. If it is nil, only
 	// clients open connections.
-	Warm    *Warm
+	Warm *Warm
+	// Check is the login of server checks. If it is nil, the bucket makes none.
+	Check   *CheckLogin
 	Metrics *Metrics
 	Log     *slog.Logger
 	// Panics lets the bucket survive a panic during a login or a connection's reset, and reports it. It

@@ -42,7 +42,7 @@ type connections struct {
 
 // dial is a backend login in progress.
 type dial struct {
-	req      *Request // the request that caused the dial; nil for a MinIdle login
+	req      *Request // the request that caused the dial; nil for a MinIdle login or a server check
 	detached bool     // req no longer waits for this dial
 	canceled bool     // the dial has been canceled
 	to       destination
@@ -51,6 +51,8 @@ type dial struct {
 	cancel   context.CancelCauseFunc
 
 	ticksSinceProgress atomic.Int32 // number of ticks since a step of the login last completed
+
+	checksServer bool // the dial ends after the handshake; see check.go
 
 	spare     *spare // the connection, opened in advance, on which the dial logs in; may be nil
 	usedSpare bool   // the login ran on the spare; owned by the dial's goroutine until it reports

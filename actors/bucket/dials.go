@@ -17,6 +17,10 @@ import (
 )
 
 func (g *governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time) {
+	if m.dial.checksServer {
+		g.finishServerCheck(c, m, now)
+		return
+	}
 	r := m.dial.req
 	g.recordSpareOutcome(m.dial)
 	if m.conn != nil {
@@ -26,7 +30,7 @@ func (g *governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time
 	switch {
 	case m.err == nil:
 		inc(g.cfg.Metrics.Dials.Opened)
-		g.events.markReachable()
+		g.events.markReachable(now)
 		g.events.noteResetCheck(m.conn)
 		g.publishPrimary()
 		if r != nil {
@@ -34,13 +38,13 @@ func (g *governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time
 		}
 	case errors.Is(m.err, credential.ErrProbed):
 		inc(g.cfg.Metrics.Dials.CalledOff)
-		g.events.markReachable()
+		g.events.markReachable(now)
 	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoLoginResponse), errors.Is(m.err, backend.ErrEnclaves),
 		errors.Is(m.err, credential.ErrExpired), panics.In(m.err) != nil:
 		// The dial was canceled or never started, or has failed in the node itself.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
-		g.events.logDialFailure(m, g.state.reach.refused.isolated(r, now), now)
+		g.events.logDialFailure(m, g.state.reach.address, g.state.reach.refused.isolated(r, now), now)
 	}
 	if r == nil {
 		g.run(c, g.state.handleUnclaimedDialResult(m.dial, m.login, m.conn, m.err, now))
@@ -87,8 +91,10 @@ func (g *governor) dial(d *dial) {
 	var (
 		login *tds.Login7
 		id    logins.ID
+		own   credential.Credential
 	)
-	if r != nil {
+	switch {
+	case r != nil:
 		r.dialStartNanos.Store(time.Now().UnixNano())
 		login, id = r.Login, r.loginID()
 		if login == nil {
@@ -97,16 +103,18 @@ func (g *governor) dial(d *dial) {
 				login.ClientPID = r.Key.ProcessID
 			}
 		}
-		id.Key = r.Key
-	} else {
+		id.Key, own = r.Key, r.Credential
+	case d.checksServer:
+		login, id.Key, own = new(*cfg.Check.Login), cfg.Check.Key, cfg.Check.Credential
+	default:
 		login, id = cfg.Warm.Login, logins.ID{Key: cfg.Warm.Key, Digest: cfg.Warm.Digest}
 	}
 	// This context is not a child of g.ctx, whose lock all dials would share.
 	// Stopped cancels the dials.
 	ctx, cancel := context.WithCancelCause(context.Background())
 	d.cancel = cancel
-	if r != nil && r.Credential != nil {
-		ctx = credential.NewContext(ctx, r.Credential)
+	if own != nil {
+		ctx = credential.NewContext(ctx, own)
 	}
 	g.goAndReport(func() Msg {
 		defer cancel(nil)

@@ -48,6 +48,7 @@ func (g *governor) do(c *actor.Context[Msg], e effect) []effect {
 		untrack(g.conns, e.conn)
 		g.cfg.Metrics.closed(e.why)
 		g.countEviction(e)
+		g.noteClose(e.why)
 		g.goAndReport(func() Msg {
 			if e.abort {
 				e.conn.Abort()

@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"sluice.internal/sluice.git/actors/bucket/servercheck"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/loglimit"
 )
@@ -30,6 +31,9 @@ type eventLog struct {
 
 	failure  string // the last logged login failure; "" once the server responds
 	failedAt time.Time
+
+	reachedAt time.Time // when the server last answered a new connection
+	server    servercheck.Monitor
 
 	serverFullAt time.Time // when the server last refused a login because it was full
 
@@ -81,8 +85,8 @@ func (l *eventLog) noteResetCheck(c *backend.Conn) {
 	}
 }
 
-// logDialFailure logs a failed login. isolated means that the server accepts the logins of other pool keys.
-func (l *eventLog) logDialFailure(m dialed, isolated bool, now time.Time) {
+// logDialFailure logs a failed login to address. isolated means that the server accepts the logins of other pool keys.
+func (l *eventLog) logDialFailure(m dialed, address string, isolated bool, now time.Time) {
 	var level slog.Level
 	what := "cannot connect to server"
 	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
@@ -91,7 +95,7 @@ func (l *eventLog) logDialFailure(m dialed, isolated bool, now time.Time) {
 		if m.dial.req == nil {
 			level = slog.LevelWarn
 		}
-		l.markReachable()
+		l.markReachable(now)
 		inc(l.metrics.Dials.Refused)
 		if isServerFull(refused) {
 			what = "server is not accepting logins"
@@ -112,7 +116,7 @@ func (l *eventLog) logDialFailure(m dialed, isolated bool, now time.Time) {
 		level = l.throttledWarnLevel(what, now)
 	} else {
 		inc(l.metrics.Dials.Unreachable)
-		level = l.markUnreachable(m.err, now)
+		level = l.markUnreachable(m.err, outcomeOf(m.err, address) == serverUnreachable, now)
 	}
 	l.log.Log(context.Background(), level, what, "bucket", l.bucket, "user", m.login.Key.User, "database", m.login.Key.Database, "err", underlyingError(m.err))
 }
@@ -124,13 +128,15 @@ func (l *eventLog) throttledWarnLevel(message string, now time.Time) slog.Level 
 	return slog.LevelDebug
 }
 
-// logSilence reports a server as unreachable before a login to it has failed.
-func (l *eventLog) logSilence(err error, now time.Time) {
-	l.log.Log(context.Background(), l.markUnreachable(err, now), "cannot connect to server", "bucket", l.bucket, "err", err)
+// logCheckFailure reports a server that has failed a check, or has not answered a handshake that is still in progress.
+func (l *eventLog) logCheckFailure(err error, now time.Time) {
+	l.log.Log(context.Background(), l.markUnreachable(err, true, now), "cannot connect to server", "bucket", l.bucket, "err", err)
 }
 
 // markUnreachable publishes why the server cannot be reached, and returns the level at which to log that.
-func (l *eventLog) markUnreachable(err error, now time.Time) slog.Level {
+// inHandshake means that the attempt has failed before the login.
+func (l *eventLog) markUnreachable(err error, inHandshake bool, now time.Time) slog.Level {
+	l.server.Failed(inHandshake, now)
 	text := underlyingError(err).Error()
 	cause, _ := errors.AsType[*backend.DialError](err)
 	l.metrics.Gauges.DialError.Store(cause)
@@ -146,12 +152,16 @@ func (l *eventLog) markUnreachable(err error, now time.Time) slog.Level {
 func (l *eventLog) failingSince(t time.Time) bool { return l.failure != "" && l.failedAt.After(t) }
 
 // markReachable records that the server responded.
-func (l *eventLog) markReachable() {
+func (l *eventLog) markReachable(now time.Time) {
+	l.reachedAt = now
+	l.server.Reached(now)
 	if l.failure != "" {
 		l.log.Info("server is reachable again", "bucket", l.bucket)
 	}
 	l.failure = ""
 	l.metrics.Gauges.Failure.Store(nil)
+	l.metrics.Gauges.Answering.Store(false)
+	l.metrics.Gauges.Stalled.Store(false)
 }
 
 // noteCleaned counts and logs the result of a cleaning or health check.

@@ -235,6 +235,7 @@ func (g *governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.state.logins.Release(m.loginID(), m.Kept)
 	case died:
 		g.lastConnDeathAt = now
+		g.events.server.ConnectionLost()
 		out, idle := g.state.handleConnDeath(m.conn)
 		if idle {
 			g.cfg.Log.Info("idle backend was closed by the server", "bucket", g.cfg.ID, "spid", m.conn.SPID)
@@ -279,6 +280,7 @@ func (g *governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		c.After(untilTick(now), tick{})
 		g.restartOutdatedDials()
 		g.reportSilentServer(now)
+		g.reviewServer(c, now)
 		g.publishRefusal()
 		g.publishKeys()
 		g.events.expire(now)

@@ -42,6 +42,8 @@ type Info struct {
 	Waiting     int  `json:"waiting"`
 	Closed      bool `json:"closed,omitempty"`
 	Paused      bool `json:"paused,omitempty"`
+	// WaitingBackground is how many of the Waiting requests are the node's own.
+	WaitingBackground int `json:"waiting_background,omitempty"`
 	// NewestFirst equals Waiting while requests keep timing out in the queue, and is otherwise 0.
 	NewestFirst int `json:"newest_first,omitempty"`
 	// Leaving is the number of leased connections that will be closed on
@@ -81,6 +83,15 @@ type WaiterInfo struct {
 	// free, or "".
 	Why    string      `json:"why,omitempty"`
 	Reason wait.Reason `json:"wait_type,omitempty"` // the stable name of Why
+	// Background means that the request is the node's own.
+	Background bool `json:"background,omitempty"`
+}
+
+// OfClients returns i without the node's own waiting requests.
+func (i Info) OfClients() Info {
+	clients := slices.DeleteFunc(slices.Clone(i.Waiters), func(w WaiterInfo) bool { return w.Background })
+	i.Waiters, i.Waiting = clients, i.Waiting-i.WaitingBackground
+	return i
 }
 
 // LeaseInfo describes a connection that is leased.
@@ -101,9 +112,9 @@ func (g *governor) Inspect() any {
 		Cleaning: len(s.conns.cleanings), Closing: s.conns.closing, Unanswered: s.conns.unacknowledgedCloses,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,
 		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.minIdleKey()),
-		NewestFirst: s.queue.overloadedWaiters(s.now),
-		ResetCheck:  g.cfg.Metrics.Gauges.Reset().Text,
-		Leases:      s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, time.Now()),
+		NewestFirst: s.queue.overloadedWaiters(s.now), WaitingBackground: len(s.queue.background),
+		ResetCheck: g.cfg.Metrics.Gauges.Reset().Text,
+		Leases:     s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, time.Now()),
 	}
 	why := g.explainQueue()
 	if !slices.ContainsFunc(info.Waiters, func(w WaiterInfo) bool { return w.Reason == "" }) && len(info.Waiters) > 0 {
@@ -165,7 +176,7 @@ func (s *state) firstWaiters(now time.Time) []WaiterInfo {
 				break
 			}
 			why := s.explainWaiter(r)
-			out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.expiry().Sub(now), why.Text, why.Reason})
+			out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.expiry().Sub(now), why.Text, why.Reason, r.Background})
 		}
 	})
 	return out

@@ -80,7 +80,7 @@ type Gauges struct {
 	// Unanswered is how many of the Closing connections are closed locally, but
 	// perhaps not by the server.
 	Unanswered atomic.Int64
-	// Oldest is when the request that has waited longest arrived, in Unix
+	// Oldest is when the client's request that has waited longest arrived, in Unix
 	// nanoseconds; 0 if none waits.
 	Oldest atomic.Int64
 	Paused atomic.Int64 // 1 while the bucket is paused, otherwise 0
@@ -92,6 +92,12 @@ type Gauges struct {
 	// Failure is the error of the last attempt to reach the server, or nil if
 	// it succeeded or there was none.
 	Failure atomic.Pointer[string]
+	// Answering means that established connections get responses despite Failure.
+	Answering atomic.Bool
+	// Stalled means that clients wait, several running requests get no response, and no slot is free for a check.
+	Stalled atomic.Bool
+	// CheckNeedsSlot means that a check of the server is due, but the node has no slot at all.
+	CheckNeedsSlot atomic.Bool
 	// DialError is the error behind the latest Failure, or nil if that error was not a *backend.DialError.
 	DialError atomic.Pointer[backend.DialError]
 	// NoRoom is the server's recent "server full" login error, or nil.
@@ -182,7 +188,7 @@ func (g *governor) publish() {
 	}
 	setGauge(&m.WaitingAtLimit, atLimit)
 	oldest := int64(0)
-	if r := s.queue.head; r != nil {
+	if r := s.queue.firstClient; r != nil {
 		oldest = r.arrived.UnixNano()
 	}
 	setGauge(&m.Extended, min(s.queue.extendedWaiters, len(s.pending)))

@@ -12,6 +12,9 @@ import (
 func (g *governor) configure(c *actor.Context[Msg], m Configure) {
 	if m.Target != nil {
 		g.run(c, g.state.closeSpares()) // their handshakes used the old address and TLS settings
+		if !slices.Equal(m.Target.Addresses(), g.counts.addresses) {
+			g.events.server.AddressChanged()
+		}
 		g.cfg.Target, g.state.reach.address = g.bindTarget(m.Target), m.Target.Address
 		if m.Recycle {
 			g.run(c, g.state.recycle(time.Now()))
@@ -50,6 +53,6 @@ func (g *governor) reportSilentServer(now time.Time) {
 		return
 	}
 	if slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.silent() && !d.began.Before(changedAt) }) {
-		g.events.logSilence(fmt.Errorf("no response from %s", s.reach.address), now)
+		g.events.logCheckFailure(fmt.Errorf("no response from %s", s.reach.address), now)
 	}
 }

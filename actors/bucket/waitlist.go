@@ -19,6 +19,7 @@ type waitList struct {
 	currentCall     func(*queue.State[*Request]) // the function passed to the current call of ask
 	waiting         int                          // requests in the queue
 	head            *Request                     // the longest-waiting request; nil if none waits
+	firstClient     *Request                     // like head, but never a background request
 	background      []*Request                   // the waiting background requests, in arrival order
 	pinning         []*Request                   // the waiting requests that will pin, in arrival order
 	logins          []*Request                   // the waiting logins of transaction pooling, in arrival order
@@ -56,10 +57,23 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 		l.turn = func(q *queue.State[*Request]) {
 			l.currentCall(q)
 			l.head = q.Oldest()
+			l.firstClient = l.head
+			if l.head != nil && l.head.Background {
+				l.firstClient = firstClientIn(q)
+			}
 		}
 	}
 	l.currentCall = f
 	l.runOnQueue(l.turn)
+}
+
+func firstClientIn(q *queue.State[*Request]) *Request {
+	for r := range q.All() {
+		if !r.Background {
+			return r
+		}
+	}
+	return nil
 }
 
 // enqueue queues r in arrival order, or refuses it if the queue rejects it. The again flag exempts r from the queue's

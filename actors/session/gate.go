@@ -278,10 +278,14 @@ func (s *Session) delayPausedLogin(m *loginReceived) bool {
 	if v.Pause == "" {
 		return false
 	}
-	if b := st.routing.Buckets[st.routing.Route(m.login)]; b != nil {
+	b := st.routing.Buckets[st.routing.Route(m.login)]
+	if b != nil {
 		v.Wait = b.LoginPauseWait
 	}
 	s.conn.Go(func() {
+		if b != nil && s.conn.Bucket() == nil { // AwaitResume counts only a client that has a bucket
+			defer b.Metrics.CountPausedWait()()
+		}
 		var refused *refusal.Error
 		if _, err := s.conn.AwaitResume(&v, s.conn.Born(), func() *wait.Extension { return new(wait.Extension) }, nil); err == nil || errors.As(err, &refused) {
 			s.tell(loginResumed{m, refused}, err)

@@ -171,6 +171,22 @@ func (s *Server) CountPaused(pauses []Pause) []PausedClients {
 	return counts
 }
 
+// CountSelected counts, for each of several distinct pauses, the connected clients that it selects, including idle ones.
+func (s *Server) CountSelected(pauses []Pause) map[Pause]int {
+	counts, set := map[Pause]int{}, gate.NewSet(pauses...)
+	if len(pauses) > 0 {
+		s.sessions.each(func(m member) {
+			subject := m.conn.Pass.Subject()
+			for _, p := range set.MatchAll(&subject) {
+				if !m.conn.Service().Traits().Console {
+					counts[p]++
+				}
+			}
+		})
+	}
+	return counts
+}
+
 // LoginsOfPauses returns, for each of several distinct pauses, up to n distinct logins of the clients that it
 // selects. The Bucket field of each login is empty. Console clients are skipped.
 func (s *Server) LoginsOfPauses(pauses []Pause, n int) [][]Client {

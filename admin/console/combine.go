@@ -44,11 +44,11 @@ var combiningRules = map[string]combiningRule{
 	"health":    {grouped: true, sum: []string{"clients"}, mergeCells: status.MergeProblems},
 	"processes": groupBy("pid role", "clients", ""),
 	"lists":     groupBy("list", "items", ""),
-	"buckets":   groupBy("bucket", "held in_use idle opening cleaning open waiting extended_waits clients", "oldest_wait_ms active_keys"),
+	"buckets":   groupBy("bucket", "held in_use idle opening cleaning open waiting paused_waiting extended_waits clients", "oldest_wait_ms active_keys"),
 	"databases": groupBy("name bucket", "current_connections waiting", ""),
 	"users":     groupBy("user", "clients waiting busy idle_in_transaction idle login", ""),
 	"stats":     groupBy("bucket", "requests requests_s rows errors served_ms waited_ms", "avg_served_ms avg_waited_ms"),
-	"pauses":    groupBy("kind name", "active waiting holding unbuffered", ""),
+	"pauses":    groupBy("kind name", "active waiting holding unbuffered clients", ""),
 	"REREAD":    groupBy("bucket", "catalogs", ""),
 	"CONFIRM":   groupBy("", "", ""),
 

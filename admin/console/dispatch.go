@@ -292,7 +292,7 @@ func bucketStateTable(about []status.Bucket, result func(status.Bucket) string) 
 	t := status.NewTable("bucket", "paused:b", "in_use:i", "open:i", "waiting:i", "result")
 	for _, b := range about {
 		g := b.Gauges
-		t.Add(b.ID, g.Paused.Load() == 1, g.InUse()+g.Dialing.Load(), g.Open.Load(), g.Waiting.Load(), result(b))
+		t.Add(b.ID, g.Paused.Load() == 1, g.InUse()+g.Dialing.Load(), g.Open.Load(), b.Sessions.Waiting(), result(b))
 	}
 	return t
 }

@@ -21,6 +21,7 @@ type summary struct {
 	problems   map[[2]string]int // index in Problems, by bucket and text
 	deferred   []Problem         // each node's problems after its first two; these are listed last
 	troubled   map[string]bool   // the nodes that have a problem
+	paused     map[string]int64  // by node: the paused clients that its buckets count as waiting
 	incomplete bool              // a node's rows are missing
 }
 
@@ -31,13 +32,13 @@ func Summarize(a Responses, now time.Time) Snapshot {
 			Status: ok, Time: now, Problems: []Problem{}, Advice: []Advice{}, Nodes: []Node{}, Buckets: []Bucket{}, Waiters: []Waiters{}, Holders: []Holder{},
 			Pauses: []Pause{}, Unshared: []Unshared{}, Errors: []Errors{},
 		},
-		nodes: map[string]*Node{}, problems: map[[2]string]int{}, troubled: map[string]bool{},
+		nodes: map[string]*Node{}, problems: map[[2]string]int{}, troubled: map[string]bool{}, paused: map[string]int64{},
 	}
 	s.addNodes(a)
 	s.addPreviousProcesses(a.Health)
 	s.addRelayAdvice(a.Health)
 	s.addFailedNodes(a.Health)
-	s.addBuckets(s.extractNodeErrors(a.Buckets), a.Asked)
+	s.addBuckets(s.extractNodeErrors(a.Buckets), a.Asked, len(a.Pauses) > 0)
 	s.addPauses(s.extractNodeErrors(a.Pauses))
 	s.addFailingBuckets(a.Outcomes)
 	s.addWaiters(s.extractNodeErrors(a.Queue))
@@ -194,8 +195,9 @@ func (s *summary) setHealth(node, state string, problems []status.Problem) {
 	}
 }
 
-func (s *summary) addBuckets(rows []status.Row, asked string) {
-	at := map[string]int{}
+// addBuckets adds the rows of SHOW BUCKETS. anyPause means that addPauses will report the paused clients.
+func (s *summary) addBuckets(rows []status.Row, asked string, anyPause bool) {
+	at, paused := map[string]int{}, map[string]int64{}
 	for _, r := range rows {
 		id := r["bucket"]
 		if _, known := at[id]; !known {
@@ -205,6 +207,8 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 		b.InUse += r.Int("in_use")
 		b.Open += r.Int("open")
 		b.Waiting += r.Int("waiting")
+		paused[id] += r.Int("paused_waiting")
+		s.paused[n.Name] += r.Int("paused_waiting")
 		b.ExtendedWaits += r.Int("extended_waits")
 		b.Clients += r.Int("clients")
 		b.mergePoolingMode(r["pooling"])
@@ -235,7 +239,8 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	})
 	for _, b := range s.Buckets {
 		s.Waiting += b.Waiting
-		if b.Status == ok && b.OldestWaitMS >= longWait.Milliseconds() {
+		onlyPaused := anyPause && paused[b.ID] > 0 && paused[b.ID] >= b.Waiting
+		if (b.Status == ok || b.Status == "stalled") && b.OldestWaitMS >= longWait.Milliseconds() && !onlyPaused {
 			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: fmt.Sprintf("%s waiting for up to %s", plural.Count(b.Waiting, "client"), Age(b.OldestWaitMS))})
 		}
 		if b.ExtendedWaits > 0 {
@@ -256,7 +261,9 @@ func serverRemedy(r status.Row) string {
 	case "full":
 		return wait.ServerFull.Describe().Remedy
 	case "failing":
-		return wait.ServerError.Describe().Remedy
+		return cmp.Or(status.Diagnosis(r["diagnosis"]).Remedy(), wait.ServerError.Describe().Remedy)
+	case "stalled":
+		return status.StalledAdvice
 	}
 	return status.Diagnosis(r["diagnosis"]).Remedy()
 }
@@ -297,7 +304,7 @@ func (b *Bucket) mergePoolingMode(mode string) {
 // addPauses reports paused databases, users, applications and addresses. Their clients wait outside
 // the buckets' queues.
 func (s *summary) addPauses(rows []status.Row) {
-	at := map[string]int{}
+	at, mayHaveClients := map[string]int{}, map[string]bool{}
 	key := func(r status.Row) string { return r["kind"] + " " + strings.ToLower(r["name"]) }
 	for _, r := range rows {
 		if _, known := at[key(r)]; !known {
@@ -305,12 +312,19 @@ func (s *summary) addPauses(rows []status.Row) {
 		}
 		p := &s.Pauses[at[key(r)]]
 		p.Active, p.Waiting = p.Active+r.Int("active"), p.Waiting+r.Int("waiting")
-		s.Waiting += r.Int("waiting")
-		s.node(r["node"]).Waiting += r.Int("waiting")
+		mayHaveClients[key(r)] = mayHaveClients[key(r)] || r["clients"] != "0" || s.incomplete
+		// The buckets of release 0.19.0 do not count paused clients, and none counts a login that has no route.
+		counted := min(r.Int("waiting"), s.paused[r["node"]])
+		s.paused[r["node"]] -= counted
+		s.Waiting += r.Int("waiting") - counted
+		s.node(r["node"]).Waiting += r.Int("waiting") - counted
 	}
 	for _, r := range rows {
 		p := &s.Pauses[at[key(r)]]
 		text := fmt.Sprintf("%s %s is paused, with %s waiting", p.Kind, p.Name, plural.Count(p.Waiting, "client"))
+		if !mayHaveClients[key(r)] {
+			text += "; no connected client matches it"
+		}
 		if r["problem"] != "" {
 			p.Problem = cmp.Or(p.Problem, r["node"]+": "+r["problem"])
 			s.addProblem(r["node"], Problem{Kind: status.KindMoves, Text: text + ": " + r["problem"]})

@@ -50,7 +50,7 @@ type Health struct {
 // BucketHealth is the health of one of the node's buckets.
 type BucketHealth struct {
 	ID      string `json:"id"`
-	Status  string `json:"status"` // ok, unreachable, full (accepts no logins), failing (logins or setup queries fail), paused, disabled, restarting
+	Status  string `json:"status"` // ok, unreachable, full (accepts no logins), failing (logins or setup queries fail), stalled, paused, disabled, restarting
 	Address string `json:"address"`
 	Error   string `json:"error,omitempty"`
 	MinIdle string `json:"min_idle_refused,omitempty"` // why logins for min_idle connections are backing off
@@ -70,7 +70,7 @@ type BucketHealth struct {
 	Diagnosis Diagnosis `json:"diagnosis,omitempty"`
 }
 
-// Health returns the node's health, based on the latest backend logins. It opens no connection.
+// Health returns the node's health, based on the latest backend logins and server checks. It opens no connection.
 func (n *Node) Health() Health {
 	h := Health{
 		Status: "ok", Node: n.Name(), Version: n.Version, Uptime: time.Since(n.Started).Round(time.Second).String(), Started: n.Started,
@@ -146,41 +146,4 @@ func cutQuotations(message string) string {
 		return message
 	}
 	return message[:at] + "... (sluice status shows the rest)"
-}
-
-// Health returns the bucket's health.
-func (b Bucket) Health() BucketHealth {
-	g := b.Gauges
-	h := BucketHealth{
-		ID: b.ID, Status: "ok", Address: b.Address, Open: g.Open.Load(), Idle: g.Unused(),
-		InUse: g.InUse(), Waiting: g.Waiting.Load() + b.Sessions.WaitingOutsideQueue(), Limit: g.Limit.Load(), Slots: g.Slots.Load(), Paused: g.Paused.Load() != 0,
-	}
-	if e := g.ServerError.Recent(time.Now()); e != "" {
-		h.Status, h.Error = "failing", e
-	}
-	if e := g.NoRoom.Load(); e != nil {
-		h.Status, h.Error = "full", *e
-	}
-	if e := g.Failure.Load(); e != nil {
-		h.Status, h.Error = "unreachable", *e
-		h.Diagnosis = diagnoseServer(g.DialError.Load())
-	}
-	if e := g.Fault.Load(); e != nil {
-		h.Status, h.Error = "restarting", *e
-		h.Diagnosis = ""
-	}
-	if e := g.Refused.Load(); e != nil {
-		h.MinIdle = *e
-	}
-	if b.Code != nil {
-		h.UnreadCode = b.Code.Stuck()
-	}
-	h.Off = b.Disabled.Load()
-	if h.Off {
-		h.Status = "disabled"
-	}
-	if h.Paused {
-		h.Status = "paused"
-	}
-	return h
 }

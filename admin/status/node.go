@@ -162,7 +162,7 @@ func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 		}
 		g, ok := known[c.Bucket]
 		if !ok {
-			g = n.inspect(ctx, b)
+			g = n.inspect(ctx, b).OfClients()
 			known[c.Bucket] = g
 		}
 		why := wait.ServerLogin.Explain()

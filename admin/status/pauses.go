@@ -12,15 +12,16 @@ import (
 func (b Bucket) Name() pause.BucketName { return pause.BucketName{ID: b.ID, FormerID: b.FormerID} }
 
 func showPauses(_ context.Context, n *Node, _ Query) Table {
-	t := NewTable("kind", "name", "paused_by", "since", "active:i", "waiting:i", "holding:i", "problem", "unbuffered:i")
+	t := NewTable("kind", "name", "paused_by", "since", "active:i", "waiting:i", "holding:i", "problem", "unbuffered:i", "clients:i")
 	all := n.Pauses.List()
 	pauses := make([]session.Pause, len(all))
 	for i, p := range all {
 		pauses[i] = session.Pause{Kind: p.Kind, Name: p.Name}
 	}
+	selected := n.Sessions.CountSelected(pauses)
 	for i, clients := range n.Sessions.CountPaused(pauses) {
 		p := all[i]
-		t.Add(string(p.Kind), p.Name, p.By, p.Since.Format(time.RFC3339), clients.Active, clients.Waiting, clients.Holding, p.Problem, clients.Unbuffered)
+		t.Add(string(p.Kind), p.Name, p.By, p.Since.Format(time.RFC3339), clients.Active, clients.Waiting, clients.Holding, p.Problem, clients.Unbuffered, selected[pauses[i]])
 	}
 	return t
 }

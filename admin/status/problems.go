@@ -96,27 +96,11 @@ func (n *Node) problems(h Health) []Problem {
 		if b.suffersFromRejectedLogin() {
 			all = append(all, Problem{Kind: "bucket_login", Text: "clients of bucket " + b.ID + " are pinned or delayed, because the server rejects the bucket's own login. " + correctBucketLogin})
 		}
-		all = append(all, b.formerServerProblems()...)
+		all = append(all, b.formerServerProblems(!n.Fleet.Alone())...)
 	}
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {
 		who := strings.TrimSuffix("clients of bucket "+s.Bucket, " of bucket ")
 		all = append(all, Problem{Kind: "client_errors", Text: fmt.Sprintf("%s failed with %s at least %d times in the last minute; see FLEET SHOW ERRORS", who, s.Cause, clienterrors.Threshold)})
-	}
-	return all
-}
-
-// formerServerProblems reports the connections that a reload has left at addresses that the bucket no longer has.
-func (b Bucket) formerServerProblems() (all []Problem) {
-	census := b.Gauges.Census.Load()
-	if census == nil {
-		return nil
-	}
-	for _, address := range census.FormerAddresses(b.Configured) {
-		if b.Places != nil && b.Places.IsFormerName(address) {
-			continue
-		}
-		all = append(all, Problem{Kind: "reload", Text: fmt.Sprintf(
-			"clients of bucket %s still hold connections to its former server %s, where they can only finish an open transaction. FLEET SHOW BACKENDS lists them", b.ID, address)})
 	}
 	return all
 }

@@ -102,7 +102,9 @@ func (m *Metrics) Bucket(id string) *BucketMetrics {
 	b.Logins.Metric = b.Governor.LoginSeconds
 	b.Governor.LoginSeconds = &b.Logins
 	set.gaugeOf("proxy_extended_waits", "", func() float64 { return float64(b.Session.ExtendedWaits()) })
-	set.gaugeOf("proxy_queue_length", "", func() float64 { return float64(b.Governor.Gauges.Waiting.Load() + b.Session.WaitingOutsideQueue()) })
+	set.gaugeOf("proxy_queue_length", "", func() float64 { return float64(b.Session.Waiting()) })
+	set.gaugeOf("proxy_queue_paused", "", func() float64 { return float64(b.Session.PausedWaits()) })
+	set.gaugeOf("proxy_queue_oldest_wait_seconds", "", func() float64 { return b.Session.LongestWait(time.Now()).Seconds() })
 	return b
 }
 
@@ -152,13 +154,6 @@ func (b bucketSet) governor(lazy *counterCache) *bucket.Metrics {
 	b.gaugeOf("proxy_connections_idle", "", func() float64 { return float64(v.Unused()) })
 	b.gaugeOf("proxy_backend_up", "", func() float64 { return bit(v.Failure.Load() == nil) })
 	b.gaugeOf("proxy_backend_reset_check_failed", "", func() float64 { return bit(v.Reset().Failed) })
-	b.gaugeOf("proxy_queue_oldest_wait_seconds", "", func() float64 {
-		at := v.Oldest.Load()
-		if at == 0 {
-			return 0
-		}
-		return max(time.Since(time.Unix(0, at)), 0).Seconds()
-	})
 	return g
 }
 

@@ -15,15 +15,15 @@ const (
 	// changeTimeout limits the test of a changed server. It exceeds the time after which a governor reports a
 	// server that does not respond.
 	changeTimeout = 4 * time.Second
-	// retestInterval is the pause between tests of a changed server that is paused or unreachable.
+	// retestInterval is the pause between tests of a server whose bucket is paused or has no slot.
 	retestInterval = 5 * time.Second
 	// maxWarnings is the number of buckets that Test names.
 	maxWarnings = 10
 )
 
 // ChangedServers tests the servers of buckets that a reload has changed, so that a mistake shows without traffic.
-// The governors publish the results. A test is repeated while the server is unreachable, because the bucket
-// would otherwise keep that status until its next client.
+// The governors publish the results. It also runs the server checks of buckets that have no slot on this node,
+// because only a request obtains one from the fleet.
 type ChangedServers struct {
 	buckets func() []Bucket
 	wake    chan struct{}
@@ -55,7 +55,13 @@ func (c *ChangedServers) Run(ctx context.Context) {
 		case <-c.wake:
 		case <-time.After(retestInterval):
 		}
-		if ids := c.takePending(); len(ids) > 0 {
+		ids := c.takePending()
+		for _, b := range c.buckets() {
+			if b.Gauges.CheckNeedsSlot.Load() {
+				ids[b.ID] = true
+			}
+		}
+		if len(ids) > 0 {
 			c.Test(ctx, ids)
 		}
 	}
@@ -82,7 +88,6 @@ func (c *ChangedServers) Test(ctx context.Context, ids map[string]bool) (warning
 		case b.server().paused:
 			again[b.ID] = true
 		case failure != nil:
-			again[b.ID] = true
 			warnings = append(warnings, fmt.Sprintf("bucket %s: the server cannot be reached: %s", b.ID, *failure))
 		default:
 			warnings = append(warnings, fmt.Sprintf("bucket %s: the server was not tested, because no connection was available within %s", b.ID, changeTimeout))

@@ -25,8 +25,6 @@ const (
 	askTimeout    = probeTimeout + 2*time.Second
 	// maxAsked is the number of buckets in one question. Each probe needs a slot.
 	maxAsked = 4
-	// recheckRounds is the number of rounds between probes of the servers that have failed a probe.
-	recheckRounds = 5
 )
 
 // Bucket is one of the node's buckets.
@@ -52,12 +50,11 @@ type Isolation struct {
 	mu       sync.Mutex
 	standing standing
 	reason   string
-	silent   map[string]bool // buckets whose last probe got no response
 }
 
 // NewIsolation returns an Isolation that answers the peers' questions. Call it before f.Start.
 func NewIsolation(f *fleet.Fleet, buckets func() []Bucket, ready func() bool, log *slog.Logger) *Isolation {
-	i := &Isolation{fleet: f, buckets: buckets, ready: ready, log: log, silent: map[string]bool{}}
+	i := &Isolation{fleet: f, buckets: buckets, ready: ready, log: log}
 	f.Handle(topicReach, i.answer)
 	return i
 }
@@ -74,7 +71,7 @@ func (i *Isolation) Reason() string {
 
 // Run checks the node until ctx ends.
 func (i *Isolation) Run(ctx context.Context) {
-	for was, round := "", 1; pause(ctx, roundInterval); round++ {
+	for was := ""; pause(ctx, roundInterval); {
 		i.check(ctx)
 		why := i.Reason()
 		switch {
@@ -82,22 +79,9 @@ func (i *Isolation) Run(ctx context.Context) {
 			i.log.Warn("node is cut off from the servers; reporting not ready", "why", why)
 		case was != "" && why == "":
 			i.log.Info("node no longer reports that it is cut off from the servers")
-			i.recheck(ctx)
-		case why == "" && round%recheckRounds == 0:
-			i.recheck(ctx)
 		}
 		was = why
 	}
-}
-
-// recheck probes the buckets that a probe has marked as unreachable. They may get no client for a
-// long time, and would keep that mark after their servers have recovered.
-func (i *Isolation) recheck(ctx context.Context) {
-	i.mu.Lock()
-	silent := i.silent
-	i.silent = map[string]bool{}
-	i.mu.Unlock()
-	i.probe(ctx, func(s server) bool { return s.failing && silent[s.bucket] })
 }
 
 func (i *Isolation) suspects() (failing []string, all bool) {
@@ -182,16 +166,12 @@ func (i *Isolation) probe(ctx context.Context, selected func(server) bool) (id s
 	buckets := slices.DeleteFunc(i.buckets(), func(b Bucket) bool { s := b.server(); return s.paused || !selected(s) })
 	responded, done := make(chan string, 1), make(chan struct{}, len(buckets))
 	for _, b := range buckets {
-		i.mu.Lock()
-		i.silent[b.ID] = true
-		i.mu.Unlock()
 		cancel := prelogin.Probe{
 			Background: true,
 			Responded: func(tds.PreLogin) {
 				i.mu.Lock()
 				defer i.mu.Unlock()
 				i.standing.reached(time.Now())
-				delete(i.silent, b.ID)
 				select {
 				case responded <- b.ID:
 				default:

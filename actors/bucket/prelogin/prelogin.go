@@ -25,10 +25,9 @@ type Probe struct {
 func (p Probe) Start(governor bucket.Ref) (cancel func()) {
 	c := &probeCredential{p}
 	owner := actor.Spawn(governor.System(), "server probe", func() actor.Actor[struct{}] { return c }, actor.With())
-	login, key := backend.Request(&tds.Login7{Version: tds.V74, AppName: "Sluice"}, backend.Match{})
-	key.Holder = credential.Fixed(credential.Identity{}, c)
-	r := &bucket.Request{Session: owner.ID(), Key: key, Login: &login, Credential: c, Background: p.Background}
-	_, r.Digest = key.Holder.Newest(time.Now())
+	l := c.login()
+	r := &bucket.Request{Session: owner.ID(), Key: l.Key, Login: l.Login, Credential: c, Background: p.Background}
+	_, r.Digest = l.Key.Holder.Newest(time.Now())
 	finish := func() {
 		owner.Stop(nil)
 		p.Done()
@@ -50,6 +49,11 @@ func (p Probe) Start(governor bucket.Ref) (cancel func()) {
 	return func() { owner.Stop(nil) }
 }
 
+// CheckLogin returns the value of bucket.Config.Check.
+func CheckLogin() *bucket.CheckLogin {
+	return (&probeCredential{Probe{Responded: func(tds.PreLogin) {}}}).login()
+}
+
 // probeCredential acts as the credential.Credential of the connection. A governor grants connections
 // only to actors, so it is an actor too.
 type probeCredential struct{ probe Probe }
@@ -57,6 +61,12 @@ type probeCredential struct{ probe Probe }
 func (*probeCredential) Expires() time.Time                         { return time.Time{} }
 func (c *probeCredential) Federated() bool                          { return c.probe.Federated }
 func (*probeCredential) Receive(*actor.Context[struct{}], struct{}) {}
+
+func (c *probeCredential) login() *bucket.CheckLogin {
+	login, key := backend.Request(&tds.Login7{Version: tds.V74, AppName: "Sluice"}, backend.Match{})
+	key.Holder = credential.Fixed(credential.Identity{}, c)
+	return &bucket.CheckLogin{Login: &login, Key: key, Credential: c}
+}
 
 func (c *probeCredential) Begin(_ context.Context, to credential.Server, _ *tds.Login7) (credential.Exchange, error) {
 	c.probe.Responded(to.PreLogin)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/backend"
 )
 
@@ -12,10 +11,6 @@ const (
 	// A bucket's new host name is looked up for at most hostLookupTimeout, and again after hostLookupRetry.
 	hostLookupTimeout = 5 * time.Second
 	hostLookupRetry   = time.Second
-	// untestedAfter is how long a new server may neither answer nor fail. The former server's clients then
-	// probably hold every slot, so that no test is possible until they leave.
-	untestedAfter = 5 * time.Second
-	newServerPoll = 20 * time.Millisecond
 )
 
 // noteNewAddresses stops new work on the servers that a bucket no longer has, from the next publishRouting on. Clients
@@ -28,7 +23,7 @@ func (n *Node) noteNewAddresses(rb *runningBucket) {
 	n.background.Go(func() {
 		if n.resolveHosts(change) {
 			n.sessions.RecheckClients()
-			n.awaitNewServer(change, &rb.metrics.Governor.Gauges, rb.Governor.Done())
+			n.awaitNewServer(change, rb.Governor.Done())
 			n.sessions.RecheckClients()
 		}
 	})
@@ -51,19 +46,12 @@ func (n *Node) resolveHosts(change *backend.AddressChange) bool {
 	}
 }
 
-func (n *Node) awaitNewServer(change *backend.AddressChange, g *bucket.Gauges, removed <-chan struct{}) {
-	for since := time.Now(); change.AwaitsAnswer(); {
-		if g.Failure.Load() != nil || g.Paused.Load() == 1 {
-			since = time.Now()
-		} else if time.Since(since) >= untestedAfter {
-			change.AssumeAnswer()
-		}
-		select {
-		case <-n.runCtx.Done():
-			return
-		case <-removed:
-			return
-		case <-time.After(newServerPoll):
-		}
+// awaitNewServer waits for a handshake at a new address. If the former server's clients hold every slot, none is possible
+// until one of them leaves, or an operator confirms that the server differs.
+func (n *Node) awaitNewServer(change *backend.AddressChange, removed <-chan struct{}) {
+	select {
+	case <-n.runCtx.Done():
+	case <-removed:
+	case <-change.Settled():
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/bucket/prelogin"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/admin/telemetry"
@@ -67,6 +68,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	rb.CodeChanges, rb.Onlookers = &rb.pool.changes, &rb.pool.onlookers
 	rb.Places = t.Places
 	rb.setPauseFields(b)
+	gc.Check = prelogin.CheckLogin()
 	gc.OnWaiting = rb.pool.inspector.SetOthersWait
 	gc.AwaitsInspection = rb.pool.inspector.Awaited
 	n.fleet.ConfigureGovernor(&gc, b)

@@ -8,7 +8,6 @@ import (
 
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // A reload waits up to oldConnectionsWait for a bucket's previous server to close its connections.
@@ -25,10 +24,7 @@ const oldConnectionsText = "connections to the previous server keep their slots 
 // suggests CONFIRM SERVER. Those connections still occupy slots, because the two addresses may be the
 // same server.
 func warnOfOldConnections(old, now *configs.Config, buckets []status.Bucket, log *slog.Logger) (warnings []string) {
-	reloaded, command := time.Now(), "CONFIRM SERVER"
-	if now.Fleet() {
-		command = "FLEET " + command
-	}
+	reloaded := time.Now()
 	before := map[string]configs.EffectiveBucket{}
 	for _, b := range old.EffectiveBuckets() {
 		before[b.ID] = b
@@ -44,8 +40,8 @@ func warnOfOldConnections(old, now *configs.Config, buckets []status.Bucket, log
 			time.Sleep(oldConnectionsPoll)
 		}
 		if held := census.Elsewhere(address, reloaded); held > 0 {
-			w := fmt.Sprintf("bucket %s: %s. If it hangs, and %s is a different server, run: %s %s %s",
-				b.ID, oldConnectionsText, address, command, sqlquote.String(b.ID), sqlquote.String(address))
+			w := fmt.Sprintf("bucket %s: %s. If it hangs or its clients fill the pool, and %s is a different server, run: %s",
+				b.ID, oldConnectionsText, address, status.ConfirmServerCommand(b.ID, address, now.Fleet()))
 			log.Warn(w, "slots", held)
 			warnings = append(warnings, w)
 		}

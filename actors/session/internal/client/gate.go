@@ -166,6 +166,9 @@ const disconnectPollInterval = 250 * time.Millisecond
 // run, or a Verdict if the client has moved. The deadline is since.Add(v.Wait), unless the wait is extended
 // by then: a reload can change what extension returns. The error is ErrWoken or a *refusal.Error.
 func (c *Conn) AwaitResume(v *Verdict, since time.Time, extension func() *wait.Extension, wake <-chan struct{}) (*Verdict, error) {
+	if b := c.Bucket(); b != nil {
+		defer b.Metrics.CountPausedWait()()
+	}
 	deadline := since.Add(v.Wait)
 	v, err := c.awaitResumeUntil(v, extension(), wake, func(*Verdict) <-chan time.Time { return time.After(time.Until(deadline)) })
 	if e := extension(); err != nil && !errors.Is(err, ErrWoken) && e.Active() {

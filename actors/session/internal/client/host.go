@@ -189,12 +189,8 @@ type BucketMetrics struct {
 	// Pool is the state of the bucket's governor.
 	Pool *bucket.Gauges
 
+	paused        pausedWaits
 	extendedWaits atomic.Int64 // requests that wait beyond queue_timeout outside the bucket's queue
-}
-
-// WaitingOutsideQueue returns the number of waiting requests that the bucket's governor does not count.
-func (m *BucketMetrics) WaitingOutsideQueue() int64 {
-	return m.AwaitingCode.Load() + m.AwaitingSetup.Load()
 }
 
 // NodeClients returns the node's count of connected clients.

@@ -27,6 +27,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	s.Usage, s.Pins = c.Usage.Read(age), c.Pins.Snapshot()
 	s.Console, s.LeasesPerRequest = c.traits.Console, c.traits.LeasesPerRequest
 	s.Closed = c.closed.Load()
+	_, s.Terminated = c.service.(*rolledBackService)
 	s.Parked = c.parking.parked
 	s.Draining = c.drain.Active()
 	s.UserAlias = c.loadHandshake().userAlias()

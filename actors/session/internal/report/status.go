@@ -57,6 +57,7 @@ type Status struct {
 	Console          bool // the node itself serves the client
 	LeasesPerRequest bool // the client uses transaction pooling
 	Closed           bool
+	Terminated       bool // a KILL or a timeout has ended the session, and the next request gets the error
 	Parked           bool // the connection has no goroutine
 	Draining         bool
 	// Movable means that the client is idle, can recover its session on another node, and is not
@@ -78,6 +79,9 @@ func (s Status) Info(id actor.ID, address, request string) Info {
 	if s.Branches == 0 && (i.Wait.For == WaitClient || i.Wait.For == WaitReader) {
 		i.InactiveSince = s.InactiveSince
 	}
+	if s.Terminated && s.Phase != phase.Done {
+		i.Phase = "terminated"
+	}
 	if s.LeasesPerRequest {
 		i.Pooling = "transaction"
 	}
@@ -95,7 +99,9 @@ func (s Status) Wait() Wait {
 		w.For = WaitNothing
 	case s.Usage.Reason == wait.ClientPaused:
 		w.For, w.Time = WaitResume, s.Usage.WaitingFor
-		w.Reason = wait.ClientPaused
+		w.Reason, w.Why = wait.ClientPaused, wait.ClientPaused.Text()
+	case s.Terminated:
+		w.For, w.Why = WaitClient, "it was killed or has timed out; its next request gets the error, and disconnects it"
 	case s.Usage.Reason == wait.ServerError: // the wait consists of many pauses, so its time is the request's
 		w = Wait{For: WaitBackend, Time: s.PhaseFor, Reason: wait.ServerError, Why: wait.ServerError.Text()}
 	case s.Usage.Waiting:
@@ -117,6 +123,9 @@ func (s Status) Wait() Wait {
 	}
 	return w
 }
+
+// Queued reports whether the session waits for a backend or for the end of a pause.
+func (w Wait) Queued() bool { return w.For == WaitBackend || w.For == WaitResume }
 
 // idleOnServer reports whether the client is idle, or only has yet to read a result that the node has in full.
 func (s Status) idleOnServer() bool { return s.Phase == phase.Idle || s.Wait().Buffered }
@@ -159,7 +168,7 @@ func (s Status) Standing() (st Standing, ok bool) {
 	switch {
 	case s.Phase == phase.Login, s.Phase == phase.LoginRelay:
 		st.State = "login"
-	case s.Phase == phase.Done:
+	case s.Phase == phase.Done, s.Terminated:
 		st.State = "closing"
 	case s.Phase == phase.Idle && s.Transaction > 0:
 		st.State = "idle_in_transaction"

@@ -1,0 +1,127 @@
+// Package servercheck decides when a bucket must check that its server responds, and what the responses on
+// established connections prove. A check is a handshake without a login, in a free slot. The package does no I/O.
+package servercheck
+
+import "time"
+
+const (
+	// A check is due when running requests have had no response for minSilence. That time doubles with each check
+	// that passes, because the requests are then only slow.
+	minSilence = 3 * time.Second
+	maxSilence = 48 * time.Second
+	// stalledAfter is the silence after which a pool that has no slot for a check counts as stalled.
+	stalledAfter = 5 * time.Second
+	// The pause between checks of a failing server is the length of the outage, divided by retryFraction.
+	retryFraction = 10
+	minRetry      = time.Second
+	maxRetry      = 10 * time.Second
+	// recentResponse is how long a response shows that requests succeed.
+	recentResponse = 10 * time.Second
+	// staleFailure is the age at which a later response refutes a failure that no attempt has repeated.
+	staleFailure = 5 * time.Second
+)
+
+// Pool describes a bucket's connections on one node.
+type Pool struct {
+	Established int  // connections that are logged in, and not known to be lost
+	Running     int  // those of them on which a request is running
+	Queued      int  // clients that wait for a connection
+	Connecting  bool // an attempt to connect is in progress, and will show as much as a check
+	MayCheck    bool // a check could start now
+	// LastResponse returns when an established connection last received data. It is called only in doubt.
+	LastResponse func() time.Time
+}
+
+// Decision is the result of Monitor.Review.
+type Decision struct {
+	Check     bool // a check is due, whether or not it can start
+	Answering bool // established connections work, although new ones fail
+	Recovered bool // the failure is over
+	Stalled   bool // clients wait for a pool that gets no response, and cannot be checked
+}
+
+// Monitor holds the evidence about one bucket's server. Its zero value has no doubt.
+type Monitor struct {
+	lost    bool // a connection has failed, and no attempt to connect has ended since
+	changed bool // the address has changed, and no attempt to connect has ended since
+
+	firstFailure, lastFailure time.Time // zero unless the last attempt has failed
+	handshakeFailed           bool      // a check can refute the failure
+
+	quietSince time.Time     // since when requests have run without any response; zero if none runs
+	patience   time.Duration // the silence after which the next check is due
+}
+
+// ConnectionLost records that a connection has failed, or that the server has closed it.
+func (m *Monitor) ConnectionLost() { m.lost = true }
+
+// AddressChanged records that the bucket has an address that has yet to respond.
+func (m *Monitor) AddressChanged() { m.changed = true }
+
+// Reached records that the server has answered a new connection.
+func (m *Monitor) Reached(now time.Time) {
+	next := Monitor{}
+	if !m.quietSince.IsZero() {
+		next.quietSince, next.patience = now, min(2*m.patience, maxSilence)
+	}
+	*m = next
+}
+
+// Failed records a failed attempt to connect. inHandshake means that it has failed before the login.
+func (m *Monitor) Failed(inHandshake bool, now time.Time) {
+	if m.firstFailure.IsZero() {
+		m.firstFailure = now
+	}
+	m.lastFailure, m.handshakeFailed = now, inHandshake
+	m.lost, m.changed = false, false
+}
+
+// Review judges the evidence. Call it every second.
+func (m *Monitor) Review(p Pool, now time.Time) (d Decision) {
+	if !m.firstFailure.IsZero() {
+		return m.reviewFailure(p, now)
+	}
+	silence := m.silence(p, now)
+	d.Check = m.changed || m.lost && p.Established == 0 || silence > 0 && silence >= m.patience
+	d.Stalled = silence >= stalledAfter && p.Running > 1 && p.Queued > 0 && !p.MayCheck && !p.Connecting
+	return d
+}
+
+// silence returns how long requests have run without a response on any connection, or 0 if that is below minSilence.
+func (m *Monitor) silence(p Pool, now time.Time) time.Duration {
+	switch {
+	case p.Running == 0:
+		m.quietSince = time.Time{}
+		return 0
+	case m.quietSince.IsZero():
+		m.quietSince, m.patience = now, minSilence
+	case now.Sub(m.quietSince) >= minSilence:
+		if at := p.LastResponse(); at.After(m.quietSince) {
+			m.quietSince, m.patience = at, minSilence
+		}
+	}
+	if silence := now.Sub(m.quietSince); silence >= minSilence {
+		return silence
+	}
+	return 0
+}
+
+func (m *Monitor) reviewFailure(p Pool, now time.Time) (d Decision) {
+	var at time.Time
+	if p.Established > 0 {
+		at = p.LastResponse()
+	}
+	age, respondedSince := now.Sub(m.lastFailure), at.After(m.lastFailure)
+	mayRefute := m.handshakeFailed && p.MayCheck
+	if respondedSince && age >= staleFailure && !mayRefute && !p.Connecting {
+		*m = Monitor{}
+		return Decision{Recovered: true}
+	}
+	pause := min(max(m.lastFailure.Sub(m.firstFailure)/retryFraction, minRetry), maxRetry)
+	if respondedSince {
+		pause = min(pause, staleFailure)
+	}
+	d.Answering = at.After(m.firstFailure) && now.Sub(at) < recentResponse
+	d.Check = m.changed || m.handshakeFailed && age >= pause
+	return d
+}

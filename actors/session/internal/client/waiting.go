@@ -1,0 +1,55 @@
+package client
+
+import (
+	"container/list"
+	"sync"
+	"time"
+)
+
+// pausedWaits lists the requests and logins of a bucket that wait for the end of a pause, outside its queue.
+type pausedWaits struct {
+	mu    sync.Mutex
+	since list.List // holds a time.Time for each wait, oldest first
+}
+
+// CountPausedWait counts a wait for the end of a pause, until the caller calls the returned function.
+func (m *BucketMetrics) CountPausedWait() (end func()) {
+	w := &m.paused
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e := w.since.PushBack(time.Now())
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.since.Remove(e)
+	}
+}
+
+// PausedWaits returns the number of requests and logins that wait for the end of a pause, outside the bucket's queue.
+func (m *BucketMetrics) PausedWaits() int64 {
+	m.paused.mu.Lock()
+	defer m.paused.mu.Unlock()
+	return int64(m.paused.since.Len())
+}
+
+// WaitingOutsideQueue returns the number of waiting requests that the bucket's governor does not count.
+func (m *BucketMetrics) WaitingOutsideQueue() int64 {
+	return m.AwaitingCode.Load() + m.AwaitingSetup.Load() + m.PausedWaits()
+}
+
+// Waiting returns the number of the bucket's waiting clients. Pool must be set.
+func (m *BucketMetrics) Waiting() int64 { return m.Pool.Waiting.Load() + m.WaitingOutsideQueue() }
+
+// LongestWait returns how long the oldest queued or paused client has waited. Pool must be set.
+func (m *BucketMetrics) LongestWait(now time.Time) (longest time.Duration) {
+	if at := m.Pool.Oldest.Load(); at != 0 {
+		longest = max(now.Sub(time.Unix(0, at)), 0)
+	}
+	m.paused.mu.Lock()
+	defer m.paused.mu.Unlock()
+	if first := m.paused.since.Front(); first != nil {
+		since, _ := first.Value.(time.Time)
+		longest = max(longest, now.Sub(since))
+	}
+	return longest
+}
