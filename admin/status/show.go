@@ -33,7 +33,7 @@ func Views() map[string]View {
 func showBuckets(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "status", "held:i", "in_use:i", "idle:i", "opening:i", "cleaning:i", "open:i", "waiting:i", "oldest_wait_ms:i", "limit:i",
 		"fleet_held:i", "fleet_in_use:i", "fleet_open:i", "fleet_waiting:i", "server", "error", "active_keys:i", "diagnosis", "extended_waits:i",
-		"clients:i", "pooling")
+		"clients:i", "pooling", "paused_waiting:i")
 	all, clients, modes := n.Fleet.Buckets(), n.clientsByBucket(), map[string]string{}
 	for _, b := range n.Config().EffectiveBuckets() {
 		modes[b.ID] = string(b.Pooling)
@@ -44,12 +44,9 @@ func showBuckets(_ context.Context, n *Node, q Query) Table {
 		if !ok {
 			f = fleet.BucketReport{Owned: int(h.Slots), InUse: int(h.InUse), Open: int(h.Open), Waiting: int(h.Waiting)}
 		}
-		var oldest time.Duration
-		if at := g.Oldest.Load(); at != 0 && h.Waiting > 0 {
-			oldest = time.Since(time.Unix(0, at))
-		}
-		t.Add(b.ID, h.Status, h.Slots, h.InUse, h.Idle, g.Dialing.Load(), g.Cleaning.Load(), h.Open, h.Waiting, ms(oldest), h.Limit,
-			f.Owned, f.InUse, f.Open, f.Waiting, h.Address, h.Error, g.ActiveKeys.Load(), string(h.Diagnosis), b.Sessions.ExtendedWaits(), clients[b.ID], modes[b.ID])
+		t.Add(b.ID, h.Status, h.Slots, h.InUse, h.Idle, g.Dialing.Load(), g.Cleaning.Load(), h.Open, h.Waiting, ms(b.LongestWait()), h.Limit,
+			f.Owned, f.InUse, f.Open, f.Waiting, h.Address, h.Error, g.ActiveKeys.Load(), string(h.Diagnosis), b.Sessions.ExtendedWaits(), clients[b.ID], modes[b.ID],
+			b.Sessions.PausedWaits())
 	}
 	return t
 }
@@ -91,7 +88,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 		if b.Gauges.Waiting.Load() == 0 {
 			continue
 		}
-		i := n.inspect(ctx, b)
+		i := n.inspect(ctx, b).OfClients()
 		for at, w := range i.Waiters {
 			c, _ := n.Sessions.Look(w.Session)
 			listed[c.ID] = true
@@ -111,9 +108,9 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 	if len(longer) > 0 {
 		t.LeftOut = 0
 	}
-	// A client with its own Wait.Reason has not joined the queue yet. For example, it waits for a lookup of stored code.
+	// A client with its own Wait.Reason has not joined the queue yet. For example, it waits for a lookup of stored code, or for the end of a pause.
 	rest, more := n.find(q, session.ByWait, func(c session.Info) bool {
-		return c.Wait.For == session.WaitBackend && (c.Wait.Reason != "" || longer[c.Bucket].Waiting > 0) && !listed[c.ID]
+		return c.Wait.Queued() && (c.Wait.Reason != "" || longer[c.Bucket].Waiting > 0) && !listed[c.ID]
 	})
 	t.LeftOut += more
 	for _, c := range rest {
