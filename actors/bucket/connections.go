@@ -165,6 +165,7 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 		cs.backgroundLeases++
 	}
 	l.Holding.Begin(&cs.rests.holdings)
+	l.Holding.List(uint32(r.Session))
 	if !r.Trusted && !r.Background { // session pooling, or a login
 		l.Holding.Set(holding.Other)
 	}

@@ -17,11 +17,14 @@ func (s settings) reserve() int { return reservePerNode * s.allNodes }
 // reserved returns how many connections reserve_connections can take after the report's steps. The key applies to the
 // fleet, and each node rounds its share up.
 func (b *Bucket) reserved(s settings) int {
-	reserve := max(b.Reserve, b.lowestReserve+b.missingReserve(s))
+	return reservedOn(s.allNodes, max(b.Reserve, b.lowestReserve+b.missingReserve(s)))
+}
+
+func reservedOn(nodes, reserve int) int {
 	if reserve == 0 {
 		return 0
 	}
-	return reserve + s.allNodes - 1
+	return reserve + nodes - 1
 }
 
 // missingReserve returns by how much the bucket's reserve_connections should rise.

@@ -7,8 +7,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/configs"
 )
@@ -18,7 +20,13 @@ type Query struct {
 	Bucket string `json:"bucket,omitempty"` // empty for all buckets
 	Reset  bool   `json:"reset,omitempty"`  // discard the observations first
 	Local  bool   `json:"-"`                // do not query other nodes
+	// HistoryAt is the caller's time, to which nodes align their history. Without it, they send none.
+	HistoryAt   time.Time `json:"history_at,omitzero"`
+	OnlyHistory bool      `json:"only_history,omitempty"`
 }
+
+// Includes reports whether the query covers a bucket.
+func (q *Query) Includes(id string) bool { return q.Bucket == "" || strings.EqualFold(q.Bucket, id) }
 
 // PartVersion is the version of Part's JSON format. A report omits nodes that send an earlier one.
 const PartVersion = 7
@@ -33,6 +41,7 @@ type Part struct {
 	CodeChecks      int           `json:"code_checks_per_second,omitempty"`
 	OmitsFleet      bool          `json:"-"` // the node is in a fleet, but the other nodes were not queried
 	Buckets         []Observation `json:"buckets"`
+	History         *NodeHistory  `json:"history,omitempty"`
 }
 
 // settings holds the report inputs that apply to all buckets.
@@ -99,10 +108,7 @@ type Report struct {
 }
 
 // Missing is a node whose clients the report does not include.
-type Missing struct {
-	Node  string `json:"node"`
-	Error string `json:"error"`
-}
+type Missing = history.Missing
 
 // Bucket is the report on one bucket.
 type Bucket struct {
@@ -156,7 +162,7 @@ func Build(parts []Part, now time.Time) Report {
 		}
 		s.partial = s.partial || p.OmitsFleet || p.Error != ""
 		if p.Error != "" {
-			r.Missing = append(r.Missing, Missing{p.Node, p.Error})
+			r.Missing = append(r.Missing, Missing{Node: p.Node, Error: p.Error})
 			r.Notes = append(r.Notes, fmt.Sprintf("The report is incomplete: it does not include %s (%s).", p.Node, p.Error))
 			continue
 		}

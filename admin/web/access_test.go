@@ -69,6 +69,7 @@ func TestEveryRouteEnforcesCredentials(t *testing.T) {
 	required := map[string]int{ // any other route must require admin
 		"GET /health": none, "GET /health/live": none, "GET /health/ready": none, "GET /debug": none, "GET /debug/{$}": none, "GET /metrics": scraper,
 		"GET /debug/actors": stats, "GET /debug/fleet": stats, "GET /debug/status": stats, "GET /debug/tenants": stats, "GET /debug/report": stats, "POST /debug/console": stats,
+		"GET /debug/report/limit": stats, "GET /debug/history": stats,
 		"DELETE /debug/actors": operator, "DELETE /debug/report": operator,
 	}
 	for _, c := range []struct {

@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/admin/report"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/admin/telemetry"
+	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/auth/throttle"
 	"sluice.internal/sluice.git/configs"
 )
@@ -39,6 +40,10 @@ type Pages struct {
 	Command func(ctx context.Context, who, role, from, text string) session.ConsoleAnswer
 	// Report collects the readiness report for a user with a role.
 	Report func(ctx context.Context, who, role string, q report.Query) report.Report
+	// LimitReport predicts the waits at another limit.
+	LimitReport func(ctx context.Context, who, role string, q report.Query, asked report.Question) report.LimitReport
+	// History returns a bucket's day in the whole fleet, or false if no node has that bucket.
+	History func(ctx context.Context, who, role, bucket string) (history.Chart, bool)
 	// AskNodes yields each node's answer as it arrives.
 	AskNodes func(ctx context.Context, who, role string, q status.PageQuery) iter.Seq[status.NodeAnswer]
 	// Reload reads the configuration again.

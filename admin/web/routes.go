@@ -61,6 +61,8 @@ func (p *Pages) debugRoutes() []route {
 		{"GET /debug/status", configs.RoleStats, p.summary},
 		{"GET /debug/tenants", configs.RoleStats, p.tenants},
 		{"GET /debug/report", configs.RoleStats, compressed(p.report)},
+		{"GET /debug/report/limit", configs.RoleStats, compressed(p.limitReport)},
+		{"GET /debug/history", configs.RoleStats, compressed(p.history)},
 		{"DELETE /debug/report", configs.RoleOperator, p.report},
 		{"POST /debug/console", configs.RoleStats, p.command},
 		{"GET /debug/metrics", configs.RoleAdmin, compressed(p.metrics)},

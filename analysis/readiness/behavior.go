@@ -137,6 +137,7 @@ func (c *Client) updateHolding() {
 	// A client remains a holder during its requests, until it would release its connection, at best after an inspection.
 	holds := c.holding.pins > 0 || t.edited || t.kept || was.holders > 0
 	c.holding.holders = oneIf(holds && c.holding.inspected > 0)
+	c.updateTurn(was)
 	c.period.addHolders(c.holding.holders - was.holders)
 	for _, u := range c.usages() {
 		u.programs.inspected.add(c.holding.inspected - was.inspected)

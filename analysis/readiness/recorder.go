@@ -55,6 +55,9 @@ type Recorder struct {
 	mu      sync.Mutex
 	clients map[*Client]struct{}
 	period  *period // nil until a client connects
+
+	turns                map[*Client]uint32 // the serial number of each turn in progress
+	lastTurn, lastClient uint32
 }
 
 // period holds the observations since the first client or the last Reset.
@@ -122,6 +125,7 @@ type app struct {
 type Client struct {
 	recorder *Recorder
 	login    Login
+	number   uint32 // identifies the client in the history
 
 	// Guarded by the recorder's mu.
 	period         *period
@@ -151,6 +155,8 @@ func (r *Recorder) ConnectFrom(l Login, o Origin) *Client {
 		r.clients, r.period = map[*Client]struct{}{}, newPeriod()
 	}
 	r.clients[c] = struct{}{}
+	r.lastClient++
+	c.number = r.lastClient
 	c.join(r.period)
 	return c
 }
@@ -175,6 +181,7 @@ func (r *Recorder) Reset() {
 		return
 	}
 	r.period = newPeriod()
+	clear(r.turns)
 	for c := range r.clients {
 		need, causes := c.need, c.causes
 		c.need = Idle

@@ -31,6 +31,7 @@ type Counts struct {
 	byKind      tally
 	byLastPause tally
 	released    atomic.Int64
+	roster      roster
 }
 
 // Of returns the number of leases of a kind other than Running and Resting.
@@ -60,17 +61,23 @@ func (t *tally) add(k Kind, n int64) {
 	}
 }
 
-// state is a lease's kind, and its latest kind other than Running. They share a word, so that both change atomically.
+// state is a lease's kind, its latest kind other than Running, and the number of its turn. They share a word, so that
+// all change atomically.
 type state uint32
 
 func (s state) kind() Kind      { return Kind(s & 0xff) }
-func (s state) lastPause() Kind { return Kind(s >> 8) }
+func (s state) lastPause() Kind { return Kind(s >> 8 & 0xff) }
+func (s state) turn() uint16    { return uint16(s >> 16) }
 
 func (s state) after(k Kind) state {
-	if k == Running {
-		return state(s.lastPause()<<8 | k)
+	turn, lastPause := s.turn(), k
+	if k.inTurn() && !s.kind().inTurn() {
+		turn++
 	}
-	return state(k<<8 | k)
+	if k == Running {
+		lastPause = s.lastPause()
+	}
+	return state(turn)<<16 | state(lastPause<<8|k)
 }
 
 // Mark is a lease's entry in Counts. Before Begin and after End, its methods have no effect.
@@ -78,6 +85,7 @@ type Mark struct {
 	counts *Counts
 	meter  *Meter // may be nil
 	state  atomic.Uint32
+	listing
 }
 
 // Begin adds the lease to counts as Running. It must precede any concurrent use of m.
@@ -106,7 +114,12 @@ func (m *Mark) Set(k Kind) {
 }
 
 // End removes the lease from the counts. A session may still call Set, because the bucket can revoke a lease.
-func (m *Mark) End() { m.Set(ended) }
+func (m *Mark) End() {
+	m.Set(ended)
+	if m.counts != nil {
+		m.counts.roster.remove(m)
+	}
+}
 
 // CountRelease counts the release of the client's idle transaction.
 func (m *Mark) CountRelease() {

@@ -17,6 +17,7 @@ func (n *Node) openHTTP() error {
 	pages := web.Pages{
 		Node: n.status, Metrics: n.metrics, Log: n.log.Audit(), Admin: func() configs.Admin { return n.config().Admin },
 		Reload: n.Reload, Upgrade: n.Upgrades.Run, Users: n.operatorLogins, Passwords: n.sessions.Passwords, Report: n.report, AskNodes: n.askNodes,
+		LimitReport: n.limitReport, History: n.historyChart,
 		FromThisMachine: isFromThisMachine, FromAdministrator: n.isFromAdministrator,
 		TryReload: func() error { return tryReload(n) },
 		Command: func(request context.Context, who, role, from, text string) session.ConsoleAnswer {

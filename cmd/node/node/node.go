@@ -111,6 +111,9 @@ type Node struct {
 	takesOver     bool // this is the new process of an upgrade
 	// closedAtServers is set by Close if the servers confirmed the end of all connections.
 	closedAtServers bool
+
+	// lacksPreviousUse means that a previous process still serves clients, and is too old to report their use.
+	lacksPreviousUse atomic.Bool
 }
 
 // Options are a node's inputs other than its configuration.
@@ -267,6 +270,8 @@ func (n *Node) assemble(o Options) error {
 	n.status.Tables["help"], n.status.Pauses = console.Help, &n.pauses
 	console.ServeFleet(n, n.status, n.log.Audit())
 	n.fleet.Handle(reportTopic, n.serveReport)
+	n.fleet.Handle(historyLegacyTopic, n.serveHistoryLegacy)
+	n.fleet.Handle(historyOwnTopic, n.serveOwnHistory)
 	n.fleet.Handle(pageTopic, n.servePage)
 	n.fleet.HandlePublic(conversionTopic, n.serveSurvey)
 	n.fleet.Handle(topicRevoked, n.handleRevoked)
@@ -336,6 +341,7 @@ func (n *Node) activate() {
 	n.background.Go(func() { n.changes.Run(n.runCtx) })
 	n.background.Go(func() { n.status.Record(n.runCtx) })
 	n.background.Go(func() { n.measureUse(n.runCtx) })
+	n.background.Go(func() { n.absorbHistory(n.runCtx) })
 	n.background.Go(func() { n.runConversionReviews(n.runCtx) })
 	n.background.Go(func() { n.status.Audit(n.runCtx, n.log.Logger) })
 	n.http.serve(n.sessions.Trusts, n.log.Logger)

@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/telemetry"
+	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/prepared"
 	"sluice.internal/sluice.git/analysis/readiness"
@@ -37,6 +38,7 @@ type pool struct {
 	texts      *statement.Texts // shared by all buckets of the node
 	observed   readiness.Recorder
 	measured   readiness.Meter
+	day        history.Day
 	isMeasured atomic.Bool // the bucket's use is measured for the report; see report.Observation.Measures
 	// loginChanged means that a reload has changed the bucket's login, and no reload has seen the server accept it yet.
 	loginChanged atomic.Bool

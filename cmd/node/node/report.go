@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/admin/console"
@@ -24,8 +23,13 @@ type reportRequest struct {
 
 // report collects the readiness report from this node or from all nodes.
 func (n *Node) report(ctx context.Context, who, role string, q report.Query) report.Report {
+	return report.Build(n.reportParts(ctx, who, role, q), time.Now())
+}
+
+func (n *Node) reportParts(ctx context.Context, who, role string, q report.Query) []report.Part {
+	q.HistoryAt = time.Now()
 	if q.Local {
-		return report.Build([]report.Part{n.observations(q)}, time.Now())
+		return []report.Part{n.observations(q)}
 	}
 	payload, _ := json.Marshal(reportRequest{console.NewCaller(n.config().Admin, who, role), q}) // encoding plain values cannot fail
 	var parts []report.Part
@@ -40,7 +44,7 @@ func (n *Node) report(ctx context.Context, who, role string, q report.Query) rep
 		part.Node = r.Node
 		parts = append(parts, part)
 	}
-	return report.Build(parts, time.Now())
+	return parts
 }
 
 func (n *Node) serveReport(_ context.Context, _ string, payload []byte) ([]byte, error) {
@@ -69,15 +73,26 @@ func (n *Node) observations(q report.Query) report.Part {
 	if cfg.Pool.Procedures == configs.ProceduresRead {
 		part.CodeChecks = cfg.Pool.CodeChecksPerSecond
 	}
+	if !q.OnlyHistory {
+		part.Buckets = n.observeBuckets(q, cfg)
+	}
+	if !q.HistoryAt.IsZero() {
+		part.History = n.historyPart(q)
+	}
+	return part
+}
+
+func (n *Node) observeBuckets(q report.Query, cfg *configs.Config) (all []report.Observation) {
 	sessionClients := n.status.SessionClients()
 	for _, rb := range n.bucketList() {
 		b, ok := cfg.Bucket(rb.ID)
-		if !ok || q.Bucket != "" && !strings.EqualFold(q.Bucket, b.ID) {
+		if !ok || !q.Includes(b.ID) {
 			continue
 		}
 		if q.Reset {
 			rb.pool.observed.Reset()
 			rb.pool.measured.Reset()
+			rb.pool.day.Reset()
 		}
 		rb.sampleUse(time.Now())
 		g, o := &rb.metrics.Governor.Gauges, reportSettings(cfg, b)
@@ -96,9 +111,9 @@ func (n *Node) observations(q report.Query) report.Part {
 				o.Callers = append(o.Callers, report.Caller{Function: c.Function(), Database: c.Database, Module: c.Module})
 			}
 		}
-		part.Buckets = append(part.Buckets, o)
+		all = append(all, o)
 	}
-	return part
+	return all
 }
 
 // reportSettings returns the part of an observation that comes from the configuration.

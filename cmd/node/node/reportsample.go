@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/readiness"
 )
 
@@ -15,6 +17,7 @@ func (n *Node) measureUse(ctx context.Context) {
 	tick := time.NewTicker(readiness.SampleInterval)
 	defer tick.Stop()
 	var buckets []*runningBucket // reused; bucketList would copy and maybe sort, which costs more than sampling
+	var sample history.Sample    // reused for its slice of turns
 	for {
 		select {
 		case <-ctx.Done():
@@ -24,8 +27,14 @@ func (n *Node) measureUse(ctx context.Context) {
 			buckets = slices.AppendSeq(buckets[:0], maps.Values(n.buckets))
 			n.mu.Unlock()
 			now := time.Now() // after a stall, the tick has the time at which it was due
+			members := n.fleet.Members()
+			if n.lacksPreviousUse.Load() {
+				members++ // like a node without a history
+			}
 			for _, rb := range buckets {
 				rb.sampleUse(now)
+				sample = history.Sample{At: now, Members: members, Turns: sample.Turns[:0]}
+				rb.recordHistory(&sample)
 			}
 		}
 	}
@@ -52,6 +61,37 @@ func (rb *runningBucket) sampleUse(now time.Time) {
 	})
 }
 
+// recordHistory completes s, and adds it to the bucket's day.
+func (rb *runningBucket) recordHistory(s *history.Sample) {
+	p, g := rb.pool, &rb.metrics.Governor.Gauges
+	held := g.Holdings.Load()
+	s.Limit, s.Requests = int(g.Limit.Load()), rb.Traffic.Requests.Load()
+	switch {
+	case held == nil:
+		return
+	case p.observed.Sample(s):
+		s.Mode = history.Observed
+		p.day.Record(s)
+		return
+	case p.isMeasured.Load():
+		s.Mode = history.Pooled
+	default:
+		s.Mode = history.Unpooled
+	}
+	d := rb.demand(held, 0, s.At)
+	s.Edits, s.Pins, s.Other, s.Running = d.Edits, d.Pins, d.Other, d.Running
+	s.Unlisted = rb.inspectionBacklog(held.Of(holding.Inspectable), s.At).NotEmpty
+	if rb.isServing() {
+		s.Waiting = int(g.Waiting.Load())
+	}
+	if oldest := g.Oldest.Load(); oldest != 0 {
+		s.Wait = max(s.At.Sub(time.Unix(0, oldest)), 0)
+	}
+	s.AtLimit = rb.waitingForLimit(s.At) > 0
+	held.EachTurn(func(client, serial uint32) { s.Turns = append(s.Turns, history.Turn{Client: client, Serial: serial}) })
+	p.day.Record(s)
+}
+
 // demand returns the connections that the bucket's clients would need now in a full pool, with one for each waiting request.
 func (rb *runningBucket) demand(held *holding.Counts, waiting int, now time.Time) readiness.Demand {
 	g := &rb.metrics.Governor.Gauges
@@ -61,18 +101,24 @@ func (rb *runningBucket) demand(held *holding.Counts, waiting int, now time.Time
 	inspectable := held.Of(holding.Inspectable)
 	d.Running = max(int(g.InUse())-d.Total()-inspectable-held.Of(holding.Available), 0)
 	d.Running += waiting
-	if inspectable == 0 {
-		return d
-	}
-	backlog := rb.pool.inspector.Backlog(now)
-	if backlog.Stuck {
-		backlog.NotEmpty = inspectable
-	}
+	backlog := rb.inspectionBacklog(inspectable, now)
 	d.Edits += backlog.NotEmpty
 	d.Uninspected += backlog.NotEmpty
 	d.Other += backlog.Recent
 	d.Delayed = backlog.Recent
 	return d
+}
+
+// inspectionBacklog estimates what the pending inspections of that many transactions mean for a full pool.
+func (rb *runningBucket) inspectionBacklog(inspectable int, now time.Time) inspect.Backlog {
+	if inspectable == 0 {
+		return inspect.Backlog{}
+	}
+	backlog := rb.pool.inspector.Backlog(now)
+	if backlog.Stuck {
+		backlog.NotEmpty = inspectable
+	}
+	return backlog
 }
 
 // isServing is false for a paused or failing bucket, whose requests wait whatever the limit is.

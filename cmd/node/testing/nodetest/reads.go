@@ -33,6 +33,7 @@ func Reads() []Read {
 		"/debug/actors", "/debug/actors?format=html", "/debug/actors?id=" + ClientID,
 		"/debug/actors?kind=session&state=1", "/debug/actors?kind=governor&state=1",
 		"/debug/fleet", "/debug/fleet?search=app", "/debug/report", "/debug/report?format=text",
+		"/debug/report/limit?limit=50", "/debug/report/limit?limit=50&format=text", "/debug/history?bucket=bucket-001",
 		"/debug/pprof/", "/debug/pprof/symbol", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01",
 	}
 	for _, view := range slices.Sorted(maps.Keys(status.Views())) {
