@@ -67,8 +67,8 @@ type Holdings struct {
 	Sequence uint64 `json:"sequence"` // grows with every change
 	Held     Blocks `json:"held"`     // the process hands out their numbers, or a client still has one
 	Claimed  Blocks `json:"claimed"`  // the process is asking the others for them
-	// Storers are the applications whose clients have stored an alias, as hashes of their names.
-	Storers Blocks `json:"storers,omitzero"`
+	// Storers are the applications whose clients have stored an alias, as concatenated marks (storers.go).
+	Storers string `json:"storing,omitempty"`
 }
 
 // All returns the held and the claimed blocks.

@@ -28,7 +28,7 @@ func (p *Pool) Wake() {
 func (p *Pool) Holdings() Holdings {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	h := Holdings{Sequence: p.stated.Sequence, Held: p.open, Claimed: p.claimed, Storers: p.storers}
+	h := Holdings{Sequence: p.stated.Sequence, Held: p.open, Claimed: p.claimed, Storers: p.storers.text}
 	for block := range blockCount {
 		if p.numbersInUse(block) > 0 {
 			h.Held.add(block)

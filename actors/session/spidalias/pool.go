@@ -21,13 +21,12 @@ type Pool struct {
 	next    int                  // where the search for a number starts, so that a freed one is reused late
 	spare   int                  // how many free numbers each bucket should have
 	stated  Holdings             // the last result of Holdings
-	// storers and othersStorers are Holdings.Storers of this process, and of all others that it has heard from.
-	storers, othersStorers Blocks
+	storers storers
 }
 
 // NewPool returns a pool without blocks.
 func NewPool() *Pool {
-	return &Pool{wake: make(chan struct{}, 1), buckets: map[*Bucket]struct{}{}}
+	return &Pool{wake: make(chan struct{}, 1), buckets: map[*Bucket]struct{}{}, storers: newStorers()}
 }
 
 // Bucket has the aliases of one bucket's clients in this process. A nil Bucket has no free number.
