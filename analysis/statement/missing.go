@@ -13,6 +13,3 @@ func Missing() *Module { return &Module{effects: callsMissing} }
 
 // CallsMissing reports whether the module is, or calls, a procedure that does not exist.
 func (m *Module) CallsMissing() bool { return m.effects&callsMissing != 0 }
-
-// CallsMissing reports whether the request calls a procedure that does not exist.
-func (v *Verdict) CallsMissing() bool { return v.Effects&callsMissing != 0 }

@@ -29,13 +29,6 @@ type Scan struct {
 	done      bool
 }
 
-// NewScan returns a Scan for a client with settings s.
-func (j Judge) NewScan(k Kind, s Settings) *Scan {
-	c := new(Scan)
-	c.Begin(j, k, s)
-	return c
-}
-
 // Begin resets the Scan for a request with another Judge.
 func (c *Scan) Begin(j Judge, k Kind, s Settings) {
 	c.j = j

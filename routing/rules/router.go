@@ -200,12 +200,7 @@ func (r *Router) MatchAccount(name, alias string) int { return r.users.firstForA
 // name, or -1.
 func (r *Router) MatchUser(name string) int { return r.users.first(nil, name) }
 
-// TenantTerms returns the weight and the connection limit of a tenant.
-func (r *Router) TenantTerms(name string) (weight, maxConnections int) {
-	return r.AccountTerms(name, "")
-}
-
-// AccountTerms is TenantTerms for a client whose user may have an alias; see [configs.Login].
+// AccountTerms returns the weight and the connection limit of a tenant. For userAlias, see [configs.Login].
 func (r *Router) AccountTerms(tenant, userAlias string) (weight, maxConnections int) {
 	f := r.c.Fairness
 	if f.Tenant != configs.TenantUser {

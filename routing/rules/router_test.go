@@ -86,7 +86,7 @@ func TestIndexAgreesWithScan(t *testing.T) {
 		r := NewRouter(c)
 		for range 30 {
 			l := configs.Login{Database: word(names), User: word(names), ServerName: word(names), AppName: word("a"), ReadOnly: rng.IntN(2) == 0}
-			got, _ := r.TenantTerms(l.User)
+			got, _ := r.AccountTerms(l.User, "")
 			want, _ := scanTenants(c, l.User)
 			if r.MatchRoute(l) != scanRoutes(c, l) || r.MatchUser(l.User) != scanUsers(c, l.User) || got != want {
 				t.Fatalf("%+v is matched differently in %+v", l, c)
