@@ -50,6 +50,7 @@ type Live struct {
 	unlisted directory.Unlisted
 
 	refusal        atomic.Pointer[refusalRecord] // the last one that was loaded or saved
+	refusalErr     error                         // why the saved one cannot be read; set only by Open
 	refusalUnsaved bool                          // saving it has failed; guarded by updating
 	lastGood       *directory.State              // the saved copy, if Settle may need it
 	settled        atomic.Bool

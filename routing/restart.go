@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"reflect"
 	"slices"
 	"sync"
@@ -21,8 +22,8 @@ const RefusalTopic = "routing.refusal.v1"
 
 // Fleet is how a starting node reaches the others.
 type Fleet struct {
-	// Ask returns the replies of the nodes that respond to RefusalTopic.
-	Ask func(ctx context.Context, request []byte) [][]byte
+	// Ask returns the replies of the nodes that respond to RefusalTopic. It fails if the node must not start without more.
+	Ask func(ctx context.Context, request []byte) ([][]byte, error)
 	// Fetch returns another node's mapping, or nil.
 	Fetch func(context.Context, directory.Offer) (*directory.Copy, error)
 }
@@ -40,7 +41,13 @@ func (l *Live) loadRefusal(c *configs.Config) {
 		err = fmt.Errorf("its format version is %d, and the latest known is %d", r.Version, refusalVersion)
 	}
 	if err != nil {
-		l.o.Log.Warn("saved refusal cannot be used; a change that a reload has refused may now apply", "file", refusalPath(c), "err", err)
+		if _, absent := os.Lstat(refusalPath(c)); absent != nil { // the directory is unusable, so nothing was saved in it
+			l.o.Log.Warn("saved refusal cannot be looked for", "file", refusalPath(c), "err", err)
+			return
+		}
+		l.refusalErr = fmt.Errorf("%s records the changes that a reload has refused, but cannot be read: %w. Repair the file, or "+
+			"check that your buckets, routes and directory send every tenant to the right server, and delete it", refusalPath(c), err)
+		l.refusalUnsaved, l.lastGood = true, directory.Saved(c)
 		return
 	}
 	l.refusal.Store(&r)
@@ -92,10 +99,12 @@ func (l *Live) Settle(ctx context.Context, f Fleet, use func(*configs.Config)) (
 	l.Lock()
 	defer l.Unlock()
 	t := l.Table()
-	r := l.findRefusal(ctx, f)
+	r, err := l.findRefusal(ctx, f)
+	if err != nil {
+		return false, err
+	}
 	next := t
 	if len(r.changes()) > 0 {
-		var err error
 		if next, err = r.undo(t, sync.OnceValue(func() *directory.State { return l.lastGoodMapping(ctx, f) })); err != nil {
 			return false, err
 		}
@@ -135,13 +144,20 @@ func (l *Live) finishStart(r refusalRecord, t *Table) {
 
 // findRefusal returns the refused changes that the table has. Those of a running node come first, because its accepted
 // routing is the most recent.
-func (l *Live) findRefusal(ctx context.Context, f Fleet) (found refusalRecord) {
+func (l *Live) findRefusal(ctx context.Context, f Fleet) (found refusalRecord, _ error) {
+	if l.refusalErr != nil { // other nodes cannot stand in, because a reload may have run on this one only
+		return found, l.refusalErr
+	}
 	own := *l.refusal.Load()
 	var all []refusalRecord
 	applied := own.Applied
 	if f.Ask != nil {
 		request, _ := json.Marshal(own.changes()) // this type always marshals
-		for _, reply := range f.Ask(ctx, request) {
+		replies, err := f.Ask(ctx, request)
+		if err != nil {
+			return found, err
+		}
+		for _, reply := range replies {
 			var r refusalRecord
 			if json.Unmarshal(reply, &r) == nil {
 				all, applied = append(all, r), slices.Concat(applied, r.Applied)
@@ -156,7 +172,7 @@ func (l *Live) findRefusal(ctx context.Context, f Fleet) (found refusalRecord) {
 		found.Files, found.Mapping = append(found.Files, r.Files...), append(found.Mapping, r.Mapping...)
 		found.Fallbacks = append(found.Fallbacks, r.Fallbacks...)
 	}
-	return found
+	return found, nil
 }
 
 // lastGoodMapping returns the directory as it was before the refused change, or nil.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -173,6 +174,43 @@ func TestRestartAppliesOtherChanges(t *testing.T) {
 	w.restart(w.Config) // the files were corrected
 	w.restart(w.edited(swapServers))
 	wantServer(t, w.client("app1"), "NEW")
+}
+
+func TestUnreadableRefusalStopsTheStart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w := startGuarded(t, configs.PoolingTransaction, func(c *configs.Config) { c.Limits.StateDir = dir })
+	wrong := w.edited(swapServers)
+	w.Next = wrong
+	if err := w.Reload(); err == nil {
+		t.Fatal("the reload was not refused")
+	}
+	w.End(w.Close)
+	files, _ := filepath.Glob(filepath.Join(dir, "*.refusal"))
+	if len(files) != 1 {
+		t.Fatalf("the saved refusals are %q", files)
+	}
+	saved, err := os.ReadFile(files[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func(content string) {
+		t.Helper()
+		if err := os.WriteFile(files[0], []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, content := range []string{"", string(saved[:len(saved)/2]), `{"version":99}`} {
+		write(content)
+		n := nodetest.New(t, wrong)
+		if err := n.Start(); err == nil || !strings.Contains(err.Error(), files[0]) {
+			t.Errorf("with %q, the start returns %v", content, err)
+		}
+		n.End(n.Close)
+	}
+	write(string(saved))
+	w.restart(wrong)
+	wantServer(t, w.client("app1"), "OLD")
 }
 
 func TestNewNodeLeavesOutWhatTheFleetHasRefused(t *testing.T) {

@@ -2,17 +2,12 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"sluice.internal/sluice.git/cluster/directorycopy"
-	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/routing/directory"
 )
-
-// refusalTimeout limits how long a starting node waits to learn what the other nodes have refused.
-const refusalTimeout = 2 * time.Second
 
 // startRouting completes the routing with what the node has saved, and what the other nodes know.
 func (n *Node) startRouting() error {
@@ -37,15 +32,4 @@ func (n *Node) startRouting() error {
 		n.status.ReloadUnconfirmed.Store(len(redirects) > 0)
 	}
 	return err
-}
-
-func (n *Node) askForRefusals(ctx context.Context, request []byte) (replies [][]byte) {
-	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
-	defer cancel()
-	for _, r := range fleet.AskOthers(ctx, n.fleet.CallAll, routing.RefusalTopic, request) {
-		if r.Err == nil {
-			replies = append(replies, r.Reply)
-		}
-	}
-	return replies
 }
