@@ -165,7 +165,7 @@ func TestCheckConnects(t *testing.T) {
 	t.Cleanup(func() { _ = server.Close() })
 	write := func(more string) {
 		t.Helper()
-		text := fmt.Sprintf("buckets: [{id: b, host: 127.0.0.1, port: %d, max_connections: 5%s}]", server.Addr().(*net.TCPAddr).Port, more)
+		text := fmt.Sprintf("buckets: [{id: b, host: 127.0.0.1, port: %d, max_connections: 5, connection_timeout: %s%s}]", server.Addr().(*net.TCPAddr).Port, testwait.Timeout, more)
 		if err := os.WriteFile(buckets, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -184,6 +184,9 @@ func TestCheckConnects(t *testing.T) {
 		}
 	}
 	addr := []string{"--redis.addr", r.Redis.Addr(), "--gossip.bind_addr=127.0.0.1"}
+	for _, timeout := range []string{"dial", "read", "write"} { // a stall of the machine must not look like a fault of Redis
+		addr = append(addr, "--redis."+timeout+"_timeout", testwait.Timeout.String())
+	}
 	if out, err := try(); err == nil || !strings.Contains(out, "Login failed") {
 		t.Errorf("a wrong password: %v\n%s", err, out)
 	}
@@ -197,11 +200,11 @@ func TestCheckConnects(t *testing.T) {
 	expect("the login was not tested")
 	expect("not configured, skipped")
 	expect("no ledger exists yet for gossip.cluster_name test", addr...)
-	r.Hold = 18 * time.Second
+	r.Hold = 5 * time.Minute // not the default, and long enough that no stall fences the node
 	r.StartAll("node-1")
 	same := append(addr, "--limits.hold_time", r.Hold.String(), "--limits.loan_time", r.Loan.String())
 	expect("matches this node's configuration", same...)
-	if _, err := try(addr...); err == nil || !strings.Contains(err.Error(), "hold=18s") || !strings.Contains(err.Error(), "hold=45s") {
+	if _, err := try(addr...); err == nil || !strings.Contains(err.Error(), "hold=5m0s") || !strings.Contains(err.Error(), "hold=45s") {
 		t.Errorf("another slot timeout: %v", err)
 	}
 	r.Nodes[0].End(r.Nodes[0].Close)
