@@ -185,6 +185,28 @@ tests:
               description: 'The queue for b1 on n1:9090 has not been empty for several minutes. Run SHOW POOLING to see what holds the connections.'
               runbook_url: docs/runbook.md#sluicequeuebuildingup
 
+  - name: Paused clients raise no alert about the queue
+    interval: 15s
+    input_series:
+      - series: 'proxy_queue_length{bucket_id="b1",instance="n1:9090"}'
+        values: '90x60'
+      - series: 'proxy_queue_paused{bucket_id="b1",instance="n1:9090"}'
+        values: '90x60'
+      - series: 'proxy_queue_max{bucket_id="b1",instance="n1:9090"}'
+        values: '100x60'
+      - series: 'proxy_queue_oldest_wait_seconds{bucket_id="b1",instance="n1:9090"}'
+        values: '0+15x60'
+    alert_rule_test:
+      - alertname: SluicePoolStalled
+        eval_time: 15m
+        exp_alerts: []
+      - alertname: SluiceQueueBuildingUp
+        eval_time: 15m
+        exp_alerts: []
+      - alertname: SluiceQueueNearlyFull
+        eval_time: 15m
+        exp_alerts: []
+
   - name: SluiceEmptyCommit fires for one commit, for ten minutes
     interval: 15s
     input_series:

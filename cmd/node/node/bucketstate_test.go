@@ -168,6 +168,7 @@ func TestUntestedAddressDisconnectsNobody(t *testing.T) {
 			client, other := n.Conn(t, "app1"), n.Conn(t, "app1")
 			mustExec(t, client, leftTable)
 			mustExec(t, other, leftTable)
+			testwait.Pause(t.Context(), time.Second) // virtual time must show that the connections predate the reload
 			n.ReloadWith(t, stateConfig(replacement, 2, configs.PoolingSession))
 			result := make(chan error, 1)
 			go func() {
