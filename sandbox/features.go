@@ -101,7 +101,7 @@ func (s *session) appendColumns(dst []byte, cols []tds.Column) []byte {
 // decodeColumns reads the columns that a bulk load begins with.
 func decodeColumns(b []byte, v tds.Version, encryption byte) ([]tds.Column, int, error) {
 	if encryption == 0 {
-		return tds.DecodeColMetadata(b, v)
+		return tds.DecodeBulkColumns(b, v)
 	}
 	if len(b) < 4 {
 		return nil, 0, tds.ErrShort
@@ -109,6 +109,6 @@ func decodeColumns(b []byte, v tds.Version, encryption byte) ([]tds.Column, int,
 	if keys := binary.LittleEndian.Uint16(b[2:]); keys != 0 {
 		return nil, 0, fmt.Errorf("%w: %w", errProtocol, errEncrypted)
 	}
-	cols, n, err := tds.DecodeColMetadata(append(append([]byte(nil), b[:2]...), b[4:]...), v)
+	cols, n, err := tds.DecodeBulkColumns(append(append([]byte(nil), b[:2]...), b[4:]...), v)
 	return cols, n + 2, err
 }

@@ -3,6 +3,9 @@ package savedtables
 import (
 	"fmt"
 	"strings"
+
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
+	"sluice.internal/sluice.git/tds"
 )
 
 // Reason says why tables were not saved or restored. Its values are metric labels.
@@ -30,6 +33,8 @@ type Failure struct {
 	// Number and Class identify the server's error, if there was one. Its text is omitted, because it can quote a row.
 	Number int32
 	Class  byte
+	// Cleanup is a batch that drops trial tables, if the server has failed to run it. Otherwise it is "".
+	Cleanup string
 }
 
 func (f *Failure) Error() string {
@@ -45,6 +50,11 @@ func (f *Failure) Error() string {
 		fmt.Fprintf(&b, " (error %d)", f.Number)
 	}
 	return b.String()
+}
+
+// refused reports whether the server has rejected a request for what it is, and not because of its own condition.
+func (f *Failure) refused() bool {
+	return f.Reason == ServerError && f.Number != 0 && !roundtrip.Transient(&tds.ServerError{Number: f.Number, Class: f.Class})
 }
 
 func fail(reason Reason, table, detail string) error {

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Settings is the SQL with which Save, Restore and SelfCheck begin. They leave these options set, whatever their
-// outcome, so the caller must then restore the client's own. They also overwrite @@ROWCOUNT and @@ERROR, and may
-// overwrite @@IDENTITY and SCOPE_IDENTITY().
+// Settings is the SQL with which Save, Restore and SelfCheck begin. They leave these options set, or after a failure
+// in an unknown state, so the caller must then restore the client's own. They also overwrite @@ROWCOUNT and @@ERROR,
+// and may overwrite @@IDENTITY and SCOPE_IDENTITY().
 const Settings = "SET IMPLICIT_TRANSACTIONS OFF SET NOCOUNT OFF SET ANSI_NULLS ON SET ANSI_PADDING ON " +
 	"SET NO_BROWSETABLE OFF SET FORCEPLAN OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647\n"
 

@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/storedcode"
+	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
@@ -29,6 +30,10 @@ func queryChecks() (checks []check) {
 		}
 		c.consequence, c.remedy = impactOf(kind)
 		checks = append(checks, c)
+		if kind == roundtrip.CheckTables { // values travel in other types with TDS 7.1
+			c.id, c.title, c.tds71 = c.id+"-tds71", c.title+", with TDS 7.1", true
+			checks = append(checks, c)
+		}
 	}
 	return checks
 }
@@ -71,6 +76,11 @@ func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 		return "In transaction pooling, reading this value in a later batch can fail with error 50035.", featureInSessionPooling
 	}
 	switch kind.Sender() {
+	case roundtrip.ByTables:
+		if kind == roundtrip.RestoreTables {
+			return "In transaction pooling, a request that needs a client's saved tables can fail.", pinTables
+		}
+		return "In transaction pooling, a client that has a #table stays pinned.", pinTables
 	case roundtrip.ByCatalog:
 		return "In transaction pooling, callers of procedures stay pinned, and session state that triggers set can be lost.", listProcedures
 	case roundtrip.ByInspector:
@@ -119,6 +129,9 @@ func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding s
 		if kind.Sender() == roundtrip.BySession {
 			return session.Try(p.conn, kind, timings)
 		}
+		if kind.Sender() == roundtrip.ByTables {
+			return savedtables.Try(ctx, p.conn, kind, timings)
+		}
 		finding, err = p.conn.Try(ctx, kind, timings)
 		return err
 	})
@@ -142,6 +155,10 @@ func slowWarning(kind roundtrip.Kind, took time.Duration) string {
 	switch kind.Sender() {
 	case roundtrip.ByCatalog:
 		limit, effect = time.Second, "Sluice is slow to read stored code and to notice changes, and pins callers meanwhile."
+	case roundtrip.ByTables:
+		if kind != roundtrip.RestoreTables {
+			limit, effect = time.Second, fmt.Sprintf("A client stays pinned if saving its tables takes longer than %v.", savedtables.MaxDuration)
+		}
 	case roundtrip.ByInspector:
 		limit, effect = time.Second, "With pool.inspect_transactions, Sluice backs off, and idle transactions keep their connections longer."
 	}

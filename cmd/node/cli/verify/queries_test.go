@@ -116,6 +116,11 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 		roundtrip.Inspection:         both("dm_tran_locks"),
 		roundtrip.InspectionSelfTest: append(both("dm_tran_locks"), rewrite("APPLICATION", "OTHER")),
 		roundtrip.LockWaits:          both("dm_os_waiting_tasks"),
+
+		roundtrip.CheckTables:     append(both("@describe"), rewrite("c.is_computed", "0"), rewrite("SUM(side) <> 0", "1 = 0")),
+		roundtrip.SaveTables:      both("INDEX(0)"),
+		roundtrip.RestoreTables:   {refuse("INSERT BULK [#sample")},
+		roundtrip.DropTrialTables: append(both("DROP TABLE"), replaceBatch("DROP TABLE", "RETURN")),
 	}
 	_, s := embedded(t, sandbox.Options{})
 	c, err := dial(t.Context(), s, tds.V74, options().Timeout)

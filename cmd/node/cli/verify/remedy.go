@@ -22,6 +22,7 @@ const (
 	separateDatabases
 	silenceServerState
 	pinTransactions
+	pinTables
 	noFailoverHosts
 	pauseForFailovers
 	pauseForMoves
@@ -67,6 +68,7 @@ func (r remedy) advice() advice {
 		separateDatabases:  {"Leave pool.share_databases off.", Safe, Safe, "pool.share_databases", "false"},
 		silenceServerState: {"Add server_state to buckets[].pins.silence.", Safe, Safe, "buckets[].pins.silence", "[server_state]"},
 		pinTransactions:    {"Add transaction to buckets[].pins.raise.", Safe, Safe, "buckets[].pins.raise", "[transaction]"},
+		pinTables:          {"Add temp_table to buckets[].pins.raise, and allow a connection for each client that keeps a #table.", Safe, Safe, "buckets[].pins.raise", "[temp_table]"},
 		noFailoverHosts:    {"Connect to a listener instead of setting buckets[].failover_hosts.", Safe, Safe, "buckets[].failover_hosts", "[]"},
 		pauseForFailovers:  {"Pause the bucket during a planned failover or restart.", Safe, Safe, "", ""},
 		pauseForMoves:      {"Pause a database before you move it.", Safe, Safe, "", ""},

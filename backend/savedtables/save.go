@@ -1,0 +1,229 @@
+package savedtables
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// The limits for one client.
+const (
+	MaxTables   = 64
+	MaxBytes    = 8 << 20 // of rows as TDS encodes them, before compression
+	MaxDuration = 2 * time.Second
+)
+
+// Options are the inputs of Save.
+type Options struct {
+	// Names are the tables that the client may have created, with their # and without brackets. They only
+	// cross-check the server's list, so they may be incomplete or include dropped tables.
+	Names []string
+	// MaxBytes lowers the limit of the same name, if it is positive.
+	MaxBytes int
+	// Proved is the Proof of the client's previous copy. Tables that have not changed are not proved again.
+	Proved Proof
+}
+
+// Proof identifies the definitions and rows of proved tables. It takes 32 bytes for each table.
+type Proof [][sha256.Size]byte
+
+// table is an original while it is being saved.
+type table struct {
+	name string
+	definition
+	rows     int64        // as the server has counted them
+	exported []tds.Column // the columns as the server has sent them
+	size     int          // of the encoded rows
+	chunks   []chunk
+	digest   [sha256.Size]byte
+}
+
+// Save copies and proves all local temporary tables of the session, and never changes them. An error is a *Failure
+// unless the connection is unusable.
+func (c Conn) Save(ctx context.Context, o Options) (*Copy, error) {
+	ctx, cancel := context.WithTimeout(ctx, MaxDuration)
+	defer cancel()
+	return c.save(ctx, o)
+}
+
+// save is Save without its time limit.
+func (c Conn) save(ctx context.Context, o Options) (*Copy, error) {
+	r := c.begin(ctx, roundtrip.SaveTables)
+	saved, err := r.save(o)
+	if err = r.finish(err); err != nil {
+		return nil, err
+	}
+	return saved, nil
+}
+
+func (r *run) save(o Options) (*Copy, error) {
+	listed, err := r.list(o.Names)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(listed) > MaxTables:
+		return nil, fail(TooManyTables, "", "")
+	case len(listed) == 0:
+		return &Copy{format: r.Format}, nil
+	}
+	tables, err := r.describe(listed)
+	if err != nil {
+		return nil, err
+	}
+	return r.copyTables(tables, o)
+}
+
+// copyTables exports and proves tables that have been described.
+func (r *run) copyTables(tables []*table, o Options) (*Copy, error) {
+	limit := MaxBytes
+	if o.MaxBytes > 0 {
+		limit = min(limit, o.MaxBytes)
+	}
+	if err := r.measure(tables, int64(limit)); err != nil {
+		return nil, err
+	}
+	if err := r.export(tables, limit); err != nil {
+		return nil, err
+	}
+	changed := slices.DeleteFunc(slices.Clone(tables), func(t *table) bool { return slices.Contains(o.Proved, t.digest) })
+	if err := r.prove(changed); err != nil {
+		return nil, err
+	}
+	saved := &Copy{format: r.Format, tables: make([]savedTable, len(tables))}
+	for i, t := range tables {
+		saved.tables[i] = t.savedAs(t.name, r.Format)
+	}
+	return saved, nil
+}
+
+// measure counts the rows, and fails if they are certain to exceed the limit. It reads eight times as many rows in
+// each round, so it stops early in a huge table, and transfers none of it.
+func (r *run) measure(tables []*table, limit int64) error {
+	const firstRound, growth = 4096, 8
+	for top := int64(firstRound); len(tables) > 0; top *= growth {
+		var sql strings.Builder
+		for _, t := range tables {
+			sql.WriteString(t.measureSQL(t.name, top))
+		}
+		sets, err := r.query(sql.String(), len(tables), keepCatalog)
+		if err != nil {
+			return err
+		}
+		var longer []*table
+		var sizeOfLonger int64
+		for i, t := range tables {
+			size, ok := t.readMeasure(&sets[i])
+			switch {
+			case !ok:
+				return fail(Unreadable, t.name, "the size of the table is unreadable")
+			case size+sizeOfLonger > limit:
+				return fail(TooLarge, t.name, "")
+			case t.rows < top:
+				limit -= size
+			default:
+				longer = append(longer, t)
+				sizeOfLonger += size
+			}
+		}
+		tables = longer
+	}
+	return nil
+}
+
+// readMeasure returns a lower bound for the size of the rows: every row and every value takes at least a byte.
+func (t *table) readMeasure(set *tds.ResultSet) (size int64, ok bool) {
+	ok = oneRow(set, func(f *fields) {
+		t.rows = f.number()
+		size = t.rows * int64(1+len(t.columns))
+		for len(f.values) > 0 {
+			size += f.optionalNumber()
+		}
+	})
+	return size, ok
+}
+
+// export reads and compresses the rows.
+func (r *run) export(tables []*table, limit int) error {
+	var sql strings.Builder
+	for _, t := range tables {
+		sql.WriteString(t.exportSQL(t.name))
+	}
+	sets, err := r.query(sql.String(), len(tables), limit+keepBeyondRows(tables))
+	if err != nil {
+		return err
+	}
+	for i, t := range tables {
+		set := &sets[i]
+		sameNames := slices.EqualFunc(set.Columns, t.columns, func(a tds.Column, b column) bool { return a.Name == b.name })
+		if !sameNames || int64(set.Len()) != t.rows {
+			return fail(Unreadable, t.name, "the exported columns or rows differ from the server's description")
+		}
+		t.exported = set.Columns
+		t.digest, err = r.encode(t, set, func(rows []byte, count int) error {
+			t.size += len(rows)
+			if t.size > limit {
+				return fail(TooLarge, t.name, "")
+			}
+			t.chunks = append(t.chunks, compress(rows, count))
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		limit -= t.size
+	}
+	return nil
+}
+
+// keepBeyondRows returns how much longer than their rows the export of tables may be.
+func keepBeyondRows(tables []*table) int {
+	const maxColumnMetadata = 1 << 10
+	keep := keepShort
+	for _, t := range tables {
+		keep += maxColumnMetadata * len(t.columns)
+	}
+	return keep
+}
+
+// encode converts exported rows for a bulk load, and passes them to add in chunks. It returns a digest of the
+// definition and the rows in their order.
+func (r *run) encode(t *table, set *tds.ResultSet, add func(rows []byte, count int) error) (digest [sha256.Size]byte, err error) {
+	hash := sha256.New()
+	fmt.Fprintf(hash, "%#v", t.definition)
+	var rows []byte
+	count, left := 0, set.Len()
+	for row := range set.Rows() {
+		rows = tds.AppendBulkRow(rows, row)
+		count++
+		left--
+		if len(rows) < chunkSize && left > 0 {
+			continue
+		}
+		if err := r.stopped(); err != nil {
+			return digest, err
+		}
+		if err := add(rows, count); err != nil {
+			return digest, err
+		}
+		hash.Write(rows)
+		rows, count = rows[:0], 0
+	}
+	hash.Sum(digest[:0])
+	return digest, nil
+}
+
+// savedAs returns what is needed to restore the table under a name.
+func (t *table) savedAs(name string, f Format) savedTable {
+	s := savedTable{name: name, create: t.createSQL(name), index: t.indexSQL(name), chunks: t.chunks, digest: t.digest}
+	if len(t.chunks) > 0 {
+		s.load = t.loadSQL(name, t.exported)
+		s.columns = string(tds.AppendBulkColumns(nil, name, t.exported, f.Version, f.Encryption))
+	}
+	return s
+}
