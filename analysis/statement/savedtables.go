@@ -9,13 +9,14 @@ import (
 // TableObstacle is a reason, found in a client's requests, why its #tables cannot be saved. The zero value is none.
 type TableObstacle uint8
 
-// The obstacles. Each but TempdbIsCurrent lasts until the table is dropped.
+// The obstacles. Most last until the table is dropped.
 const (
 	TempdbExposed TableObstacle = iota + 1
 	TextPointer
 	OtherTempObject
 	TempdbIsCurrent
 	TableUncommitted
+	TableFeature // only in observe mode; see AssumeTableFeatures
 )
 
 var tableObstacleTexts = [...]string{
@@ -24,6 +25,7 @@ var tableObstacleTexts = [...]string{
 	OtherTempObject:  "the client has a temporary procedure, or another temporary object that is not a table",
 	TempdbIsCurrent:  "the client's database is tempdb, or is not known",
 	TableUncommitted: "the open transaction has created or dropped a table",
+	TableFeature:     "a table has a check, a named constraint, or a kind of column that cannot be saved",
 }
 
 // String explains the obstacle to an operator.

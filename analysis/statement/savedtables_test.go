@@ -132,3 +132,26 @@ func TestTableObstaclesOfCalls(t *testing.T) {
 		}
 	}
 }
+
+func TestAssumedTableFeatures(t *testing.T) {
+	for want, texts := range map[TableObstacle][]string{
+		0: {
+			"CREATE TABLE #t (timestamp datetime, xml varchar(9) DEFAULT CAST(1 AS varchar(9)), n numeric(9, 2) PRIMARY KEY, [check] int)",
+			"CREATE TABLE #t (a int) SELECT a, b AS c FROM t", "CREATE TABLE #t (a int) CREATE TABLE t (a xml)",
+		},
+		TableFeature: {
+			"CREATE TABLE #t (a timestamp)", "CREATE TABLE [#t] (a numeric(9, 2), [b] [XML])", "CREATE TABLE #t (a int, b AS a + 1)",
+			"CREATE TABLE #t (a int CHECK (a > 0))", "CREATE TABLE #t (a int, CONSTRAINT k PRIMARY KEY (a))",
+			"SELECT 1 AS a INTO #t ALTER TABLE #t ADD v rowversion",
+		},
+	} {
+		for _, text := range texts {
+			var st State
+			applyBatch(&st, text, Outcome{})
+			st.AssumeTableFeatures(u16(text))
+			if _, why := st.TempTables("db"); why != want {
+				t.Errorf("%s: %q", text, why)
+			}
+		}
+	}
+}
