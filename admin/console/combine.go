@@ -26,6 +26,11 @@ func groupBy(key, sum, highest string) combiningRule {
 	return combiningRule{grouped: true, key: strings.Fields(key), sum: strings.Fields(sum), highest: strings.Fields(highest)}
 }
 
+func (c combiningRule) merging(cells func(own, theirs status.Row) status.Row) combiningRule {
+	c.mergeCells = cells
+	return c
+}
+
 // forStandalone returns c adapted to a standalone node, where the fleet_ columns must be summed too. In a fleet, each
 // process already has the totals of all processes from gossip.
 func (c combiningRule) forStandalone() combiningRule {
@@ -44,7 +49,8 @@ var combiningRules = map[string]combiningRule{
 	"health":    {grouped: true, sum: []string{"clients"}, mergeCells: status.MergeProblems},
 	"processes": groupBy("pid role", "clients", ""),
 	"lists":     groupBy("list", "items", ""),
-	"buckets":   groupBy("bucket", "held in_use idle opening cleaning open waiting paused_waiting extended_waits clients", "oldest_wait_ms active_keys"),
+	"buckets": groupBy("bucket", "held in_use idle opening cleaning open waiting paused_waiting extended_waits clients "+
+		"saved_clients saved_bytes table_saves table_restores restore_failures save_failures", "oldest_wait_ms active_keys").merging(status.MergeSaveFailures),
 	"databases": groupBy("name bucket", "current_connections waiting", ""),
 	"users":     groupBy("user", "clients waiting busy idle_in_transaction idle login", ""),
 	"stats":     groupBy("bucket", "requests requests_s rows errors served_ms waited_ms", "avg_served_ms avg_waited_ms"),

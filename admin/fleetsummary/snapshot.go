@@ -73,6 +73,8 @@ type Bucket struct {
 	Clients       int64 `json:"clients"`
 	// Pooling is the bucket's own mode, which routes may override, or "mixed" if the nodes differ.
 	Pooling string `json:"pooling,omitempty"`
+	// SavedTables is nil if no client has had #tables.
+	SavedTables *SavedTables `json:"saved_tables,omitempty"`
 }
 
 // Waiters is a group of queued clients with the same bucket, node, identity and wait reason.

@@ -212,6 +212,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string, anyPause bool) {
 		b.ExtendedWaits += r.Int("extended_waits")
 		b.Clients += r.Int("clients")
 		b.mergePoolingMode(r["pooling"])
+		b.addSavedTables(r)
 		n.InUse, n.Waiting = n.InUse+r.Int("in_use"), n.Waiting+r.Int("waiting")
 		n.Open, n.Slots = n.Open+r.Int("open"), n.Slots+r.Int("held")
 		b.OldestWaitMS = max(b.OldestWaitMS, r.Int("oldest_wait_ms"))

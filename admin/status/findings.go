@@ -30,6 +30,7 @@ const (
 	bucketLoginShared   Diagnosis = "bucket_login_shared"
 	hostNameLogins      Diagnosis = "host_name_logins"
 	oldAddresses        Diagnosis = "old_addresses"
+	tablesNotSaved      Diagnosis = "tables_not_saved"
 
 	idleHolders        Diagnosis = "idle_holders"
 	inspectionInactive Diagnosis = "inspection_inactive"
@@ -70,6 +71,7 @@ var headings = map[Diagnosis]string{
 	bucketLoginShared:   "bucket login shared: ",
 	hostNameLogins:      "host name logins: ",
 	oldAddresses:        "old addresses: ",
+	tablesNotSaved:      "tables not saved: ",
 
 	idleHolders:        "idle holders: ",
 	inspectionInactive: "inspection is inactive: ",
@@ -96,7 +98,7 @@ func (d Diagnosis) Remedy() string { return remedies[d] }
 // IsIndependent reports whether the advice for d applies even if the bucket has a likely blocker.
 func (d Diagnosis) IsIndependent() bool {
 	return d == idleSessions || d == bucketLoginRejected || d == bucketLoginDenied || d == bucketLoginShared || d == inspectionInactive || d == unconverted || d == limitLowered ||
-		d == hostNameLogins || d == slowInspection || d == oldAddresses
+		d == hostNameLogins || d == slowInspection || d == oldAddresses || d == tablesNotSaved
 }
 
 // IsIdleHolders reports whether d says that clients keep a node's connections without using them.

@@ -111,7 +111,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 	const apps = 4 // maximum number of application names
 	all, loads := map[key]*group{}, map[string]*load{}
 	modes, inspections := poolingModes(n.Config()), map[string]inspect.Status{}
-	applied := map[string]remedy.Applied{}
+	applied, unsaved := map[string]remedy.Applied{}, unsavedTables{}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		inspections[b.ID] = b.Inspector.Status()
 		applied[b.ID] = n.appliedAdvice(b.ID)
@@ -137,6 +137,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 			all[key{d.Bucket, why}] = g
 		}
 		g.backends++
+		unsaved.add(&d)
 		g.help = sharedRemedy(g.help, help)
 		if d.IdleHold != "" {
 			g.idleHolders.add(1, holdingStatement(&d))
@@ -151,6 +152,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		}
 	})
 	t := NewTable("bucket", "backends:i", "why", "longest_ms:i", "apps", "what_helps", "diagnosis", "idle_holders:i", "statement", "withheld:i")
+	unsaved.explain(func(bucket string, why finding, help string) { all[key{bucket, why}] = &group{help: help} })
 	n.FindSharedLogins()
 	tenants := sync.OnceValue(n.tenantsByBucket)
 	for _, b := range n.bucketsNamed(q.Bucket) {

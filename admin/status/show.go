@@ -33,7 +33,8 @@ func Views() map[string]View {
 func showBuckets(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "status", "held:i", "in_use:i", "idle:i", "opening:i", "cleaning:i", "open:i", "waiting:i", "oldest_wait_ms:i", "limit:i",
 		"fleet_held:i", "fleet_in_use:i", "fleet_open:i", "fleet_waiting:i", "server", "error", "active_keys:i", "diagnosis", "extended_waits:i",
-		"clients:i", "pooling", "paused_waiting:i")
+		"clients:i", "pooling", "paused_waiting:i",
+		"saved_clients:i", "saved_bytes:i", "table_saves:i", "table_restores:i", "restore_failures:i", "save_failures:i", "save_failure_reasons")
 	all, clients, modes := n.Fleet.Buckets(), n.clientsByBucket(), map[string]string{}
 	for _, b := range n.Config().EffectiveBuckets() {
 		modes[b.ID] = string(b.Pooling)
@@ -44,9 +45,12 @@ func showBuckets(_ context.Context, n *Node, q Query) Table {
 		if !ok {
 			f = fleet.BucketReport{Owned: int(h.Slots), InUse: int(h.InUse), Open: int(h.Open), Waiting: int(h.Waiting)}
 		}
+		saved := &b.Sessions.SavedTables
+		failures := saved.Failures()
 		t.Add(b.ID, h.Status, h.Slots, h.InUse, h.Idle, g.Dialing.Load(), g.Cleaning.Load(), h.Open, h.Waiting, ms(b.LongestWait()), h.Limit,
 			f.Owned, f.InUse, f.Open, f.Waiting, h.Address, h.Error, g.ActiveKeys.Load(), string(h.Diagnosis), b.Sessions.ExtendedWaits(), clients[b.ID], modes[b.ID],
-			b.Sessions.PausedWaits())
+			b.Sessions.PausedWaits(),
+			saved.Clients.Load(), saved.Bytes.Load(), saved.Saves.Load(), saved.Restores.Load(), saved.RestoreFailures.Load(), sumCounts(failures), FormatCounts(failures))
 	}
 	return t
 }
@@ -136,12 +140,12 @@ func describePins(pins []session.PinInfo) string {
 }
 
 func showPins(_ context.Context, n *Node, q Query) Table {
-	t := NewTable("bucket", "client:i", "reason", "name", "pinned_ms:i", "statement", "spid:i", "phase", "in_transaction:b", "user", "app", "address", "database", "host")
+	t := NewTable("bucket", "client:i", "reason", "name", "pinned_ms:i", "statement", "spid:i", "phase", "in_transaction:b", "user", "app", "address", "database", "host", "why_not_saved")
 	found, more := n.find(q, session.ByPinned, nil)
 	t.LeftOut = more
 	for _, c := range found {
 		for _, p := range c.Pins {
-			t.Add(c.Bucket, uint64(c.ID), p.Reason, p.Name, ms(p.For), p.Statement, c.BackendPID, c.Phase, c.InTx, c.User, c.App, c.Client, c.Database, c.Host)
+			t.Add(c.Bucket, uint64(c.ID), p.Reason, p.Name, ms(p.For), p.Statement, c.BackendPID, c.Phase, c.InTx, c.User, c.App, c.Client, c.Database, c.Host, whyNotSaved(&c, p))
 		}
 	}
 	return t
@@ -156,7 +160,7 @@ func showClients(ctx context.Context, n *Node, q Query) Table {
 
 func clientsTable(found []session.Info) Table {
 	t := NewTable("client:i", "bucket", "waits_for", "wait_ms:i", "position:i", "why", "phase", "in_transaction:b", "pins", "requests:i", "age_ms:i", "spid:i",
-		"user", "database", "app", "host", "address", "incomplete_transaction:b", "spid_alias:i")
+		"user", "database", "app", "host", "address", "incomplete_transaction:b", "spid_alias:i", "saved_tables:i", "saved_bytes:i")
 	for _, c := range found {
 		var spid, alias, at any
 		if c.SPIDAlias != 0 {
@@ -169,7 +173,7 @@ func clientsTable(found []session.Info) Table {
 			at = int64(c.Wait.Position)
 		}
 		t.Add(uint64(c.ID), c.Bucket, c.Wait.For, ms(c.Wait.Time), at, c.Wait.Why, c.Phase, c.InTx, describePins(c.Pins), c.Requests, ms(c.Age), spid,
-			c.User, c.Database, c.App, c.Host, c.Client, c.IncompleteTx, alias)
+			c.User, c.Database, c.App, c.Host, c.Client, c.IncompleteTx, alias, c.Tables.Tables, c.Tables.Bytes)
 	}
 	return t
 }

@@ -116,6 +116,7 @@ func (m *Metrics) Watch(n *status.Node) {
 	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSessions(w, n) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeHolders(w, n) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSavedTables(w, n) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeActors(w, n) })
 }
 

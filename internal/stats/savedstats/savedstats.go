@@ -9,11 +9,11 @@ import (
 
 // Client is the state of one client's tables. The zero value means that nothing is saved, and nothing has failed.
 type Client struct {
-	Tables int   // how many tables are saved
-	Bytes  int64 // the memory that the client's copy takes
+	Tables int   `json:"saved,omitempty"` // how many tables are saved
+	Bytes  int64 `json:"bytes,omitempty"` // the memory that the client's copy takes
 	// WhyNotSaved is the reason why the tables pin the client, as counted by Bucket.Failed, and perhaps a colon and
 	// details. It never quotes a row.
-	WhyNotSaved string
+	WhyNotSaved string `json:"why_not_saved,omitempty"`
 }
 
 // Bucket counts the saved tables of one bucket's clients. It is safe for concurrent use, and its zero value is ready.

@@ -74,7 +74,7 @@ func (s Status) Info(id actor.ID, address, request string) Info {
 		Bucket: s.Tenant.Bucket, User: s.Tenant.Login, UserAlias: s.UserAlias, Database: s.Tenant.Database, App: s.Tenant.App, Host: s.Host,
 		BackendPID: b.SPID, Warm: b.Warm, Waited: b.Waited, Requests: s.Requests, InTx: s.Transaction > 0, EmptyTx: s.EmptyTransaction,
 		Request: request, Pins: s.Pins.All(s.At), Console: s.Console, Beside: s.Branches, TxWrote: s.TransactionWrote,
-		IncompleteTx: s.IncompleteTransaction, Process: s.Process, SPIDAlias: s.SPIDAlias,
+		IncompleteTx: s.IncompleteTransaction, Process: s.Process, SPIDAlias: s.SPIDAlias, Tables: s.Pins.Tables(),
 	}
 	if s.Branches == 0 && (i.Wait.For == WaitClient || i.Wait.For == WaitReader) {
 		i.InactiveSince = s.InactiveSince
@@ -196,6 +196,7 @@ func (s Status) Doing() (d Doing, ok bool) {
 		d.ClientWait = w.Time
 	}
 	d.NotPooled, _ = s.Pins.Dedicated(s.At)
+	d.WhyNotSaved = s.Pins.Tables().WhyNotSaved
 	if s.convertedToSessionPooling() {
 		d.Pool = false
 		d.Pins = nil

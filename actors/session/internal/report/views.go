@@ -7,6 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/pins"
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/internal/stats/savedstats"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/wait"
 )
@@ -43,6 +44,8 @@ type Info struct {
 	Request string      `json:"request,omitempty"`
 	Pins    []pins.Info `json:"pins,omitempty"`
 	Console bool        `json:"console,omitempty"` // the node itself serves the client
+	// Tables says whether the client's #tables are saved, or why they are not.
+	Tables savedstats.Client `json:"tables,omitzero"`
 	// Beside is the number of MARS branches: concurrent requests, each with its own backend.
 	Beside int `json:"beside,omitempty"`
 	// Statement is the last statement without its literals, while the client holds or awaits a
@@ -107,15 +110,16 @@ type Standing struct {
 // Doing describes why a client holds or waits for a backend.
 type Doing struct {
 	workload.Live
-	Database  string // the database of the client's login
-	Pins      []pins.Info
-	NotPooled string // why the connection is dedicated, "" if it is pooled
-	InTx      bool
-	Idle      bool          // the client has no request on the server, although it may have yet to read a result
-	Has       bool          // the client has a backend
-	Held      time.Duration // how long the client has had the backend
-	SPID      uint16        // the backend's session id at the server
-	Pool      bool          // the client is in transaction pooling
+	Database    string // the database of the client's login
+	Pins        []pins.Info
+	WhyNotSaved string // as in savedstats.Client
+	NotPooled   string // why the connection is dedicated, "" if it is pooled
+	InTx        bool
+	Idle        bool          // the client has no request on the server, although it may have yet to read a result
+	Has         bool          // the client has a backend
+	Held        time.Duration // how long the client has had the backend
+	SPID        uint16        // the backend's session id at the server
+	Pool        bool          // the client is in transaction pooling
 	// ClientWait is how long the node has been waiting for the client. An idle client has yet to
 	// send its next request; a busy one has yet to read its result.
 	ClientWait time.Duration

@@ -32,8 +32,9 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	title := v.title(s)
 	problems, errors, unshared := v.sentences("PROBLEMS", terminal.Red, s.ProblemTexts()), v.errors(s), v.unshared(s)
 	blockers, guesses, advice := v.headBlockers(s), v.guessedBlockers(s), v.advice(s)
+	saved := v.sentences("SAVED TABLES", terminal.Plain, s.SavedTableTexts())
 	sections := slices.DeleteFunc([]*section{
-		problems, blockers, guesses, advice, errors, v.waiters(s), v.suspects(s), v.holders(s), unshared, v.nodes(s), v.buckets(s),
+		problems, blockers, guesses, advice, errors, v.waiters(s), v.suspects(s), v.holders(s), unshared, v.nodes(s), v.buckets(s), saved,
 	}, func(c *section) bool { return len(c.entries) == 0 })
 	used := len(title)
 	for _, c := range sections {
@@ -43,8 +44,8 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 		}
 		used += c.height()
 	}
-	// On a small screen, drop up to two tables at the end, to leave room for the explanations.
-	for range 2 {
+	// On a small screen, drop the saved tables and up to two tables at the end, to leave room for the explanations.
+	for range 2 + min(len(saved.entries), 1) {
 		if last := len(sections) - 1; lines > 0 && used > lines && len(blockers.entries)+len(guesses.entries)+len(advice.entries)+len(errors.entries)+len(unshared.entries) > 0 && last > 0 {
 			used, sections = used-sections[last].height(), sections[:last]
 		}
