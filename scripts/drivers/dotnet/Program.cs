@@ -35,6 +35,6 @@ if (args is ["--trips"])
 IEnumerable<Case> cases =
 [
     .. LoginCases.All(), .. SharedCases.All(), .. ParameterCases.All(), .. TransactionCases.All(), .. PreparedCases.All(), .. BulkCases.All(),
-    .. TableValueCases.All(), .. LargeCases.All(), .. SchemaCases.All(), .. PoolCases.All(), .. MarsCases.All(), .. RestartCases.All(), .. StallCases.All(), .. FleetCases.All(), .. CancelCases.All(), .. EfCases.All(), .. ToolCases.All(), .. ContentionCases.All(), .. PatternCases.All(),
+    .. TableValueCases.All(), .. TableCases.All(), .. LargeCases.All(), .. SchemaCases.All(), .. PoolCases.All(), .. MarsCases.All(), .. RestartCases.All(), .. StallCases.All(), .. FleetCases.All(), .. CancelCases.All(), .. EfCases.All(), .. ToolCases.All(), .. ContentionCases.All(), .. PatternCases.All(),
 ];
 return await Suite.Run(endpoint, cases, args);

@@ -20,6 +20,7 @@ from odbccatalog import CASES as CATALOG_CASES  # noqa: E402
 from odbcfleet import CASES as FLEET_CASES  # noqa: E402
 from odbcpatterns import CASES as PATTERN_CASES, connect  # noqa: E402
 from odbcreaders import CASES as READER_CASES  # noqa: E402
+from odbctables import CASES as TABLE_CASES  # noqa: E402
 from odbctrips import serve  # noqa: E402
 from suite import run_suite, shared_cases  # noqa: E402
 
@@ -29,7 +30,7 @@ def main():
         return serve(endpoint_from_env())
     if sys.argv[1:] == ["--lines"]:
         return serve_lines(pyodbc.connect(connection_string(endpoint_from_env()), timeout=300), "?")
-    cases = [*shared_cases("drv_odbc", run_batches), *CASES, *mapper_cases(connect), *PATTERN_CASES, *READER_CASES, *CATALOG_CASES, *FLEET_CASES]
+    cases = [*shared_cases("drv_odbc", run_batches), *CASES, *mapper_cases(connect), *PATTERN_CASES, *READER_CASES, *CATALOG_CASES, *TABLE_CASES, *FLEET_CASES]
     return run_suite(endpoint_from_env(), cases, describe, sys.argv[1:])
 
 

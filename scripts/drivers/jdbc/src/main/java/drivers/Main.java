@@ -73,6 +73,7 @@ final class Main {
         all.addAll(TransactionCases.all(driver));
         all.addAll(ReaderCases.all(driver));
         all.addAll(CatalogCases.all(driver));
+        all.addAll(TableCases.all(driver));
         all.addAll(OutageCases.all(driver));
         all.addAll(StallCases.all(driver));
         all.addAll(CursorCases.all(driver));
