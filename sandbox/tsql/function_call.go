@@ -124,7 +124,7 @@ func (f *function) run(e *ectx, args []*boundExpr) (v Value, rows [][]Value, err
 		s.calls--
 		s.db, s.rowcount = db, rowcount
 	}()
-	r := &runner{ctx: ctx, s: s, f: in, sink: functionSink{}, tryDepth: 1, callerDepth: s.calls * (maxNesting + 1)}
+	r := &runner{ctx: ctx, s: s, f: in, sink: functionSink{s.requestSink}, tryDepth: 1, callerDepth: s.calls * (maxNesting + 1)}
 	err = r.runInFrame(in, func() error {
 		if f.query != nil {
 			c := s.newCompiler(in)
@@ -158,13 +158,19 @@ func (r *runner) rowsOf(variable string) ([][]Value, error) {
 	return r.collect(c, q)
 }
 
-// functionSink is a sink that discards the output of a function's body.
-type functionSink struct{}
+// functionSink is a sink that discards the output of a function's body. The client still learns of
+// an implicit transaction that the body begins.
+type functionSink struct{ request Sink }
 
 func (functionSink) Columns([]Column) error { return nil }
 func (functionSink) Row([]Value) error      { return nil }
 func (functionSink) Done(Done)              {}
 func (functionSink) Message(Message)        {}
-func (functionSink) EnvChange(EnvChange)    {}
 func (functionSink) ReturnStatus(int32)     {}
 func (functionSink) ReturnValue(int, Param) {}
+
+func (k functionSink) EnvChange(e EnvChange) {
+	if k.request != nil {
+		k.request.EnvChange(e)
+	}
+}

@@ -56,6 +56,7 @@ type Session struct {
 	runningBatch      string  // the same as text while the batch runs; otherwise empty
 	calls             int     // nesting depth of function calls
 	insteadOfTriggers []int64 // the running INSTEAD OF triggers
+	requestSink       Sink    // nil between requests and in a bulk load
 	closed            bool
 }
 
@@ -196,6 +197,8 @@ func (s *Session) Run(ctx context.Context, sql string, sink Sink) error {
 func (s *Session) request(ctx context.Context, sink Sink, work func(r *runner) error) error {
 	s.publish(true)
 	defer s.publish(false)
+	s.requestSink = sink
+	defer func() { s.requestSink = nil }()
 	r := &runner{ctx: ctx, s: s, f: s.top, sink: sink}
 	err := work(r)
 	aborted := errors.Is(err, errBatchEnd) || errors.Is(err, errScopeEnd)
