@@ -32,14 +32,6 @@ func (d division) shareWithHeadroom() int {
 	return mine.Kept + headroom
 }
 
-// setHeadroom sets b.withHeadroom. It ignores a change by one slot while two remain beyond the kept ones, because each
-// change costs ledger calls and a login.
-func (b *bucketState) setHeadroom(slots int) {
-	if old := b.withHeadroom; slots == 0 || old < b.use.Kept+2 || max(slots-old, old-slots) > 1 {
-		b.withHeadroom = slots
-	}
-}
-
 // lacksHeadroom reports whether the node wants slots in advance that it has not asked the ledger for.
 func (b *bucketState) lacksHeadroom() bool {
 	return b.withHeadroom > b.unlentSlots() && b.demand() > b.reportedDemand

@@ -43,7 +43,7 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 		c.shadow().detach()
 		return nil, how
 	}
-	how = c.leaveSession(how)
+	how = c.leaveSession(how, now)
 	c.serverWire().Detach()
 	c.lease = nil
 	c.conn.Usage.Detach(now)
@@ -58,7 +58,7 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 //
 // The caller proposes how to release the backend. leaveSession returns that proposal, unless the
 // backend must be cleaned (bucket.Used) or closed (bucket.Broken).
-func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
+func (c *Client) leaveSession(how bucket.GiveBack, now time.Time) bucket.GiveBack {
 	c.code.Unfollow()
 	if !c.state.Detach(how == bucket.Used) {
 		how = bucket.Broken
@@ -68,7 +68,7 @@ func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
 	}
 	var link serversession.Link
 	c.openLink(&link, nil, nil)
-	idle := !c.lease.InDemand() && !c.conn.Lane().IsBranch()
+	idle := !c.lease.Contended(now) && !c.conn.Lane().IsBranch()
 	if err := link.SendAhead(serversession.Departure{Settings: c.state.Settings(), Begins: c.canUsePlainBegin, Idle: idle}); err != nil {
 		c.reportQuery(roundtrip.Setup, new(query.Result), false, err)
 		return bucket.Broken
