@@ -1,5 +1,7 @@
 package backend
 
+import "sluice.internal/sluice.git/tds"
+
 // Failures tracks consecutive errors on a connection. A server session can be
 // left in a state that fails every request and survives a reset, while health
 // checks still pass.
@@ -25,6 +27,9 @@ const (
 const (
 	suspectThreshold = 3
 	failingThreshold = 5
+	// unknownNameFactor lengthens both runs for an unknown name. While a deployment replaces a view, half of
+	// the requests may fail on every connection, and new connections would only add logins to the disturbance.
+	unknownNameFactor = 4
 )
 
 // Served records a response without an error.
@@ -42,10 +47,14 @@ func (f *Failures) Failed(client uint64, number int32) Soundness {
 	}
 	f.client = client
 	f.failedClients++
+	run := f.failedClients
+	if tds.IsUnknownName(number) {
+		run /= unknownNameFactor
+	}
 	switch {
-	case f.failedClients >= failingThreshold:
+	case run >= failingThreshold:
 		return Failing
-	case f.failedClients >= suspectThreshold:
+	case run >= suspectThreshold:
 		return Suspect
 	}
 	return Sound

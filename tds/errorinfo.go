@@ -74,3 +74,6 @@ func DecodeServerError(body []byte, v Version) (*ServerError, error) {
 func (e *ServerError) NotPrimary() bool {
 	return e.Number == 954 || e.Number == 976 || e.Number == 978 || e.Number == 983 || e.Number == 3906
 }
+
+// IsUnknownName reports whether a server error names a missing column, object or procedure.
+func IsUnknownName(number int32) bool { return number == 207 || number == 208 || number == 2812 }

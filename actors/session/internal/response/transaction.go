@@ -41,9 +41,6 @@ func ViolatesConstraint(number int32) bool {
 	return number == 515 || number == 547 || number == 2601 || number == 2627
 }
 
-// IsUnknownName reports whether a server error names a missing column, object or procedure.
-func IsUnknownName(number int32) bool { return number == 207 || number == 208 || number == 2812 }
-
 func changesTransaction(typ tds.EnvType) bool {
 	switch typ {
 	case tds.EnvBeginTransaction, tds.EnvEnlistDTC, tds.EnvPromoteTransaction,

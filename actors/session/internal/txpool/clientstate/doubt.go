@@ -134,7 +134,7 @@ func (c *Conclusion) nextDoubt() doubt {
 // probablyBegan reports whether the response suggests that the request has begun a transaction.
 func (c *Conclusion) probablyBegan() bool {
 	found := c.Response
-	return found.Transaction.Nesting.Begun() > 0 || c.Effects&statement.Implicit != 0 && !found.NotCompiled(c.Type) && !response.IsUnknownName(found.Number())
+	return found.Transaction.Nesting.Begun() > 0 || c.Effects&statement.Implicit != 0 && !found.NotCompiled(c.Type) && !tds.IsUnknownName(found.Number())
 }
 
 // firstUserError is the lowest number of RAISERROR, which ignores XACT_ABORT.

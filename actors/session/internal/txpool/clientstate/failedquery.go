@@ -87,7 +87,7 @@ func (c *Conclusion) errorExplainsRollback() bool {
 	switch n := found.Number(); {
 	case response.EndsTransaction(n), found.Error != nil && found.Error.Class >= resourceClass:
 		return true
-	case n >= firstUserError, n == response.TranCountChanged, response.IsUnknownName(n), found.NotCompiled(c.Type):
+	case n >= firstUserError, n == response.TranCountChanged, tds.IsUnknownName(n), found.NotCompiled(c.Type):
 		return false
 	}
 	return (found.Error != nil || found.Cancelled) && settings.MayBe(statement.XactAbort, false) && !settings.Unknown().Has(statement.XactAbort)
