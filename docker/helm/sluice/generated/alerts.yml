@@ -13,7 +13,8 @@ groups:
       - alert: SluicePoolStalled
         expr: >-
           max by (bucket_id) (proxy_blocked_connections) >= max by (bucket_id) (proxy_fleet_limit > 0) / 4
-          or max by (bucket_id) (proxy_queue_oldest_wait_seconds > 10 unless proxy_bucket_paused == 1 unless proxy_backend_up == 0)
+          or max by (bucket_id) (proxy_queue_oldest_wait_seconds > 10 unless proxy_bucket_paused == 1 unless proxy_backend_up == 0
+            unless (proxy_queue_paused > 0) >= proxy_queue_length)
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -23,7 +24,7 @@ groups:
 
       # A full pool can always have a queue, although each request waits only for a moment.
       - alert: SluiceQueueBuildingUp
-        expr: min_over_time(proxy_queue_length[1m]) > 0 unless max_over_time(proxy_queue_oldest_wait_seconds[1m]) < 1
+        expr: min_over_time(proxy_queue_length[1m]) > 0 unless max_over_time(proxy_queue_oldest_wait_seconds[1m]) < 1 unless (proxy_queue_paused > 0) >= proxy_queue_length
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -50,7 +51,7 @@ groups:
           runbook_url: docs/runbook.md#sluiceemptycommit
 
       - alert: SluiceQueueNearlyFull
-        expr: proxy_queue_length > 0.8 * (proxy_queue_max > 0)
+        expr: (proxy_queue_length - proxy_queue_paused or proxy_queue_length) > 0.8 * (proxy_queue_max > 0)
         for: 1m
         labels: {severity: critical}
         annotations:
