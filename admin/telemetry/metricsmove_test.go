@@ -128,6 +128,7 @@ var unchangedMetrics = map[string]string{
 	"proxy_audit_findings_total":   "only a defect does; TestAuditFindsWhatLasts has some",
 	"proxy_recovered_panics_total": "only a defect does; TestRecoveredPanicsAreCounted has one",
 	"proxy_bucket_paused":          "TestConsolePause does",
+	"proxy_queue_paused":           "TestPausedClientsCountAsWaiting does",
 	"proxy_pauses":                 "TestPauseCommandsOnASingleNode does",
 	"proxy_moves_recorded":         "TestOutdatedMappingHoldsAMovedTenant does",
 	"proxy_routing_differs":        "TestNodesThatDifferAreReported does",

@@ -114,7 +114,7 @@ func TestReferenceIsConsistent(t *testing.T) {
 func TestExposeGroupsByFamily(t *testing.T) {
 	var b bytes.Buffer
 	expose(&b, []byte("go_goroutines 3\nproxy_queue_length{bucket_id=\"a\"} 1\nproxy_login_seconds_count 1\ngo_cpu_count 2\n# TYPE x gauge\nproxy_queue_length{bucket_id=\"b\"} 2\nproxy_unheard_of 1\n"))
-	want := `# HELP proxy_queue_length Requests waiting for a backend connection or for a lookup of stored code.
+	want := `# HELP proxy_queue_length Requests waiting for a backend connection, a lookup of stored code or the end of a pause.
 # TYPE proxy_queue_length gauge
 proxy_queue_length{bucket_id="a"} 1
 proxy_queue_length{bucket_id="b"} 2
