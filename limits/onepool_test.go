@@ -99,12 +99,17 @@ func simulateOnePool(seed uint64, setUp func(*world)) *poolWatch {
 
 // TestSimulationOnePool checks that a working ledger serves every waiting process about as soon as a single pool
 // would, whatever holds the slots and whatever gossip shows. It takes the flags of TestSimulationProgress.
-func TestSimulationOnePool(t *testing.T) {
+func TestSimulationOnePool(t *testing.T) { checkOnePool(t, func(*world) {}) }
+
+// The same holds while other buckets make all nodes busy (pacing.go).
+func TestSimulationOnePoolWhileBusy(t *testing.T) { checkOnePool(t, (*world).keepBusy) }
+
+func checkOnePool(t *testing.T, setUp func(*world)) {
 	first, seeds := progressSeeds()
 	var longest time.Duration
 	calls, logins := 0, 0
 	for seed := first; seed < first+uint64(seeds); seed++ {
-		p := simulateOnePool(seed, func(*world) {})
+		p := simulateOnePool(seed, setUp)
 		if len(p.violations)+p.aborted > 0 {
 			t.Error(p.report(seed))
 		}

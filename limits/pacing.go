@@ -12,7 +12,8 @@ const (
 )
 
 // A node is busy while its Syncs have carried itemBurst more buckets than one per steadyItemInterval. A few contended
-// buckets never cause that. A busy node polls and nudges only once per busyInterval for each bucket.
+// buckets never cause that. A busy node polls and nudges only once per busyInterval for each bucket, and leaves out the
+// reports that can wait for those polls.
 const (
 	itemBurst          = 100
 	steadyItemInterval = 20 * time.Millisecond
@@ -37,4 +38,34 @@ func (p *pacing) isBusy(now time.Duration) bool {
 // earliestSync returns the earliest time for a Sync that is not periodic.
 func (l *ledgerView) earliestSync() time.Duration {
 	return max(l.syncEnded+minSyncInterval, l.syncsPaid-syncBurst*steadySyncInterval)
+}
+
+// schedulePoll sets the time of the next poll for a bucket that has just been synced. The times are aligned, so that
+// buckets share a Sync.
+func (n *Node) schedulePoll(b *bucketState) {
+	if n.ledger.isBusy(n.now) {
+		b.pollAfter = busyInterval
+		b.nextPoll = n.now.Truncate(pollMax) + busyInterval
+		return
+	}
+	b.pollAfter = min(max(2*b.pollAfter, pollMin), pollMax)
+	b.nextPoll = n.now.Truncate(b.pollAfter) + b.pollAfter
+}
+
+// mustReportDemand reports whether b's outdated demand needs a Sync of its own. A busy node that polls for slots
+// reports it with the next poll, because its waiting requests can use any slot that the ledger keeps for it.
+func (n *Node) mustReportDemand(b *bucketState) bool {
+	return b.demandOutdated() && !(b.polls() && n.ledger.isBusy(n.now))
+}
+
+// ignoresNudge reports whether a busy node can skip the Sync that a peer has asked for. It can if it needs no slot,
+// already owes one, and uses all the others: it calls the ledger anyway when it releases a connection.
+func (n *Node) ignoresNudge(b *bucketState) bool {
+	return n.ledger.isBusy(n.now) && b.use.Waiting == 0 && b.recalled > 0 && b.use.InUse >= b.owned && b.loans.none()
+}
+
+// skipsRefresh reports whether a busy node omits a bucket with unchanged demand from a periodic Sync, because another
+// Sync has carried it since the last one.
+func (n *Node) skipsRefresh(b *bucketState) bool {
+	return n.ledger.isBusy(n.now) && n.now-b.syncedAt < n.p.Heartbeat
 }

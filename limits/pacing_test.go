@@ -22,3 +22,13 @@ func TestOnlyManyContendedBucketsMakeANodeBusy(t *testing.T) {
 		}
 	}
 }
+
+// keepBusy charges every node for Syncs of many other buckets, which would be slow to simulate.
+func (w *world) keepBusy() {
+	for _, h := range w.hosts {
+		if h.proc != nil {
+			h.proc.node.ledger.itemsPaid = h.clock() + 2*itemBurst*steadyItemInterval
+		}
+	}
+	w.after(time.Second, w.keepBusy)
+}

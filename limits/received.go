@@ -48,7 +48,7 @@ func (n *Node) handleMessage(r Received) {
 		}
 	case Nudge:
 		for _, name := range m.Buckets {
-			if b := n.buckets[name]; b != nil {
+			if b := n.buckets[name]; b != nil && !n.ignoresNudge(b) {
 				n.active.add(b)
 				b.urgent = true
 				b.nextPoll, b.pollAfter = 0, 0

@@ -179,10 +179,11 @@ const (
 	pollMax = time.Second
 )
 
+// polls reports whether requests wait for slots that the node does not own.
+func (b *bucketState) polls() bool { return b.use.Waiting > 0 && b.need() > b.unlentSlots() }
+
 // lacksSlots reports whether the ledger should be asked for slots of b now.
-func (n *Node) lacksSlots(b *bucketState) bool {
-	return b.use.Waiting > 0 && b.need() > b.unlentSlots() && n.now >= b.nextPoll
-}
+func (n *Node) lacksSlots(b *bucketState) bool { return b.polls() && n.now >= b.nextPoll }
 
 // returnable is how many slots can be given back to the ledger now.
 func (n *Node) returnable(b *bucketState) int {
