@@ -9,7 +9,7 @@ local ABOVE_ANY_AGE = 2 ^ 52 -- bounds.go limits ages to 2^50, so sums stay exac
 local function quotient(a, b)
   local q = a / b
   if q < 0 then return math.ceil(q) + 0 end
-  return math.floor(q)
+  return floor(q)
 end
 
 local function ceil(a, b) return quotient(a + b - 1, b) end
@@ -19,6 +19,7 @@ local function ceil(a, b) return quotient(a + b - 1, b) end
 -- the result of the latest allot is valid. A patience of 0 marks a session of 0.19.0.
 local fair, base, needs, unserved, patience = {}, {}, {}, {}, {}
 local short, ranks, lines = {}, {}, {}
+local NO_TURNS = {}
 
 -- fill divides shared among the sessions, beyond from and up to top, and writes
 -- their shares to fair. A session that wants no more than the level gets its top,
@@ -28,23 +29,22 @@ local short, ranks, lines = {}, {}, {}
 local function fill(t, shared, from, top, holdersFirst)
   local count, level = 0, 0
   for o = FIRST, #t, WIDTH do
-    if top[o] > from[o] then
+    local most = top[o]
+    fair[o] = most
+    if most > from[o] then
       count = count + 1
       short[count] = o
-    else
-      fair[o] = top[o]
     end
   end
   repeat
     if count == 0 then return shared end
-    level = math.floor(shared / count)
+    level = floor(shared / count)
     local was = count
     count = 0
     for i = 1, was do
       local o = short[i]
       local wants = top[o] - from[o]
       if wants <= level then
-        fair[o] = top[o]
         shared = shared - wants
       else
         count = count + 1
@@ -68,10 +68,10 @@ local function fill(t, shared, from, top, holdersFirst)
     if sorted[i] > least then remainder = remainder - 1 end
   end
   for i = 1, count do
-    local o = short[i]
-    if ranks[i] > least then
+    local o, rank = short[i], ranks[i]
+    if rank > least then
       fair[o] = fair[o] + 1
-    elseif ranks[i] == least and remainder > 0 then
+    elseif rank == least and remainder > 0 then
       fair[o] = fair[o] + 1
       remainder = remainder - 1
     end
@@ -120,7 +120,7 @@ local function usage(p)
 end
 
 local function divideShares(t, a, u)
-  local limit = math.max(a.limit, 0)
+  local limit = max(a.limit, 0)
   local shared = limit - u.bases
   if shared < 0 or shared < u.wanting and u.olderCompetes then
     local zero = {}
@@ -136,8 +136,8 @@ local function divideShares(t, a, u)
   end
 end
 
-local function findTurns(t, turns)
-  local quickest = math.huge
+local function findTurns(t)
+  local turns, quickest = {}, math.huge
   for o = FIRST, #t, WIDTH do
     if patience[o] < quickest and t[o + HELD] > base[o] and needs[o] > base[o] then quickest = patience[o] end
   end
@@ -148,6 +148,7 @@ local function findTurns(t, turns)
       if waited >= MIN_PATIENCE and (waited >= patience[o] or waited >= quickest) then turns[o] = waited end
     end
   end
+  return turns
 end
 
 -- tally sums up what the sessions lack of their fair shares, and have beyond them.
@@ -176,10 +177,10 @@ local function allot(p, known)
     if t[o + AGE] >= MIN_PATIENCE then waitsLong = true end
     if declared > 0 and declared ~= limit then conflict = true end
   end
-  local a = {limit = limit, free = free, conflict = conflict, sessions = sessions, turns = {}, tight = wanted > math.max(limit, 0)}
+  local a = {limit = limit, free = free, conflict = conflict, sessions = sessions, turns = NO_TURNS, tight = wanted > max(limit, 0), usage = false, unmet = 0, excess = 0}
   if a.tight or waitsLong then a.usage = known or usage(p) end
   if a.tight then divideShares(t, a, a.usage) end
-  if waitsLong then findTurns(t, a.turns) end
+  if waitsLong then a.turns = findTurns(t) end
   tally(t, a)
   return a
 end
@@ -197,23 +198,23 @@ local function grant(p, a, o, ahead)
   local free = a.free - turnsBefore(a, o)
   if free <= 0 then return 0 end
   local held = p.t[o + HELD]
-  local lack = math.max(fair[o] - held, 0)
-  local n = math.min(lack, free)
-  if a.turns[o] then n = math.max(n, 1) end
+  local lack = max(fair[o] - held, 0)
+  local n = min(lack, free)
+  if a.turns[o] then n = max(n, 1) end
   if a.unmet > lack then return n end
   free = free - n
-  local stock = math.min(math.max(ceil(a.limit, a.sessions) - held - n, 0), free)
+  local stock = min(max(ceil(a.limit, a.sessions) - held - n, 0), free)
   free = free - stock
   local more = 0
-  if ahead > 0 then more = math.min(ahead, quotient(free, 2 * a.sessions)) end
+  if ahead > 0 then more = min(ahead, quotient(free, 2 * a.sessions)) end
   return n + stock + more
 end
 
 local function owe(p, a, o)
   local held, slots = p.t[o + HELD], 0
   local mine, deficit = held - fair[o], a.unmet - a.free
-  if deficit > 0 and mine > 0 then slots = math.min(mine, ceil(deficit * mine, a.excess)) end
-  if turnsBefore(a, o) > math.max(a.free, 0) then return math.max(slots, math.min(held, 1)) end
+  if deficit > 0 and mine > 0 then slots = min(mine, ceil(deficit * mine, a.excess)) end
+  if turnsBefore(a, o) > max(a.free, 0) then return max(slots, min(held, 1)) end
   if a.turns[o] and a.free >= 0 then return 0 end
   return slots
 end
@@ -257,7 +258,7 @@ local function answer(p, a, o, returned, moved)
       names = peers(p, a, o, fair, 1)
     end
   end
-  local out = format('{"held":%.0f,"owe":%.0f,"limit":{"max":%.0f,"ver":%.0f},"free":%.0f,"unmet":%.0f',
+  local out = format('{"held":%d,"owe":%d,"limit":{"max":%d,"ver":%.0f},"free":%d,"unmet":%d',
     held, owes, t[MAX], t[VER], a.free, a.unmet)
   if names and #names > 0 then out = out .. ',"peers":' .. quoted(names) end
   if moved and #moved > 0 then out = out .. ',"moved":' .. quoted(moved) end

@@ -7,9 +7,11 @@
 --
 -- Nothing is written before all is worked out: a script that fails has changed
 -- nothing. Texts are built here, for cjson writes numbers with 14 digits and
--- cannot tell an empty list from an empty map.
+-- cannot tell an empty list from an empty map. Counters are written with %.0f,
+-- because %d has only 32 bits on some servers. Slots and waits fit %d, which is faster.
 local KEY, FORMAT = KEYS[1], 1
 local quote, format, concat = cjson.encode, string.format, table.concat
+local max, min, floor = math.max, math.min, math.floor
 local null = cjson.null
 
 -- History of the store, and the head of the ledger: replid ('' while there is
@@ -38,7 +40,7 @@ local CHUNK = 2000
 
 local function fetch(fields)
   for from = 1, #fields, CHUNK do
-    local to = math.min(from + CHUNK - 1, #fields)
+    local to = min(from + CHUNK - 1, #fields)
     local got = redis.call('HMGET', KEY, unpack(fields, from, to))
     for i = from, to do cache[fields[i]] = got[i - from + 1] end
   end
@@ -76,7 +78,7 @@ end
 
 -- before orders names as Go does, by bytes: "<" follows the server's locale.
 local function before(a, b)
-  local i, n = 1, math.min(#a, #b)
+  local i, n = 1, min(#a, #b)
   while i <= n do
     local x, y = a:byte(i), b:byte(i)
     if x ~= y then return x < y end
@@ -85,11 +87,7 @@ local function before(a, b)
   return #a < #b
 end
 
-local function quoted(names)
-  local out = {}
-  for i = 1, #names do out[i] = quote(names[i]) end
-  return '[' .. concat(out, ',') .. ']'
-end
+local function quoted(names) return #names > 0 and quote(names) or '[]' end
 
 local function quotedMap(t) return next(t) ~= nil and quote(t) or '{}' end
 
@@ -157,8 +155,8 @@ local function flush()
       dels[#dels + 1] = f
     end
   end
-  for from = 1, #sets, CHUNK do redis.call('HSET', KEY, unpack(sets, from, math.min(from + CHUNK - 1, #sets))) end
-  for from = 1, #dels, CHUNK do redis.call('HDEL', KEY, unpack(dels, from, math.min(from + CHUNK - 1, #dels))) end
+  for from = 1, #sets, CHUNK do redis.call('HSET', KEY, unpack(sets, from, min(from + CHUNK - 1, #sets))) end
+  for from = 1, #dels, CHUNK do redis.call('HDEL', KEY, unpack(dels, from, min(from + CHUNK - 1, #dels))) end
 end
 
 -- saves are what turns changed tables into fields before they are written.

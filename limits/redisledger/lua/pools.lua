@@ -11,10 +11,12 @@ local HELD, DEMAND, AGE, DECLARED = 1, 2, 3, 4 -- after the place of a session
 
 local pools, poolNames = {}, {}
 
+-- changed is the place of the only share that has changed. If there are more
+-- changes, rewrite is set.
 local function addPool(b, text, t)
-  pools[b] = {name = b, text = text, t = t, lines = {}}
-  poolNames[#poolNames + 1] = b
-  return pools[b]
+  local p = {name = b, text = text, t = t, changed = false}
+  pools[b], poolNames[#poolNames + 1] = p, b
+  return p
 end
 
 -- pool returns a bucket's pool, nil when there is none.
@@ -85,12 +87,13 @@ local function set(p, o, figure, n)
   local t = p.t
   if t[o + figure] ~= n then
     t[o + figure] = n
-    p.lines[t[o]] = true
+    if p.changed and p.changed ~= o then p.rewrite = true end
+    p.changed = o
   end
 end
 
-local function setLimit(p, max, ver)
-  p.t[MAX], p.t[VER] = max, ver
+local function setLimit(p, slots, ver)
+  p.t[MAX], p.t[VER] = slots, ver
   p.rewrite = true
 end
 
@@ -161,6 +164,26 @@ local function setDeclared(s, declared, change)
   end
 end
 
+local lineStarts = {}
+
+local function lineStart(s)
+  local start = lineStarts[s]
+  if not start then
+    start = '\n,' .. quote(s) .. ','
+    lineStarts[s] = start
+  end
+  return start
+end
+
+-- withLine returns text with a session's line replaced, or nil if it has none.
+local function withLine(text, s, line)
+  local from = text:find(lineStart(s), 1, true)
+  local to = from and text:find('\n', from + 1, true)
+  if not to then return nil end
+  if to - from == #line and text:find(line, from, true) == from then return text end
+  return text:sub(1, from - 1) .. line .. text:sub(to)
+end
+
 -- Usage: the other numbers of each session's last Item, in a field of their own
 -- because 0.19.0 accepts no further numbers in a pool. It has the same layout:
 --   [0
@@ -172,7 +195,7 @@ local USAGE_WIDTH = 6
 local FIXED, SPARE, UNSERVED, PATIENCE = 2, 3, 4, 5 -- after the place of a session
 
 local function usageLine(s, age, fixed, spare, unserved, patience)
-  return format('\n,%s,%.0f,%.0f,%.0f,%.0f,%.0f', quote(s), age, fixed, spare, unserved, patience)
+  return format('%s%d,%d,%d,%d,%d', lineStart(s), age, fixed, spare, unserved, patience)
 end
 
 -- otherLines returns the lines of all sessions but s that still have a share.
@@ -188,39 +211,27 @@ end
 local function setUsage(p, s, ...)
   local field, line = 'u:' .. p.name, usageLine(s, ...)
   local text = get(field) or '[0\n]'
-  local from = text:find('\n,' .. quote(s) .. ',', 1, true)
-  local to = from and text:find('\n', from + 1, true)
-  if not to then
+  local new = withLine(text, s, line)
+  if not new then
     local ok, others = pcall(otherLines, p, s, text)
-    put(field, '[0' .. (ok and others or '') .. line .. '\n]')
-  elseif text:sub(from, to - 1) ~= line then
-    put(field, text:sub(1, from - 1) .. line .. text:sub(to))
+    new = '[0' .. (ok and others or '') .. line .. '\n]'
   end
+  if new ~= text then put(field, new) end
 end
 
-local function figures(t, o) return format('%.0f,%.0f,%.0f,%.0f', t[o + HELD], t[o + DEMAND], t[o + AGE], t[o + DECLARED]) end
+local function shareLine(t, o) return format('%s%d,%d,%d,%d', lineStart(t[o]), t[o + HELD], t[o + DEMAND], t[o + AGE], t[o + DECLARED]) end
 
 local function savePool(p)
   if p.gone then
     put('u:' .. p.name, false)
     return put('b:' .. p.name, false)
   end
-  local t, text = p.t, p.text
-  if not p.rewrite then
-    if next(p.lines) == nil then return end
-    for s in pairs(p.lines) do
-      local _, from = text:find('\n,' .. quote(s) .. ',', 1, true)
-      local to = from and text:find('\n', from, true)
-      if not to then
-        p.rewrite = true
-        break
-      end
-      text = text:sub(1, from) .. figures(t, place(p, s)) .. text:sub(to)
-    end
-  end
-  if p.rewrite then
+  local t, o = p.t, p.changed
+  if not (o or p.rewrite) then return end
+  local text = not p.rewrite and withLine(p.text, t[o], shareLine(t, o))
+  if not text then
     local out = {format('[%.0f,%.0f', t[MAX], t[VER])}
-    for o = FIRST, #t, WIDTH do out[#out + 1] = '\n,' .. quote(t[o]) .. ',' .. figures(t, o) end
+    for x = FIRST, #t, WIDTH do out[#out + 1] = shareLine(t, x) end
     out[#out + 1] = '\n]'
     text = concat(out)
   end

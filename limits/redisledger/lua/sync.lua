@@ -45,9 +45,8 @@ local function endTurnsBefore(p, o)
 end
 
 local function item(p, s, a, i)
-  local max = math.max
   local returned, demand, age = i.ret or 0, max(i.dem or 0, 0), i.age or 0
-  local fixed, spare = max(i.fixed or 0, 0), math.min(max(i.spare or 0, 0), demand)
+  local fixed, spare = max(i.fixed or 0, 0), min(max(i.spare or 0, 0), demand)
   local unserved, patience = max(i.unserved or 0, 0), max(i.patience or 0, 0)
   local o = of(p, s)
   set(p, o, HELD, max(p.t[o + HELD] - max(returned, 0), 0))
@@ -99,7 +98,7 @@ return main(function(op)
   end
   a.seq, a.pins, a.forgets = op.seq, some(op.pins), op.forgets == true
   a.fixed = a.fixed or {}
-  a.ack = math.max(a.ack, math.min(op.ack, l.version))
+  a.ack = max(a.ack, min(op.ack, l.version))
   settle(a)
   local said, names = {}, {}
   for _, i in ipairs(some(op.items)) do
