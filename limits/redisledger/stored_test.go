@@ -70,3 +70,14 @@ func TestReleasedLedgerOpens(t *testing.T) {
 		}
 	})
 }
+
+// Of 10 slots, the session a holds 6 fixed ones and asks for 2 spare ones. The session b holds 4, and has a turn.
+func TestReleasedUsageOpens(t *testing.T) {
+	onBothServers(t, func(t *testing.T, s *server) {
+		st, epoch := s.openReleased(t, "0.20.0")
+		got := st.Do(t, limits.Declare{Epoch: epoch, Session: "a", No: 1, Declared: limits.Counts{"db": 10}}).Buckets["db"]
+		if got.Held != 6 || got.Unmet != 0 || got.Owe != 1 {
+			t.Errorf("a has %+v, want its fair share of 6, and one slot recalled for the turn of b", got)
+		}
+	})
+}
