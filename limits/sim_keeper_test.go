@@ -72,6 +72,9 @@ func (p *proc) setTimer() {
 
 // checkAfter checks the invariants that the events may have affected.
 func (p *proc) checkAfter(events batch) {
+	if p.h.w.checksOnlyLimit {
+		return
+	}
 	p.checkResting()
 	for _, e := range events {
 		switch e := e.(type) {

@@ -28,23 +28,30 @@ func (w *world) runQueries(completed func(*host)) {
 			continue
 		}
 		g := w.governor(i)
-		ended := func(q query) bool { return q.ends <= w.now }
-		for at := slices.IndexFunc(g.queries, ended); at >= 0; at = slices.IndexFunc(g.queries, ended) {
-			if g.waits {
-				g.leaseTime.Add(w.now - g.queries[at].began)
-			}
-			g.queries = slices.Delete(g.queries, at, at+1)
-			g.releaseOne()
-			completed(h)
-		}
-		running := g.inUse - g.kept()
-		g.queries = g.queries[:min(len(g.queries), running)]
-		for len(g.queries) < running {
-			g.queries = append(g.queries, query{w.now, w.now + h.nextQueryTime()})
-		}
+		g.advanceQueries(func() { completed(h) })
 		g.report(false)
 	}
 	w.after(50*time.Millisecond, func() { w.runQueries(completed) })
+}
+
+// advanceQueries ends the requests that are due, and starts one on each connection that has none. It calls ending
+// before it releases a connection.
+func (g *gov) advanceQueries(ending func()) {
+	w := g.p.h.w
+	ended := func(q query) bool { return q.ends <= w.now }
+	for at := slices.IndexFunc(g.queries, ended); at >= 0; at = slices.IndexFunc(g.queries, ended) {
+		if g.waits {
+			g.leaseTime.Add(w.now - g.queries[at].began)
+		}
+		g.queries = slices.Delete(g.queries, at, at+1)
+		ending()
+		g.releaseOne()
+	}
+	running := g.inUse - g.kept()
+	g.queries = g.queries[:min(len(g.queries), running)]
+	for len(g.queries) < running {
+		g.queries = append(g.queries, query{w.now, w.now + g.p.h.nextQueryTime()})
+	}
 }
 
 func (h *host) nextQueryTime() time.Duration {

@@ -74,6 +74,9 @@ func (p *proc) callLedger(c CallLedger) {
 			return
 		}
 		r := st.ledger.Do(c.Op, st.replid)
+		if w.executed != nil {
+			w.executed(c.Op)
+		}
 		if w.trace != nil {
 			w.trace("    done for %s call %d %T: %+v", p.node.session, c.Call, c.Op, r)
 		}

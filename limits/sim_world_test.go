@@ -70,6 +70,7 @@ type world struct {
 	wrongFixed      bool    // until the fleet is calm, governors report arbitrary fixed slots and waits
 	cpu             float64 // the share of a core that each keeper gets; 0 means unlimited
 	stopAtViolation bool    // stop at the first violation
+	checksOnlyLimit bool    // skip the checks after each step, which are slow with many buckets
 	peak            map[string]int
 
 	log        []string // the injected faults, for the failure report
@@ -79,6 +80,7 @@ type world struct {
 	tags       uint64
 	steps      map[string]int
 	trace      func(format string, args ...any) // logs each message; may be nil
+	executed   func(Op)                         // gets each call that a store executes; may be nil
 }
 
 // store is a simulated Redis server.

@@ -9,7 +9,7 @@ import (
 )
 
 // fleet fills a ledger with sessions that all own slots in every bucket.
-func fleet(b *testing.B, s *store, sessions, buckets int) limits.Epoch {
+func fleet(b testing.TB, s *store, sessions, buckets int) limits.Epoch {
 	b.Helper()
 	e := s.Do(b, limits.Recover{Replid: s.replid, Tag: "t1", Config: "bench", Open: true}).Epoch
 	declared := limits.Counts{}

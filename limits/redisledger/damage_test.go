@@ -328,3 +328,30 @@ func TestDamagedUsage(t *testing.T) {
 		}
 	})
 }
+
+// A Sync would fail on, or replace, any of the damaged fields that it decoded.
+func TestSyncReadsNoOtherBucket(t *testing.T) {
+	s := startInstalled(t)
+	st := s.open(t, "f")
+	e := fleet(t, st, 3, 3)
+	version := st.Do(t, limits.Hello{}).Version
+	others := []string{"b:" + bucketName(1), "u:" + bucketName(1), "a:" + string(sessionName(1))}
+	for _, field := range others {
+		if err := s.client.HSet(t.Context(), st.key, field, "damaged").Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := st.Do(t, limits.Sync{Epoch: e, Session: sessionName(0), Seq: 4, Ack: version, Items: items(1, 100)})
+	if got := r.Buckets[bucketName(0)]; got.Held != 4 || got.Unmet != 2 {
+		t.Errorf("the full bucket has %+v", r)
+	}
+	fields := s.client.HGetAll(t.Context(), st.key).Val()
+	for _, field := range others {
+		if fields[field] != "damaged" {
+			t.Errorf("field %s is now %q", field, fields[field])
+		}
+	}
+	if account := fields["a:"+string(sessionName(0))]; strings.Contains(account, "bucket-") {
+		t.Errorf("the account grows with the buckets: %s", account)
+	}
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"sluice.internal/sluice.git/internal/testing/testport"
+	"sluice.internal/sluice.git/internal/testing/testredis"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/sandbox/redisd"
 	"sluice.internal/sluice.git/tds/testcert"
@@ -247,7 +248,7 @@ func TestSentinelFailover(t *testing.T) {
 	}
 	sentinel := sentinelOf(t, master.addr)
 	eventually(t, "the sentinel knows of the replica", func() bool {
-		return strings.Contains(plain(t, sentinel).Do(t.Context(), "SENTINEL", "REPLICAS", "m").String(), replica.addr)
+		return strings.Contains(testredis.Client(t, sentinel).Do(t.Context(), "SENTINEL", "REPLICAS", "m").String(), replica.addr)
 	})
 	l := expectEmptyLedger(t, Config{Addrs: []string{sentinel}, MasterName: "m", Key: Key("f")})
 	before, err := l.Do(t.Context(), limits.Hello{})
@@ -255,7 +256,7 @@ func TestSentinelFailover(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the replica has everything", func() bool { return replica.client.Exists(t.Context(), Key("f")).Val() == 1 })
-	if err := plain(t, sentinel).Do(t.Context(), "SENTINEL", "FAILOVER", "m").Err(); err != nil {
+	if err := testredis.Client(t, sentinel).Do(t.Context(), "SENTINEL", "FAILOVER", "m").Err(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the new master shows another history", func() bool {
@@ -275,7 +276,7 @@ func sentinelOf(t *testing.T, master string) string {
 		t.Fatal(err)
 	}
 	addr := testport.Reserve(t)
-	launch(t, "redis-server", addr, file, "--sentinel")
+	testredis.Launch(t, "redis-server", addr, file, "--sentinel")
 	return addr
 }
 
@@ -285,14 +286,14 @@ func TestRedisRestartedWithItsData(t *testing.T) {
 		t.Skip("redis-server is not installed")
 	}
 	addr, args := testport.Reserve(t), []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--dir", t.TempDir()}
-	stop := launch(t, "redis-server", addr, args...)
+	stop := testredis.Launch(t, "redis-server", addr, args...)
 	l := expectEmptyLedger(t, Config{Addrs: []string{addr}, Key: Key("f")})
 	before, err := l.Do(t.Context(), limits.Hello{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	stop()
-	launch(t, "redis-server", addr, args...)
+	testredis.Launch(t, "redis-server", addr, args...)
 	eventually(t, "it answers", func() bool {
 		r, err := l.Do(t.Context(), limits.Hello{})
 		if err == nil && (r.Status != limits.Discont || r.Replid == before.Replid || r.Epoch != before.Epoch) {

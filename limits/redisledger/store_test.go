@@ -3,16 +3,14 @@ package redisledger
 import (
 	"context"
 	"fmt"
-	"net"
-	"os/exec"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"sluice.internal/sluice.git/internal/testing/testport"
+	"sluice.internal/sluice.git/internal/testing/testredis"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/limits/ledgertest"
 	"sluice.internal/sluice.git/sandbox/redisd"
@@ -27,12 +25,6 @@ type server struct {
 	slow         bool
 }
 
-func plain(t testing.TB, addr string) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, DisableIdentity: true, PoolSize: 2, MaxRetries: 5})
-	t.Cleanup(func() { _ = c.Close() })
-	return c
-}
-
 // startEmbedded starts a Redis inside the test.
 func startEmbedded(t testing.TB) *server {
 	t.Helper()
@@ -41,7 +33,7 @@ func startEmbedded(t testing.TB) *server {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	return &server{addr: s.Addr(), client: plain(t, s.Addr()), slow: true, changeReplid: func() {
+	return &server{addr: s.Addr(), client: testredis.Client(t, s.Addr()), slow: true, changeReplid: func() {
 		if err := s.Restart(true); err != nil {
 			t.Fatal(err)
 		}
@@ -63,47 +55,15 @@ func startValkey(t testing.TB) *server {
 
 func start(t testing.TB, program string, args ...string) *server {
 	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		t.Skipf("%s is not installed (Debian 12 has redis-server alone)", program)
-	}
 	addr := testport.Reserve(t)
-	stop := launch(t, program, addr, append([]string{"--save", "", "--appendonly", "no", "--enable-debug-command", "local", "--dir", t.TempDir()}, args...)...)
-	s := &server{addr: addr, client: plain(t, addr), stop: stop}
+	stop := testredis.Launch(t, program, addr, append([]string{"--save", "", "--appendonly", "no", "--enable-debug-command", "local", "--dir", t.TempDir()}, args...)...)
+	s := &server{addr: addr, client: testredis.Client(t, addr), stop: stop}
 	s.changeReplid = func() {
 		if err := s.client.Do(t.Context(), "DEBUG", "CHANGE-REPL-ID").Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return s
-}
-
-// launch runs program until stop is called or the test ends, and waits until it
-// responds.
-func launch(t testing.TB, program, addr string, args ...string) (stop func()) {
-	t.Helper()
-	_, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(program, append(args, "--bind", "127.0.0.1", "--port", port)...)
-	var output strings.Builder
-	cmd.Stdout = &output
-	cmd.Stderr = &output
-	cmd.WaitDelay = time.Second // a forked child may keep the pipe open
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	stop = sync.OnceFunc(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("log of %s at %s:\n%s", program, addr, &output)
-		}
-	})
-	t.Cleanup(stop)
-	c := plain(t, addr)
-	eventually(t, program+" answers", func() bool { return c.Ping(t.Context()).Err() == nil })
-	return stop
 }
 
 func eventually(t testing.TB, what string, done func() bool) {
