@@ -91,7 +91,7 @@ RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race
 
 .DEFAULT_GOAL := help
 .PHONY: help targets build generate demo test lint release-check $(RELEASE_STAGES) \
-	lint-quick linter typecheck test-rest test-privileged test-race-short program-main drivers-main \
+	lint-quick linter typecheck test-rest test-privileged test-browser test-race-short program-main drivers-main \
 	test-full test-race program vuln race fuzz sim chaos leak day atomicity mishaps external sqlserver \
 	scenarios bench pooling mission tenants tenants-full overload overload-pools failover upgrades pins stack-up stack-down dist clean
 
@@ -138,6 +138,9 @@ PRIVILEGED_TESTS = $(shell awk -F '[ \050]' '/^func / { name = $$2 } /^\t+testca
 
 test-privileged: ## run the short tests that need capabilities, and fail without those (run it as root)
 	TESTCAP_REQUIRED=1 $(TEST) -short -count=1 -run '^($(PRIVILEGED_TESTS))$$' -skip '$(SEPARATE)' $(sort $(dir $(PRIVILEGED_FILES)))
+
+test-browser: ## test the status page in Chromium
+	$(TEST) -parallel 2 -run '^TestPage|InABrowser$$' ./admin/web
 
 test-race-short: ## run the short tests of the concurrent core with the race detector (needs a C compiler)
 	$(RACE_TEST) $(RACE_LIMITS) -short -skip '$(SEPARATE)' ./cmd/node/node \

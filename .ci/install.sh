@@ -71,7 +71,7 @@ install_from_conda() {
 # install_for_ci installs what the stages of .ci/run need. Drivers are fetched and built
 # before their tests, which have a time limit.
 install_for_ci() {
-  local packages=(gcc libc6-dev util-linux haproxy redis-server iproute2 prometheus curl mypy strace)
+  local packages=(gcc libc6-dev util-linux haproxy redis-server iproute2 prometheus curl mypy strace chromium)
   mapfile -t -O "${#packages[@]}" packages <scripts/drivers/packages.txt
   command -v mvn >/dev/null || packages+=(default-jdk-headless maven)
   install_packages "${packages[@]}"
@@ -104,7 +104,7 @@ use_dotnet() {
 # install_for_release adds what the stages of `make release-check` need.
 install_for_release() {
   local manifest packages=(
-    pkg-config libssl-dev chromium libicu-dev postgresql pgbouncer wine wine64 binutils-mingw-w64-x86-64
+    pkg-config libssl-dev libicu-dev postgresql pgbouncer wine wine64 binutils-mingw-w64-x86-64
     samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind ldb-tools krb5-user python3-gssapi
   )
   if [[ ${ACCEPT_EULA:-} == [yY] ]]; then

@@ -65,12 +65,12 @@ func (a *Responses) Add(from status.NodeAnswer) {
 	a.Lists = append(a.Lists, status.Row{"node": from.Node, "list": "clients", "items": string(fields["clients"])})
 }
 
-// AddBackends appends one node's status.BucketBackends. Version 0.19.0 answers with its summary instead, in which two
-// shortened lists overlap.
-func (a *Responses) AddBackends(from status.NodeAnswer) {
+// AddBackends appends one node's status.BucketBackends, and reports whether it has all rows. Version 0.19.0 answers with
+// its summary instead, in which two shortened lists overlap.
+func (a *Responses) AddBackends(from status.NodeAnswer) (whole bool) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(from.Data, &fields) != nil {
-		return // Add reports a node that does not respond
+		return false
 	}
 	seen := map[[3]string]bool{}
 	for _, name := range []string{"backends", "holders"} {
@@ -84,4 +84,5 @@ func (a *Responses) AddBackends(from status.NodeAnswer) {
 			}
 		}
 	}
+	return string(fields["whole"]) == "true"
 }

@@ -32,6 +32,7 @@ type Connection struct {
 	Database      string `json:"database"`
 	Address       string `json:"address"`
 	Reason        string `json:"reason"`
+	WhyNotSaved   string `json:"why_not_saved,omitempty"`
 	Phase         string `json:"phase"`
 	InTransaction bool   `json:"in_transaction"`
 	Statement     string `json:"statement"`
@@ -46,9 +47,9 @@ type ReasonTotal struct {
 	Connections int    `json:"connections"`
 }
 
-// hasQueue reports whether a client has waited longer than it takes to open or reset a connection.
+// hasQueue reports whether clients that are not paused wait, and for longer than it takes to open or reset a connection.
 func (b Bucket) hasQueue() bool {
-	return b.Waiting > 0 && b.OldestWaitMS >= status.NoticeableWait.Milliseconds()
+	return b.Waiting > b.PausedWaiting && b.Status != "paused" && b.OldestWaitMS >= status.NoticeableWait.Milliseconds()
 }
 
 // HolderLists returns a list for every bucket: the full ones first, and then by the share of the limit that is in use.
@@ -100,6 +101,6 @@ func connectionOf(r status.Row) Connection {
 	return Connection{
 		Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), Host: r["host"], User: r["user"], App: r["app"], Database: r["database"],
 		Address: r["address"], Reason: status.ReasonOf(r), Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Statement: r["statement"],
-		InUse: r["state"] == "in use", HeldMS: r.Int("held_ms"), IdleMS: r.Int("idle_ms"),
+		InUse: r["state"] == "in use", HeldMS: r.Int("held_ms"), IdleMS: r.Int("idle_ms"), WhyNotSaved: r["why_not_saved"],
 	}
 }

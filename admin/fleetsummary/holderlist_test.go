@@ -31,10 +31,10 @@ func TestHoldersOnAnEarlierVersion(t *testing.T) {
 		edit   = `{"bucket":"b","state":"in use","client":2,"address":"a","phase":"idle","pins":"transaction","held_ms":9}`
 	)
 	a := Responses{Buckets: []row{{"node": "n", "bucket": "b", "status": "ok"}}}
-	a.AddBackends(status.NodeAnswer{Node: "n", Data: []byte(`{"backends":[` + pinned + `],"holders":[` + pinned + "," + edit + `]}`)})
+	whole := a.AddBackends(status.NodeAnswer{Node: "n", Data: []byte(`{"backends":[` + pinned + `],"holders":[` + pinned + "," + edit + `]}`)})
 	l := Summarize(a, time.Time{}).HolderLists(a.Backends)[0]
 	l.Shorten(1)
-	if fmt.Sprint(l.Totals) != "[{idle in a transaction 1} {pinned: cursor 1}]" || l.Connections[0].Client != 2 || l.LeftOut != 1 {
+	if whole || fmt.Sprint(l.Totals) != "[{idle in a transaction 1} {pinned: cursor 1}]" || l.Connections[0].Client != 2 || l.LeftOut != 1 {
 		t.Errorf("%+v", l)
 	}
 }

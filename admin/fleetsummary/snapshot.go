@@ -68,6 +68,8 @@ type Bucket struct {
 	Limit        int64    `json:"limit"`
 	Waiting      int64    `json:"waiting"`
 	OldestWaitMS int64    `json:"oldest_wait_ms"`
+	// PausedWaiting is the part of Waiting that waits for the end of a client pause.
+	PausedWaiting int64 `json:"paused_waiting,omitempty"`
 	// ExtendedWaits counts the requests that wait beyond queue_timeout.
 	ExtendedWaits int64 `json:"extended_waits,omitempty"`
 	Clients       int64 `json:"clients"`
@@ -143,6 +145,8 @@ type Pause struct {
 	Active  int64  `json:"active"`
 	Waiting int64  `json:"waiting"`
 	Problem string `json:"problem,omitempty"`
+	// Unmatched means that the pause selects no connected client.
+	Unmatched bool `json:"unmatched,omitempty"`
 }
 
 // Unshared is a reason why a node cannot share connections, as in SHOW POOLING.

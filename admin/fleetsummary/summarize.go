@@ -197,7 +197,7 @@ func (s *summary) setHealth(node, state string, problems []status.Problem) {
 
 // addBuckets adds the rows of SHOW BUCKETS. anyPause means that addPauses will report the paused clients.
 func (s *summary) addBuckets(rows []status.Row, asked string, anyPause bool) {
-	at, paused := map[string]int{}, map[string]int64{}
+	at := map[string]int{}
 	for _, r := range rows {
 		id := r["bucket"]
 		if _, known := at[id]; !known {
@@ -207,7 +207,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string, anyPause bool) {
 		b.InUse += r.Int("in_use")
 		b.Open += r.Int("open")
 		b.Waiting += r.Int("waiting")
-		paused[id] += r.Int("paused_waiting")
+		b.PausedWaiting += r.Int("paused_waiting")
 		s.paused[n.Name] += r.Int("paused_waiting")
 		b.ExtendedWaits += r.Int("extended_waits")
 		b.Clients += r.Int("clients")
@@ -240,7 +240,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string, anyPause bool) {
 	})
 	for _, b := range s.Buckets {
 		s.Waiting += b.Waiting
-		onlyPaused := anyPause && paused[b.ID] > 0 && paused[b.ID] >= b.Waiting
+		onlyPaused := anyPause && b.PausedWaiting > 0 && b.PausedWaiting >= b.Waiting
 		if (b.Status == ok || b.Status == "stalled") && b.OldestWaitMS >= longWait.Milliseconds() && !onlyPaused {
 			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: fmt.Sprintf("%s waiting for up to %s", plural.Count(b.Waiting, "client"), Age(b.OldestWaitMS))})
 		}
@@ -323,7 +323,8 @@ func (s *summary) addPauses(rows []status.Row) {
 	for _, r := range rows {
 		p := &s.Pauses[at[key(r)]]
 		text := fmt.Sprintf("%s %s is paused, with %s waiting", p.Kind, p.Name, plural.Count(p.Waiting, "client"))
-		if !mayHaveClients[key(r)] {
+		p.Unmatched = !mayHaveClients[key(r)]
+		if p.Unmatched {
 			text += "; no connected client matches it"
 		}
 		if r["problem"] != "" {

@@ -21,7 +21,7 @@ const (
 
 func showBackends(ctx context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i", "idle_ms:i",
-		"running_ms:i", "may_have_written:b", "host", "reason")
+		"running_ms:i", "may_have_written:b", "host", "reason", "why_not_saved")
 	type lease struct {
 		client actor.ID
 		spid   uint16
@@ -44,7 +44,12 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		if c.Wait.For == session.WaitClient || c.Wait.Buffered {
 			idle = ms(c.Wait.Time)
 		}
-		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread, idle, running, wrote, c.Host, reason)
+		whyPinned := ""
+		for _, p := range c.Pins {
+			whyPinned = cmp.Or(whyPinned, whyNotSaved(&c, p))
+		}
+		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement,
+			unread, idle, running, wrote, c.Host, reason, whyPinned)
 	}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if b.Gauges.Open.Load() == 0 {
@@ -68,7 +73,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		}
 		for _, p := range idlePools(i) {
 			for range p.Idle {
-				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil, nil, nil, nil, reasonIdle)
+				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil, nil, nil, nil, reasonIdle, nil)
 			}
 		}
 	}
@@ -126,14 +131,17 @@ const maxPageBackends = 2000
 // BucketBackends is one node's answer to a PageQuery with Buckets.
 type BucketBackends struct {
 	Backends Table `json:"backends"` // as in SHOW BACKENDS; a Summary has the same key
+	Whole    bool  `json:"whole"`    // no row is left out
 }
 
 // BackendsOf returns the node's connections to the given buckets.
-func (n *Node) BackendsOf(ctx context.Context, buckets []string) (all BucketBackends) {
+func (n *Node) BackendsOf(ctx context.Context, buckets []string) BucketBackends {
+	all := BucketBackends{Whole: true}
 	for _, id := range buckets {
 		t := showBackends(ctx, n, Query{Bucket: id, Rows: maxPageBackends, Limit: maxPageBackends})
 		all.Backends.Columns = t.Columns
 		all.Backends.Rows = append(all.Backends.Rows, t.Rows...)
+		all.Whole = all.Whole && t.LeftOut == 0
 	}
 	return all
 }

@@ -74,7 +74,7 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 	for _, b := range n.Buckets() {
 		o.Buckets = append(o.Buckets, b.Health())
 	}
-	o.Waiters = showQueue(ctx, n, Query{})
+	o.Waiters = showQueue(ctx, n, Query{Rows: overviewRows})
 	o.Waiters.LeftOut += o.Waiters.keepHighest(overviewRows, "waited_ms")
 	o.Backends = showBackends(ctx, n, Query{})
 	o.Backends.Rows = slices.DeleteFunc(o.Backends.Rows, func(r []any) bool { return r[o.Backends.column("state")] != "in use" })

@@ -27,7 +27,7 @@ func TestDebugPageInABrowser(t *testing.T) {
 	for id, texts := range map[string][]string{
 		"node": {"node-1"}, "live": {"live, "}, "buckets": {"bucket-001", "reports", "paused on node-1"},
 		"waiting": {"report of sales", "the bucket is paused", "all 5 connections", "1 of 2"},
-		"holding": {"nightly job", "pinned: app_lock", "busy"}, "pins": {"temp_table #items", "VALUES (?", "cart"},
+		"holding": {"nightly job", "pinned: app_lock", "3 running a request"}, "pins": {"temp_table #items", "VALUES (?", "cart"},
 		"nodes": {"node-2", "alive"}, "charts": {"requests per second", "waiting"},
 		"statements": {"WAITFOR DELAY ?", "CREATE TABLE #items", "checkout"}, "pooling": {"pinned: temp_table", "running a request"}, "actors": {"session", "queue"}, "tiles": {"clients"},
 		"report": {"bucket-001", "reports"},
@@ -53,9 +53,7 @@ func TestDebugPageInABrowser(t *testing.T) {
 			t.Errorf("at a width of %d the page is wider than the screen: %s", width, b.eval("document.documentElement.scrollWidth"))
 		}
 	}
-	if said := b.pageProblems(); len(said) > 0 {
-		t.Errorf("the browser complains: %s", strings.Join(said, "\n"))
-	}
+	b.expectNoComplaints()
 }
 
 // saveScreenshots saves screenshots of the top of the page in a directory.

@@ -26,7 +26,8 @@ type chromium struct {
 	mu             sync.Mutex
 	next           int
 	responses      map[int]chan json.RawMessage
-	loggedProblems []string // problems that the page has logged
+	loggedProblems []string       // problems that the page has logged
+	login          map[string]any // the answer to a prompt for credentials
 }
 
 // startChromium starts a browser that ends with the test.
@@ -115,11 +116,36 @@ func (b *chromium) read(out io.Reader) {
 			c <- json.RawMessage(text[:len(text)-1])
 		}
 		switch m.Method {
+		case "Fetch.requestPaused", "Fetch.authRequired":
+			b.continueRequest(m.Method == "Fetch.authRequired", m.Params)
 		case "Runtime.exceptionThrown", "Log.entryAdded", "Runtime.consoleAPICalled":
 			b.loggedProblems = append(b.loggedProblems, m.Method+" "+string(m.Params))
 		}
 		b.mu.Unlock()
 	}
+}
+
+// answerLoginPrompt types credentials into the browser's login prompt whenever it appears.
+func (b *chromium) answerLoginPrompt(user, password string) {
+	b.mu.Lock()
+	b.login = map[string]any{"response": "ProvideCredentials", "username": user, "password": password}
+	b.mu.Unlock()
+	b.call("Fetch.enable", map[string]any{"handleAuthRequests": true}, nil)
+}
+
+// continueRequest resumes a request that the browser has paused because of answerLoginPrompt. b.mu is held.
+func (b *chromium) continueRequest(needsLogin bool, event json.RawMessage) {
+	var paused struct {
+		RequestID string `json:"requestId"`
+	}
+	_ = json.Unmarshal(event, &paused) // the browser rejects an empty id
+	method, params := "Fetch.continueRequest", map[string]any{"requestId": paused.RequestID}
+	if needsLogin {
+		method, params["authChallengeResponse"] = "Fetch.continueWithAuth", b.login
+	}
+	b.next++
+	text, _ := json.Marshal(map[string]any{"id": b.next, "sessionId": b.session, "method": method, "params": params}) // plain values
+	_, _ = b.in.Write(append(text, 0))                                                                                // the browser may have exited
 }
 
 func (b *chromium) call(method string, params, result any) {
@@ -180,8 +206,21 @@ func (b *chromium) eval(expression string) string {
 // awaitText waits until the element with the given id contains text.
 func (b *chromium) awaitText(id, text string) {
 	b.t.Helper()
-	nodetest.Eventually(b.t, fmt.Sprintf("%s shows %q", id, text), func() bool {
-		return strings.Contains(b.eval(`document.getElementById("`+id+`")?.innerText ?? ""`), text)
+	b.awaitResult(`document.getElementById("`+id+`")?.innerText ?? ""`, fmt.Sprintf("%s shows %q", id, text), func(got string) bool { return strings.Contains(got, text) })
+}
+
+// awaitResult waits until the result of an expression is accepted. After a failure, it logs the last result.
+func (b *chromium) awaitResult(expression, what string, accept func(string) bool) {
+	b.t.Helper()
+	got := ""
+	defer func() {
+		if !accept(got) {
+			b.t.Logf("the last result: %.2000s\nthe browser's log: %.2000s", got, b.pageProblems())
+		}
+	}()
+	nodetest.Eventually(b.t, what, func() bool {
+		got = b.eval(expression)
+		return accept(got)
 	})
 }
 

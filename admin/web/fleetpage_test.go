@@ -80,7 +80,7 @@ func (b *chromium) openAs(n *nodetest.Node, role string) {
 // awaitValue waits until a JavaScript expression evaluates to want.
 func (b *chromium) awaitValue(expression, want string) {
 	b.t.Helper()
-	nodetest.Eventually(b.t, expression+" is "+want, func() bool { return b.eval(expression) == want })
+	b.awaitResult(expression, expression+" is "+want, func(got string) bool { return got == want })
 }
 
 // enter presses Enter on the first element that matches the selector and whose text contains label.
@@ -183,9 +183,7 @@ func TestFleetPageInABrowser(t *testing.T) {
 	b.search("app1", "No answer from node-2")
 	b.awaitText("found", "checkout")
 	b.awaitValue(`document.querySelectorAll("main button.danger").length`, "0")
-	if said := b.pageProblems(); len(said) > 0 {
-		t.Errorf("the browser complains: %s", strings.Join(said, "\n"))
-	}
+	b.expectNoComplaints()
 }
 
 // The request of the kill button needs the operator role and must come from the page's own site.

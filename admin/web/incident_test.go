@@ -127,7 +127,7 @@ func TestIncidentInABrowser(t *testing.T) {
 	b.setViewport(390, true, "dark")
 	b.enter("#buckets .expand", "bucket-001")
 	b.awaitValue(`[...document.querySelectorAll('#buckets > table > tbody > tr > :is([data-name="in use"], [data-name=limit]), #buckets .actions button')].map((e) => e.getBoundingClientRect())
-		.filter((r) => r.width > 0 && r.right <= document.getElementById("buckets").getBoundingClientRect().right).length`, "8")
+		.filter((r) => r.width > 0 && r.right <= document.getElementById("buckets").getBoundingClientRect().right).length`, "9")
 	b.awaitValue(`document.documentElement.scrollWidth`, "390")
 	b.enter("#buckets .expand", "bucket-001")
 
@@ -164,6 +164,7 @@ func TestIncidentInABrowser(t *testing.T) {
 	silence(nodes[2])
 	b.awaitText("status", "1 node not answering")
 	b.awaitText("lists-note", "node-3")
+	b.awaitText("holding", "These lists lack node-3")
 	connectWaitingClient(t, nodes[1], "latecomer")
 	b.awaitText("waiting", "latecomer")
 	if said := b.pageProblems(); len(said) == 0 || strings.Count(strings.Join(said, ""), "status of 422") != len(said) {

@@ -2,10 +2,11 @@ package web
 
 import (
 	"crypto/rand"
-	_ "embed"
+	"embed"
 	"html/template"
 	"net/http"
 
+	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -14,25 +15,22 @@ var (
 	pageHTML string
 	//go:embed page/page.css
 	pageStyle template.CSS
-	//go:embed page/dom.js
-	domScript template.JS
-	//go:embed page/clients.js
-	clientsScript template.JS
-	//go:embed page/buckets.js
-	bucketsScript template.JS
-	//go:embed page/fleet.js
-	fleetScript template.JS
-	//go:embed page/health.js
-	healthScript template.JS
-	//go:embed page/pauses.js
-	pausesScript template.JS
-	//go:embed page/report.js
-	reportScript template.JS
-	//go:embed page/main.js
-	mainScript template.JS
+	//go:embed page/*.js
+	scriptFiles embed.FS
 
-	debugPage = template.Must(template.New("debug").Parse(pageHTML))
+	debugPage  = template.Must(template.New("debug").Parse(pageHTML))
+	pageScript = joinScripts("dom", "clients", "buckets", "fleet", "freshness", "lists", "holders", "day", "savedtables", "health", "pauses", "report", "main")
 )
+
+// joinScripts returns the page's scripts in the order in which they must run.
+func joinScripts(names ...string) template.JS {
+	var all []byte
+	for _, name := range names {
+		script, _ := scriptFiles.ReadFile("page/" + name + ".js") // the browser tests fail if one is missing
+		all = append(all, script...)
+	}
+	return template.JS(all)
+}
 
 // page serves the status page, which fetches its data from /debug/actors, /debug/status and /debug/fleet.
 // Its address may contain the token, so browsers are told not to send it to other sites.
@@ -43,12 +41,20 @@ func (p *Pages) page(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'; img-src data:; connect-src 'self'; style-src 'nonce-"+nonce+"'; script-src 'nonce-"+nonce+"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
 	h.Set("Referrer-Policy", "no-referrer")
 	err := debugPage.Execute(w, struct {
-		Node, Nonce string
-		MayKill     bool
-		Style       template.CSS
-		Script      template.JS
-	}{p.Node.Name(), nonce, callerOf(r).has(configs.RoleOperator), pageStyle, domScript + clientsScript + bucketsScript + fleetScript + healthScript + pausesScript + reportScript + mainScript})
+		Node, User, Nonce string
+		MayKill           bool
+		Style             template.CSS
+		Script            template.JS
+	}{p.Node.Name(), describeCaller(callerOf(r)), nonce, callerOf(r).has(configs.RoleOperator), pageStyle, pageScript})
 	if err != nil {
 		p.Log.Debug("failed to send status page", "err", err)
 	}
+}
+
+// describeCaller says who is signed in.
+func describeCaller(c caller) string {
+	if c.name == status.HTTPUser {
+		return "signed in as administrator"
+	}
+	return "signed in as " + status.Printable(c.name) + " (" + c.role + ")"
 }

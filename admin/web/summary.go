@@ -22,7 +22,8 @@ const (
 // fleetState is a line of /debug/status.
 type fleetState struct {
 	fleetsummary.Snapshot
-	HolderLists  []fleetsummary.HolderList `json:"holder_lists"` // for all buckets, but only some have connections
+	HolderLists  []fleetsummary.HolderList `json:"holder_lists"`  // for all buckets, but only some have connections
+	PartialNodes []string                  `json:"partial_nodes"` // the nodes whose connections HolderLists may lack
 	ProblemTexts []string                  `json:"problem_texts"`
 	AdviceTexts  []string                  `json:"advice_texts"`
 	Answers      []status.NodeAnswer       `json:"answers"`
@@ -94,12 +95,18 @@ func (p *Pages) responsesOf(summaries []status.NodeAnswer) fleetsummary.Response
 // one of version 0.19.0, has a part of the others.
 func (p *Pages) stateOf(summaries, backends []status.NodeAnswer, needed []string) fleetState {
 	rows := p.responsesOf(summaries)
+	partial := []string{}
 	for _, a := range backends {
-		rows.AddBackends(a)
+		if !rows.AddBackends(a) {
+			partial = append(partial, a.Node)
+		}
 	}
 	rows.Backends = slices.DeleteFunc(rows.Backends, func(r status.Row) bool { return !slices.Contains(needed, r["bucket"]) })
 	s := fleetsummary.Summarize(rows, time.Now())
-	return fleetState{Snapshot: s, HolderLists: s.HolderLists(rows.Backends), ProblemTexts: s.ProblemTexts(), AdviceTexts: s.AdviceTexts(), Answers: summaries}
+	return fleetState{
+		Snapshot: s, HolderLists: s.HolderLists(rows.Backends), PartialNodes: slices.Compact(partial),
+		ProblemTexts: s.ProblemTexts(), AdviceTexts: s.AdviceTexts(), Answers: summaries,
+	}
 }
 
 // busiest returns the buckets whose holders are listed by default.

@@ -46,12 +46,10 @@ func (h *waitHistory) withCurrent(now int64) []int64 {
 	return append(slices.Clone(h.samples), now)
 }
 
-// longestWait returns the age in milliseconds of the oldest request in any of the node's queues.
+// longestWait returns the longest wait in progress of the node's clients, in milliseconds.
 func longestWait(n *status.Node) (ms int64) {
 	for _, b := range n.Buckets() {
-		if at := b.Gauges.Oldest.Load(); at != 0 {
-			ms = max(ms, time.Since(time.Unix(0, at)).Milliseconds())
-		}
+		ms = max(ms, b.LongestWait().Milliseconds())
 	}
 	return ms
 }

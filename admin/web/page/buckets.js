@@ -1,15 +1,18 @@
 // The table of buckets: one row for each, summed over all nodes.
 
 // severity orders states; an unknown one counts as a failure.
-const severity = (status) => ({ ok: 0, up: 0, removed: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
-const pill = (status, label) => el("span", "pill " + ["", "warn", "warn", "bad"][severity(status)], label ?? status);
+const severity = (status) => ({ ok: 0, up: 0, removed: 0, plain: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
+const pill = (status, label) => el("span", "pill " + (status === "plain" ? status : ["", "warn", "warn", "bad"][severity(status)]), label ?? status);
+
+const hasQueue = (b) => b.waiting > 0 && b.oldest_wait_ms >= noticeableWaitMS;
+const waitingCount = (b) => (hasQueue(b) ? hot(b.waiting) : b.waiting);
 
 // bucketRows labels the summary's buckets. Only gossip knows a removed bucket that still has connections.
 const bucketRows = (report) => {
   const gossip = new Map(report?.buckets?.map((b) => [b.bucket, b])), known = new Set(fleetState.buckets.map((b) => b.id));
   const removed = [...gossip.values()].filter((b) => rounds.complete && !known.has(b.bucket) && b.open > 0).map((b) => ({ ...b, id: b.bucket, status: "removed", limit: 0, nodes: [], oldest_wait_ms: 0, clients: 0 }));
   return [...fleetState.buckets, ...removed].map(({ nodes = [], ...b }) => {
-    const status = b.status === "ok" && b.waiting > 0 ? "waiting" : b.status, heard = gossip.get(b.id)?.nodes ?? [];
+    const status = b.status === "ok" && hasQueue(b) ? "waiting" : b.status, heard = gossip.get(b.id)?.nodes ?? [];
     const on = nodes.length > 0 && nodes.length < fleetState.nodes.length ? " on " + (nodes.length === 1 ? nodes[0] : count(nodes.length, "node")) : "";
     return { ...b, bucket: b.id, status, label: status + on, heard, difference: sum(heard, (s) => Math.abs(s.difference)) };
   });
@@ -28,6 +31,9 @@ const usageBar = (b) => el("div", "bar", ...[["use", b.in_use], ["idle", b.open 
   return part;
 }));
 
+const waitTime = (ms) => el("span", ms >= noticeableWaitMS ? "hot" : "", time(ms));
+const isFull = (b) => b.limit > 0 && b.in_use >= b.limit;
+
 const bucketView = { all: [], fleet: false, sortBy: "status", reversed: false, expanded: new Set() };
 const byName = new Intl.Collator("en", { numeric: true }).compare;
 const mostFirst = (value) => (x, y) => value(y) - value(x);
@@ -41,8 +47,8 @@ const toggleDetails = (b) => {
 const numberColumn = (title, key, cell = (n) => n, cls = "n") => [title, (b) => cell(b[key]), cls, mostFirst((b) => b[key])];
 const bucketColumns = () => [
   ["bucket", (b) => button("expand", b.bucket, { "aria-expanded": bucketView.expanded.has(b.bucket) }, () => toggleDetails(b)), "one", (x, y) => byName(x.bucket, y.bucket)],
-  ["status", (b) => pill(b.status, b.label), "one", (x, y) => severity(y.status) - severity(x.status) || y.waiting - x.waiting],
-  numberColumn("waiting", "waiting", hot), numberColumn("longest wait", "oldest_wait_ms", (ms) => ms > 0 && el("span", "hot", time(ms)), "n wide"),
+  ["status", (b) => pill(b.status, b.label), "one", (x, y) => severity(y.status) - severity(x.status) || hasQueue(y) * y.waiting - hasQueue(x) * x.waiting || isFull(y) - isFull(x)],
+  ["waiting", waitingCount, "n", mostFirst((b) => b.waiting)], numberColumn("longest wait", "oldest_wait_ms", (ms) => ms > 0 && waitTime(ms), "n wide"),
   numberColumn("clients", "clients", undefined, "n wide"), ["pooling", (b) => b.pooling, "one soft wide", (x, y) => byName(x.pooling ?? "", y.pooling ?? "")],
   numberColumn("in use", "in_use"), numberColumn("open", "open", undefined, "n wide"), numberColumn("limit", "limit"),
   ["usage", usageBar, "wide", mostFirst((b) => b.in_use / (b.limit || 1))],
@@ -53,12 +59,12 @@ const bucketColumns = () => [
 const bucketDetails = (b, width) => {
   const fleet = bucketView.fleet, shares = sharesOf(b);
   const cell = el("td", "", el("div", "contained", el("p", "narrow soft", b.server), ...shares.filter((s) => s.error).map((s) => el("p", "bad", s.node + ": " + s.error)), table(shares, [
-    ["node", (s) => (fleet ? nodeButton(s.node) : s.node), "one"], ["status", (s) => (s.status ? pill(s.status) : "no answer"), "one"], ["waiting", (s) => hot(s.waiting), "n"],
+    ["node", (s) => (fleet ? nodeButton(s.node) : s.node), "one"], ["status", (s) => (s.status ? pill(s.status) : "no answer"), "one"], ["waiting", waitingCount, "n"],
     ["longest wait", (s) => s.waiting > 0 && time(s.oldest_wait_ms), "n narrow"],
     ["clients", (s) => s.clients, "n"], ["pooling", (s) => s.pooling, "one"], ["in use", (s) => s.in_use, "n"], ["idle", (s) => s.idle, "n"], ["opening", (s) => s.opening, "n"], ["resetting", (s) => s.cleaning, "n"], ["open", (s) => s.open, "n"], ["slots", (s) => s.held, "n"],
     fleet && ["owned: gossip", (s) => s.owned, "n"], fleet && ["owned: ledger", (s) => (s.ledger < 0 ? "?" : s.ledger), "n"], fleet && ["lent", (s) => s.lent, "n"], fleet && ["borrowed", (s) => s.borrowed, "n"],
     fleet && ["gossip age", (s) => s.age_ns >= 0 && time(Math.round(s.age_ns / 1e6)), "n"],
-  ], "", { plain: true })), el("div", "actions", button("", "List clients", {}, () => searchFor("bucket", b.bucket)), ...(mayKill && b.status !== "removed" ? pauseButtons(b.bucket, shares) : [])));
+  ], "", { plain: true })), el("div", "actions", button("", "List holders", {}, () => listHolders(b.bucket)), button("", "List clients", {}, () => searchFor("bucket", b.bucket)), ...(mayKill && b.status !== "removed" ? pauseButtons(b.bucket, shares) : [])));
   return withAttributes(el("tr", "details", withAttributes(cell, { colspan: width })), { "data-key": "details " + b.bucket });
 };
 
@@ -73,13 +79,19 @@ const sortHeader = ([title, , cls]) => {
   return withAttributes(th, v.sortBy === title ? { "aria-sort": ascending ? "ascending" : "descending" } : {});
 };
 
+const bucketFilter = () => $("bucket-filter").value.trim().toLowerCase();
+const filteredBuckets = () => bucketView.all.filter((b) => [b.bucket, b.label, b.server, b.pooling].join("\n").toLowerCase().includes(bucketFilter()));
+
 const drawBuckets = () => {
-  const v = bucketView, columns = bucketColumns(), filter = $("bucket-filter").value.trim().toLowerCase();
+  const v = bucketView, columns = bucketColumns(), filter = bucketFilter();
   const order = (columns.find(([title]) => title === v.sortBy) ?? columns[0])[3];
-  const shown = v.all.filter((b) => [b.bucket, b.label, b.server, b.pooling].join("\n").toLowerCase().includes(filter))
-    .sort((x, y) => (v.reversed ? order(y, x) : order(x, y)) || byName(x.bucket, y.bucket));
+  const shown = filteredBuckets().sort((x, y) => (v.reversed ? order(y, x) : order(x, y)) || byName(x.bucket, y.bucket));
   fill("buckets-note", (filter ? shown.length + " of " : "") + count(v.all.length, "bucket") + (v.fleet ? ", connections of all nodes" : ""));
   fill("buckets", shown.length === 0 ? el("div", "none", "No bucket matches.") : el("table", "", el("thead", "", el("tr", "", ...columns.map(sortHeader))),
     el("tbody", "", ...shown.flatMap((b) => [tableRow(b, columns, "bucket " + b.bucket), v.expanded.has(b.bucket) && bucketDetails(b, columns.length)]))));
 };
-$("bucket-filter").oninput = drawBuckets;
+$("bucket-filter").oninput = () => {
+  holdersBucket.value = "";
+  drawBuckets();
+  drawHolders();
+};

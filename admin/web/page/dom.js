@@ -22,6 +22,7 @@ const el = (tag, cls, ...inner) => {
 };
 const button = (cls, label, attributes, onclick) => Object.assign(withAttributes(el("button", cls, label), { type: "button", ...attributes }), { onclick });
 const hot = (n) => (n ? el("b", "hot", n) : 0);
+const noticeableWaitMS = 1000; // a healthy pool has shorter waits, which get no warning color
 const code = (statement) => statement && el("code", "", statement.replace(/\s+/g, " "));
 
 const time = (ms) => {
@@ -82,7 +83,7 @@ const link = (query, page = "actors") => {
 };
 const request = async (address, options) => {
   const response = await fetch(address, { cache: "no-store", signal: AbortSignal.timeout(20000), ...options });
-  if (!response.ok) throw new Error((await response.text()).trim().slice(0, 2000) || "status " + response.status);
+  if (!response.ok) throw new Error((await response.text()).trim().slice(0, 2000) || "status " + response.status, { cause: response.status });
   return response;
 };
 const get = async (query) => (await request(link(query))).json();
@@ -96,7 +97,6 @@ const command = async (body, options) => {
     rows: all.filter((r) => !r.node_error),
     silent: all.filter((r) => r.node_error).map((r) => [r.node, r.node_error]),
     message: response.headers.get("Sluice-Message"),
-    truncated: /Rows left out/.test(response.headers.get("Sluice-Message")),
   };
 };
 const where = (terms) => "WHERE " + Object.entries(terms).map(([key, value]) => key + " = '" + String(value).replaceAll("'", "''") + "'").join(" AND ");

@@ -11,8 +11,8 @@
  * @property {string} [save_error]
  * @property {string} [warning]
  */
-/** @typedef {"buckets" | "pauses" | "waiters" | "backends" | "pins" | "held_for" | "statements"} ListName */
-/** @typedef {{status?: string, clients: number, pooling?: string, directory?: Directory} & Partial<Record<ListName, Row[]>>} Summary */
+/** @typedef {"buckets" | "pauses" | "waiters" | "pins" | "held_for" | "statements"} ListName */
+/** @typedef {{status?: string, clients: number, pooling?: string, directory?: Directory, left_out?: Record<string, number>} & Partial<Record<ListName, Row[]>>} Summary */
 /**
  * A line of /debug/fleet.
  * @template Data
@@ -39,10 +39,10 @@ const readLines = async (address, receive) => {
 
 /**
  * The latest line of /debug/status.
- * @type {{complete: boolean, clients: number, waiting: number, problem_texts: string[], advice_texts: string[], answers: Answer<Summary>[]} & Record<"nodes" | "buckets" | "pauses" | "holders" | "errors", Row[]>}
+ * @type {{complete: boolean, clients: number, waiting: number, problem_texts: string[], advice_texts: string[], answers: Answer<Summary>[], holder_lists: HolderList[], partial_nodes: string[]} & Record<"nodes" | "buckets" | "pauses" | "holders" | "errors", Row[]>}
  */
-let fleetState = { complete: false, clients: 0, waiting: 0, problem_texts: [], advice_texts: [], answers: [], nodes: [], buckets: [], pauses: [], holders: [], errors: [] };
-const rounds = { running: 0, complete: false, failure: "" };
+let fleetState = { complete: false, clients: 0, waiting: 0, problem_texts: [], advice_texts: [], answers: [], holder_lists: [], partial_nodes: [], nodes: [], buckets: [], pauses: [], holders: [], errors: [] };
+const rounds = { running: 0, started: 0, shown: 0, complete: false };
 const maxRunningRounds = 3; // a browser opens only six connections to a host
 
 /**
@@ -50,16 +50,20 @@ const maxRunningRounds = 3; // a browser opens only six connections to a host
  * @param {() => void} changed
  */
 const pollNodes = async (changed) => {
-  if (rounds.running >= maxRunningRounds) return;
+  if (loginRejected || rounds.running >= maxRunningRounds) return;
+  const mine = ++rounds.started;
   rounds.running++;
   try {
-    await readLines(link({}, "status"), (/** @type {typeof fleetState} */ line) => {
+    await readLines(link(holdersQuery(), "status"), (/** @type {typeof fleetState} */ line) => {
+      rounds.complete ||= line.complete;
+      if (mine < rounds.shown) return; // a later round may have asked for other buckets
       fleetState = line;
-      Object.assign(rounds, { complete: rounds.complete || line.complete, failure: "" });
+      rounds.shown = mine;
+      noteAnswer("status");
       changed();
     });
   } catch (e) {
-    rounds.failure = messageOf(e);
+    if (mine >= rounds.shown) noteFailure("status", e);
   }
   rounds.running--;
   changed();
@@ -89,18 +93,6 @@ const listRows = 12;
 const nodeFilter = /** @type {HTMLSelectElement} */ ($("node-filter"));
 /** @param {string} node */
 const isChosen = (node) => nodeFilter.value === "" || nodeFilter.value === node;
-
-/**
- * topRows returns the rows of the chosen nodes that have the highest values in a column. Each node
- * sends at least as many, so these are the highest of the fleet.
- * @param {ListName} list
- * @param {string} column
- */
-const topRows = (list, column, limit = listRows) => rowsOf(list).filter((row) => isChosen(row.node)).sort((x, y) => y[column] - x[column]).slice(0, limit);
-
-/** topStatements ranks by connection time, because each node's percentages have another base. */
-const topStatements = () => rowsOf("statements").filter((row) => isChosen(row.node))
-  .sort((x, y) => y.served_ms + y.kept_idle_ms - x.served_ms - x.kept_idle_ms).slice(0, listRows);
 
 /**
  * nodeButton restricts the lists to a node.

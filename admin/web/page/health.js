@@ -22,7 +22,6 @@ const drawHeader = (condition, buckets) => {
   }
   if (pauses > 0) found.push(["paused", count(pauses, "client pause")]);
   if (fleetState.problem_texts.length > 0) found.push(["degraded", count(fleetState.problem_texts.length, "problem")]);
-  if (rounds.failure) found.push(["silent", "out of date"]);
   if (found.length === 0) found.push(rounds.complete ? ["ok", "ok"] : ["waiting", "asking the nodes"]);
   fill("status", ...found.sort(([x], [y]) => severity(y) - severity(x)).map(([status, label]) => pill(status, label)));
 };

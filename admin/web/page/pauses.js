@@ -72,7 +72,8 @@ const resumeButton = (p) => button("", "Resume", { "aria-label": "Resume " + p.k
   "On all nodes, the waiting logins and requests continue. If this tenant is being moved, resume it only after the move is complete.", "RESUME " + p.kind.toUpperCase() + " " + quoted(p.name)));
 
 const drawPauses = () => fill("pauses", table(fleetState.pauses, [
-  ["paused", (/** @type {Row} */ p) => el("span", "name", p.kind + " ", el("b", "", el("bdi", "", p.name)), p.problem && el("span", "name bad", p.problem)), "w"],
+  ["paused", (/** @type {Row} */ p) => el("span", "name", p.kind + " ", el("b", "", el("bdi", "", p.name)), p.problem && el("span", "name bad", p.problem),
+    p.unmatched && el("span", "name hot", "This pause matches no connected client.")), "w"],
   ["by", (/** @type {Row} */ p) => p.paused_by], ["since", (/** @type {Row} */ p) => new Date(p.since).toLocaleString(), "one"],
   ["still active", (/** @type {Row} */ p) => p.active, "n"], ["waiting", (/** @type {Row} */ p) => hot(p.waiting), "n"],
   mayKill && ["action", resumeButton, "act"],

@@ -1,0 +1,19 @@
+// @ts-check
+// The #tables that the nodes keep for clients without a connection.
+
+/** @typedef {{id: string, clients: number, bytes: number, saves: number, restores: number, restore_failures: number, save_failures: Record<string, number>}} SavedTables */
+
+/** @param {number} bytes */
+const size = (bytes) => (bytes < 1 << 20 ? Math.ceil(bytes / 1024) + " KiB" : (bytes / (1 << 20)).toFixed(1) + " MiB");
+
+const drawSavedTables = () => {
+  const rows = fleetState.buckets.filter((b) => b.saved_tables).map((b) => ({ ...b.saved_tables, id: b.id })).sort((x, y) => byName(x.id, y.id));
+  /** @type {[string, (t: SavedTables) => unknown, string][]} */
+  const columns = [
+    ["bucket", (t) => t.id, "one"], ["clients", (t) => t.clients, "n"], ["memory", (t) => size(t.bytes), "n"], ["saves", (t) => t.saves, "n"],
+    ["restores", (t) => t.restores, "n"], ["failed restores", (t) => hot(t.restore_failures), "n"],
+    ["failed saves", (t) => Object.entries(t.save_failures).map(([reason, n]) => reason + ": " + n.toLocaleString("en")).join(", ") || 0, ""],
+  ];
+  $("saved-part")?.toggleAttribute("hidden", rows.length === 0);
+  fill("saved", table(rows, columns, ""));
+};
