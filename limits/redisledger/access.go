@@ -17,21 +17,6 @@ var ErrRejected = errors.New("connection rejected")
 // Use takes the Username, Password and TLS of c for new connections. Open connections are kept.
 func (l *Ledger) Use(c Config) { l.config.Store(&c) }
 
-// LogIn changes the credentials for new connections; open connections are kept. If
-// Redis rejects the credentials, LogIn returns an error and changes nothing.
-func (l *Ledger) LogIn(ctx context.Context, username, password string) error {
-	c := *l.config.Load()
-	if c.Username == username && c.Password == password {
-		return nil
-	}
-	c.Username, c.Password = username, password
-	if err := Try(ctx, c); errors.Is(err, ErrRejected) {
-		return fmt.Errorf("ledger: %w", err)
-	}
-	l.Use(c)
-	return nil
-}
-
 // Try reads from the ledger on a new connection, and returns when ctx ends at the latest. An error
 // that does not wrap [ErrRejected] says nothing about the settings: Redis is unreachable or not ready.
 func Try(ctx context.Context, c Config) error {

@@ -1,6 +1,7 @@
 package redisledger
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -17,8 +18,11 @@ func TestAnotherPassword(t *testing.T) {
 		}
 	}
 	acl("ACL", "SETUSER", "ledger", "on", ">old", "~*", "+@all")
-	l := expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Username: "ledger", Password: "old", Key: Key("f")})
-	if err := l.LogIn(t.Context(), "ledger", "wrong"); err == nil || !strings.Contains(err.Error(), "WRONGPASS") {
+	login := func(password string) Config {
+		return Config{Addrs: []string{s.addr}, Username: "ledger", Password: password, Key: Key("f")}
+	}
+	l := expectEmptyLedger(t, login("old"))
+	if err := Try(t.Context(), login("wrong")); !errors.Is(err, ErrRejected) || !strings.Contains(err.Error(), "WRONGPASS") {
 		t.Errorf("a wrong one: %v", err)
 	}
 	reconnects := func() error {
@@ -37,9 +41,10 @@ func TestAnotherPassword(t *testing.T) {
 	if err := reconnects(); err == nil {
 		t.Error("the old password is good for a new connection")
 	}
-	if err := l.LogIn(t.Context(), "ledger", "new"); err != nil {
+	if err := Try(t.Context(), login("new")); err != nil {
 		t.Fatal(err)
 	}
+	l.Use(login("new"))
 	if err := reconnects(); err != nil {
 		t.Errorf("after the right one: %v", err)
 	}
