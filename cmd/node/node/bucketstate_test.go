@@ -102,13 +102,32 @@ func TestHealthyBucketStaysOK(t *testing.T) {
 	}
 }
 
+func TestPausedHoldersAreNoStall(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n := nodetest.Start(t, stateConfig(nodetest.Server(t, sandbox.Options{}), 2, configs.PoolingTransaction))
+		other, paused := n.Conn(t, "app1"), []*sql.Conn{n.Conn(t, "app1", "app name", "Orders"), n.Conn(t, "app1", "app name", "Orders")}
+		for _, c := range paused {
+			mustExec(t, c, leftTable)
+		}
+		console := n.Console(t, configs.RoleAdmin)
+		nodetest.Rows(t, console, "PAUSE APPLICATION Orders")
+		defer runAll(t, "DROP TABLE #left", paused...)()
+		defer runAll(t, "SELECT 1", other)()
+		testwait.Pause(t.Context(), 15*time.Second)
+		if h := n.Status().Buckets()[0].Health(); h.Status != "ok" || h.Waiting != 3 {
+			t.Errorf("the bucket is %+v", h)
+		}
+		nodetest.Rows(t, console, "RESUME APPLICATION Orders")
+	})
+}
+
 // These tests need real sockets, whose kernel accepts connections for a hung server and knows when they last had data.
 func TestServerThatHangsUnderRequests(t *testing.T) {
 	t.Parallel()
 	for want, limit := range map[string]int{"unreachable": 5, "stalled": 2} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			s := nodetest.Server(t, sandbox.Options{})
+			s := nodetest.Server(t, sandbox.Options{Link: &sandbox.Link{}})
 			n := nodetest.Start(t, stateConfig(s, limit, configs.PoolingTransaction))
 			var clients []*sql.Conn
 			if want == "stalled" {
@@ -120,9 +139,8 @@ func TestServerThatHangsUnderRequests(t *testing.T) {
 			}
 			wake, err := s.Hang()
 			if err != nil {
-				t.Skip(err)
+				t.Fatal(err)
 			}
-			wake = sync.OnceFunc(wake)
 			defer wake()
 			wait := runAll(t, "SELECT 1", clients...)
 			awaitBucketStatus(t, n, want)

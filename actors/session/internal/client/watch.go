@@ -69,12 +69,12 @@ func (w *watchedConn) CheckWatch() (again bool) {
 	return false
 }
 
-// Busy implements bucket.User. It reports whether a request is in progress. If mu is locked, Busy
-// returns false instead of waiting, because the session is then making progress.
+// Busy implements bucket.User. It reports whether a request waits for the server, and not for a pause or for the client
+// to read. If mu is locked, Busy returns false instead of waiting, because the session is then making progress.
 func (c *Conn) Busy() bool {
 	if !c.mu.TryLock() {
 		return false
 	}
 	defer c.mu.Unlock()
-	return c.phase == phase.Busy
+	return c.phase == phase.Busy && c.Wire.writingAt.Load() == 0 && !c.Usage.Read(c.Age()).Waiting
 }
