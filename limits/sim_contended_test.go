@@ -68,6 +68,7 @@ func (f ContendedFleet) runClients(w *world, completed func()) {
 	for _, h := range w.hosts {
 		h.queryTime = f.Request
 		for _, b := range sorted(w.limit) {
+			h.proc.govs[b].keys = 1
 			govs = append(govs, h.proc.govs[b])
 			for range f.Clients {
 				w.after(w.upTo(f.Request+f.Pause), request(h.proc.govs[b]))
