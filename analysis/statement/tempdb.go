@@ -2,6 +2,8 @@ package statement
 
 import (
 	"bytes"
+	"math"
+	"slices"
 	"strings"
 
 	"sluice.internal/sluice.git/analysis/utf16word"
@@ -37,30 +39,56 @@ const (
 )
 
 // metadataFunctions take an object's name or ID as a value, so they can reach a #table that the text does not name.
-var metadataFunctions = wordsByLength(`OBJECT_ID OBJECT_NAME OBJECT_SCHEMA_NAME OBJECT_DEFINITION OBJECTPROPERTY OBJECTPROPERTYEX
+// The prefixes are those of the dynamic management views, and of system functions that do the same.
+var (
+	metadataFunctions = strings.Fields(`OBJECT_ID OBJECT_NAME OBJECT_SCHEMA_NAME OBJECT_DEFINITION OBJECTPROPERTY OBJECTPROPERTYEX
 COL_LENGTH COL_NAME COLUMNPROPERTY INDEX_COL INDEXPROPERTY INDEXKEY_PROPERTY STATS_DATE IDENT_CURRENT IDENT_INCR IDENT_SEED
 HAS_PERMS_BY_NAME PERMISSIONS TEXTVALID`)
+	metadataPrefixes = []string{"DM_", "FN_MY_", "FN_LISTEXT"}
 
-// wordIndex lists words by their length.
-type wordIndex [][]string
+	// Words other than keywords that begin or end a condition.
+	conditionOpeners = []string{"WHERE", "WHEN", "HAVING"}
+	conditionClosers = []string{"THEN", "JOIN", "APPLY"}
+)
 
-func wordsByLength(words string) (index wordIndex) {
-	for w := range strings.FieldsSeq(words) {
-		for len(index) <= len(w) {
-			index = append(index, nil)
-		}
-		index[len(w)] = append(index[len(w)], w)
+// notableNames has a bit for the length of each name that tempdbScan looks for, by its first two characters. It lets
+// the scan pass over other names with one test.
+var notableNames = func() (lengths [1 << 10]uint32) {
+	for _, w := range slices.Concat(metadataFunctions, conditionOpeners, conditionClosers, []string{"TEMPDB", "TEXTPTR"}) {
+		lengths[initials(w[0], w[1])] |= 1 << len(w)
 	}
-	return index
-}
+	for _, w := range metadataPrefixes {
+		lengths[initials(w[0], w[1])] = math.MaxUint32
+	}
+	return lengths
+}()
 
-func (index wordIndex) has(t *token) bool {
-	n := len(t.text) / 2
-	return n < len(index) && t.isOneOf(index[n])
+// initials is the same for the upper and the lower case of ASCII letters.
+func initials(a, b byte) int { return int(a&31)<<5 | int(b&31) }
+
+// isNotable is false only if name, in UTF-16LE, means nothing to tempdbScan.
+func isNotable(name []byte) bool {
+	return len(name) > 0 && name[0] == '#' || len(name) >= 4 && notableNames[initials(name[0], name[2])]>>min(len(name)/2, 31)&1 != 0
 }
 
 // followTempdb checks a token, after the reader has handled it.
 func (r *reader) followTempdb(t *token) {
+	s := &r.tempdb
+	switch {
+	case s.awaits != awaitsNothing, t.kw != noKeyword:
+	case t.kind == tokWord || t.kind == tokBracket:
+		if !isNotable(t.text) {
+			s.afterOperand = t.kind == tokBracket
+			return
+		}
+	case t.kind == tokPunct && t.punct != '(' && t.punct != ')' && (!s.inCondition || t.punct != ',' && t.punct != ';'):
+		s.afterOperand = false
+		return
+	}
+	r.scanTempdb(t)
+}
+
+func (r *reader) scanTempdb(t *token) {
 	s, f := &r.tempdb, &r.v.reads
 	if !f.TempTables && !f.Settled() && mayReachTempTable(t) {
 		f.TempTables = true
@@ -91,10 +119,9 @@ func mayReachTempTable(t *token) bool {
 	return false
 }
 
-// isMetadataName also accepts the dynamic management views and the system's table-valued functions.
 func isMetadataName(t *token) bool {
-	return metadataFunctions.has(t) || utf16word.HasPrefix(t.text, "dm_") || utf16word.HasPrefix(t.text, "fn_my_") ||
-		utf16word.HasPrefix(t.text, "fn_listext")
+	hasPrefix := func(prefix string) bool { return utf16word.HasPrefix(t.text, prefix) }
+	return isNotable(t.text) && (t.isOneOf(metadataFunctions) || slices.ContainsFunc(metadataPrefixes, hasPrefix))
 }
 
 // mentionsTempdb reports whether a string may name tempdb or a temporary object. Half of another character may
@@ -165,15 +192,14 @@ func opensCondition(t *token) bool {
 	if t.kw != noKeyword {
 		return t.kw == kwIf || t.kw == kwWhile || t.kw == kwOn
 	}
-	return t.kind == tokWord && (equalsWord(t.text, "WHERE") || equalsWord(t.text, "WHEN") || equalsWord(t.text, "HAVING"))
+	return t.kind == tokWord && t.isOneOf(conditionOpeners)
 }
 
 func closesCondition(t *token) bool {
 	if t.kw != noKeyword {
 		return t.kw < lastStarter || canStartStatement(t.kw)
 	}
-	return t.is(';') || t.is(',') ||
-		t.kind == tokWord && (equalsWord(t.text, "THEN") || equalsWord(t.text, "JOIN") || equalsWord(t.text, "APPLY"))
+	return t.is(';') || t.is(',') || t.kind == tokWord && t.isOneOf(conditionClosers)
 }
 
 // noteTempdbCall checks the name of a procedure that an RPC calls.
