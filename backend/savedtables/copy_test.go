@@ -95,6 +95,18 @@ func (r *replay) Run(ctx context.Context, q Request) ([]byte, bool, error) {
 	return r.responses[r.next-1], false, nil
 }
 
+func BenchmarkSelfCheck(b *testing.B) {
+	_, e := embedded(b)
+	s := connect(b, e, tds.V71)
+	for b.Loop() {
+		s.requests = nil
+		if err := s.conn().SelfCheck(b.Context()); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(len(s.requests)), "requests")
+}
+
 // BenchmarkTables measures saves and restores, with the embedded server and without it.
 func BenchmarkTables(b *testing.B) {
 	_, e := embedded(b)

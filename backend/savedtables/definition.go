@@ -26,11 +26,10 @@ type column struct {
 	defaultSQL string
 }
 
-// identity has decimal integers, or "" for NULL.
+// identity has decimal integers. It is zero for a table without an identity column.
 type identity struct {
 	seed, increment string
 	last            string // "" until a value is generated
-	current         string // IDENT_CURRENT, which alone shows a reseed of an unused table
 }
 
 type index struct {

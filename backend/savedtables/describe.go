@@ -32,7 +32,7 @@ SELECT i.index_id, i.name, i.type, i.is_unique, i.is_primary_key, i.is_unique_co
  LEFT JOIN tempdb.sys.key_constraints AS k WITH (NOLOCK) ON k.parent_object_id = i.object_id AND k.unique_index_id = i.index_id
  WHERE i.object_id = @id ORDER BY i.index_id
 SELECT index_id, column_id, key_ordinal, is_descending_key, is_included_column FROM tempdb.sys.index_columns WITH (NOLOCK)
- WHERE object_id = @id ORDER BY index_id, key_ordinal, index_column_id
+ WHERE object_id = @id AND column_id > 0 ORDER BY index_id, key_ordinal, index_column_id
 IF COL_LENGTH(N'sys.columns', N'is_masked') IS NULL SELECT 0
 ELSE EXEC sys.sp_executesql N'SELECT COUNT(*) FROM tempdb.sys.columns WITH (NOLOCK)
  WHERE object_id = @id AND (is_masked = 1 OR is_hidden = 1 OR generated_always_type <> 0 OR encryption_type IS NOT NULL)', N'@id int', @id`
@@ -154,7 +154,9 @@ func (d *describer) readColumn(f *fields) {
 }
 
 func (d *describer) readIdentity(f *fields) {
-	n := identity{seed: f.text(), increment: f.text(), last: f.optionalText(), current: f.optionalText()}
+	n := identity{seed: f.text(), increment: f.text(), last: f.optionalText()}
+	current := f.optionalText() // only IDENT_CURRENT shows where an unused identity will start
+	d.refuse(f, n.last == "" && current != n.seed, "an unused identity that may have been reseeded")
 	f.require(integerPattern.MatchString(n.seed) && integerPattern.MatchString(n.increment))
 	f.require(n.last == "" || integerPattern.MatchString(n.last))
 	d.refuse(f, f.flag(), "an identity that is NOT FOR REPLICATION")

@@ -231,6 +231,19 @@ func TestHiddenDefaultsPinOnlyTheirTables(t *testing.T) {
 	s.mustSave(Options{})
 }
 
+func TestReseedOfAnUnusedIdentityIsRefused(t *testing.T) {
+	server, e := embedded(t)
+	s := connect(t, e, tds.V74)
+	s.exec("CREATE TABLE #t (id int IDENTITY(1, 1))")
+	s.mustSave(Options{})
+	for _, current := range []string{"100", "NULL"} {
+		fault := server.SetRequestFault(sandbox.RequestFault{Rewrite: strings.NewReplacer("IDENT_CURRENT(@name)", current).Replace})
+		_, err := s.save(Options{})
+		fault.Release()
+		wantFailure(t, err, Unsupported, "reseeded")
+	}
+}
+
 func TestUnlistedTableIsNoticed(t *testing.T) {
 	server, e := embedded(t)
 	s, _ := withTwoTables(t, e)

@@ -59,14 +59,19 @@ func features() []feature {
 // TestFeatures compares a session whose tables were restored with one that has kept them.
 func TestFeatures(t *testing.T) {
 	var e endpoint
+	var strict bool
 	if *external {
 		dsn := testserver.DSN(t)
+		strict = strings.HasPrefix(dsn.Query().Get("encrypt"), "strict")
 		password, _ := dsn.User.Password()
 		e = endpoint{testserver.Unencrypted(t, dsn), dsn.User.Username(), password, strings.TrimPrefix(dsn.Path, "/")}
 	} else {
 		_, e = embedded(t)
 	}
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
+		if v == tds.V71 && strict {
+			continue // TDS 8.0 does not carry it
+		}
 		t.Run(fmt.Sprint(v, " self-check"), func(t *testing.T) {
 			s := connect(t, e, v)
 			s.exec(fill("#t", 3))

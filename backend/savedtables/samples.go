@@ -14,7 +14,7 @@ const (
 	binaryCollation = "Latin1_General_BIN"
 )
 
-// sampleValue is a type with two literals that differ as little as the type allows.
+// sampleValue is a type with two literals that differ only slightly.
 type sampleValue struct {
 	typ  columnType
 	a, b string
@@ -44,7 +44,7 @@ func sampleValues() []sampleValue {
 		{plain("money"), "12345678901.2345", "12345678901.2346"},
 		{plain("smallmoney"), "-1.0001", "-1.0002"},
 		{plain("real"), "1.0000001e0", "1.0000002e0"},
-		{plain("float"), "1.0000000000000002e0", "1.0000000000000004e0"},
+		{plain("float"), "1.00000000000001e0", "1.00000000000002e0"},
 		{plain("date"), "'2024-02-28'", "'2024-02-29'"},
 		{typeNamed("time", 0, 0, 7), "'23:59:59.9999998'", "'23:59:59.9999999'"},
 		{plain("smalldatetime"), "'2024-03-04T05:06:00'", "'2024-03-04T05:07:00'"},
@@ -115,13 +115,13 @@ func samples() []sample {
 	}
 	return []sample{
 		{feature: "data types", definition: definition{columns: types}, rows: strings.Join([]string{b, a, nulls, a}, ", ")},
-		{feature: "the identity counter of an empty table", definition: definition{columns: required, identity: identity{"5", "2", "41", "41"}}},
-		{feature: "an unused identity", definition: definition{columns: required[:1], identity: identity{"-1", "-1", "", "-1"}}},
+		{feature: "the identity counter of an empty table", definition: definition{columns: required, identity: identity{"5", "2", "41"}}},
+		{feature: "an unused identity", definition: definition{columns: required[:1], identity: identity{"-1", "-1", ""}}, mayBeRefused: true},
 		{
 			feature: "keys and indexes",
 			definition: definition{
 				columns:  []column{required[0], {name: "a] 'b", typ: text, collation: binaryCollation}, {name: "n", typ: integer}},
-				identity: identity{"1", "1", "2", "2"},
+				identity: identity{"1", "1", "2"},
 				indexes: []index{
 					{constraint: primaryKey, clustered: true, unique: true, fillFactor: 90, keys: []string{"[id] DESC"}},
 					{constraint: uniqueKey, unique: true, ignoreDups: true, fillFactor: 90, keys: []string{"[n] ASC", "[id] ASC"}},

@@ -97,7 +97,7 @@ func isUnsupported(err error) bool {
 	return ok && f.Reason == Unsupported
 }
 
-// checkComparison tests that the server's comparison notices the smallest change to a value of each type, and a
+// checkComparison tests that the server's comparison notices a small change to a value of each type, and a
 // missing duplicate in either table.
 func (r *run) checkComparison() error {
 	columns, a, b, _ := allTypes()

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Runs the leak oracle, the test of whole transactions and the driver suites against one external
-# server. See "Testing against your own server" in docs/dev/testing.md.
+# Runs the leak oracle, the test of whole transactions, the test of saved tables and the driver suites
+# against one external server. See "Testing against your own server" in docs/dev/testing.md.
 #
 #   external.sh                                               # all
-#   external.sh oracle|transactions|drivers [GO-TEST-FLAG...]
+#   external.sh oracle|transactions|tables|drivers [GO-TEST-FLAG...]
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit
 
@@ -29,6 +29,10 @@ transactions() {
     -atomicity.allow-missing="${ALLOW_INCONCLUSIVE:-0}"
 }
 
+tables() {
+  go_test "$@" -run '^TestFeatures$' ./backend/savedtables -tables.external
+}
+
 drivers() {
   local suites pattern
   read -ra suites <<<"${SUITES:-}"
@@ -37,16 +41,17 @@ drivers() {
 }
 
 case ${1:-} in
-  oracle | transactions | drivers) "$@" ;;
+  oracle | transactions | tables | drivers) "$@" ;;
   '')
     status=0
     oracle || status=1
     transactions || status=1
+    tables || status=1
     drivers || status=1
     exit $status
     ;;
   *)
-    echo "usage: external.sh [oracle|transactions|drivers [GO-TEST-FLAG...]]" >&2
+    echo "usage: external.sh [oracle|transactions|tables|drivers [GO-TEST-FLAG...]]" >&2
     exit 2
     ;;
 esac

@@ -237,7 +237,8 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 		x := newTrial(t, emulator, "STATEMENTS=50", "SEEDS=1", "CASES=login/second tran/api-isolation-snapshot",
 			"GOFLAGS="+os.Getenv("GOFLAGS")+" -skip=LeakOracle.|LeakCancelled|ScarcePool|AccentInsensitive|WholeTransactions/=false,|WholeTransactions/=true$")
 		x.start()
-		x.finish(0, "**PASSED. Steps: 8 passed.**", "| sluice verify with the AWS guide's grants | passed |", "inspection: safe",
+		x.finish(0, "**PASSED. Steps: 9 passed.**", "cases, no difference after a restore",
+			"| sluice verify with the AWS guide's grants | passed |", "inspection: safe",
 			"| sluice verify as app | passed |", "never succeeded: CREATE", "| Sluice | 1.2.3 |", "| Server | Microsoft SQL Server 2022",
 			"| Image | example/sql:2025 |", "sha256:1234", `STATEMENTS="50"`,
 			"session pooling: safe; transaction pooling: safe", "pass    transaction-trigger", "responses compared, no difference", "1 programs, no lost or partial",

@@ -173,6 +173,14 @@ func transactionsResult(run *testRun) result {
 	return res
 }
 
+func savedTablesResult(run *testRun) result {
+	res := run.resultFor("TestFeatures")
+	if res.Status == passed {
+		res.Summary = fmt.Sprintf("%d cases, no difference after a restore", len(run.tests)-1)
+	}
+	return res
+}
+
 var caseCounts = regexp.MustCompile(`drivers: (\d+ passed, \d+ failed, \d+ skipped(?:, \d+ inconclusive)?)`)
 
 func suiteResult(suite string, run *testRun) result {

@@ -16,6 +16,7 @@ const (
 	verifyTimeout       = 20 * time.Minute
 	oracleTimeout       = 2 * time.Hour
 	transactionsTimeout = time.Hour
+	tablesTimeout       = 20 * time.Minute
 	suiteTimeout        = 45 * time.Minute
 )
 
@@ -47,6 +48,7 @@ func (r *runner) run(ctx context.Context) {
 		{"sluice verify with the AWS guide's grants", r.verifyAsBucket},
 		{"Leak oracle", r.oracle},
 		{"Whole transactions", r.transactions},
+		{"Saved tables", r.savedTables},
 	}
 	for _, name := range r.suites {
 		tests = append(tests, step{suitePrefix + name, func(ctx context.Context) result { return r.suite(ctx, name) }})
@@ -178,6 +180,10 @@ func (r *runner) oracle(ctx context.Context) result {
 
 func (r *runner) transactions(ctx context.Context) result {
 	return transactionsResult(r.external(ctx, "transactions", transactionsTimeout))
+}
+
+func (r *runner) savedTables(ctx context.Context) result {
+	return savedTablesResult(r.external(ctx, "tables", tablesTimeout))
 }
 
 func (r *runner) suite(ctx context.Context, name string) result {

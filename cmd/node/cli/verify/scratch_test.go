@@ -40,7 +40,7 @@ func TestNothingPermanentWithoutScratchDatabase(t *testing.T) {
 	_, s := embedded(t, sandbox.Options{})
 	o := options()
 	o.ScratchDatabase = ""
-	create := regexp.MustCompile(`CREATE (TABLE|PROCEDURE|TRIGGER|USER) [^#]`)
+	create := regexp.MustCompile(`CREATE (TABLE|PROCEDURE|TRIGGER|USER) (\[[^#]|[^#[])`)
 	report, err := Run(t.Context(), relay(t, s, violation{request: func(m *tds.Message, _ tds.Version) {
 		if sql := bytes.ReplaceAll(m.Payload, []byte{0}, nil); create.Match(sql) {
 			t.Errorf("the server received %q", sql)
