@@ -99,7 +99,8 @@ func allTypes() (columns []column, a, b, nulls string) {
 		if v.typ.characters {
 			c.collation = usualCollation
 		}
-		columns, first, second = append(columns, c), append(first, v.a), append(second, v.b)
+		columns = append(columns, c)
+		first, second = append(first, v.a), append(second, v.b)
 	}
 	return columns, clause("", first), clause("", second), clause("", slices.Repeat([]string{"NULL"}, len(columns)))
 }

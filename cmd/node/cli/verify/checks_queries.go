@@ -31,7 +31,9 @@ func queryChecks() (checks []check) {
 		c.consequence, c.remedy = impactOf(kind)
 		checks = append(checks, c)
 		if kind == roundtrip.CheckTables { // values travel in other types with TDS 7.1
-			c.id, c.title, c.tds71 = c.id+"-tds71", c.title+", with TDS 7.1", true
+			c.id += "-tds71"
+			c.title += ", with TDS 7.1"
+			c.tds71 = true
 			checks = append(checks, c)
 		}
 	}
