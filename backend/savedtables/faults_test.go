@@ -91,7 +91,7 @@ func TestSaveIsInterruptedAtEachStep(t *testing.T) {
 
 func TestLostConnectionIsNoFailure(t *testing.T) {
 	_, e := embedded(t)
-	s, _ := withTwoTables(t, e)
+	s, checkUnchanged := withTwoTables(t, e)
 	s.before = func(r Request) error {
 		if r.Kind == roundtrip.DropTrialTables {
 			return io.EOF
@@ -105,9 +105,7 @@ func TestLostConnectionIsNoFailure(t *testing.T) {
 	if got := s.mustSave(Options{}).Names(); !slices.Equal(got, []string{"#a", "#b"}) {
 		t.Errorf("the trial tables that remained were saved: %v", got)
 	}
-	if left, err := s.conn().begin(t.Context(), roundtrip.SaveTables).query(tableCount, 1, keepShort); err != nil || !oneRow(&left[0], func(f *fields) { f.require(f.number() == 2) }) {
-		t.Errorf("the trial tables that remained were not dropped: %v", err)
-	}
+	checkUnchanged()
 }
 
 func TestRestoreFailsAtEachStep(t *testing.T) {

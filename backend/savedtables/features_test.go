@@ -50,6 +50,11 @@ func features() []feature {
 		{"odd names", []string{"CREATE TABLE [#a]] 'b__] ([x]]y'] int, [select] int) INSERT [#a]] 'b__] VALUES (1, 2)"}, []string{"SELECT * FROM [#a]] 'b__]"}},
 		{"several chunks", []string{fill("#t", 12000), fill("#u", 3)}, []string{all + " ORDER BY id", "SELECT * FROM #u"}},
 	}
+	var wide []string
+	for i := range 400 {
+		wide = append(wide, fmt.Sprintf("n%d int, s%[1]d varchar(4)", i))
+	}
+	list = append(list, one("800 columns", "CREATE TABLE #t "+clause("", wide)+" INSERT #t (n7, s399) VALUES (1, 'a'), (NULL, '')"))
 	for _, v := range sampleValues() {
 		list = append(list, one("type "+v.typ.String(), fmt.Sprintf("CREATE TABLE #t (a %[1]s NULL, b %[1]s NOT NULL) INSERT #t VALUES (%[2]s, %[3]s) INSERT #t VALUES (NULL, %[2]s)", v.typ, v.a, v.b)))
 	}
