@@ -23,6 +23,35 @@ func TestOnlyManyContendedBucketsMakeANodeBusy(t *testing.T) {
 	}
 }
 
+// The node owns 4 slots.
+func TestBusyNodeIgnoresOnlyRedundantNudges(t *testing.T) {
+	for what, c := range map[string]struct {
+		busy, recalled bool
+		use            Usage
+		wantSync       bool
+	}{
+		"it owes a slot and uses all": {true, true, Usage{InUse: 4}, false},
+		"it is not busy":              {false, true, Usage{InUse: 4}, true},
+		"it owes nothing":             {true, false, Usage{InUse: 4}, true},
+		"a connection is idle":        {true, true, Usage{InUse: 3}, true},
+		"a request waits":             {true, true, Usage{InUse: 4, Waiting: 1}, true},
+	} {
+		r := newJoinedRig(t, 0, rigParams(), 4)
+		b := r.bucketState()
+		b.use = c.use
+		if c.busy {
+			r.n.ledger.recordSync(2*itemBurst, r.now)
+		}
+		if c.recalled {
+			b.recalled = 1
+		}
+		r.n.handleMessage(Received{"b#1", Nudge{[]string{bucketB}}})
+		if b.urgent != c.wantSync {
+			t.Errorf("%s: a Sync is due: %v", what, b.urgent)
+		}
+	}
+}
+
 // keepBusy charges every node for Syncs of many other buckets, which would be slow to simulate.
 func (w *world) keepBusy() {
 	for _, h := range w.hosts {
