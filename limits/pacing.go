@@ -20,14 +20,25 @@ const (
 	busyInterval       = 2 * pollMax
 )
 
+// The ledger serves the whole fleet, so a busy node's interval between Syncs grows with the number of sessions. Busy
+// nodes together send at most 160 Syncs per second, until the interval reaches maxSyncInterval.
+const (
+	syncIntervalPerSession = time.Second / 160
+	maxSyncInterval        = 200 * time.Millisecond
+)
+
 // pacing records a node's recent Syncs.
 type pacing struct {
-	syncsPaid time.Duration // when the Syncs so far would have been sent, at one per steadySyncInterval
+	syncsPaid time.Duration // when the Syncs so far would have been sent, at their steady interval
 	itemsPaid time.Duration // the same for their buckets, at one per steadyItemInterval
 }
 
-func (p *pacing) recordSync(items int, now time.Duration) {
-	p.syncsPaid = max(p.syncsPaid, now) + steadySyncInterval
+func (p *pacing) recordSync(items, sessions int, now time.Duration) {
+	interval := steadySyncInterval
+	if p.isBusy(now) {
+		interval = min(max(interval, time.Duration(sessions)*syncIntervalPerSession), maxSyncInterval)
+	}
+	p.syncsPaid = max(p.syncsPaid, now) + interval
 	p.itemsPaid = min(max(p.itemsPaid, now)+time.Duration(items)*steadyItemInterval, now+2*itemBurst*steadyItemInterval)
 }
 

@@ -10,7 +10,7 @@ func TestOnlyManyContendedBucketsMakeANodeBusy(t *testing.T) {
 		var l ledgerView
 		now, syncs := time.Hour, 0
 		for end := now + 10*time.Second; now < end; now = l.earliestSync() {
-			l.recordSync(buckets, now)
+			l.recordSync(buckets, 3, now)
 			l.syncEnded = now
 			syncs++
 		}
@@ -19,6 +19,28 @@ func TestOnlyManyContendedBucketsMakeANodeBusy(t *testing.T) {
 		}
 		if l.isBusy(now + 2*time.Second) {
 			t.Errorf("%d buckets: the node stays busy", buckets)
+		}
+	}
+}
+
+func TestBusyNodesOfALargeFleetSyncLessOften(t *testing.T) {
+	for _, c := range []struct {
+		buckets, sessions int
+		want              time.Duration
+	}{
+		{1, 160, 50 * time.Millisecond},
+		{120, 3, 50 * time.Millisecond},
+		{120, 16, 100 * time.Millisecond},
+		{120, 160, 200 * time.Millisecond},
+	} {
+		var l ledgerView
+		for range 100 {
+			now := l.earliestSync()
+			l.recordSync(c.buckets, c.sessions, now)
+			l.syncEnded = now
+		}
+		if got := l.earliestSync() - l.syncEnded; got != c.want {
+			t.Errorf("%+v: the interval is %s", c, got)
 		}
 	}
 }
@@ -40,7 +62,7 @@ func TestBusyNodeIgnoresOnlyRedundantNudges(t *testing.T) {
 		b := r.bucketState()
 		b.use = c.use
 		if c.busy {
-			r.n.ledger.recordSync(2*itemBurst, r.now)
+			r.n.ledger.recordSync(2*itemBurst, 1, r.now)
 		}
 		if c.recalled {
 			b.recalled = 1
