@@ -13,8 +13,8 @@ const (
 )
 
 // ForFinding returns the remedies for a finding of the report. hasLogin means that the bucket has its own login.
-func ForFinding(f readiness.Finding, hasLogin bool) string {
-	text := For(f.Reason)
+func (a Applied) ForFinding(f readiness.Finding, hasLogin bool) string {
+	text := a.For(f.Reason)
 	if hasLogin {
 		text = strings.Replace(text, setBucketUser, checkBucketUser, 1)
 	}

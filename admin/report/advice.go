@@ -46,10 +46,11 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 }
 
 func (b *Bucket) remedyFor(a *readiness.App, f readiness.Finding) string {
+	applied := remedy.Applied{Unchangeable: b.IgnoresErrors}
 	if f.Reason == readiness.ReasonIdleTransaction && a.Programs.Transactions.Unproven > 0 {
-		return "inspect_transactions can release those without a write or lock. For the others: " + remedy.For(f.Reason)
+		return "inspect_transactions can release those without a write or lock. For the others: " + applied.For(f.Reason)
 	}
-	return remedy.ForFinding(f, b.HasLogin)
+	return applied.ForFinding(f, b.HasLogin)
 }
 
 // overhead estimates how many connections Sluice's own queries would occupy in transaction pooling, in
@@ -113,7 +114,7 @@ func (b *Bucket) setNoSaving() {
 
 // limitFor returns the estimated limit for the observed clients' need.
 func (b *Bucket) limitFor(needed int, s settings) int {
-	limit := withHeadroom(needed + b.OverheadConnections)
+	limit := min(withHeadroom(needed+b.OverheadConnections), b.PeakConnections+1) // one for each program, and the bucket's own
 	// Unobserved clients need connections too. But after observe mode has ended, they take the
 	// place of the observed clients, and adding them would count the same load twice.
 	if b.isObserved() {

@@ -87,6 +87,24 @@ func (b *bucketDays) pool(limit, nodes int) history.Pool {
 	return p
 }
 
+// addDays sums up each bucket's history. For observe mode, it assumes the settings that the report will advise.
+func (r *Report) addDays(f fleetDays, s settings) {
+	for i := range r.Buckets {
+		b := &r.Buckets[i]
+		at, found := slices.BinarySearchFunc(f.buckets, b.ID, func(d *bucketDays, id string) int { return cmp.Compare(d.ID, id) })
+		if !found || !b.Measures() && b.Clients == 0 {
+			continue
+		}
+		days, mode := *f.buckets[at], history.Pooled
+		if !b.Measures() {
+			mode = history.Observed
+			days.Inspects = days.Inspects || b.wantsInspection()
+			days.Reserve = max(days.Reserve, b.lowestReserve+b.missingReserve(s))
+		}
+		b.Day = new(f.day(history.Merge(days.all, r.Time), mode, days.pool(b.MaxConnections, len(f.nodes)), SafeWait))
+	}
+}
+
 // BuildChart draws the first bucket of the parts. It returns false if they have none.
 func BuildChart(parts []Part, now time.Time) (history.Chart, bool) {
 	f := collectDays(parts)

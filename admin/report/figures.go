@@ -9,32 +9,47 @@ import (
 // This file words the numbers of the verdicts. Each function adds up the buckets to which its verdict applies, and
 // returns whole sentences, each with a leading space.
 
-// describeForecast compares the observed programs with the estimated limit.
+// describeForecast says what the observed programs would hold while idle, and which limit would keep their waits safe.
 func describeForecast(buckets []*Bucket) string {
-	var programs, best, worst int
+	var programs, held, best, worst int
 	for _, b := range buckets {
 		programs += b.forecastPrograms()
-		best += b.bestLimit()
-		worst += b.RecommendedConnections
+		held += b.IdleHolders + b.unobservedPrograms()
+		low, high := b.forecastSafeLimits()
+		best += low
+		worst += high
 	}
-	need := plural.Count(worst, "connection")
-	if best < worst {
-		need = span(best, worst) + " connections"
-	}
-	text := fmt.Sprintf(" %s would need about %s.", plural.Count(programs, "program"), need)
-	if savesLittle(best, programs) {
+	text := fmt.Sprintf(" %s would hold %s while idle, and a limit of about %s would keep waits within %s.",
+		plural.Count(programs, "program"), plural.Count(held, "connection"), span(best, worst), waitText(SafeWait.Seconds()))
+	if savesLittle(best, programs) && 2*held >= programs { // busy clients can always wait for each other
 		text += " That saves little or nothing."
 	}
 	return text
 }
 
-// forecastPrograms returns how many programs the estimated limit is for. A single unobserved connection is usually the
-// bucket's own.
-func (b *Bucket) forecastPrograms() int {
-	if b.isObserved() && b.Unobserved > 1 {
-		return b.PeakConnections + b.Unobserved
+// forecastSafeLimits returns the lowest limit with safe waits, if inspection and the reading of stored code release all
+// that they might, and if they release nothing. Without a history, it returns the limits that avoid waits.
+func (b *Bucket) forecastSafeLimits() (low, high int) {
+	if !b.Day.isUsable() {
+		return b.bestLimit(), b.RecommendedConnections
 	}
-	return b.PeakConnections
+	low = b.Day.LowestLimit + b.unobservedPrograms() // the history assumes inspection
+	high = low + b.Programs.InspectionSaves + b.NeededAtMost - b.Needed
+	if !b.wantsInspection() && !b.InspectTransactions {
+		low += b.Programs.InspectionSaves
+	}
+	return min(low, b.bestLimit()), min(high, b.RecommendedConnections)
+}
+
+// forecastPrograms returns how many programs the estimated limit is for.
+func (b *Bucket) forecastPrograms() int { return b.PeakConnections + b.unobservedPrograms() }
+
+// unobservedPrograms omits a single unobserved connection, which is usually the bucket's own.
+func (b *Bucket) unobservedPrograms() int {
+	if b.isObserved() && b.Unobserved > 1 {
+		return b.Unobserved
+	}
+	return 0
 }
 
 // describeIdleHolders says how little transaction pooling would save. It omits servers that cannot be pooled at all.
@@ -52,8 +67,30 @@ func describeIdleHolders(buckets []*Bucket) string {
 	return fmt.Sprintf(" In transaction pooling, %s would still need at least %s.", plural.Count(programs, "program"), plural.Count(holders, "connection"))
 }
 
-// describeLowerLimit compares the recommended limits with the current ones.
+// describeDay says what idle programs have held, and the lowest limit with safe waits. It returns "" unless every
+// bucket has a complete history.
+func describeDay(buckets []*Bucket) string {
+	var sum Day
+	isShort := false
+	for _, b := range buckets {
+		if !b.Day.isUsable() {
+			return ""
+		}
+		sum.Held += b.Day.Held
+		sum.LowestLimit += b.Day.LowestLimit
+		isShort = isShort || b.Day.coverage.Measured < MinDuration
+	}
+	if isShort {
+		return sum.figures(SafeWait) + " These figures cover less than a day."
+	}
+	return sum.figures(SafeWait)
+}
+
+// describeLowerLimit is describeDay, or else compares the recommended limits with the current ones.
 func describeLowerLimit(buckets []*Bucket) string {
+	if text := describeDay(buckets); text != "" {
+		return text
+	}
 	var recommended, current int
 	for _, b := range buckets {
 		recommended += b.RecommendedConnections

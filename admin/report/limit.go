@@ -80,9 +80,14 @@ type Day struct {
 	// CappedWait is the longest wait that the limit in force caused.
 	CappedWait float64 `json:"measured_wait_seconds"`
 
-	coverage     history.Coverage
-	isIncomplete bool
+	Incomplete bool `json:"incomplete,omitempty"` // a node's share is missing
+
+	coverage history.Coverage
+	suffered time.Duration // see history.Prediction.Suffered
 }
+
+// isUsable reports whether the day's figures can be given as a verdict. d may be nil.
+func (d *Day) isUsable() bool { return d != nil && !d.Incomplete && d.LowestLimit > 0 }
 
 // NodeLoss is the prediction for the time after a machine is lost, while its share of the limit is still reserved.
 type NodeLoss struct {
@@ -114,10 +119,11 @@ func BuildLimit(parts []Part, q Question, now time.Time) LimitReport {
 
 // day sums up the intervals of a mode.
 func (f *fleetDays) day(t *history.Timeline, mode history.Mode, p history.Pool, safe time.Duration) Day {
-	c := t.Coverage(mode)
+	c, prediction := t.Coverage(mode), t.Predict(mode, p)
 	d := Day{
 		From: c.From, Measured: int(c.Measured / time.Second), Resolution: int(t.Step() / time.Second), Held: c.Held, HeldAt: c.HeldAt, Pins: c.Pins,
-		CappedWait: t.Predict(mode, p).Capped.Length.Seconds(), coverage: c, isIncomplete: len(f.missing) > 0 || c.Incomplete > toleratedGap,
+		CappedWait: prediction.Capped.Length.Seconds(), Incomplete: len(f.missing) > 0 || c.Incomplete > toleratedGap,
+		coverage: c, suffered: prediction.Suffered.Length,
 	}
 	if !c.IsIdle {
 		d.LowestLimit = t.LowestLimit(mode, p, safe)
@@ -130,7 +136,7 @@ func (f *fleetDays) answer(days *bucketDays, q Question, now time.Time) LimitBuc
 	p := t.Predict(history.Pooled, pool)
 	b := LimitBucket{ID: days.ID, Day: f.day(t, history.Pooled, pool, q.SafeWait), LongestWait: p.Length.Seconds(), LongestWaitAt: p.At}
 	switch isSafe := p.Length <= q.SafeWait; {
-	case b.isIncomplete:
+	case b.Incomplete:
 		b.Answer = Incomplete
 	case b.From.IsZero() && !days.IsPooled:
 		b.Answer = NotPooled

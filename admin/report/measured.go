@@ -32,7 +32,11 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 // wait, and the change saves at least 10%. Otherwise RecommendedConnections is the current limit.
 func (b *Bucket) recommendMeasuredLimit(s settings) {
 	furtherKinds := max(b.connectionKinds(s)-1, 0)
-	limit := b.clampWithReserve(withHeadroom(b.measuredNeed()+b.expectedPins())+furtherKinds, s)
+	limit := withHeadroom(b.measuredNeed()+b.expectedPins()) + furtherKinds
+	if programs := max(b.Connected, b.PeakConnections); programs >= b.Measured.Burst && b.Connected > 0 { // otherwise some have closed
+		limit = min(limit, programs+1)
+	}
+	limit = b.clampWithReserve(limit, s)
 	b.Calculation = b.describeLimit(furtherKinds, limit, s)
 
 	savesTenPercent := 10*limit <= 9*b.MaxConnections
@@ -40,7 +44,7 @@ func (b *Bucket) recommendMeasuredLimit(s settings) {
 	case b.isShort():
 		b.RecommendedConnections = b.MaxConnections // only the DBA knows whether the server can take more
 		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
-	case savesTenPercent:
+	case savesTenPercent && b.Waiting == 0:
 		b.RecommendedConnections = limit
 		b.Summary = fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
 	default:
@@ -61,9 +65,18 @@ func (b *Bucket) connectionKinds(s settings) int {
 // measuredNeed returns the connections that serve both the usual use and the waves that are too short to set the peak.
 func (b *Bucket) measuredNeed() int { return max(b.Measured.Peak, b.Measured.BusiestAverage) }
 
-// expectedPins returns how many more clients were pinned in observe mode than at the measured peak. Enabling pooling
+// expectedPins returns how many more clients were pinned in observe mode than in the measurement. Enabling pooling
 // restarts the programs, which ends their pins only until they repeat the same work.
-func (b *Bucket) expectedPins() int { return max(b.Programs.PeakPins-b.Measured.PeakParts.Pins, 0) }
+func (b *Bucket) expectedPins() int { return max(b.Programs.PeakPins-b.measuredPins(), 0) }
+
+// measuredPins returns the most pins of the measurement. The peak alone may have fewer, because a pinned client counts as
+// running while it has a request.
+func (b *Bucket) measuredPins() int {
+	if b.Day == nil {
+		return b.Measured.PeakParts.Pins
+	}
+	return max(b.Measured.PeakParts.Pins, b.Day.Pins)
+}
 
 // addMeasurementNotes adds a note for each reason why the recommended limit may be too low or too high.
 func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
@@ -71,8 +84,12 @@ func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
 	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod,
 		"Measured for only %v. "+coverWholeDay, age(m.Since, now))
 	b.addNoteIf(b.expectedPins() > 0,
-		"Observe mode saw %s, but the measured peak has %d. Pins can return later in the day, so the limit's calculation adds the other %d. "+
-			"If you have removed their cause, run sluice report --reset, and measure a whole day.", plural.Count(b.Programs.PeakPins, "pin"), m.PeakParts.Pins, b.expectedPins())
+		"Observe mode saw %s, but the measurement has seen only %d. Pins can return later in the day, so the limit's calculation adds the other %d. "+
+			"If you have removed their cause, run sluice report --reset, and measure a whole day.", plural.Count(b.Programs.PeakPins, "pin"), b.measuredPins(), b.expectedPins())
+	if d := b.Day; d != nil {
+		b.addNoteIf(d.Incomplete, "The history is incomplete, so the lowest limit with safe waits is unknown. For the reason, run sluice report --limit %d.", b.MaxConnections)
+		b.addNoteIf(d.CappedWait > 0, "Requests have waited up to %s for max_connections. The safe wait is %s.", waitText(d.CappedWait), waitText(SafeWait.Seconds()))
+	}
 	b.addReleaseNote()
 	b.addNoteIf(m.PeakParts.Uninspected > 0,
 		"The peak includes %s that Sluice had not inspected, because the programs were too busy or inspection was slow or failing. "+
@@ -123,6 +140,8 @@ func (b *Bucket) describeLimit(kinds, limit int, s settings) string {
 	switch {
 	case limit > sum:
 		text += fmt.Sprintf(", raised to %d for min_idle", limit)
+	case limit < min(sum, b.MaxConnections):
+		text += fmt.Sprintf(", lowered to %d: one for each program, and Sluice's own", limit)
 	case limit < sum:
 		text += ", but the report never advises more than the current limit"
 	}

@@ -74,6 +74,10 @@ type Observation struct {
 	Unobserved int `json:"unobserved_connections"`
 	// Waiting is how many clients wait now because the bucket is at its limit.
 	Waiting int `json:"waiting_clients,omitempty"`
+	// Connected is how many clients the bucket has now, in any pooling mode.
+	Connected int `json:"connected_clients,omitempty"`
+	// IgnoresErrors means that the bucket or one of its routes has ignores_errors, on any node.
+	IgnoresErrors bool `json:"ignores_errors,omitempty"`
 	// SessionClients is how many clients hold a connection because they have session pooling.
 	SessionClients int                 `json:"session_clients,omitempty"`
 	Measured       readiness.Use       `json:"measured,omitzero"`
@@ -133,6 +137,9 @@ type Bucket struct {
 	Observed string `json:"observed,omitempty"`
 	Hints    []Hint `json:"hints,omitempty"`
 
+	// Day sums up the history of transaction pooling, or else that of observe mode. It is nil if there is none.
+	Day *Day `json:"day,omitempty"`
+
 	lowestReserve int // among the nodes' reserve_connections
 
 	observingNodes int  // the nodes that have observed clients
@@ -185,6 +192,7 @@ func Build(parts []Part, now time.Time) Report {
 	}
 	s.nodes = len(r.Nodes)
 	s.willShareDatabases = s.sharesDatabasesNow
+	r.addDays(collectDays(parts), s)
 	r.conclude(s)
 	if !s.willShareDatabases && slices.ContainsFunc(r.Buckets, func(b Bucket) bool { return b.needsSharing() }) {
 		s.willShareDatabases = true // sharing adds round trips in every bucket, so recompute the recommendations
@@ -217,6 +225,8 @@ func (b *Bucket) merge(o Observation) {
 	b.InspectTransactions = b.InspectTransactions && o.InspectTransactions
 	b.Unobserved += o.Unobserved
 	b.Waiting += o.Waiting
+	b.Connected += o.Connected
+	b.IgnoresErrors = b.IgnoresErrors || o.IgnoresErrors
 	b.SessionClients += o.SessionClients
 	b.MinIdle += o.MinIdle
 	b.Reserve = max(b.Reserve, o.Reserve)

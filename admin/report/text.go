@@ -85,7 +85,7 @@ func (r *Report) writeMeasured(w *page) {
 		"A stall inflates these figures. After a stall, measure again with sluice report --reset.\n" +
 		"\nRoom above the recommended limit absorbs waves of requests and queues for locks. A stall fills\n" +
 		"that room, so allow as many connections as the server can afford. A limit below the recommended\n" +
-		"one may also be enough. To test that, follow \"Choose the limit\" in docs/aws.md.\n")
+		"one may also be enough. To find out, run sluice report --limit with that number.\n")
 
 	measured = slices.DeleteFunc(measured, func(b Bucket) bool { return b.Status != Measured })
 	slices.SortStableFunc(measured, func(a, b Bucket) int { return b.Measured.Peak - a.Measured.Peak })

@@ -28,13 +28,17 @@ var verdicts = []verdict{
 	{applies: hasStatus(Switching), text: "Restart the observed programs"},
 	{applies: (*Bucket).mayShrink, text: "Lower max_connections", figures: describeLowerLimit},
 	{applies: hasStatus(NoBenefit), text: "Keep session pooling", next: noBenefitAdvice, figures: describeIdleHolders},
-	{applies: hasStatus(Measured), text: "Keep max_connections", next: "When the load changes, run: sluice report"},
+	{applies: hasStatus(Measured), text: "Keep max_connections", next: "When the load changes, run: sluice report", figures: describeDay},
 	{applies: hasStatus(TooLittleData), text: "Too little data", next: "Let the programs work for a busy day, until they close. Then run: sluice report"},
 	{applies: hasStatus(NotObserved), text: "Observe mode is off", next: "Set pooling: observe, reload, and restart the programs."},
 }
 
-// isShort reports whether clients wait for the limit now, or the measured use regularly exceeds it.
+// isShort reports whether the limit has caused a wait beyond the safe one. Without a complete history, it reports
+// whether clients wait for the limit now, or the measured use regularly exceeds it.
 func (b *Bucket) isShort() bool {
+	if b.Status == Measured && b.Day != nil && !b.Day.Incomplete {
+		return b.Day.suffered > SafeWait
+	}
 	return b.Waiting > 0 || b.Status == Measured && min(b.Measured.P99, b.Measured.Peak) > b.MaxConnections
 }
 

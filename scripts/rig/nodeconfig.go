@@ -103,6 +103,9 @@ func (c *Cluster) writeConfig(n *Node) error {
 		bucket := Settings{
 			"id": BucketName(i), "host": b.Host, "port": b.Port, "database": b.Database, "max_connections": c.opts.Limit,
 		}
+		if c.opts.BucketSettings != nil {
+			bucket.Add(c.opts.BucketSettings(i))
+		}
 		if len(c.Pairs) > 0 && c.dns == nil {
 			bucket["failover_hosts"] = []string{c.Pairs[i].Servers[1].Addr().String()}
 		}

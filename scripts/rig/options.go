@@ -21,6 +21,8 @@ type Options struct {
 	// unless External lists existing servers to use.
 	Buckets  int
 	External []Address
+	// BucketSettings, if not nil, returns keys that are added to a bucket's entry or replace those in it.
+	BucketSettings func(bucket int) Settings
 	// Homes lists extra servers for testing a tenant's move. Each server gets its own bucket. One
 	// extra tenant starts on Homes[0], and Node.MapTenant maps it to another.
 	Homes      []Address

@@ -53,3 +53,30 @@ func TestRevokedLeaseLeavesNoCount(t *testing.T) {
 		}
 	}
 }
+
+func TestTurnsChangeWhenTheConnectionWasAvailable(t *testing.T) {
+	var counts Counts
+	var first, second Mark
+	turns := func() map[uint32]uint32 {
+		all := map[uint32]uint32{}
+		counts.EachTurn(func(client, serial uint32) { all[client] = serial })
+		return all
+	}
+	first.Begin(&counts)
+	first.List(1)
+	second.Begin(&counts)
+	second.List(2)
+	before := turns()
+	first.Set(Edit)
+	first.Set(Running)
+	second.Set(Resting)
+	if now := turns(); len(now) != 1 || now[1] != before[1] {
+		t.Errorf("the turns were %v, and are %v", before, now)
+	}
+	second.Set(Running)
+	first.End()
+	first.End()
+	if now := turns(); len(now) != 1 || now[2] == before[2] || len(counts.roster.marks) != 1 {
+		t.Errorf("the turns were %v, and are %v", before, now)
+	}
+}

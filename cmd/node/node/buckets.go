@@ -68,6 +68,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	rb.CodeChanges, rb.Onlookers = &rb.pool.changes, &rb.pool.onlookers
 	rb.Places = t.Places
 	rb.setPauseFields(b)
+	m.RegisterUse(rb.currentUse)
 	gc.Check = prelogin.CheckLogin()
 	gc.OnWaiting = rb.pool.inspector.SetOthersWait
 	gc.AwaitsInspection = rb.pool.inspector.Awaited

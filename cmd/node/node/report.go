@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/console"
+	"sluice.internal/sluice.git/admin/remedy"
 	"sluice.internal/sluice.git/admin/report"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/configs"
@@ -83,7 +84,7 @@ func (n *Node) observations(q report.Query) report.Part {
 }
 
 func (n *Node) observeBuckets(q report.Query, cfg *configs.Config) (all []report.Observation) {
-	sessionClients := n.status.SessionClients()
+	sessionClients, connected := n.status.SessionClients(), n.sessions.ClientsByBucket()
 	for _, rb := range n.bucketList() {
 		b, ok := cfg.Bucket(rb.ID)
 		if !ok || !q.Includes(b.ID) {
@@ -99,7 +100,8 @@ func (n *Node) observeBuckets(q report.Query, cfg *configs.Config) (all []report
 		o.MaxConnections = int(g.Limit.Load())
 		o.ResetCheckFailed = g.Reset().Failed
 		o.Waiting = rb.waitingForLimit(time.Now())
-		o.SessionClients = sessionClients[rb.ID]
+		o.SessionClients, o.Connected = sessionClients[rb.ID], connected[rb.ID]
+		o.IgnoresErrors = remedy.AppliedTo(cfg, b).Unchangeable
 		o.Snapshot, o.Measured = rb.pool.observed.Snapshot(), rb.pool.measured.Use()
 		o.LoginTime = rb.metrics.Logins.Total()
 		o.Unobserved = max(int(g.InUse())-o.Connections, 0)

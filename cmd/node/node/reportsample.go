@@ -92,6 +92,15 @@ func (rb *runningBucket) recordHistory(s *history.Sample) {
 	p.day.Record(s)
 }
 
+// currentUse returns the connections in use by what they are needed for.
+func (rb *runningBucket) currentUse() readiness.Demand {
+	held := rb.metrics.Governor.Gauges.Holdings.Load()
+	if held == nil {
+		return readiness.Demand{}
+	}
+	return rb.demand(held, 0, time.Now())
+}
+
 // demand returns the connections that the bucket's clients would need now in a full pool, with one for each waiting request.
 func (rb *runningBucket) demand(held *holding.Counts, waiting int, now time.Time) readiness.Demand {
 	g := &rb.metrics.Governor.Gauges
