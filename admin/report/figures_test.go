@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -9,18 +10,21 @@ import (
 
 func TestVerdictCarriesItsNumbers(t *testing.T) {
 	const ready, little = "Ready for transaction pooling", " That saves little or nothing."
+	forecast := func(programs, held int, limit string) string {
+		return fmt.Sprintf(" %d programs would hold %d connections while idle, and a limit of about %s would keep waits within 10 s.", programs, held, limit)
+	}
 	changed := func(change func(*Observation)) Report {
 		o := observation("b1", 40, 8)
 		change(&o)
 		return build(o)
 	}
 	for want, r := range map[string]Report{
-		ready + ". 40 programs would need about 11 connections.":                    build(observation("b1", 40, 8)),
-		ready + ". 40 programs would need about 41 connections." + little:           build(observation("b1", 40, 32)),
-		ready + ". 40 programs would need about 51 connections." + little:           changed(func(o *Observation) { o.Needed, o.NeededAtMost = 40, 40 }),
-		ready + ". 45 programs would need about 16 connections.":                    changed(func(o *Observation) { o.Unobserved = 5 }),
-		ready + " in 2 of 3 buckets. 100 programs would need about 22 connections.": build(observation("b1", 40, 8), observation("b2", 60, 8), observation("b3", 20, 20)),
-		ready + ", once sluice verify has found inspection safe. 40 programs would need about 11 to 51 connections.": changed(func(o *Observation) {
+		ready + "." + forecast(40, 8, "11"):                     build(observation("b1", 40, 8)),
+		ready + "." + forecast(40, 32, "41") + little:           build(observation("b1", 40, 32)),
+		ready + "." + forecast(40, 8, "41"):                     changed(func(o *Observation) { o.Needed, o.NeededAtMost = 40, 40 }),
+		ready + "." + forecast(45, 13, "16"):                    changed(func(o *Observation) { o.Unobserved = 5 }),
+		ready + " in 2 of 3 buckets." + forecast(100, 16, "22"): build(observation("b1", 40, 8), observation("b2", 60, 8), observation("b3", 20, 20)),
+		ready + ", once sluice verify has found inspection safe." + forecast(40, 8, "11 to 41"): changed(func(o *Observation) {
 			o.Needed, o.NeededAtMost = 40, 40
 			o.Programs = readiness.Programs{InspectionSaves: 32, Transactions: readiness.Transactions{Unproven: 1}}
 		}),
@@ -47,5 +51,26 @@ func TestAdviceForProgramsThatCannotBeChanged(t *testing.T) {
 	}
 	if text := unwrapped(build(observation("b1", 40, 8))); strings.Contains(text, "cannot change") {
 		t.Errorf("pooling saves enough: %s", text)
+	}
+}
+
+func TestLimitIsAtMostOneConnectionForEachProgram(t *testing.T) {
+	o := measurement("b1")
+	o.Measured.Peak, o.Measured.Burst = 40, 40
+	for connected, want := range map[int]int{40: 41, 200: 51, 3: 51} { // the last has closed programs
+		o.Connected = connected
+		r := build(o)
+		if r.Buckets[0].RecommendedConnections != want || strings.Contains(unwrapped(r), "one for each program") != (want == 41) {
+			t.Errorf("%d clients, want a limit of %d:\n%s", connected, want, r.Text())
+		}
+	}
+}
+
+func TestRemediesFitProgramsThatIgnoreErrors(t *testing.T) {
+	o := observation("b1", 40, 8, readiness.Finding{Reason: readiness.ReasonIdleTransaction})
+	for _, o.IgnoresErrors = range []bool{false, true} {
+		if text := unwrapped(build(o)); strings.Contains(text, "Commit sooner") == o.IgnoresErrors {
+			t.Errorf("ignores_errors %v: %s", o.IgnoresErrors, text)
+		}
 	}
 }

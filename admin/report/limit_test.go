@@ -77,7 +77,7 @@ func TestAnswersForALimit(t *testing.T) {
 		"observed":   {observed, 50, NotPooled, []string{"Set pooling: transaction"}},
 		"capped":     {thrice(recordDay(history.Length, cappedAt(60, 4*time.Second))), 50, Capped, []string{"waited up to 4 s at the limit of 60"}},
 		"confirmed":  {thrice(recordDay(history.Length, cappedAt(45, 4*time.Second))), 45, Enough, []string{"up to 4 s"}},
-		"suffered":   {thrice(recordDay(history.Length, cappedAt(45, 14*time.Second))), 45, NotEnough, []string{"a request waited 14 s"}},
+		"suffered":   {thrice(recordDay(history.Length, cappedAt(45, 12*time.Second))), 45, NotEnough, []string{"a request waited 12 s", "Raise"}},
 		"higher":     {thrice(recordDay(history.Length, cappedAt(45, 14*time.Second))), 90, Capped, []string{"Raise max_connections"}},
 		"restarted":  {fleetOf(day, day, short), 150, Incomplete, []string{"is incomplete", "until 2026-03-02 11:00:00 UTC"}},
 		"left":       {fleetOf(day, day), 150, Incomplete, []string{"is incomplete"}},

@@ -64,6 +64,8 @@ func (f *fleetDays) explain(b *LimitBucket, days *bucketDays, q Question, p hist
 		"The figures are upper bounds, from steps of %d seconds. For closer ones, add --bucket.", b.Resolution)
 }
 
+const measureAgain = "Raise max_connections, run sluice report --reset, and measure another day."
+
 func (f *fleetDays) reason(b *LimitBucket, q Question, p history.Prediction) string {
 	safe := waitText(q.SafeWait.Seconds())
 	switch b.Answer {
@@ -72,15 +74,15 @@ func (f *fleetDays) reason(b *LimitBucket, q Question, p history.Prediction) str
 	case NotPooled:
 		return "Set pooling: transaction with a generous limit, restart the programs, and let them work for a busy day."
 	case Capped:
-		return fmt.Sprintf("Requests waited up to %s at the limit of %d, at %s, so the real demand is unknown. "+
-			"Raise max_connections, run sluice report --reset, and measure another day.", waitText(b.CappedWait), p.CappedBy, timestamp(p.Capped.At))
+		return fmt.Sprintf("Requests waited up to %s at the limit of %d, at %s, so the real demand is unknown. "+measureAgain,
+			waitText(b.CappedWait), p.CappedBy, timestamp(p.Capped.At))
 	case TooShort:
 		return whyTooShort(b, q)
 	case Uncertain:
 		return fmt.Sprintf("A report on this many buckets uses steps of %d seconds, which overstate waits. Ask again with --bucket.", b.Resolution)
 	case NotEnough:
 		if p.Suffered.Length > q.SafeWait {
-			return fmt.Sprintf("The measurement was capped by the current limit: a request waited %s at %s, and the safe wait is %s.",
+			return fmt.Sprintf("The measurement was capped by the current limit: a request waited %s at %s, and the safe wait is %s. "+measureAgain,
 				waitText(p.Suffered.Length.Seconds()), timestamp(p.Suffered.At), safe)
 		}
 	}
@@ -113,6 +115,9 @@ func whyTooShort(b *LimitBucket, q Question) string {
 // figures returns the two figures of a verdict, with a leading space.
 func (d *Day) figures(safe time.Duration) string {
 	held := " Idle programs hold up to " + plural.Count(d.Held, "connection")
+	if d.Held == 0 {
+		held = " Idle programs hold 0 connections"
+	}
 	if d.LowestLimit == 0 {
 		return held + "."
 	}

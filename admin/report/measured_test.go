@@ -127,7 +127,7 @@ func TestLimitAllowsForObservedPins(t *testing.T) {
 		observed, limit int
 		texts           []string
 	}{
-		{32, 49, []string{"Observe mode saw 32 pins, but the measured peak has 2.", "+ 30 for pins that observe mode saw + 10 headroom", "= 49"}},
+		{32, 49, []string{"Observe mode saw 32 pins, but the measurement has seen only 2.", "+ 30 for pins that observe mode saw + 10 headroom", "= 49"}},
 		{200, 100, []string{"Keep max_connections", "Observe mode saw 200 pins", "= 259, but"}},
 		{2, 11, nil},
 		{0, 11, nil},

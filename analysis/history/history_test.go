@@ -39,7 +39,7 @@ func TestLowestLimitOfWaves(t *testing.T) {
 		"repeated":        {wave(40, 8, time.Second), 4, 5},
 		"slow queries":    {wave(20, 1, 30*time.Second), 20, 20},
 		"just over 10 s":  {wave(20, 1, 10500*ms), 20, 20},
-		"a standing line": {wave(10, 400, time.Second), 2, 10},
+		"a standing line": {wave(10, 800, time.Second), 2, 10},
 	} {
 		for offset := range 10 { // a wave may straddle two intervals
 			days, end := measure(tc.programs, 1, dawn.Add(time.Duration(offset)*950*ms))
@@ -61,6 +61,23 @@ func TestPredictionNamesTheWaitAndItsTime(t *testing.T) {
 	}
 	if held := timeline.Coverage(Pooled).Held; held != 0 {
 		t.Errorf("the wave counts as %d held connections", held)
+	}
+}
+
+// A node gets an equal share while the others want theirs, and otherwise what they leave.
+func TestBusiestNodeSetsTheLimit(t *testing.T) {
+	for name, tc := range map[string]struct{ elsewhere, limit int }{"even": {60, 13}, "uneven": {30, 13}, "alone": {0, 7}} {
+		var programs [][]job
+		for i, jobs := range wave(60, 8, time.Second) {
+			programs = append(programs, jobs, nil)
+			if i < tc.elsewhere {
+				programs[2*i+1] = jobs
+			}
+		}
+		days, end := measure(programs, 2, dawn)
+		if limit := merge(days, 1, end).LowestLimit(Pooled, Pool{Nodes: 2}, safeWait); limit != tc.limit {
+			t.Errorf("%s: the limit is %d, want %d", name, limit, tc.limit)
+		}
 	}
 }
 

@@ -14,8 +14,8 @@ type Pool struct {
 	Withheld int
 }
 
-// capacity returns how many connections serve the clients. Slots move between nodes with a delay, so a fleet loses one
-// more for each further node.
+// capacity returns how many connections serve the clients. The nodes' shares are whole slots, so a fleet loses up to
+// one more for each further node.
 func (p Pool) capacity() float32 { return float32(p.Limit - p.Withheld - max(p.Nodes-1, 0)) }
 
 // Wait is the longest wait of a period.
@@ -90,14 +90,14 @@ type Prediction struct {
 // Predict returns an upper bound of the waits that the intervals of a mode would have had with p.
 func (t *Timeline) Predict(mode Mode, p Pool) Prediction {
 	var result Prediction
-	q := queue{capacity: p.capacity(), seconds: float32(t.Step().Seconds())}
+	q := newReplay(t, p.capacity())
 	for i := range t.intervals {
 		v := &t.intervals[i]
 		if v.mode != mode {
-			q.advance(&interval{})
+			q.empty()
 			continue
 		}
-		wait := q.advance(v)
+		wait := q.advance(i)
 		// A node also waits at a generous limit, for slots that it has yet to get.
 		isCapped := mode == Pooled && v.atLimit && int(v.peak)+p.Withheld+2*p.Nodes > int(v.limit)
 		if isCapped {
@@ -105,10 +105,10 @@ func (t *Timeline) Predict(mode Mode, p Pool) Prediction {
 		}
 		if mode == Pooled && p.Limit >= int(v.limit) && p.Nodes >= int(v.members) && (isCapped || wait > v.wait) {
 			wait = v.wait // the pool was no larger, so the measured wait is a better bound
-			q = queue{capacity: q.capacity, seconds: q.seconds}
+			q.empty()
 		}
 		result.raise(wait, t, i)
-		result.Queued = max(result.Queued, time.Duration(q.standing)*time.Second)
+		result.Queued = max(result.Queued, time.Duration(q.whole.standing)*time.Second)
 	}
 	return result
 }
@@ -138,66 +138,4 @@ func (t *Timeline) LowestLimit(mode Mode, p Pool, safe time.Duration) int {
 		return 0
 	}
 	return 1 + sort.Search(ample-1, func(i int) bool { return serves(i + 1) })
-}
-
-// queue replays intervals against a capacity. Work is in connection-seconds.
-type queue struct {
-	capacity float32
-	seconds  float32 // the length of an interval
-
-	backlog  float32 // the unfinished work, if each interval's work arrives as late as its peak allows
-	even     float32 // the same, if the work arrives evenly
-	standing float32 // for how many seconds even has been positive
-	stalled  float32 // for how many seconds lasting turns have taken the whole capacity
-	turn     float32 // that of the previous interval
-}
-
-// advance replays one interval, and returns its longest wait in seconds.
-func (q *queue) advance(v *interval) float32 {
-	const long = float32(longTurn / second)
-	free := q.capacity - v.lasting
-	var burst float32 // the backlog that builds if the work arrives at the peak rate
-	if rate := max(v.peak-v.lasting, v.work); rate > max(free, 0) {
-		burst = (rate - free) * v.work * float32(Step/time.Second) / rate
-	}
-	surplus := (v.work - free) * q.seconds
-	highest := q.backlog + burst + max(v.work-free, 0)*(q.seconds-float32(Step/time.Second))
-	isContended := highest > 0 || v.peak > q.capacity
-	turn, horizon := max(v.turn, q.turn), q.horizon()
-
-	q.backlog, q.even = max(q.backlog+surplus, burst), max(q.even+surplus, 0)
-	q.turn = v.turn
-	q.standing += q.seconds
-	if q.even == 0 {
-		q.standing = 0
-	}
-	if free <= 0 && isContended {
-		q.stalled += q.seconds
-		return max(long+q.stalled, highest/max(q.capacity, 1))
-	}
-	q.stalled = 0
-	if !isContended {
-		return 0
-	}
-	wait := highest/free + turn
-	if horizon < horizons {
-		wait = min(wait, v.rounds[horizon]*long/free)
-	}
-	return wait
-}
-
-// horizon returns the round that includes all clients that may still have work queued, or horizons if none does.
-func (q *queue) horizon() int {
-	standing := tick(q.standing) * second
-	if q.seconds > float32(Step/time.Second) {
-		standing += tick(q.seconds) * second // the backlog may also have built within this interval
-	}
-	if standing == 0 {
-		return 0
-	}
-	h := 1
-	for h < horizons && standing > horizonLengths[h] {
-		h++
-	}
-	return h
 }

@@ -62,6 +62,7 @@ type Timeline struct {
 	first     int64
 	steps     int64
 	intervals []interval
+	nodes     [][]cell // each node's part of the intervals
 }
 
 // Merge adds up the nodes' series for the day before now. It omits a malformed series, so its node counts as missing.
@@ -92,8 +93,10 @@ func Merge(all []Series, now time.Time) *Timeline {
 }
 
 func (t *Timeline) add(s *Series) {
-	for i := range t.intervals {
-		var c cell
+	cells := make([]cell, len(t.intervals))
+	t.nodes = append(t.nodes, cells)
+	for i := range cells {
+		c := &cells[i]
 		from := t.first + int64(i)*t.steps
 		for index := max(from, s.First); index < min(from+t.steps, s.end()); index += int64(s.Steps) {
 			c.extend(s.at(index))

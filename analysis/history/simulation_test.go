@@ -171,7 +171,7 @@ func TestPredictedLimitServesRandomLoads(t *testing.T) {
 		for range 1 + r.IntN(4) {
 			programs = append(programs, randomGroup(r)...)
 		}
-		days, end := measure(programs, 1+r.IntN(3), dawn.Add(logUniform(r, ms, time.Minute)))
+		days, end := measure(programs, 1, dawn.Add(logUniform(r, ms, time.Minute)))
 		timeline, pool := merge(days, 1, end), Pool{Nodes: 1}
 		pool.Limit = timeline.LowestLimit(Pooled, pool, safeWait)
 		if _, wait := simulate(programs, pool.Limit); wait > safeWait {

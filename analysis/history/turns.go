@@ -21,8 +21,8 @@ const (
 	// longTurn is the length from which a turn counts as taking a connection out of the pool.
 	longTurn = 10 * second
 
-	// maxClients bounds the memory of a tracker. It is what a map with 1,024 slots holds.
-	maxClients = 896
+	// maxClients bounds the memory of a tracker. They fit in a map with 1,024 slots.
+	maxClients = 800
 )
 
 // horizons is the number of periods for which a round is measured.

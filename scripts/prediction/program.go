@@ -26,7 +26,7 @@ type program struct {
 	longest time.Duration // the most that a call has taken beyond the server's time
 }
 
-func (p *program) connect(address, database string) (err error) {
+func (p *program) connect(ctx context.Context, address, database string) (err error) {
 	if p.socket, err = net.DialTimeout("tcp", address, time.Minute); err != nil {
 		return err
 	}
@@ -38,7 +38,10 @@ func (p *program) connect(address, database string) (err error) {
 	if err := errors.Join(p.socket.SetDeadline(time.Now().Add(time.Minute)), p.conn.Connect(config)); err != nil {
 		return err
 	}
-	return p.call("BEGIN TRANSACTION", 0)
+	if err := p.call("BEGIN TRANSACTION", 0); err != nil {
+		return err
+	}
+	return p.perform(ctx, step{})
 }
 
 // work follows the script until the day ends. It returns os.ErrDeadlineExceeded if a call has waited for abandonedWait.

@@ -45,7 +45,7 @@ func page(results []result, stamp publish.Stamp) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Predicting a limit\n\n"+
 		"Each load runs for %v on %d nodes with Redis and inspection, at a limit of %d. `sluice report --limit` then names the lowest safe limit. "+
-		"The load runs again at that limit, and at up to five lower ones. A limit serves if no call waits over %v. "+
+		"The load runs again at that limit, and at up to three lower ones. A limit serves if no call waits over %v. "+
 		"The programs use TDS 7.1 with autocommit off. The servers are emulated, not Microsoft SQL Server, and their queries only wait.\n\n%s\n\n",
 		dayLength, nodes, generousLimit, report.SafeWait, stamp.Sentence())
 	b.WriteString("| Load | Programs | Held | Report's limit | Predicted wait (s) | Longest wait (s) | Lowest that served | Excess (%) | Goal | Result |\n" +

@@ -21,11 +21,15 @@ import (
 const (
 	nodes         = 3
 	generousLimit = 300
+	// settlingTime lets the nodes read the stored code, which keeps the emulator busy, before the day begins.
+	settlingTime = 5 * time.Second
+	// batchSize is how many trials run at the same time. More would overload a machine with two cores.
+	batchSize = 16
 	// tolerance is by how many percent the report's limit may exceed the lowest that serves.
 	tolerance = 25
 )
 
-// A trial is one load at one limit. It has its own bucket and server, so that all trials run at the same time.
+// A trial is one load at one limit. It has its own bucket and server, so that many trials can run at the same time.
 type trial struct {
 	load      load
 	limit     int
@@ -44,7 +48,7 @@ type result struct {
 // ladder returns the limits to try. They include the lowest that is within the tolerance, and the one below it.
 func ladder(advised int) []int {
 	tolerated := (100*advised + 100 + tolerance - 1) / (100 + tolerance)
-	limits := []int{advised, (2*advised + tolerated) / 3, (advised + 2*tolerated) / 3, tolerated, tolerated - 1, 2 * advised / 3}
+	limits := []int{advised, (advised + tolerated) / 2, tolerated, tolerated - 1}
 	slices.SortFunc(limits, func(a, b int) int { return b - a })
 	return slices.DeleteFunc(slices.Compact(limits), func(limit int) bool { return limit < 1 })
 }
@@ -72,7 +76,12 @@ func run(ctx context.Context, o options, dir string, progress io.Writer) (result
 		return nil, err
 	}
 	fmt.Fprintf(progress, "running them at %d lower limits\n", len(lower))
-	return results, runDay(ctx, o, filepath.Join(dir, "lower"), lower, func(*rig.Node) error { return nil })
+	for i, batch := range slices.Collect(slices.Chunk(lower, batchSize)) {
+		if err := runDay(ctx, o, filepath.Join(dir, fmt.Sprint("lower-", i+1)), batch, func(*rig.Node) error { return nil }); err != nil {
+			return nil, err
+		}
+	}
+	return results, nil
 }
 
 // plan asks the report for the lowest safe limit of a bucket, and for its predictions at the limits to try.
@@ -143,14 +152,14 @@ func runDay(ctx context.Context, o options, dir string, trials []*trial, evening
 	if err := cluster.Start(ctx); err != nil {
 		return err
 	}
-	err = loop.Each(ctx, len(trials), 8, func(i int) error {
+	err = loop.Each(ctx, len(trials), 2, func(i int) error {
 		programs[i] = make([]program, trials[i].load.programs)
-		return connectAll(cluster, rig.Database(i), trials[i].load, o.seed, programs[i])
+		return connectAll(ctx, cluster, rig.Database(i), trials[i].load, o.seed, programs[i])
 	})
 	if err != nil {
 		return err
 	}
-	dawn := time.Now().Add(time.Second)
+	dawn := time.Now().Add(settlingTime)
 	if err := loop.All(trials, func(i int, t *trial) error { return t.run(ctx, programs[i], dawn) }); err != nil {
 		return err
 	}
@@ -161,12 +170,12 @@ func runDay(ctx context.Context, o options, dir string, trials []*trial, evening
 }
 
 // connectAll spreads the programs over the nodes at random, as a load balancer does.
-func connectAll(cluster *rig.Cluster, database string, l load, seed uint64, programs []program) error {
+func connectAll(ctx context.Context, cluster *rig.Cluster, database string, l load, seed uint64, programs []program) error {
 	for i := range programs {
 		r := rand.New(rand.NewPCG(seed, uint64(i)))
 		node := cluster.Nodes[r.IntN(nodes)]
 		programs[i] = program{number: i, script: l.script(i, r)}
-		if err := programs[i].connect(node.Addr(node.Ports.TDS), database); err != nil {
+		if err := programs[i].connect(ctx, node.Addr(node.Ports.TDS), database); err != nil {
 			return fmt.Errorf("%s: connecting program %d: %w", l.name, i, err)
 		}
 	}

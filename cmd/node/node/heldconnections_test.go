@@ -261,19 +261,19 @@ func expectFromPrometheus(t *testing.T, interval time.Duration, samples [3][]str
 	}
 }
 
-// This test follows step 3 of "Choose the limit" in docs/aws.md. The nodes share no limit, which the step does not use,
-// because a fleet cannot run in virtual time.
-func TestGuideShowsWhetherIdleClientsLeaveRoom(t *testing.T) {
+// The manual of 0.19.0 gives this query, so operators still use it. The nodes share no limit, which the query does not
+// use, because a fleet cannot run in virtual time.
+func TestQueryShowsWhetherIdleClientsLeaveRoom(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool, of the package prometheus, is not installed")
 	}
 	t.Parallel()
-	var (
-		query    = guideValue(t, `(?m)^ +(.*proxy_connections_held.*\))$`)
-		interval = time.Duration(guideNumber(t, `scrape_interval: (\d+)s`)) * time.Second
-		allowed  = guideNumber(t, `Continue only if the result is at most (\d+)`)
-		edits    = []string{visibleEdit, hiddenEdit}
+	const (
+		query    = "max_over_time(min_over_time(sum(" + heldSeries + ")[30s:10s])[1d:10s])"
+		interval = 10 * time.Second
+		allowed  = 38
 	)
+	edits := []string{visibleEdit, hiddenEdit}
 	for name, tc := range map[string]struct {
 		requests []string
 		day      []holdingPeriod

@@ -1,14 +1,19 @@
 package node_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/admin/report"
+	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -38,93 +43,167 @@ func guideNumber(t *testing.T, pattern string) int {
 	return n
 }
 
-// highestScraped takes the place of Prometheus. It returns the highest value of a series while work runs.
-func highestScraped(t *testing.T, n *nodetest.Node, series string, interval time.Duration, work func()) (highest float64) {
+func fetchJSON[T any](t *testing.T, n *nodetest.Node, path string) (result T) {
 	t.Helper()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		work()
-	}()
-	for scrapes := time.Tick(interval); ; {
-		select {
-		case <-done:
-			return highest
-		case <-scrapes:
-			value, ok := n.Metric(t, series)
-			if !ok {
-				t.Errorf("the node has no series %s", series)
-			}
-			highest = max(highest, value)
-		}
+	code, body := n.Get(t, "health", path)
+	if err := json.Unmarshal([]byte(body), &result); err != nil || code != http.StatusOK {
+		t.Fatalf("%s: status %d, %v: %s", path, code, err, body)
 	}
+	return result
 }
 
-// This test follows "Choose the limit" in docs/aws.md, for a server that affords fewer connections than recommended.
+func askLimit(t *testing.T, n *nodetest.Node, limit int, minDuration string) report.LimitReport {
+	t.Helper()
+	return fetchJSON[report.LimitReport](t, n, fmt.Sprintf("/debug/report/limit?limit=%d&min-duration=%s", limit, minDuration))
+}
+
+func setLimit(t *testing.T, n *nodetest.Node, limit int) {
+	t.Helper()
+	next := *n.Config
+	next.Buckets = slices.Clone(next.Buckets)
+	next.Buckets[0].MaxConnections = limit
+	n.ReloadWith(t, &next)
+}
+
+func startDesktopNode(t *testing.T, mode configs.PoolingMode) *nodetest.Node {
+	t.Helper()
+	return startPilot(t, func(c *configs.Config) {
+		c.Proxy.Pooling = mode
+		c.Proxy.QueueTimeout = 3 * time.Minute // as in the desktop preset
+		c.Pool.InspectTransactions = true
+		c.Buckets[0].IgnoresErrors = true
+		c.Buckets[0].MaxConnections = 200
+	})
+}
+
+func dialDesktops(t *testing.T, n *nodetest.Node, count int, first string) (all []*pilotClient) {
+	t.Helper()
+	for range count {
+		c := commitStyles["FreeTDS"].dial(t, n, tds.Login7{})
+		c.run(first)
+		all = append(all, c)
+	}
+	return all
+}
+
+// This test follows "Choose the limit" in docs/aws.md, and then lowers the limit whatever the answer was.
 func TestGuideShowsWhetherALowerLimitIsEnough(t *testing.T) {
 	t.Parallel()
-	const formerLimit, s = 200, time.Second
+	const s = time.Second
 	var (
-		limit    = guideNumber(t, "set `max_connections: (\\d+)`")
-		series   = guideValue(t, `max\(max_over_time\((.+)\[1d\]\)\)`)
-		interval = time.Duration(guideNumber(t, `scrape_interval: (\d+)s`)) * s
-		allowed  = time.Duration(guideNumber(t, `The longest safe wait is (\d+) seconds`)) * s
+		limit   = guideNumber(t, "sluice report --bucket bucket-001 --limit (\\d+)")
+		verdict = guideValue(t, `Continue only if the verdict is "(.+?)"`)
+		allowed = time.Duration(guideNumber(t, `The longest safe wait is (\d+) seconds`)) * s
 	)
 	for name, tc := range map[string]struct {
 		length time.Duration
-		enough bool
-	}{"short wave": {3 * s, true}, "long wave": {12 * s, false}} {
+		answer report.Answer
+	}{"short wave": {2 * s, report.Enough}, "long wave": {12 * s, report.NotEnough}} {
 		t.Run(name, nodetest.Virtual(func(t *testing.T) {
-			n := startPilot(t, func(c *configs.Config) {
-				c.Proxy.Pooling = configs.PoolingTransaction
-				c.Proxy.QueueTimeout = 3 * time.Minute // as in the desktop preset
-				c.Pool.InspectTransactions = true
-				c.Buckets[0].IgnoresErrors = true
-				c.Buckets[0].MaxConnections = formerLimit
-			})
-			var editors, programs []*pilotClient
-			for range 25 {
-				c := commitStyles["FreeTDS"].dial(t, n, tds.Login7{})
-				c.run(beginEdit)
-				editors = append(editors, c)
+			n := startDesktopNode(t, configs.PoolingTransaction)
+			editors, programs := dialDesktops(t, n, 25, beginEdit), dialDesktops(t, n, 90, readGoods)
+			workingDay := func() time.Duration {
+				testwait.Pause(t.Context(), time.Minute)
+				return workWave{lengths: []time.Duration{tc.length}}.run(t, programs)
 			}
-			for range 90 {
-				programs = append(programs, commitStyles["FreeTDS"].dial(t, n, tds.Login7{}))
-			}
-			workingDay := func() (result, longest time.Duration) {
-				seconds := highestScraped(t, n, series, interval, func() {
-					testwait.Pause(t.Context(), 35*s)
-					longest = workWave{lengths: []time.Duration{tc.length}}.run(t, programs)
-				})
-				return time.Duration(seconds * float64(s)), longest
-			}
-			setLimit := func(limit int) {
-				next := *n.Config
-				next.Buckets = slices.Clone(next.Buckets)
-				next.Buckets[0].MaxConnections = limit
-				n.ReloadWith(t, &next)
-			}
-
 			workingDay()
-			r := fetchReport(t, n, "")
-			if r.Buckets[0].RecommendedConnections <= limit {
-				t.Fatal(r.Text())
+			if r := askLimit(t, n, limit, ""); r.Answer != report.TooShort {
+				t.Error(r.Verdict)
 			}
-			setLimit(limit)
-			result, longest := workingDay()
-			figures := fmt.Sprintf("recommended %d, result %v, longest wait %v", r.Buckets[0].RecommendedConnections, result, longest)
-			t.Log(figures)
-			if enough := result <= allowed; enough != tc.enough || result == 0 || longest > result+interval {
-				t.Error(figures)
+			before := askLimit(t, n, limit, "1m")
+			if before.Answer != tc.answer || strings.HasPrefix(before.Verdict, verdict) != (tc.answer == report.Enough) || before.Buckets[0].Held < len(editors) {
+				t.Fatal(before.Verdict)
 			}
 
-			setLimit(formerLimit)
-			if result, _ := workingDay(); result > 0 {
-				t.Errorf("with the former limit, the result is %v", result)
+			setLimit(t, n, limit)
+			longest := workingDay()
+			after := askLimit(t, n, limit, "1m")
+			if (longest <= allowed) != (tc.answer == report.Enough) || after.Answer != tc.answer || longest.Seconds() > before.Buckets[0].LongestWait {
+				t.Errorf("the longest wait was %v\nbefore: %s\nafter: %s", longest, before.Verdict, after.Verdict)
+			}
+			if r := fetchReport(t, n, ""); strings.HasPrefix(r.Verdict, "Keep max_connections.") != (tc.answer == report.Enough) {
+				t.Error(r.Text())
+			}
+			if r := askLimit(t, n, limit-10, "1m"); tc.answer == report.Enough && r.Answer != report.Capped {
+				t.Error(r.Verdict)
 			}
 			for _, c := range editors { // no step has disconnected them
 				c.commit()
 			}
 		}))
 	}
+}
+
+// In both modes, 19 of 100 programs hold a connection, and the others send one wave of work.
+func TestOneWaveDoesNotSetTheVerdict(t *testing.T) {
+	t.Parallel()
+	for mode, want := range map[configs.PoolingMode]string{
+		configs.PoolingObserve:     `100 programs would hold 19 connections while idle, and a limit of about (2[89]|30) would keep waits within 10 s\.$`,
+		configs.PoolingTransaction: `Idle programs hold up to 19 connections, and the lowest limit that keeps waits within 10 s is (2[89]|30)\.`,
+	} {
+		t.Run(string(mode), nodetest.Virtual(func(t *testing.T) {
+			n := startDesktopNode(t, mode)
+			dialDesktops(t, n, 19, beginEdit)
+			programs := dialDesktops(t, n, 81, readGoods)
+			testwait.Pause(t.Context(), time.Minute)
+			workWave{lengths: []time.Duration{time.Second}, repeats: 7, onServer: true}.run(t, programs)
+			testwait.Pause(t.Context(), history.Step)
+			if r := fetchReport(t, n, ""); !regexp.MustCompile(want).MatchString(r.Verdict) || r.Buckets[0].RecommendedConnections > 101 {
+				t.Error(r.Text())
+			}
+		}))
+	}
+}
+
+func TestHistoryOmitsObserveMode(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n := startDesktopNode(t, configs.PoolingObserve)
+		observed := dialDesktops(t, n, 40, beginEdit)
+		testwait.Pause(t.Context(), time.Minute)
+		if r := askLimit(t, n, 20, "0"); r.Answer != report.NotPooled {
+			t.Error(r.Verdict)
+		}
+		next := *n.Config
+		next.Proxy.Pooling = configs.PoolingTransaction
+		n.ReloadWith(t, &next)
+		dialDesktops(t, n, 7, beginEdit)
+		testwait.Pause(t.Context(), time.Minute)
+		if r := askLimit(t, n, 20, "0"); r.Answer != report.TooShort {
+			t.Error(r.Verdict)
+		}
+		for _, c := range observed {
+			nodetest.MustClose(t, c)
+		}
+		testwait.Pause(t.Context(), 2*time.Minute)
+		if r := askLimit(t, n, 20, "1m"); r.Answer != report.Enough || r.Buckets[0].Held != 7 {
+			t.Error(r.Verdict)
+		}
+		points := fetchJSON[history.Chart](t, n, "/debug/history?bucket=bucket-001").Points
+		if last := points[len(points)-2]; points[3].State != history.StateObserved || last.Edits != 7 || last.Limit != 200 {
+			t.Errorf("%+v", points)
+		}
+		if edits, _ := n.Metric(t, `proxy_connections_needed{bucket_id="bucket-001",reason="open_edit"}`); edits != 7 {
+			t.Errorf("the metric counts %v open edits", edits)
+		}
+	})
+}
+
+func TestBadQuestionsAboutALimitAreRejected(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n := startDesktopNode(t, configs.PoolingTransaction)
+		for path, want := range map[string]string{
+			"report/limit":                          "limit must be",
+			"report/limit?limit=0":                  "limit must be",
+			"report/limit?limit=99999999999":        "limit must be",
+			"report/limit?limit=5&safe-wait=30s":    "safe-wait must be",
+			"report/limit?limit=5&min-duration=25h": "min-duration must be",
+			"report/limit?limit=5&bucket=none":      "unknown bucket",
+			"history":                               "bucket is required",
+			"history?bucket=none":                   "unknown bucket",
+		} {
+			if code, body := n.Get(t, "health", "/debug/"+path); code != http.StatusBadRequest || !strings.Contains(body, want) {
+				t.Errorf("%s: status %d: %s", path, code, body)
+			}
+		}
+	})
 }

@@ -36,5 +36,10 @@ func TestReportCommand(t *testing.T) {
 	if text := expect(`"status": "too_little_data"`, "--json"); !json.Valid([]byte(text)) {
 		t.Error(text)
 	}
+	expect("Transaction pooling has not been measured", "--limit", "3")
+	expect(`"safe_wait_seconds": 5`, "--limit", "3", "--safe-wait", "5s", "--min-duration", "1h", "--json")
+	expect("limit must be a number from 1", "--limit", "0")
+	expect("need --limit", "--safe-wait", "5s")
+	expect("error: ", "--limit", "3", "--reset")
 	expect("b1: 0 requests since", "--reset")
 }
