@@ -93,7 +93,7 @@ RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race
 .PHONY: help targets build generate demo test lint release-check $(RELEASE_STAGES) \
 	lint-quick linter typecheck test-rest test-privileged test-browser test-race-short program-main drivers-main \
 	test-full test-race program vuln race fuzz sim chaos leak day atomicity mishaps external sqlserver \
-	scenarios bench pooling mission tenants tenants-full overload overload-pools failover upgrades pins stack-up stack-down dist clean
+	scenarios bench pooling mission tenants tenants-full overload overload-pools failover upgrades prediction pins stack-up stack-down dist clean
 
 ##@ Start here
 
@@ -317,6 +317,9 @@ failover: ## time server failovers, directly and through a node, and write docs/
 
 upgrades: ## upgrade a node three times under 15,000 clients, and write docs/results/upgrades.md
 	$(GO) run ./scripts/upgrades --document docs/results/upgrades.md
+
+prediction: ## check sluice report --limit against three nodes, and write docs/results/prediction.md
+	$(GO) run ./scripts/prediction --document docs/results/prediction.md
 
 scenarios: ## run the nine scenarios in their short form
 	scripts/scenarios/run.sh all --short

@@ -82,7 +82,7 @@ func TestInspectionFollowsVerify(t *testing.T) {
 		o.Programs = readiness.Programs{Clients: 40, InspectionSaves: 36, InspectionSavesP99: 36, Transactions: readiness.Transactions{OpenAfterRead: 40, Unproven: 40}}
 		r := build(o)
 		b := r.Buckets[0]
-		if b.Status != Ready || b.Needed != 40 || b.RecommendedConnections != 51 || b.InspectedConnections != 6 || strings.Contains(r.Configuration, "inspect") ||
+		if b.Status != Ready || b.Needed != 40 || b.RecommendedConnections != 41 || b.InspectedConnections != 6 || strings.Contains(r.Configuration, "inspect") ||
 			strings.Contains(r.Steps[0].Text, "sluice verify") == on || strings.Contains(r.Verdict, "sluice verify") == on {
 			t.Errorf("inspection %v:\n%s", on, r.Text())
 		}

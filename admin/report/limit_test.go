@@ -66,12 +66,12 @@ func TestAnswersForALimit(t *testing.T) {
 		texts  []string
 	}{
 		"enough": {thrice(day), 50, Enough, []string{
-			"A limit of 50 is enough. A request would have waited up to 8 s at 2026-03-01 12:30:00 UTC",
+			"A limit of 50 is enough. A request would have waited up to 8.1 s at 2026-03-01 12:30:00 UTC",
 			"Idle programs hold up to 30 connections, and the lowest limit that keeps waits within 10 s is 47.",
-			"After losing one node: 33 connections remain", "the limit must be 68",
+			"After losing one node: 33 connections remain", "the limit must be 69",
 		}},
 		"ample":      {thrice(day), 150, Enough, []string{"No request would have waited"}},
-		"too low":    {thrice(day), 46, NotEnough, []string{"A limit of 46 is too low", "10.9 s"}},
+		"too low":    {thrice(day), 46, NotEnough, []string{"A limit of 46 is too low", "about 10.4 s"}},
 		"all held":   {thrice(day), 30, NotEnough, []string{"too low"}},
 		"short":      {thrice(short), 50, TooShort, []string{"too short", "--min-duration 1h0m10s", "provisional"}},
 		"observed":   {observed, 50, NotPooled, []string{"Set pooling: transaction"}},

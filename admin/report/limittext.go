@@ -132,6 +132,9 @@ func waitText(seconds float64) string {
 }
 
 func waitAt(seconds float64, at time.Time) string {
+	if seconds > SafeWait.Seconds() { // only a safe wait is an upper bound
+		return fmt.Sprintf("about %s at %s", waitText(seconds), timestamp(at))
+	}
 	return fmt.Sprintf("up to %s at %s", waitText(seconds), timestamp(at))
 }
 

@@ -42,7 +42,7 @@ func TestRecommendation(t *testing.T) {
 		"few":         {func(o *Observation) { o.Requests = 99 }, TooLittleData, 0, "too little data: 99"},
 		"short":       {func(o *Observation) { o.Since = now.Add(-time.Minute) }, Ready, 11, "Observed for only 1m0s"},
 		"pinned":      {func(o *Observation) { o.Needed, o.NeededAtMost, o.NeededP99, o.IdleHolders = 78, 78, 75, 75 }, NoBenefit, 0, "keep session pooling"},
-		"stall":       {func(o *Observation) { o.Needed, o.NeededAtMost = 80, 80 }, Ready, 100, "8 connections would have served 99%"},
+		"stall":       {func(o *Observation) { o.Needed, o.NeededAtMost = 80, 80 }, Ready, 81, "8 connections would have served 99%"},
 		"reset check": {func(o *Observation) { o.ResetCheckFailed = true }, NoBenefit, 0, "reset check"},
 		"unread":      {func(o *Observation) { o.NeededAtMost = 40 }, Ready, 51, "8 to 40"},
 		"full":        {func(o *Observation) { o.MaxConnections = 80 }, Ready, 11, "reached max_connections"},

@@ -9,6 +9,8 @@ import (
 const (
 	// maxBridged is the longest gap, in intervals, that repeats the interval before it. A stall or an upgrade leaves one.
 	maxBridged = 3
+	// roundInterval is how often rounds are measured. All nodes do so at the same times, so that their rounds add up.
+	roundInterval = Step / 2
 	// ownIntervals is how many of its own intervals a process keeps for its successors.
 	ownIntervals = 12
 )
@@ -26,12 +28,14 @@ type Day struct {
 	// resetAt is the first interval after the last Reset.
 	resetAt int64
 
-	current             recording
-	mode                Mode   // of the latest sample
-	requests            uint64 // likewise
-	turns               turnTracker
-	epoch               time.Time // tick 0
-	sampledAt, roundsAt tick
+	current   recording
+	mode      Mode   // of the latest sample
+	unlisted  int    // likewise
+	requests  uint64 // likewise
+	turns     turnTracker
+	epoch     time.Time // tick 0
+	sampledAt tick
+	roundsAt  time.Time
 }
 
 // Record adds a sample. Samples should be 100 ms apart.
@@ -45,6 +49,10 @@ func (d *Day) Record(s *Sample) {
 	if now <= d.sampledAt { // an extra sample, or one that follows a late one
 		return
 	}
+	if due := s.At.Truncate(roundInterval); !due.Equal(d.roundsAt) { // the rounds look back, so they belong to the interval that ends
+		d.current.addRounds(d.turns.rounds(d.sampledAt), d.unlisted)
+		d.roundsAt = due
+	}
 	if index := indexOf(s.At); index > d.current.index { // if the clock is set back, the current interval continues
 		d.finish()
 		d.current = recording{index: index}
@@ -55,10 +63,7 @@ func (d *Day) Record(s *Sample) {
 	lasting := d.turns.sample(now, s.Turns)
 	d.current.add(s, time.Duration(min(now-d.sampledAt, longTurn))*tickLength, lasting, s.Requests != d.requests)
 	d.sampledAt, d.requests = now, s.Requests
-	if now-d.roundsAt >= second {
-		d.current.addRounds(d.turns.rounds(now), s.Unlisted)
-		d.roundsAt = now
-	}
+	d.unlisted = s.Unlisted
 }
 
 // finish stores the current interval.
@@ -158,7 +163,9 @@ func (d *Day) cellAt(index int64) (c cell) {
 		c = d.cells[index%dayIntervals]
 	}
 	if index == d.current.index {
-		current := d.current.cell(d.turns.ended.mean())
+		soFar := d.current
+		soFar.addRounds(d.turns.rounds(d.sampledAt), d.unlisted)
+		current := soFar.cell(d.turns.ended.mean())
 		c = sum(&c, &current)
 	}
 	return c

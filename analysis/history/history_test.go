@@ -53,7 +53,7 @@ func TestLowestLimitOfWaves(t *testing.T) {
 func TestPredictionNamesTheWaitAndItsTime(t *testing.T) {
 	days, end := measure(wave(100, 1, time.Second), 2, dawn)
 	timeline := merge(days, 1, end)
-	if p := timeline.Predict(Pooled, Pool{Limit: 23, Nodes: 2, Withheld: 2}); p.Length != 5*time.Second || !p.At.Equal(dawn.Add(2*Step)) {
+	if p := timeline.Predict(Pooled, Pool{Limit: 22, Nodes: 2, Withheld: 2}); p.Length != 6200*ms || !p.At.Equal(dawn.Add(2*Step)) {
 		t.Errorf("with 20 connections for requests: %+v", p)
 	}
 	if p := timeline.Predict(Pooled, Pool{Limit: 100, Nodes: 1}); p.Wait != (Wait{}) {
@@ -66,7 +66,7 @@ func TestPredictionNamesTheWaitAndItsTime(t *testing.T) {
 
 // A node gets an equal share while the others want theirs, and otherwise what they leave.
 func TestBusiestNodeSetsTheLimit(t *testing.T) {
-	for name, tc := range map[string]struct{ elsewhere, limit int }{"even": {60, 13}, "uneven": {30, 13}, "alone": {0, 7}} {
+	for name, tc := range map[string]struct{ elsewhere, limit int }{"even": {60, 14}, "uneven": {30, 12}, "alone": {0, 7}} {
 		var programs [][]job
 		for i, jobs := range wave(60, 8, time.Second) {
 			programs = append(programs, jobs, nil)

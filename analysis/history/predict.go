@@ -14,10 +14,6 @@ type Pool struct {
 	Withheld int
 }
 
-// capacity returns how many connections serve the clients. The nodes' shares are whole slots, so a fleet loses up to
-// one more for each further node.
-func (p Pool) capacity() float32 { return float32(p.Limit - p.Withheld - max(p.Nodes-1, 0)) }
-
 // Wait is the longest wait of a period.
 type Wait struct {
 	Length time.Duration
@@ -87,10 +83,10 @@ type Prediction struct {
 	Suffered Wait
 }
 
-// Predict returns an upper bound of the waits that the intervals of a mode would have had with p.
+// Predict returns the waits that the intervals of a mode would have had with p.
 func (t *Timeline) Predict(mode Mode, p Pool) Prediction {
 	var result Prediction
-	q := newReplay(t, p.capacity())
+	q := newReplay(t, p)
 	for i := range t.intervals {
 		v := &t.intervals[i]
 		if v.mode != mode {

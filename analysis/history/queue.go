@@ -1,6 +1,8 @@
 package history
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"time"
 )
@@ -10,6 +12,7 @@ import (
 type replay struct {
 	timeline *Timeline
 	capacity float32
+	sharers  int // the nodes that share the capacity
 	whole    queue
 	nodes    []queue
 	// own and demands are scratch space, with an entry for each node.
@@ -17,9 +20,15 @@ type replay struct {
 	demands []float32
 }
 
-func newReplay(t *Timeline, capacity float32) *replay {
+// moveDelay is how many seconds a sudden wave loses while slots move to the nodes that need them.
+const moveDelay = 1.5
+
+func newReplay(t *Timeline, p Pool) *replay {
 	n := len(t.nodes)
-	return &replay{timeline: t, capacity: capacity, nodes: make([]queue, n), own: make([]interval, n), demands: make([]float32, n)}
+	return &replay{
+		timeline: t, capacity: float32(p.Limit - p.Withheld), sharers: p.Nodes,
+		nodes: make([]queue, n), own: make([]interval, n), demands: make([]float32, n),
+	}
 }
 
 // empty forgets all queued work.
@@ -31,7 +40,14 @@ func (r *replay) empty() {
 // advance replays the timeline's interval i, and returns its longest wait in seconds.
 func (r *replay) advance(i int) float32 {
 	v, seconds := &r.timeline.intervals[i], float32(r.timeline.Step().Seconds())
-	wait, free := r.whole.advance(v, r.capacity, seconds), r.capacity-v.lasting
+	capacity, free := r.capacity, r.capacity-v.lasting
+	if free < float32(r.sharers-1) { // so few slots cannot move between the nodes fast enough
+		capacity, free = min(capacity, v.lasting), min(free, 0)
+	}
+	wait := r.whole.advance(v, capacity, seconds)
+	if wanted := v.peak - v.lasting; r.sharers > 1 && free > 0 && wanted > free {
+		wait += moveDelay * (1 - free/wanted)
+	}
 	if wait == 0 && r.whole.backlog == 0 || len(r.nodes) < 2 {
 		clear(r.nodes)
 		return wait
@@ -42,7 +58,7 @@ func (r *replay) advance(i int) float32 {
 	}
 	level, unwanted := divide(free, r.demands)
 	for n := range r.nodes {
-		share := level
+		share := max(float32(math.Floor(float64(level))), min(level, 1)) // a share is whole slots
 		if unwanted > 0 {
 			share = max(unwanted+r.demand(n), free/float32(len(r.nodes)))
 		}
@@ -77,6 +93,7 @@ type queue struct {
 	even     float32 // the same, if the work arrives evenly
 	standing float32 // for how many seconds even has been positive
 	stalled  float32 // for how many seconds lasting turns have taken the whole capacity
+	free     float32 // the free connections before that
 	turn     float32 // that of the previous interval
 }
 
@@ -85,7 +102,7 @@ func (q *queue) advance(v *interval, capacity, seconds float32) float32 {
 	const long = float32(longTurn / second)
 	lasting := min(v.lasting, v.peak)
 	work, free := min(v.work, v.peak-lasting), capacity-lasting // the highest values of a step need not coincide
-	var burst float32 // the backlog that builds if the work arrives at the peak rate
+	var burst float32                                           // the backlog that builds if the work arrives at the peak rate
 	if rate := v.peak - lasting; rate > max(free, 0) {
 		burst = (rate - free) * work * float32(Step/time.Second) / rate
 	}
@@ -105,9 +122,9 @@ func (q *queue) advance(v *interval, capacity, seconds float32) float32 {
 	}
 	if free <= 0 && isContended {
 		q.stalled += seconds
-		return max(long+q.stalled, highest/max(capacity, 1))
+		return max(long+q.stalled, q.backlog/max(cmp.Or(q.free, capacity), 1))
 	}
-	q.stalled = 0
+	q.stalled, q.free = 0, max(free, 0)
 	if !isContended {
 		return 0
 	}

@@ -56,10 +56,12 @@ func TestMeasuredLimitIsTheNeed(t *testing.T) {
 			if m.PeakParts != want || m.Keys > 2 || m.Released == 0 || m.Inspected == 0 || b.RecommendedConnections > 10 || n.InUse() < readers/2 {
 				t.Fatalf("%d connections in use, %+v\n%s", n.InUse(), m, r.Text())
 			}
+			const keep = "Keep max_connections. Idle programs hold up to 4 connections, and the lowest limit that keeps waits within 10 s is 6. " +
+				"These figures cover less than a day."
 			applyReportSettings(t, n, r)
 			resetReport(t, n)
 			work()
-			if r := fetchReport(t, n, ""); r.Verdict != "Keep max_connections." {
+			if r := fetchReport(t, n, ""); r.Verdict != keep {
 				t.Error(r.Text())
 			}
 		}))
