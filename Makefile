@@ -270,7 +270,7 @@ mishaps: ## cross mishaps of the server with habits of programs, for ROUNDS seed
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)
 
-external: ## run the leak oracle, the test of whole transactions and the driver suites against the server in SLUICE_TEST_SERVER
+external: ## run the leak oracle, the tests of whole transactions and saved tables, and the driver suites against the server in SLUICE_TEST_SERVER
 	GO=$(GO) scripts/drivers/external.sh
 
 # Not `go run`, which does not pass SIGTERM on: the container would be left behind.
