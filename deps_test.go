@@ -62,6 +62,7 @@ var rules = []rule{
 	{folder: "actors/session/internal/report", never: sessionIO},
 	{folder: "actors/session/internal/response", only: []string{"tds"}},
 	{folder: "actors/session/internal/txpool/serverstate", never: sessionIO},
+	{folder: "actors/session/internal/tablestore", never: sessionIO},
 	{folder: "actors/session/internal/timeout", never: sessionIO},
 	{folder: "actors/session/internal/txpool/idlepolicy", never: sessionIO},
 	{folder: "actors/session/internal/txpool/txstate", never: sessionIO},

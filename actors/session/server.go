@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/internal/stall"
+	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
@@ -54,6 +55,8 @@ type Server struct {
 	// MARS limits the memory for results that clients leave unread while they send other requests,
 	// or while other clients wait for their backends. Large requests use a part of it.
 	MARS mars.Memory
+	// TableMemory limits the memory for saved #tables. Without a call of its SetLimit, none are saved.
+	TableMemory tablestore.Memory
 
 	// Vacate closes the idle connections to a database, or those of a login, on all nodes. It waits a limited time until
 	// they are closed. ended is closed when the request that changes the database or login has ended. reuse lets the
@@ -144,8 +147,9 @@ func (s *Server) clientHost() *client.Host {
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
 			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*backlogBudget)(s), Serving: &s.Serving,
 			Vacate: s.Vacate, CheckNewDatabases: s.checkNewDatabases, Gate: (*serverGate)(s), Uploads: &s.uploads, Stalls: &s.stalls,
-			OneClient: func() bool { return s.Connections() == 1 && s.Alone != nil && s.Alone() },
-			Links:     liveness.NewWatchdog(s.KeepAlive),
+			OneClient:   func() bool { return s.Connections() == 1 && s.Alone != nil && s.Alone() },
+			TableMemory: &s.TableMemory,
+			Links:       liveness.NewWatchdog(s.KeepAlive),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

@@ -9,6 +9,7 @@ func (n *Node) applyLimits(cfg *configs.Config) {
 	n.maxClients.Store(int64(cfg.Proxy.MaxClientConnections))
 	n.metrics.MaxClients.Store(int64(cfg.Proxy.MaxClientConnections))
 	n.sessions.SetLimits(cfg.Proxy.LoginTimeout, cfg.Clients.MaxHandshakes, marsBytes)
+	n.sessions.TableMemory.SetLimit(cfg.SavedTableBudget(n.memory.GoLimit()))
 	n.code.SetLimit(codeBytes)
 }
 

@@ -43,7 +43,7 @@ func (h *Host) SetCollector(c Collector) { h.collector.Store(&c) }
 // caller must hold mu.
 func (c *Conn) mayStop() bool {
 	switch {
-	case c.phase != phase.Idle, c.parking.departure > stopRequested, c.isEnding():
+	case c.phase != phase.Idle, c.parking.departure > stopRequested, c.isEnding(), c.Pins.Snapshot().Tables().Tables > 0:
 		return false
 	case c.tran.state() == OpenTransaction:
 		return c.obstacle.Temporary()

@@ -144,5 +144,5 @@ func (c *Conn) postponeDrain(inTransit bool) bool {
 }
 
 func (c *Conn) sessionState() drain.Session {
-	return drain.Session{Pinned: c.Pins.Any(), EmptyTransaction: c.tran.state() == EmptyTransaction}
+	return drain.Session{Pinned: c.Pins.HasState(), EmptyTransaction: c.tran.state() == EmptyTransaction}
 }

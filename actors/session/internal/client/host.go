@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/onlookers"
 	"sluice.internal/sluice.git/actors/session/internal/pins"
 	"sluice.internal/sluice.git/actors/session/internal/stall"
+	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/session/internal/waittimer"
 	"sluice.internal/sluice.git/actors/session/internal/watch"
@@ -52,6 +53,8 @@ type Host struct {
 	Links     *liveness.Watchdog // nil leaves vanished clients to keep-alive probes
 	Stalls    *stall.Detector    // nil detects no stalls
 	Serving   *sync.WaitGroup    // counts the goroutines that serve clients
+	// TableMemory is the budget for saved tables; nil saves none.
+	TableMemory *tablestore.Memory
 	// Terms returns a function that looks up a client's limits, or nil if no limits
 	// are set. It also returns a generation number that changes with each reload.
 	Terms func() (of func(Client) Terms, generation uint64)

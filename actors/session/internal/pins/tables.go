@@ -37,6 +37,12 @@ func countTables(was, is *tables) {
 	}
 }
 
+// HasState reports whether the client is pinned or has saved tables. Either state ends with this connection.
+func (l *List) HasState() bool {
+	s := l.Snapshot()
+	return s.Any() || s.Tables().Tables > 0
+}
+
 // Tables returns what SetTables has recorded.
 func (s *Snapshot) Tables() savedstats.Client {
 	if s.tables == nil {

@@ -118,7 +118,10 @@ func (c *Client) session() *serversession.Session {
 func (c *Client) serverWire() *packets.Conn { return &c.session().Wire }
 
 // publishPins publishes the pins to operators and metrics.
-func (c *Client) publishPins() { c.conn.Pins.Set(c.state.Pins(), c.settings.Pins) }
+func (c *Client) publishPins() {
+	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
+	c.publishTables() // after the pins, so that a client whose tables are in use again never appears to have no state
+}
 
 // step applies an event to the state machine.
 func (c *Client) step(e txstate.Event) (d txstate.Decision) {
@@ -172,6 +175,8 @@ func (c *Client) Close(how bucket.GiveBack) bucket.GiveBack {
 		c.handles.Close()
 		c.code.Close()
 		c.moveAlias(nil)
+		c.state.DiscardTables()
+		c.publishTables()
 		if how == bucket.Unused { // if the client still holds a backend, it has been used, so close it
 			c.release(bucket.Broken, c.conn.Now())
 		} else {

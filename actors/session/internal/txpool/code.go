@@ -83,7 +83,7 @@ func (r *request) mayRunCode() bool {
 // example for a transaction or a pin. Later statements must then run on the same backend, and
 // verdict v says nothing about them.
 func (r *request) mayTieToBackend(v *statement.Verdict) bool {
-	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins()
+	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins() || r.run.needsTables
 }
 
 // lookUp starts to read the stored code that the request needs. It returns nil if no lookup is in

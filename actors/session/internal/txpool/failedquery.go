@@ -49,15 +49,25 @@ func (r *request) waitWhileBlocked() (proceeds, alive bool) {
 			c.closeWithError(r, bucket.Broken, c.transactionLost(errNoTranCount))
 			return false, false
 		}
-		time.Sleep(pause)
-		switch {
-		case c.conn.Closed() || c.conn.Left():
-			return false, r.answerWithdrawn(io.EOF)
-		case r.msg.received() && c.conn.HasCanceled():
-			return false, r.answerWithdrawn(admission.ErrWithdrawn)
-		case !c.survivesReview(idlepolicy.Dependent):
+		if proceeds, alive = r.pauseUnanalyzed(pause); !proceeds {
+			return false, alive
+		}
+		if !c.survivesReview(idlepolicy.Dependent) {
 			return false, false
 		}
+	}
+	return true, true
+}
+
+// pauseUnanalyzed delays a request that is not analyzed yet, and answers it if its client has given up meanwhile. The results
+// are those of waitWhileBlocked.
+func (r *request) pauseUnanalyzed(pause time.Duration) (proceeds, alive bool) {
+	time.Sleep(pause)
+	switch conn := r.client.conn; {
+	case conn.Closed() || conn.Left():
+		return false, r.answerWithdrawn(io.EOF)
+	case r.msg.received() && conn.HasCanceled():
+		return false, r.answerWithdrawn(admission.ErrWithdrawn)
 	}
 	return true, true
 }

@@ -34,9 +34,13 @@ func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
 
 // reviewAndSchedule reviews a client that stays idle. It returns false if the session has ended.
 func (c *Client) reviewAndSchedule(cause idlepolicy.Cause) bool {
-	d, alive := c.review(cause)
-	if alive && c.lease != nil {
-		c.scheduleReview(d)
+	return (&review{c: c, cause: cause}).runAndSchedule()
+}
+
+func (v *review) runAndSchedule() bool {
+	d, alive := v.run()
+	if alive && v.c.lease != nil {
+		v.c.scheduleReview(d)
 	}
 	return alive
 }
@@ -84,6 +88,9 @@ func (c *Client) idleTimer() *time.Timer {
 // endIdle stops the timer and any inspection, and removes the client from the reclaimable list. Lookups continue.
 func (c *Client) endIdle() {
 	c.state.EndInspection()
+	if t := c.state.Tables(); t != nil {
+		t.Yielded = false
+	}
 	if c.lease != nil {
 		c.lease.Holding.Set(holding.Running)
 	}

@@ -104,10 +104,13 @@ func (s *requestSupervisor) End(kind roundtrip.Kind, result *query.Result, reset
 		s.run.rolledBack = true
 	}
 	s.run.queryCanceled = s.run.queryCanceled || errors.Is(err, query.ErrCancelled)
+	(*request)(s).traceBatch(kind.String())
+	if kind.Sender() == roundtrip.ByTables { // the text of an error can quote a row
+		return
+	}
 	if result.Error != nil {
 		s.run.queryFailure = roundtrip.Failure{Purpose: kind.Purpose(), Err: result.Error}
 	}
-	(*request)(s).traceBatch(kind.String())
 	s.client.reportQuery(kind.Purpose(), result, resets, err)
 }
 

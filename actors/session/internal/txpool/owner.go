@@ -13,6 +13,9 @@ type ownership struct {
 type ownerQueue struct {
 	tasks []func()
 	freed chan struct{}
+
+	awaited   bool   // a goroutine waits in acquire
+	interrupt func() // see interruptWith; may be nil
 }
 
 // noWaiters is a sentinel for "owned, and nothing is waiting", and is never modified. A separate flag would
@@ -23,13 +26,29 @@ var noWaiters ownerQueue
 func (o *ownership) acquire() {
 	o.mu.Lock()
 	for o.queue != nil {
-		freed := o.waiting().freed
+		q := o.waiting()
+		q.awaited = true
+		if q.interrupt != nil {
+			q.interrupt()
+		}
 		o.mu.Unlock()
-		<-freed
+		<-q.freed
 		o.mu.Lock()
 	}
 	o.queue = &noWaiters
 	o.mu.Unlock()
+}
+
+// interruptWith lets the owner's long task end early: interrupt is called if a goroutine waits in acquire, now or before
+// the ownership ends. It must not block.
+func (o *ownership) interruptWith(interrupt func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	q := o.waiting()
+	q.interrupt = interrupt
+	if q.awaited {
+		interrupt()
+	}
 }
 
 // submit runs a task as the owner, now or later. Tasks run in the order of their submission.

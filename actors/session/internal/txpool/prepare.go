@@ -149,6 +149,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	if err == nil {
 		err = w.enforceCodeRisk()
 	}
+	if err == nil {
+		err = w.provideTables() // after every step that may change backends
+	}
 	if err == nil && w.c.machine.Deferred() {
 		err = w.beginDeferred()
 	}
@@ -219,7 +222,7 @@ func (w preparation) restoreSettings() error {
 	if c.state.Values().Outdated(&s.Values) {
 		s.RequireReset()
 	}
-	begins := w.beginsDeferred()
+	begins := w.beginsDeferred() && !r.restoresTables()
 	var byBegin byte
 	if begins && c.conn.Version().AtLeast(tds.V72) {
 		byBegin = c.tran.Isolation()

@@ -105,7 +105,7 @@ func (c *Client) runLookupsWhile(open bool, deadline time.Time, waits func(wake 
 // runIdleLookup runs a catalog query in the client's session (the step idlepolicy.RunLookup). If the client's next
 // request needs another backend, no later review follows, so runIdleLookup waits for the whole lookup.
 func (c *Client) runIdleLookup(cause idlepolicy.Cause) error {
-	if cause != idlepolicy.NeedsOther {
+	if cause != idlepolicy.NeedsOther && cause != idlepolicy.NeedsTables {
 		c.followCode(c.waker())
 		return c.runLookup(nil, c.machine.Open())
 	}

@@ -20,17 +20,26 @@ type review struct {
 	done      idlepolicy.Steps
 	condition string // SQL by which the server confirms, in EndTransaction, that the release is still safe
 	err       error  // the error of the last step's query
+	maySave   bool   // the review has a goroutine of its own; see Client.startSave
 }
 
 // review takes the steps that are due, and returns why the client then keeps its backend.
 func (c *Client) review(cause idlepolicy.Cause) (d idlepolicy.Decision, alive bool) {
-	v := review{c: c, cause: cause}
+	return (&review{c: c, cause: cause}).run()
+}
+
+func (v *review) run() (d idlepolicy.Decision, alive bool) {
+	c := v.c
 	for c.lease != nil {
 		if m := c.control.current(); m.Stage() != txstate.Idle {
 			return d, false
 		}
 		c.state.Refresh(c.conn.Now(), c.conn.Age())
-		if d = v.next(); d.Step == idlepolicy.Keep {
+		if d = v.next(); d.Step == idlepolicy.SaveTables && !v.maySave {
+			c.startSave()
+			d.Step = idlepolicy.Keep
+		}
+		if d.Step == idlepolicy.Keep {
 			c.publishPins()
 			return d, true
 		}
@@ -58,7 +67,9 @@ func (v *review) next() idlepolicy.Decision {
 	state.Done = v.done
 	state.LookupDue = c.code.SessionQueryDue() && c.mayRunLookup(nil, c.machine.Open())
 	state.CanSave = state.CanSave && c.resets.pending == 0 && v.err == nil
-	if state.Reason != idlepolicy.InTransaction && state.LastValue == idlepolicy.NoLastValue {
+	state.Tables.Savable = state.Tables.Savable && c.resets.pending == 0
+	maySave := state.MaySave(age - since)
+	if state.Reason != idlepolicy.InTransaction && state.LastValue == idlepolicy.NoLastValue && !maySave {
 		return v.decide(&state, idlepolicy.Quiet, age-since)
 	}
 	if v.done.Has(idlepolicy.CheckCode) {
@@ -70,7 +81,7 @@ func (v *review) next() idlepolicy.Decision {
 	// Query @@TRANCOUNT well before a transaction timeout, so that the timeout does not disconnect a client
 	// whose transaction has already ended.
 	state.AskAfter.Quiet = min(state.AskAfter.Quiet, c.conn.IdleTimeAllowed(since)/2)
-	return v.decide(&state, c.demand(v.cause, state.MayRelease()), age-since)
+	return v.decide(&state, c.demand(v.cause, state.MayRelease() || maySave), age-since)
 }
 
 // decide returns the next step, and shows the bucket what an idle client holds its backend for.
@@ -150,6 +161,10 @@ func (v *review) perform(d idlepolicy.Decision) {
 		c.state.RevisePins(c.conn.Now())
 	case idlepolicy.SaveValues:
 		v.err = c.queryWhileIdle(c.state.SaveValues)
+	case idlepolicy.YieldTables:
+		c.state.Tables().Yielded = true
+	case idlepolicy.SaveTables:
+		v.err = c.saveTables()
 	case idlepolicy.Release:
 		if fate := c.stepKind(c.state.Releasing(d.Reason)); fate.Release {
 			c.traceRelease(d.Reason)

@@ -48,6 +48,9 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	if proceeds, alive := r.waitWhileBlocked(); !proceeds {
 		return alive && c.endRequest(r)
 	}
+	if proceeds, alive := r.releaseForTables(); !proceeds {
+		return alive && c.endRequest(r)
+	}
 	if err := r.awaitAdmission(); err != nil {
 		return r.answerWithdrawn(err) && c.endRequest(r)
 	}
@@ -228,6 +231,7 @@ func (c *Client) endRequest(r *request) bool {
 		at = c.idleUntilClientReads(at)
 	}
 	c.stopBranches() // not earlier, because other MARS requests may need a branch to get past the backlog
+	c.trackTables(r, at)
 	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: c.beginIdle(at), Stateful: c.withholdsContext() || c.conn.Mark() != nil}
 	result.AwaitsRows = c.state.PinnedBy(statement.BulkLoad)
 	if c.conn.Tracing() {

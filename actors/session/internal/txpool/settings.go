@@ -80,7 +80,7 @@ func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 		s.policy = &clientstate.Policy{
 			Silenced: s.Silenced, Raised: s.Raised, IdentityHold: s.IdentityHold,
 			AlwaysAsks: s.Transactions == AskAlways, NeverAsks: s.Transactions == AskNever, PinsUnseen: s.Judge.Unseen == statement.PinUnseen,
-			Inspector: s.Inspector, Habits: cmp.Or(s.Habits, new(Habits)), Server: cmp.Or(s.Server, new(ServerFacts)),
+			Inspector: s.Inspector, TableMemory: conn.Host().TableMemory, Habits: cmp.Or(s.Habits, new(Habits)), Server: cmp.Or(s.Server, new(ServerFacts)),
 			Warn: func(text string, k *backend.Key) {
 				log.Warn(text, "user", k.User, "database", k.Database, "app", k.AppName)
 			},

@@ -29,6 +29,9 @@ func (r *request) applyOptions() (applied bool, err error) {
 	if !valid || mayHaveAborted || r.msg.reset && !c.resetWithoutServer(r) {
 		return false, nil
 	}
+	if c.machine.Held() && c.revertIdleSession() != nil { // a later attempt would overwrite the new options
+		return false, nil
+	}
 	v.Settings = after
 	changed := v.Changes() &^ (1 << statement.Database) // a USE names the current database
 	c.state.AdoptOptions(changed, v, c.conn.Now())
@@ -82,7 +85,7 @@ func (r *request) setOptionsOnBackend(o statement.Options) bool {
 	}
 	c, link := r.client, r.client.untimedLink()
 	defer link.close()
-	return link.SetOptions(o, &r.analysis.verdict.Settings, c.machine.Transaction()) == nil
+	return c.revertSession(&link.prober) == nil && link.SetOptions(o, &r.analysis.verdict.Settings, c.machine.Transaction()) == nil
 }
 
 // keepCommitMode applies the SET IMPLICIT_TRANSACTIONS of a skipped batch that does more than set options. It returns

@@ -27,20 +27,44 @@ type Code interface {
 // calls lists the stored code that has run in the client's session, and whose effect is not known.
 // Each call stays in the list, and keeps its unread-code pin, until the code is read and analyzed.
 type calls struct {
-	code    Code
-	entries *[]call // the calls; nil for most clients
+	code Code
+	rare *rareState // nil for most clients
+}
+
+// rareState is what few clients have. One pointer serves for all of it, because another would enlarge every client.
+type rareState struct {
+	calls  []call
+	tables *Tables
+}
+
+func (c *calls) ownRare() *rareState {
+	if c.rare == nil {
+		c.rare = new(rareState)
+	}
+	return c.rare
+}
+
+func (c *calls) trimRare() {
+	if len(c.rare.calls) == 0 && c.rare.tables == nil {
+		c.rare = nil
+	}
 }
 
 func (c *calls) list() []call {
-	if c.entries == nil {
+	if c.rare == nil {
 		return nil
 	}
-	return *c.entries
+	return c.rare.calls
 }
 
-func (c *calls) add(o call) { c.entries = new(append(c.list(), o)) }
+func (c *calls) add(o call) { c.ownRare().calls = append(c.list(), o) }
 
-func (c *calls) forget() { c.entries = nil }
+func (c *calls) forget() {
+	if c.rare != nil {
+		c.rare.calls = nil
+		c.trimRare()
+	}
+}
 
 type call struct {
 	storedcode.Call

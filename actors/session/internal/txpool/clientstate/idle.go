@@ -125,6 +125,7 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		c.PinsOutdated = s.revision != pinsUpToDate
 		c.Reclaimable = s.Reclaimable()
 	}
+	s.describeTables(&c, age)
 	return c
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/forecast"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
@@ -29,6 +30,8 @@ type application struct{ user, name string }
 // ServerFacts is what clients' requests have shown about a bucket's server. The zero value is ready for
 // concurrent use.
 type ServerFacts struct {
+	TableChecks tablestore.Checks // each names its server, so Forget keeps them
+
 	readBacks      readBacks
 	levelAtReset   atomic.Int32 // whether resets keep the isolation level; see levelUntested
 	narrowReadBack atomic.Bool  // read back only the needed options; see query.Prober.ReadBack

@@ -7,13 +7,14 @@ import (
 )
 
 // raisableReasons are the raised pin reasons (see raised.go) that Import accepts from another process.
-const raisableReasons statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID | 1<<statement.Transaction
+const raisableReasons statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID |
+	1<<statement.Transaction | 1<<statement.TempTable
 
-// Export returns the state for another process of the node. ok is false if the client has a backend or a pin,
-// or if its state is unknown.
+// Export returns the state for another process of the node. ok is false if the client has a backend, a pin
+// or saved tables, or if its state is unknown.
 func (s *State) Export() (p passed.Session, ok bool) {
 	// The pins of a reclaimed session do not matter: its next request resets it or is refused.
-	if s.server != nil || s.parseFailed || s.Pinned() && !s.reclaimed {
+	if s.server != nil || s.parseFailed || s.Pinned() && !s.reclaimed || s.SavedTables() != nil {
 		return p, false
 	}
 	return passed.Session{

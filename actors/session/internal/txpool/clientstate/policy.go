@@ -3,6 +3,7 @@ package clientstate
 import (
 	"time"
 
+	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
 	"sluice.internal/sluice.git/analysis/inspect"
@@ -30,6 +31,8 @@ type Policy struct {
 	PinsUnseen            bool // the operator wants unreadable code to pin, so no backend is reclaimed
 	// Inspector is nil if transactions are never analyzed for an inspection.
 	Inspector *inspect.Inspector
+	// TableMemory is nil in observe mode, which saves no #tables.
+	TableMemory *tablestore.Memory
 	// Warn logs that a backend did not match one of its client's login values.
 	Warn func(text string, key *backend.Key)
 

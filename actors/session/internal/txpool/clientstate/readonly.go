@@ -183,11 +183,14 @@ func (s *State) lastValue() idlepolicy.LastValue {
 
 // hasLastingPin reports whether the client has a pin that the end of its transaction would not remove.
 // Pins for unknown options and context values do not count, because those are read back when the transaction ends.
-func (s *State) hasLastingPin() bool { return slices.ContainsFunc(s.Pins(), isLasting) }
+func (s *State) hasLastingPin() bool {
+	yielded := s.tablesHaveYielded()
+	return slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool { return isLasting(p) && (!yielded || p.Reason != statement.TempTable) })
+}
 
-// staysPinned reports whether the client has a lasting pin that no probe could remove either.
+// staysPinned reports whether the client has a lasting pin that no probe or save could remove either.
 func (s *State) staysPinned() bool {
-	return slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool { return isLasting(p) && !p.MayHaveEnded() })
+	return !s.tablesAreSavable() && slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool { return isLasting(p) && !p.MayHaveEnded() })
 }
 
 func isLasting(p statement.Pin) bool {

@@ -97,7 +97,7 @@ func (s *State) Values() *lastvalues.Client { return &s.values }
 // Stateless reports whether the client has no session state other than its settings.
 func (s *State) Stateless() bool {
 	m := s.machine
-	return !m.Open() && !m.Deferred() && !m.Pinned() && !s.Pinned() && !s.parseFailed
+	return !m.Open() && !m.Deferred() && !m.Pinned() && !s.Pinned() && !s.parseFailed && s.SavedTables() == nil
 }
 
 // Attach makes the client the owner of a server session, for a request that needs the settings in want.
@@ -107,6 +107,7 @@ func (s *State) Attach(server *serversession.Session, id uint64, resets uint32, 
 	server.Open = serversession.Transaction{}
 	s.values.Acquired()
 	server.Claim(serversession.Owner{ID: id, User: resets, Database: s.login.Key.Database, Login: &s.login.Login, Values: &s.values}, want)
+	s.resetIfTablesAreStale()
 }
 
 // Detach records that the client releases its backend. If abandoned is true, the client leaves
@@ -192,6 +193,7 @@ func (s *State) Reset(keepsTransaction bool, now time.Time) {
 	s.session.Settings = s.login.Policy.AfterReset(s.session.Settings)
 	s.session.Reset()
 	s.calls.forget()
+	s.DiscardTables()
 	switch {
 	case unannounced && s.machine.Unannounced():
 		s.session.Pin(statement.Transaction, "", "", now)
@@ -210,8 +212,8 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 		s.server.RequireClosing()
 	}
 	// The server also reports an open transaction as unrecoverable. That needs no pin, because the
-	// transaction keeps the backend anyway.
-	switch doubtful := s.server.NeedsClosing() || !s.server.Recovery.Recoverable() && !open; {
+	// transaction keeps the backend anyway. It reports the originals of saved tables too.
+	switch doubtful := s.server.NeedsClosing() || !s.server.Recovery.Recoverable() && !open && s.server.Tables.Copy == 0; {
 	case !doubtful:
 		s.session.Release(statement.ServerState, "")
 	case !s.Pinned():

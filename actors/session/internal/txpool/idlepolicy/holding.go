@@ -15,6 +15,8 @@ func Holding(c *Client, idle time.Duration, asked bool) holding.Kind {
 		return holding.Running
 	case c.Reason == UnreadCode:
 		return holding.Other
+	case c.Reason == Pinned && savesOnDemand(c, idle):
+		return holding.Available
 	case c.Pinned && (c.Reason != InTransaction || c.LastingPin):
 		return holding.Pin
 	case c.Reason == InTransaction && c.InDoubt:

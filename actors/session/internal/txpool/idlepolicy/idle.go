@@ -39,6 +39,8 @@ const (
 	ReadBack                    // read uncertain session state
 	RevisePins                  // apply what a lookup or a read-back has shown
 	SaveValues                  // save values such as @@IDENTITY
+	YieldTables                 // until the next request, #tables are no obstacle to the release of the transaction
+	SaveTables                  // save the client's #tables, and release the backend
 	Release                     // give up the backend, for Decision.Reason
 	Abandon                     // close the failed backend, and disconnect a client that had state there
 )
@@ -71,6 +73,10 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 		return decideAfterFailedQuery(c, cause)
 	case c.Reason == InTransaction && c.InDoubt:
 		return decideInDoubt(c, cause, demand, idle)
+	case c.Reason == InTransaction && keptOnlyForTables(c):
+		if d = decideInTransaction(c, cause, demand, idle); d.Step == Keep {
+			return decideForTables(c, d, YieldTables, cause, demand, idle)
+		}
 	case c.Reason == InTransaction:
 		return decideInTransaction(c, cause, demand, idle)
 	case c.Reason == AwaitsNextRead:
@@ -87,6 +93,7 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 		d.Step = RunLookup
 	default:
 		d.After = c.Due
+		return decideForTables(c, d, SaveTables, cause, demand, idle)
 	}
 	return d
 }
@@ -139,7 +146,7 @@ func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) De
 		d.Step = CheckCode
 	case releases && c.SurvivesLoss && !c.Done.Has(EndTransaction):
 		d.Step = EndTransaction
-	case cause == Dependent, idle >= limit:
+	case cause == Dependent, cause == NeedsTables, idle >= limit:
 		d.Step = AskTransaction
 	default:
 		d.After = min(limit-idle, MaxInterval)
@@ -160,7 +167,7 @@ func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Durati
 		d.Obstacle = cmp.Or(c.Obstacle, readonly.NotIdleLongEnough)
 	case inspects && c.Inspection == InspectNow && !c.Done.Has(Inspect):
 		d.Step = Inspect
-	case c.LastValue == ExpectedLastValue && c.Obstacle.Temporary():
+	case c.LastValue == ExpectedLastValue && c.Obstacle.Temporary() && cause != NeedsTables:
 		d.Obstacle = readonly.UnrestorableValue
 		d.After = c.Due
 	case c.LastValue == UnsavedLastValue && c.Obstacle.Temporary() && !savesLastValue(cause, demand, idle):
@@ -196,15 +203,16 @@ func untilNextReview(c *Client, idle time.Duration) time.Duration {
 }
 
 // savesLastValue reports whether to save an @@ERROR or @@ROWCOUNT, which removes it from the server. Not every read can
-// use the saved number, so that happens only if the backend is needed, and never before a request that has arrived.
+// use the saved number, so that happens only if the backend is needed, and never before a request that has arrived,
+// unless that request needs a restore.
 func savesLastValue(cause Cause, demand Demand, idle time.Duration) bool {
-	return cause == Upgrade || cause == Observed || cause == Timer && (demand != Quiet || idle >= QuietHold)
+	return cause == Upgrade || cause == Observed || cause == NeedsTables || cause == Timer && (demand != Quiet || idle >= QuietHold)
 }
 
 // wantsRelease reports whether releasing a transaction that has only read is worth its round trips.
 func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) bool {
 	switch cause {
-	case NeedsOther, Upgrade:
+	case NeedsOther, NeedsTables, Upgrade:
 		return true
 	case Request:
 		return demand == Urgent

@@ -20,6 +20,8 @@ const (
 	Unpinned  Reason = "the last pin has ended"
 	HoldEnded Reason = "no request has read a value of the last one"
 	Reclaimed Reason = "other clients wait, and the driver resets its connections"
+
+	TablesSaved Reason = "the client's temporary tables are saved"
 )
 
 // Cause is the event that starts a review of an idle client.
@@ -27,14 +29,15 @@ type Cause uint8
 
 // The causes.
 const (
-	Timer      Cause = iota // a request has ended, Decision.After has elapsed, or a lookup has progressed
-	Request                 // the next request has arrived
-	Dependent               // the next request depends on whether a transaction is open
-	NeedsOther              // the next request needs another backend
-	Pressure                // other clients wait, and the driver is known to reset its connections
-	Upgrade                 // the client is to pass to another process
-	Lost                    // the backend has failed
-	Observed                // like Timer, in observe mode
+	Timer       Cause = iota // a request has ended, Decision.After has elapsed, or a lookup has progressed
+	Request                  // the next request has arrived
+	Dependent                // the next request depends on whether a transaction is open
+	NeedsOther               // the next request needs another backend
+	Pressure                 // other clients wait, and the driver is known to reset its connections
+	Upgrade                  // the client is to pass to another process
+	Lost                     // the backend has failed
+	Observed                 // like Timer, in observe mode
+	NeedsTables              // the next request needs saved tables, which cannot be restored in a transaction
 )
 
 // Demand is how much the bucket, a pause or a drain needs the client's backend. It does not depend on how many
@@ -99,6 +102,7 @@ type Client struct {
 	Due       time.Duration
 	LookupDue bool // a catalog query needs the backend, and would not disturb the session
 	LastValue LastValue
+	Tables    Tables
 
 	// These fields apply in a transaction.
 	Obstacle     readonly.Obstacle // includes stored code once CheckCode is done

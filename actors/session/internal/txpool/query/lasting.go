@@ -64,6 +64,7 @@ func (p Prober) values(kind roundtrip.Kind, transaction uint64, text string) (re
 type Restoration struct {
 	Values      Lasting
 	Identities  bool // set both identity values, but leave SCOPE_IDENTITY() as it is instead of setting it to NULL
+	ClearsScope bool // with Identities, try to set SCOPE_IDENTITY() to NULL after all
 	FetchStatus bool // set @@FETCH_STATUS, which must be 0 or -1; that also sets @@CURSOR_ROWS to 0
 	Cursors     bool // also read the cursor values afterwards
 }
@@ -72,7 +73,7 @@ type Restoration struct {
 // afterwards. The technique is undocumented, so the caller must compare them.
 func (p Prober) Restore(r Restoration, s *statement.Settings, transaction uint64) (Lasting, error) {
 	text, v := "", &r.Values
-	if r.Identities && v[ScopeIdentity] != "" {
+	if r.Identities && (v[ScopeIdentity] != "" || r.ClearsScope) {
 		text = insertIdentity(v[ScopeIdentity]) + "\n"
 	}
 	if r.Identities && (v[SessionIdentity] != v[ScopeIdentity] || v[SessionIdentity] == "") {

@@ -54,6 +54,7 @@ type Session struct {
 	Reports  serverstate.Tracker
 	Recovery statement.Recovery
 	Open     Transaction
+	Tables   Tables
 	Wire     packets.Conn    // the packet buffers, used by the connection's holder
 	Raw      syscall.RawConn // the connection's socket; nil until it is first attached
 	Assumed  query.Assumer   // answers the node's queries in observe mode; otherwise nil
@@ -151,6 +152,7 @@ func (s *Session) NeedsReset() bool { return s.needsReset }
 // RequireReset makes the next message carry the reset bit.
 func (s *Session) RequireReset() {
 	s.needsReset = true
+	s.Tables = Tables{}
 	s.Values.ResetDue()
 	s.Prepared.Forget()
 }
@@ -171,6 +173,7 @@ func (s *Session) Key() *backend.Key { return &s.conn.Key }
 // ResetAcknowledged records that the server has reset the session.
 func (s *Session) ResetAcknowledged() {
 	s.needsReset, s.settings = false, s.settingsAfterReset()
+	s.Tables = Tables{}
 	s.owner.Values.BackendReset(&s.Values)
 }
 
@@ -237,6 +240,7 @@ func (s *Session) Cleaned() {
 	s.needsCleaning = false
 	s.settings = statement.Settings{}
 	s.spare = deferred.Spare{}
+	s.Tables = Tables{}
 	s.owner, s.differingDefaults = Owner{}, 0
 	s.Values.Cleaned()
 	s.takeAhead(false)

@@ -1,0 +1,135 @@
+package idlepolicy
+
+import (
+	"cmp"
+	"math/bits"
+	"time"
+
+	"sluice.internal/sluice.git/analysis/readonly"
+)
+
+// A client that only #tables pin can release its backend once they are saved. A save and the later restore cost the
+// server dozens of statements, so a client that is busy with its tables keeps its backend until that is needed.
+
+const (
+	// rapidUse is the interval below which repeated use of the tables keeps them on the server, for as long again.
+	rapidUse = time.Second
+	// minSpared is how many of a client's last eight bursts of requests must have done without the tables. With fewer,
+	// the client counts as using them for almost every request.
+	minSpared = 2
+	// The pause after a failed save doubles from firstBackoff to maxBackoff.
+	firstBackoff = time.Second
+	maxBackoff   = time.Minute
+)
+
+// Tables describes a client that its #tables pin.
+type Tables struct {
+	Savable bool // nothing that the node knows rules out a save
+	Yielded bool // the step YieldTables has been taken since the last request
+	Age     time.Duration
+	History TableHistory
+}
+
+// TableHistory records how a client uses its #tables, and how its saves have ended. Its times are ages of the connection.
+// The zero value is a client that uses its tables for every request.
+type TableHistory struct {
+	lastUse, retryAt        time.Duration
+	spared                  uint8 // a bit for each recent burst of requests, set if the burst did not need the tables
+	rapid                   bool  // the last two uses were less than rapidUse apart, with a pause between them
+	awaitsUse               bool  // another save would fail too, unless the tables change
+	failures, interruptions uint8
+}
+
+// Request records a request that has ended at the given age. pause is the idle time before it.
+func (h *TableHistory) Request(age, pause time.Duration, usedTables bool) {
+	if pause >= MinIdle {
+		h.spared = h.spared<<1 | 1
+	}
+	if !usedTables {
+		return
+	}
+	if h.spared&1 != 0 { // the first use in this burst
+		h.rapid = age-h.lastUse < rapidUse
+	}
+	h.spared &^= 1
+	h.lastUse = age
+	h.awaitsUse = false
+}
+
+// Busy reports whether the client uses its tables for almost every request.
+func (h *TableHistory) Busy() bool { return bits.OnesCount8(h.spared) < minSpared }
+
+// Saved records a successful save.
+func (h *TableHistory) Saved() { h.failures, h.interruptions = 0, 0 }
+
+// Interrupted records a save that a request has cut short. The next one waits for a longer pause.
+func (h *TableHistory) Interrupted() {
+	if h.minIdle() < MaxInterval {
+		h.interruptions++
+	}
+}
+
+func (h *TableHistory) minIdle() time.Duration { return MinIdle << h.interruptions }
+
+// Postponed records a save that has to wait for another client's self-check.
+func (h *TableHistory) Postponed(age time.Duration) { h.retryAt = age + MinIdle }
+
+// Failed records a failed save. If the tables themselves are the cause, the next save also waits for their next use.
+func (h *TableHistory) Failed(age time.Duration, byTables bool) {
+	pause := min(firstBackoff<<h.failures, maxBackoff)
+	if pause < maxBackoff {
+		h.failures++
+	}
+	h.retryAt, h.awaitsUse = age+pause, byTables
+}
+
+// untilSave returns the time until the tables should be saved; it is not positive if that is now. ok is false if no
+// save is due before the next request.
+func untilSave(c *Client, demand Demand, idle time.Duration) (wait time.Duration, ok bool) {
+	h, age := &c.Tables.History, c.Tables.Age
+	if !c.Tables.Savable || h.awaitsUse {
+		return 0, false
+	}
+	wait = max(h.retryAt-age, h.minIdle()-idle)
+	switch {
+	case demand >= Awaited:
+	case h.Busy(), c.LastValue != NoLastValue:
+		wait = max(wait, QuietHold-idle)
+	case h.rapid:
+		wait = max(wait, h.lastUse+rapidUse-age)
+	}
+	return wait, true
+}
+
+// savesOnDemand reports whether the tables would be saved now if another request waited.
+func savesOnDemand(c *Client, idle time.Duration) bool {
+	wait, ok := untilSave(c, Awaited, idle)
+	return ok && wait <= 0 && c.Tables.History.failures == 0
+}
+
+// decideForTables completes a decision to keep the backend of a pinned client. due is the step to take once a save is due.
+func decideForTables(c *Client, d Decision, due Step, cause Cause, demand Demand, idle time.Duration) Decision {
+	wait, ok := untilSave(c, demand, idle)
+	switch {
+	case !ok:
+		return d
+	case wait <= 0 && cause == Timer && !c.Done.Has(due):
+		d.Step = due
+		return d
+	case idle < MinIdle: // demand is not watched before then
+		wait = MinIdle - idle
+	}
+	wait = min(max(wait, time.Millisecond), MaxInterval)
+	d.After = min(wait, cmp.Or(d.After, wait))
+	return d
+}
+
+// keptOnlyForTables reports whether a transaction might be released if the client's tables were no obstacle.
+func keptOnlyForTables(c *Client) bool {
+	return c.Obstacle == readonly.Pinned && c.Tables.Savable && !c.Tables.Yielded
+}
+
+// MaySave reports whether demand could lead to a save of the client's tables.
+func (c *Client) MaySave(idle time.Duration) bool {
+	return c.Tables.Savable && idle >= MinIdle && (c.Reason == Pinned || keptOnlyForTables(c))
+}

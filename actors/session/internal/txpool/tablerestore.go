@@ -1,0 +1,198 @@
+package txpool
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/tablestore"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/serversession"
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/backend/savedtables"
+	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sqlquote"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// A request gets its client's saved tables, unless it cannot reach them and leaves the client free to get them later. A
+// rollback would remove tables that were restored in a transaction. So a transaction without them may only read, and is
+// released before they are restored.
+
+// mayNeedTables reports whether the analyzed request must run with its client's #tables.
+func (r *request) mayNeedTables() bool {
+	c, a := r.client, &r.analysis
+	if r.msg.reset || r.msg.ignored || r.next.wanted {
+		return false
+	}
+	if m, ok := r.transactionRequest(); ok {
+		ends := m.Type == tds.TMCommit || m.Type == tds.TMRollback
+		return !ends || m.BeginNext && c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded) == deferred.Forward
+	}
+	v := &a.verdict
+	if !r.fullyAnalyzed() || c.state.MayKeepBackend() || v.Settings.Unfollowed() != 0 || v.Changes().Unreadable() != 0 {
+		return true
+	}
+	inTransaction := c.machine.Open() || c.machine.Deferred() || v.Effects&statement.Transactions != 0
+	if inTransaction && !(c.defersApplicationBegin() && c.state.MayReleaseReads(&a.want) && c.state.MayReleaseReads(&v.Settings)) {
+		return true
+	}
+	needs, _ := c.code.NeedsTables(v)
+	return needs
+}
+
+// planTables records whether the request needs its client's #tables, and returns what that adds to its other needs.
+func (r *request) planTables() clientstate.Needs {
+	r.run.needsTables = r.client.state.Tables() != nil && r.mayNeedTables()
+	if r.run.needsTables {
+		return clientstate.NeedsStateUpdate
+	}
+	return 0
+}
+
+// restoresTables reports whether the request needs saved tables that its backend does not have.
+func (r *request) restoresTables() bool { return r.run.needsTables && r.client.state.LacksTables() }
+
+// releaseForTables releases a transaction that keeps a new request from getting its client's tables. It precedes the
+// analysis, which a release can invalidate. The results are those of waitWhileBlocked. If the transaction is still
+// open afterwards, preparation.provideTables refuses the request.
+func (r *request) releaseForTables() (proceeds, alive bool) {
+	c := r.client
+	if !c.machine.Open() || !c.state.LacksTables() || r.msg.abandoned || !r.needsTablesUnanalyzed() {
+		return true, true
+	}
+	named := c.machine.Transaction() != 0
+	for attempt := 0; ; attempt++ {
+		d, alive := c.review(idlepolicy.NeedsTables)
+		switch {
+		case !alive:
+			return false, false
+		case !c.machine.Open():
+			if named && r.msg.headers.Transaction != 0 {
+				r.restoreDescriptor()
+			}
+			return true, true
+		case !d.Obstacle.Temporary() && d.Obstacle != readonly.Failed, time.Since(r.msg.start) >= c.settings.QueueTimeout:
+			return true, true
+		case attempt == 0: // a release may need a second review, for example after a view has changed
+		default:
+			if proceeds, alive := r.pauseUnanalyzed(askAgainAfter); !proceeds {
+				return false, alive
+			}
+		}
+	}
+}
+
+// needsTablesUnanalyzed is mayNeedTables for a request that is not analyzed yet. It discards its analysis.
+func (r *request) needsTablesUnanalyzed() bool {
+	if !r.msg.complete || r.msg.ignored {
+		return !r.msg.reset && !r.msg.ignored
+	}
+	r.analyzeWithoutAnswer()
+	needs := r.mayNeedTables()
+	r.analysis = analysis{}
+	return needs
+}
+
+// provideTables restores the client's saved tables if the request needs them. It also completes the cleanup of an earlier
+// save or restore.
+func (w preparation) provideTables() error {
+	c, r := w.c, w.r
+	if c.state.Tables() == nil || r.msg.reset {
+		return nil
+	}
+	if !r.restoresTables() {
+		return w.retryAfter(c.revertSession(r.prober()))
+	}
+	if c.machine.Open() {
+		return refusedError{c.conn.Error(refusal.BackendUnavailable, nil,
+			"the client's saved temporary tables cannot be restored, because its open transaction cannot be released; end the transaction")}
+	}
+	err := w.restoreTables()
+	if err == nil {
+		c.conn.Bucket().Metrics.SavedTables.Restores.Add(1)
+		return w.retryAfter(c.revertSession(r.prober()))
+	}
+	if err = w.retryAfter(err); !errors.Is(err, query.ErrCancelled) {
+		c.conn.Bucket().Metrics.SavedTables.RestoreFailures.Add(1)
+	}
+	return err
+}
+
+func (w preparation) restoreTables() error {
+	c, saved, server := w.c, w.c.state.SavedTables(), restoreLink{w}
+	if err := c.borrowSession(w.r.prober()); err != nil {
+		return err
+	}
+	if w.s.Tables.Copy != 0 {
+		if err := dropTables(w.r.prober(), dropSQL(saved.Copy.Names())); err != nil {
+			return err
+		}
+	}
+	w.s.Tables.Copy = serversession.PartialCopy
+	if err := w.checkServer(server); err != nil {
+		return err
+	}
+	if err := c.tableConn(server).Restore(context.Background(), saved.Copy); err != nil {
+		return err
+	}
+	w.s.Tables.Copy = saved.ID
+	return nil
+}
+
+// checkServer runs the self-check on a server that has not passed it, as after a failover. The request has no other way
+// to run, so it neither waits for another client's check nor accepts an earlier failure.
+func (w preparation) checkServer(server savedtables.Server) error {
+	subject, checks := w.c.checkSubject(), &w.c.login.Policy.Server.TableChecks
+	if subject == w.c.state.Tables().ProvedFor {
+		return nil
+	}
+	standing, _ := checks.Begin(subject, time.Now())
+	if standing == tablestore.Passed {
+		return nil
+	}
+	if standing == tablestore.Due {
+		defer checks.Abandon(subject)
+	}
+	return w.c.runSelfCheck(context.Background(), server, subject)
+}
+
+func dropSQL(tables []string) string {
+	var sql strings.Builder
+	for _, name := range tables {
+		quoted := sqlquote.Name(name)
+		sql.WriteString("IF OBJECT_ID(" + sqlquote.Unicode("tempdb.."+quoted) + ") IS NOT NULL DROP TABLE " + quoted + "\n")
+	}
+	return sql.String()
+}
+
+// retryAfter turns an error in a borrowed session into a failed setup. A backend that is still usable is not closed,
+// because the cause may be this client's tables alone.
+func (w preparation) retryAfter(err error) error {
+	failure, usable := errors.AsType[*savedtables.Failure](err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, query.ErrCancelled), usable && failure.Reason == savedtables.Interrupted:
+		return query.ErrCancelled
+	case usable:
+	case query.Answered(err):
+		failure = queryFailure(err)
+	default:
+		return err
+	}
+	w.r.run.queryFailure = roundtrip.Failure{Purpose: roundtrip.TablesRestore, Database: w.c.login.Key.Database, User: w.c.login.Key.User, Err: failure}
+	w.c.conn.Bucket().Metrics.Failures.Report(w.r.run.queryFailure)
+	if !w.c.machine.Free() {
+		return repeatable{failure}
+	}
+	w.r.recordFailedSetup(failure)
+	w.s.RequireReset()
+	return errPostponed
+}
