@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"runtime"
 	"slices"
@@ -216,6 +217,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 	if n.srv.Admission, err = admission.New(o.admission); err != nil {
 		t.Fatal(err)
 	}
+	n.srv.TableMemory.SetLimit(d.SavedTableBudget(math.MaxInt64))
 	n.srv.Sends = o.sends
 	n.srv.Releasing = o.releasing
 	n.srv.Recovery = o.recovery

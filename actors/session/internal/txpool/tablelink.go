@@ -52,11 +52,10 @@ type saveLink struct {
 	serversession.Link
 	serversession.Wire // the backend's; Link.Wire is the saveLink itself, so that it sees each packet
 
-	client    *Client
-	walker    tds.Walker
-	memory    *tablestore.Reservation // is charged for the responses; may be nil
-	stop      context.CancelCauseFunc // ends the save
-	leftovers string                  // SQL for trial tables that the server has failed to drop
+	client *Client
+	walker tds.Walker
+	memory *tablestore.Reservation // is charged for the responses; may be nil
+	stop   context.CancelCauseFunc // ends the save
 
 	ctx     context.Context // of the request in progress
 	unwatch func() bool
@@ -82,10 +81,6 @@ func (l *saveLink) Run(ctx context.Context, r savedtables.Request) (payload []by
 	}
 	l.ctx = ctx
 	result, err := runForTables(&l.Link, r)
-	if r.Kind == roundtrip.DropTrialTables && result.Failed {
-		batch, _ := tds.DecodeSQLBatch(r.Body, l.client.conn.Version()) // the node has encoded it
-		l.leftovers += batch.Text + "\n"
-	}
 	return result.Payload, result.Truncated, err
 }
 

@@ -68,7 +68,9 @@ func (c *Client) saveTables() error {
 	s := tableSave{c: c, tables: c.state.Tables(), ctx: ctx, link: c.newSaveLink(stop), memory: c.login.Policy.TableMemory.Reserve()}
 	defer s.memory.Free()
 	saved, err := s.copyTables()
-	s.tables.Leftovers += s.link.leftovers
+	if failure, ok := errors.AsType[*savedtables.Failure](err); ok && failure.Cleanup != "" {
+		s.tables.Leftovers = failure.Cleanup
+	}
 	if err == nil {
 		s.releaseBackend(saved)
 		return nil
@@ -194,14 +196,13 @@ func (s *tableSave) recordFailure(f *savedtables.Failure) {
 // releaseBackend makes the copy the client's tables. The backend keeps the originals in case the client gets it back,
 // unless another client is about to reset it.
 func (s *tableSave) releaseBackend(saved *savedtables.Copy) {
-	c, memory, hasLeftovers := s.c, s.c.login.Policy.TableMemory, s.tables.Leftovers != ""
-	s.tables.Leftovers = ""
+	c, memory := s.c, s.c.login.Policy.TableMemory
 	c.state.TablesSaved(&clientstate.SavedTables{ID: memory.NewCopyID(), Copy: saved, Memory: s.memory})
 	s.memory = tablestore.Reservation{}
 	c.conn.Bucket().Metrics.SavedTables.Saves.Add(1)
 	c.publishTables() // before the pins end, so that a drain or an upgrade never sees a client without state
 	var err error
-	if hasLeftovers || c.lease.InDemand() {
+	if c.lease.InDemand() {
 		c.session().RequireReset()
 	} else {
 		err = c.revertIdleSession()

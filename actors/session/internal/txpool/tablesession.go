@@ -85,6 +85,10 @@ func (c *Client) checkSubject() tablestore.Subject {
 func (c *Client) runSelfCheck(ctx context.Context, server savedtables.Server, subject tablestore.Subject) error {
 	err := c.tableConn(server).SelfCheck(ctx)
 	if failure, _ := errors.AsType[*savedtables.Failure](err); err == nil || failure != nil && failure.Reason == savedtables.SelfCheckFailed {
+		if failure != nil {
+			failure = new(*failure)
+			failure.Cleanup = "" // other clients get this failure too
+		}
 		c.login.Policy.Server.TableChecks.End(subject, failure, time.Now())
 		if failure != nil {
 			c.conn.Host().Log.Warn("self-check for saved tables failed; temporary tables pin this login's clients",

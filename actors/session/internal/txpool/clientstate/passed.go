@@ -7,8 +7,7 @@ import (
 )
 
 // raisableReasons are the raised pin reasons (see raised.go) that Import accepts from another process.
-const raisableReasons statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID |
-	1<<statement.Transaction | 1<<statement.TempTable
+const raisableReasons statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID | 1<<statement.Transaction
 
 // Export returns the state for another process of the node. ok is false if the client has a backend, a pin
 // or saved tables, or if its state is unknown.
@@ -45,6 +44,7 @@ func (s *State) Import(p *passed.Session) error {
 		if s.raised&^raisableReasons != 0 {
 			return passed.NotUnderstood("raised pins")
 		}
+		s.raised |= s.login.Policy.Raised & statement.SetOf(statement.TempTable) // this reason is never passed
 	}
 	return s.values.Import(&p.Values)
 }

@@ -1,0 +1,264 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/tablestore"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/sandbox/tsql"
+	"sluice.internal/sluice.git/tds"
+)
+
+// clientMark is in every batch of the tests' clients during a fault, so that only the node's requests are disturbed.
+const clientMark = " /* client */"
+
+func ofNode(text string) bool { return !strings.Contains(text, clientMark) }
+
+const (
+	oddOptions    = "SET NOCOUNT ON SET ROWCOUNT 7 SET TEXTSIZE 100 SET XACT_ABORT ON"
+	sessionIntact = "@@ROWCOUNT = 3 AND SCOPE_IDENTITY() = 20 AND @@IDENTITY = 20 AND @@OPTIONS & 512 = 512 AND @@TEXTSIZE = 100 AND @@TRANCOUNT = 0 AND " + cartIsIntact + clientMark
+)
+
+// fillSession gives the client the state that sessionIntact expects.
+func (r *tableRig) fillSession() {
+	query(r.t, r.c, oddOptions)
+	query(r.t, r.c, createCart)
+	query(r.t, r.c, "SELECT n FROM stock")
+	synctest.Wait()
+}
+
+// passSelfCheck saves another client's table, so that later saves begin with their own steps.
+func (r *tableRig) passSelfCheck() {
+	query(r.t, r.other, "CREATE TABLE #first (n int)")
+	query(r.t, r.c, "SELECT 1")
+	query(r.t, r.other, "DROP TABLE #first")
+}
+
+func TestFailedSaveLosesNothing(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		r := startTables(t, v, 1)
+		r.passSelfCheck()
+		for step, affected := 0, true; affected; step++ {
+			for _, times := range []int{1, 3} { // with 3, the cleanup fails too
+				r.fillSession()
+				fault := r.server.SetRequestFault(sandbox.RequestFault{Match: ofNode, Skip: step, Times: times, Error: 701})
+				pause(idlepolicy.QuietHold + idlepolicy.MinIdle)
+				affected = fault.Requests() > 0
+				expectTrue(t, r.c, sessionIntact)
+				fault.Release()
+				r.displace()
+				expectTrue(t, r.c, cartIsIntact)
+				query(t, r.c, "DROP TABLE #cart")
+			}
+		}
+		if r.tableStats().Failures()["server_error"] < 10 {
+			t.Errorf("too few saves have failed: %v", r.tableStats().Failures())
+		}
+	})
+}
+
+func TestRequestDoesNotWaitForASave(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		// The probes before a save and the cleanup after it are never canceled.
+		ofSave := func(text string) bool {
+			return ofNode(text) && strings.Contains(text, "#") && !strings.HasPrefix(text, "IF OBJECT_ID") && !strings.HasSuffix(strings.TrimSpace(text), "_0]")
+		}
+		r := startTables(t, v, 1)
+		// The first steps are those of the self-check, which the eighth attempt completes.
+		for step, affected := 0, true; affected; step++ {
+			if step == 8 {
+				r.passSelfCheck()
+			}
+			r.fillSession()
+			fault := r.server.SetRequestFault(sandbox.RequestFault{Match: ofSave, Skip: step%8 + step/16*8, Times: 1, Block: true})
+			pause(idlepolicy.QuietHold + idlepolicy.MinIdle)
+			affected = fault.Waiting() > 0
+			begun := time.Now()
+			expectTrue(t, r.c, sessionIntact)
+			if waited := time.Since(begun); waited > 0 {
+				t.Errorf("step %d: the request has waited for %v", step, waited)
+			}
+			fault.Release()
+			query(t, r.c, "DROP TABLE #cart")
+		}
+		if r.tableStats().Failures()["interrupted"] < 12 {
+			t.Errorf("too few saves were interrupted: %v", r.tableStats().Failures())
+		}
+	})
+}
+
+func TestFailedSavesBackOff(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		r := startTables(t, tds.V74, 1)
+		r.passSelfCheck()
+		r.fillSession()
+		fault := r.server.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool { return strings.Contains(text, "INSERT BULK") }, Block: true})
+		r.timesOutInQueue(r.other, "SELECT 1", 20*time.Second)
+		r.expectPinnedFor("too_slow")
+		if n := fault.Requests(); n < 3 || n > 4 {
+			t.Errorf("%d attempts in 20 seconds", n)
+		}
+		fault.Release()
+		r.displace()
+		expectTrue(t, r.c, sessionIntact)
+	})
+}
+
+func TestFailedSelfCheckPins(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		r := startTables(t, tds.V74, 1)
+		fault := r.server.SetRequestFault(sandbox.RequestFault{ChangeRow: func([]tsql.Value) bool { return false }})
+		r.fillSession()
+		r.timesOutInQueue(r.other, "SELECT 1", 5*time.Second)
+		r.expectPinnedFor("self_check_error")
+		fault.Release()
+		trips := r.trips.get("save_tables")
+		pause(tablestore.RecheckAfter - time.Minute)
+		if r.trips.get("save_tables") != trips {
+			t.Error("the failed self-check was not cached")
+		}
+		pause(3 * time.Minute)
+		r.expectCounts(1, 1, 0)
+		expectTrue(t, r.c, sessionIntact)
+	})
+}
+
+func TestFailedRestoreIsRepeated(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		r := startTables(t, v, 1)
+		for step, affected := 0, true; affected; step++ {
+			for _, f := range []sandbox.RequestFault{{Error: 701}, {Disconnect: true}} {
+				r.fillSession()
+				r.displace()
+				// A failure to restore a last value is not that of the tables.
+				f.Match = func(text string) bool { return ofNode(text) && !strings.Contains(text, "SELECT TOP") }
+				f.Skip, f.Times = step, 1
+				fault := r.server.SetRequestFault(f)
+				expectTrue(t, r.c, sessionIntact)
+				affected = fault.Requests() > 0
+				fault.Release()
+				query(t, r.c, "DROP TABLE #cart")
+			}
+		}
+		if r.tableStats().RestoreFailures.Load() < 6 {
+			t.Errorf("only %d restores have failed", r.tableStats().RestoreFailures.Load())
+		}
+	})
+}
+
+func TestCanceledRestoreLosesNothing(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		r := startTables(t, v, 1)
+		for step := range 3 { // CREATE TABLE, INSERT BULK and the rows
+			for _, keepsBackend := range []bool{false, true} {
+				r.fillSession()
+				r.displace()
+				if keepsBackend { // the client has read a last value, so an identity hold follows
+					query(t, r.c, "SELECT @@ROWCOUNT FROM stock")
+				}
+				fault := r.server.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool { return strings.Contains(text, "[#cart]") }, Skip: step, Times: 1, Block: true})
+				if err := r.c.Batch("DELETE #cart", 0); err != nil {
+					t.Fatal(err)
+				}
+				eventually(t, "the restore is blocked", func() bool { return fault.Waiting() > 0 })
+				cancelRequest(t, r.c)
+				fault.Release()
+				query(t, r.c, "SELECT n FROM stock")
+				expectTrue(t, r.c, sessionIntact)
+				query(t, r.c, "DROP TABLE #cart")
+			}
+		}
+	})
+}
+
+// syncLog collects a node's log.
+type syncLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *syncLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
+}
+
+func (l *syncLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+// The server's errors quote a row here, as those for a duplicate key do.
+func TestRequestIsSkippedRatherThanRunWithoutItsTables(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		r := startTables(t, v, 1, func(o *setup) { o.queue.Timeout = 5 * time.Second })
+		var log syncLog
+		r.log.to(&log)
+		quoteRow := sandbox.RequestFault{
+			Match:   func(text string) bool { return strings.Contains(text, "INSERT BULK") },
+			Rewrite: func(string) string { return "RAISERROR('The duplicate key value is (secret-a).', 16, 1)" },
+		}
+		r.passSelfCheck()
+		query(t, r.c, createCart)
+		fault := r.server.SetRequestFault(quoteRow)
+		pause(idlepolicy.QuietHold + idlepolicy.MinIdle)
+		r.expectPinnedFor("server_error")
+		shown := r.whyPinned()
+		fault.Release()
+		r.displace()
+
+		fault = r.server.SetRequestFault(quoteRow)
+		response, err := r.c.Query("SELECT 1 WHERE OBJECT_ID('tempdb..#cart') IS NULL")
+		if err != nil || response.Rows != 0 || !slices.Equal(errorNumbers(response), []int32{int32(refusal.BackendUnavailable)}) {
+			t.Fatalf("got %d rows, %v, %v", response.Rows, errorNumbers(response), err)
+		}
+		if shown += fmt.Sprint(log.String(), response.Err()); strings.Contains(shown, "secret") {
+			t.Errorf("a row is shown: %s", shown)
+		}
+		if r.logins.get() > 2 {
+			t.Errorf("the failed restores have caused %d logins", r.logins.get())
+		}
+		fault.Release()
+		expectTrue(t, r.c, cartIsIntact)
+	})
+}
+
+func TestSavedTablesSurviveAFailover(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		standby := startSandbox(t, sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
+		var failedOver atomic.Bool
+		r := startTables(t, v, 1, func(o *setup) {
+			dial := o.target.DialContext
+			o.target.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+				if failedOver.Load() {
+					address = standby.Addr().String()
+				}
+				return dial(ctx, network, address)
+			}
+		})
+		r.fillSession()
+		r.displace()
+		checks := standby.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool { return strings.Contains(text, "hierarchyid") }})
+		failedOver.Store(true)
+		r.server.KillAll()
+		synctest.Wait()
+		expectTrue(t, r.c, sessionIntact)
+		if checks.Requests() != 1 {
+			t.Errorf("the new server got %d self-checks", checks.Requests())
+		}
+		standby.KillAll() // the copy is stale now
+		expectClosed(t, r.c)
+	})
+}
