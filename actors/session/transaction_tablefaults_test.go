@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -172,7 +171,7 @@ func TestCanceledRestoreLosesNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 				eventually(t, "the restore is blocked", func() bool { return fault.Waiting() > 0 })
-				cancelRequest(t, r.c)
+				skipping{t: t}.cancel(r.c)
 				fault.Release()
 				query(t, r.c, "SELECT n FROM stock")
 				expectTrue(t, r.c, sessionIntact)
@@ -182,30 +181,11 @@ func TestCanceledRestoreLosesNothing(t *testing.T) {
 	})
 }
 
-// syncLog collects a node's log.
-type syncLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *syncLog) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *syncLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
 // The server's errors quote a row here, as those for a duplicate key do.
 func TestRequestIsSkippedRatherThanRunWithoutItsTables(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
 		r := startTables(t, v, 1, func(o *setup) { o.queue.Timeout = 5 * time.Second })
-		var log syncLog
-		r.log.to(&log)
+		log := r.captureLog(1, 0)
 		quoteRow := sandbox.RequestFault{
 			Match:   func(text string) bool { return strings.Contains(text, "INSERT BULK") },
 			Rewrite: func(string) string { return "RAISERROR('The duplicate key value is (secret-a).', 16, 1)" },
@@ -224,7 +204,7 @@ func TestRequestIsSkippedRatherThanRunWithoutItsTables(t *testing.T) {
 		if err != nil || response.Rows != 0 || !slices.Equal(errorNumbers(response), []int32{int32(refusal.BackendUnavailable)}) {
 			t.Fatalf("got %d rows, %v, %v", response.Rows, errorNumbers(response), err)
 		}
-		if shown += fmt.Sprint(log.String(), response.Err()); strings.Contains(shown, "secret") {
+		if shown += fmt.Sprint(log.lines(), response.Err()); strings.Contains(shown, "secret") {
 			t.Errorf("a row is shown: %s", shown)
 		}
 		if r.logins.get() > 2 {

@@ -17,7 +17,7 @@
 //     definitions of stored code (code.go). It then resumes the client's last backend, or asks the
 //     bucket for one. A client that still has a backend skips this step.
 //  3. Prepare (ActPrepare, type preparation, prepare.go) restores what the request needs: settings,
-//     transaction, prepared statements, and values of earlier requests such as @@IDENTITY.
+//     saved #tables (tablerestore.go), transaction, prepared statements, and values of earlier requests such as @@IDENTITY.
 //  4. Relay (ActSend, relay.go) sends the request, and forwards the response except for its last
 //     packets. If the client stalls while others wait, the rest is buffered (backlog.go).
 //  5. Conclude (ActConclude, type conclusion, conclude.go) records the resulting session state, and

@@ -3,6 +3,7 @@ package txpool
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,9 @@ const (
 	otherState savedtables.Reason = "other_state"
 )
 
+// reasonsInTables are the failures that last until the tables change.
+var reasonsInTables = []savedtables.Reason{savedtables.TooManyTables, savedtables.TooLarge, savedtables.Unsupported, savedtables.Mismatch}
+
 var errCheckRunning = errors.New("session: another client runs the self-check")
 
 // startSave reviews the client again, on a goroutine of its own. A review may run on the goroutine that reads the
@@ -53,11 +57,12 @@ func (c *Client) startSave() {
 
 // tableSave is one attempt to save a client's tables.
 type tableSave struct {
-	c      *Client
-	tables *clientstate.Tables
-	ctx    context.Context // ends when a request arrives, or memory runs out
-	link   *saveLink
-	memory tablestore.Reservation
+	c       *Client
+	tables  *clientstate.Tables
+	ctx     context.Context // ends when a request arrives, or memory runs out
+	link    *saveLink
+	memory  tablestore.Reservation
+	queried bool // the attempt has reached the server
 }
 
 // saveTables saves the client's tables, and releases its backend. An error means that the backend is unusable.
@@ -135,6 +140,7 @@ func (s *tableSave) prepareSession() error {
 	if s.ctx.Err() != nil {
 		return &savedtables.Failure{Reason: savedtables.Interrupted}
 	}
+	s.queried = true
 	link := c.untimedLink()
 	defer link.close()
 	if err := c.revertSession(&link.prober); err != nil {
@@ -180,15 +186,18 @@ func queryFailure(err error) *savedtables.Failure {
 }
 
 func (s *tableSave) recordFailure(f *savedtables.Failure) {
-	s.c.conn.Bucket().Metrics.SavedTables.Failed(string(f.Reason))
-	switch f.Reason {
-	case savedtables.Interrupted:
-		s.tables.History.Interrupted()
+	history, age := &s.tables.History, s.c.conn.Age()
+	if s.queried || s.tables.Failure != f.Error() {
+		s.c.conn.Bucket().Metrics.SavedTables.Failed(string(f.Reason))
+	}
+	switch {
+	case f.Reason == savedtables.Interrupted:
+		history.Interrupted()
 		return
-	case savedtables.TooManyTables, savedtables.TooLarge, savedtables.Unsupported, savedtables.Mismatch:
-		s.tables.History.Failed(s.c.conn.Age(), true)
+	case s.queried:
+		history.Failed(age, slices.Contains(reasonsInTables, f.Reason))
 	default:
-		s.tables.History.Failed(s.c.conn.Age(), false)
+		history.Refused(age)
 	}
 	s.tables.Failure = f.Error()
 }

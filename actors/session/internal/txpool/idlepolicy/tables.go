@@ -17,7 +17,8 @@ const (
 	// minSpared is how many of a client's last eight bursts of requests must have done without the tables. With fewer,
 	// the client counts as using them for almost every request.
 	minSpared = 2
-	// The pause after a failed save doubles from firstBackoff to maxBackoff.
+	// The pause after a failed save doubles from firstBackoff to maxBackoff. Each attempt can keep a struggling server
+	// busy for seconds.
 	firstBackoff = time.Second
 	maxBackoff   = time.Minute
 )
@@ -73,6 +74,11 @@ func (h *TableHistory) minIdle() time.Duration { return MinIdle << h.interruptio
 
 // Postponed records a save that has to wait for another client's self-check.
 func (h *TableHistory) Postponed(age time.Duration) { h.retryAt = age + MinIdle }
+
+// Refused records a save that has failed without a query. Such an attempt is cheap, so the pause does not grow.
+func (h *TableHistory) Refused(age time.Duration) {
+	h.retryAt, h.failures = age+firstBackoff, max(h.failures, 1)
+}
 
 // Failed records a failed save. If the tables themselves are the cause, the next save also waits for their next use.
 func (h *TableHistory) Failed(age time.Duration, byTables bool) {
