@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/tsql"
@@ -22,7 +23,11 @@ import (
 // clientMark is in every batch of the tests' clients during a fault, so that only the node's requests are disturbed.
 const clientMark = " /* client */"
 
-func ofNode(text string) bool { return !strings.Contains(text, clientMark) }
+// ofNode selects the node's requests. It omits those that read or set @@ROWCOUNT, whose failure loses that value for
+// any client.
+func ofNode(text string) bool {
+	return !strings.Contains(text, clientMark) && !strings.HasPrefix(text, "DECLARE @rows int") && !strings.HasPrefix(text, "DECLARE @n int SELECT")
+}
 
 const (
 	oddOptions    = "SET NOCOUNT ON SET ROWCOUNT 7 SET TEXTSIZE 100 SET XACT_ABORT ON"
@@ -70,19 +75,15 @@ func TestFailedSaveLosesNothing(t *testing.T) {
 func TestRequestDoesNotWaitForASave(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
 		// The probes before a save and the cleanup after it are never canceled.
-		ofSave := func(text string) bool {
-			return ofNode(text) && strings.Contains(text, "#") && !strings.HasPrefix(text, "IF OBJECT_ID") && !strings.HasSuffix(strings.TrimSpace(text), "_0]")
+		cancelable := func(text string) bool {
+			return ofNode(text) && strings.Contains(text, "#") && !strings.HasPrefix(text, savedtables.Settings+"IF OBJECT_ID")
 		}
 		r := startTables(t, v, 1)
-		// The first steps are those of the self-check, which the eighth attempt completes.
-		for step, affected := 0, true; affected; step++ {
-			if step == 8 {
-				r.passSelfCheck()
-			}
+		interrupts := func(step int) (blocked bool) {
 			r.fillSession()
-			fault := r.server.SetRequestFault(sandbox.RequestFault{Match: ofSave, Skip: step%8 + step/16*8, Times: 1, Block: true})
+			fault := r.server.SetRequestFault(sandbox.RequestFault{Match: cancelable, Skip: step, Times: 1, Block: true})
 			pause(idlepolicy.QuietHold + idlepolicy.MinIdle)
-			affected = fault.Waiting() > 0
+			blocked = fault.Waiting() > 0
 			begun := time.Now()
 			expectTrue(t, r.c, sessionIntact)
 			if waited := time.Since(begun); waited > 0 {
@@ -90,9 +91,18 @@ func TestRequestDoesNotWaitForASave(t *testing.T) {
 			}
 			fault.Release()
 			query(t, r.c, "DROP TABLE #cart")
+			return blocked
 		}
-		if r.tableStats().Failures()["interrupted"] < 12 {
-			t.Errorf("too few saves were interrupted: %v", r.tableStats().Failures())
+		for step := range 8 { // the first steps of the self-check
+			interrupts(step)
+		}
+		r.passSelfCheck()
+		steps := 0
+		for interrupts(steps) {
+			steps++
+		}
+		if got := r.tableStats().Failures(); steps < 6 || got["interrupted"] != int64(8+steps) {
+			t.Errorf("a save has %d steps, and the failures are %v", steps, got)
 		}
 	})
 }
@@ -140,9 +150,7 @@ func TestFailedRestoreIsRepeated(t *testing.T) {
 			for _, f := range []sandbox.RequestFault{{Error: 701}, {Disconnect: true}} {
 				r.fillSession()
 				r.displace()
-				// A failure to restore a last value is not that of the tables.
-				f.Match = func(text string) bool { return ofNode(text) && !strings.Contains(text, "SELECT TOP") }
-				f.Skip, f.Times = step, 1
+				f.Match, f.Skip, f.Times = ofNode, step, 1
 				fault := r.server.SetRequestFault(f)
 				expectTrue(t, r.c, sessionIntact)
 				affected = fault.Requests() > 0

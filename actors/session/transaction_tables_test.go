@@ -163,24 +163,6 @@ func TestOwnBackendNeedsNoRestore(t *testing.T) {
 	})
 }
 
-func TestEarlierBackendHasNoStaleTables(t *testing.T) {
-	inBothVersions(t, func(t *testing.T, v tds.Version) {
-		r := startTables(t, v, 3)
-		query(t, r.c, createCart)
-		query(t, r.other, beginOnServer) // opens a second backend
-		query(t, r.other, "COMMIT")
-		pause(idlepolicy.QuietHold + time.Second)
-		r.expectCounts(1, 1, 0)
-		// The bucket prefers a client's own backend, so only different settings lead this one to the other.
-		query(t, r.c, "SELECT HOST_NAME() DROP TABLE #cart")
-		for range 3 {
-			query(t, r.other, beginOnServer)
-			expectTrue(t, r.c, "OBJECT_ID('tempdb..#cart') IS NULL")
-			query(t, r.other, "COMMIT")
-		}
-	})
-}
-
 func TestBusyClientKeepsItsConnectionUnlessOthersWait(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
 		r := startTables(t, v, 1)

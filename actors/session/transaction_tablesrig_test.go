@@ -17,7 +17,7 @@ import (
 func pinningTables(o *setup) { o.transaction.Raised |= statement.SetOf(statement.TempTable) }
 
 // createCart leaves a #table whose identity counter is higher than its last row.
-const createCart = "CREATE TABLE #cart (id int IDENTITY(10, 5) PRIMARY KEY, item varchar(20) NOT NULL) " +
+const createCart = "CREATE TABLE #cart (id int IDENTITY(10, 5) PRIMARY KEY, item nvarchar(20) NOT NULL) " +
 	"INSERT #cart VALUES ('secret-a'), ('secret-b'), ('gone') DELETE #cart WHERE item = 'gone'"
 
 const cartIsIntact = "(SELECT SUM(id) FROM #cart WHERE item LIKE 'secret-%') = 25 AND (SELECT COUNT(*) FROM #cart) = 2"
@@ -41,7 +41,7 @@ func startTables(t *testing.T, v tds.Version, limit int, change ...func(*setup))
 
 func credentialsFor(v tds.Version) tdstest.ClientConfig {
 	cfg := credentials()
-	cfg.Login.Version = v
+	cfg.Login.Version, cfg.Login.OptionFlags2 = v, tds.LoginODBC
 	return cfg
 }
 

@@ -131,7 +131,7 @@ func (w preparation) restoreTables() error {
 		return err
 	}
 	if w.s.Tables.Copy != 0 {
-		if err := dropTables(w.r.prober(), dropSQL(saved.Copy.Names())); err != nil {
+		if err := w.r.prober().Exec(roundtrip.RestoreTables, dropSQL(saved.Copy.Names())); err != nil {
 			return err
 		}
 	}
@@ -163,8 +163,10 @@ func (w preparation) checkServer(server savedtables.Server) error {
 	return w.c.runSelfCheck(context.Background(), server, subject)
 }
 
+// dropSQL returns a batch that drops what an incomplete restore has left.
 func dropSQL(tables []string) string {
 	var sql strings.Builder
+	sql.WriteString(savedtables.Settings)
 	for _, name := range tables {
 		quoted := sqlquote.Name(name)
 		sql.WriteString("IF OBJECT_ID(" + sqlquote.Unicode("tempdb.."+quoted) + ") IS NOT NULL DROP TABLE " + quoted + "\n")

@@ -73,9 +73,6 @@ func (c *Client) saveTables() error {
 	s := tableSave{c: c, tables: c.state.Tables(), ctx: ctx, link: c.newSaveLink(stop), memory: c.login.Policy.TableMemory.Reserve()}
 	defer s.memory.Free()
 	saved, err := s.copyTables()
-	if failure, ok := errors.AsType[*savedtables.Failure](err); ok && failure.Cleanup != "" {
-		s.tables.Leftovers = failure.Cleanup
-	}
 	if err == nil {
 		s.releaseBackend(saved)
 		return nil
@@ -153,14 +150,7 @@ func (s *tableSave) prepareSession() error {
 		_, detail, _ := strings.Cut(string(obstacle), ": ")
 		return &savedtables.Failure{Reason: otherState, Detail: detail}
 	}
-	if err := c.borrowSession(&link.prober); err != nil || s.tables.Leftovers == "" {
-		return err
-	}
-	if err := dropTables(&link.prober, s.tables.Leftovers); err != nil {
-		return err
-	}
-	s.tables.Leftovers = ""
-	return nil
+	return c.borrowSession(&link.prober)
 }
 
 // failureOf returns err as a Failure, or nil if the attempt has not failed or the backend is unusable.

@@ -65,11 +65,6 @@ func (c *Client) revertIdleSession() error {
 	return c.revertSession(&link.prober)
 }
 
-// dropTables runs SQL that drops tables in a borrowed session.
-func dropTables(server *query.Prober, sql string) error {
-	return server.Exec(roundtrip.DropTrialTables, savedtables.Settings+sql)
-}
-
 func (c *Client) tableConn(server savedtables.Server) savedtables.Conn {
 	f := c.login.Format
 	return savedtables.Conn{Server: server, Format: savedtables.Format{Version: f.Version, Encryption: f.ColumnEncryption}}
@@ -85,10 +80,6 @@ func (c *Client) checkSubject() tablestore.Subject {
 func (c *Client) runSelfCheck(ctx context.Context, server savedtables.Server, subject tablestore.Subject) error {
 	err := c.tableConn(server).SelfCheck(ctx)
 	if failure, _ := errors.AsType[*savedtables.Failure](err); err == nil || failure != nil && failure.Reason == savedtables.SelfCheckFailed {
-		if failure != nil {
-			failure = new(*failure)
-			failure.Cleanup = "" // other clients get this failure too
-		}
 		c.login.Policy.Server.TableChecks.End(subject, failure, time.Now())
 		if failure != nil {
 			c.conn.Host().Log.Warn("self-check for saved tables failed; temporary tables pin this login's clients",

@@ -24,7 +24,6 @@ type Tables struct {
 	Proof     savedtables.Proof
 	ProvedFor tablestore.Subject
 	Failure   string // why the last save has failed, or ""
-	Leftovers string // SQL that drops the trial tables which a failed save has left
 	Saving    bool   // a goroutine has been started to save the tables
 	Yielded   bool   // see idlepolicy.YieldTables
 }
