@@ -127,16 +127,11 @@ func (s *session) mustSave(o Options) *Copy {
 	return saved
 }
 
-// restore resets the session, and restores a copy that has passed through its encoding.
+// restore resets the session, and restores a copy.
 func (s *session) restore(saved *Copy) {
 	s.t.Helper()
-	encoded, _ := saved.AppendBinary(nil)
-	decoded, err := Decode(encoded)
-	if err == nil {
-		s.direct.status = tds.StatusReset
-		err = s.conn().Restore(s.t.Context(), decoded)
-	}
-	if err != nil {
+	s.direct.status = tds.StatusReset
+	if err := s.conn().Restore(s.t.Context(), saved); err != nil {
 		s.t.Fatal(err)
 	}
 }

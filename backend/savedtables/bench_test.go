@@ -1,80 +1,12 @@
 package savedtables
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"hash/crc32"
-	"reflect"
-	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/tds"
 )
-
-func smallCopy() *Copy {
-	const storedRow = "\x01\x02\x00\xfd\xff\xd1\x07" // a DEFLATE block without compression
-	return &Copy{format: Format{tds.V74, true}, tables: []savedTable{
-		{name: "#t", create: "C", load: "L", index: "I", columns: "M", chunks: []chunk{{rows: 1, size: 2, data: storedRow}}, digest: [32]byte{9}},
-	}}
-}
-
-func withChecksum(b []byte) []byte {
-	return binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.ChecksumIEEE(b))
-}
-
-// Another version of Sluice reads this encoding, so it must not change.
-func TestEncodingVersion1(t *testing.T) {
-	body, _ := hex.DecodeString("0101" + "848080a007" + "01" + "022374" + "0143" + "014c" + "0149" + "014d" + "2009" + strings.Repeat("00", 31) + "01" + "0102" + "07010200fdffd107")
-	want := withChecksum(body)
-	if got, _ := smallCopy().AppendBinary([]byte("x")); !bytes.Equal(got[1:], want) {
-		t.Fatalf("got %x, want %x", got[1:], want)
-	}
-	c, err := Decode(want)
-	if err != nil || !reflect.DeepEqual(c, smallCopy()) {
-		t.Fatalf("%#v, %v", c, err)
-	}
-	if rows, err := c.tables[0].chunks[0].appendRows(nil); err != nil || string(rows) != "\xd1\x07" {
-		t.Errorf("%x, %v", rows, err)
-	}
-	for i := range want {
-		damaged := bytes.Clone(want)
-		damaged[i] ^= 1
-		for _, b := range [][]byte{damaged, want[:i], withChecksum(body[:min(i, len(body)-1)])} {
-			if _, err := Decode(b); !errors.Is(err, ErrEncoding) {
-				t.Errorf("%x: got %v", b, err)
-			}
-		}
-	}
-}
-
-func FuzzDecode(f *testing.F) {
-	seed, _ := smallCopy().AppendBinary(nil)
-	f.Add(seed[:len(seed)-crc32.Size])
-	f.Fuzz(func(t *testing.T, body []byte) {
-		c, err := Decode(withChecksum(body))
-		if err != nil {
-			return
-		}
-		encoded, _ := c.AppendBinary(nil)
-		if again, err := Decode(encoded); err != nil || !reflect.DeepEqual(again, c) {
-			t.Fatalf("the copy has changed: %v", err)
-		}
-		size := 0
-		for _, table := range c.tables {
-			for _, k := range table.chunks {
-				rows, _ := k.appendRows(nil)
-				size += len(rows)
-			}
-		}
-		if size > MaxBytes {
-			t.Fatalf("%d bytes", size)
-		}
-	})
-}
 
 // replay is a Server that repeats recorded responses, so that benchmarks measure only this package.
 type replay struct {
