@@ -17,17 +17,17 @@ import (
 // BenchmarkRedisCost measures the share of a core that Redis needs for fleets whose buckets are all full. It simulates
 // each fleet, and replays the ledger calls on redis-server. Its results are in docs/results/resources.md.
 func BenchmarkRedisCost(b *testing.B) {
-	for _, size := range [][2]int{{3, 40}, {16, 12}, {16, 120}, {16, 1200}, {48, 40}} {
-		nodes, buckets := size[0], size[1]
-		run := func(load string, f limits.ContendedFleet) {
-			b.Run(fmt.Sprintf("%dx%d/%s", nodes, buckets, load), func(b *testing.B) { measureRedis(b, f) })
-		}
-		run("queued", queued(nodes, buckets))
-		run("shifting", shifting(nodes, buckets))
-		if nodes*buckets < 10_000 { // a larger fleet takes many minutes to simulate
-			run("short", short(nodes, buckets))
-		}
+	run := func(load string, f limits.ContendedFleet) {
+		b.Run(fmt.Sprintf("%dx%d/%s", f.Nodes, f.Buckets, load), func(b *testing.B) { measureRedis(b, f) })
 	}
+	run("short", brief(3, 40, 400*time.Millisecond))
+	run("rapid", brief(3, 40, 40*time.Millisecond))
+	run("shifting", shifting(16, 12))
+	run("queued", queued(16, 120))
+	run("shifting", shifting(16, 120))
+	run("short", brief(16, 120, 400*time.Millisecond))
+	run("shifting", shifting(16, 1200))
+	run("shifting", shifting(48, 40))
 }
 
 // queued has half as many slots as clients, which never pause.
@@ -40,9 +40,9 @@ func shifting(nodes, buckets int) limits.ContendedFleet {
 	return limits.ContendedFleet{Nodes: nodes, Buckets: buckets, Slots: nodes, Clients: 2, Request: 10 * time.Second, Pause: 8 * time.Second}
 }
 
-// short changes each node's demand several times per second.
-func short(nodes, buckets int) limits.ContendedFleet {
-	return limits.ContendedFleet{Nodes: nodes, Buckets: buckets, Slots: 2 * nodes, Clients: 4, Request: 400 * time.Millisecond, Pause: 400 * time.Millisecond}
+// brief changes each node's demand several times per second.
+func brief(nodes, buckets int, length time.Duration) limits.ContendedFleet {
+	return limits.ContendedFleet{Nodes: nodes, Buckets: buckets, Slots: 2 * nodes, Clients: 4, Request: length, Pause: length}
 }
 
 // Redis's work grows with the buckets that Syncs carry. A busy fleet keeps their number low, and its slots in use.
