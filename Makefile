@@ -293,7 +293,7 @@ bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant
 	scripts/bench/run.sh roundtrip
 	scripts/bench/run.sh storm
 	scripts/bench/run.sh walk
-	$(GO) test -run '^$$' -bench 'GrantLocalSlot|Sync1Bucket' -benchtime 2s ./actors/bucket ./limits/redisledger
+	$(GO) test -run '^$$' -bench 'GrantLocalSlot|Sync1Of120Buckets' -benchtime 2s ./actors/bucket ./limits/redisledger
 	$(GO) test -run '^$$' -bench FleetAcquire -benchtime 10s ./cmd/node/cli/command
 
 pooling: ## measure transaction pooling and write docs/results/pooling.md
