@@ -44,7 +44,7 @@ func TestUnchangeableProgramsGetOnlyAdviceThatTheOperatorCanFollow(t *testing.T)
 	c.Routes = []configs.Route{{IgnoresErrors: new(true)}}
 	a := AppliedTo(c, c.Effective(c.Buckets[0]))
 	for reason, want := range map[string]string{
-		IdleInTransaction: AllowFor, TransactionPin: AllowFor, "cursor": AllowFor, "spid": silenceSPID, "unseen_code": For("unseen_code"), "unknown": None,
+		IdleInTransaction: AllowForEdits, TransactionPin: AllowForEdits, "cursor": AllowFor, "spid": silenceSPID, "unseen_code": For("unseen_code"), "unknown": None,
 	} {
 		if got := a.For(reason); got != want {
 			t.Errorf("%s: %s", reason, got)

@@ -30,8 +30,16 @@ const TransactionPin = "transaction"
 // can tell whether they have.
 const Inspect = "To release those that have neither written nor locked, set pool.inspect_transactions: true once sluice verify passes."
 
-// AllowFor replaces the remedies that an unchangeable program cannot follow.
-const AllowFor = "Allow for these connections in max_connections; sluice report recommends a limit."
+// These replace the remedies that an unchangeable program cannot follow.
+const (
+	AllowFor      = "Allow for these connections" + inTheLimit
+	AllowForEdits = "Allow for open edits" + inTheLimit // for IdleInTransaction
+
+	inTheLimit = " in max_connections; sluice report recommends a limit."
+)
+
+// SuitsUnchangeable reports whether a text contains AllowFor or AllowForEdits.
+func SuitsUnchangeable(text string) bool { return strings.Contains(text, inTheLimit) }
 
 // None is the text for a reason without a remedy.
 const None = "Sluice has no remedy to suggest. See docs/reference/pins.md."
@@ -121,10 +129,13 @@ func (a Applied) For(reason string) string {
 			alternatives = append(alternatives, text)
 		}
 	}
-	if len(alternatives) == 0 && len(programChanges[reason]) > 0 && reason != readiness.ReasonEarlierValue {
+	switch {
+	case len(alternatives) > 0:
+	case reason == IdleInTransaction:
+		return AllowForEdits
+	case len(programChanges[reason]) > 0 && reason != readiness.ReasonEarlierValue: // that one holds no connection
 		return AllowFor
-	}
-	if len(alternatives) == 0 {
+	default:
 		return None
 	}
 	text := alternatives[0]

@@ -97,7 +97,7 @@ func (h *IdleHolders) add(why, help string, n int64, statement string) {
 
 // sharedRemedy chooses between the remedies of two clients with the same reason. It prefers one that suits both.
 func sharedRemedy(first, second string) string {
-	if strings.Contains(second, remedy.AllowFor) && !strings.Contains(first, remedy.AllowFor) {
+	if remedy.SuitsUnchangeable(second) && !remedy.SuitsUnchangeable(first) {
 		return second
 	}
 	return first
@@ -163,7 +163,7 @@ const ReadersAreReleased = "Sluice releases those without a write or lock. For t
 // SplitTransactionRemedy takes apart a text that transactionRemedy has built. It has to parse the text, because other
 // nodes send only that, in the column what_helps of SHOW POOLING.
 //
-// usual is the advice for every idle transaction, which begins with "Commit sooner." or is remedy.AllowFor.
+// usual is the advice for every idle transaction, which begins with "Commit sooner." or is remedy.AllowForEdits.
 // specific is what follows it, if anything: the advice for one cause, such as "To release those that have only read, ...". Any text before the usual
 // advice, such as ReadersAreReleased, is dropped. Both results are empty if help does not contain the usual advice.
 func SplitTransactionRemedy(help string) (usual, specific string) {
@@ -171,7 +171,7 @@ func SplitTransactionRemedy(help string) (usual, specific string) {
 	// prefix of the long form, so the long form must be tried first.
 	longForm := remedy.For(remedy.IdleInTransaction)
 	shortForm := remedy.Applied{IdleTimeout: true}.For(remedy.IdleInTransaction)
-	for _, form := range []string{longForm, shortForm, remedy.AllowFor} {
+	for _, form := range []string{longForm, shortForm, remedy.AllowForEdits} {
 		if _, rest, found := strings.Cut(help, form); found {
 			return form, strings.TrimSpace(rest)
 		}

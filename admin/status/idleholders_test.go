@@ -133,7 +133,10 @@ func TestAdviceSuitsAnUnchangeableProgramAmongOthers(t *testing.T) {
 	for _, unchangeable := range []bool{false, true, false} {
 		h.add("why", transactionRemedy(readonly.Writes, inspect.Status{Mode: inspect.Off}, remedy.Applied{Unchangeable: unchangeable}), 1, "")
 	}
-	if _, help := h.Describe(3); help != remedy.Inspect+" Otherwise, a"+remedy.AllowFor[1:] {
+	if _, help := h.Describe(3); help != remedy.Inspect+" Otherwise, a"+remedy.AllowForEdits[1:] {
 		t.Error(help)
+	}
+	if usual, _ := SplitTransactionRemedy(remedy.AllowFor + " SHOW PINS shows the statement."); usual != "" {
+		t.Error("the remedy for a pin is taken for that of a transaction")
 	}
 }

@@ -61,5 +61,5 @@ func (b *chromium) saveScreenshots(dir string) {
 	b.setViewport(390, true, "dark")
 	b.screenshot(dir+"/debug-actors-phone.png", 390, 1120)
 	b.setViewport(1240, false, "light")
-	b.screenshot(dir+"/debug-actors.png", 1240, 1328)
+	b.screenshot(dir+"/debug-actors.png", 1240, 1180)
 }

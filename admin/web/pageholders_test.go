@@ -81,6 +81,7 @@ func TestPageListsFullBucketsFirst(t *testing.T) {
 	const listed = `[...document.querySelectorAll("#holding section")].map((e) => e.dataset.key).join()`
 	b.openPage(n)
 	b.awaitValue(listed, "small,archive,busy")
+	b.awaitValue("dayBucket.value", "small")
 	b.awaitText("holding", "Not shown: 2 connections in use in 2 other buckets: calm, dormant")
 
 	b.awaitText("holding", "102 session pooling")
@@ -153,7 +154,7 @@ func TestPageWarnsOfUnchangeableProgramsOnlyInANearlyFullPool(t *testing.T) {
 	connectFrom(t, n, 6, "clinic", "DESK", edit)
 	b.openPage(n)
 	b.awaitValue(`document.querySelector('#pooling [data-name="idle holders"]')?.innerText`, "6")
-	b.awaitText("pooling", "Allow for these connections")
+	b.awaitText("pooling", "Allow for open edits")
 	b.awaitValue(`document.getElementById("status").innerText`, "ok")
 	b.awaitCount("#advice p, #problems p, .pill.warn, .tile.hot", 0)
 

@@ -125,13 +125,22 @@ const showDayOf = (bucket) => {
   drawDay();
   loadDay();
 };
-dayBucket.addEventListener("change", () => showDayOf(dayBucket.value));
 
-/** drawDayMenu first chooses the fullest bucket. The choice then stays, so that the chart does not change under the reader. */
+let dayIsChosen = false;
+
+/** @param {string} bucket */
+const chooseDay = (bucket) => {
+  dayIsChosen = true;
+  showDayOf(bucket);
+};
+dayBucket.addEventListener("change", () => chooseDay(dayBucket.value));
+
+/** drawDayMenu starts with the fullest bucket. Until the viewer chooses, only a queue in another bucket changes that. */
 const drawDayMenu = () => {
-  const isFirst = dayBucket.options.length === 0;
+  const isFirst = dayBucket.options.length === 0, lists = fleetState.holder_lists, queues = lists.filter((l) => l.full && l.waiting > 0);
   drawBucketMenu(dayBucket);
-  if (isFirst && fleetState.holder_lists.length > 0) showDayOf(fleetState.holder_lists[0].bucket);
+  if (isFirst && lists.length > 0) showDayOf(lists[0].bucket);
+  else if (!dayIsChosen && queues.length > 0 && !queues.some((l) => l.bucket === dayBucket.value)) showDayOf(queues[0].bucket);
 };
 
 /** @param {PointerEvent} e */

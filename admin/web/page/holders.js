@@ -45,13 +45,20 @@ const listHolders = (bucket) => {
 };
 
 holdersBucket.addEventListener("change", () => {
-  if (holdersBucket.value) showDayOf(holdersBucket.value);
+  if (holdersBucket.value) chooseDay(holdersBucket.value);
   drawHolders();
   pollNodes(drawSoon);
 });
 
+/**
+ * listedInUse prefers the count of a whole list's own rows, which were read a moment after the bucket's figures.
+ * @param {HolderList} l
+ */
+const listedInUse = (l) => (l.totals && fleetState.partial_nodes.length === 0
+  ? sum(l.totals, (/** @type {Row} */ r) => r.reason !== "idle in the pool" && r.connections) : l.in_use);
+
 /** @param {HolderList} l */
-const describeUse = (l) => l.in_use + " of " + l.limit + " in use" + (l.waiting > 0 ? ", " + l.waiting + " waiting" : "");
+const describeUse = (l) => listedInUse(l) + " of " + l.limit + " in use" + (l.waiting > 0 ? ", " + l.waiting + " waiting" : "");
 
 /** @param {Row} c */
 const holderReason = (c) => el("span", "name", c.reason, c.reason === "session pooling" && c.in_transaction && el("span", "soft", ", in a transaction"),
@@ -76,11 +83,11 @@ const omittedHolders = (l, shown) => {
 };
 
 /**
- * holderCard draws one list. Only a chosen bucket, or the first if it is full, shows all the rows that the page has.
+ * holderCard draws one list. Only a chosen bucket, or on a wide screen the first if it is full, shows all the rows that the page has.
  * @type {(l: HolderList, place: number) => HTMLElement}
  */
 const holderCard = (l, place) => {
-  const rows = (l.connections ?? []).slice(0, holdersBucket.value || (l.full && place === 0) ? Infinity : briefHolderRows);
+  const rows = (l.connections ?? []).slice(0, holdersBucket.value || (l.full && place === 0 && innerWidth > 640) ? Infinity : briefHolderRows);
   return withAttributes(el("section", "card holders",
     el("h3", "", l.bucket, " ", l.full && pill(l.waiting > 0 ? "waiting" : "plain", "full"), el("small", "", describeUse(l))),
     el("ul", "totals", ...(l.totals ?? []).map((r) => el("li", "", el("b", "", r.connections), " " + r.reason))),

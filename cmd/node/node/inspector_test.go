@@ -130,7 +130,7 @@ func TestIdleHoldersAreNamedBeforeAnyoneWaits(t *testing.T) {
 			t.Errorf("want %q without literals: %s", want, text)
 		}
 	}
-	if v, _ := n.Metric(t, `proxy_idle_holders{bucket_id="bucket-001",reason="transaction_writes"}`); v != 2 {
+	if v, _ := n.Metric(t, `proxy_idle_holders{bucket_id="bucket-001",reason="transaction_writes"}`); v != 4 {
 		t.Errorf("proxy_idle_holders is %v", v)
 	}
 }
