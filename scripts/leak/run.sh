@@ -33,3 +33,4 @@ leak -leak.statements=$((statements / 5)) -leak.restarts="$restarts" "$@"
 leak -test.run '^TestLeakOracleWithBlindAnalyzer$' -leak.statements=$((statements / 5)) -leak.clients=$((clients < 40 ? clients : 40)) "$@"
 # These clients pause in their transactions, so fewer answers are compared.
 leak -test.run '^TestLeakOracleWithAutocommitOff$' -leak.statements=$((statements / 50)) "$@"
+leak -test.run '^TestSavedTablesOracle$' -tables.seed="$seed" -tables.seeds=$((statements / 5000 + 1)) "$@"

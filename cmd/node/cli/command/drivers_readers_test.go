@@ -62,19 +62,27 @@ func TestDriversShareConnectionsAfterCatalogCalls(t *testing.T) {
 func compareOnThreeConnections(t *testing.T, suite, cases string, tds71 bool) {
 	t.Helper()
 	var releases nodetest.Releases
-	direct, behind := readerServers(t, &releases, tds71)
+	compareInSmallPool(t, &releases, suite, cases, tds71)
+	t.Logf("%d transactions were released", releases.Count())
+	if releases.Count() == 0 {
+		t.Error("no transaction was released")
+	}
+}
+
+// compareInSmallPool runs a suite's cases directly and through a node with three connections, which it returns.
+func compareInSmallPool(t *testing.T, releases *nodetest.Releases, suite, cases string, tds71 bool) *nodetest.Node {
+	t.Helper()
+	direct, behind := readerServers(t, releases, tds71)
 	c := nodetest.Config(configs.Bucket{ID: "bucket-001", Host: behind.Addr().String(), Port: int(behind.Port()), MaxConnections: 3})
 	c.DefaultBucket = "bucket-001"
 	c.Proxy.Pooling = configs.PoolingTransaction
 	c.BackendTLS.Mode = configs.BackendTLSOff
 	c.Log.Level = "warn"
 	pooled := *direct
-	pooled.Host = nodetest.Start(t, c).TDS().String()
+	node := nodetest.Start(t, c)
+	pooled.Host = node.TDS().String()
 	compareDrivers(t, "", direct.String(), pooled.String(), suite, "--", cases)
-	t.Logf("%d transactions were released", releases.Count())
-	if releases.Count() == 0 {
-		t.Error("no transaction was released")
-	}
+	return node
 }
 
 // readerServers returns the DSN for direct connections, and the address of the server behind the node.
