@@ -90,7 +90,11 @@ func (s *Session) writeTable(ctx context.Context, t *table, fn func(st *store) e
 	return s.change(ctx, !t.isPrivate(), func(st *store) error {
 		s.tran.lasting = s.tran.lasting || !t.session     // a new ##table is in the session's own store, but outlasts its request
 		if !t.session || strings.HasPrefix(t.name, "#") { // table variables are not part of a transaction
-			s.recordWrite(!t.session)
+			if t.session {
+				s.recordTempWrite(t)
+			} else {
+				s.tran.record(effectWrite)
+			}
 			s.activity.log(t.db)
 			s.activity.holdRows(t.db, t.lockID(), "X")
 		}

@@ -164,10 +164,17 @@ func (i *identity) recordExplicit(n int64) {
 	}
 }
 
-func (i *identity) reset() {
+// reset returns to the seed, for TRUNCATE TABLE. Its rollback does restore the counter.
+func (i *identity) reset() (undo func()) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	used, last := i.used, i.last
 	i.used = false
+	return func() {
+		i.mu.Lock()
+		defer i.mu.Unlock()
+		i.used, i.last = used, last
+	}
 }
 
 func (i *identity) current() (int64, bool) {

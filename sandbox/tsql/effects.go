@@ -1,9 +1,6 @@
 package tsql
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // effect is something that distinguishes a transaction from an empty one on SQL Server. The engine
 // records effects as it executes statements, whether or not its own locking needs them.
@@ -11,7 +8,6 @@ type effect string
 
 const (
 	effectWrite     effect = "write"
-	effectTempWrite effect = "temp_write" // reported as effectWrite, or not at all
 	effectLock      effect = "lock"
 	effectSnapshot  effect = "snapshot"
 	effectAppLock   effect = "app_lock"
@@ -53,18 +49,11 @@ func (s *Session) recordReadLock(t *table) {
 	s.activity.holdRows(t.db, t.lockID(), "S")
 }
 
-// recordWrite records a write, unless its target can only be a table variable, which is not part of
-// a transaction on SQL Server.
-func (s *Session) recordWrite(shared bool) {
-	if shared {
-		s.tran.record(effectWrite)
-	} else if s.hasTempTable() {
-		s.tran.record(effectTempWrite)
+// recordTempWrite records a change of a #table's rows or definition.
+func (s *Session) recordTempWrite(t *table) {
+	if s.tran.count > 0 && !slices.Contains(s.tran.writtenTemps, t.id) {
+		s.tran.writtenTemps = append(s.tran.writtenTemps, t.id)
 	}
-}
-
-func (s *Session) hasTempTable() bool {
-	return slices.ContainsFunc(s.temps, func(t tempTable) bool { return strings.HasPrefix(t.t.name, "#") })
 }
 
 // reportRollback calls Options.OnRollback for the open transaction.
@@ -79,11 +68,12 @@ func (s *Session) reportRollback() {
 		s.tran.record(effectCursor)
 	}
 	// A rollback changes nothing in #tables that were created in the transaction and are gone again.
-	if slices.Contains(s.tran.effects, string(effectTempWrite)) && (s.tran.hadTempTable || s.hasTempTable()) {
-		s.tran.record(effectWrite)
+	for _, t := range slices.Concat(s.tran.initialTemps, s.ownTemps()) {
+		if slices.Contains(s.tran.writtenTemps, t.id) {
+			s.tran.record(effectWrite)
+		}
 	}
-	effects := slices.DeleteFunc(slices.Clone(s.tran.effects), func(e string) bool { return e == string(effectTempWrite) })
-	s.eng.opts.OnRollback(s.runningBatch, effects)
+	s.eng.opts.OnRollback(s.runningBatch, slices.Clone(s.tran.effects))
 }
 
 func (s *Session) hasOpenCursor() bool {

@@ -183,7 +183,7 @@ func (r *runner) truncate(x *truncateStmt) error {
 			return r.deleteError(st, t, err)
 		}
 		if t.identity != nil {
-			t.identity.reset()
+			r.s.onRollback(t.identity.reset())
 		}
 		return nil
 	})

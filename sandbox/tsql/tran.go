@@ -25,7 +25,8 @@ type transaction struct {
 	lasting bool // SQLite's transaction must last as long as this one; see endUnneededStoreTransaction
 
 	effects      []string // see effect
-	hadTempTable bool     // the session had a #table when the transaction began
+	initialTemps []*table // the #tables when the transaction began
+	writtenTemps []int64  // the IDs of the #tables that it has changed
 	idRead       bool     // a request has called CURRENT_TRANSACTION_ID
 }
 
@@ -182,8 +183,9 @@ func (s *Session) change(ctx context.Context, shared bool, fn func(st *store) er
 	if err != nil {
 		return err
 	}
-	s.recordWrite(shared)
-	defer s.recordWrite(shared) // the statement may create the first temporary table
+	if shared {
+		s.tran.record(effectWrite)
+	}
 	s.tran.lasting = s.tran.lasting || shared
 	within := s.tran.begun // an earlier statement, or the one that called this function, began SQLite's transaction
 	if err := s.beginStore(ctx, shared); err != nil {
@@ -232,7 +234,7 @@ func (s *Session) begin(name string, sink Sink) {
 	}
 	s.tran.id = s.eng.nextTx.Add(1)
 	s.tran.name = name
-	s.tran.hadTempTable = s.hasTempTable()
+	s.tran.initialTemps = s.ownTemps()
 	s.tran.lasting = s.tran.begun || slices.ContainsFunc(s.temps, func(t tempTable) bool { return t.level == 0 })
 	s.activity.restart(s.tran.id)
 	sink.EnvChange(EnvChange{Kind: EnvBegin, Transaction: s.tran.id})
