@@ -150,8 +150,10 @@ func (c *rpc) endLongValue(null bool) {
 func (c *rpc) endParam() {
 	r := &c.call
 	switch {
+	case c.param.text && r.name == "sp_prepare":
+		c.outer.v.reads.TempTables = true // it runs nothing, but the server compiles the text and returns its columns
 	case c.param.text:
-		if c.param.unicode() && r.name != "sp_prepare" && !c.resolvePrepExecRPC() { // sp_prepare runs nothing
+		if c.param.unicode() && !c.resolvePrepExecRPC() {
 			c.applyText()
 		}
 	case r.n == 0 && (r.name == "sp_execute" || r.name == "sp_cursorexecute") && c.outer.j.Prepared != nil:

@@ -37,6 +37,7 @@ func TestWhichRequestsNeedTables(t *testing.T) {
 	for name, v := range map[string]Verdict{
 		"an incomplete text": Judge{}.Batch(u16("SELECT a FROM t"), false, Settings{}),
 		"an unknown handle":  Judge{}.RPC(rpcOf(tds.ProcExecute, 1), true, Settings{}),
+		"sp_prepare":         Judge{}.RPC(rpcOf(tds.ProcPrepare, 0, "", "SELECT a FROM #t", 1), true, Settings{}),
 		"a cursor fetch":     Judge{}.RPC(rpcOf(tds.ProcCursorFetch, 1), true, Settings{}),
 		"a catalog call":     Judge{}.RPC(byName("sp_columns"), true, Settings{}),
 		"no analysis":        Judge{Blind: true}.Batch(u16("SELECT 1"), true, Settings{}),
