@@ -89,8 +89,8 @@ SET @identity = 1
 END CATCH
 DROP TABLE #sluice_identity
 `
-	// findDocuments sets @documents to the number of open XML documents, if the
-	// login has VIEW SERVER STATE.
+	// findDocuments sets @documents to the number of the session's open XML
+	// documents, or to NULL if the server refuses the query.
 	findDocuments = `DECLARE @documents int
 BEGIN TRY
 EXEC sp_executesql N'SELECT @n = COUNT(*) FROM sys.dm_exec_xml_handles(@@SPID)', N'@n int OUTPUT', @documents OUTPUT
