@@ -1,6 +1,7 @@
 package savedtables
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -26,6 +27,8 @@ type Options struct {
 	Names []string
 	// MaxBytes lowers the limit of the same name, if it is positive.
 	MaxBytes int
+	// Timeout replaces MaxDuration, if it is positive.
+	Timeout time.Duration
 	// Proved is the Proof of the client's previous copy. Tables that have not changed are not proved again.
 	Proved Proof
 }
@@ -47,7 +50,7 @@ type table struct {
 // Save copies and proves all local temporary tables of the session, and never changes them. An error is a *Failure
 // unless the connection is unusable.
 func (c Conn) Save(ctx context.Context, o Options) (*Copy, error) {
-	ctx, cancel := context.WithTimeout(ctx, MaxDuration)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(max(o.Timeout, 0), MaxDuration))
 	defer cancel()
 	return c.save(ctx, o)
 }

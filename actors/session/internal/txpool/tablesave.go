@@ -123,7 +123,8 @@ func (s *tableSave) copyTables() (*savedtables.Copy, error) {
 	}
 	names, _ := c.state.TableNames()
 	s.link.memory = &s.memory
-	saved, err := c.tableConn(s.link).Save(s.ctx, savedtables.Options{Names: names, Proved: s.tables.Proof})
+	timeout := s.tables.History.Timeout(savedtables.MaxDuration)
+	saved, err := c.tableConn(s.link).Save(s.ctx, savedtables.Options{Names: names, Proved: s.tables.Proof, Timeout: timeout})
 	if err == nil && !s.memory.Resize(int64(saved.Size()+bytesPerTable*len(names)+bytesPerClient)) {
 		return nil, errNoTableMemory
 	}
@@ -184,6 +185,8 @@ func (s *tableSave) recordFailure(f *savedtables.Failure) {
 	case f.Reason == savedtables.Interrupted:
 		history.Interrupted()
 		return
+	case f.Reason == savedtables.TooSlow:
+		history.TimedOut(age)
 	case s.queried:
 		history.Failed(age, slices.Contains(reasonsInTables, f.Reason))
 	default:

@@ -21,6 +21,8 @@ const (
 	// busy for seconds.
 	firstBackoff = time.Second
 	maxBackoff   = time.Minute
+	// maxTimeoutDoublings limits TableHistory.Timeout.
+	maxTimeoutDoublings = 5
 )
 
 // Tables describes a client that its #tables pin.
@@ -39,6 +41,7 @@ type TableHistory struct {
 	rapid                   bool  // the last two uses were less than rapidUse apart, with a pause between them
 	awaitsUse               bool  // another save would fail too, unless the tables change
 	failures, interruptions uint8
+	timeouts                uint8
 }
 
 // Request records a request that has ended at the given age. pause is the idle time before it.
@@ -88,6 +91,16 @@ func (h *TableHistory) Failed(age time.Duration, byTables bool) {
 	}
 	h.retryAt, h.awaitsUse = age+pause, byTables
 }
+
+// TimedOut records a save that has exceeded its Timeout.
+func (h *TableHistory) TimedOut(age time.Duration) {
+	h.timeouts = min(h.timeouts+1, maxTimeoutDoublings)
+	h.Failed(age, false)
+}
+
+// Timeout returns the time limit of the next save, which doubles after each one that has exceeded it. With a fixed
+// limit, a slow server would repeat the same attempts forever, while their clients fill the pool.
+func (h *TableHistory) Timeout(first time.Duration) time.Duration { return first << h.timeouts }
 
 // untilSave returns the time until the tables should be saved; it is not positive if that is now. ok is false if no
 // save is due before the next request.
