@@ -9,11 +9,15 @@ import (
 const (
 	dynamicSQL             = "dynamic SQL" // ends the object of a pin for SQL whose text is built at run time
 	dynamicSQLIsUnreadable = "No login or permission lets Sluice read dynamic SQL. "
+	tablesAreSaved         = "None is needed. Sluice saves these tables while their client is idle, so the clients share connections."
 	checkBucketUser        = "Check that the bucket's login works, and has VIEW DEFINITION in the database."
 )
 
 // ForFinding returns the remedies for a finding of the report. hasLogin means that the bucket has its own login.
 func (a Applied) ForFinding(f readiness.Finding, hasLogin bool) string {
+	if f.Reason == readiness.ReasonSavedTables {
+		return tablesAreSaved
+	}
 	text := a.For(f.Reason)
 	if hasLogin {
 		text = strings.Replace(text, setBucketUser, checkBucketUser, 1)

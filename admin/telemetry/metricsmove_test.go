@@ -168,6 +168,13 @@ var unchangedMetrics = map[string]string{
 	"proxy_blocked_connections":          "TestHeadBlockerIsNamed does",
 	"proxy_idle_blocker_timeouts_total":  "TestIdleBlockerTimeout does",
 
+	"proxy_saved_table_clients":          "TestSavedTablesAreVisible does",
+	"proxy_saved_table_bytes":            "TestSavedTablesAreVisible does",
+	"proxy_table_saves_total":            "TestSavedTablesAreVisible does",
+	"proxy_table_save_failures_total":    "TestSavedTablesAreVisible does",
+	"proxy_table_restores_total":         "TestSavedTablesAreVisible does",
+	"proxy_table_restore_failures_total": "TestSavedTablesAreVisible does",
+
 	"proxy_code_cache_bytes":           "TestCodeCacheMetrics does",
 	"proxy_code_cache_max_bytes":       "TestCodeCacheMetrics does",
 	"proxy_code_cache_evictions_total": "TestCodeCacheMetrics does",

@@ -233,7 +233,7 @@ func checkObserveMetrics(t *testing.T, seen *changedFamilies) {
 	c.Proxy.Pooling = configs.PoolingObserve
 	n := nodetest.Start(t, c)
 	metricChecker{t, n, seen}.expect("a session would be pinned", func() {
-		nodetest.One[int](t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #t (a int) SELECT 1")
+		nodetest.One[int](t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #t (a int CHECK (a > 0)) SELECT 1")
 	}, metricChanges{"proxy_observed_requests_total app=shop": "+1", "proxy_observed_pins_total app=shop pin_reason=temp_table": "+1"})
 	metricChecker{t, n, seen}.expect("a client is not pooled at all", func() {
 		logIn(t, n, 0, tds.Login7{AppName: "shop", AtchDBFile: "app1.mdf"})

@@ -17,7 +17,7 @@ func TestReportInABrowser(t *testing.T) {
 	b.open("http://" + n.Addr("health").String() + "/debug/actors")
 	b.awaitText("report", "No clients observed yet")
 
-	nodetest.One[int](t, n.Conn(t, "app1", "app name", hostileName), "CREATE TABLE [#<b>cart] (a int) SELECT 1")
+	nodetest.One[int](t, n.Conn(t, "app1", "app name", hostileName), "CREATE TABLE [#<b>cart] (a int CHECK (a > 0)) SELECT 1")
 	for range 5 {
 		conn := n.Conn(t, "app1", "app name", "shop")
 		for range 20 {

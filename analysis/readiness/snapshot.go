@@ -82,6 +82,7 @@ type Example struct {
 // the reason why a login cannot be pooled.
 const (
 	ReasonUnread          = "unread_procedure" // no login was available to read the procedure
+	ReasonSavedTables     = "saved_tables"
 	ReasonHostName        = "host_name"
 	ReasonSPIDReturned    = "spid_returned"
 	ReasonEarlierValue    = "earlier_batch"       // @@ERROR or @@ROWCOUNT of the previous request

@@ -39,7 +39,7 @@ func objectPins() []problem {
 	const cursor, lock = " FOR SELECT 1 AS a OPEN c FETCH NEXT FROM c CLOSE c", "EXEC sp_getapplock @Resource = 'r', @LockMode = 'Shared', @LockOwner = "
 	const static, readOnly = int32(8), int32(1)
 	return []problem{
-		releasableProblem("temp_table", "CREATE TABLE #t (a int)", "Drop the temporary table after use.", "DROP TABLE #t", "CREATE PROCEDURE p AS CREATE TABLE #t (a int)").
+		releasableProblem("temp_table", "CREATE TABLE #t (a int CHECK (a > 0))", "Drop the temporary table after use.", "DROP TABLE #t", "CREATE PROCEDURE p AS CREATE TABLE #t (a int)").
 			withRemedy("Create it inside the stored procedure that uses it.", batches("EXEC p")),
 		releasableProblem("global_temp", "CREATE TABLE ##t (a int)", "Drop the global temporary table after use.", "DROP TABLE ##t").
 			withRemedy("Use a permanent table.", batches("CREATE TABLE t (a int)")),

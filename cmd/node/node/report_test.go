@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testnet"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -72,8 +73,10 @@ func TestReportAgreesWithTransactionPooling(t *testing.T) {
 		finding string
 	}{
 		{"query", []string{"SELECT 'hunter2'", "SET LOCK_TIMEOUT 500"}, false, ""},
-		{"table", []string{"CREATE TABLE #t (a int) INSERT #t VALUES (471147114)"}, true, "temp_table: #t|CREATE TABLE #t (a int) INSERT #t VALUES (?)"},
-		{"dropped", []string{"CREATE TABLE #t (a int)", "IF OBJECT_ID('tempdb..#t') IS NOT NULL DROP TABLE #t"}, false, "temp_table: #t"},
+		{"table", []string{"CREATE TABLE #t (a int) INSERT #t VALUES (471147114)"}, false, "saved_tables: #t|CREATE TABLE #t (a int) INSERT #t VALUES (?)"},
+		{"table with a check", []string{"CREATE TABLE #t (a int CHECK (a > 0))"}, true, "temp_table: #t is not saved: a table has a check"},
+		{"object ID", []string{"CREATE TABLE #t (a int) SELECT OBJECT_ID('tempdb..#t')"}, true, "temp_table: #t is not saved: the client may have fetched"},
+		{"dropped", []string{"CREATE TABLE #t (a int)", "IF OBJECT_ID('tempdb..#t') IS NOT NULL DROP TABLE #t"}, false, "saved_tables: #t"},
 		{"inside", []string{"BEGIN TRAN", "CREATE TABLE #t (a int)", "DROP TABLE #t", "COMMIT"}, false, ""},
 		{"rolled back", []string{"BEGIN TRAN", "CREATE TABLE #t (a int)", "ROLLBACK"}, false, ""},
 		{"open", []string{"BEGIN TRAN SELECT 1"}, true, "idle_in_transaction: a SQL statement began it"},
@@ -94,6 +97,9 @@ func TestReportAgreesWithTransactionPooling(t *testing.T) {
 				for _, text := range tc.batches {
 					mustRun(t, conn, text)
 				}
+			}
+			if tc.app == "table" { // in a pool with room, its table is saved after a minute
+				testwait.Pause(t.Context(), time.Minute)
 			}
 			nodetest.Eventually(t, "transaction pooling holds the expected connections", func() bool { return (pooling.InUse() == 1) == tc.held })
 			nodetest.Eventually(t, "the finding is "+tc.finding, func() bool {
@@ -222,7 +228,7 @@ func TestReportOfAFleet(t *testing.T) {
 	}
 	f.AwaitGrants()
 	for _, n := range f.Nodes {
-		mustRun(t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #t (a int)")
+		mustRun(t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #t (a int CHECK (a > 0))")
 	}
 	var r report.Report
 	nodetest.Eventually(t, "two nodes answer and the third denies access", func() bool {

@@ -94,7 +94,7 @@ func temporaryTablesOfSeveralLogins(s *stage) {
 	for _, user := range []string{nodetest.User, "ann", "bob"} {
 		clients := s.clients(10, user)
 		for _, c := range clients[:4] {
-			mustRun(s.t, c, "CREATE TABLE #cart (item int)")
+			mustRun(s.t, c, "CREATE TABLE #cart (item int CHECK (item > 0))")
 		}
 		mustRun(s.t, clients[3], "DROP TABLE #cart")
 		first, second = append(first, clients[2:5]...), append(second, clients[7:9]...)

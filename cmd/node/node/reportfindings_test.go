@@ -70,7 +70,7 @@ func TestReportFollowsPipelinedAndCancelledRequests(t *testing.T) {
 func testReportFollowsPipelinedAndCancelledRequests(t *testing.T) {
 	n := new(habit).start(t, configs.PoolingObserve)
 	c := &habitClient{dialObserved(t, n, tds.Login7{}), n}
-	for _, sent := range []error{c.Batch("EXEC dbo.take 'a'", 0), c.Batch("CREATE TABLE #t (a int)", 0), c.Batch("EXEC sp_releaseapplock 'a', 'Session'", 0)} {
+	for _, sent := range []error{c.Batch("EXEC dbo.take 'a'", 0), c.Batch("CREATE TABLE #t (a int CHECK (a > 0))", 0), c.Batch("EXEC sp_releaseapplock 'a', 'Session'", 0)} {
 		c.answered(sent)
 	}
 	c.holds("temp_table")
@@ -86,6 +86,6 @@ func testReportFollowsPipelinedAndCancelledRequests(t *testing.T) {
 	}
 	c.holds("temp_table")
 	c.batch("DROP TABLE #t", holdsNothing)
-	c.batch("EXEC dbo.list"+strings.Repeat(padded(""), 5)+" CREATE TABLE #t (a int)", "temp_table") // too long to wait for the lookup
+	c.batch("EXEC dbo.list"+strings.Repeat(padded(""), 5)+" CREATE TABLE #t (a int) SELECT OBJECT_ID('tempdb..#t')", "temp_table") // too long to wait for the lookup
 	c.batch("DROP TABLE #t", holdsNothing)
 }

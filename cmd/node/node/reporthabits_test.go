@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -33,16 +35,39 @@ func padded(text string) string { return "/* " + strings.Repeat(".", 40000) + " 
 func stateHabits() []habit {
 	return []habit{
 		{name: "objects", run: func(c *habitClient) {
-			c.batch("CREATE TABLE #t (a int)", "temp_table")
+			c.batch("CREATE TABLE #t (a int CHECK (a > 0))", "temp_table")
 			c.batch("DECLARE c CURSOR FOR "+readGoods, "cursor temp_table")
 			c.batch("DEALLOCATE c", "temp_table")
 			c.batch("IF OBJECT_ID('tempdb..#t') IS NOT NULL DROP TABLE #t", holdsNothing)
-			c.batch("IF OBJECT_ID('tempdb..#t') IS NULL CREATE TABLE #t (a int)", "temp_table")
+			c.batch("IF OBJECT_ID('tempdb..#t') IS NULL CREATE TABLE #t (a int CHECK (a > 0))", "temp_table")
 			c.failing(duplicateKey+"DROP TABLE #t", holdsNothing)
 			c.failing("CREATE TABLE #t (a int) SELECT FROM", holdsNothing)
-			c.batch(padded("CREATE TABLE #t (a int)"), "temp_table")
+			c.batch(padded("CREATE TABLE #t (a int) SELECT OBJECT_ID('tempdb..#t')"), "temp_table")
 			c.answered(c.Batch(readGoods, tds.StatusReset))
 			c.holds(holdsNothing)
+		}},
+		{name: "saved tables", run: func(c *habitClient) {
+			c.answered(c.Batch("CREATE TABLE #t (a int) INSERT #t VALUES (1)", 0))
+			for range 4 { // a client that always needs its tables keeps a connection that nobody else wants
+				testwait.Pause(c.t.Context(), time.Second)
+				c.answered(c.Batch("SELECT 1", 0))
+			}
+			c.batch(readGoods, holdsNothing)
+			c.batch("DECLARE c CURSOR FOR SELECT a FROM #t", "cursor temp_table")
+			c.batch("DEALLOCATE c", holdsNothing)
+			c.batch("SET IMPLICIT_TRANSACTIONS ON", holdsNothing)
+			c.batch("SELECT a FROM #t", holdsNothing)
+			c.batch("COMMIT SET IMPLICIT_TRANSACTIONS OFF", holdsNothing)
+			c.batch("DROP TABLE #t", holdsNothing)
+		}},
+		{name: "a query of tempdb's catalog", run: func(c *habitClient) {
+			c.answered(c.Batch("CREATE TABLE #t (a int)", 0))
+			c.batch("SELECT name FROM tempdb.sys.objects", "temp_table")
+			c.batch("DROP TABLE #t", holdsNothing)
+		}},
+		{name: "saving turned off", pins: configs.Pins{Raise: []string{"temp_table"}}, run: func(c *habitClient) {
+			c.batch("CREATE TABLE #t (a int)", "temp_table")
+			c.batch("DROP TABLE #t", holdsNothing)
 		}},
 		{name: "options", run: func(c *habitClient) {
 			c.batch("SET LOCK_TIMEOUT 500", holdsNothing)
@@ -70,7 +95,7 @@ func stateHabits() []habit {
 			c.batch("SELECT login_time FROM sys.dm_exec_sessions WHERE session_id = @@SPID", "spid")
 		}},
 		{name: "cancel", run: func(c *habitClient) {
-			c.batch("CREATE TABLE #t (a int)", "temp_table")
+			c.batch("CREATE TABLE #t (a int CHECK (a > 0))", "temp_table")
 			c.answered(c.Attention())
 			c.batch("DROP TABLE #t", holdsNothing)
 		}},

@@ -50,7 +50,7 @@ func namedFindings() []namedFinding {
 	}
 	return []namedFinding{
 		pinFinding(statement.TooLong, tooLong, "|EXEC ("),
-		pinFinding(statement.TempTable, "CREATE TABLE #t (a int)", "|CREATE TABLE #t"),
+		pinFinding(statement.TempTable, "CREATE TABLE #t (a int CHECK (a > 0))", "|CREATE TABLE #t"),
 		pinFinding(statement.GlobalTemp, "CREATE TABLE ##t (a int)", "|CREATE TABLE ##t"),
 		pinFinding(statement.Cursor, "DECLARE c CURSOR GLOBAL FOR SELECT 4711", "|DECLARE c CURSOR"),
 		pinFinding(statement.AppLock, "EXEC dbo.take '4711'", "take"),

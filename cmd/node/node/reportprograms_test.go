@@ -231,7 +231,7 @@ func TestReportCountsTransactionsOfEveryStyle(t *testing.T) {
 				{name: "handled", steps: []func(){fail(duplicateKey), c.rollBack, run(changeGoods)}, want: counts{Count: 2, Failed: 1}},
 				{name: "timeout", steps: []func(){run(changeGoods), cancel(time.Second)}, want: counts{Count: 1, Failed: 1, CommitsAfterError: 1}},
 				{name: "quick cancel", steps: []func(){run(changeGoods), cancel(time.Millisecond)}, want: counts{Count: 1}},
-				{name: "pin", steps: []func(){run("CREATE TABLE #t (a int)"), c.pause, run("DROP TABLE #t")}, want: counts{Count: 1}, pins: 1},
+				{name: "pin", steps: []func(){run("CREATE TABLE #t (a int CHECK (a > 0))"), c.pause, run("DROP TABLE #t")}, want: counts{Count: 1}, pins: 1},
 				{name: "aborted", steps: []func(){run("SET XACT_ABORT ON"), fail(duplicateKey)}, want: counts{Count: 1, Failed: 1, CommitsAfterError: 1}},
 			} {
 				if tc.name == "aborted" && style.commit == "" {

@@ -129,7 +129,7 @@ func TestReportCountsOwnRoundTrips(t *testing.T) {
 		"insert":      {[]string{"INSERT t VALUES (1)"}, readiness.Overhead{Checkouts: 1, Queries: 1}},
 		"context":     {[]string{"DECLARE @v int = 1 + 1 EXEC sp_set_session_context 'k', @v"}, readiness.Overhead{Checkouts: 1, Queries: 1}},
 		"transaction": {[]string{"BEGIN TRAN SELECT 1", "SELECT 2", "COMMIT"}, readiness.Overhead{Checkouts: 1}},
-		"pinned":      {[]string{"CREATE TABLE #t (a int)", "SELECT 1"}, readiness.Overhead{Checkouts: 1}},
+		"pinned":      {[]string{"CREATE TABLE #t (a int CHECK (a > 0))", "SELECT 1"}, readiness.Overhead{Checkouts: 1}},
 	} {
 		c := n.Conn(t, "app1")
 		resetReport(t, n)

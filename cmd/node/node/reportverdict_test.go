@@ -17,7 +17,7 @@ func TestVerdictFollowsIdleClients(t *testing.T) {
 	const (
 		programs    = 10
 		ready, keep = "Ready for transaction pooling", "Keep session pooling"
-		leaveTable  = "IF OBJECT_ID('tempdb..#t') IS NULL CREATE TABLE #t (a int)"
+		leaveTable  = "IF OBJECT_ID('tempdb..#t') IS NULL CREATE TABLE #t (a int CHECK (a > 0))"
 		lockRecord  = readGoods + " WITH (HOLDLOCK) WHERE id = 1"
 		fetchSPID   = "SELECT @@SPID, n FROM goods"
 	)

@@ -72,7 +72,15 @@ func (f *findings) recordIdle(h txpool.IdleState) {
 	if h.Queries > 0 {
 		f.record.Queried(h.Queries)
 	}
+	for _, p := range h.NewTables {
+		f.record.Note(readiness.Cause{Reason: readiness.ReasonSavedTables, Object: p.Name, Statement: p.Digest})
+	}
 	pins := f.countPins(h.Pins)
+	for i := range pins {
+		if h.WhyNotSaved != 0 && pins[i].Reason == statement.TempTable.String() {
+			pins[i].Object += " is not saved: " + h.WhyNotSaved.String()
+		}
+	}
 	f.causes = nil
 	f.pause = h.Pause
 	switch {

@@ -33,6 +33,7 @@ type Shadow struct {
 	code     shadowCode
 	current  shadowRequest
 	cause    obstacleCause
+	tables   shadowTables
 
 	matchesHostName bool // every client needs backends with its own host name
 }
@@ -109,6 +110,9 @@ func (s *Shadow) detach() {
 type IdleState struct {
 	Reason idlepolicy.Reason // why the client would keep its backend
 	Pins   []statement.Pin   // valid until the next call of the Shadow
+	// NewTables are the pins of the #tables that would be saved for the first time. They are not among Pins.
+	NewTables   []statement.Pin
+	WhyNotSaved statement.TableObstacle
 	// Obstacle is why a transaction that has been idle for readiness.LongIdle cannot be released. Cause is the
 	// statement responsible.
 	Obstacle readonly.Obstacle
@@ -132,12 +136,17 @@ func (s *Shadow) Review() IdleState {
 	idleFor := c.conn.Age() - c.state.IdleSince()
 	s.code.assumesUnreadHarmless = idleFor >= storedcode.MaxWait
 	d, _ := c.review(idlepolicy.Observed)
+	var h IdleState
+	if s.saveTables(&h) {
+		d, _ = c.review(idlepolicy.Observed)
+	}
 	s.code.assumesUnreadHarmless = false
 	if !c.machine.Open() && (!c.machine.Deferred() || !c.tran.Released()) {
 		s.code.assumedReadOnly = false
 	}
-	h := IdleState{Reason: c.state.Reason(), Pins: c.state.Pins(), Unsure: s.code.calledUnread || s.code.assumedReadOnly, Queries: s.server.queries}
-	s.server.queries = 0
+	h.Reason, h.Pins = c.state.Reason(), c.state.Pins()
+	h.Unsure = s.code.calledUnread || s.code.assumedReadOnly
+	h.Queries, s.server.queries = s.server.queries, 0
 	var cause string
 	if !d.Obstacle.Temporary() {
 		cause = s.causeOf(d.Obstacle)

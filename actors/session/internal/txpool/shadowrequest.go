@@ -72,6 +72,7 @@ func (s *Shadow) analyze() shadowStage {
 	c, r := s.client, s.current.request
 	if r.msg.reset {
 		s.code.calledUnread = false
+		s.tables = shadowTables{}
 		s.server.reset(r.msg.keepsTransaction())
 	}
 	s.useNodeDescriptor(r)
@@ -83,6 +84,7 @@ func (s *Shadow) analyze() shadowStage {
 	if answer, _ := c.answerLocally(r); answer != nil {
 		return shadowAnsweredLocally
 	}
+	s.restoreTables()
 	r.decideNeeds()
 	s.current.digest = r.digest()
 	return shadowAnalyzed
@@ -221,6 +223,7 @@ func (s *Shadow) conclude(e ResponseEnd) {
 		c.release(d.How, step.Now)
 	}
 	c.stepKind(txstate.EvWritten)
+	s.noteTableFeatures(r)
 	s.updateCause()
 }
 

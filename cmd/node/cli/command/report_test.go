@@ -15,7 +15,7 @@ func TestReportCommand(t *testing.T) {
 	c := nodetest.Config(nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 5, "app1"))
 	c.Proxy.Pooling, c.Admin.Token = configs.PoolingObserve, "0123456789abcdef0123"
 	n := nodetest.Start(t, c)
-	nodetest.One[int](t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #cart (a int) SELECT 1")
+	nodetest.One[int](t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #cart (a int CHECK (a > 0)) SELECT 1")
 	expect := func(want string, args ...string) string {
 		t.Helper()
 		var out strings.Builder
