@@ -103,4 +103,22 @@ var loads = []load{
 		}
 		return fill(dayLength, func() step { return step{pause: between(r, s, 5*s), length: between(r, 100*ms, 2*s)} })
 	}},
+	{"two-waves", "10 pins; 50 programs run 4 queries of 1.5 s; 20 s later, 120 others run one of 0.5 s", 180, func(i int, r *rand.Rand) []step {
+		switch {
+		case i < 10:
+			return []step{{kind: pin, at: between(r, 0, 5*s)}}
+		case i < 60:
+			return repeat(4, step{at: 14*s + between(r, 0, s), length: 1500 * ms})
+		}
+		return []step{{at: 34*s + between(r, 0, 500*ms), length: 500 * ms}}
+	}},
+	{"closing-time", "120 programs browse; 15 pin, 8 run a query of 18 s, and the others save a record for 3 s at the end", 120, func(i int, r *rand.Rand) []step {
+		last := step{kind: edit, at: between(r, 48*s, 52*s), length: 3 * s}
+		if i < 15 {
+			last = step{kind: pin, at: between(r, 30*s, 45*s)}
+		} else if i < 23 {
+			last = step{at: between(r, 40*s, 46*s), length: 18 * s}
+		}
+		return append(browse(r, 30*s), last)
+	}},
 }
