@@ -33,7 +33,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 func (b *Bucket) recommendMeasuredLimit(s settings) {
 	furtherKinds := max(b.connectionKinds(s)-1, 0)
 	limit := withHeadroom(b.measuredNeed()+b.expectedPins()) + furtherKinds
-	if programs := max(b.Connected, b.PeakConnections); programs >= b.Measured.Burst && b.Connected > 0 { // otherwise some have closed
+	if programs := max(b.Connected, b.PeakConnections); b.Connected > 0 && programs+s.nodes >= b.measuredNeed() { // otherwise some have closed
 		limit = min(limit, programs+1)
 	}
 	limit = b.clampWithReserve(limit, s)

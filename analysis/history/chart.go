@@ -79,8 +79,11 @@ func pointOf(start time.Time, intervals []interval) Point {
 	if busiest == nil {
 		return p
 	}
-	p.Edits, p.Pins, p.Other = int(busiest.edits), int(busiest.pins), int(busiest.other)
-	p.Running, p.Limit = tenths(busiest.running), int(busiest.limit)
+	p.Edits = int(busiest.edits)
+	p.Pins = int(busiest.pins)
+	p.Other = int(busiest.other)
+	p.Running = tenths(busiest.running)
+	p.Limit = int(busiest.limit)
 	p.State = StateMeasured
 	if isIncomplete {
 		p.State = StateIncomplete

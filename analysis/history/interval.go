@@ -126,7 +126,8 @@ func codeOf(x float32) byte {
 }
 
 func (v *interval) encode() (c cell) {
-	c[atEdits], c[atPins], c[atOther] = codeOf(v.edits), codeOf(v.pins), codeOf(v.other)
+	c[atEdits], c[atPins] = codeOf(v.edits), codeOf(v.pins)
+	c[atOther] = codeOf(v.other)
 	c[atPeak], c[atLasting] = codeOf(v.peak), codeOf(v.lasting)
 	c[atRunning], c[atWork] = codeOf(10*v.running), codeOf(10*v.work)
 	c[atWait], c[atTurn] = codeOf(10*v.wait), codeOf(10*v.turn)

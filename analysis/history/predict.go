@@ -94,6 +94,9 @@ func (t *Timeline) Predict(mode Mode, p Pool) Prediction {
 			continue
 		}
 		wait := q.advance(i)
+		if wait == 0 && !v.atLimit {
+			continue
+		}
 		// A node also waits at a generous limit, for slots that it has yet to get.
 		isCapped := mode == Pooled && v.atLimit && int(v.peak)+p.Withheld+2*p.Nodes > int(v.limit)
 		if isCapped {

@@ -23,6 +23,13 @@ type replay struct {
 // moveDelay is how many seconds a sudden wave loses while slots move to the nodes that need them.
 const moveDelay = 1.5
 
+// smallShare is the share below which a slot that is moving between nodes lengthens the waits noticeably. One slot of the
+// fleet is then left out.
+const smallShare = 5
+
+// rounding keeps a whole share from being rounded down by the error of a division.
+const rounding = 1e-3
+
 func newReplay(t *Timeline, p Pool) *replay {
 	n := len(t.nodes)
 	return &replay{
@@ -41,6 +48,11 @@ func (r *replay) empty() {
 func (r *replay) advance(i int) float32 {
 	v, seconds := &r.timeline.intervals[i], float32(r.timeline.Step().Seconds())
 	capacity, free := r.capacity, r.capacity-v.lasting
+	if r.whole.backlog == 0 && v.peak+float32(r.sharers) <= capacity { // most of a day
+		r.whole = queue{free: free, turn: v.turn}
+		clear(r.nodes)
+		return 0
+	}
 	if free < float32(r.sharers-1) { // so few slots cannot move between the nodes fast enough
 		capacity, free = min(capacity, v.lasting), min(free, 0)
 	}
@@ -57,8 +69,11 @@ func (r *replay) advance(i int) float32 {
 		r.demands[n] = r.demand(n)
 	}
 	level, unwanted := divide(free, r.demands)
+	if level < smallShare {
+		level -= 1 / float32(len(r.nodes))
+	}
 	for n := range r.nodes {
-		share := max(float32(math.Floor(float64(level))), min(level, 1)) // a share is whole slots
+		share := max(float32(math.Floor(float64(level)+rounding)), min(free/float32(len(r.nodes)), 1)) // a share is whole slots
 		if unwanted > 0 {
 			share = max(unwanted+r.demand(n), free/float32(len(r.nodes)))
 		}
