@@ -32,7 +32,7 @@ func TestMeasuredLimitIsTheNeed(t *testing.T) {
 			for range edits {
 				commitStyles[name].dial(t, n, tds.Login7{}).run(readGoods + " SAVE TRANSACTION held") // the emulator has only one writer at a time
 			}
-			dialAutocommit(t, n, tds.Login7{Version: commitStyles[name].version}).run("CREATE TABLE #t (a int CHECK (a > 0))")
+			dialAutocommit(t, n, tds.Login7{Version: commitStyles[name].version}).run("CREATE TABLE #t (a int) SELECT OBJECT_ID('tempdb..#t')")
 			work := func() {
 				for i := range rounds * readers {
 					if c := desks[i%readers]; i%2 == 0 {
