@@ -104,6 +104,14 @@ func TestSimulationOnePool(t *testing.T) { checkOnePool(t, func(*world) {}) }
 // The same holds while other buckets make all nodes busy (pacing.go).
 func TestSimulationOnePoolWhileBusy(t *testing.T) { checkOnePool(t, (*world).keepBusy) }
 
+// In this schedule, three processes begin to wait within a second, and no connection is released for 35 s.
+func TestUsedTurnIsReportedAtOnce(t *testing.T) {
+	const seed = 273
+	if p := simulateOnePool(seed, (*world).keepBusy); len(p.violations) > 0 {
+		t.Error(p.report(seed))
+	}
+}
+
 func checkOnePool(t *testing.T, setUp func(*world)) {
 	first, seeds := progressSeeds()
 	var longest time.Duration

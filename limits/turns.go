@@ -68,6 +68,13 @@ func (b *bucketState) unservedFor(now time.Duration) time.Duration {
 	return b.use.Unserved + max(now-b.useReportedAt-reportDelay, 0) + time.Duration(b.urgency)*urgencyLead
 }
 
+// usedTurnLocally reports whether the node has served a request with one of its own connections since it reported a
+// turn. It must tell the ledger at once: as the first in turn it owes no slot, and would go on reusing that connection.
+func (b *bucketState) usedTurnLocally() bool {
+	served := b.useReportedAt > b.syncedAt && b.use.Unserved < leasetime.MinPatience
+	return served && b.reportedTurn && b.grantedAt < b.syncedAt && b.urgency == ordinary
+}
+
 // turnTimeout is how long a free slot may wait for the session whose turn it is. A live one polls within that time.
 const turnTimeout = busyInterval + pollMax/2
 
