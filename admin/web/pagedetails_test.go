@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/stats/savedstats"
+	"sluice.internal/sluice.git/sandbox"
 )
 
 func TestPageFindsNamesAsPeopleTypeThem(t *testing.T) {
@@ -105,4 +106,19 @@ func TestPageShowsSavedTables(t *testing.T) {
 	counts.Restores.Add(7)
 	counts.Failed("too_large")
 	b.awaitText("saved", "b1\t1\t1.5 MiB\t8\t7\t0\ttoo_large: 1")
+}
+
+func TestPageSaysWhyAHoldersTablesAreNotSaved(t *testing.T) {
+	b := startChromium(t)
+	c := nodetest.Config(nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 4, "app1"))
+	c.Proxy.Pooling = configs.PoolingTransaction
+	c.Routes = []configs.Route{{AppName: "till", Pins: &configs.Pins{Raise: []string{"temp_table"}}}, {Bucket: "b1"}}
+	n := nodetest.Start(t, c)
+	const createTable = "CREATE TABLE #items (id int) INSERT #items VALUES (1) SELECT 1"
+	connectFrom(t, n, 1, "till", "TILL", createTable)
+	connectFrom(t, n, 1, "orders", "DESK", createTable)
+	b.openPage(n)
+	b.awaitText("holding", "not saved: disabled")
+	b.awaitText("pins", "not saved: disabled")
+	b.awaitValue(`document.querySelector("#saved [data-name=clients]")?.innerText`, "1")
 }
