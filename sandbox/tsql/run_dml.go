@@ -89,6 +89,9 @@ func (r *runner) findAffectedRows(c *compiler, sc *scope, src *source, with, fro
 		cols = append(cols, c.sqlOf(e)+" AS c"+strconv.Itoa(len(cols)+1))
 	}
 	sql := with + "SELECT " + strings.Join(cols, ",") + " FROM " + from
+	if top != nil || r.s.opts.rowCount > 0 { // the order decides which rows change
+		sql += clusteredScan(sc)
+	}
 	if where != nil {
 		w, err := c.bindCond(where, sc)
 		if err != nil {

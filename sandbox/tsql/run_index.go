@@ -143,7 +143,7 @@ func (r *runner) replace(old, next *table) {
 // clusteredScan returns the clause that makes SQLite read a #table in the order of its clustered index, if that
 // table is all that an outermost query reads.
 func clusteredScan(sc *scope) string {
-	if len(sc.sources) != 1 || sc.parent.parent != nil {
+	if len(sc.sources) != 1 || sc.parent != nil && sc.parent.parent != nil {
 		return ""
 	}
 	if t := sc.sources[0].table; t != nil && t.session && strings.HasPrefix(t.name, "#") {
