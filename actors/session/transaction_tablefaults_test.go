@@ -30,6 +30,7 @@ func ofNode(text string) bool {
 }
 
 const (
+	threeRows     = "SELECT 1 UNION ALL SELECT 2 UNION ALL SELECT 3" // names no table, whose lookup would need a connection
 	oddOptions    = "SET NOCOUNT ON SET ROWCOUNT 7 SET TEXTSIZE 100 SET XACT_ABORT ON"
 	sessionIntact = "@@ROWCOUNT = 3 AND SCOPE_IDENTITY() = 20 AND @@IDENTITY = 20 AND @@OPTIONS & 512 = 512 AND @@TEXTSIZE = 100 AND @@TRANCOUNT = 0 AND " + cartIsIntact + clientMark
 )
@@ -38,7 +39,7 @@ const (
 func (r *tableRig) fillSession() {
 	query(r.t, r.c, oddOptions)
 	query(r.t, r.c, createCart)
-	query(r.t, r.c, "SELECT n FROM stock")
+	query(r.t, r.c, threeRows)
 	synctest.Wait()
 }
 
@@ -172,7 +173,7 @@ func TestCanceledRestoreLosesNothing(t *testing.T) {
 				r.fillSession()
 				r.displace()
 				if keepsBackend { // the client has read a last value, so an identity hold follows
-					query(t, r.c, "SELECT @@ROWCOUNT FROM stock")
+					query(t, r.c, "SELECT @@ROWCOUNT")
 				}
 				fault := r.server.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool { return strings.Contains(text, "[#cart]") }, Skip: step, Times: 1, Block: true})
 				if err := r.c.Batch("DELETE #cart", 0); err != nil {
@@ -181,7 +182,7 @@ func TestCanceledRestoreLosesNothing(t *testing.T) {
 				eventually(t, "the restore is blocked", func() bool { return fault.Waiting() > 0 })
 				skipping{t: t}.cancel(r.c)
 				fault.Release()
-				query(t, r.c, "SELECT n FROM stock")
+				query(t, r.c, threeRows)
 				expectTrue(t, r.c, sessionIntact)
 				query(t, r.c, "DROP TABLE #cart")
 			}

@@ -15,12 +15,12 @@ import (
 // Another client takes the only connection after each step.
 func TestSavedTablesAnswerLikeADirectConnection(t *testing.T) {
 	t.Parallel()
-	const values, options = "SELECT @@ROWCOUNT, @@ERROR, SCOPE_IDENTITY(), @@IDENTITY", "SELECT @@OPTIONS, @@TEXTSIZE, COUNT(*) FROM #cart"
+	const values, options = "SELECT @@ROWCOUNT, SCOPE_IDENTITY(), @@IDENTITY", "SELECT @@OPTIONS, @@TEXTSIZE, COUNT(*) FROM #cart"
 	for name, steps := range map[string][]string{
 		"rows and counter": {createCart, "SELECT * FROM #cart", "INSERT #cart VALUES ('c')", "SELECT * FROM #cart", "DROP TABLE #cart", "SELECT * FROM #cart"},
 		"last values": {
 			createCart, values + " FROM #cart", "INSERT stock VALUES (7)", values + " FROM #cart", "UPDATE #cart SET item = item", values + " FROM #cart",
-			"SELECT 1 / 0", "SELECT @@ERROR FROM #cart", "INSERT #cart SELECT 'x' WHERE 1 = 0", values + " FROM #cart",
+			"SELECT 1 / 0", "IF @@ERROR = 8134 SELECT id FROM #cart", "INSERT #cart SELECT 'x' WHERE 1 = 0", values + " FROM #cart",
 		},
 		"no identity yet": {"EXEC ('SELECT 1') CREATE TABLE #cart (id int IDENTITY, item int)", "EXEC ('INSERT #cart VALUES (1)')", values + " FROM #cart", values + " FROM #cart"},
 		"options": {
@@ -61,7 +61,6 @@ func TestPlainReadsNeedNoRestore(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
 		r := startTables(t, v, 1)
 		query(t, r.c, createCart)
-		query(t, r.c, "SELECT n FROM stock") // starts the lookup which shows that this is a table
 		r.displace()
 		for _, text := range []string{"SELECT n FROM stock", "SET NOCOUNT ON", "SELECT @@ROWCOUNT"} {
 			query(t, r.c, text)
@@ -70,6 +69,20 @@ func TestPlainReadsNeedNoRestore(t *testing.T) {
 		r.expectCounts(1, 1, 0)
 		expectTrue(t, r.c, cartIsIntact)
 		r.expectCounts(0, 1, 1)
+	})
+}
+
+func TestRestoreLeavesNoOptionInDoubt(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		r := startTables(t, tds.V74, 1)
+		query(t, r.c, createCart)
+		r.displace()
+		expectTrue(t, r.c, cartIsIntact)
+		for _, conn := range r.srv.sessions.conns() {
+			if pins := conn.Pins.Snapshot().Pins(); len(pins) > 1 {
+				t.Errorf("the pins are %v", pins)
+			}
+		}
 	})
 }
 
@@ -151,9 +164,8 @@ func TestOwnBackendNeedsNoRestore(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
 		r := startTables(t, v, 1)
 		query(t, r.c, createCart)
-		query(t, r.c, "SELECT n FROM stock")
 		pause(idlepolicy.QuietHold + time.Second)
-		query(t, r.c, "SELECT n FROM stock")
+		query(t, r.c, threeRows)
 		r.expectCounts(1, 1, 0)
 		if r.governor.Gauges.InUse() != 0 {
 			t.Error("the originals of the saved tables pin the client")

@@ -26,7 +26,7 @@ const rounds = 3
 func runPrepared(ctx context.Context, t *trial) error {
 	c := load.Config{Clients: 100, ConnectionTime: 2 * time.Second}
 	if t.broken {
-		c.OnConnect = "CREATE TABLE #mine (v INT)"
+		c.OnConnect = "CREATE TABLE #mine (v rowversion)" // such a table cannot be saved, so it pins
 	}
 	for i := range rounds {
 		for _, kind := range []load.Kind{load.ExecuteSQL, load.Prepared} {

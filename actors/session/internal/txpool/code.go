@@ -186,6 +186,9 @@ func (r *request) awaitCode() (coderisk.Use, error) {
 	if err := r.awaitLookup(c.conn.Now().Add(storedcode.MaxWait)); err != nil {
 		return coderisk.Use{}, err
 	}
+	if err := r.awaitTableLookup(); err != nil {
+		return coderisk.Use{}, err
+	}
 	r.run.assumed |= clientstate.Assumed(r.analysisGaps()) | r.verdictSoFar().SessionColumns()
 	return r.codeRisk(), nil
 }

@@ -93,6 +93,7 @@ type backendRun struct {
 	failed        *failedSetups     // nil unless the setup of a backend has failed
 	queryFailure  roundtrip.Failure // the server's last error in the current setup
 
+	tableLookup    *storedcode.Lookup    // may show that needsTables is not true after all; usually nil
 	analysisGaps   storedcode.Doubt      // gaps in the analysis when the request got its backend
 	seesOnlyItself bool                  // a list of users has only the client's row, as on a direct connection
 	assumed        statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed

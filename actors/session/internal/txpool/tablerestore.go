@@ -43,12 +43,31 @@ func (r *request) mayNeedTables() bool {
 	if inTransaction && !(c.defersApplicationBegin() && c.state.MayReleaseReads(&a.want) && c.state.MayReleaseReads(&v.Settings)) {
 		return true
 	}
-	needs, _ := c.code.NeedsTables(v)
+	needs, lookup := c.code.NeedsTables(v)
+	r.run.tableLookup = lookup
 	return needs
+}
+
+// tableLookupWait is how long a read waits for the lookup that may spare it a restore, and the server another save.
+const tableLookupWait = 50 * time.Millisecond
+
+// awaitTableLookup waits briefly, without a backend, if only unread names make the request need its saved tables.
+func (r *request) awaitTableLookup() error {
+	lookup := r.run.tableLookup
+	if lookup == nil || r.client.state.SavedTables() == nil {
+		return nil
+	}
+	deadline := time.Now().Add(tableLookupWait)
+	if err := r.awaitCodeWith(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
+		return err
+	}
+	r.analyzeAgain(true)
+	return nil
 }
 
 // planTables records whether the request needs its client's #tables, and returns what that adds to its other needs.
 func (r *request) planTables() clientstate.Needs {
+	r.run.tableLookup = nil
 	r.run.needsTables = r.client.state.Tables() != nil && r.mayNeedTables()
 	if r.run.needsTables {
 		return clientstate.NeedsStateUpdate

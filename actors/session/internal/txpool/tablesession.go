@@ -38,7 +38,10 @@ func (c *Client) borrowSession(server *query.Prober) error {
 	if err != nil {
 		return err
 	}
-	s.Tables.Revert, err = statement.RevertSQL(borrowedOptions, answer, s.Settings())
+	revert, err := statement.RevertSQL(borrowedOptions, answer, s.Settings())
+	if err == nil {
+		s.Tables.Revert, s.Tables.Reports = revert, s.Reports.Clone()
+	}
 	return err
 }
 
@@ -54,7 +57,8 @@ func (c *Client) revertSession(server *query.Prober) error {
 	if err := c.state.Values().Rewrite(&s.Values, server, new(s.Settings())); err != nil {
 		return err
 	}
-	s.Tables.Revert = ""
+	s.Reports = *s.Tables.Reports // the changes that the server has reported since then cancel out
+	s.Tables.Revert, s.Tables.Reports = "", nil
 	return nil
 }
 

@@ -16,6 +16,7 @@ func busyFleet(t *testing.T) *Fleet {
 	for _, name := range []string{"node-1", "node-2"} {
 		c := r.Config(name)
 		c.Proxy.Pooling, c.Pool.IdentityHold, c.Log.ClientSample = configs.PoolingTransaction, 0, 1
+		c.Buckets[0].Pins = &configs.Pins{Raise: []string{"temp_table"}}
 		c.Buckets = append(c.Buckets, Bucket("reports", r.SQL, 4))
 		c.Routes = []configs.Route{{AppName: "report*", Bucket: "reports"}, {Bucket: "bucket-001"}}
 		c.Admin.Users = []configs.AdminUser{{User: configs.RoleAdmin, Password: Password, Roles: []string{configs.RoleAdmin}}}

@@ -83,6 +83,7 @@ func (s *State) TablesSaved(saved *SavedTables) {
 	saved.pins = s.session.TakeTables()
 	t.Saved, t.Proof, t.Failure = saved, saved.Copy.Proof(), ""
 	t.History.Saved()
+	s.values.Expect(statement.NeedsRowCount) // the pin would have kept it, even for a first read
 	s.server.Tables.Copy = saved.ID
 	if len(saved.Copy.Names()) == 0 { // the pins were for tables that do not exist
 		s.DiscardTables()
@@ -117,7 +118,7 @@ func (s *State) resetIfTablesAreStale() {
 // transaction. Such a client must not be without its tables, because it could not get them there without a loss.
 func (s *State) MayKeepBackend() bool {
 	const pinsAnyRequest = 1<<statement.SessionPooling | 1<<statement.SetOption | 1<<statement.Prepared
-	return s.parseFailed || s.raised&pinsAnyRequest != 0 || s.values.ReadsOnServer() || s.hasPinBesideTables()
+	return s.parseFailed || s.raised&pinsAnyRequest != 0 || s.values.ReadsErrorOnServer() || s.hasPinBesideTables()
 }
 
 func (s *State) hasPinBesideTables() bool {

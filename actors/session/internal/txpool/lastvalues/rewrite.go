@@ -27,8 +27,5 @@ func (c *Client) Rewrite(b *Backend, server Server, s *statement.Settings) error
 	return err
 }
 
-// ReadsOnServer reports whether the client's application has read an @@ERROR or a row count where no saved number
-// can take its place.
-func (c *Client) ReadsOnServer() bool {
-	return c.pastEffects.among(errorOnServer|rowCountOnServer) != 0
-}
+// ReadsErrorOnServer reports whether the client's application has read @@ERROR where no saved number can take its place.
+func (c *Client) ReadsErrorOnServer() bool { return c.pastEffects.among(errorOnServer) != 0 }

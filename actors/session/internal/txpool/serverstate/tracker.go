@@ -101,6 +101,13 @@ func (t *Tracker) Reset() {
 // Clear records that the session is back in its login state.
 func (t *Tracker) Clear() { *t = Tracker{login: t.login, changes: t.changes[:0]} }
 
+// Clone returns a copy that later reports do not change.
+func (t *Tracker) Clone() *Tracker {
+	c := *t
+	c.changes = slices.Clone(t.changes)
+	return &c
+}
+
 // Pending reports whether any reported change or unverified option awaits Check.
 func (t *Tracker) Pending() bool { return len(t.changes) > 0 || t.unverified != 0 }
 
