@@ -146,7 +146,7 @@ func checkTransactionPoolingMetrics(t *testing.T, seen *changedFamilies) {
 		}
 	}
 	exec(b, "SELECT 1")
-	m.expect("a session is pinned", func() { exec(a, "CREATE TABLE #t (a int)") }, metricChanges{
+	m.expect("a session is pinned", func() { exec(a, "CREATE TABLE #t (a int)"+nodetest.KeepingPin) }, metricChanges{
 		"proxy_connections_pinned pin_reason=temp_table": "=1", "proxy_pin_oldest_seconds": ">0", "proxy_connections_active": "=1",
 		"proxy_requests_total type=sql_batch": "+1", "proxy_fleet_connections_active": "=1", "proxy_fleet_connections_open": "=1",
 	})

@@ -105,7 +105,7 @@ func TestLimitLoweredBelowWhatClientsHold(t *testing.T) {
 	n := nodetest.Start(t, config(8))
 	console, waiter := n.Console(t, configs.RoleStats), n.Conn(t, "app1")
 	for range 3 {
-		mustExec(t, n.Conn(t, "app1", "workstation id", "till-7"), "CREATE TABLE #t (a int)")
+		mustExec(t, n.Conn(t, "app1", "workstation id", "till-7"), "CREATE TABLE #t (a int)"+nodetest.KeepingPin)
 	}
 	if !slices.ContainsFunc(nodetest.Rows(t, console, "SHOW BACKENDS"), func(row map[string]string) bool { return row["host"] == "till-7" }) {
 		t.Error("SHOW BACKENDS lacks the host name")

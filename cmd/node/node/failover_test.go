@@ -306,7 +306,7 @@ func TestClientsLeaveTheSecondaryAfterAnOutage(t *testing.T) {
 			r.one.SetRole(sandbox.RoleResolving)
 			noBackends(t, n)
 			reader, holder := n.Conn(t, "app1"), n.Conn(t, "app1")
-			if got := nodetest.One[string](t, holder, "CREATE TABLE #pin (n int); SELECT @@SERVERNAME"); got != "two" {
+			if got := nodetest.One[string](t, holder, "CREATE TABLE #pin (n int); SELECT @@SERVERNAME"+nodetest.KeepingPin); got != "two" {
 				t.Fatalf("during the outage, reads go to %s", got)
 			}
 			r.one.SetRole(sandbox.RolePrimary)

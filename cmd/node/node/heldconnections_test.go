@@ -26,7 +26,7 @@ const (
 	plainSearch  = "EXEC dbo.search 'WHERE id = 1'"
 	hiddenEdit   = "EXEC dbo.search 'WITH (HOLDLOCK) WHERE id = 1'" // only an inspection finds its lock
 	visibleEdit  = readGoods + " WITH (HOLDLOCK) WHERE id = 1"
-	leftTable    = "CREATE TABLE #left (a int)"
+	leftTable    = "CREATE TABLE #left (a int)" + nodetest.KeepingPin
 )
 
 func startInspectingNode(t *testing.T, changes ...func(*configs.Config)) *nodetest.Node {

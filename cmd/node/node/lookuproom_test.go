@@ -96,7 +96,7 @@ func TestReloadReleasesTransactionsPinnedByAMistypedLogin(t *testing.T) {
 // The bucket's login may never be corrected, so its lookups must not cost these callers their connection.
 func TestLastCallerRunsWithoutTheBucketsLogin(t *testing.T) {
 	t.Parallel()
-	for _, texts := range [][]string{{"EXEC usp_1", "EXEC usp_2"}, {"SELECT 1", "CREATE TABLE #t (a int)", "EXEC usp_1"}} {
+	for _, texts := range [][]string{{"EXEC usp_1", "EXEC usp_2"}, {"SELECT 1", "CREATE TABLE #t (a int)" + nodetest.KeepingPin, "EXEC usp_1"}} {
 		t.Run(texts[1], func(t *testing.T) {
 			t.Parallel()
 			n := nodetest.Start(t, withoutChecks(readerConfig(executeOnlyServer(t), 2, "wrong")))

@@ -216,7 +216,7 @@ func TestClientsThatCannotFollowAreDisconnected(t *testing.T) {
 		words                  string
 	}{
 		"session pooling":      {mode: own, database: "app1", words: "whole session"},
-		"pinned":               {mode: tx, database: "app1", before: "CREATE TABLE #t (n int)", words: "pinned"},
+		"pinned":               {mode: tx, database: "app1", before: "CREATE TABLE #t (n int)" + nodetest.KeepingPin, words: "pinned"},
 		"other password":       {mode: tx, database: "app1", to: sandbox.Options{Logins: map[string]sandbox.Login{nodetest.User: {Password: "x"}}}, words: "rejected the login"},
 		"other packet size":    {mode: tx, database: "app1", to: sandbox.Options{PacketSizeMax: 2048}, words: "differs"},
 		"left by USE":          {mode: tx, database: "app1", before: "USE tempdb", words: "another database"},
@@ -272,7 +272,7 @@ func TestClientsStayIfTheirWritesCannotSplit(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {
 		w := startTwoServers(t, mode, sandbox.Options{}, nil)
 		c, unlisted := w.client("app1"), w.client("app2")
-		run(t, c, "CREATE TABLE #t (n int)")
+		run(t, c, "CREATE TABLE #t (n int)"+nodetest.KeepingPin)
 		run(t, unlisted, "USE logs")
 
 		noRoute := w.config([]string{"app2"}, []string{"app3"})
@@ -293,11 +293,11 @@ func TestClientsStayOnlyOnTheServerOfTheirNewBucket(t *testing.T) {
 	t.Parallel()
 	w := startTwoServers(t, configs.PoolingTransaction, sandbox.Options{}, nil)
 	onOld, onNew := w.client("app1"), w.client("app1")
-	run(t, onOld, "CREATE TABLE #t (n int)")
+	run(t, onOld, "CREATE TABLE #t (n int)"+nodetest.KeepingPin)
 	c := w.config([]string{"app1", "app2"}, []string{"app3"})
 	c.Buckets[0] = nodetest.Bucket("old", w.to, 5, "app1", "app2")
 	w.ReloadWith(t, c)
-	run(t, onNew, "CREATE TABLE #t (n int)")
+	run(t, onNew, "CREATE TABLE #t (n int)"+nodetest.KeepingPin)
 	wantServer(t, onNew, "NEW")
 
 	c = w.config([]string{"app2"}, []string{"app3"})
@@ -341,7 +341,7 @@ func TestPauseHoldsRequestsOutsideTransactions(t *testing.T) {
 		run(t, open, beginOnServer)
 		run(t, open, "USE app1")
 		run(t, open, "USE app2")
-		run(t, pinned, "CREATE TABLE #t (n int)")
+		run(t, pinned, "CREATE TABLE #t (n int)"+nodetest.KeepingPin)
 		w.pause(pauseApp1)
 		w.await(pauseApp1, 1, 0)
 		wantServer(t, open, "OLD")
@@ -374,7 +374,7 @@ func TestPausedRequestCanBeCancelledAndKeepsItsReset(t *testing.T) {
 		w := startTwoServers(t, mode, sandbox.Options{}, nil)
 		plain, pinned, leaves := w.client("app1"), w.client("app1"), w.client("app1")
 		run(t, plain, "SET DATEFIRST 3")
-		run(t, pinned, "SET DATEFIRST 3 CREATE TABLE #t (n int)")
+		run(t, pinned, "SET DATEFIRST 3 CREATE TABLE #t (n int)"+nodetest.KeepingPin)
 		pause := session.Pause{Kind: session.PauseAddress, Name: "127.0.0.0/8"}
 		w.pause(pause)
 		for _, c := range []*tdstest.Client{plain, pinned, leaves} {
@@ -410,7 +410,7 @@ func TestPausedRequestTimesOut(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {
 		w := startTwoServers(t, mode, sandbox.Options{}, nil)
 		plain, pinned := w.client("app1"), w.client("app1")
-		run(t, pinned, "CREATE TABLE #t (n int)")
+		run(t, pinned, "CREATE TABLE #t (n int)"+nodetest.KeepingPin)
 		impatient := w.config([]string{"app1", "app2"}, []string{"app3"})
 		impatient.Proxy.QueueTimeout = 20 * time.Millisecond
 		w.ReloadWith(t, impatient)

@@ -136,7 +136,7 @@ func TestResumeNoticesATransactionOnTheOldServer(t *testing.T) {
 			t.Parallel()
 			w := startWithConsole(t, configs.PoolingTransaction, nil)
 			c := w.client("app1")
-			run(t, c, "CREATE TABLE #t (n int)")
+			run(t, c, "CREATE TABLE #t (n int)"+nodetest.KeepingPin)
 			run(t, c, "BEGIN TRAN INSERT #t VALUES (1)")
 			w.command("PAUSE DATABASE app1, app2 0", `Failed: "app1"`)
 			if tt.commits {

@@ -53,7 +53,7 @@ func TestAFullPoolAdmitsAnOldPassword(t *testing.T) {
 			c.Proxy.Pooling = configs.PoolingTransaction
 			n := nodetest.Start(t, c)
 			holder := n.Conn(t, "app1", "user", "shop", "password", "first")
-			executeAll(t, holder, "CREATE TABLE #held (a int)")
+			executeAll(t, holder, "CREATE TABLE #held (a int)"+nodetest.KeepingPin)
 			if revoked {
 				runDirectly(t, s, "ALTER LOGIN shop DISABLE")
 			}

@@ -96,7 +96,7 @@ func TestReloadSaysThatALoginWasNotTested(t *testing.T) {
 		}
 		n := nodetest.Start(t, config(nodetest.Password))
 		holder := n.Conn(t, "app1")
-		executeAll(t, holder, "CREATE TABLE #left (a int)")
+		executeAll(t, holder, "CREATE TABLE #left (a int)"+nodetest.KeepingPin)
 		if w := loginWarnings(t, n, config(nodetest.Password)); len(w) > 0 {
 			t.Errorf("with the same login, the reload warns of %q", w)
 		}

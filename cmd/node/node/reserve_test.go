@@ -88,7 +88,7 @@ func TestPinLeavesTheLastConnection(t *testing.T) {
 				}
 			}
 			run(holder, "CREATE TABLE t (id int IDENTITY, a int)")
-			run(holder, "CREATE TABLE #a (a int)")
+			run(holder, "CREATE TABLE #a (a int)"+nodetest.KeepingPin)
 			run(worker, before)
 			var pinning sync.WaitGroup
 			pinning.Go(func() { run(worker, "EXEC sp_getapplock 'job', 'Exclusive', 'Session'") })

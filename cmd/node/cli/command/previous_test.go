@@ -21,7 +21,7 @@ import (
 func pinnedClient(t *testing.T, port net.Addr, options ...string) *sql.Conn {
 	t.Helper()
 	c := nodetest.Conn(t, nodetest.DSN(port, "app1", options...))
-	if _, err := c.ExecContext(t.Context(), "CREATE TABLE #cart (n int)"); err != nil {
+	if _, err := c.ExecContext(t.Context(), "CREATE TABLE #cart (n int)"+nodetest.KeepingPin); err != nil {
 		t.Fatal(err)
 	}
 	return c

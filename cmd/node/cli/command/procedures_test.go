@@ -116,7 +116,7 @@ func TestKillABlockerOnAnotherNode(t *testing.T) {
 
 	shop := f.Nodes[0].Conn(t, "app1", "app name", "shop")
 	nodetest.One[int](t, shop, "SELECT 1")
-	nodetest.One[int](t, f.Nodes[1].Conn(t, "app1", "app name", "reports"), "CREATE TABLE #held (a int) SELECT 1")
+	nodetest.One[int](t, f.Nodes[1].Conn(t, "app1", "app name", "reports"), "CREATE TABLE #held (a int) SELECT 1"+nodetest.KeepingPin)
 	done := make(chan error, 1)
 	go func() { _, err := shop.ExecContext(t.Context(), "SELECT 1"); done <- err }()
 	var s admincmd.Snapshot
