@@ -219,7 +219,7 @@ func TestRollbackRestoresATableWhoseDropBeganTheTransaction(t *testing.T) {
 	} {
 		for _, end := range []string{"ROLLBACK", "COMMIT"} {
 			t.Run(name+" "+end, virtual(func(t *testing.T) {
-				n, _, _ := startPrepared(t, 1)
+				n, _, _ := startPrepared(t, 1, pinningTables)
 				other := n.connect(credentials())
 				c := manualCommit{version: tds.V71, begin: "CREATE TABLE #k (n int) INSERT #k VALUES (7)"}.connect(t, n)
 				for _, text := range append(requests, "IF @@TRANCOUNT > 0 "+end) {

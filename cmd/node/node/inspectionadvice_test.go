@@ -35,7 +35,7 @@ var adviceCases = map[string]struct {
 	"@@SPID in a value": {readonly.MentionsState, []string{"BEGIN TRAN", "EXEC filtered '1 -- @@SPID'"}},
 	"with the option":   {readonly.NotAnalyzed, []string{implicitOn + " " + readsStock + " EXEC maybe 1"}},
 	"unusual name":      {readonly.NotAnalyzed, []string{"BEGIN TRAN", "IF 1 = 0 SELECT n FROM [a\tb]"}},
-	"pin":               {readonly.Pinned, []string{"CREATE TABLE #t (n int)", "BEGIN TRAN", "EXEC maybe 1"}},
+	"pin":               {readonly.Pinned, []string{"CREATE TABLE #t (n int)" + nodetest.KeepingPin, "BEGIN TRAN", "EXEC maybe 1"}},
 }
 
 // An operator reads the console, and turns inspection on. That frees the connection exactly if it was recommended.

@@ -186,7 +186,7 @@ func TestClientsAtAFormerServerAreAProblem(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	run("CREATE TABLE #cart (n int)")
+	run("CREATE TABLE #cart (n int)" + nodetest.KeepingPin)
 	if reported() {
 		t.Error("the problem is reported before the reload")
 	}

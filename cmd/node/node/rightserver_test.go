@@ -248,7 +248,7 @@ func TestNewNodeLeavesOutWhatTheFleetHasRefused(t *testing.T) {
 func (w *twoServers) pinnedClient() *tdstest.Client {
 	w.t.Helper()
 	c := w.client("app1")
-	run(w.t, c, "CREATE TABLE #cart (n int)")
+	run(w.t, c, "CREATE TABLE #cart (n int)"+nodetest.KeepingPin)
 	return c
 }
 

@@ -148,7 +148,7 @@ func readBackChecksum(s *statement.State) uint32 {
 // ReadBack reads the uncertain state from the server.
 func (s *State) ReadBack(server *query.Prober) error {
 	// The probes overwrite @@ROWCOUNT. This client may read it next, or is probed only because a lookup is late.
-	if needed := s.values.IsReader() || s.calls.anyUnread(); needed || s.server.Values.CountExpected() {
+	if needed := s.values.IsReader() || s.calls.anyUnread(); needed || s.server.Values.CountExpected() || s.Tables() != nil {
 		err := s.values.SaveRowCount(&s.server.Values, server)
 		refused := query.Answered(err) && !errors.Is(err, query.ErrCancelled)
 		if err != nil && (needed || !refused) { // a count that is only expected is not worth a pin
