@@ -93,13 +93,14 @@ var desktopHabits = map[string][]activity{
 	"Writes":                          {runs("EXEC maybe 0"), runs("CREATE TABLE more (n int)"), runs("SELECT n FROM stock WITH (UPDLOCK)")},
 	"Fetches `@@SPID` at login":       {runs("SELECT @@SPID", "EXEC maybe 1 SELECT @@SPID")},
 	"First fetches `@@SPID`":          {runs("EXEC maybe 1 SELECT @@SPID")},
-	"Keeps a temporary":               {runs("SELECT n INTO #t FROM stock"), runs("DECLARE c CURSOR GLOBAL FOR SELECT n FROM stock OPEN c")},
+	"Keeps a `#table`":                {runs("SELECT n INTO #t FROM stock")},
+	"Keeps a cursor":                  {runs("SELECT n INTO ##t FROM stock"), runs("DECLARE c CURSOR GLOBAL FOR SELECT n FROM stock OPEN c")},
 	"Uses an encrypted":               {runs("EXEC secret")},
 	"Keeps table locks":               {runs("INSERT locks SELECT spid, login_time FROM master.dbo.sysprocesses WHERE spid = @@SPID", "COMMIT")},
 }
 
-// habitEnds has the statement that ends the pin of each program in the row "Keeps a temporary".
-var habitEnds = []string{"DROP TABLE #t", "CLOSE c DEALLOCATE c"}
+// habitEnds has the statement that ends the pin of each program in the row "Keeps a cursor".
+var habitEnds = []string{"DROP TABLE ##t", "CLOSE c DEALLOCATE c"}
 
 // habitRig is a node that has one connection for clients.
 type habitRig struct {
@@ -171,7 +172,7 @@ func TestTableOfDesktopHabits(t *testing.T) {
 					if shares || !strings.HasPrefix(cells[1], "After") {
 						return
 					}
-					if strings.HasPrefix(cells[1], "After it drops") {
+					if strings.HasPrefix(cells[1], "After it closes") {
 						executeAll(t, c, habitEnds[i])
 					}
 					executeAll(t, c, "COMMIT")

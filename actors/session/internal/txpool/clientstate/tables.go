@@ -81,7 +81,9 @@ func (s *State) DiscardTables() {
 func (s *State) TablesSaved(saved *SavedTables) {
 	t := s.Tables()
 	saved.pins = s.session.TakeTables()
-	t.Saved, t.Proof, t.Failure = saved, saved.Copy.Proof(), ""
+	t.Saved = saved
+	t.Proof = saved.Copy.Proof()
+	t.Failure = ""
 	t.History.Saved()
 	s.values.Expect(statement.NeedsRowCount) // the pin would have kept it, even for a first read
 	s.server.Tables.Copy = saved.ID
