@@ -23,7 +23,8 @@ func (st *State) AssumeTableFeatures(batch []byte) {
 		position++
 		switch {
 		case before[1] == kwTable && (before[0] == kwCreate || before[0] == kwAlter):
-			table, depth, position = t.value(), 0, 2
+			table = t.value()
+			depth, position = 0, 2
 		case table == "":
 		case t.is('('):
 			if depth++; depth == 1 && position == 3 {

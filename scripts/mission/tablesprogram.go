@@ -96,8 +96,8 @@ func (l *tableLoad) install(ctx context.Context, engine *tsql.Engine) error {
 		batches = append(batches, fmt.Sprintf("INSERT dbo.stock VALUES (%d, N'item %[1]d', %[1]d.95, '20270105')", id))
 	}
 	for n := firstStockCount; n < maxLargeRows*l.rowFactor; n *= 2 {
-		batches = append(batches, fmt.Sprintf("INSERT dbo.stock SELECT id + %d, CONCAT(N'item ', (id + %[1]d) * 7919 %% 100003), "+
-			"(id + %[1]d) * 104729 %% 99991 / 100.0, DATEADD(minute, id + %[1]d, due) FROM dbo.stock", n))
+		batches = append(batches, fmt.Sprintf("INSERT dbo.stock SELECT id + %d, CONCAT(N'item ', (id + %[1]d) %% 100003 * 7919 %% 100003), "+
+			"(id + %[1]d) %% 99991 * 4729 %% 99991 / 100.0, DATEADD(minute, id + %[1]d, due) FROM dbo.stock", n))
 	}
 	return runBatches(ctx, engine, database, batches)
 }
