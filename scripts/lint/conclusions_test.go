@@ -19,6 +19,7 @@ var conclusions = map[string]func(resultsPage) string{
 	"overload.md":     concludeOverload,
 	"pins.md":         concludePins,
 	"pooling.md":      concludePooling,
+	"prediction.md":   concludePrediction,
 	"resources.md":    concludeResources,
 	"tenants-full.md": concludeTenants,
 	"timeouts.md":     concludeTimeouts,
@@ -89,6 +90,11 @@ func concludeUpgrades(p resultsPage) string {
 	}
 	return fmt.Sprintf("In-place upgrades disconnected none of %s clients, and delayed no call by more than %.2f s.",
 		p.countOf("transaction-pooled clients"), p.first(`Longest added wait \(s\)`, "Measured"))
+}
+
+func concludePrediction(p resultsPage) string {
+	return "For " + p.share("Result", "passed") + " loads, the report's limit kept every wait within 10 s. For " + p.share("Goal", "met") +
+		", it was also within 25% of the lowest limit that served."
 }
 
 func concludePooling(p resultsPage) string {
