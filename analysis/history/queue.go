@@ -23,9 +23,11 @@ type replay struct {
 // moveDelay is how many seconds a sudden wave loses while slots move to the nodes that need them.
 const moveDelay = 1.5
 
-// smallShare is the share below which a slot that is moving between nodes lengthens the waits noticeably. One slot of the
-// fleet is then left out.
-const smallShare = 5
+// A node whose share is below smallShare may get no slot at all until its turn, which adds turnDelay seconds to its waits.
+const (
+	smallShare = 5
+	turnDelay  = 2.5
+)
 
 // rounding keeps a whole share from being rounded down by the error of a division.
 const rounding = 1e-3
@@ -69,15 +71,16 @@ func (r *replay) advance(i int) float32 {
 		r.demands[n] = r.demand(n)
 	}
 	level, unwanted := divide(free, r.demands)
-	if level < smallShare {
-		level -= 1 / float32(len(r.nodes))
-	}
 	for n := range r.nodes {
 		share := max(float32(math.Floor(float64(level)+rounding)), min(free/float32(len(r.nodes)), 1)) // a share is whole slots
 		if unwanted > 0 {
 			share = max(unwanted+r.demand(n), free/float32(len(r.nodes)))
 		}
-		if own := r.nodes[n].advance(&r.own[n], r.own[n].lasting+share, seconds); free > 0 {
+		own := r.nodes[n].advance(&r.own[n], r.own[n].lasting+share, seconds)
+		if own > 0 && share < smallShare {
+			own += turnDelay
+		}
+		if free > 0 {
 			wait = max(wait, own)
 		}
 	}
