@@ -13,7 +13,7 @@ import (
 
 // reference is the template of the page. {{table PREFIX ...}} expands to the keys
 // that begin with one of the prefixes, {{secretFiles}} to the _file keys of secrets,
-// {{retired}} to the obsolete keys, and {{key PATH}} to a link to the key's section.
+// and {{retired}} to the obsolete keys.
 //
 //go:embed doc_reference.md
 var reference string
@@ -28,7 +28,6 @@ func WriteReference(w io.Writer) error {
 		"table":       sectionTables,
 		"secretFiles": func() string { return tables(filter(Keys(), Key.isSecretFile)) },
 		"retired":     func() string { return table("Key", filter(Keys(), Key.isRetired)) },
-		"key":         keyLink,
 	}).Parse(reference)
 	if err != nil {
 		return fmt.Errorf("configuration reference: %w", err)
@@ -46,15 +45,6 @@ func filter(keys []Key, keep func(Key) bool) []Key {
 func (k Key) isRetired() bool { return k.Usage == usageRetired }
 
 func (k Key) isSecretFile() bool { return meanings[k.Path] == fileOfSecret }
-
-// keyLink returns a link to the section of a key.
-func keyLink(path string) (string, error) {
-	if _, ok := lookup(Keys(), path); !ok {
-		return "", fmt.Errorf("key %s does not exist", path)
-	}
-	section, _, _ := strings.Cut(path, ".")
-	return fmt.Sprintf("[`%s`](#%s)", path, strings.TrimSuffix(section, "[]")), nil
-}
 
 // sectionTables lists the keys that begin with one of the prefixes, except those
 // that have a section of their own.
@@ -99,7 +89,7 @@ func table(heading string, keys []Key) string {
 		add(k.Path, k.shownDefault(), description)
 		for _, old := range slices.Sorted(maps.Keys(renamedKeys)) {
 			if renamedKeys[old] == k.Path {
-				add(old, " ", "Former name of `"+k.Path+"`. Setting both to different values is an error.")
+				add(old, " ", "Former name of `"+k.Path+"`.")
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +20,7 @@ var docs = flag.Bool("docs", false, "write the outputs in docs/reference/console
 const consoleDoc = "../../docs/reference/console.md"
 
 // exampleRows is the maximum number of rows in an example output.
-const exampleRows = 2
+const exampleRows = 1
 
 // outputs matches each marker comment in docs/reference/console.md and the code block below it.
 var outputs = regexp.MustCompile("<!-- ([A-Z][A-Za-z0-9 -]*) -->\n(\n```\n(?s:.*?)\n```\n)?")
@@ -47,19 +46,12 @@ func TestConsoleDoc(t *testing.T) {
 		if command == "LOG" {
 			return clientLine(t, n)
 		}
-		if command == "CLIENT" {
-			for _, r := range op.Run(t.Context(), "SHOW CLIENTS").Results[0].Rows {
-				if slices.Contains(r, any("checkout")) {
-					command = "SHOW CLIENT " + status.Text(r[0])
-				}
-			}
-		}
 		a := op.Run(t.Context(), command)
 		if a.Err != nil || len(a.Results) != 1 {
 			t.Fatalf("%s: %v", command, a.Err)
 		}
 		table := status.Table(a.Results[0])
-		if command != "SHOW HELP" && !strings.HasPrefix(command, "SHOW CLIENT ") {
+		if command != "SHOW HELP" {
 			table.Rows = table.Rows[:min(len(table.Rows), exampleRows)]
 		}
 		var b strings.Builder

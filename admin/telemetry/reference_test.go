@@ -24,21 +24,37 @@ func referenceText() string {
 		if shared {
 			fmt.Fprintf(&b, "Each metric is exported only %s.\n\n", conditions[when])
 		}
-		if s.title == runtimeMetrics.title || s.title == processMetrics.title {
+		if s.title == internalMetrics.title || s.title == runtimeMetrics.title || s.title == processMetrics.title {
 			writeNames(&b, s.families)
 			continue
 		}
-		b.WriteString("| Metric | Type | Labels | Description |\n|---|---|---|---|\n")
-		for _, f := range s.families {
-			help := f.Help
-			if f.When != "" && !shared {
-				help += " Only " + conditions[f.When] + "."
-			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, f.Kind, labelsCell(f), help)
-		}
-		b.WriteString("\n")
+		writeTables(&b, s.families)
 	}
 	return b.String()
+}
+
+// writeTables describes metrics. Those with the same condition get a table of their own, if there are enough of them.
+func writeTables(b *strings.Builder, families []family) {
+	const header = "| Metric | Type | Labels | Description |\n|---|---|---|---|\n"
+	const ownTableFrom = 4
+	counts := map[string]int{}
+	for _, f := range families {
+		counts[f.When]++
+	}
+	rows := map[string]string{} // by condition
+	for _, f := range families {
+		help, when := f.Help, f.When
+		if when != "" && counts[when] < ownTableFrom {
+			help, when = help+" Only "+conditions[when]+".", ""
+		}
+		rows[when] += fmt.Sprintf("| `%s` | %s | %s | %s |\n", f.Name, f.Kind, labelsCell(f), help)
+	}
+	for _, when := range slices.Sorted(maps.Keys(rows)) {
+		if when != "" {
+			fmt.Fprintf(b, "Only %s:\n\n", conditions[when])
+		}
+		b.WriteString(header + rows[when] + "\n")
+	}
 }
 
 // writeNames lists metrics without descriptions, in one row for each type and set of labels.
