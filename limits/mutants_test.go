@@ -17,7 +17,7 @@ var simFind = flag.Int("sim.find", 0, "search this many schedules for each rule'
 // fleet exceeds a limit without that rule. Rules that no random schedule catches are
 // in [directed].
 var violatingSeeds = map[Rule]uint64{
-	RuleReplid: 331, RuleSeq: 2, RuleAllKnown: 1, RuleReturn: 4, RuleFence: 2, RuleReportWait: 5, RuleLoanFirst: 1,
+	RuleReplid: 21, RuleSeq: 2, RuleAllKnown: 1, RuleReturn: 4, RuleFence: 2, RuleReportWait: 5, RuleLoanFirst: 1,
 }
 
 // mutantBudget is how many other schedules are tried when a code change has altered the recorded one.
