@@ -316,7 +316,8 @@ func TestLimits(t *testing.T) {
 		s.exec("SELECT * FROM #t63", "CREATE TABLE #more (a int)")
 		s.requests = nil
 		_, err := s.save(Options{})
-		if wantFailure(t, err, TooManyTables, ""); len(s.requests) != 1 {
+		wantFailure(t, err, TooManyTables, "")
+		if len(s.requests) != 1 {
 			t.Errorf("%d requests", len(s.requests))
 		}
 	})
