@@ -101,7 +101,8 @@ var importers = map[string][]string{
 	"sandbox":                     {"cmd", "sandbox", "scripts/rig", "scripts/internal/scripted", "scripts/mission", "scripts/overload", "scripts/tenants"},
 	"internal/testing/testdriver": {"cmd/node/testing/nodetest"},
 	"internal/testing/testleak":   {"cmd/node/testing/nodetest"},
-	"internal/testing/testwait":   {"cmd/node/testing/nodetest", "internal/testing/realmtest"},
+	"internal/testing/testwait":   {"cmd/node/testing/nodetest", "internal/testing/realmtest", "internal/testing/testredis"},
+	"internal/testing/testredis":  {},
 	"internal/testing/queryfault": {},
 	"internal/testing/realmtest":  {}, // only tests may import it
 	"internal/testing/testnet":    {"cmd/node/testing/nodetest"},

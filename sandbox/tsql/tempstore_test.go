@@ -11,11 +11,16 @@ func TestFinishedReportBlocksNoWriter(t *testing.T) {
 	run(t, writer, "CREATE TABLE t (n int) INSERT t VALUES (1) SET LOCK_TIMEOUT 0")
 	run(t, writer, "CREATE PROCEDURE report AS DECLARE @v TABLE (n int) CREATE TABLE #r (n int) INSERT #r SELECT n FROM t INSERT @v SELECT n FROM #r")
 	for start, blocks := range map[string]bool{
-		"BEGIN TRAN":                                           false,
-		"SET IMPLICIT_TRANSACTIONS ON":                         false,
-		"BEGIN TRAN UPDATE t SET n = 2":                        true,
-		"BEGIN TRAN CREATE TABLE #kept (n int)":                true,
-		"CREATE TABLE #old (n int) BEGIN TRAN DROP TABLE #old": true,
+		"BEGIN TRAN":                                                                       false,
+		"SET IMPLICIT_TRANSACTIONS ON":                                                     false,
+		"BEGIN TRAN UPDATE t SET n = 2":                                                    true,
+		"BEGIN TRAN CREATE TABLE #kept (n int)":                                            true,
+		"CREATE TABLE #old (n int) BEGIN TRAN DROP TABLE #old":                             true,
+		"CREATE TABLE #old (n int) BEGIN TRAN":                                             false,
+		"CREATE TABLE #old (n int) BEGIN TRAN INSERT #old VALUES (1)":                      true,
+		"CREATE TABLE #old (n int) BEGIN TRAN TRUNCATE TABLE #old":                         true,
+		"CREATE TABLE #old (n int) BEGIN TRAN ALTER TABLE #old ADD m int":                  true,
+		"CREATE TABLE #old (n int) BEGIN TRAN CREATE INDEX i ON #old (n)":                  true,
 		"BEGIN TRAN EXEC ('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE SELECT n FROM t')": true,
 	} {
 		run(t, reader, start)

@@ -136,9 +136,15 @@ func (s *Session) endStore(commit bool) error {
 // that it created and that are gone. Otherwise an idle session that has used such tables would keep the
 // engine's write lock, whereas it blocks nobody on SQL Server.
 func (s *Session) endUnneededStoreTransaction() {
-	if s.tran.count > 0 && !s.tran.lasting && len(s.temps) == 0 {
+	if s.tran.count > 0 && !s.tran.lasting && s.tempsAreUnchanged() {
 		_ = s.endStore(true) // there is nothing to lose
 	}
+}
+
+// tempsAreUnchanged reports whether the session has only the #tables with which its transaction began, as they were then.
+func (s *Session) tempsAreUnchanged() bool {
+	written := slices.ContainsFunc(s.tran.initialTemps, func(t *table) bool { return slices.Contains(s.tran.writtenTemps, t.id) })
+	return !written && slices.EqualFunc(s.temps, s.tran.initialTemps, func(x tempTable, t *table) bool { return x.t == t })
 }
 
 // beforeRead enforces the isolation level before a statement in a transaction reads shared tables.
@@ -235,7 +241,7 @@ func (s *Session) begin(name string, sink Sink) {
 	s.tran.id = s.eng.nextTx.Add(1)
 	s.tran.name = name
 	s.tran.initialTemps = s.ownTemps()
-	s.tran.lasting = s.tran.begun || slices.ContainsFunc(s.temps, func(t tempTable) bool { return t.level == 0 })
+	s.tran.lasting = s.tran.begun
 	s.activity.restart(s.tran.id)
 	sink.EnvChange(EnvChange{Kind: EnvBegin, Transaction: s.tran.id})
 }
