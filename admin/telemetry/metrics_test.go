@@ -73,6 +73,7 @@ func startNodeWithAllMetrics(t *testing.T) *nodetest.Node {
 	if err := n.Open(t, "app1", "password", "wrong").PingContext(t.Context()); err == nil {
 		t.Error("a wrong password was taken")
 	}
+	n.Status().Buckets()[0].Sessions.SavedTables.Failed("unsupported") // TestSavedTablesAreVisible causes a real failure
 	nodetest.Eventually(t, "its connection is idle", func() bool { return n.Gauges().Unused() > 0 })
 	if err := n.Vacate("bucket-001", ""); err != nil {
 		t.Fatal(err)
@@ -85,7 +86,7 @@ func TestMetricsAreThoseOfTheReference(t *testing.T) {
 	observing := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
 	observing.Proxy.Pooling = configs.PoolingObserve
 	watched := nodetest.Start(t, observing)
-	nodetest.One[int](t, watched.Conn(t, "app1"), "CREATE TABLE #t (a int) SELECT 1")
+	nodetest.One[int](t, watched.Conn(t, "app1"), "CREATE TABLE #t (a int CHECK (a > 0)) SELECT 1")
 	known, shown := telemetry.ByFamily(), map[string]bool{}
 	for _, n := range []*nodetest.Node{startNodeWithAllMetrics(t), watched} {
 		for line, s := range scrape(t, n) {
