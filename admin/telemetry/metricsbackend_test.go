@@ -150,7 +150,10 @@ func checkTransactionPoolingMetrics(t *testing.T, seen *changedFamilies) {
 		"proxy_connections_pinned pin_reason=temp_table": "=1", "proxy_pin_oldest_seconds": ">0", "proxy_connections_active": "=1",
 		"proxy_requests_total type=sql_batch": "+1", "proxy_fleet_connections_active": "=1", "proxy_fleet_connections_open": "=1",
 	})
-	m.expect("it stays idle", func() {}, metricChanges{"proxy_idle_holders reason=pin_temp_table": "=1", "proxy_idle_holders": "=1", "proxy_connections_held": "=1"})
+	m.expect("it stays idle", func() {}, metricChanges{
+		"proxy_idle_holders reason=pin_temp_table": "=1", "proxy_idle_holders": "=1", "proxy_connections_held": "=1",
+		"proxy_connections_needed reason=pin": "=1", "proxy_connections_needed": "=1",
+	})
 	done := make(chan error, 1)
 	m.expect("another one waits for its backend", func() {
 		go func() { _, err := b.ExecContext(context.Background(), "SELECT 1"); done <- err }()
