@@ -146,6 +146,34 @@ func TestTransactionThatCannotBeReleasedBeginsWithTheTables(t *testing.T) {
 	}))
 }
 
+func TestFailedRollbackToASavepointKeepsTheTables(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		r := startTables(t, m.version, 1)
+		c := m.connect(t, r.node)
+		query(t, c, createCart)
+		m.end(t, c, tds.TMCommit)
+		r.displace()
+		query(t, c, "SELECT n FROM stock")
+		if got := outcomeOf(t, c, m.version, "ROLLBACK TRAN missing"); !strings.Contains(got, "6401") {
+			t.Errorf("the rollback has returned %s", got)
+		}
+		expectTrue(t, c, cartIsIntact)
+	}))
+}
+
+func TestErrorNumberKeepsTheTablesOnTheServer(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		r := startTables(t, v, 1)
+		query(t, r.c, createCart)
+		outcomeOf(t, r.c, v, "SELECT 1 / 0 FROM #cart")
+		r.timesOutInQueue(r.other, "SELECT 1", 5*time.Second)
+		r.expectPinnedFor("other_state")
+		query(t, r.c, "INSERT stock VALUES (@@ERROR)")
+		expectTrue(t, r.c, "EXISTS (SELECT * FROM stock WHERE n = 8134)")
+	})
+}
+
 func TestUncommittedTablePins(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
@@ -153,7 +181,7 @@ func TestUncommittedTablePins(t *testing.T) {
 		c := m.connect(t, r.node)
 		query(t, c, createCart)
 		pause(2 * idlepolicy.QuietHold)
-		r.expectPinnedFor("client_use")
+		r.expectPinnedFor("transaction")
 		m.end(t, c, tds.TMRollback)
 		r.displace()
 		expectTrue(t, c, "OBJECT_ID('tempdb..#cart') IS NULL")

@@ -15,7 +15,7 @@ import (
 func pausedNodes(o pause.Outcome) status.Table {
 	t := status.NewTable("node", "bucket", "waiting:i", "holding:i", "result")
 	for _, n := range o.Nodes {
-		t.Add(n.Name, n.Bucket, n.Waiting, n.Holding, describePaused(n.Holding, o.Warning))
+		t.Add(n.Name, n.Bucket, n.Waiting, n.Holding, describePaused(n.Holding, &o))
 	}
 	return t
 }
@@ -29,7 +29,7 @@ func pausedNames(all []pause.Outcome) status.Table {
 			waiting += n.Waiting
 			holding += n.Holding
 		}
-		result, source, since := describePaused(holding, o.Warning), "", ""
+		result, source, since := describePaused(holding, &o), "", ""
 		if o.Err != nil {
 			result = o.Err.Error()
 		}
@@ -45,12 +45,15 @@ func pausedNames(all []pause.Outcome) status.Table {
 	return t
 }
 
-func describePaused(holding int, warning string) string {
+func describePaused(holding int, o *pause.Outcome) string {
 	result := "paused: no request is running and no transaction is open"
 	if holding > 0 {
 		result += "; " + strconv.Itoa(holding) + " idle clients still hold a server connection"
 	}
-	return withWarning(result, warning)
+	if o.Note != "" {
+		result += "; " + o.Note
+	}
+	return withWarning(result, o.Warning)
 }
 
 func withWarning(result, warning string) string {

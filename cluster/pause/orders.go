@@ -22,6 +22,7 @@ type Outcome struct {
 	Nodes   []NodeResult // empty if the command was sent to no node for this name
 	Paused  bool         // a pause is in force after the command
 	Warning string
+	Note    string // unlike a Warning, no sign of a mistake
 
 	// The remaining fields are set only by Pause.
 	Since time.Time // when the pause began; repeating PAUSE does not change it

@@ -19,7 +19,11 @@ func (p *Pauses) warnOfUnmatched(ctx context.Context, b batch) {
 	}
 	logins, silent := p.clientLogins(ctx, b.pauses())
 	for _, o := range b {
-		if silent == "" && len(logins[o.Pause]) == 0 {
+		switch {
+		case silent != "" || len(logins[o.Pause]) > 0:
+		case o.Kind == session.PauseDatabase: // a mapping has the name, and scripts that move tenants stop at a warning
+			o.Note = describeUnmatched(o.Pause)
+		default:
 			o.Warning = describeUnmatched(o.Pause)
 		}
 	}

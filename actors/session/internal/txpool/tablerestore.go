@@ -32,7 +32,7 @@ func (r *request) mayNeedTables() bool {
 		return false
 	}
 	if m, ok := r.transactionRequest(); ok {
-		ends := m.Type == tds.TMCommit || m.Type == tds.TMRollback
+		ends := m.Type == tds.TMCommit || m.Type == tds.TMRollback && m.Name == "" // a wrong name leaves the transaction open
 		return !ends || m.BeginNext && c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded) == deferred.Forward
 	}
 	v := &a.verdict

@@ -143,8 +143,9 @@ const (
 	serverUnlike    TableObstacle = "unsupported: the server's sessions do not work like those of SQL Server"
 	hasOtherState   TableObstacle = "other_state: the client has other session state that keeps its connection"
 	needsLastValue  TableObstacle = "other_state: the client may read an @@ERROR or @@ROWCOUNT that only its connection has"
-	busyWithTables                = "busy: almost every request uses the tables, and no other client waits"
+	busyWithTables                = "busy: the tables are new or used by almost every request, and no other client waits"
 	byClientsOwnUse               = "client_use: "
+	byTransaction                 = "transaction: "
 )
 
 // TableNames returns the names of the #tables that pin the client, or else why they cannot be saved.
@@ -156,14 +157,18 @@ func (s *State) TableNames() ([]string, TableObstacle) {
 		return nil, serverUnlike
 	case s.parseFailed, s.server.NeedsClosing(), !s.session.Settings.Executes(), slices.ContainsFunc(s.Pins(), outlastsProbes):
 		return nil, hasOtherState
-	case s.values.NeedsServer():
+	case s.values.NeedsServer(), s.values.ErrorAtRisk(&s.server.Values):
 		return nil, needsLastValue
 	}
 	names, why := s.session.TempTables(s.login.Base.Database())
-	if why != 0 {
+	switch why {
+	case 0:
+		return names, ""
+	case statement.TableUncommitted:
+		return nil, TableObstacle(byTransaction + why.String())
+	default:
 		return nil, TableObstacle(byClientsOwnUse + why.String())
 	}
-	return names, ""
 }
 
 // outlastsProbes reports whether a pin would remain after a save, the end of the transaction and a read-back.
@@ -226,7 +231,7 @@ func (s *State) TableStatus() (status savedstats.Client) {
 	case t.Failure != "":
 		status.WhyNotSaved = t.Failure
 	case s.machine.Open():
-		status.WhyNotSaved = "transaction: the client's transaction is open"
+		status.WhyNotSaved = byTransaction + "the client's transaction is open"
 	case t.History.Busy():
 		status.WhyNotSaved = busyWithTables
 	}
