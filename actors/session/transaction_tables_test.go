@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Another client takes the only connection after each step.
+// Another client takes the only connection after each step, unless that connection has the only @@ERROR.
 func TestSavedTablesAnswerLikeADirectConnection(t *testing.T) {
 	t.Parallel()
 	const values, options = "SELECT @@ROWCOUNT, SCOPE_IDENTITY(), @@IDENTITY", "SELECT @@OPTIONS, @@TEXTSIZE, COUNT(*) FROM #cart"
@@ -47,7 +47,10 @@ func TestSavedTablesAnswerLikeADirectConnection(t *testing.T) {
 					if got, want := outcomeOf(t, r.c, v, text), outcomeOf(t, direct, v, text); got != want {
 						t.Errorf("%s: got %s, want %s", text, got, want)
 					}
-					r.displace()
+					synctest.Wait()
+					if !strings.Contains(r.whyPinned(), "@@ERROR") {
+						r.displace()
+					}
 				}
 				if r.tableStats().Restores.Load() == 0 {
 					t.Error("nothing was restored")

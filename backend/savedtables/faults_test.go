@@ -47,7 +47,7 @@ func TestSaveFailsCleanlyAtEachStep(t *testing.T) {
 		fault := server.SetRequestFault(sandbox.RequestFault{Skip: step, Times: 1, Error: 50000})
 		_, err := s.save(Options{})
 		fault.Release()
-		f := wantFailure(t, err, ServerError, "")
+		f := failureOf(t, err, ServerError, "")
 		if f.Number != 50000 || strings.Contains(f.Error(), "injected") || strings.Contains(f.Table, "sluice") || (f.Cleanup != "") != (step == last) {
 			t.Errorf("step %d: %+v", step, *f)
 		}
@@ -135,7 +135,7 @@ func TestRestoreChecksTheRowCount(t *testing.T) {
 	s, _ := withTwoTables(t, e)
 	saved := s.mustSave(Options{})
 	saved.tables[1].chunks[0].rows++
-	if f := wantFailure(t, connect(t, e, tds.V71).conn().Restore(t.Context(), saved), Mismatch, "number of rows"); f.Table != "#b" {
+	if f := failureOf(t, connect(t, e, tds.V71).conn().Restore(t.Context(), saved), Mismatch, "number of rows"); f.Table != "#b" {
 		t.Error(f)
 	}
 }

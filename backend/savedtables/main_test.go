@@ -139,7 +139,12 @@ func (s *session) restore(saved *Copy) {
 // tableCount asks for the number of tables in the session, including trial tables.
 const tableCount = "SELECT COUNT(*) FROM tempdb.sys.objects WHERE name LIKE N'#%' AND OBJECT_ID(N'tempdb..' + QUOTENAME(name)) = object_id "
 
-func wantFailure(t testing.TB, err error, reason Reason, detail string) *Failure {
+func wantFailure(t testing.TB, err error, reason Reason, detail string) {
+	t.Helper()
+	_ = failureOf(t, err, reason, detail)
+}
+
+func failureOf(t testing.TB, err error, reason Reason, detail string) *Failure {
 	t.Helper()
 	f, ok := errors.AsType[*Failure](err)
 	if !ok || f.Reason != reason || !strings.Contains(f.Detail, detail) {

@@ -41,6 +41,7 @@ func limitsFor(bucketIDs, series int) statedLimits {
 		"storedcode.Library.views":             cachedCode,
 		"storedcode.partition.lru":             cachedCode,
 		"storedcode.searchOverlap.changed":     2 * 16384, // storedcode.maxDiffObjects, and one more diff
+		"tablestore.Checks.results":            8192,      // tablestore.maxChecks
 		"tenantstats.topSketch.byKey":          512,       // tenantstats.capacity
 		"tenantstats.topSketch.lightest":       512,
 		"workload.shapeCacheShard.byHash":      256, // workload.maxTexts

@@ -180,7 +180,7 @@ func (x *tableTrial) install(server *sandbox.Server, schema []string) {
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	for _, text := range schema {
 		r, err := c.Query(text)
 		if err != nil || r.Err() != nil {
@@ -209,7 +209,7 @@ func (x *tableTrial) record(server *sandbox.Server, s *tableScript) {
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	for i := range s.steps {
 		if s.steps[i].direct, err = s.send(c, &s.steps[i], 1); err != nil {
 			x.t.Fatalf("%s\ndirectly: %v", s.history(i), err)
@@ -228,7 +228,7 @@ func (x *tableTrial) replay(s *tableScript) {
 		x.fail(s, 0, errors.Join(errConnectionLost, err))
 		return
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	last, cutAt := len(s.steps)-1, len(s.steps)/2+s.r.IntN(5*len(s.steps)/2)
 	for i := range last {
 		step := &s.steps[i]
@@ -253,7 +253,7 @@ func (x *tableTrial) replay(s *tableScript) {
 	if err != nil {
 		return
 	}
-	defer recovered.Close()
+	defer func() { _ = recovered.Close() }()
 	if err = x.compare(s, recovered, &s.steps[last]); err != nil {
 		x.fail(s, last, fmt.Errorf("after session recovery: %w", err))
 	}
