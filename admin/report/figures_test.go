@@ -40,6 +40,14 @@ func TestVerdictCarriesItsNumbers(t *testing.T) {
 	}
 }
 
+func TestForecastExplainsItsTwoLimits(t *testing.T) {
+	for holders, want := range map[int]bool{8: true, 39: false} {
+		if text := unwrapped(build(observation("b1", 40, holders))); strings.Contains(text, "The RECOMMENDATION can be higher") != want {
+			t.Errorf("%d idle holders: %s", holders, text)
+		}
+	}
+}
+
 func TestAdviceForProgramsThatCannotBeChanged(t *testing.T) {
 	for holders, want := range map[int]string{
 		39: "If you cannot change the programs, set pooling: session",

@@ -15,9 +15,6 @@ const (
 	MinDuration = 23 * time.Hour
 )
 
-// toleratedGap is how long a node's share may be missing. Nodes apply a reload at slightly different times.
-const toleratedGap = 2 * history.Step
-
 // Question asks whether a limit would have served the measured day.
 type Question struct {
 	Limit       int
@@ -64,6 +61,9 @@ type LimitBucket struct {
 	LongestWait   float64   `json:"longest_wait_seconds"`
 	LongestWaitAt time.Time `json:"longest_wait_at,omitzero"`
 	NodeLoss      *NodeLoss `json:"node_loss,omitempty"` // nil for a single node
+
+	wasRaised bool // the limit has been raised since the waits that spoil the measurement
+	waitedAt  int  // the lower limit at which LongestWait was measured, or 0 if it is a prediction
 }
 
 // Day sums up the history of a bucket, whatever its limit will be.
@@ -122,7 +122,7 @@ func (f *fleetDays) day(t *history.Timeline, mode history.Mode, p history.Pool, 
 	c, prediction := t.Coverage(mode), t.Predict(mode, p)
 	d := Day{
 		From: c.From, Measured: int(c.Measured / time.Second), Resolution: int(t.Step() / time.Second), Held: c.Held, HeldAt: c.HeldAt, Pins: c.Pins,
-		CappedWait: prediction.Capped.Length.Seconds(), Incomplete: len(f.missing) > 0 || c.Incomplete > toleratedGap,
+		CappedWait: prediction.Capped.Length.Seconds(), Incomplete: len(f.missing) > 0 || c.Incomplete > 0,
 		coverage: c, suffered: prediction.Suffered.Length,
 	}
 	if !c.IsIdle {
@@ -155,6 +155,14 @@ func (f *fleetDays) answer(days *bucketDays, q Question, now time.Time) LimitBuc
 	}
 	if pool.Nodes > 1 && !b.coverage.IsIdle {
 		b.NodeLoss = predictNodeLoss(t, days, pool, q.SafeWait)
+		b.NodeLoss.boundBy(&b, q.SafeWait)
+	}
+	if p.Capped.Length > 0 {
+		atPresent := t.Predict(history.Pooled, days.pool(b.coverage.Limit, pool.Nodes)).Suffered.Length
+		b.wasRaised = atPresent == 0 || atPresent <= q.SafeWait && !p.IsUnderstated
+		if p.Wait == p.Capped && p.CappedBy < q.Limit {
+			b.waitedAt = p.CappedBy
+		}
 	}
 	f.explain(&b, days, q, p)
 	return b
@@ -168,5 +176,15 @@ func predictNodeLoss(t *history.Timeline, days *bucketDays, whole history.Pool, 
 	return &NodeLoss{
 		Connections: rest.Limit, LongestWait: p.Length.Seconds(), LongestWaitAt: p.At, IsUnderstated: p.IsUnderstated,
 		LowestLimit: (t.LowestLimit(history.Pooled, rest, safe)*whole.Nodes + others - 1) / others,
+	}
+}
+
+// boundBy makes l no better than the answer for the whole fleet, which also uses the measured waits.
+func (l *NodeLoss) boundBy(whole *LimitBucket, safe time.Duration) {
+	if whole.LongestWait > l.LongestWait {
+		l.LongestWait, l.LongestWaitAt = whole.LongestWait, whole.LongestWaitAt
+	}
+	if whole.CappedWait > safe.Seconds() {
+		l.IsUnderstated, l.LowestLimit = true, 0
 	}
 }

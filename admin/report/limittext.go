@@ -48,6 +48,9 @@ func (r *LimitReport) describe() string {
 // explain sets the summary and the notes of b.
 func (f *fleetDays) explain(b *LimitBucket, days *bucketDays, q Question, p history.Prediction) {
 	b.Summary = b.Answer.headline(q.Limit) + ". " + f.reason(b, q, p)
+	if b.wasRaised {
+		b.Summary = strings.Replace(b.Summary, "the current limit", "an earlier limit", 1)
+	}
 	note := func(applies bool, format string, args ...any) {
 		if applies {
 			b.Notes = append(b.Notes, fmt.Sprintf(format, args...))
@@ -64,7 +67,13 @@ func (f *fleetDays) explain(b *LimitBucket, days *bucketDays, q Question, p hist
 		"The figures are upper bounds, from steps of %d seconds. For closer ones, add --bucket.", b.Resolution)
 }
 
-const measureAgain = "Raise max_connections, run sluice report --reset, and measure another day."
+// measureAgain is the advice after a capped measurement. The history cannot tell a stalled server from slow queries.
+func (b *LimitBucket) measureAgain() string {
+	if b.wasRaised {
+		return fmt.Sprintf("The limit has since been raised to %d. Run sluice report --reset, and measure another day.", b.coverage.Limit)
+	}
+	return "Raise max_connections, run sluice report --reset, and measure another day. If the server had stalled at that time, keep the limit and only measure again."
+}
 
 func (f *fleetDays) reason(b *LimitBucket, q Question, p history.Prediction) string {
 	safe := waitText(q.SafeWait.Seconds())
@@ -74,16 +83,16 @@ func (f *fleetDays) reason(b *LimitBucket, q Question, p history.Prediction) str
 	case NotPooled:
 		return "Set pooling: transaction with a generous limit, restart the programs, and let them work for a busy day."
 	case Capped:
-		return fmt.Sprintf("Requests waited up to %s at the limit of %d, at %s, so the real demand is unknown. "+measureAgain,
-			waitText(b.CappedWait), p.CappedBy, timestamp(p.Capped.At))
+		return fmt.Sprintf("Requests waited up to %s at the limit of %d, at %s, so the real demand is unknown. %s",
+			waitText(b.CappedWait), p.CappedBy, timestamp(p.Capped.At), b.measureAgain())
 	case TooShort:
 		return whyTooShort(b, q)
 	case Uncertain:
 		return fmt.Sprintf("A report on this many buckets uses steps of %d seconds, which overstate waits. Ask again with --bucket.", b.Resolution)
 	case NotEnough:
 		if p.Suffered.Length > q.SafeWait {
-			return fmt.Sprintf("The measurement was capped by the current limit: a request waited %s at %s, and the safe wait is %s. "+measureAgain,
-				waitText(p.Suffered.Length.Seconds()), timestamp(p.Suffered.At), safe)
+			return fmt.Sprintf("The measurement was capped by the current limit: a request waited %s at %s, and the safe wait is %s. %s",
+				waitText(p.Suffered.Length.Seconds()), timestamp(p.Suffered.At), safe, b.measureAgain())
 		}
 	}
 	if b.LongestWait == 0 {
@@ -193,7 +202,11 @@ func (r *LimitReport) writeBucket(w *page, b *LimitBucket) {
 		held += " at " + timestamp(b.HeldAt)
 	}
 	line("Held by idle programs: ", held)
-	line("Longest wait: ", describeWait(b.LongestWait, b.LongestWaitAt))
+	wait := describeWait(b.LongestWait, b.LongestWaitAt)
+	if b.waitedAt > 0 {
+		wait += fmt.Sprintf(", as measured at the limit of %d", b.waitedAt)
+	}
+	line("Longest wait: ", wait)
 	line("Lowest limit with safe waits: ", limitText(b.LowestLimit))
 	line("After losing one node: ", r.describeNodeLoss(b.NodeLoss))
 	for _, note := range b.Notes {
@@ -215,7 +228,7 @@ func (r *LimitReport) describeNodeLoss(l *NodeLoss) string {
 	text := fmt.Sprintf("%d connections remain until its share is freed. ", l.Connections)
 	switch {
 	case l.IsUnderstated:
-		return text + "The wait is unknown, because the current limit has capped the measurement."
+		return text + "The wait is unknown, because the measurement was capped."
 	case l.LongestWait == 0:
 		text += "No request would wait."
 	default:

@@ -89,6 +89,8 @@ func (b *Bucket) addMeasurementNotes(s settings, now time.Time) {
 	if d := b.Day; d != nil {
 		b.addNoteIf(d.Incomplete, "The history is incomplete, so the lowest limit with safe waits is unknown. For the reason, run sluice report --limit %d.", b.MaxConnections)
 		b.addNoteIf(d.CappedWait > 0, "Requests have waited up to %s for max_connections. The safe wait is %s.", waitText(d.CappedWait), waitText(SafeWait.Seconds()))
+		b.addNoteIf(d.CappedWait > SafeWait.Seconds() && d.suffered <= SafeWait,
+			"That wait was at a lower limit. To learn whether %d keeps waits safe, run sluice report --reset, and measure another day.", b.MaxConnections)
 	}
 	b.addReleaseNote()
 	b.addNoteIf(m.PeakParts.Uninspected > 0,

@@ -114,6 +114,10 @@ func (r *Report) writeObserved(w *page) {
 	writeTable(w, "", rows)
 	w.WriteString("\nCONNECTIONS are in use now. NEEDED is what transaction pooling would have used at its peak.\n" +
 		"OVERHEAD is what Sluice's own round trips would add to that.\n")
+	if strings.HasPrefix(r.Verdict, readyVerdict) {
+		w.WriteString("The verdict's limit lets requests wait briefly. The RECOMMENDATION can be higher, because it\n" +
+			"avoids waits: it covers NEEDED and OVERHEAD, with 25% of headroom.\n")
+	}
 
 	slices.SortStableFunc(observed, func(a, b Bucket) int { return cmp.Or(b.PeakPinned-a.PeakPinned, b.NeededAtMost-a.NeededAtMost) })
 	apps := listedApps

@@ -27,6 +27,7 @@ type Day struct {
 	absorbed map[string]int64
 	// resetAt is the first interval after the last Reset.
 	resetAt int64
+	start   Start
 
 	current   recording
 	mode      Mode   // of the latest sample
@@ -48,6 +49,9 @@ func (d *Day) Record(s *Sample) {
 	now := tick(s.At.Sub(d.epoch).Round(tickLength) / tickLength)
 	if now <= d.sampledAt { // an extra sample, or one that follows a late one
 		return
+	}
+	if d.start.At.IsZero() {
+		d.start = Start{At: s.At, Members: s.Members}
 	}
 	if due := s.At.Truncate(roundInterval); !due.Equal(d.roundsAt) { // the rounds look back, so they belong to the interval that ends
 		d.current.addRounds(d.turns.rounds(d.sampledAt), d.unlisted)
@@ -115,6 +119,7 @@ func (d *Day) Reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cells, d.own = nil, Series{}
+	d.start = Start{}
 	d.resetAt = d.current.index
 	d.current = recording{index: d.current.index}
 	d.turns = turnTracker{}
@@ -142,6 +147,9 @@ func (d *Day) Series(steps int, shift time.Duration) Series {
 	}
 	offset := int64(shift.Round(Step) / Step)
 	s := newSeries(first+offset, last+offset, steps)
+	if !d.start.At.IsZero() {
+		s.Start = Start{At: d.start.At.Add(shift).Round(0), Members: d.start.Members}
+	}
 	var previous cell
 	previousAt := first
 	for index := first; index <= last; index++ {
@@ -190,6 +198,7 @@ func (d *Day) Bequeath(self string) Legacy {
 			*l.Series.at(index) = d.cells[index%dayIntervals]
 		}
 	}
+	l.Series.Start = d.start
 	return l
 }
 
@@ -198,6 +207,9 @@ func (d *Day) Inherit(l Legacy) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.storeAfter(0, l.Series)
+	if !l.Series.Start.At.IsZero() {
+		d.start = l.Series.Start
+	}
 	d.absorbed = map[string]int64{}
 	for process, last := range l.Absorbed {
 		if last > l.Series.end()-dayIntervals { // otherwise the map would grow with every upgrade

@@ -107,6 +107,35 @@ func TestRestartedNodeLeavesTheDayIncomplete(t *testing.T) {
 	}
 }
 
+func TestRestartSoonAfterTheStartLeavesTheDayIncomplete(t *testing.T) {
+	for name, tc := range map[string]struct {
+		first, second time.Duration // when each node's history begins
+		members       int           // as the first node sees them until the second begins
+		isIncomplete  bool
+	}{
+		"restarted within an interval": {time.Second, 8 * time.Second, 2, true},
+		"restarted in the next one":    {time.Second, 12 * time.Second, 2, true},
+		"restarted within a long step": {time.Second, 35 * time.Second, 2, true},
+		"reset a moment later":         {9 * time.Second, 11 * time.Second, 2, false},
+		"added":                        {time.Second, 12 * time.Second, 1, false},
+	} {
+		var a, b, upgraded Day
+		record(&a, dawn.Add(-time.Minute), time.Minute, pinned(5, 2))
+		a.Reset()
+		both := record(&a, dawn.Add(tc.first), tc.second-tc.first, pinned(5, tc.members))
+		record(&b, both, time.Hour, pinned(5, 2))
+		later := record(&a, both, time.Hour, pinned(5, 2))
+		upgraded.Inherit(a.Bequeath("a"))
+		record(&b, later, time.Minute, pinned(5, 2))
+		end := record(&upgraded, later, time.Minute, pinned(5, 2))
+		for _, steps := range []int{1, 32} {
+			if c := merge([]*Day{&upgraded, &b}, steps, end).Coverage(Pooled); (c.Incomplete > 0) != tc.isIncomplete {
+				t.Errorf("%s, steps of %d: %+v", name, steps, c)
+			}
+		}
+	}
+}
+
 func TestObserveModeDoesNotDistortTheDay(t *testing.T) {
 	var d Day
 	observed := pinned(150, 1)
@@ -246,7 +275,7 @@ func FuzzSeries(f *testing.F) {
 	f.Add(int64(-1), 0, slices.Repeat([]byte{255}, cellSize))
 	f.Add(s.First, 2, slices.Repeat([]byte{253}, 3*cellSize))
 	f.Fuzz(func(t *testing.T, first int64, steps int, cells []byte) {
-		s := Series{first, steps, cells}
+		s := Series{First: first, Steps: steps, Cells: cells}
 		var d Day
 		d.Absorb("other", s)
 		timeline := Merge([]Series{s, d.Series(1, 0)}, end)

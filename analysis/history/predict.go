@@ -40,6 +40,8 @@ type Coverage struct {
 	HeldAt     time.Time
 	// Peak is the highest demand.
 	Peak int
+	// Limit is the limit of the latest interval.
+	Limit int
 }
 
 // Coverage sums up the intervals of a mode.
@@ -53,7 +55,7 @@ func (t *Timeline) Coverage(mode Mode) Coverage {
 		if c.From.IsZero() {
 			c.From = t.startOf(i)
 		}
-		c.To = t.startOf(i + 1)
+		c.To, c.Limit = t.startOf(i+1), int(v.limit)
 		if v.isIncomplete() {
 			c.Incomplete += t.Step()
 			c.IncompleteUntil = c.To

@@ -10,6 +10,7 @@ type Series struct {
 	First int64  `json:"first"` // the first interval, counted from 1970; a multiple of Steps
 	Steps int    `json:"steps"` // the intervals in each cell; a power of two
 	Cells []byte `json:"cells"`
+	Start Start  `json:"start,omitzero"`
 }
 
 const (
@@ -89,6 +90,7 @@ func Merge(all []Series, now time.Time) *Timeline {
 	for len(t.intervals) > 0 && t.intervals[len(t.intervals)-1].isIncomplete() && t.startOf(len(t.intervals)-1).Add(Step).After(now) {
 		t.intervals = t.intervals[:len(t.intervals)-1] // it has only just begun, and not on every node
 	}
+	t.judgeStart(valid, now)
 	return t
 }
 
