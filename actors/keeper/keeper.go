@@ -35,6 +35,8 @@ type Config struct {
 	// Publish announces a bucket's status to the fleet, at most once per second per
 	// bucket. It must not block, and may be nil.
 	Publish func(bucket string, s Status)
+	// Paused returns Status.Paused for a bucket. It must not block, and may be nil.
+	Paused func(bucket string) int
 	// Remember saves two things: the ledger sessions that this process may have registered, and the
 	// time until which other nodes may use slots borrowed from it. The keeper calls Remember before
 	// it tells another process of a new session or loan. If Remember fails, the keeper logs the
@@ -342,7 +344,11 @@ func (k *Keeper) publish(now bool) {
 	}
 	k.publishAt = t
 	for _, b := range k.registry.View().Buckets {
-		if s := StatusOf(b); s != k.published[b.Bucket] {
+		s := StatusOf(b)
+		if k.cfg.Paused != nil {
+			s.Paused = k.cfg.Paused(b.Bucket)
+		}
+		if s != k.published[b.Bucket] {
 			k.published[b.Bucket] = s
 			k.cfg.Publish(b.Bucket, s)
 		}

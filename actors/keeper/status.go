@@ -27,6 +27,10 @@ type Status struct {
 	Kept      int `json:"kept,omitempty"`
 	StalledMS int `json:"stalled_ms,omitempty"`
 	Reserve   int `json:"reserve,omitempty"`
+
+	// Paused counts the clients that wait for the end of a pause. They need no slot, so Waiting omits them. Version
+	// 0.19.0 does not send it.
+	Paused int `json:"paused,omitempty"`
 }
 
 // errStatus means that bytes from another node are not a Status.
@@ -52,7 +56,7 @@ func (s Status) need() limits.Need {
 // Encode returns s as a compact JSON array.
 func (s Status) Encode() []byte {
 	b := append(make([]byte, 0, 32), '[')
-	for _, n := range [...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys, s.Kept, s.StalledMS, s.Reserve} {
+	for _, n := range [...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys, s.Kept, s.StalledMS, s.Reserve, s.Paused} {
 		b = append(strconv.AppendInt(b, int64(n), 10), ',')
 	}
 	b[len(b)-1] = ']'
@@ -68,7 +72,8 @@ func DecodeStatus(b []byte) (Status, error) {
 	if !opened || !closed {
 		return Status{}, fmt.Errorf("%w: not an array", errStatus)
 	}
-	var n [13]int
+	const required = 13
+	var n [14]int
 	count := 0
 	for text := range bytes.SplitSeq(list, []byte(",")) {
 		x, err := strconv.Atoi(string(bytes.TrimSpace(text)))
@@ -80,8 +85,8 @@ func DecodeStatus(b []byte) (Status, error) {
 		}
 		count++
 	}
-	if count < len(n) {
+	if count < required {
 		return Status{}, fmt.Errorf("%w: %d numbers", errStatus, count)
 	}
-	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11], n[12]}, nil
+	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11], n[12], n[13]}, nil
 }

@@ -59,7 +59,8 @@ type Fleet struct {
 	stopListen func() // ends the goroutine that reads gossip, and waits for it
 	background sync.WaitGroup
 
-	peers peerTotals
+	peers         peerTotals
+	pausedClients atomic.Pointer[map[string]int] // by bucket ID
 
 	mu           sync.Mutex
 	peerStatuses map[limits.Process]map[string]gossipedStatus   // by process and bucket
@@ -132,7 +133,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	f.Handle(topicSibling, f.forwardToSibling)
 	kc := keeper.Config{
 		Self: f.self, Params: f.params, Clock: monotonic, Tag: randomTag, CallTimeout: callTimeout(f.params), Log: o.Log,
-		Send: f.send, SendRenewal: f.sendRenewal,
+		Send: f.send, SendRenewal: f.sendRenewal, Paused: f.pausedClientsOf,
 	}
 	f.Strangers.After = 2*f.params.Hold + f.params.KeepAlive + 15*time.Second
 	if f.standalone {

@@ -120,7 +120,7 @@ func (f *Fleet) UseGateway(p limits.Process) {
 func (f *Fleet) ownGossipState() gossipState {
 	own := map[string]keeper.Status{}
 	for _, b := range f.slots.View().Buckets {
-		own[b.Bucket] = keeper.StatusOf(b)
+		own[b.Bucket] = f.ownStatus(b)
 	}
 	return gossipState{Statuses: map[limits.Process]map[string]keeper.Status{f.self: own}}
 }

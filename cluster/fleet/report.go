@@ -232,6 +232,7 @@ func (f *Fleet) queryLedgerSlots(ctx context.Context) (map[limits.Process]limits
 func (f *Fleet) bucketReport(b limits.BucketView, others map[limits.Process]map[string]gossipedStatus, held map[limits.Process]limits.Counts) BucketReport {
 	out := BucketReport{Bucket: f.names.id(b.Bucket), Limit: b.Limit, Ledger: -1}
 	add := func(p limits.Process, s keeper.Status, age time.Duration) {
+		s.Waiting += s.Paused // to an operator, paused clients wait too
 		sh := ShareReport{Node: p.Name(), Process: p, Self: p == f.self, Status: s, Ledger: -1, Age: age}
 		if held != nil {
 			sh.Ledger = held[p][b.Bucket]
@@ -243,7 +244,7 @@ func (f *Fleet) bucketReport(b limits.BucketView, others map[limits.Process]map[
 		out.Waiting += s.Waiting
 		out.Nodes = append(out.Nodes, sh)
 	}
-	add(f.self, keeper.StatusOf(b), 0)
+	add(f.self, f.ownStatus(b), 0)
 	for p, m := range others {
 		if h, ok := m[b.Bucket]; ok {
 			add(p, h.status, h.age+time.Since(h.at))

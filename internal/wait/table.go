@@ -81,7 +81,7 @@ var table = [...]Description{
 	},
 	{
 		Reason: ClientPaused,
-		Text:   "the client's database or bucket is paused",
+		Text:   "a pause applies to the client",
 		Limit:  "`queue_timeout`, counted from the request's arrival",
 		Error:  refusal.ClientPaused,
 		Remedy: "SHOW PAUSES lists what is on hold, and why.",

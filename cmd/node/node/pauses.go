@@ -67,9 +67,25 @@ func (n *Node) pausedBuckets() (paused []string) {
 	return paused
 }
 
+// publishPausedClients tells the fleet how many clients wait for the end of a pause.
+func (n *Node) publishPausedClients() {
+	counts := map[string]int{}
+	for _, b := range n.bucketList() {
+		waiting := b.metrics.Session.PausedWaits()
+		if g := &b.metrics.Governor.Gauges; g.Paused.Load() == 1 {
+			waiting += g.Waiting.Load()
+		}
+		if waiting > 0 {
+			counts[b.ID] = int(waiting)
+		}
+	}
+	n.fleet.SetPausedClients(counts)
+}
+
 // enforceBucketPauses implements pause.BucketOptions.Enforce. It runs at least once a second, so it also repeats a
 // message that a governor has not accepted.
 func (n *Node) enforceBucketPauses(paused func(pause.BucketName) bool, unconfirmed bool) {
+	defer n.publishPausedClients()
 	for _, rb := range n.bucketList() {
 		want := paused(pause.BucketName{ID: rb.ID, FormerID: rb.FormerID})
 		changed := rb.pool.paused.Swap(want) != want
