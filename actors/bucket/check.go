@@ -52,6 +52,31 @@ func (g *governor) reviewServer(c *actor.Context[Msg], now time.Time) {
 	if d.Check && pool.MayCheck && !pool.Connecting {
 		g.run(c, []effect{s.startServerCheck(&g.cfg.Check.Key)})
 	}
+	// With failover hosts, the unanswered close after a failed health check would abort the running request.
+	if d.Ping && len(g.counts.addresses) < 2 {
+		g.run(c, s.pingReservedConn(now))
+	}
+}
+
+// pingInterval is the least time between two health checks of the reserved connection.
+const pingInterval = 3 * time.Second
+
+// pingReservedConn starts a health check of the reserved connection, which no waiting client could use.
+func (s *state) pingReservedConn(now time.Time) []effect {
+	c := s.reservedConn()
+	if c == nil || s.settings.CheckEvery <= 0 || now.Sub(c.CheckedAt) < pingInterval {
+		return nil
+	}
+	s.conns.idle.remove(c)
+	return []effect{s.conns.clean(c, true)}
+}
+
+// reservedConn returns the idle connection in the background slot, or nil.
+func (s *state) reservedConn() *backend.Conn {
+	if !s.backgroundSlotFree() {
+		return nil
+	}
+	return s.conns.idle.catalogConn
 }
 
 // reportUnansweredHandshake reports a server that has sent nothing, on any connection, since an attempt to connect began.
@@ -74,6 +99,7 @@ func (s *state) describePool() servercheck.Pool {
 	p := servercheck.Pool{
 		Established: s.conns.idle.len() + len(s.conns.cleanings), Queued: s.queue.waiting - len(s.queue.background),
 		Connecting: len(s.conns.dials) > 0,
+		Own:        s.conns.backgroundLeases + len(s.conns.cleanings) + max(s.conns.closing-s.conns.exempt.closed, 0),
 		// A hung server does not answer the close of a failed check either, so further checks would use up the slots.
 		MayCheck: s.conns.open < s.limit() && !s.conns.recovering() && s.conns.unacknowledgedCloses <= s.conns.exempt.closed,
 	}

@@ -71,6 +71,8 @@ type PoolInfo struct {
 	TDS      string        `json:"tds"`
 	Idle     int           `json:"idle"`
 	Oldest   time.Duration `json:"oldest_idle_ns"`
+	// Reserved means that one of the connections is kept for inspection, so that no client can get it.
+	Reserved bool `json:"reserved,omitempty"`
 }
 
 // WaiterInfo describes a request that waits.
@@ -114,7 +116,7 @@ func (g *governor) Inspect() any {
 		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.minIdleKey()),
 		NewestFirst: s.queue.overloadedWaiters(s.now), WaitingBackground: len(s.queue.background),
 		ResetCheck: g.cfg.Metrics.Gauges.Reset().Text,
-		Leases:     s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, time.Now()),
+		Leases:     s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, s.reservedConn(), time.Now()),
 	}
 	why := g.explainQueue()
 	if !slices.ContainsFunc(info.Waiters, func(w WaiterInfo) bool { return w.Reason == "" }) && len(info.Waiters) > 0 {
@@ -125,8 +127,8 @@ func (g *governor) Inspect() any {
 	return info
 }
 
-// pools lists idle connections, and leased ones that are unused (resting), by pool key.
-func (cs *connections) pools(resting []*Lease, now time.Time) []PoolInfo {
+// pools lists idle connections, and leased ones that are unused (resting), by pool key. reserved may be nil.
+func (cs *connections) pools(resting []*Lease, reserved *backend.Conn, now time.Time) []PoolInfo {
 	at := map[backend.Key]int{}
 	var out []PoolInfo
 	add := func(k *backend.Key, n int, idle time.Duration) {
@@ -137,7 +139,7 @@ func (cs *connections) pools(resting []*Lease, now time.Time) []PoolInfo {
 		if !known {
 			i = len(out)
 			at[*k] = i
-			out = append(out, PoolInfo{User: k.User, Database: k.Database, App: k.AppName, TDS: k.Version.String()})
+			out = append(out, PoolInfo{User: k.User, Database: k.Database, App: k.AppName, TDS: k.Version.String(), Reserved: reserved != nil && reserved.Key == *k})
 		}
 		out[i].Idle += n
 		out[i].Oldest = max(out[i].Oldest, idle)

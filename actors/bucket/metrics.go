@@ -94,7 +94,8 @@ type Gauges struct {
 	Failure atomic.Pointer[string]
 	// Answering means that established connections get responses despite Failure.
 	Answering atomic.Bool
-	// Stalled means that clients wait, several running requests get no response, and no slot is free for a check.
+	// Stalled means that clients wait, no slot is free for a check, and either several running requests or the node's own
+	// work get no response.
 	Stalled atomic.Bool
 	// CheckNeedsSlot means that a check of the server is due, but the node has no slot at all.
 	CheckNeedsSlot atomic.Bool

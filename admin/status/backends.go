@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/remedy"
 	"sluice.internal/sluice.git/analysis/inspect"
@@ -14,6 +15,10 @@ import (
 // Values of the column "reason" in SHOW BACKENDS. The others are those of the column "why" in SHOW POOLING.
 const (
 	reasonIdle     = "idle in the pool"
+	reasonReserved = "reserved for inspection"
+	reasonOpening  = "being opened"
+	reasonCleaning = "being reset or checked"
+	reasonClosing  = "being closed"
 	reasonOwnQuery = "used by Sluice"
 	reasonRunning  = "running a request"
 	reasonSession  = "session pooling"
@@ -71,11 +76,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 			longer[b.ID] = true
 			t.LeftOut += i.Leased - len(i.Leases)
 		}
-		for _, p := range idlePools(i) {
-			for range p.Idle {
-				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil, nil, nil, nil, reasonIdle, nil)
-			}
-		}
+		addUnheldBackends(&t, b.ID, i)
 	}
 	if len(longer) == 0 || !q.needsFullScan() {
 		return t
@@ -89,6 +90,26 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		add(c, ms(d.Held), holdingReason(d))
 	}
 	return t
+}
+
+// addUnheldBackends adds the rows of SHOW BACKENDS for the open connections that are not in use.
+func addUnheldBackends(t *Table, id string, i bucket.Info) {
+	add := func(n int, state, reason string, p bucket.PoolInfo) {
+		for range n {
+			t.Add(id, nil, state, nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil, nil, nil, nil, reason, nil)
+		}
+	}
+	for _, p := range idlePools(i) {
+		if p.Reserved {
+			add(1, "idle", reasonReserved, p)
+			p.Idle--
+		}
+		add(p.Idle, "idle", reasonIdle, p)
+	}
+	add(i.Dialing, "opening", reasonOpening, bucket.PoolInfo{})
+	add(i.Cleaning, "cleaning", reasonCleaning, bucket.PoolInfo{})
+	// Info.Closing omits the connections whose slots are promised to requests.
+	add(i.Open-i.Leased-i.Idle-i.Dialing-i.Cleaning, "closing", reasonClosing, bucket.PoolInfo{})
 }
 
 // holdingReason returns why a client has a connection.

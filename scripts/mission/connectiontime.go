@@ -117,7 +117,9 @@ func (t *connectionTime) add(s poolSample, log *requestLog, weight float64) {
 		slots[idleInPool] += max(0, b.Held-b.Open)
 	}
 	for _, b := range s.backends {
-		slots[b.useAt(s.at, log)]++
+		if b.State == "in use" || b.State == "idle" { // the bucket's row has counted the others
+			slots[b.useAt(s.at, log)]++
+		}
 	}
 	for use, n := range slots {
 		t[use].always += weight * float64(n)

@@ -25,6 +25,7 @@ const (
 type Pool struct {
 	Established int  // connections that are logged in, and not known to be lost
 	Running     int  // those of them on which a request is running
+	Own         int  // the node's own queries, health checks and closes that await a response
 	Queued      int  // clients that wait for a connection
 	Connecting  bool // an attempt to connect is in progress, and will show as much as a check
 	MayCheck    bool // a check could start now
@@ -35,6 +36,7 @@ type Pool struct {
 // Decision is the result of Monitor.Review.
 type Decision struct {
 	Check     bool // a check is due, whether or not it can start
+	Ping      bool // no slot is free for the check, so a health check of an idle connection should replace it
 	Answering bool // established connections work, although new ones fail
 	Recovered bool // the failure is over
 	Stalled   bool // clients wait for a pool that gets no response, and cannot be checked
@@ -50,6 +52,7 @@ type Monitor struct {
 
 	quietSince time.Time     // since when requests have run without any response; zero if none runs
 	patience   time.Duration // the silence after which the next check is due
+	ownSince   time.Time     // since when Pool.Own has been positive without any response; zero if it is not
 }
 
 // ConnectionLost records that a connection has failed, or that the server has closed it.
@@ -79,12 +82,34 @@ func (m *Monitor) Failed(inHandshake bool, now time.Time) {
 // Review judges the evidence. Call it every second.
 func (m *Monitor) Review(p Pool, now time.Time) (d Decision) {
 	if !m.firstFailure.IsZero() {
+		m.ownSince = time.Time{}
 		return m.reviewFailure(p, now)
 	}
 	silence := m.silence(p, now)
 	d.Check = m.changed || m.lost && p.Established == 0 || silence > 0 && silence >= m.patience
-	d.Stalled = silence >= stalledAfter && p.Running > 1 && p.Queued > 0 && !p.MayCheck && !p.Connecting
+	ignored := m.ownWorkIgnored(p, now)
+	if p.Queued > 0 && !p.MayCheck && !p.Connecting {
+		// One silent request may be a long query, so it needs a second witness.
+		d.Stalled = ignored || silence >= stalledAfter && p.Running > 1
+		d.Ping = silence > 0 && p.Running == 1 && p.Own == 0
+	}
 	return d
+}
+
+// ownWorkIgnored reports whether the node's own work has waited for stalledAfter without a response on any connection.
+func (m *Monitor) ownWorkIgnored(p Pool, now time.Time) bool {
+	switch {
+	case p.Own == 0:
+		m.ownSince = time.Time{}
+		return false
+	case m.ownSince.IsZero():
+		m.ownSince = now
+	case now.Sub(m.ownSince) >= stalledAfter:
+		if at := p.LastResponse(); at.After(m.ownSince) {
+			m.ownSince = at
+		}
+	}
+	return now.Sub(m.ownSince) >= stalledAfter
 }
 
 // silence returns how long requests have run without a response on any connection, or 0 if that is below minSilence.

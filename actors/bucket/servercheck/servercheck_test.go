@@ -124,3 +124,35 @@ func TestChecksOfADeadServerBackOff(t *testing.T) {
 		t.Errorf("%d checks in an hour", checks)
 	}
 }
+
+func TestOwnWorkTellsAHangFromALongQuery(t *testing.T) {
+	for name, tc := range map[string]struct {
+		pool      Pool
+		ownFrom   int // the second from which the node's own work awaits a response
+		responded int
+		want      Decision
+	}{
+		"no evidence yet":          {Pool{Running: 1, Queued: 2}, 99, -1, Decision{Check: true, Ping: true}},
+		"no client waits":          {Pool{Running: 1}, 0, -1, Decision{Check: true}},
+		"own work is ignored":      {Pool{Running: 1, Queued: 2}, 15, -1, Decision{Check: true, Stalled: true}},
+		"the holders are idle":     {Pool{Queued: 2}, 15, -1, Decision{Stalled: true}},
+		"own work has just begun":  {Pool{Running: 1, Queued: 2}, 16, -1, Decision{Check: true}},
+		"own work gets a response": {Pool{Running: 1, Queued: 2}, 0, 19, Decision{}},
+		"a check is possible":      {Pool{Running: 1, Queued: 2, MayCheck: true}, 0, -1, Decision{Check: true}},
+	} {
+		var (
+			m   Monitor
+			got Decision
+		)
+		for second := range 21 {
+			tc.pool.LastResponse = respondedAt(min(tc.responded, second))
+			if second >= tc.ownFrom {
+				tc.pool.Own = 1
+			}
+			got = m.Review(tc.pool, at(second))
+		}
+		if got != tc.want {
+			t.Errorf("%s: %+v, want %+v", name, got, tc.want)
+		}
+	}
+}

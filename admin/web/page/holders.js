@@ -16,6 +16,8 @@
 const holdersBucket = /** @type {HTMLSelectElement} */ ($("holders-bucket"));
 const listedBuckets = 3; // the most that /debug/status accepts
 const briefHolderRows = 5;
+const reservedReason = "reserved for inspection";
+const unusedReasons = new Set(["idle in the pool", reservedReason, "being opened", "being reset or checked", "being closed"]);
 
 /** filteredHolderLists returns the lists of the buckets that pass the bucket filter, full ones first. */
 const filteredHolderLists = () => {
@@ -55,10 +57,13 @@ holdersBucket.addEventListener("change", () => {
  * @param {HolderList} l
  */
 const listedInUse = (l) => (l.totals && fleetState.partial_nodes.length === 0
-  ? sum(l.totals, (/** @type {Row} */ r) => r.reason !== "idle in the pool" && r.connections) : l.in_use);
+  ? sum(l.totals, (/** @type {Row} */ r) => !unusedReasons.has(r.reason) && r.connections) : l.in_use);
 
 /** @param {HolderList} l */
-const describeUse = (l) => listedInUse(l) + " of " + l.limit + " in use" + (l.waiting > 0 ? ", " + l.waiting + " waiting" : "");
+const describeUse = (l) => {
+  const reserved = l.totals?.find((r) => r.reason === reservedReason);
+  return listedInUse(l) + " of " + l.limit + " in use" + (reserved ? ", " + reserved.connections + " reserved" : "") + (l.waiting > 0 ? ", " + l.waiting + " waiting" : "");
+};
 
 /** @param {Row} c */
 const holderReason = (c) => el("span", "name", c.reason, c.reason === "session pooling" && c.in_transaction && el("span", "soft", ", in a transaction"),

@@ -1,0 +1,107 @@
+package node_test
+
+import (
+	"database/sql"
+	"slices"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/sandbox"
+)
+
+// startWithReservedConn starts a node with one connection for its three clients, and an idle one for inspection.
+func startWithReservedConn(t *testing.T, s *sandbox.Server) (n *nodetest.Node, clients []*sql.Conn) {
+	t.Helper()
+	c := inspectingConfig(s, 2, true)
+	c.Proxy.QueueTimeout, c.Proxy.HealthCheckInterval = 3*time.Minute, time.Hour
+	n = nodetest.Start(t, c)
+	for range 3 {
+		clients = append(clients, n.Conn(t, "app1"))
+		mustExec(t, clients[len(clients)-1], "SELECT 1")
+	}
+	mustExec(t, clients[0], "CREATE TABLE orders (a int)")
+	spid := nodetest.One[uint16](t, clients[0], "BEGIN TRAN INSERT orders VALUES (1) SELECT SESSION_ID()")
+	question := n.Status().Buckets()[0].Inspector.Ask(spid, false, time.Hour, nil)
+	defer question.Withdraw()
+	awaitHolders(t, n, "reserved for inspection")
+	mustExec(t, clients[0], "COMMIT")
+	return n, clients
+}
+
+// awaitHolders waits until SHOW HOLDERS lists both connections, and one of them has one of the reasons.
+func awaitHolders(t *testing.T, n *nodetest.Node, reasons ...string) {
+	t.Helper()
+	console := n.Console(t, configs.RoleStats)
+	nodetest.Eventually(t, "a connection is "+reasons[0], func() bool {
+		rows := nodetest.Rows(t, console, "SHOW HOLDERS")
+		return len(rows) == 2 && slices.ContainsFunc(rows, func(r map[string]string) bool { return slices.Contains(reasons, r["reason"]) })
+	})
+}
+
+// This test needs real sockets, as TestServerThatHangsUnderRequests does.
+func TestServerThatHangsUnderOneRequest(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{Link: &sandbox.Link{}})
+	n, clients := startWithReservedConn(t, s)
+	wake, err := s.Hang()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer wake()
+	wait := runAll(t, "SELECT 1", clients...)
+	awaitBucketStatus(t, n, "stalled")
+	awaitHolders(t, n, "being reset or checked", "being closed", "used by Sluice")
+	wake()
+	wait()
+	awaitBucketStatus(t, n, "ok")
+	if peak := s.Stats().PeakConnections; peak > 2 {
+		t.Errorf("the server has had %d connections", peak)
+	}
+}
+
+func TestLongQueryWithWaitersStaysOK(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, clients := startWithReservedConn(t, nodetest.Server(t, sandbox.Options{}))
+		defer runAll(t, "WAITFOR DELAY '00:00:25'", clients[:2]...)()
+		for second := range 22 {
+			testwait.Pause(t.Context(), time.Second)
+			if h := n.Status().Buckets()[0].Health(); h.Status != "ok" || h.Waiting == 0 {
+				t.Fatalf("after %d s: %+v", second, h)
+			}
+		}
+	})
+}
+
+func TestPausedClientsWaitInTheFleet(t *testing.T) {
+	t.Parallel()
+	f := nodetest.NewFleet(t, 10)
+	for _, name := range nodetest.Names(2) {
+		c := f.Config(name)
+		c.Proxy.Pooling, c.Proxy.QueueTimeout, c.Admin.Users = configs.PoolingTransaction, 3*time.Minute, nodetest.ConsoleConfig().Admin.Users
+		f.Start(c)
+	}
+	f.AwaitGrants()
+	var clients []*sql.Conn
+	for i := range 3 {
+		clients = append(clients, f.Nodes[i%2].Conn(t, "app1", "app name", "shop"))
+	}
+	console := f.Nodes[0].Console(t, configs.RoleAdmin)
+	await := func(own, all string) {
+		t.Helper()
+		nodetest.Eventually(t, all+" clients wait in the fleet", func() bool {
+			row := nodetest.Rows(t, console, "SHOW BUCKETS")[0]
+			return row["waiting"] == own && row["fleet_waiting"] == all
+		})
+	}
+	for pause, resume := range map[string]string{"PAUSE APPLICATION shop": "RESUME APPLICATION shop", "FLEET PAUSE bucket-001": "FLEET RESUME bucket-001"} {
+		nodetest.Rows(t, console, pause)
+		wait := runAll(t, "SELECT 1", clients...)
+		await("2", "3")
+		nodetest.Rows(t, console, resume)
+		wait()
+		await("0", "0")
+	}
+}
