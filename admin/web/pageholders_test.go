@@ -37,6 +37,9 @@ func TestPageListsAllHoldersOfAFullPool(t *testing.T) {
 		b.awaitText("holding", text)
 	}
 
+	b.awaitText("status", "1 bucket with a queue")
+	b.awaitValue(`document.querySelector("#buckets .pill").textContent`, "ok")
+
 	b.awaitText("waiting", "48 more clients not shown")
 	b.awaitText("waiting", "DESK-")
 	b.enter("#waiting button", "Show all")

@@ -12,9 +12,10 @@ const bucketRows = (report) => {
   const gossip = new Map(report?.buckets?.map((b) => [b.bucket, b])), known = new Set(fleetState.buckets.map((b) => b.id));
   const removed = [...gossip.values()].filter((b) => rounds.complete && !known.has(b.bucket) && b.open > 0).map((b) => ({ ...b, id: b.bucket, status: "removed", limit: 0, nodes: [], oldest_wait_ms: 0, clients: 0 }));
   return [...fleetState.buckets, ...removed].map(({ nodes = [], ...b }) => {
+    // "waiting" only sets the color and the order. The label is the status that the console shows.
     const status = b.status === "ok" && hasQueue(b) ? "waiting" : b.status, heard = gossip.get(b.id)?.nodes ?? [];
     const on = nodes.length > 0 && nodes.length < fleetState.nodes.length ? " on " + (nodes.length === 1 ? nodes[0] : count(nodes.length, "node")) : "";
-    return { ...b, bucket: b.id, status, label: status + on, heard, difference: sum(heard, (s) => Math.abs(s.difference)) };
+    return { ...b, bucket: b.id, status, label: b.status + on, heard, difference: sum(heard, (s) => Math.abs(s.difference)) };
   });
 };
 
