@@ -16,7 +16,7 @@ const serversSettings = `USE app2; SET LANGUAGE Deutsch; SET NOCOUNT ON; SET LOC
 func TestTheServersRecoveryPasses(t *testing.T) {
 	t.Parallel()
 	for _, like := range []string{"SqlClient", "JDBC"} {
-		t.Run(like, func(t *testing.T) {
+		t.Run(like, nodetest.Virtual(func(t *testing.T) {
 			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
 			start := func() *nodetest.Node {
 				c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1", "app2"))
@@ -63,7 +63,7 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 			}
 			_ = d.c.Close()
 			nodetest.Eventually(t, "what was recovered serves nobody else", func() bool { return b.Clients() == 0 && b.Gauges().Idle.Load() == 0 })
-		})
+		}))
 	}
 }
 
