@@ -46,11 +46,7 @@ func newRecoveringClient(t *testing.T, n *nodetest.Node, like string) *recoverin
 
 // connect logs in with the current recovery data, if any.
 func (d *recoveringClient) connect(n *nodetest.Node) error {
-	c, err := tdstest.Dial(n.TDS().String())
-	if err != nil {
-		return err
-	}
-	d.t.Cleanup(func() { _ = c.Close() })
+	c := n.Dial(d.t)
 	c.Recovery = d.Recovery
 	if err := c.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: d.login}); err != nil {
 		return err
