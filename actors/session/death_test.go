@@ -278,16 +278,17 @@ func TestBackendDiesMidRequest(t *testing.T) {
 // If a server ignores the attention for a disconnected client, the connection is closed and its slot
 // freed.
 func TestStalledDrain(t *testing.T) {
-	t.Parallel()
-	s := newServer(t, sqlServer(interruptible(func(*tdstest.ServerConn) error { return nil })))
-	n := startNode(t, s.Addr(), func(o *setup) { o.cleanTimeout, o.limit = 50*time.Millisecond, 1 })
-	c := n.connect(credentials())
-	startSlow(t, s, c)
-	_ = c.Close()
-	s.WaitReceived(tds.PacketAttention, 1)
-	n.awaitGauges(0, 0, 0)
-	query(t, n.connect(credentials()), "next")
-	n.awaitGauges(1, 0, 1)
+	inVirtualTime(t, func(t *testing.T) {
+		s := newServer(t, sqlServer(interruptible(func(*tdstest.ServerConn) error { return nil })))
+		n := startNode(t, s.Addr(), func(o *setup) { o.cleanTimeout, o.limit = 50*time.Millisecond, 1 })
+		c := n.connect(credentials())
+		startSlow(t, s, c)
+		_ = c.Close()
+		s.WaitReceived(tds.PacketAttention, 1)
+		n.awaitGauges(0, 0, 0)
+		query(t, n.connect(credentials()), "next")
+		n.awaitGauges(1, 0, 1)
+	})
 }
 
 // The server dies after the client has disconnected.
