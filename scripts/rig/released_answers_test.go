@@ -305,7 +305,7 @@ func (c versionPair) occupy() {
 		first, text    string // the first batch must complete, because a catalog query can make the counts match early
 		inUse, waiting int    // the bucket's expected counts on each node after the client connects
 	}{
-		{0, "CREATE TABLE #items (id int)", "SELECT 1", 1, 0},
+		{0, "CREATE TABLE #items (id int CHECK (id > 0))", "SELECT 1", 1, 0},
 		{0, "BEGIN TRAN; SELECT 1", "WAITFOR DELAY '00:01'", 2, 0},
 		{0, "", "SELECT 1", 2, 1},
 		{1, "", "SELECT 1", 0, 0},

@@ -101,7 +101,7 @@ func openOffice(instances []*instance, s *site, user, password string) (programs
 		e.run("COMMIT")
 		programs = append(programs, e)
 	}
-	programs[1].run("CREATE TABLE #pin (n int)")
+	programs[1].run("CREATE TABLE #pin (n int CHECK (n > 0))")
 	programs[1].run("COMMIT")
 	return programs
 }

@@ -78,7 +78,7 @@ func TestProgramRefusesRedirectsInSignalsAndUpgrades(t *testing.T) {
 
 	t.Log("a previous process follows the serving one")
 	pinned := sites[0].programs[0]
-	if _, err := pinned.ExecContext(t.Context(), "CREATE TABLE #cart (n int)"); err != nil {
+	if _, err := pinned.ExecContext(t.Context(), "CREATE TABLE #cart (n int CHECK (n > 0))"); err != nil {
 		t.Fatal(err)
 	}
 	o.do(0, upgrade)

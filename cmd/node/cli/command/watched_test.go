@@ -244,7 +244,7 @@ func TestProgramIsWatched(t *testing.T) {
 			beginEdit := func() {
 				number := len(editors) + 1
 				c := n.connect(fmt.Sprint("app", number))
-				c.run(t, "CREATE TABLE #edits (n int)")
+				c.run(t, "CREATE TABLE #edits (n int CHECK (n > 0))")
 				c.run(t, "BEGIN TRANSACTION")
 				editors = append(editors, c)
 				watchers.client.Store(n.pinnedClient(fmt.Sprintf("bucket-%03d", number)))
