@@ -105,9 +105,9 @@ func TestPageListsPausedClientsAsWaiting(t *testing.T) {
 	b.openPage(n)
 	b.awaitText("tiles", "2\nwaiting")
 	b.awaitCount("#waiting tbody .hot", 2)
-	b.awaitText("waiting", "paused")
+	b.awaitText("waiting", "a pause applies")
 	b.search("Orders", "2 clients")
-	if text := b.text("#found"); strings.Count(text, "waiting: ") != 2 || !strings.Contains(text, "paused") || strings.Contains(text, "busy") {
+	if text := b.text("#found"); strings.Count(text, "waiting: ") != 2 || !strings.Contains(text, "a pause applies") || strings.Contains(text, "busy") {
 		t.Error(text)
 	}
 	b.awaitText("holding", "TILL-1")

@@ -9,6 +9,7 @@ SELECT 1 + ?
 
 SELECT * FROM #report ORDER BY id
 SELECT client, amount INTO #totals FROM #report
+SELECT @@ERROR
 
 begin
 DELETE #report WHERE client = ?
