@@ -100,6 +100,8 @@ func TestGuideShowsWhetherALowerLimitIsEnough(t *testing.T) {
 		answer report.Answer
 	}{"short wave": {2 * s, report.Enough}, "long wave": {12 * s, report.NotEnough}} {
 		t.Run(name, nodetest.Virtual(func(t *testing.T) {
+			// The prediction depends on the timing of the history's intervals; see docs/reference/known-issues.md.
+			testwait.Pause(t.Context(), time.Until(time.Now().Truncate(10*s).Add(14*s)))
 			n := startDesktopNode(t, configs.PoolingTransaction)
 			editors, programs := dialDesktops(t, n, 25, beginEdit), dialDesktops(t, n, 90, readGoods)
 			workingDay := func() time.Duration {
