@@ -105,7 +105,9 @@ func (g *governor) dial(d *dial) {
 		}
 		id.Key, own = r.Key, r.Credential
 	case d.checksServer:
-		login, id.Key, own = new(*cfg.Check.Login), cfg.Check.Key, cfg.Check.Credential
+		login = new(*cfg.Check.Login)
+		id.Key = cfg.Check.Key
+		own = cfg.Check.Credential
 	default:
 		login, id = cfg.Warm.Login, logins.ID{Key: cfg.Warm.Key, Digest: cfg.Warm.Digest}
 	}

@@ -79,7 +79,10 @@ func (rb *runningBucket) recordHistory(s *history.Sample) {
 		s.Mode = history.Unpooled
 	}
 	d := rb.demand(held, 0, s.At)
-	s.Edits, s.Pins, s.Other, s.Running = d.Edits, d.Pins, d.Other, d.Running
+	s.Edits = d.Edits
+	s.Pins = d.Pins
+	s.Other = d.Other
+	s.Running = d.Running
 	s.Unlisted = rb.inspectionBacklog(held.Of(holding.Inspectable), s.At).NotEmpty
 	if rb.isServing() {
 		s.Waiting = int(g.Waiting.Load())

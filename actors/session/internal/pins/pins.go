@@ -121,7 +121,9 @@ func publicName(p statement.Pin) string {
 // Close ends all pins, and makes later calls of Set do nothing.
 func (l *List) Close() {
 	was, _ := l.update(func(s Snapshot) Snapshot {
-		s.pins, s.tables, s.closed = nil, nil, true
+		s.pins = nil
+		s.tables = nil
+		s.closed = true
 		return s
 	})
 	countTables(was.tables, nil)
