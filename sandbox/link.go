@@ -16,6 +16,9 @@ type Shape struct {
 	Delay  time.Duration // latency in each direction
 	Jitter time.Duration // by how much the delay varies, up and down
 	Rate   int           // bytes per second, per connection and direction; 0: unlimited
+	// Streams means that data which follows other data in the same direction is already in transit, so that a long
+	// message is delayed once and not for each packet.
+	Streams bool
 }
 
 // Set changes the link from now on.
@@ -44,19 +47,23 @@ type linkedConn struct {
 	link *Link
 	done <-chan struct{} // closed to interrupt all delays
 	hang *hang
+	last *atomic.Int32 // the direction of the last data
 }
+
+// The directions.
+const toServer, toClient = 1, 2
 
 func (c linkedConn) Read(b []byte) (int, error) {
 	n, err := c.TCPConn.Read(b)
 	if n > 0 {
-		c.wait(n)
+		c.wait(n, toServer)
 	}
 	c.hang.wait(c.done)
 	return n, err
 }
 
 func (c linkedConn) Write(b []byte) (int, error) {
-	c.wait(len(b))
+	c.wait(len(b), toClient)
 	c.hang.wait(c.done)
 	return c.TCPConn.Write(b)
 }
@@ -64,12 +71,15 @@ func (c linkedConn) Write(b []byte) (int, error) {
 // wrapInLink puts a new connection on the link, if there is one.
 func (s *Server) wrapInLink(c net.Conn) net.Conn {
 	if t, ok := c.(*net.TCPConn); ok && s.opts.Link != nil {
-		return linkedConn{t, s.opts.Link, s.ctx.Done(), &s.counter.hang}
+		return linkedConn{t, s.opts.Link, s.ctx.Done(), &s.counter.hang, new(atomic.Int32)}
 	}
 	return c
 }
 
-func (c linkedConn) wait(n int) {
+func (c linkedConn) wait(n int, direction int32) {
+	if s := c.link.shape.Load(); s != nil && s.Streams && c.last.Swap(direction) == direction {
+		return
+	}
 	late := c.link.Late(n)
 	if late <= 0 {
 		return

@@ -27,6 +27,7 @@ func (v legacyVariant) layout() layout {
 	return layout{
 		nodes: v.nodes, console: true, serverTLS: v.guide != nil && !v.direct,
 		bucketLogin: v.day != nil, inspect: v.day != nil && v.day.inspect, guide: v.guide != nil, editedAccounts: v.longEdits(),
+		tables: v.tables != nil,
 	}
 }
 

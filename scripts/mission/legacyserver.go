@@ -20,7 +20,8 @@ import (
 type legacyEngine struct {
 	*tsql.Engine
 	accounts []accountRow
-	requests *requestLog // nil unless the layout follows the AWS guide
+	requests *requestLog   // nil unless the layout follows the AWS guide
+	tables   *tableCatalog // nil unless the programs may keep #tables
 	// inspected means that pool.inspect_transactions is on, so a node may query the embedded engine's locks.
 	inspected bool
 	workTime  time.Duration // added to each request that returns accounts
@@ -63,11 +64,14 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 		return nil, nil, err
 	}
 	e.Engine = inner
+	if l.tables {
+		e.tables = &tableCatalog{engine: inner}
+	}
 	config.Engine = e
 	// The emulated network delays each direction by half of the round-trip time. A delay in the engine would apply
 	// twice to a message with two calls, or with a commit and a begin.
 	config.Link = new(sandbox.Link)
-	config.Link.Set(sandbox.Shape{Delay: (maxMessageTime + minMessageTime) / 4, Jitter: (maxMessageTime - minMessageTime) / 4})
+	config.Link.Set(sandbox.Shape{Delay: (maxMessageTime + minMessageTime) / 4, Jitter: (maxMessageTime - minMessageTime) / 4, Streams: l.tables})
 	if l.serverTLS { // the nodes encrypt; if the server forced that, they would reject the programs, which do not
 		config.Encryption = sandbox.EncryptionOn
 	}
@@ -90,7 +94,10 @@ func (e *legacyEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.Engine
 		return nil, err
 	}
 	session := &legacySession{Session: s, engine: e, locked: map[int64]int64{}}
-	if e.requests != nil {
+	switch {
+	case e.tables != nil:
+		return &tableSession{loggedSession: loggedSession{session, spid}, catalog: e.tables, tables: map[string]*storedTable{}}, nil
+	case e.requests != nil:
 		return loggedSession{session, spid}, nil
 	}
 	return session, nil

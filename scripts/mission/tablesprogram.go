@@ -2,14 +2,17 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/sandbox/tsql"
+	"sluice.internal/sluice.git/tds"
 )
 
 const (
@@ -26,6 +29,21 @@ const (
 	// tableStream is the first of the random sequences for the programs' tables, beyond those of their calls.
 	tableStream = 1 << 32
 )
+
+// The programs' statements about their tables.
+const (
+	tablePrefix  = "#list_"
+	readStock    = "SELECT id, name, price, due FROM dbo.stock ORDER BY id"
+	fillTable    = "SELECT id, name, id + %d AS amount, price, due INTO %s FROM dbo.stock WHERE id < %d"
+	countAmounts = "SELECT COUNT(*), SUM(CASE WHEN amount = id + %d + CASE WHEN id = 0 THEN %d ELSE 0 END THEN 1 ELSE 0 END) FROM %s"
+)
+
+func expectedAmount(id, offset, edits int64) int64 {
+	if id == 0 {
+		return offset + edits
+	}
+	return id + offset
+}
 
 // A keptTable is a #table that a program fills at its start, and never drops. The amounts differ between programs.
 type keptTable struct {
@@ -55,6 +73,10 @@ type tableLoad struct {
 	programs []keptTables
 	started  atomic.Int64
 
+	stockOnce sync.Once
+	stock     []string // the result of readStock, which the first program that needs it sends
+	stockErr  error
+
 	mu     sync.Mutex
 	counts tableCounts
 }
@@ -76,7 +98,7 @@ func newTableLoad(v legacyVariant, programs int) *tableLoad {
 		tables := make([]keptTable, count*v.tableFactor)
 		for i := range tables {
 			rows := (least + random.IntN(most-least+1)) * v.rowFactor
-			tables[i] = keptTable{name: fmt.Sprint("#list_", i), rows: rows, indexed: random.IntN(indexEvery) == 0}
+			tables[i] = keptTable{name: fmt.Sprint(tablePrefix, i), rows: rows, indexed: random.IntN(indexEvery) == 0}
 		}
 		l.programs[id] = keptTables{tables, random}
 	}
@@ -95,7 +117,7 @@ func (l *tableLoad) install(ctx context.Context, engine *tsql.Engine) error {
 	for id := range firstStockCount {
 		batches = append(batches, fmt.Sprintf("INSERT dbo.stock VALUES (%d, N'item %[1]d', %[1]d.95, '20270105')", id))
 	}
-	for n := firstStockCount; n < maxLargeRows*l.rowFactor; n *= 2 {
+	for n := firstStockCount; n < l.stockRows(); n *= 2 {
 		batches = append(batches, fmt.Sprintf("INSERT dbo.stock SELECT id + %d, CONCAT(N'item ', (id + %[1]d) %% 100003 * 7919 %% 100003), "+
 			"(id + %[1]d) %% 99991 * 4729 %% 99991 / 100.0, DATEADD(minute, id + %[1]d, due) FROM dbo.stock", n))
 	}
@@ -108,9 +130,9 @@ func (l *tableLoad) start(p *program) error {
 		return err
 	}
 	for _, t := range l.programs[p.id].all {
-		text := fmt.Sprintf("SELECT id, name, id + %d AS amount, price, due INTO %s FROM dbo.stock WHERE id < %d", p.id, t.name, t.rows)
+		text := fmt.Sprintf(fillTable, p.id, t.name, t.rows)
 		if t.indexed {
-			text += " CREATE UNIQUE INDEX by_id ON " + t.name + " (id)"
+			text += "\nCREATE UNIQUE INDEX by_id ON " + t.name + " (id)"
 		}
 		if err := p.runBatches(text); err != nil {
 			return err
@@ -148,27 +170,69 @@ func (l *tableLoad) useTable(p *program, c call) error {
 	return read()
 }
 
-// verify has the server count the rows that still have their amounts.
+// verify has the server count the rows, and those that still have their amounts.
 func (t *keptTable) verify(p *program) error {
-	r, err := p.send(batchMessage(fmt.Sprintf("SELECT COUNT(*) FROM %s HAVING COUNT(*) = %d AND "+
-		"SUM(CASE WHEN amount = id + %d + CASE WHEN id = 0 THEN %d ELSE 0 END THEN 1 ELSE 0 END) = %[2]d", t.name, t.rows, p.id, t.edits)))
-	if err == nil && r.Rows != 1 {
-		return fmt.Errorf("%w: %s has other rows", errWrongAnswer, t.name)
-	}
-	return err
+	return p.eachRow(fmt.Sprintf(countAmounts, p.id, t.edits, t.name), 1, func(_ int, row []tds.Value) bool {
+		return isNumber(row[0], int64(t.rows)) && isNumber(row[1], int64(t.rows))
+	})
 }
 
-// verifyAll checks every table of a program after the load.
+func isNumber(v tds.Value, n int64) bool {
+	text, err := v.Text()
+	return err == nil && text == strconv.FormatInt(n, 10)
+}
+
+// eachRow sends a query, which must return n rows that isRight accepts.
+func (p *program) eachRow(query string, n int, isRight func(i int, row []tds.Value) bool) error {
+	r, err := p.send(batchMessage(query))
+	if err != nil {
+		return err
+	}
+	response, err := tds.DecodeResponse(r.Message.Payload, p.client.Version, false)
+	if err != nil || len(response.Sets) != 1 || response.Sets[0].Len() != n {
+		return errors.Join(fmt.Errorf("%w: %d rows instead of %d for %s", errWrongAnswer, r.Rows, n, query), err)
+	}
+	i := 0
+	for row := range response.Sets[0].Rows() {
+		if !isRight(i, row) {
+			return fmt.Errorf("%w: row %d of %s", errWrongAnswer, i, query)
+		}
+		i++
+	}
+	return nil
+}
+
+// verifyAll reads every table of a program after the load, and checks each value.
 func (l *tableLoad) verifyAll(p *program) error {
 	if err := lastRead(p); err != nil {
 		return err
 	}
+	l.stockOnce.Do(func() {
+		l.stockErr = p.eachRow(readStock, l.stockRows(), func(_ int, row []tds.Value) bool {
+			l.stock = append(l.stock, string(tds.AppendBulkRow(nil, row)))
+			return true
+		})
+	})
+	err := l.stockErr
 	for _, t := range l.programs[p.id].all {
-		if err := t.verify(p); err != nil {
-			return err
+		if err != nil {
+			break
 		}
+		err = p.eachRow("SELECT * FROM "+t.name, t.rows, func(id int, row []tds.Value) bool {
+			fromStock := tds.AppendBulkRow(nil, slices.Concat(row[:amountColumn], row[amountColumn+1:]))
+			return string(fromStock) == l.stock[id] && isNumber(row[amountColumn], expectedAmount(int64(id), int64(p.id), int64(t.edits)))
+		})
 	}
-	return nil
+	return err
+}
+
+// stockRows returns the size of dbo.stock, which install doubles until it is large enough.
+func (l *tableLoad) stockRows() int {
+	n := firstStockCount
+	for n < maxLargeRows*l.rowFactor {
+		n *= 2
+	}
+	return n
 }
 
 // performDaily makes an ordinary call, and times it if it is a read without a cursor.

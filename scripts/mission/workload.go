@@ -45,6 +45,7 @@ type layout struct {
 	inspect       bool // pool.inspect_transactions
 	console       bool // the nodes accept console commands with adminToken
 	guide         bool // the nodes have the configuration of docs/aws.md
+	tables        bool // see tableSession
 
 	editedAccounts int // additional accounts of the legacy workload, for long edits
 }
