@@ -132,7 +132,6 @@ func (t *connectionTime) add(s poolSample, log *requestLog, weight float64) {
 // useAt combines a node's view of a connection with the server's. Only the node knows whether a client has the
 // connection, and only the server whose request it runs.
 func (b backendRow) useAt(t time.Time, log *requestLog) slotUse {
-	const meanLinkDelay = (minMessageTime + maxMessageTime) / 4
 	last, nearest := log.around(b.SPID, t)
 	switch {
 	case b.User == catalogUser, b.State != "idle" && b.User == "":
@@ -143,7 +142,7 @@ func (b backendRow) useAt(t time.Time, log *requestLog) slotUse {
 		return awaitingClient
 	case b.Phase == "busy" && nearest.fromProgram:
 		return runningRequest
-	case b.Phase == "busy", !nearest.fromProgram && nearest.distance(t) <= meanLinkDelay:
+	case b.Phase == "busy", !nearest.fromProgram && nearest.distance(t) <= log.linkDelay:
 		return runningOwnQuery
 	case b.Pins != "", last.leftLocks:
 		return awaitingClient

@@ -62,10 +62,10 @@ func (d *deployer) reports(verb string) (batches []string) {
 }
 
 // run deploys at regular intervals during p, a period that is measured from now.
-func (d *deployer) run(ctx context.Context, plan dayPlan, p period) error {
+func (d *deployer) run(ctx context.Context, every, viewGap time.Duration, p period) error {
 	start := time.Now()
-	for at := p.from + plan.deployEvery/2; at < p.to && rig.Sleep(ctx, at-time.Since(start)); at += plan.deployEvery {
-		if err := d.deploy(ctx, plan.viewGap); err != nil {
+	for at := p.from + every/2; at < p.to && rig.Sleep(ctx, at-time.Since(start)); at += every {
+		if err := d.deploy(ctx, viewGap); err != nil {
 			return fmt.Errorf("deployment %d: %w", d.version, err)
 		}
 	}

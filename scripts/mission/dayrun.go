@@ -53,7 +53,7 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 		return ctx.Err()
 	}
 	deployed := make(chan error, 1)
-	go func() { deployed <- d.deployer.run(ctx, *r.day, r.measured()) }()
+	go func() { deployed <- d.deployer.run(ctx, r.slowed(r.day.deployEvery), r.slowed(r.day.viewGap), r.measured()) }()
 	err := r.offer(ctx, workload{dropsOverdueCalls: r.hasFaults(), call: func(t *tenant, c call) error {
 		p := d.programs[t.id]
 		return r.watch.call(p, func() error { return d.call(ctx, p, c) })

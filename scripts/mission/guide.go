@@ -32,6 +32,8 @@ const (
 	guideFlags = "--nodes 3 --warm-up 10s --duration 90s --grace 10s "
 	// shareFlags are one node's share of the connections and the load. The whole fleet can saturate two cores.
 	shareFlags = thirdFlags + "--nodes 1 "
+	// slowFlags run the whole load at a third of its speed, which fills the pool as much and needs less CPU time.
+	slowFlags = "--slowdown 3 --rate 139 --warm-up 30s --login-time 60ms "
 	// roomFlags give that share a generous limit. All programs start at once, so the warm-up outlasts the idle timeout
 	// of the connections that their start opens.
 	roomFlags = shareFlags + "--connections 1000 --edits 24 --warm-up 65s --skip-direct "
@@ -50,6 +52,7 @@ func guideVariants() []legacyVariant {
 	recommended := guidePlan{repeated: true, targets: guideTargets{latency: 1.15, p99: 1.25, slowCalls: 0, logins: 2, open: noTarget}}
 	return []legacyVariant{
 		variant("guide", "", 0, recommended),
+		variant("guide-slow", slowFlags, 0, recommended),
 		variant("guide-share", shareFlags, 0, recommended),
 		variant("guide-room", roomFlags, 0, aiming(guideTargets{latency: noTarget, p99: noTarget, slowCalls: noTarget, logins: 3, open: 1.5})),
 		variant("guide-third", thirdFlags, 0, aiming(guideTargets{latency: 3, p99: noTarget, slowCalls: 1, logins: 10, open: noTarget})),

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -55,6 +56,20 @@ func TestGuideTargets(t *testing.T) {
 		if page := guideSection(r.options, []guideResult{r}); !strings.Contains(page, "| `"+name+"` "+want) {
 			t.Errorf("%s\nwant the row %s", page, want)
 		}
+	}
+}
+
+func TestSlowVariantOffersTheSameLoad(t *testing.T) {
+	usual, slow := guideVariant(t, "--only guide"), guideVariant(t, "--only guide-slow")
+	busy := func(v legacyVariant) float64 {
+		delay, _ := v.linkDelay()
+		return v.rate * delay.Seconds()
+	}
+	if math.Abs(busy(slow)-busy(usual)) > 1e-9 || slow.rate >= usual.rate {
+		t.Errorf("guide-slow has %g messages in transit at %g calls per second, and guide %g at %g", busy(slow), slow.rate, busy(usual), usual.rate)
+	}
+	if slow.warmUp != slow.slowed(usual.warmUp) || slow.loginTime != slow.slowed(usual.loginTime) || slow.guide.targets != usual.guide.targets {
+		t.Errorf("guide-slow has a warm-up of %v, logins of %v and the targets %+v", slow.warmUp, slow.loginTime, slow.guide.targets)
 	}
 }
 
@@ -139,7 +154,7 @@ func TestSummaryNeedsAllOfItsRows(t *testing.T) {
 
 func TestConnectionUses(t *testing.T) {
 	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
-	log := &requestLog{bySPID: map[int][]serverRequest{}}
+	log := &requestLog{linkDelay: 1500 * time.Microsecond, bySPID: map[int][]serverRequest{}}
 	log.add(51, serverRequest{began: at(0), ended: at(1)})
 	log.add(51, serverRequest{began: at(10), ended: at(11), fromProgram: true})
 	log.add(51, serverRequest{began: at(100), ended: at(101)})

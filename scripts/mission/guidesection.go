@@ -21,6 +21,7 @@ func guideSection(o options, results []guideResult) string {
 	if len(steady) > 0 {
 		text = append(text,
 			"Each row is one run, with its own direct run of the same calls. On two slow cores, the calls of `guide` also wait for CPU time. "+
+				"`guide-slow` avoids that by running the programs and the server at a third of their speed. Sluice's own timers are not slowed, which favors it slightly. "+
 				"`guide-share` is one node with its share of the connections and the load, so no slots move between nodes. "+
 				"`guide-room` is that share with a generous limit and more edits, to show how many connections stay open; it has no direct run. "+
 				"`guide-built` is that share, with dynamic SQL in a fifth of the calls. `guide-third` is three nodes of a nine-node fleet.",

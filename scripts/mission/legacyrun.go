@@ -80,7 +80,7 @@ func newPrograms(v legacyVariant, l layout, addresses []string, expected expecte
 			random:   rand.New(rand.NewPCG(v.seed, firstWorkerStream+uint64(id))),
 		}
 		if v.longEdits() == 0 { // with long edits, the pause would count toward a slow call
-			all[id].slowEditPause = editPause
+			all[id].slowEditPause = v.slowed(editPause)
 		}
 	}
 	return all

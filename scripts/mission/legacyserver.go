@@ -71,12 +71,13 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 	// The emulated network delays each direction by half of the round-trip time. A delay in the engine would apply
 	// twice to a message with two calls, or with a commit and a begin.
 	config.Link = new(sandbox.Link)
-	config.Link.Set(sandbox.Shape{Delay: (maxMessageTime + minMessageTime) / 4, Jitter: (maxMessageTime - minMessageTime) / 4, Streams: l.tables})
+	delay, jitter := o.linkDelay()
+	config.Link.Set(sandbox.Shape{Delay: delay, Jitter: jitter, Streams: l.tables})
 	if l.serverTLS { // the nodes encrypt; if the server forced that, they would reject the programs, which do not
 		config.Encryption = sandbox.EncryptionOn
 	}
 	if l.guide {
-		e.requests = &requestLog{bySPID: map[int][]serverRequest{}}
+		e.requests = &requestLog{linkDelay: delay, bySPID: map[int][]serverRequest{}}
 		config.OnLogin7 = func(user string, _ time.Time) {
 			if user == catalogUser {
 				e.bucketLogins.Add(1)

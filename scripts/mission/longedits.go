@@ -61,7 +61,7 @@ func (r *legacyRun) runEdits(ctx context.Context, start time.Time) error {
 	defer wg.Wait()
 	for i, e := range r.editors {
 		// The first edits are shorter, so that the edits end at regular intervals.
-		first := editTime * time.Duration(i+1) / time.Duration(len(r.editors))
+		first := r.slowed(editTime) * time.Duration(i+1) / time.Duration(len(r.editors))
 		wg.Go(func() { r.keepEditing(ctx, e, start, first) })
 	}
 	return nil
@@ -72,7 +72,7 @@ func (r *legacyRun) runEdits(ctx context.Context, start time.Time) error {
 func (r *legacyRun) keepEditing(ctx context.Context, e editor, start time.Time, firstSave time.Duration) {
 	end := r.loadOptions().duration
 	programs := slices.Clone(e.programs)
-	for save := firstSave; len(programs) > 0; save += editTime {
+	for save := firstSave; len(programs) > 0; save += r.slowed(editTime) {
 		i := e.programs[0].random.IntN(len(programs))
 		err := r.editUntil(ctx, programs[i], e.account, start, min(save, end))
 		if errors.Is(err, errDisconnected) {

@@ -28,7 +28,7 @@ type options struct {
 	details              string
 	failoverTime         time.Duration
 	skipDirect           bool
-	runs                 int
+	runs, slowdown       int
 	tableOptions
 
 	// Options of the realistic workload:
@@ -48,6 +48,14 @@ type options struct {
 }
 
 func (o options) calls() int { return int(math.Round(o.rate * o.duration.Seconds())) }
+
+// linkDelay returns the mean time that a message takes in one direction, and by how much that time varies.
+func (o options) linkDelay() (mean, jitter time.Duration) {
+	return o.slowed(maxMessageTime+minMessageTime) / 4, o.slowed(maxMessageTime-minMessageTime) / 4
+}
+
+// slowed applies --slowdown to a time of the workload.
+func (o options) slowed(d time.Duration) time.Duration { return d * time.Duration(o.slowdown) }
 
 func (o options) staysConnected(id int) bool { return o.connected <= 0 || id < o.connected }
 
@@ -71,7 +79,8 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
 
 	f.DurationVar(&o.failoverTime, "failover-time", time.Minute, "guide-faults: how long the server is unreachable; the other faults and the duration are in proportion")
-	f.IntVar(&o.runs, "runs", 1, "guide and guide-share: number of runs, of which the README gives the range")
+	f.IntVar(&o.runs, "runs", 1, "guide, guide-slow and guide-share: number of runs, of which the README gives the range")
+	f.IntVar(&o.slowdown, "slowdown", 1, "guide and legacy: multiplies the times of round trips, edits and deployments")
 	f.BoolVar(&o.skipDirect, "skip-direct", false, "guide: omit the direct runs, and the targets that need them")
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "legacy, realistic and fleet-half-load: how long calls are made before they are measured")
 	f.BoolVar(&o.bucketLogin, "bucket-login", false, "realistic: tenants cannot read definitions; the bucket's login can")
@@ -104,8 +113,8 @@ func parseOptions(args []string) (o options, err error) {
 
 func (o options) validate() error {
 	switch {
-	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.buckets < 1 || o.runs < 1 || o.duration <= 0 || o.failoverTime <= 0 || o.calls() < 1:
-		return errors.New("--tenants, --connections, --nodes, --buckets, --runs, --rate, --duration and --failover-time must be positive")
+	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.buckets < 1 || o.runs < 1 || o.slowdown < 1 || o.duration <= 0 || o.failoverTime <= 0 || o.calls() < 1:
+		return errors.New("--tenants, --connections, --nodes, --buckets, --runs, --slowdown, --rate, --duration and --failover-time must be positive")
 	case min(o.warmUp, o.catalogTime, o.compileTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0 || o.deployers < 0:
 		return errors.New("times, --migrations, --deployers and --queue must not be negative")
 	case o.edits < halfOfPool || o.edits >= o.connections:

@@ -24,6 +24,8 @@ func (r serverRequest) distance(t time.Time) time.Duration {
 
 // A requestLog holds the requests of each server connection in order. It is safe for concurrent use.
 type requestLog struct {
+	linkDelay time.Duration // the mean time between the server and a node
+
 	mu     sync.Mutex
 	bySPID map[int][]serverRequest
 }
