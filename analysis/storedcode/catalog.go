@@ -42,7 +42,6 @@ type catalog struct {
 
 	// The rest is guarded by the library's lock.
 	slot           lruSlot
-	evicted        bool
 	reconnectedAt  uint64            // the last event for a RECONNECT of the whole bucket that found the code unchanged
 	entries        map[string]*entry // by lookup.key; they take precedence over shared summaries
 	shared         codeSetRef
@@ -52,9 +51,10 @@ type catalog struct {
 	searchFindings findings             // result of the last successful search
 	otherSearches  []*otherSearch       // the searches of other databases that the catalog uses or has used
 	prefetch       prefetchState        // when to prefetch names used in other databases; reset by a code change
+	evicted        bool
+	checkDue       bool // the read task's next run also checks for code changes
 
 	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run
-	checkDue     bool                   // the read task's next run also checks for code changes
 	preload      preload
 	sources      *sourceLister // nil until a transaction needs the source list
 	side         *sideCheck    // nil until a check has been slow

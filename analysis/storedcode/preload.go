@@ -24,14 +24,14 @@ const (
 
 // preload records how much of a catalog has been preloaded since its code last changed.
 type preload struct {
-	due      bool // the read task's next run preloads; guarded by the library's lock
 	complete atomic.Bool
 	attempts atomic.Int32
 	missedAt atomic.Pointer[time.Time] // when the catalog last needed a lookup; may be nil
 
 	// The rest survives changes of the code, and is guarded by the library's lock.
-	attemptEnds [maxPreloadAttempts]time.Time // end times of the last attempts without a timeout, oldest first
-	refused     bool                          // the last run of the read task failed, but did not time out
+	attemptEnds *[maxPreloadAttempts]time.Time // end times of the last attempts without a timeout, oldest first; nil: none
+	refused     bool                           // the last run of the read task failed, but did not time out
+	due         bool                           // the read task's next run preloads
 }
 
 // recordPreloadOutcome notes the result of a run of the read task, given whether a preload was due. A pool of
@@ -42,6 +42,9 @@ func (c *catalog) recordPreloadOutcome(preloads bool, err error) {
 	p := &c.preload
 	p.refused = err != nil && !timedOut(err)
 	if preloads && (!timedOut(err) || size == 1) {
+		if p.attemptEnds == nil {
+			p.attemptEnds = new([maxPreloadAttempts]time.Time)
+		}
 		copy(p.attemptEnds[:], p.attemptEnds[1:])
 		p.attemptEnds[len(p.attemptEnds)-1] = time.Now()
 	}
@@ -55,7 +58,7 @@ func (k *Client) RiskAfterWait(u coderisk.Use, since time.Time) coderisk.Use {
 		return u
 	}
 	defer k.view.lib.lock()()
-	if p := &k.view.current.Load().preload; p.refused || !p.attemptEnds[0].Before(since) {
+	if p := &k.view.current.Load().preload; p.refused || p.attemptEnds != nil && !p.attemptEnds[0].Before(since) {
 		u.Level = coderisk.Partial
 	}
 	return u

@@ -38,16 +38,16 @@ type task struct {
 	hung bool // its last attempt has timed out
 	// overran means that the job is a search whose last attempt was slow. Requests do not wait for the
 	// next attempt, and a code change does not shorten the pause before that attempt.
-	overran bool
-
-	lane        *list.List // the task's queue; nil if it is not queued
-	element     *list.Element
+	overran     bool
 	resubmitted bool // the task was resubmitted while it ran
 	priority    priority
-	done        chan struct{} // closed when the queued or running attempt ends; nil: there is none
-	since       time.Time     // when the attempt was submitted
-	failures    int           // consecutive failures
-	retryAt     time.Time
+
+	lane     *list.List // the task's queue; nil if it is not queued
+	element  *list.Element
+	done     chan struct{} // closed when the queued or running attempt ends; nil: there is none
+	since    time.Time     // when the attempt was submitted
+	failures int           // consecutive failures
+	retryAt  time.Time
 }
 
 func (t *task) progress() progress { return progress{t.done, t.since} }

@@ -83,7 +83,7 @@ func (c *Cache) Refused(id ID, err error) {
 		return
 	}
 	// An identity's stored LOGIN7 is not removed, because its other credentials use it too.
-	stored := id.Key.Holder != nil || c.sealed.byID.Remove(id)
+	stored := id.Key.Holder != nil || c.sealed.remove(id)
 	p, ok := c.proofs[id.proofKey()]
 	switch {
 	case refused.Errors[0].Number != wrongPassword:
@@ -106,7 +106,7 @@ func (c *Cache) ForgetUser(user string) {
 	user = FoldName(user)
 	for _, s := range c.sealed.byID.Values() {
 		if s.id.Key.Holder == nil && FoldName(s.id.Key.User) == user {
-			c.sealed.byID.Remove(s.id)
+			c.sealed.remove(s.id)
 		}
 	}
 }

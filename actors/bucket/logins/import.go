@@ -5,13 +5,14 @@ import "sluice.internal/sluice.git/tds"
 // Import is Retain for a login that the server accepted at an unknown time. Its password may be outdated,
 // so it does not replace the login that Newest returns. It evicts no other login.
 func (c *Cache) Import(id ID, login *tds.Login7) (ref uint64) {
-	if c.sealed.byID.Len() == maxStoredLogins && !c.sealed.byID.Contains(id.storeKey()) {
+	if c.sealed.byID.Len() == maxStoredLogins && c.sealed.peek(id) == nil {
 		return 0
 	}
-	newest, known := c.sealed.newest[id.Key]
+	pool := c.sealed.hashKey(id)
+	newest, known := c.sealed.newest[pool]
 	ref = c.Retain(id, login)
 	if known {
-		c.sealed.newest[id.Key] = newest
+		c.sealed.newest[pool] = newest
 	}
 	return ref
 }

@@ -4,21 +4,24 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
-	"slices"
+	"hash/maphash"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
-	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )
 
 // sealedLogins holds LOGIN7 messages, passwords included, encrypted with a
 // random key that is never exposed. A login stays while a session references it,
 // and for one or two sweeps after that.
+//
+// The indexes have hashes as their keys, because each would otherwise copy every tenant's pool key. A lookup confirms
+// what it finds, so a collision only evicts a login.
 type sealedLogins struct {
 	aead    cipher.AEAD
-	byID    *simplelru.LRU[ID, *sealedLogin]
-	newest  map[backend.Key]Digest // for each pool key, the digest of its most recently accepted stored login
+	seed    maphash.Seed
+	byID    *simplelru.LRU[uint64, *sealedLogin]
+	newest  map[uint64]*sealedLogin // for each pool key, its most recently accepted stored login
 	lastRef uint64
 	unused  map[*sealedLogin]struct{} // the stored logins that no session references
 }
@@ -40,15 +43,37 @@ func newSealedLogins() sealedLogins {
 	_, _ = rand.Read(key[:])
 	block, _ := aes.NewCipher(key[:])
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
-	newest, unused := map[backend.Key]Digest{}, map[*sealedLogin]struct{}{}
-	byID, _ := simplelru.NewLRU(maxStoredLogins, func(id ID, s *sealedLogin) {
-		delete(unused, s)
-		if newest[id.Key] == id.Digest {
-			delete(newest, id.Key)
+	l := sealedLogins{aead: aead, seed: maphash.MakeSeed(), newest: map[uint64]*sealedLogin{}, unused: map[*sealedLogin]struct{}{}}
+	l.byID, _ = simplelru.NewLRU(maxStoredLogins, func(_ uint64, s *sealedLogin) {
+		delete(l.unused, s)
+		if pool := l.hashKey(s.id); l.newest[pool] == s {
+			delete(l.newest, pool)
 		}
 	})
-	return sealedLogins{aead: aead, byID: byID, newest: newest, unused: unused}
+	return l
 }
+
+func (l *sealedLogins) hashID(id ID) uint64  { return maphash.Comparable(l.seed, id.storeKey()) }
+func (l *sealedLogins) hashKey(id ID) uint64 { return maphash.Comparable(l.seed, id.Key) }
+
+// peek returns a stored login, or nil.
+func (l *sealedLogins) peek(id ID) *sealedLogin {
+	if s, ok := l.byID.Peek(l.hashID(id)); ok && s.id == id.storeKey() {
+		return s
+	}
+	return nil
+}
+
+// get is like peek, but marks the login as recently used.
+func (l *sealedLogins) get(id ID) *sealedLogin {
+	if s, ok := l.byID.Get(l.hashID(id)); ok && s.id == id.storeKey() {
+		return s
+	}
+	return nil
+}
+
+// remove drops a login, and reports whether it was stored.
+func (l *sealedLogins) remove(id ID) bool { return l.peek(id) != nil && l.byID.Remove(l.hashID(id)) }
 
 // Store saves a login that the server accepted, and reports whether it is now stored. If id is
 // already stored, Store only marks it as recently used, and login may be nil. Only transaction
@@ -70,7 +95,7 @@ func (c *Cache) Retain(id ID, login *tds.Login7) (ref uint64) {
 // Release drops a reference from Retain. It ignores a reference to a login that
 // was dropped in the meantime, even if the same login has been stored again.
 func (c *Cache) Release(id ID, ref uint64) {
-	if s, ok := c.sealed.byID.Peek(id.storeKey()); ok && s.ref == ref && s.sessions > 0 {
+	if s := c.sealed.peek(id); s != nil && s.ref == ref && s.sessions > 0 {
 		if s.sessions--; s.sessions == 0 {
 			c.sealed.unused[s] = struct{}{}
 		}
@@ -79,8 +104,8 @@ func (c *Cache) Release(id ID, ref uint64) {
 
 // Load decrypts a stored login. It returns nil if there is none.
 func (c *Cache) Load(id ID) *tds.Login7 {
-	s, ok := c.sealed.byID.Get(id.storeKey())
-	if !ok {
+	s := c.sealed.get(id)
+	if s == nil {
 		return nil
 	}
 	plain, err := c.sealed.aead.Open(nil, nil, s.ciphertext, nil)
@@ -98,16 +123,21 @@ func (c *Cache) Load(id ID) *tds.Login7 {
 // Newest returns the credentials that were stored last for id's pool key, or
 // id.Digest if there are none.
 func (c *Cache) Newest(id ID) Digest {
-	if d, ok := c.sealed.newest[id.Key]; ok {
-		return d
+	if s := c.sealed.newest[c.sealed.hashKey(id)]; s != nil && s.id.Key == id.Key {
+		return s.id.Digest
 	}
 	return id.Digest
 }
 
 // Using returns the stored logins with credentials d, the most recently used
 // last.
-func (c *Cache) Using(d Digest) []ID {
-	return slices.DeleteFunc(c.sealed.byID.Keys(), func(id ID) bool { return id.Digest != d })
+func (c *Cache) Using(d Digest) (found []ID) {
+	for _, s := range c.sealed.byID.Values() {
+		if s.id.Digest == d {
+			found = append(found, s.id)
+		}
+	}
+	return found
 }
 
 // Matching returns the stored credentials of a user whose password has the given Hint.
@@ -131,8 +161,9 @@ func (l *sealedLogins) store(id ID, login *tds.Login7) *sealedLogin {
 		return nil
 	}
 	id = id.storeKey()
-	if s, ok := l.byID.Get(id); ok {
-		s.stale, l.newest[id.Key] = false, id.Digest
+	if s := l.get(id); s != nil {
+		s.stale = false
+		l.newest[l.hashKey(id)] = s
 		return s
 	}
 	if login == nil {
@@ -142,9 +173,11 @@ func (l *sealedLogins) store(id ID, login *tds.Login7) *sealedLogin {
 	defer clear(plain)
 	l.lastRef++
 	s := &sealedLogin{id: id, ciphertext: l.aead.Seal(nil, nil, plain, nil), ref: l.lastRef}
-	l.byID.Add(id, s)
+	hash := l.hashID(id)
+	l.byID.Remove(hash) // Add would replace a colliding login without cleaning up after it
+	l.byID.Add(hash, s)
 	l.unused[s] = struct{}{}
-	l.newest[id.Key] = id.Digest
+	l.newest[l.hashKey(id)] = s
 	return s
 }
 
@@ -152,7 +185,7 @@ func (l *sealedLogins) store(id ID, login *tds.Login7) *sealedLogin {
 func (l *sealedLogins) sweep() {
 	for s := range l.unused {
 		if s.stale {
-			l.byID.Remove(s.id)
+			l.remove(s.id)
 		}
 		s.stale = true
 	}

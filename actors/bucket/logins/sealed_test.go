@@ -109,7 +109,7 @@ func TestLoginsAreSealedAndBounded(t *testing.T) {
 			t.Errorf("login %d is stored: %v; the least recently used must be evicted", i, stored)
 		}
 	}
-	if s, _ := c.sealed.byID.Peek(id(7)); bytes.Contains(s.ciphertext, tds.AppendUTF16(nil, "user7")) {
+	if s := c.sealed.peek(id(7)); bytes.Contains(s.ciphertext, tds.AppendUTF16(nil, "user7")) {
 		t.Error("not encrypted")
 	}
 }
