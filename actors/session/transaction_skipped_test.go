@@ -128,3 +128,27 @@ func TestTimeoutKeepsTheCommitModeThatTheClientHasSet(t *testing.T) {
 		}))
 	}
 }
+
+// The server's report of a SET makes the node doubt all ON/OFF options, and a pinned client needs no read-back for a release.
+func TestPinnedClientInAutocommitModeSurvivesASkippedRead(t *testing.T) {
+	t.Parallel()
+	for _, set := range []string{"SET NOCOUNT ON", "IF 1 = 0 SET IMPLICIT_TRANSACTIONS ON"} {
+		t.Run(set, virtual(func(t *testing.T) {
+			s := startSkipping(t)
+			c := s.connect(credentials())
+			query(t, c, "DECLARE walk CURSOR GLOBAL FOR "+readStock+" OPEN walk")
+			query(t, c, set+" SELECT 1 UNION ALL SELECT 2 UNION ALL SELECT 3")
+			if got := queryScalar(t, c, "SELECT CAST(@@ROWCOUNT AS nvarchar(9))"); got != "3" {
+				t.Errorf("@@ROWCOUNT is %s, want 3", got)
+			}
+			s.timeOutPaused(c, readStock)
+			s.expectMarks(0)
+			query(t, c, addStock)
+			s.expectStored(1)
+
+			query(t, c, "SET IMPLICIT_TRANSACTIONS ON")
+			s.timeOutPaused(c, readStock)
+			s.expectMarks(1)
+		}))
+	}
+}

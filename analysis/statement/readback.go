@@ -150,6 +150,19 @@ func (st *State) applyProbedOptions(asked Options, answer string, now time.Time)
 	return nil
 }
 
+// FlagsQuestion reads only the ON/OFF options. It uses no table, so it begins no implicit transaction.
+const FlagsQuestion = "SELECT CONCAT(@@OPTIONS, '')"
+
+// RecallFlags sets the unknown ON/OFF options from the result of FlagsQuestion.
+func (st *State) RecallFlags(answer string, now time.Time) error {
+	const flags = trackedFlags & readableOptions
+	read, err := parseReadBackOf(flags, answer, st.Settings)
+	if err == nil {
+		st.Settle(st.Settings.Adopt(read, st.Settings.unknown&flags), now)
+	}
+	return err
+}
+
 // Adopt returns a copy of s in which the options o have the values of the other Settings. An option
 // that is unknown there becomes unknown in the result.
 func (s Settings) Adopt(from Settings, o Options) Settings {

@@ -223,9 +223,11 @@ func (p *program) noteResult(q request, r result, sent time.Time) {
 func (p *program) noteSkip(s skip, canceled bool) {
 	h := &p.history
 	inTransaction := p.transfer.begun || p.autocommitOff || p.client.Transaction != 0
-	if s.effect == setsOptions || s.onlyRead() && !inTransaction {
+	loneRead := s.onlyRead() && !inTransaction
+	if s.effect == setsOptions || loneRead && !p.relay.failedOptions.Load() {
 		return
 	}
+	s.certain = s.certain && !loneRead
 	switch s.effect {
 	case changesState:
 		s.certain = s.certain && !h.mayHaveState

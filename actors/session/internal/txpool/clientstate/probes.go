@@ -97,13 +97,14 @@ func (c *Conclusion) planTranCount() (queryNow bool) {
 	return false
 }
 
-// mustProbeSessionState reports whether the client may be pinned for state that it does not have.
+// mustProbeSessionState reports whether the client may be pinned for state that it does not have, or the rules of its
+// transactions are unknown.
 func (c *Conclusion) mustProbeSessionState() bool {
 	sessionEnds, inTransaction := c.Event.OutOfSync, c.Event.Unannounced
 	if sessionEnds || inTransaction { // no answer could free the backend
 		return false
 	}
-	return c.state.calls.anyUnread() || c.needsReadBack() || c.MarkedByCancel()
+	return c.state.calls.anyUnread() || c.needsReadBack() || c.needsFlags() || c.MarkedByCancel()
 }
 
 // MarkedByCancel reports whether the client would be pinned only because the server marked its session
@@ -116,12 +117,21 @@ func (c *Conclusion) MarkedByCancel() bool {
 // Settle runs the probes that could remove the client's pins. Call it only outside a transaction.
 func (c *Conclusion) Settle(server *query.Prober) (err error) {
 	s := c.state
-	if c.needsReadBack() {
+	switch _, assumes := server.Server.(query.Assumer); {
+	case c.needsReadBack():
 		err = s.ReadBack(server)
-		c.cacheMisses.Learn(s.session.Settings, s.login.Policy.Server.readBacks.get())
+		c.learn()
+	case c.needsFlags() && !assumes:
+		err = s.readFlags(server)
+		c.learn()
 	}
 	c.adoptSettings(s.session.Settings)
 	return err
+}
+
+// learn caches the options that have just been read back, so that the same report needs no further query.
+func (c *Conclusion) learn() {
+	c.cacheMisses.Learn(c.state.session.Settings, c.state.login.Policy.Server.readBacks.get())
 }
 
 func (c *Conclusion) needsReadBack() bool {
@@ -129,6 +139,27 @@ func (c *Conclusion) needsReadBack() bool {
 		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that the client may read on the server
 	}
 	return c.state.needsReadBack()
+}
+
+// needsFlags reports whether to read the ON/OFF options of a client that stays pinned whatever they are. If one of its
+// requests is skipped, IMPLICIT_TRANSACTIONS and XACT_ABORT decide which later requests are refused, and an unknown option
+// counts as ON. A failed request keeps its @@ERROR on the server, so the query follows the next successful one.
+func (c *Conclusion) needsFlags() bool {
+	const decisive = 1<<statement.ImplicitTransactions | 1<<statement.XactAbort
+	s := c.state
+	if s.session.Settings.Unknown()&decisive == 0 || c.Failed() {
+		return false
+	}
+	return s.session.Settings.Executes() && !s.OutOfStep() && !s.values.NeedsServer() && !s.server.ReadBackPause.Active()
+}
+
+func (s *State) readFlags(server *query.Prober) error {
+	err := s.values.SaveRowCount(&s.server.Values, server)
+	if err == nil {
+		err = server.ReadFlags(&s.session)
+	}
+	s.pauseAfterFailure(err)
+	return err
 }
 
 // needsReadBack reports whether probe queries could remove the client's pins.
@@ -156,10 +187,14 @@ func (s *State) ReadBack(server *query.Prober) error {
 		}
 	}
 	err := server.ReadBack(&s.session, &s.login.Policy.Server.narrowReadBack)
-	// Remember the failure, so that the same probes are not sent again at once. But do not remember it
-	// under FMTONLY or a similar option: the probes will work once the option is off.
+	s.pauseAfterFailure(err)
+	return err
+}
+
+// pauseAfterFailure remembers a failure, so that the same probes are not sent again at once. It does not under FMTONLY
+// or a similar option: the probes will work once the option is off.
+func (s *State) pauseAfterFailure(err error) {
 	if err != nil && !errors.Is(err, query.ErrCancelled) && s.session.Settings.Executes() {
 		s.server.ReadBackPause.Failed(readBackChecksum(&s.session))
 	}
-	return err
 }

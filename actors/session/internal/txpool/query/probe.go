@@ -162,6 +162,15 @@ func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 	return err
 }
 
+// ReadFlags is like ReadBack, but resolves only the ON/OFF options, and is safe beside any pinned state.
+func (p Prober) ReadFlags(state *statement.State) error {
+	answer, err := p.queryValue(roundtrip.ReadBackNarrow, withImplicitCommit(statement.FlagsQuestion, &state.Settings))
+	if err != nil {
+		return err
+	}
+	return state.RecallFlags(answer, time.Now())
+}
+
 func (p Prober) readContext(state *statement.State) error {
 	text := state.ContextQuestion()
 	if text == "" {
