@@ -53,21 +53,21 @@ func (c inspectedClient) runThenShare(t *testing.T, released bool, requests ...s
 }
 
 // expectAfterMisnamedRollback checks whether a write can be committed after error 6401.
-func (c inspectedClient) expectAfterMisnamedRollback(t *testing.T, commits bool) {
+func (c inspectedClient) expectAfterMisnamedRollback(t *testing.T, want bool) {
 	t.Helper()
 	run(t, c.Client, "DELETE stock")
 	r, err := c.Query("EXEC undoes")
 	if errs := r.Errors(); err != nil || len(errs) != 1 || errs[0].Number != 6401 {
 		t.Fatalf("the procedure returned %v, %v", errs, err)
 	}
-	_, err = c.Query("COMMIT")
+	committed := commits(t, c.Client)
 	stored := nodetest.One[int](t, c.direct, "SELECT COUNT(*) FROM stock") == 0
-	if (err == nil) != commits || stored != commits {
-		t.Errorf("the commit returned %v; the write is stored: %v", err, stored)
+	if committed != want || stored != want {
+		t.Errorf("the commit has succeeded: %v; the write is stored: %v", committed, stored)
 	}
 }
 
-func TestMisnamedRollbackDisconnectsOnlyAfterUnknownCode(t *testing.T) {
+func TestMisnamedRollbackFailsTheCommitOnlyAfterUnknownCode(t *testing.T) {
 	t.Parallel()
 	for request, known := range map[string]bool{
 		"EXEC maybe 1":              true,
@@ -117,10 +117,10 @@ func TestRollbackToANestedTransactionAfterUnknownCode(t *testing.T) {
 				if errs := r.Errors(); err != nil || len(errs) == 0 || errs[0].Number != 6401 {
 					t.Fatalf("the request returned %v, %v", errs, err)
 				}
-				_, err = c.Query("COMMIT")
+				committed := commits(t, c.Client)
 				stored := nodetest.One[int](t, c.direct, "SELECT COUNT(*) FROM stock") == 0
-				if (err == nil) != continues || stored != continues {
-					t.Errorf("the commit returned %v; the write is stored: %v", err, stored)
+				if committed != continues || stored != continues {
+					t.Errorf("the commit has succeeded: %v; the write is stored: %v", committed, stored)
 				}
 			})
 		}

@@ -39,8 +39,8 @@ func TestUnreadCodeIsAwaitedOnlyAfterAnUnknownSavepoint(t *testing.T) {
 			if waited := time.Since(began); waited < time.Second || waited > storedcode.MaxWait {
 				t.Errorf("error 6401 arrived after %s", waited)
 			}
-			if _, err = c.Query("COMMIT"); (err == nil) != test.continues {
-				t.Errorf("the commit returned %v", err)
+			if committed := commits(t, c.Client); committed != test.continues {
+				t.Errorf("the commit has succeeded: %v", committed)
 			}
 		}))
 	}

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,42 @@ func expectUnknownSavepoint(t *testing.T, c *tdstest.Client) {
 	r, err := c.Query(rollBackToSavepoint)
 	if errs := r.Errors(); err != nil || len(errs) != 1 || errs[0].Number != 6401 {
 		t.Fatalf("the rollback returned %v, %v", errs, err)
+	}
+}
+
+// commits sends a COMMIT, which may fail only with error 50044.
+func commits(t *testing.T, c *tdstest.Client) bool {
+	t.Helper()
+	r, err := c.Query("COMMIT")
+	errs := r.Errors()
+	if err != nil || len(errs) > 0 && (errs[0].Number != 50044 || !strings.Contains(errs[0].Error(), "6401")) {
+		t.Fatalf("the commit returned %v, %v", errs, err)
+	}
+	return len(errs) == 0
+}
+
+// Under XACT_ABORT the error may end the transaction, and the program's later writes would be stored one by one.
+func TestLostSavepointPreventsLaterWrites(t *testing.T) {
+	t.Parallel()
+	for _, version := range []tds.Version{tds.V71, tds.V74} {
+		for _, abort := range []string{"OFF", "ON"} {
+			t.Run(fmt.Sprint(version, " XACT_ABORT ", abort), func(t *testing.T) {
+				t.Parallel()
+				c := newInspectedClient(t, version)
+				c.runThenShare(t, true, "SET XACT_ABORT "+abort, "BEGIN TRANSACTION", "EXEC built 1")
+				run(t, c.Client, "UPDATE stock SET n = n")
+				expectUnknownSavepoint(t, c.Client)
+				r, err := c.Query("DELETE stock")
+				if errs := r.Errors(); err != nil || len(errs) != 1 || errs[0].Number != 50044 {
+					t.Fatalf("the write returned %v, %v", errs, err)
+				}
+				run(t, c.Client, "IF @@TRANCOUNT > 0 ROLLBACK")
+				run(t, c.Client, "INSERT stock VALUES (4)")
+				if got := nodetest.One[int](t, c.direct, "SELECT COUNT(*) FROM stock"); got != 4 {
+					t.Errorf("%d rows are stored, want 4", got)
+				}
+			})
+		}
 	}
 }
 
@@ -116,11 +153,17 @@ func TestLostSavepointPreventsTheCommit(t *testing.T) {
 				run(t, c, "SAVE TRANSACTION later DELETE stock ROLLBACK TRANSACTION later")
 				run(t, c, "DELETE stock")
 				expectUnknownSavepoint(t, c)
-				if _, err := c.Query("COMMIT"); err == nil {
-					t.Error("the client is still connected")
+				if commits(t, c) {
+					t.Error("the commit has succeeded")
 				}
 				if got := nodetest.One[int](t, direct, "SELECT COUNT(*) FROM stock"); got != 3 {
 					t.Errorf("%d of 3 rows remain", got)
+				}
+
+				run(t, c, begin)
+				run(t, c, "DELETE stock")
+				if !commits(t, c) || nodetest.One[int](t, direct, "SELECT COUNT(*) FROM stock") != 0 {
+					t.Error("the next transaction is not stored")
 				}
 			})
 		}

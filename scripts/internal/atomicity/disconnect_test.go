@@ -39,8 +39,6 @@ func (p *program) causeOfDisconnect(q request, r result) string {
 		return failure
 	case (number == draining || number == 0) && p.upgrades >= drainingUpgrade:
 		return "a drain"
-	case number == 0 && p.missedSavepoint && p.inspects:
-		return "a savepoint that an inspection may have lost"
 	case number == cannotFollow && p.formerServer:
 		return "a pin on a former server"
 	case number == lostValue && q.name == errorCheck:

@@ -45,8 +45,6 @@ type program struct {
 	transfer      *transfer
 	undone        string // what rolled back an acknowledged write; no request may succeed afterwards
 	violations    []error
-
-	missedSavepoint bool // the last response was the error for a savepoint that the node had skipped
 }
 
 func runProgram(s *site, seed uint64) {
@@ -154,12 +152,10 @@ func (p *program) send(q request) result {
 		p.trace.add("program: gets %v", r.err)
 		p.seen.add(fmt.Sprintf("error %d (disconnected: %v, after an outage: %v)", number, p.disconnected, p.metOutage))
 	}
-	p.missedSavepoint = p.missedSavepoint && p.disconnected
 	switch {
 	case errors.Is(r.err, os.ErrDeadlineExceeded):
 		p.violate("no response to %s", q.name)
 	case number == noSavepoint && p.history.has(func(s skip) bool { return s.key == setSavepoint }):
-		p.missedSavepoint = true
 	case number != 0 && number != duplicateKey && number < firstSluiceError:
 		p.violate("error %d, which a direct connection would not get", number)
 	case p.disconnected:

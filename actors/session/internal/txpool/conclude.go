@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/backend"
@@ -77,7 +78,7 @@ func (w *conclusion) conclude() txstate.Decision {
 	} else if r.run.wrongValue != nil {
 		r.markWrongValue()
 	}
-	w.checkSavepoint()
+	missed := w.missedSavepoint() // before the response changes the transaction
 	w.record()
 	c.nextStartsIdentityHold = false
 	if probes := w.PlanProbes(); probes.Any() || w.owesNestedBegin() {
@@ -89,6 +90,9 @@ func (w *conclusion) conclude() txstate.Decision {
 	}
 	if !timedOut && r.run.wrongValue == nil { // otherwise a statement after the ROLLBACK may be missing
 		w.reviseMark(certainlyOpen)
+	}
+	if missed != nil {
+		c.conn.RecordSkip(missed.OfMissedSavepoint(!w.Open()))
 	}
 	if !w.Open() && r.mustBeginNext() {
 		r.next.tokens = r.deferBegin(nil, r.next.tran)
@@ -128,30 +132,27 @@ func (w *conclusion) recordTimeout() {
 	}
 }
 
-// checkSavepoint ends the session if a ROLLBACK has missed a savepoint that a release may have discarded.
-// The client's COMMIT would otherwise store the writes that it has tried to undo. A ROLLBACK to the name of a nested
-// transaction gets the same error on a direct connection, so the client continues after it.
-func (w *conclusion) checkSavepoint() {
-	if !w.c.tran.MayLackSavepoint() || len(w.Response.UnknownSavepoints) == 0 {
-		return
+// missedSavepoint describes the request if a ROLLBACK in it has missed a savepoint that a release may have discarded, and
+// otherwise returns nil. The client's COMMIT would store the writes that it has tried to undo. A ROLLBACK to the name of a
+// nested transaction gets the same error on a direct connection, so it does not count.
+func (w *conclusion) missedSavepoint() *unserved.Skip {
+	if !w.c.tran.MayLackSavepoint() || len(w.Response.UnknownSavepoints) == 0 || w.c.shadow() != nil {
+		return nil
 	}
 	w.awaitTransactionNames()
 	mayBeLost := func(text string) bool { return !w.Verdict.RollsBackToOwnBegin(text, w.c.code.Known) }
 	if !slices.ContainsFunc(w.Response.UnknownSavepoints, mayBeLost) {
-		return
+		return nil
 	}
-	who := w.c.conn.Client()
-	w.c.conn.Host().Log.Warn("disconnecting client: rollback to an unknown savepoint in a transaction that was released after an inspection",
-		"bucket", who.Bucket, "user", who.User, "app", who.App, "remedy", "send SAVE TRANSACTION as a statement")
-	w.Event.OutOfSync = true
+	return new(w.r.describeSkip(w.r.action(), nil))
 }
 
 // awaitTransactionNames waits until the stored code that the request has run is read, for at most storedcode.MaxWait.
 // The lookup does not get the client's backend, because a catalog query would clear @@ERROR there. A cancel does not end
-// the wait, because the client would then be disconnected.
+// the wait, because the client would then lose its transaction.
 func (w *conclusion) awaitTransactionNames() {
 	c, unread := w.c, w.Verdict.Unread()
-	if len(unread) == 0 || c.shadow() != nil || !w.r.mayRunCode() {
+	if len(unread) == 0 || !w.r.mayRunCode() {
 		return
 	}
 	defer c.code.Unfollow()

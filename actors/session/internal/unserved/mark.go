@@ -94,10 +94,35 @@ type Skip struct {
 	RanInPart  bool  // the request has reached a server, and may have left some of its writes
 	Savepoints bool  // the transaction may have a savepoint
 	Nested     bool  // the transaction may be nested, and only the mark will know
+
+	missedSavepoint, ended bool // see OfMissedSavepoint
+}
+
+// unknownSavepoint is the server's error for a ROLLBACK to a name that it does not know.
+const unknownSavepoint refusal.Cause = 6401
+
+// OfMissedSavepoint turns s into the description of a request that has run, but whose ROLLBACK has missed a savepoint.
+// That counts as a skipped write, which no retry makes up for. ended means that the transaction is known to have ended.
+func (s Skip) OfMissedSavepoint(ended bool) Skip {
+	a := *s.Action
+	a.Writes = true
+	a.exact = 0
+	s.Action = &a
+	s.Transaction = Started
+	s.missedSavepoint = true
+	s.ended = ended
+	return s
+}
+
+func (s *Skip) cause() refusal.Cause {
+	if s.missedSavepoint {
+		return unknownSavepoint
+	}
+	return causeOf(s.Err)
 }
 
 func (s *Skip) aborts() bool {
-	return s.XactAbort && s.Transaction >= Empty && s.Err == nil && !s.StaysOpen
+	return s.ended || s.XactAbort && s.Transaction >= Empty && s.Err == nil && !s.StaysOpen
 }
 
 // leavesOpen reports whether the request was a statement to end a transaction that now stays open. The client's next BEGIN
@@ -125,7 +150,7 @@ func (s *Skip) losses() (lost losses) {
 
 // After returns the mark after a skipped request.
 func (m *Mark) After(s Skip) *Mark {
-	lost, exact, cause := s.losses(), s.exact, causeOf(s.Err)
+	lost, exact, cause := s.losses(), s.exact, s.cause()
 	if lost == 0 {
 		return m
 	}
@@ -221,7 +246,9 @@ func causeOf(err error) refusal.Cause {
 // Why says what has happened to the first skipped request.
 func (m *Mark) Why() string {
 	why := "the client canceled an earlier request, as at a command timeout, after it had waited in Sluice"
-	if m.cause != 0 {
+	if m.cause == unknownSavepoint {
+		why = "a ROLLBACK got error 6401 for a savepoint that may have been lost when Sluice released the transaction after an inspection"
+	} else if m.cause != 0 {
 		why = fmt.Sprintf("an earlier request was refused with error %d (%v), because %s", int32(m.cause), m.cause, m.cause.Describe().Text)
 	}
 	if m.has(lostState) {

@@ -65,6 +65,11 @@ func (p *program) play(t *testing.T, step string) {
 	case "full":
 		skip.Err = &refusal.Error{Cause: refusal.QueueFull}
 		p.mark = p.mark.After(skip)
+	case "missed":
+		p.mark = p.mark.After(skip.OfMissedSavepoint(p.xactAbort))
+		if p.xactAbort {
+			p.Client = Client{}
+		}
 	case "timeout", "in part":
 		skip.RanInPart = outcome == "in part"
 		if p.mark = p.mark.After(skip); p.xactAbort {
@@ -82,6 +87,10 @@ func TestMark(t *testing.T) {
 		steps []string
 	}{
 		"write, commit":        {inTransaction, []string{"timeout: " + debit, "refused: " + credit, "runs: " + browse, "fails: COMMIT", "runs: " + debit}},
+		"savepoint, commit":    {inTransaction, []string{"missed: ROLLBACK TRAN s", "idle", "runs: " + browse, "refused: " + note, "fails: COMMIT", "runs: " + debit}},
+		"savepoint, retry":     {inTransaction, []string{"missed: " + debit + " ROLLBACK TRAN s", "refused: " + debit + " ROLLBACK TRAN s"}},
+		"savepoint, rollback":  {inTransaction, []string{"missed: ROLLBACK TRAN s", "runs: ROLLBACK", "runs: " + debit}},
+		"savepoint, abort":     {aborting, []string{"missed: ROLLBACK TRAN s", "runs: BEGIN TRAN", "fails: COMMIT", "refused: " + debit}},
 		"write, rollback":      {inTransaction, []string{"full: " + debit, "runs: ROLLBACK", "runs: " + credit, "runs: COMMIT"}},
 		"write, reset":         {inTransaction, []string{"full: " + debit, "reset", "runs: " + credit}},
 		"write, retries":       {inTransaction, []string{"full: " + debit, "timeout: " + debit, "runs: " + debit, "runs: " + credit, "runs: COMMIT"}},

@@ -34,7 +34,7 @@ func Import(p *passed.Incomplete) *Mark {
 		return nil
 	}
 	m := &Mark{lost: lostWrite, work: work{savepoints: p.Savepoints, inherited: !p.KeepsConnection && !p.NothingToStore}}
-	if cause := refusal.Cause(p.Cause); slices.Contains(refusal.All(), cause) {
+	if cause := refusal.Cause(p.Cause); slices.Contains(refusal.All(), cause) || cause == unknownSavepoint {
 		m.cause = cause
 	}
 	d := p.Details
