@@ -9,8 +9,6 @@ import (
 const (
 	// maxBridged is the longest gap, in intervals, that repeats the interval before it. A stall or an upgrade leaves one.
 	maxBridged = 3
-	// roundInterval is how often rounds are measured. All nodes do so at the same times, so that their rounds add up.
-	roundInterval = Step / 2
 	// ownIntervals is how many of its own intervals a process keeps for its successors.
 	ownIntervals = 12
 )
@@ -51,29 +49,35 @@ func (d *Day) Record(s *Sample) {
 		return
 	}
 	if d.start.At.IsZero() {
-		d.start = Start{At: s.At, Members: s.Members}
+		d.start.At, d.start.Members = s.At, s.Members
 	}
 	if due := s.At.Truncate(roundInterval); !due.Equal(d.roundsAt) { // the rounds look back, so they belong to the interval that ends
-		d.current.addRounds(d.turns.rounds(d.sampledAt), d.unlisted)
+		d.current.addRound(d.round())
 		d.roundsAt = due
 	}
 	if index := indexOf(s.At); index > d.current.index { // if the clock is set back, the current interval continues
 		d.finish()
-		d.current = recording{index: index}
+		d.current = d.current.next(index)
 	}
 	if s.Mode != d.mode {
 		d.mode, d.turns = s.Mode, turnTracker{}
 	}
-	lasting := d.turns.sample(now, s.Turns)
-	d.current.add(s, time.Duration(min(now-d.sampledAt, longTurn))*tickLength, lasting, s.Requests != d.requests)
+	running := d.turns.sample(now, s.Turns)
+	d.current.add(s, time.Duration(min(now-d.sampledAt, longTurn))*tickLength, &running, s.Requests != d.requests)
 	d.sampledAt, d.requests = now, s.Requests
 	d.unlisted = s.Unlisted
 }
 
+// round returns the round at the latest sample.
+func (d *Day) round() round {
+	r := d.turns.round(d.sampledAt)
+	r.add(longTurn, d.unlisted)
+	return r
+}
+
 // finish stores the current interval.
 func (d *Day) finish() {
-	c := d.current.cell(d.turns.ended.mean())
-	d.turns.ended = lengths{}
+	c := d.current.cell()
 	if c.mode() == none {
 		return
 	}
@@ -119,7 +123,7 @@ func (d *Day) Reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cells, d.own = nil, Series{}
-	d.start = Start{}
+	d.start = Start{IsReset: true}
 	d.resetAt = d.current.index
 	d.current = recording{index: d.current.index}
 	d.turns = turnTracker{}
@@ -148,7 +152,8 @@ func (d *Day) Series(steps int, shift time.Duration) Series {
 	offset := int64(shift.Round(Step) / Step)
 	s := newSeries(first+offset, last+offset, steps)
 	if !d.start.At.IsZero() {
-		s.Start = Start{At: d.start.At.Add(shift).Round(0), Members: d.start.Members}
+		s.Start = d.start
+		s.Start.At = d.start.At.Add(shift).Round(0)
 	}
 	var previous cell
 	previousAt := first
@@ -172,8 +177,8 @@ func (d *Day) cellAt(index int64) (c cell) {
 	}
 	if index == d.current.index {
 		soFar := d.current
-		soFar.addRounds(d.turns.rounds(d.sampledAt), d.unlisted)
-		current := soFar.cell(d.turns.ended.mean())
+		soFar.addRound(d.round())
+		current := soFar.cell()
 		c = sum(&c, &current)
 	}
 	return c

@@ -50,6 +50,44 @@ func TestLowestLimitOfWaves(t *testing.T) {
 	}
 }
 
+// The report may follow a wave so closely that no sample has seen its end.
+func TestWaveInProgressCountsWithItsLength(t *testing.T) {
+	for offset := range 10 {
+		var d Day
+		s := Sample{At: dawn.Add(time.Duration(offset) * time.Second), Mode: Pooled, Limit: 200, Running: 90}
+		for client := range s.Running {
+			s.Turns = append(s.Turns, Turn{Client: uint32(client)})
+		}
+		for range 2 * second {
+			s.At = s.At.Add(tickLength)
+			d.Record(&s)
+		}
+		if p := merge([]*Day{&d}, 1, s.At).Predict(Pooled, Pool{Limit: 24, Nodes: 1}); p.Length < 7500*ms || p.Length > 7800*ms {
+			t.Errorf("offset %d: %+v", offset, p)
+		}
+	}
+}
+
+// Both loads have the same turns and the same use, so a prediction must suit the one that needs more connections.
+func TestProgramsOnTimersQueueTheirLongestTurnsTogether(t *testing.T) {
+	const period = 4 * time.Second
+	lengths := []time.Duration{1500 * ms, 1500 * ms, 2000 * ms, 200 * ms}
+	onTimers, pausing := make([][]job, 100), make([][]job, 100)
+	for i := range onTimers {
+		for n := range 16 {
+			first, own := time.Duration(i)*40*ms, lengths[(i+n)%len(lengths)]
+			onTimers[i] = append(onTimers[i], job{at: first + time.Duration(n)*period, length: lengths[n%len(lengths)]})
+			pausing[i] = append(pausing[i], job{at: first, pause: period - own, length: own})
+		}
+	}
+	days, end := measure(onTimers, 1, dawn)
+	limit := merge(days, 1, end).LowestLimit(Pooled, Pool{Nodes: 1}, safeWait)
+	lowest, lowestPausing := lowestServing(onTimers, len(onTimers)), lowestServing(pausing, len(pausing))
+	if limit < lowest || 4*limit > 5*lowest || 4*lowest <= 5*lowestPausing {
+		t.Errorf("the limit is %d; %d serve with timers, and %d with pauses", limit, lowest, lowestPausing)
+	}
+}
+
 func TestPredictionNamesTheWaitAndItsTime(t *testing.T) {
 	days, end := measure(wave(100, 1, time.Second), 2, dawn)
 	timeline := merge(days, 1, end)
@@ -111,17 +149,24 @@ func TestRestartSoonAfterTheStartLeavesTheDayIncomplete(t *testing.T) {
 	for name, tc := range map[string]struct {
 		first, second time.Duration // when each node's history begins
 		members       int           // as the first node sees them until the second begins
+		isReset       bool          // the second node has not restarted
 		isIncomplete  bool
 	}{
-		"restarted within an interval": {time.Second, 8 * time.Second, 2, true},
-		"restarted in the next one":    {time.Second, 12 * time.Second, 2, true},
-		"restarted within a long step": {time.Second, 35 * time.Second, 2, true},
-		"reset a moment later":         {9 * time.Second, 11 * time.Second, 2, false},
-		"added":                        {time.Second, 12 * time.Second, 1, false},
+		"restarted a moment later":     {time.Second, 3 * time.Second, 2, false, true},
+		"restarted within an interval": {time.Second, 8 * time.Second, 2, false, true},
+		"restarted in the next one":    {time.Second, 12 * time.Second, 2, false, true},
+		"restarted within a long step": {time.Second, 35 * time.Second, 2, false, true},
+		"reset a moment later":         {9 * time.Second, 11 * time.Second, 2, true, false},
+		"reset much later":             {time.Second, 8 * time.Second, 2, true, true},
+		"added a moment later":         {time.Second, 3 * time.Second, 1, false, false},
+		"added":                        {time.Second, 12 * time.Second, 1, false, false},
 	} {
 		var a, b, upgraded Day
 		record(&a, dawn.Add(-time.Minute), time.Minute, pinned(5, 2))
 		a.Reset()
+		if tc.isReset {
+			b.Reset()
+		}
 		both := record(&a, dawn.Add(tc.first), tc.second-tc.first, pinned(5, tc.members))
 		record(&b, both, time.Hour, pinned(5, 2))
 		later := record(&a, both, time.Hour, pinned(5, 2))

@@ -48,18 +48,13 @@ type interval struct {
 	lasting float32           // the most turns that had lasted for longTurn
 	work    float32           // the mean use beyond lasting
 	rounds  [horizons]float32 // the highest round beyond lasting, divided by longTurn
-	turn    float32           // the length-weighted mean of the short turns that ended, in seconds
+	rest    float32           // the most work that running turns beyond lasting had left, divided by longTurn
 }
 
 func (v *interval) held() float32 { return v.edits + v.pins + v.other }
 
 // add adds the use of another process or node at the same time.
 func (v *interval) add(o *interval) {
-	if work := v.work + o.work; v.turn > 0 && o.turn > 0 && work > 0 {
-		v.turn = (v.turn*v.work + o.turn*o.work) / work
-	} else {
-		v.turn = max(v.turn, o.turn)
-	}
 	v.mode, v.members = max(v.mode, o.mode), max(v.members, o.members)
 	v.answers += o.answers
 	v.atLimit = v.atLimit || o.atLimit
@@ -71,6 +66,7 @@ func (v *interval) add(o *interval) {
 	v.peak += o.peak
 	v.lasting += o.lasting
 	v.work += o.work
+	v.rest += o.rest
 	for h := range v.rounds {
 		v.rounds[h] += o.rounds[h]
 	}
@@ -89,7 +85,7 @@ const (
 	atWait
 	atLasting
 	atWork
-	atTurn
+	atRest
 	atRounds
 	atFlags  = atRounds + horizons // the mode in two bits, then atLimit, then the members
 	atLimit  = atFlags + 1         // two bytes, big-endian
@@ -125,14 +121,17 @@ func codeOf(x float32) byte {
 	return byte(code)
 }
 
+// codeAbove is like codeOf, but rounds up everything except the error of a sum.
+func codeAbove(x float32) byte { return codeOf(x + 0.49) }
+
 func (v *interval) encode() (c cell) {
 	c[atEdits], c[atPins] = codeOf(v.edits), codeOf(v.pins)
 	c[atOther] = codeOf(v.other)
 	c[atPeak], c[atLasting] = codeOf(v.peak), codeOf(v.lasting)
-	c[atRunning], c[atWork] = codeOf(10*v.running), codeOf(10*v.work)
-	c[atWait], c[atTurn] = codeOf(10*v.wait), codeOf(10*v.turn)
+	c[atRunning], c[atWait] = codeOf(10*v.running), codeOf(10*v.wait)
+	c[atWork], c[atRest] = codeAbove(10*v.work), codeAbove(10*v.rest)
 	for h, round := range v.rounds {
-		c[atRounds+h] = codeOf(10 * round)
+		c[atRounds+h] = codeAbove(10 * round)
 	}
 	c[atFlags] = byte(v.mode) | min(v.members, maxMembers)<<membersShift
 	if v.atLimit {
@@ -153,7 +152,7 @@ func (c *cell) decode() interval {
 		limit: int32(binary.BigEndian.Uint16(c[atLimit:])),
 		edits: scale[c[atEdits]], pins: scale[c[atPins]], other: scale[c[atOther]], running: scale[c[atRunning]] / 10,
 		peak: scale[c[atPeak]], wait: scale[c[atWait]] / 10,
-		lasting: scale[c[atLasting]], work: scale[c[atWork]] / 10, turn: scale[c[atTurn]] / 10,
+		lasting: scale[c[atLasting]], work: scale[c[atWork]] / 10, rest: scale[c[atRest]] / 10,
 	}
 	for h := range v.rounds {
 		v.rounds[h] = scale[c[atRounds+h]] / 10

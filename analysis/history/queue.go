@@ -51,7 +51,7 @@ func (r *replay) advance(i int) float32 {
 	v, seconds := &r.timeline.intervals[i], float32(r.timeline.Step().Seconds())
 	capacity, free := r.capacity, r.capacity-v.lasting
 	if r.whole.backlog == 0 && v.peak+float32(r.sharers) <= capacity { // most of a day
-		r.whole = queue{free: free, turn: v.turn}
+		r.whole = queue{free: free}
 		clear(r.nodes)
 		return 0
 	}
@@ -112,7 +112,9 @@ type queue struct {
 	standing float32 // for how many seconds even has been positive
 	stalled  float32 // for how many seconds lasting turns have taken the whole capacity
 	free     float32 // the free connections before that
-	turn     float32 // that of the previous interval
+	// highest, rate and rest are the highest backlog, rate and interval.rest of the previous interval.
+	highest, rate, rest float32
+	isCarried           bool // the backlog has outlasted the previous interval
 }
 
 // advance replays an interval of the given length, and returns its longest wait in seconds.
@@ -120,8 +122,9 @@ func (q *queue) advance(v *interval, capacity, seconds float32) float32 {
 	const long = float32(longTurn / second)
 	lasting := min(v.lasting, v.peak)
 	work, free := min(v.work, v.peak-lasting), capacity-lasting // the highest values of a step need not coincide
-	var burst float32                                           // the backlog that builds if the work arrives at the peak rate
-	if rate := v.peak - lasting; rate > max(free, 0) {
+	rate := v.peak - lasting
+	var burst float32 // the backlog that builds if the work arrives at the peak rate
+	if rate > max(free, 0) {
 		burst = (rate - free) * work * float32(Step/time.Second) / rate
 	}
 	surplus := (work - free) * seconds
@@ -130,23 +133,27 @@ func (q *queue) advance(v *interval, capacity, seconds float32) float32 {
 		highest = max(q.backlog, burst) + burst + max(work-free, 0)*further
 	}
 	isContended := highest > 0 || v.peak > capacity
-	turn, horizon := max(v.turn, q.turn), q.horizon(seconds)
+	before, horizon := *q, q.horizon(seconds)
 
+	q.isCarried = q.backlog > 0 && q.backlog+surplus > 0
 	q.backlog, q.even = max(q.backlog+surplus, burst), max(q.even+surplus, 0)
-	q.turn = v.turn
+	q.highest, q.rate, q.rest = highest, rate, v.rest
 	q.standing += seconds
 	if q.even == 0 {
 		q.standing = 0
 	}
 	if free <= 0 && isContended {
 		q.stalled += seconds
-		return max(long+q.stalled, q.backlog/max(cmp.Or(q.free, capacity), 1))
+		return long + max(q.stalled, q.backlog/max(cmp.Or(q.free, capacity), 1))
 	}
 	q.stalled, q.free = 0, max(free, 0)
 	if !isContended {
 		return 0
 	}
-	wait := highest/free + turn
+	wait := highest/free + v.rest*long/max(rate, free)
+	if before.highest > 0 { // turns that ran then may only now have shown their length, or become lasting
+		wait = max(wait, before.highest/free+max(before.rest, v.rest)*long/max(before.rate, free))
+	}
 	if horizon < horizons {
 		wait = min(wait, v.rounds[horizon]*long/free)
 	}
@@ -159,7 +166,7 @@ func (q *queue) horizon(seconds float32) int {
 	if seconds > float32(Step/time.Second) {
 		standing += tick(seconds) * second // the backlog may also have built within this interval
 	}
-	if standing == 0 {
+	if standing == 0 && !q.isCarried {
 		return 0
 	}
 	h := 1

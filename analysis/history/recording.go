@@ -1,6 +1,10 @@
 package history
 
-import "time"
+import (
+	"math"
+	"slices"
+	"time"
+)
 
 // Sample is a bucket's state on one node at one time.
 type Sample struct {
@@ -20,15 +24,32 @@ type Sample struct {
 	Unlisted int
 }
 
-// recording accumulates the samples of the current interval.
+// recording accumulates the samples of the current interval. The work and the rounds are those beyond the interval's
+// most lasting turns, whose number is known only at its end. So it keeps them in a form that suits any number.
 type recording struct {
 	index   int64
 	seconds float32  // the time that the samples cover
-	sums    interval // has means multiplied by seconds, and rounds that include the lasting turns
+	sums    interval // has means multiplied by seconds, and only the settled rounds
+	// secondsAt has the time for which each number of connections was in use, by the code of that number.
+	secondsAt [math.MaxUint8 + 1]float32
+	// reached has the most turns that had at least each age at the same time. No more turns had that long left to run.
+	reached ages
+	// rounds has room for those of a whole interval, and for the one that precedes it.
+	rounds    [Step/roundInterval + 1]round
+	unsettled int // how many of rounds are in use
+}
+
+// next returns the recording of a later interval. It begins with the latest round, which may still be queued.
+func (r *recording) next(index int64) recording {
+	n := recording{index: index}
+	if r.unsettled > 0 && index == r.index+1 {
+		n.addRound(r.rounds[r.unsettled-1])
+	}
+	return n
 }
 
 // add adds a sample that stands for the given time.
-func (r *recording) add(s *Sample, covers time.Duration, lasting int, hadRequests bool) {
+func (r *recording) add(s *Sample, covers time.Duration, running *ages, hadRequests bool) {
 	v, seconds := &r.sums, float32(covers.Seconds())
 	members := uint8(min(max(s.Members, 1), maxMembers))
 	if v.mode == none || members < v.members { // a node that joins or leaves need not have a record of that interval
@@ -41,23 +62,41 @@ func (r *recording) add(s *Sample, covers time.Duration, lasting int, hadRequest
 	v.pins += seconds * float32(s.Pins)
 	v.other += seconds * float32(s.Other)
 	v.running += seconds * float32(s.Running)
+	r.secondsAt[codeOf(float32(s.Edits+s.Pins+s.Other+s.Running))] += seconds
 	requests := s.Running + s.Waiting
 	if hadRequests {
 		requests = max(requests, 1) // they ran between two samples, and needed a connection
 	}
 	v.peak = max(v.peak, float32(s.Edits+s.Pins+s.Other+requests))
 	v.wait = max(v.wait, float32(s.Wait.Seconds()))
-	v.lasting = max(v.lasting, float32(lasting+s.Unlisted))
-}
-
-func (r *recording) addRounds(rounds [horizons]float32, unlisted int) {
-	for h, round := range rounds {
-		r.sums.rounds[h] = max(r.sums.rounds[h], round+float32(unlisted))
+	older := int32(s.Unlisted)
+	for age, turns := range slices.Backward(running[:]) {
+		older += turns
+		r.reached[age] = max(r.reached[age], older)
 	}
+	v.lasting = scale[codeOf(float32(r.reached[longTurn-1]))]
 }
 
-// cell returns the interval so far. turn is its mean turn, in ticks.
-func (r *recording) cell(turn float32) cell {
+func (r *recording) addRound(o round) {
+	if r.unsettled == len(r.rounds) { // the clock was set back
+		r.sums.rounds, r.unsettled = r.highestRounds(), 0
+	}
+	r.rounds[r.unsettled] = o
+	r.unsettled++
+}
+
+func (r *recording) highestRounds() [horizons]float32 {
+	highest := r.sums.rounds
+	for i := range r.unsettled {
+		for h, length := range r.rounds[i].beyond(int(r.sums.lasting)) {
+			highest[h] = max(highest[h], length)
+		}
+	}
+	return highest
+}
+
+// cell returns the interval so far.
+func (r *recording) cell() cell {
 	v := r.sums
 	if r.seconds > 0 {
 		v.edits /= r.seconds
@@ -65,10 +104,12 @@ func (r *recording) cell(turn float32) cell {
 		v.other /= r.seconds
 		v.running /= r.seconds
 	}
-	v.work = max(v.held()+v.running-v.lasting, 0) * min(r.seconds/float32(Step.Seconds()), 1)
-	v.turn = turn / float32(second)
-	for h := range v.rounds {
-		v.rounds[h] = max(v.rounds[h]-v.lasting, 0)
+	for code, seconds := range r.secondsAt {
+		v.work += max(scale[code]-v.lasting, 0) * seconds / max(r.seconds, float32(Step.Seconds()))
 	}
+	for _, turns := range r.reached {
+		v.rest += max(float32(turns)-v.lasting, 0) / float32(longTurn)
+	}
+	v.rounds = r.highestRounds()
 	return v.encode()
 }

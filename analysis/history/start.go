@@ -9,6 +9,7 @@ import (
 type Start struct {
 	At      time.Time `json:"at"`
 	Members int       `json:"members"`
+	IsReset bool      `json:"reset,omitempty"`
 }
 
 // startSpread is how far apart the nodes may begin one measurement. A reset or a reload reaches them at different times.
@@ -29,7 +30,8 @@ func (t *Timeline) judgeStart(all []Series, now time.Time) {
 	}
 	present := 0
 	for _, s := range all {
-		if !s.Start.At.IsZero() && s.Start.At.Sub(earliest.At) <= startSpread {
+		hasRestarted := earliest.IsReset && !s.Start.IsReset
+		if !s.Start.At.IsZero() && s.Start.At.Sub(earliest.At) <= startSpread && !hasRestarted {
 			present++
 		}
 	}

@@ -31,15 +31,12 @@ const horizons = 3
 // horizonLengths has these periods. The first includes every client, and the others add the clients that have repeated.
 var horizonLengths = [horizons]tick{longTurn, 60 * second, 600 * second}
 
-// turnTracker measures rounds from samples of the turns in progress. A round is the time that the recently active
-// clients need for one turn each. A client sends no further request while it waits, so a queue holds at most one round.
+// turnTracker measures rounds from samples of the turns in progress.
 type turnTracker struct {
 	active  map[uint32]activeTurn
 	clients map[uint32]client
 	// blindUntil is, for each horizon, until when its round lacks a client for which there was no room.
 	blindUntil [horizons]tick
-	// ended sums the short turns that have ended since it was last cleared.
-	ended lengths
 }
 
 type activeTurn struct {
@@ -85,9 +82,14 @@ func (p pastTurn) overlap(idle tick) tick {
 
 func (p *pastTurn) age(by tick) { p.before = uint8(min(tick(p.before)+by, longTurn)) }
 
-// recent returns the client's longest turn within the last longTurn.
+// recent returns the client's longest turn within the last longTurn. One that has ended since the previous round counts
+// in full, because no round would otherwise see its whole length.
 func (c *client) recent(now tick) tick {
-	return max(c.longest.overlap(now-c.endedAt), c.next.overlap(now-c.endedAt))
+	idle := now - c.endedAt
+	if idle < tick(roundInterval/tickLength) {
+		idle = 0
+	}
+	return max(c.longest.overlap(idle), c.next.overlap(idle))
 }
 
 func (c *client) addTurn(a activeTurn) {
@@ -112,8 +114,11 @@ func (c *client) addTurn(a activeTurn) {
 	}
 }
 
-// sample records the turns in progress, and returns how many of them have lasted for longTurn.
-func (t *turnTracker) sample(now tick, turns []Turn) (lasting int) {
+// ages counts turns by their length so far, from one tick to longTurn.
+type ages [longTurn]int32
+
+// sample records the turns in progress, and returns their ages.
+func (t *turnTracker) sample(now tick, turns []Turn) (running ages) {
 	if t.active == nil {
 		t.active, t.clients = map[uint32]activeTurn{}, map[uint32]client{}
 	}
@@ -129,21 +134,17 @@ func (t *turnTracker) sample(now tick, turns []Turn) (lasting int) {
 		t.active[turn.Client] = a
 	}
 	for id, a := range t.active {
-		switch {
-		case a.seen != now:
+		if a.seen == now {
+			running[a.length()-1]++
+		} else {
 			t.end(id, a)
 			delete(t.active, id)
-		case a.length() == longTurn:
-			lasting++
 		}
 	}
-	return lasting
+	return running
 }
 
 func (t *turnTracker) end(id uint32, a activeTurn) {
-	if a.length() < longTurn {
-		t.ended.add(a.length())
-	}
 	c, known := t.clients[id]
 	if !known && len(t.clients) >= maxClients {
 		for h, length := range horizonLengths {
@@ -155,25 +156,24 @@ func (t *turnTracker) end(id uint32, a activeTurn) {
 	t.clients[id] = c
 }
 
-// rounds returns the round of each horizon, divided by longTurn, so that a lasting turn counts as one connection. It
-// also forgets the clients that no round includes.
-func (t *turnTracker) rounds(now tick) (rounds [horizons]float32) {
+// round measures the round, and forgets the clients that it includes in no horizon.
+func (t *turnTracker) round(now tick) (r round) {
 	const last = horizons - 1
-	var current tick
-	for _, a := range t.active {
-		current += a.length()
+	for id, a := range t.active {
+		if _, known := t.clients[id]; !known {
+			r.add(a.length(), 1)
+		}
 	}
 	isCrowded := len(t.clients) > maxClients*3/4
 	for id, c := range t.clients {
-		var counted tick
+		recent, idle := c.recent(now), now-c.repeatedAt
 		if a, ok := t.active[id]; ok {
-			counted = a.length()
+			recent = max(recent, a.length())
 		}
-		recent, idle := max(c.recent(now), counted), now-c.repeatedAt
-		current += recent - counted
+		r.add(recent, 1)
 		for h := 1; h < horizons; h++ {
 			if idle < horizonLengths[h] {
-				rounds[h] += max(c.repeats.mean()-float32(recent), 0)
+				r.lengths[h] += max(c.repeats.mean()-float32(recent), 0)
 			}
 		}
 		switch {
@@ -185,11 +185,10 @@ func (t *turnTracker) rounds(now tick) (rounds [horizons]float32) {
 			t.blindUntil[last] = max(t.blindUntil[last], c.repeatedAt+horizonLengths[last])
 		}
 	}
-	for h := range rounds {
-		rounds[h] = (rounds[h] + float32(current)) / float32(longTurn)
+	for h := range r.lengths {
 		if now < t.blindUntil[h] {
-			rounds[h] = unbounded
+			r.lengths[h] = unbounded
 		}
 	}
-	return rounds
+	return r
 }

@@ -14,6 +14,7 @@ import (
 
 	"sluice.internal/sluice.git/admin/report"
 	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -90,49 +91,76 @@ func dialDesktops(t *testing.T, n *nodetest.Node, count int, first string) (all 
 func TestGuideShowsWhetherALowerLimitIsEnough(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
+	for name, w := range map[string]guideWave{
+		"brief wave": {2 * s, 2 * s, report.Enough, report.Enough},
+		// It waits 9 s, but would wait 11 s if its programs did not finish in step, which the history cannot show.
+		"short wave": {3 * s, 9 * s, report.NotEnough, report.Enough},
+		"long wave":  {12 * s, 7500 * time.Millisecond, report.NotEnough, report.NotEnough},
+	} {
+		t.Run(name, nodetest.Virtual(w.followGuide))
+	}
+}
+
+// guideWave is a day on which 25 programs edit, and 90 others need a connection at the same time.
+type guideWave struct {
+	length              time.Duration
+	phase               time.Duration // when the wave begins within an interval of the history
+	predicted, measured report.Answer
+}
+
+func (w guideWave) followGuide(t *testing.T) {
 	var (
 		limit   = guideNumber(t, "sluice report --bucket bucket-001 --limit (\\d+)")
 		verdict = guideValue(t, `Continue only if the verdict is "(.+?)"`)
-		allowed = time.Duration(guideNumber(t, `The longest safe wait is (\d+) seconds`)) * s
+		allowed = time.Duration(guideNumber(t, `The longest safe wait is (\d+) seconds`)) * time.Second
 	)
-	for name, tc := range map[string]struct {
-		length time.Duration
-		answer report.Answer
-	}{"short wave": {2 * s, report.Enough}, "long wave": {12 * s, report.NotEnough}} {
-		t.Run(name, nodetest.Virtual(func(t *testing.T) {
-			// The prediction depends on the timing of the history's intervals; see docs/reference/known-issues.md.
-			testwait.Pause(t.Context(), time.Until(time.Now().Truncate(10*s).Add(14*s)))
-			n := startDesktopNode(t, configs.PoolingTransaction)
-			editors, programs := dialDesktops(t, n, 25, beginEdit), dialDesktops(t, n, 90, readGoods)
-			workingDay := func() time.Duration {
-				testwait.Pause(t.Context(), time.Minute)
-				return workWave{lengths: []time.Duration{tc.length}}.run(t, programs)
-			}
-			workingDay()
-			if r := askLimit(t, n, limit, ""); r.Answer != report.TooShort {
-				t.Error(r.Verdict)
-			}
-			before := askLimit(t, n, limit, "1m")
-			if before.Answer != tc.answer || strings.HasPrefix(before.Verdict, verdict) != (tc.answer == report.Enough) || before.Buckets[0].Held < len(editors) {
-				t.Fatal(before.Verdict)
-			}
+	n := startDesktopNode(t, configs.PoolingTransaction)
+	formerLimit := n.Config.Buckets[0].MaxConnections
+	editors, programs := dialDesktops(t, n, 25, beginEdit), dialDesktops(t, n, 90, readGoods)
+	workingDay := func() time.Duration {
+		testwait.Pause(t.Context(), time.Until(time.Now().Truncate(history.Step).Add(time.Minute+history.Step+w.phase)))
+		return workWave{lengths: []time.Duration{w.length}}.run(t, programs)
+	}
+	workingDay()
+	if r := askLimit(t, n, limit, ""); r.Answer != report.TooShort {
+		t.Error(r.Verdict)
+	}
+	before := askLimit(t, n, limit, "1m")
+	predicted := before.Buckets[0]
+	if before.Answer != w.predicted || strings.HasPrefix(before.Verdict, verdict) != (w.predicted == report.Enough) || predicted.Held < len(editors) {
+		t.Fatal(before.Verdict)
+	}
+	if w.measured == report.Enough && 4*predicted.LowestLimit > 5*limit {
+		t.Error(before.Verdict)
+	}
 
-			setLimit(t, n, limit)
-			longest := workingDay()
-			after := askLimit(t, n, limit, "1m")
-			if (longest <= allowed) != (tc.answer == report.Enough) || after.Answer != tc.answer || longest.Seconds() > before.Buckets[0].LongestWait {
-				t.Errorf("the longest wait was %v\nbefore: %s\nafter: %s", longest, before.Verdict, after.Verdict)
-			}
-			if r := fetchReport(t, n, ""); strings.HasPrefix(r.Verdict, "Keep max_connections.") != (tc.answer == report.Enough) {
-				t.Error(r.Text())
-			}
-			if r := askLimit(t, n, limit-10, "1m"); tc.answer == report.Enough && r.Answer != report.Capped {
-				t.Error(r.Verdict)
-			}
-			for _, c := range editors { // no step has disconnected them
-				c.commit()
-			}
-		}))
+	setLimit(t, n, limit)
+	if w.predicted != w.measured { // in place of waiting until the first day has expired
+		resetReport(t, n)
+	}
+	longest := workingDay()
+	after, isEnough := askLimit(t, n, limit, "1m"), w.measured == report.Enough
+	if (longest <= allowed) != isEnough || after.Answer != w.measured || longest.Seconds() > predicted.LongestWait {
+		t.Errorf("the longest wait was %v\nbefore: %s\nafter: %s", longest, before.Verdict, after.Verdict)
+	}
+	if measured := after.Buckets[0].CappedWait; measured < (longest - 2*readiness.SampleInterval).Seconds() {
+		t.Errorf("the longest wait was %v, but the report has measured %v s", longest, measured)
+	}
+	if r := fetchReport(t, n, ""); strings.HasPrefix(r.Verdict, "Keep max_connections.") != isEnough {
+		t.Error(r.Text())
+	}
+	if r := askLimit(t, n, limit-10, "1m"); isEnough && r.Answer != report.Capped {
+		t.Error(r.Verdict)
+	}
+
+	setLimit(t, n, formerLimit)
+	resetReport(t, n)
+	longest = workingDay()
+	if r := askLimit(t, n, formerLimit, "1m"); r.Answer != report.Enough || r.Buckets[0].LongestWait > 0 || longest >= time.Second {
+		t.Errorf("with the former limit, the longest wait was %v: %s", longest, r.Verdict)
+	}
+	for _, c := range editors { // no step has disconnected them
+		c.commit()
 	}
 }
 
