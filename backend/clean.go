@@ -94,14 +94,21 @@ const maxCleanResponse = 16 << 10
 // check of idle connections, since it makes a round trip through the server
 // session.
 func (c *Conn) Clean(ctx context.Context) error {
-	if c.Kept {
-		return fmt.Errorf("clean: %w", ErrKept)
-	}
-	c.Session.notifyResetting()
 	deadline := time.Now().Add(c.cleanTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d
 	}
+	return c.cleanBy(ctx, deadline)
+}
+
+// Ping is like Clean, but waits for the response until ctx ends.
+func (c *Conn) Ping(ctx context.Context) error { return c.cleanBy(ctx, time.Time{}) }
+
+func (c *Conn) cleanBy(ctx context.Context, deadline time.Time) error {
+	if c.Kept {
+		return fmt.Errorf("clean: %w", ErrKept)
+	}
+	c.Session.notifyResetting()
 	if err := c.Net.SetDeadline(deadline); err != nil {
 		return err
 	}

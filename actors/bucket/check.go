@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,6 +36,7 @@ func (g *governor) reviewServer(c *actor.Context[Msg], now time.Time) {
 	}
 	if s.paused || s.closed {
 		s.cancelServerCheck()
+		g.endPing()
 		gauges.Stalled.Store(false)
 		gauges.CheckNeedsSlot.Store(false)
 		return
@@ -52,23 +54,52 @@ func (g *governor) reviewServer(c *actor.Context[Msg], now time.Time) {
 	if d.Check && pool.MayCheck && !pool.Connecting {
 		g.run(c, []effect{s.startServerCheck(&g.cfg.Check.Key)})
 	}
-	// With failover hosts, the unanswered close after a failed health check would abort the running request.
-	if d.Ping && len(g.counts.addresses) < 2 {
-		g.run(c, s.pingReservedConn(now))
+	if d.Ping {
+		g.ping(now)
+	} else if pool.Running == 0 {
+		g.endPing()
 	}
 }
 
-// pingInterval is the least time between two health checks of the reserved connection.
+// pingInterval is the least time between two pings of a connection.
 const pingInterval = 3 * time.Second
 
-// pingReservedConn starts a health check of the reserved connection, which no waiting client could use.
-func (s *state) pingReservedConn(now time.Time) []effect {
-	c := s.reservedConn()
-	if c == nil || s.settings.CheckEvery <= 0 || now.Sub(c.CheckedAt) < pingInterval {
-		return nil
+// ping starts a health check of an idle connection, which the waiting clients evidently cannot use. It has no timeout
+// while a request runs: the unanswered close after a failure could make the bucket abandon the server, and that request.
+func (g *governor) ping(now time.Time) {
+	s := g.state
+	conn := s.reservedConn()
+	if conn == nil && s.conns.idle.len() > 0 {
+		conn = s.conns.idle.oldestFirst()[0]
 	}
-	s.conns.idle.remove(c)
-	return []effect{s.conns.clean(c, true)}
+	if conn == nil || now.Sub(conn.CheckedAt) < pingInterval {
+		return
+	}
+	s.conns.idle.remove(conn)
+	s.conns.clean(conn, true)
+	ctx, cancel := context.WithCancel(g.ctx)
+	g.cancelPing = cancel
+	g.goAndReport(func() Msg {
+		defer cancel()
+		return cleaned{conn, true, g.cfg.guard(func() error { return conn.Ping(ctx) })}
+	})
+}
+
+// finishCleaning handles the result of a reset, a health check or a ping.
+func (g *governor) finishCleaning(c *actor.Context[Msg], m cleaned, now time.Time) {
+	g.events.noteCleaned(m)
+	if m.check && m.err == nil {
+		g.events.server.Pinged(now)
+	}
+	g.run(c, g.state.handleCleanResult(m.conn, m.check, m.err, now))
+}
+
+// endPing fails a ping that still awaits its response.
+func (g *governor) endPing() {
+	if g.cancelPing != nil {
+		g.cancelPing()
+		g.cancelPing = nil
+	}
 }
 
 // reservedConn returns the idle connection in the background slot, or nil.

@@ -40,6 +40,8 @@ type governor struct {
 	queueFailures int // consecutive queue failures, each within a minute of the previous one
 	queueFailedAt time.Time
 
+	cancelPing context.CancelFunc // of the latest ping; may be nil
+
 	lastConnDeathAt time.Time // when the server last closed a connection
 	poller          *idle.Poller
 	failovers       failoverState
@@ -198,8 +200,7 @@ func (g *governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		delete(g.counts.endings, m.ending)
 		g.run(c, g.state.finishUnansweredClose())
 	case cleaned:
-		g.events.noteCleaned(m)
-		g.run(c, g.state.handleCleanResult(m.conn, m.check, m.err, now))
+		g.finishCleaning(c, m, now)
 	case waitExpired:
 		g.run(c, g.state.refuseTimedOut(now))
 	case queueDown:

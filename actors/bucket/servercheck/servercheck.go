@@ -11,6 +11,9 @@ const (
 	maxSilence = 48 * time.Second
 	// stalledAfter is the silence after which a pool that has no slot for a check counts as stalled.
 	stalledAfter = 5 * time.Second
+	// uncheckedAfter is how long clients may wait behind one silent request while nothing shows that the server responds.
+	// It is the usual command timeout, so their requests are failing by then, even if the server is only slow.
+	uncheckedAfter = 30 * time.Second
 	// The pause between checks of a failing server is the length of the outage, divided by retryFraction.
 	retryFraction = 10
 	minRetry      = time.Second
@@ -53,6 +56,8 @@ type Monitor struct {
 	quietSince time.Time     // since when requests have run without any response; zero if none runs
 	patience   time.Duration // the silence after which the next check is due
 	ownSince   time.Time     // since when Pool.Own has been positive without any response; zero if it is not
+	// uncheckedSince is since when clients have waited for a silent pool that cannot be checked.
+	uncheckedSince time.Time
 }
 
 // ConnectionLost records that a connection has failed, or that the server has closed it.
@@ -60,6 +65,9 @@ func (m *Monitor) ConnectionLost() { m.lost = true }
 
 // AddressChanged records that the bucket has an address that has yet to respond.
 func (m *Monitor) AddressChanged() { m.changed = true }
+
+// Pinged records that a connection has passed a health check.
+func (m *Monitor) Pinged(now time.Time) { m.uncheckedSince = now }
 
 // Reached records that the server has answered a new connection.
 func (m *Monitor) Reached(now time.Time) {
@@ -88,9 +96,13 @@ func (m *Monitor) Review(p Pool, now time.Time) (d Decision) {
 	silence := m.silence(p, now)
 	d.Check = m.changed || m.lost && p.Established == 0 || silence > 0 && silence >= m.patience
 	ignored := m.ownWorkIgnored(p, now)
-	if p.Queued > 0 && !p.MayCheck && !p.Connecting {
-		// One silent request may be a long query, so it needs a second witness.
-		d.Stalled = ignored || silence >= stalledAfter && p.Running > 1
+	isFull := p.Queued > 0 && !p.MayCheck && !p.Connecting
+	if !isFull || silence == 0 || m.uncheckedSince.Before(m.quietSince) {
+		m.uncheckedSince = now
+	}
+	if isFull {
+		// One silent request may be a long query, so it needs a second witness, or much more time.
+		d.Stalled = ignored || silence >= stalledAfter && p.Running > 1 || now.Sub(m.uncheckedSince) >= uncheckedAfter
 		d.Ping = silence > 0 && p.Running == 1 && p.Own == 0
 	}
 	return d

@@ -156,3 +156,25 @@ func TestOwnWorkTellsAHangFromALongQuery(t *testing.T) {
 		}
 	}
 }
+
+func TestOneSilentRequestStallsAPoolThatNothingCanCheck(t *testing.T) {
+	for name, tc := range map[string]struct {
+		queuedFrom, responded, want int // seconds
+	}{
+		"clients wait throughout":   {0, -1, 32},
+		"clients wait only later":   {100, -1, 129},
+		"pings have had a response": {0, 50, 82},
+	} {
+		var m Monitor
+		for second := range 200 {
+			p := Pool{Running: 1, LastResponse: respondedAt(min(tc.responded, second))}
+			if second >= tc.queuedFrom {
+				p.Queued = 2
+			}
+			if d := m.Review(p, at(second)); d.Stalled != (second >= tc.want) {
+				t.Errorf("%s, after %d s: %+v", name, second, d)
+				break
+			}
+		}
+	}
+}

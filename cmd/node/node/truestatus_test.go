@@ -13,10 +13,11 @@ import (
 )
 
 // startWithReservedConn starts a node with one connection for its three clients, and an idle one for inspection.
-func startWithReservedConn(t *testing.T, s *sandbox.Server) (n *nodetest.Node, clients []*sql.Conn) {
+func startWithReservedConn(t *testing.T, s *sandbox.Server, adjust func(*configs.Config)) (n *nodetest.Node, clients []*sql.Conn) {
 	t.Helper()
 	c := inspectingConfig(s, 2, true)
 	c.Proxy.QueueTimeout, c.Proxy.HealthCheckInterval = 3*time.Minute, time.Hour
+	adjust(c)
 	n = nodetest.Start(t, c)
 	for range 3 {
 		clients = append(clients, n.Conn(t, "app1"))
@@ -44,29 +45,71 @@ func awaitHolders(t *testing.T, n *nodetest.Node, reasons ...string) {
 // This test needs real sockets, as TestServerThatHangsUnderRequests does.
 func TestServerThatHangsUnderOneRequest(t *testing.T) {
 	t.Parallel()
-	s := nodetest.Server(t, sandbox.Options{Link: &sandbox.Link{}})
-	n, clients := startWithReservedConn(t, s)
-	wake, err := s.Hang()
-	if err != nil {
-		t.Fatal(err)
+	standby := nodetest.Server(t, sandbox.Options{})
+	for name, adjust := range map[string]func(*configs.Config){
+		"one host":          func(*configs.Config) {},
+		"failover hosts":    func(c *configs.Config) { c.Buckets[0].FailoverHosts = []string{standby.Addr().String()} },
+		"health checks off": func(c *configs.Config) { c.Proxy.HealthCheckInterval = 0 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := nodetest.Server(t, sandbox.Options{Link: &sandbox.Link{}})
+			n, clients := startWithReservedConn(t, s, adjust)
+			waitForFirst := runAll(t, "WAITFOR DELAY '00:00:02'", clients[0])
+			awaitHolders(t, n, "running a request")
+			wake, err := s.Hang()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer wake()
+			wait := runAll(t, "SELECT 1", clients[1:]...)
+			awaitBucketStatus(t, n, "stalled")
+			awaitHolders(t, n, "being reset or checked", "being closed", "used by Sluice")
+			wake()
+			waitForFirst()
+			wait()
+			awaitBucketStatus(t, n, "ok")
+			if peak := s.Stats().PeakConnections; peak > 2 {
+				t.Errorf("the server has had %d connections", peak)
+			}
+		})
 	}
-	defer wake()
-	wait := runAll(t, "SELECT 1", clients...)
-	awaitBucketStatus(t, n, "stalled")
-	awaitHolders(t, n, "being reset or checked", "being closed", "used by Sluice")
-	wake()
-	wait()
-	awaitBucketStatus(t, n, "ok")
-	if peak := s.Stats().PeakConnections; peak > 2 {
-		t.Errorf("the server has had %d connections", peak)
-	}
+}
+
+// Without a free slot or an idle connection, a long query cannot be told from a hung server.
+func TestPoolThatCannotBeCheckedStallsAtTheCommandTimeout(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		s := nodetest.Server(t, sandbox.Options{})
+		c := inspectingConfig(s, 1, false)
+		c.Proxy.QueueTimeout = 3 * time.Minute
+		n := nodetest.Start(t, c)
+		first, second := n.Conn(t, "app1"), n.Conn(t, "app1")
+		defer runAll(t, "WAITFOR DELAY '00:00:45'", first)()
+		testwait.Pause(t.Context(), time.Second)
+		wait := runAll(t, "SELECT 1", second)
+		for _, step := range []struct {
+			after time.Duration
+			want  string
+		}{{28 * time.Second, "ok"}, {10 * time.Second, "stalled"}, {10 * time.Second, "ok"}} {
+			testwait.Pause(t.Context(), step.after)
+			if h := n.Status().Buckets()[0].Health(); h.Status != step.want {
+				t.Errorf("%+v: %+v", step, h)
+			}
+		}
+		wait()
+		if peak := s.Stats().PeakConnections; peak > 1 {
+			t.Errorf("the server has had %d connections", peak)
+		}
+	})
 }
 
 func TestLongQueryWithWaitersStaysOK(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
-		n, clients := startWithReservedConn(t, nodetest.Server(t, sandbox.Options{}))
-		defer runAll(t, "WAITFOR DELAY '00:00:25'", clients[:2]...)()
-		for second := range 22 {
+		n, clients := startWithReservedConn(t, nodetest.Server(t, sandbox.Options{}), func(*configs.Config) {})
+		defer runAll(t, "WAITFOR DELAY '00:00:50'", clients[0])()
+		testwait.Pause(t.Context(), time.Second)
+		defer runAll(t, "SELECT 1", clients[1])()
+		for second := range 47 {
 			testwait.Pause(t.Context(), time.Second)
 			if h := n.Status().Buckets()[0].Health(); h.Status != "ok" || h.Waiting == 0 {
 				t.Fatalf("after %d s: %+v", second, h)
