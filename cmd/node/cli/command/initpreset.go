@@ -121,7 +121,7 @@ func (s preset) validateAll(p *plan) {
 // settings returns the preset's keys. It fails if a file that the operator must provide is missing from dir.
 func (s preset) settings(p *plan, dir string) ([]setting, error) {
 	all := []setting{
-		{"proxy.pooling", string(configs.PoolingObserve), "change to transaction when sluice report recommends it"},
+		{"proxy.pooling", string(configs.PoolingObserve), "add pooling: transaction to a bucket when sluice report recommends it"},
 		{"proxy.queue_timeout", "3m", "longer than a Multi-AZ failover"},
 		{"pool.inspect_transactions", false, "for autocommit off; set to true only after sluice verify has passed"},
 		{"pool.dead_server_timeout", "40s", "open edits survive a brief network outage"},
