@@ -103,22 +103,26 @@ var loads = []load{
 		}
 		return fill(dayLength, func() step { return step{pause: between(r, s, 5*s), length: between(r, 100*ms, 2*s)} })
 	}},
-	{"two-waves", "10 pins; 50 programs run 4 queries of 1.5 s; 20 s later, 120 others run one of 0.5 s", 180, func(i int, r *rand.Rand) []step {
-		switch {
-		case i < 10:
-			return []step{{kind: pin, at: between(r, 0, 5*s)}}
-		case i < 60:
-			return repeat(4, step{at: 14*s + between(r, 0, s), length: 1500 * ms})
+	{"shift-change", "24 edits end; within 6 s, 110 programs then start with queries of 0.4, 2 and 0.8 s, and 12 of them pin", 134, func(i int, r *rand.Rand) []step {
+		if i < 24 {
+			return []step{{kind: edit, length: between(r, 22*s, 27*s)}}
 		}
-		return []step{{at: 34*s + between(r, 0, 500*ms), length: 500 * ms}}
+		steps := []step{{at: between(r, 26*s, 32*s), length: 400 * ms}, {length: 2 * s}, {pause: 500 * ms, length: 800 * ms}}
+		if i < 36 {
+			steps = append(steps, step{kind: pin})
+		}
+		return steps
 	}},
-	{"closing-time", "120 programs browse; 15 pin, 8 run a query of 18 s, and the others save a record for 3 s at the end", 120, func(i int, r *rand.Rand) []step {
-		last := step{kind: edit, at: between(r, 48*s, 52*s), length: 3 * s}
-		if i < 15 {
-			last = step{kind: pin, at: between(r, 30*s, 45*s)}
-		} else if i < 23 {
-			last = step{at: between(r, 40*s, 46*s), length: 18 * s}
+	{"timers", "16 open edits; 90 programs poll for 0.5 s every 6 s; 25 others run a report of 7 s within 10 s", 131, func(i int, r *rand.Rand) (steps []step) {
+		switch {
+		case i < 16:
+			return allDayEdit
+		case i < 41:
+			return []step{{at: between(r, 25*s, 35*s), length: 7 * s}}
 		}
-		return append(browse(r, 30*s), last)
+		for at := between(r, 0, 6*s); at < dayLength; at += 6 * s {
+			steps = append(steps, step{at: at, length: 500 * ms})
+		}
+		return steps
 	}},
 }
