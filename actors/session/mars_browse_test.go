@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/smp"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -106,6 +107,19 @@ func TestMARSBrowseOnABranchIsBuffered(t *testing.T) {
 	second.expectRows(t, browseRows)
 	b.finish()
 	b.n.expectPaused(b.Client, pausedDatabase)
+}
+
+// After a stall, the node looks for an attention behind each request, and must not wait until one arrives.
+func TestMARSRequestOnABranchRunsAfterAStall(t *testing.T) {
+	t.Parallel()
+	b, mux := startMARSBrowse(t, func(o *setup) {
+		o.limit = 2
+		o.mars = 4 << 20
+	})
+	b.n.srv.stalls.Tick(time.Now().Add(-time.Minute))
+	second := openStream(t, mux)
+	testwait.Returns(t, "the request is answered", func() { query(t, second, "SELECT 1") })
+	b.finish()
 }
 
 func TestMARSBrowseThatIsBufferedCanBeCanceled(t *testing.T) {

@@ -305,11 +305,14 @@ func (l *Lane) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// SetReadDeadline has no effect on a branch, whose request has already been received in
-// full.
+// SetReadDeadline limits how long reads wait. On a branch it affects only that lane, whose service may look for an attention.
 func (l *Lane) SetReadDeadline(t time.Time) error {
-	if l.branch {
-		return nil
+	if !l.branch {
+		return l.Conn.SetReadDeadline(t)
 	}
-	return l.Conn.SetReadDeadline(t)
+	l.mars.mu.Lock()
+	defer l.mars.mu.Unlock()
+	l.readDeadline = t
+	l.mars.changed.Broadcast()
+	return nil
 }

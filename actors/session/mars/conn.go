@@ -200,9 +200,9 @@ func (l *Lane) OthersIdleFor() time.Duration {
 // a time.Time.
 var epoch = time.Now()
 
-// StayAwake cancels an attempt to park the client.
+// StayAwake cancels an attempt to park the client. It does nothing on a branch, whose deadlines never pause the reader.
 func (l *Lane) StayAwake() {
-	if l == nil {
+	if l == nil || l.branch {
 		return
 	}
 	l.mars.mu.Lock()

@@ -38,6 +38,7 @@ type Lane struct {
 	since         time.Time // when the turn began
 	unreadPacket  []byte    // unread rest of the current packet
 	writeDeadline time.Time // write deadline; zero means none
+	readDeadline  time.Time // branch only: the same for reads
 }
 
 // Client returns the client that the lane belongs to.
@@ -92,8 +93,15 @@ func (l *Lane) Read(b []byte) (int, error) {
 		case m.paused && !l.branch:
 			m.paused = false
 			return 0, os.ErrDeadlineExceeded
-		default:
+		case l.readDeadline.IsZero():
 			m.awaitInput(l)
+		default:
+			left := time.Until(l.readDeadline)
+			if left <= 0 {
+				return 0, os.ErrDeadlineExceeded
+			}
+			m.startReader()
+			m.awaitChange(left)
 		}
 	}
 	n := copy(b, l.unreadPacket)
@@ -273,7 +281,6 @@ func (l *Lane) sendOrBuffer(packet []byte) error {
 
 // await waits for a change of state, or for timeout if that is not 0. mu must be held.
 func (l *Lane) await(timeout time.Duration) error {
-	m := l.mars
 	if l.closed {
 		return net.ErrClosed
 	}
@@ -286,9 +293,15 @@ func (l *Lane) await(timeout time.Duration) error {
 			timeout = left
 		}
 	}
+	l.mars.awaitChange(timeout)
+	return nil
+}
+
+// awaitChange is like Lane.await, but ignores the write deadline.
+func (m *Conn) awaitChange(timeout time.Duration) {
 	if timeout == 0 {
 		m.changed.Wait()
-		return nil
+		return
 	}
 	wake := time.AfterFunc(timeout, func() {
 		m.mu.Lock()
@@ -297,7 +310,6 @@ func (l *Lane) await(timeout time.Duration) error {
 	})
 	m.changed.Wait()
 	wake.Stop()
-	return nil
 }
 
 // bufferAfter is how long a request waits for its response before the unread response of
