@@ -35,16 +35,22 @@ func (p *parser) createIndex(at stmtPos) (stmt, error) {
 	if err = p.expectWord("INDEX"); err != nil {
 		return nil, err
 	}
-	if s.name, err = p.ident(); err != nil {
-		return nil, err
-	}
-	if err = p.expectWord("ON"); err != nil {
-		return nil, err
-	}
-	if s.table, err = p.tableName(); err != nil {
+	if s.name, s.table, err = p.nameOnTable(); err != nil {
 		return nil, err
 	}
 	return s, p.indexBody(s)
+}
+
+// nameOnTable parses "name ON table".
+func (p *parser) nameOnTable() (name string, table tableName, err error) {
+	if name, err = p.ident(); err != nil {
+		return name, table, err
+	}
+	if err = p.expectWord("ON"); err != nil {
+		return name, table, err
+	}
+	table, err = p.tableName()
+	return name, table, err
 }
 
 // inlineIndex parses an INDEX in a table's definition; col is the column whose definition it follows.

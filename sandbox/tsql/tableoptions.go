@@ -29,13 +29,7 @@ type statisticsStmt struct {
 func (p *parser) createStatistics(at stmtPos) (stmt, error) {
 	s := &statisticsStmt{stmtPos: at}
 	var err error
-	if s.name, err = p.ident(); err != nil {
-		return nil, err
-	}
-	if err = p.expectWord("ON"); err != nil {
-		return nil, err
-	}
-	if s.table, err = p.tableName(); err != nil {
+	if s.name, s.table, err = p.nameOnTable(); err != nil {
 		return nil, err
 	}
 	if _, err = p.identList(); p.is("WITH") || p.is("WHERE") {

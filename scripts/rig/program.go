@@ -64,3 +64,15 @@ func WorkDir(keep, what string) (dir string, done func(), err error) {
 		_ = os.Remove(dir) // succeeds only if no logs remain
 	}, err
 }
+
+// WorkDirWithBinary is like WorkDir. If the path in sluice is empty, it also builds the node there, and sets that path.
+func WorkDirWithBinary(ctx context.Context, keep, what string, sluice *string) (dir string, done func(), err error) {
+	dir, done, err = WorkDir(keep, what)
+	if err != nil || *sluice != "" {
+		return dir, done, err
+	}
+	if *sluice, err = Build(ctx, dir, false); err != nil {
+		done()
+	}
+	return dir, done, err
+}

@@ -35,16 +35,11 @@ func measure(ctx context.Context, args []string) error {
 		return err
 	}
 	stamp := publish.NewStamp(ctx, "go run ./scripts/tenants", args...)
-	dir, cleanUp, err := rig.WorkDir(o.keep, "tenants")
+	dir, cleanUp, err := rig.WorkDirWithBinary(ctx, o.keep, "tenants", &o.sluice)
 	if err != nil {
 		return err
 	}
 	defer cleanUp()
-	if o.sluice == "" {
-		if o.sluice, err = rig.Build(ctx, dir, false); err != nil {
-			return err
-		}
-	}
 	r, err := run(ctx, o, dir, os.Stderr)
 	var page bytes.Buffer
 	writeDocument(&page, o, stamp, r)

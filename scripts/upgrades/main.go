@@ -50,16 +50,11 @@ func measure(ctx context.Context, args []string) error {
 		return err
 	}
 	stamp := publish.NewStamp(ctx, "go run ./scripts/upgrades", args...)
-	dir, cleanUp, err := rig.WorkDir(o.keep, "upgrades")
+	dir, cleanUp, err := rig.WorkDirWithBinary(ctx, o.keep, "upgrades", &o.sluice)
 	if err != nil {
 		return err
 	}
 	defer cleanUp()
-	if o.sluice == "" {
-		if o.sluice, err = rig.Build(ctx, dir, false); err != nil {
-			return err
-		}
-	}
 	r, err := run(ctx, o, dir, os.Stderr)
 	if err != nil {
 		return fmt.Errorf("%w\nlogs are in %s", err, dir)
