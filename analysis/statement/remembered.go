@@ -25,6 +25,8 @@ const (
 	ReplacesFetchStatus
 	// readsIdentityFirst: a table's column default reads an identity value, before the INSERT sets one.
 	readsIdentityFirst
+	// CodeReadsLast: a procedure is among the readers for which NeedsRowCount or NeedsError is set.
+	CodeReadsLast
 
 	replacesValues = ReplacesIdentity | ReplacesScopeIdentity | ReplacesFetchStatus
 	// ReadsCursorValues combines the effects of reading @@FETCH_STATUS or @@CURSOR_ROWS of an earlier request.
@@ -148,6 +150,9 @@ func (r *reader) noteInnerReads(e Effects) {
 func (r *reader) noteModuleReads(e Effects, n ObjectName, trigger bool) {
 	if !trigger {
 		r.noteNeedsEarlier(e&(NeedsRowCount|NeedsError), r.maySetRowCount)
+		if e&(NeedsRowCount|NeedsError) != 0 {
+			r.noteNeedsEarlier(CodeReadsLast, r.maySetRowCount)
+		}
 		r.noteInnerReads(e)
 		return
 	}

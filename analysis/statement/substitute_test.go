@@ -29,11 +29,7 @@ func TestSubstitute(t *testing.T) {
 		"BEGIN TRY SELECT @@ERROR END TRY BEGIN CATCH END CATCH":                       "",
 		"CREATE PROCEDURE p AS SELECT @@ERROR":                                         "",
 		"EXEC ('SELECT @@ERROR')":                                                      "",
-		"SELECT @@ERROR, dbo.f()":                                                      "",
-		"SELECT @@ERROR FROM t":                                                        "",
 		"SELECT 1 ORDER BY @@ERROR":                                                    "",
-		"SELECT @@ERROR UNION SELECT @@ERROR":                                          "",
-		"SELECT @@ERROR, (SELECT @@ERROR)":                                             "",
 		"DECLARE c CURSOR FOR SELECT @@ERROR":                                          "",
 		"DECLARE @t TABLE (e int DEFAULT @@ERROR) SELECT @@ERROR":                      "",
 		"SELECT ROWCOUNT_BIG(\n)":                                                      "",
@@ -55,6 +51,39 @@ func TestSubstitute(t *testing.T) {
 	}
 }
 
+// In each text, ? is a read in the first statement, and ! is a later one.
+func TestFirstStatementEnds(t *testing.T) {
+	toSQL := strings.NewReplacer("?", "@@ERROR", "!", "@@ERROR")
+	for _, text := range []string{
+		"SELECT ?, dbo.f() FROM dbo.t WITH (NOLOCK) WHERE a = ? GROUP BY a ORDER BY a SELECT !",
+		"SELECT ? UNION SELECT ? UNION ALL (SELECT ?) EXCEPT SELECT ? SELECT !",
+		"SELECT TOP (1) ?, (SELECT ? FROM t) INTO #t FROM (SELECT ? AS e) q WHERE e IN (SELECT ?) PRINT !",
+		"IF EXISTS (SELECT * FROM #t WHERE e = ?) SELECT !",
+		"INSERT t VALUES (?), (?) SELECT !", "INSERT INTO dbo.t (a) SELECT ? UNION SELECT ? SELECT !",
+		"UPDATE t SET a = CASE WHEN ? = 0 THEN 1 ELSE ? END SET @e = !", "DELETE t WHERE e = ? SELECT !",
+		"WITH c AS (SELECT ? AS e) INSERT t SELECT e + ? FROM c SELECT !",
+		"MERGE t USING u ON 1 = 1 WHEN MATCHED THEN UPDATE SET e = ? WHEN NOT MATCHED THEN INSERT VALUES (?); SELECT !",
+		"EXEC @r = db..[log] ?, @b = ? SELECT !", "RAISERROR('%d', 16, 1, ?) SELECT !",
+	} {
+		if f := ReadFirstStatement(toUTF16(toSQL.Replace(text))); len(f.reads) != strings.Count(text, "?") {
+			t.Errorf("%s: %d reads", text, len(f.reads))
+		}
+	}
+	for _, text := range []string{
+		"SELECT ? (SELECT !)", "IF ? = 0 (SELECT !)", "SELECT ? FROM t ((SELECT !))", "INSERT t (a) (SELECT ?) SELECT !", "INSERT t EXEC p ?",
+		"SELECT ? FROM t INNER MERGE JOIN u ON a = ?", "SELECT ? FROM t ORDER BY a OFFSET 0 ROWS FETCH NEXT ? ROWS ONLY",
+		"EXEC sys.sp_executesql N'SELECT ?, @e', N'@e int', ?", "EXEC @p ?", "EXEC", "EXEC a.", "SELECT (?", "SELECT ?) SELECT !",
+	} {
+		if f := ReadFirstStatement(toUTF16(toSQL.Replace(text))); f.Substitutable() {
+			t.Errorf("%s is substitutable", text)
+		}
+	}
+	f := ReadFirstStatement(toUTF16("EXEC p @@ERROR,@@ERROR"))
+	if got := tds.DecodeUTF16(f.Substitute(NeedsError, 208)); got != "EXEC p  208 , 208 " {
+		t.Errorf("arguments: got %q", got)
+	}
+}
+
 func FuzzSubstituteKeepsLines(f *testing.F) {
 	f.Add("DECLARE @e int\nSELECT @e = @@ERROR,\nROWCOUNT_BIG() IF @@ERROR > 0 PRINT 1")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -63,7 +92,7 @@ func FuzzSubstituteKeepsLines(f *testing.F) {
 			return
 		}
 		got := first.Substitute(NeedsError, 1)
-		if again := ReadFirstStatement(got); len(again.reads) != len(first.reads) || strings.Count(tds.DecodeUTF16(got), "\n") != strings.Count(text, "\n") {
+		if again := ReadFirstStatement(got); len(again.reads) != len(first.reads) && !first.takesArguments || strings.Count(tds.DecodeUTF16(got), "\n") != strings.Count(text, "\n") {
 			t.Errorf("%q became %q", text, tds.DecodeUTF16(got))
 		}
 	})

@@ -22,8 +22,11 @@ func (r *request) replaceableText() []byte {
 	return nil
 }
 
-// firstStatement returns the first statement of a request that consists of one text.
+// firstStatement returns the first statement of a request that consists of one text, unless a procedure reads the values.
 func (r *request) firstStatement() statement.FirstStatement {
+	if r.effects()&statement.CodeReadsLast != 0 {
+		return statement.FirstStatement{}
+	}
 	return statement.ReadFirstStatement(r.replaceableText())
 }
 
