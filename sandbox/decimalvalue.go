@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"math/big"
@@ -38,13 +39,14 @@ func unscaled(d tsql.Decimal, scale byte) (*big.Int, error) {
 // appendDecimal appends the sign and digits of d at the given scale, in exactly size bytes.
 func appendDecimal(dst []byte, d tsql.Decimal, scale byte, size int) ([]byte, error) {
 	sign := byte(1)
-	if size == 9 || size == 5 {
+	if size >= 9 && size <= 1+maxDecimalBytes || size == 5 {
 		n, err := strconv.ParseInt(d.Unscaled, 10, 64)
 		if n < 0 {
 			sign, n = 0, -n
 		}
-		if err == nil && d.Scale == scale && (size == 9 || n <= math.MaxUint32) {
-			return appendUintN(append(dst, sign), uint64(n), size-1), nil
+		if err == nil && d.Scale == scale && (size >= 9 || n <= math.MaxUint32) {
+			dst = appendUintN(append(dst, sign), uint64(n), min(size-1, 8))
+			return append(dst, make([]byte, max(size-9, 0))...), nil
 		}
 		sign = 1
 	}
@@ -69,9 +71,13 @@ func decodeDecimal(b []byte, scale byte) (tsql.Decimal, error) {
 	if len(b) < 2 || len(b) > 1+maxDecimalBytes {
 		return tsql.Decimal{}, fmt.Errorf("%w: decimal of %d bytes", errProtocol, len(b))
 	}
-	digits := slices.Clone(b[1:])
-	slices.Reverse(digits)
-	s := new(big.Int).SetBytes(digits).String()
+	var digits [maxDecimalBytes]byte
+	copy(digits[:], b[1:])
+	s := strconv.FormatUint(binary.LittleEndian.Uint64(digits[:]), 10)
+	if binary.LittleEndian.Uint64(digits[8:]) != 0 {
+		slices.Reverse(digits[:])
+		s = new(big.Int).SetBytes(digits[:]).String()
+	}
 	if b[0] == 0 && s != "0" {
 		s = "-" + s
 	}

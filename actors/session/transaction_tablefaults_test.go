@@ -48,6 +48,7 @@ func (r *tableRig) passSelfCheck() {
 	query(r.t, r.other, "CREATE TABLE #first (n int)")
 	query(r.t, r.c, "SELECT 1")
 	query(r.t, r.other, "DROP TABLE #first")
+	pause(tablestore.PressureLasts)
 }
 
 func TestFailedSaveLosesNothing(t *testing.T) {

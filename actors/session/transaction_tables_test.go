@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Another client takes the only connection after each step, unless that connection has the only @@ERROR.
+// Another client takes the only connection after each step.
 func TestSavedTablesAnswerLikeADirectConnection(t *testing.T) {
 	t.Parallel()
 	const values, options = "SELECT @@ROWCOUNT, SCOPE_IDENTITY(), @@IDENTITY", "SELECT @@OPTIONS, @@TEXTSIZE, COUNT(*) FROM #cart"
@@ -21,6 +22,10 @@ func TestSavedTablesAnswerLikeADirectConnection(t *testing.T) {
 		"last values": {
 			createCart, values + " FROM #cart", "INSERT stock VALUES (7)", values + " FROM #cart", "UPDATE #cart SET item = item", values + " FROM #cart",
 			"SELECT 1 / 0", "IF @@ERROR = 8134 SELECT id FROM #cart", "INSERT #cart SELECT 'x' WHERE 1 = 0", values + " FROM #cart",
+		},
+		"errors": {
+			"CREATE PROCEDURE note @e int AS INSERT #cart VALUES (@e)", createCart, "SELECT 1 / 0", "SELECT @@ERROR, COUNT(*) FROM #cart",
+			"SELECT * FROM missing", "INSERT #cart VALUES (@@ERROR)", "SELECT id / 0 FROM #cart", "EXEC note @@ERROR", "SELECT * FROM #cart",
 		},
 		"no identity yet": {"EXEC ('SELECT 1') CREATE TABLE #cart (id int IDENTITY, item int)", "EXEC ('INSERT #cart VALUES (1)')", values + " FROM #cart", values + " FROM #cart"},
 		"options": {
@@ -47,10 +52,7 @@ func TestSavedTablesAnswerLikeADirectConnection(t *testing.T) {
 					if got, want := outcomeOf(t, r.c, v, text), outcomeOf(t, direct, v, text); got != want {
 						t.Errorf("%s: got %s, want %s", text, got, want)
 					}
-					synctest.Wait()
-					if !strings.Contains(r.whyPinned(), "@@ERROR") {
-						r.displace()
-					}
+					r.displace()
 				}
 				if r.tableStats().Restores.Load() == 0 {
 					t.Error("nothing was restored")
@@ -165,16 +167,53 @@ func TestFailedRollbackToASavepointKeepsTheTables(t *testing.T) {
 	}))
 }
 
-func TestErrorNumberKeepsTheTablesOnTheServer(t *testing.T) {
+func TestProcedureThatReadsTheErrorNumberGetsTheServers(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
 		r := startTables(t, v, 1)
+		query(t, r.c, "CREATE PROCEDURE note @e int AS INSERT stock VALUES (@@ERROR + @e)")
 		query(t, r.c, createCart)
+		for range 2 { // by the second call, the node has read the procedure
+			query(t, r.c, "EXEC note 0")
+			pause(time.Second)
+		}
 		outcomeOf(t, r.c, v, "SELECT 1 / 0 FROM #cart")
 		r.timesOutInQueue(r.other, "SELECT 1", 5*time.Second)
 		r.expectPinnedFor("other_state")
-		query(t, r.c, "INSERT stock VALUES (@@ERROR)")
-		expectTrue(t, r.c, "EXISTS (SELECT * FROM stock WHERE n = 8134)")
+		query(t, r.c, "EXEC note @@ERROR")
+		expectTrue(t, r.c, "EXISTS (SELECT * FROM stock WHERE n = 2 * 8134)")
 	})
+}
+
+func TestRestoreTakesFourRoundTripsAndASaveTwo(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		r := startTables(t, m.version, 1)
+		c := m.connect(t, r.node)
+		query(t, c, "SET NOCOUNT OFF SELECT n INTO #list FROM stock")
+		m.end(t, c, tds.TMCommit)
+		for range 2 {
+			r.displace()
+			query(t, c, "SELECT n FROM #list")
+			m.end(t, c, tds.TMCommit)
+		}
+		r.displace()
+		var sent []string
+		r.server.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool {
+			sent = append(sent, text)
+			return false
+		}})
+		query(t, c, "SELECT n FROM #list")
+		begins := slices.IndexFunc(sent, func(text string) bool { return strings.Contains(text, "CREATE TABLE") })
+		if n := slices.Index(sent, "SELECT n FROM #list") - begins; n != 4 || begins > 1 { // a setup may precede it
+			t.Errorf("the restore has sent %q", sent)
+		}
+		trips := r.trips.get("save_tables")
+		m.end(t, c, tds.TMCommit)
+		r.displace()
+		if n := r.trips.get("save_tables") - trips; n != 1 {
+			t.Errorf("unchanged tables were saved in %d round trips, apart from the revert", n)
+		}
+	}))
 }
 
 func TestUncommittedTablePins(t *testing.T) {

@@ -39,14 +39,42 @@ func BenchmarkSelfCheck(b *testing.B) {
 	b.ReportMetric(float64(len(s.requests)), "requests")
 }
 
+// A shape is a set of tables. Each has a counterpart that is ten times as large in one respect.
+type shape struct {
+	name    string
+	batches []string
+}
+
+func shapes() (all []shape) {
+	for _, size := range []struct{ tables, rows int }{{1, 100}, {1, 1000}, {1, 10000}, {1, 100000}, {6, 100}, {60, 100}} {
+		s := shape{name: fmt.Sprintf("%dx%d", size.tables, size.rows)}
+		for i := range size.tables {
+			s.batches = append(s.batches, fill(fmt.Sprint("#t", i), size.rows))
+		}
+		all = append(all, s)
+	}
+	for _, n := range []int{10, 100} {
+		var columns, indexes string
+		for i := range n {
+			columns += fmt.Sprintf(", id + %d AS a%[1]d, item AS b%[1]d, amount AS c%[1]d", i)
+			indexes += fmt.Sprintf("CREATE INDEX x%d ON #t (id, item) INCLUDE (sold)\n", i)
+		}
+		long := fmt.Sprintf("SELECT REPLICATE(CAST(item AS varchar(max)), %d) AS long INTO #long FROM #t", 200*n)
+		all = append(all,
+			shape{fmt.Sprint(3*n, "-columns"), []string{fill("#t", 50), "SELECT id" + columns + " INTO #wide FROM #t", "DROP TABLE #t"}},
+			shape{fmt.Sprint(n, "-indexes"), []string{fill("#t", 50), indexes}},
+			shape{fmt.Sprint(3*n, "-KB-strings"), []string{fill("#t", 10), long, "DROP TABLE #t"}},
+		)
+	}
+	return all
+}
+
 // BenchmarkTables measures saves and restores, with the embedded server and without it.
 func BenchmarkTables(b *testing.B) {
 	_, e := embedded(b)
-	for _, shape := range []struct{ tables, rows int }{{1, 100}, {1, 1000}, {1, 10000}, {1, 100000}, {6, 100}, {60, 100}} {
+	for _, shape := range shapes() {
 		s := connect(b, e, tds.V71)
-		for i := range shape.tables {
-			s.exec(fill(fmt.Sprint("#t", i), shape.rows))
-		}
+		s.exec(shape.batches...)
 		saved := s.mustSave(Options{})
 		save := func(c Conn) error {
 			_, err := c.save(b.Context(), Options{})
@@ -57,7 +85,7 @@ func BenchmarkTables(b *testing.B) {
 			return c.Restore(b.Context(), saved)
 		}
 		measure := func(name string, alone bool, step func(Conn) error) {
-			b.Run(fmt.Sprintf("%s/%dx%d", name, shape.tables, shape.rows), func(b *testing.B) {
+			b.Run(name+"/"+shape.name, func(b *testing.B) {
 				c, recorded := s.direct.open(), &replay{from: &s.direct}
 				if alone {
 					c.Server = recorded

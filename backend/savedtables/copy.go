@@ -1,9 +1,10 @@
 package savedtables
 
 import (
-	"crypto/sha256"
 	"fmt"
+	"slices"
 	"unsafe"
+	"weak"
 )
 
 // Copy holds proved copies of all tables of a session. It is immutable.
@@ -14,11 +15,11 @@ type Copy struct {
 
 // savedTable holds the requests that restore a table, so a restore sends exactly what was proved.
 type savedTable struct {
-	name                string
+	provedTable
 	create, load, index string // SQL for before, during and after the load; the last two may be ""
 	columns             string // the COLMETADATA of each load
 	chunks              []chunk
-	digest              [sha256.Size]byte
+	inserts             Inserts
 }
 
 // Names returns the names of the tables. There may be none.
@@ -30,12 +31,17 @@ func (c *Copy) Names() []string {
 	return names
 }
 
+// HasIdentity reports whether a table has an identity column.
+func (c *Copy) HasIdentity() bool {
+	return slices.ContainsFunc(c.tables, func(t savedTable) bool { return t.inserts == IdentityInserts })
+}
+
 // Size returns the memory that the copy uses, in bytes.
 func (c *Copy) Size() int {
 	size := int(unsafe.Sizeof(*c))
 	for i := range c.tables {
 		t := &c.tables[i]
-		size += int(unsafe.Sizeof(*t)) + len(t.name) + len(t.create) + len(t.load) + len(t.index) + len(t.columns)
+		size += int(unsafe.Sizeof(*t)) + len(t.name) + len(t.create) + len(t.load) + len(t.index) + len(t.columns) + len(t.measure) + len(t.source)
 		for _, k := range t.chunks {
 			size += int(unsafe.Sizeof(k)) + len(k.data)
 		}
@@ -45,9 +51,9 @@ func (c *Copy) Size() int {
 
 // Proof returns the value for Options.Proved.
 func (c *Copy) Proof() Proof {
-	p := make(Proof, len(c.tables))
+	p := Proof{make([]provedTable, len(c.tables)), weak.Make(c)}
 	for i := range c.tables {
-		p[i] = c.tables[i].digest
+		p.tables[i] = c.tables[i].provedTable
 	}
 	return p
 }

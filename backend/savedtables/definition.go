@@ -190,13 +190,19 @@ func wireType(t columnType, sent *tds.TypeInfo) string {
 	return t.String()
 }
 
+// The beginnings of an export.
+var selectAll, selectFirstRound = "SELECT * FROM ", fmt.Sprintf("SELECT TOP (%d) * FROM ", firstRound)
+
 // exportSQL reads all rows in one serial scan, in the order that a query without ORDER BY usually sees.
-func (d *definition) exportSQL(name string) string {
+func (d *definition) exportSQL(name string) string { return selectAll + d.sourceSQL(name) }
+
+// sourceSQL is the part of an export that follows FROM.
+func (d *definition) sourceSQL(name string) string {
 	scan := " WITH (INDEX(0))"
 	if x := d.clustered(); x != nil {
 		scan = " WITH (INDEX(1)) ORDER BY " + strings.Join(x.keys, ", ")
 	}
-	return "SELECT * FROM " + sqlquote.Name(name) + scan + " OPTION (MAXDOP 1)\n"
+	return sqlquote.Name(name) + scan + " OPTION (MAXDOP 1)\n"
 }
 
 // measureSQL returns the number of rows, up to a limit, and the size of each string column in those rows.

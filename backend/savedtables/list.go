@@ -14,8 +14,11 @@ import (
 // maxListed bounds the list. It leaves room for trial tables beside MaxTables.
 const maxListed = 200
 
-// listSQL finds the session's own objects: only their names resolve.
-var listSQL = Settings + `SELECT @@TRANCOUNT, CASE WHEN DB_NAME() = N'tempdb' THEN 1 ELSE 0 END
+// listSets is the number of result sets of listSQL.
+const listSets = 3
+
+// ownObjectsSQL finds the session's own objects: only their names resolve.
+var ownObjectsSQL = Settings + `SELECT @@TRANCOUNT, CASE WHEN DB_NAME() = N'tempdb' THEN 1 ELSE 0 END
 SELECT TOP (` + strconv.Itoa(maxListed) + `) object_id, name, CASE WHEN type = 'U' THEN 1 ELSE 0 END FROM tempdb.sys.objects WITH (NOLOCK)
 WHERE name LIKE N'#%' AND name NOT LIKE N'##%' AND OBJECT_ID(N'tempdb..' + QUOTENAME(name)) = object_id ORDER BY object_id
 `
@@ -26,14 +29,18 @@ type object struct {
 	id   int64 // 0 if unknown
 }
 
-// list returns the tables of the session, sorted by name. Each of the known names that exists must be among them.
-func (r *run) list(known []string) ([]object, error) {
-	known = known[:min(len(known), maxListed)]
+func listSQL(known []string) string {
 	lookups := []string{"0"}
 	for _, name := range known {
 		lookups = append(lookups, "OBJECT_ID("+inTempdb(name)+")")
 	}
-	sets, err := r.query(listSQL+"SELECT "+strings.Join(lookups, ", "), 3, keepShort)
+	return ownObjectsSQL + "SELECT " + strings.Join(lookups, ", ") + "\n"
+}
+
+// list returns the tables of the session, sorted by name. Each of the known names that exists must be among them.
+func (r *run) list(known []string) ([]object, error) {
+	known = known[:min(len(known), maxListed)]
+	sets, err := r.query(listSQL(known), listSets, keepShort)
 	if err != nil {
 		return nil, err
 	}

@@ -24,6 +24,7 @@ func (r *run) restore(tables []savedTable) error {
 	for i := range tables {
 		create.WriteString(tables[i].create)
 		index.WriteString(tables[i].index)
+		r.inserts = max(r.inserts, tables[i].inserts)
 	}
 	if err := r.exec(Settings + create.String()); err != nil {
 		return err

@@ -27,6 +27,10 @@ type run struct {
 	kind   roundtrip.Kind
 	prefix string   // of the names of trial tables
 	trials []string // the trial tables that may exist
+
+	inserts    Inserts // the most that any request so far may have done
+	expected   []batch // see prefetch.go
+	prefetched []tds.ResultSet
 }
 
 func (c Conn) begin(ctx context.Context, kind roundtrip.Kind) *run {
@@ -46,7 +50,7 @@ func (r *run) stopped() error {
 
 // send sends a request, and fails unless the response is complete and has no error.
 func (r *run) send(typ tds.PacketType, body []byte, keep int) (tds.Response, error) {
-	payload, truncated, err := r.Server.Run(r.ctx, Request{Kind: r.kind, Type: typ, Body: body, Keep: keep})
+	payload, truncated, err := r.Server.Run(r.ctx, Request{Kind: r.kind, Type: typ, Body: body, Keep: keep, Inserts: r.inserts})
 	switch {
 	case errors.Is(err, ErrInterrupted) && r.ctx.Err() != nil:
 		return tds.Response{}, r.stopped()
@@ -74,6 +78,9 @@ func (r *run) query(sql string, sets, keep int) ([]tds.ResultSet, error) {
 	if err := r.stopped(); err != nil {
 		return nil, err
 	}
+	if results, ok := r.takePrefetched(batch{sql, sets}); ok {
+		return results, nil
+	}
 	response, err := r.send(tds.PacketSQLBatch, tds.SQLBatch{Text: sql}.Append(nil, r.Format.Version), keep)
 	if err == nil && len(response.Sets) != sets {
 		err = fail(Unreadable, "", "a response has the wrong number of results")
@@ -99,6 +106,9 @@ func (r *run) newTrialName() string {
 	r.trials = append(r.trials, fmt.Sprint(r.prefix, len(r.trials)))
 	return r.trials[len(r.trials)-1]
 }
+
+// NewMarkerName returns a name for a table of the caller's own. Save drops that table instead of copying it.
+func NewMarkerName() string { return new(run).newTrialName() }
 
 // finish drops the trial tables, even after an interruption, and returns the outcome of the run.
 func (r *run) finish(err error) error {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"weak"
 
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
@@ -33,8 +34,33 @@ type Options struct {
 	Proved Proof
 }
 
-// Proof identifies the definitions and rows of proved tables. It takes 32 bytes for each table.
-type Proof [][sha256.Size]byte
+// Proof is what a save remembers for the next one. It keeps no rows in memory.
+type Proof struct {
+	tables []provedTable
+	copy   weak.Pointer[Copy] // until it is collected, unchanged rows need not be compressed again
+}
+
+type provedTable struct {
+	name   string
+	digest [sha256.Size]byte // of the definition and the rows
+	// The results of measureSQL, sourceSQL and maxFirstRound; see prefetch.go.
+	measure, source string
+	maxSize         int64
+}
+
+func (p Proof) covers(t *table) bool {
+	return slices.ContainsFunc(p.tables, func(proved provedTable) bool { return proved.digest == t.digest })
+}
+
+// chunksOf returns the compressed rows of an unchanged table, or nil.
+func (p Proof) chunksOf(t *table) []chunk {
+	if previous := p.copy.Value(); previous != nil {
+		if i := slices.IndexFunc(previous.tables, func(s savedTable) bool { return s.digest == t.digest }); i >= 0 {
+			return previous.tables[i].chunks
+		}
+	}
+	return nil
+}
 
 // table is an original while it is being saved.
 type table struct {
@@ -66,6 +92,9 @@ func (c Conn) save(ctx context.Context, o Options) (*Copy, error) {
 }
 
 func (r *run) save(o Options) (*Copy, error) {
+	if err := r.prefetch(o); err != nil {
+		return nil, err
+	}
 	listed, err := r.list(o.Names)
 	switch {
 	case err != nil:
@@ -91,10 +120,10 @@ func (r *run) copyTables(tables []*table, o Options) (*Copy, error) {
 	if err := r.measure(tables, int64(limit)); err != nil {
 		return nil, err
 	}
-	if err := r.export(tables, limit); err != nil {
+	if err := r.export(tables, limit, o.Proved); err != nil {
 		return nil, err
 	}
-	changed := slices.DeleteFunc(slices.Clone(tables), func(t *table) bool { return slices.Contains(o.Proved, t.digest) })
+	changed := slices.DeleteFunc(slices.Clone(tables), o.Proved.covers)
 	if err := r.prove(changed); err != nil {
 		return nil, err
 	}
@@ -105,10 +134,13 @@ func (r *run) copyTables(tables []*table, o Options) (*Copy, error) {
 	return saved, nil
 }
 
+// firstRound is how many rows of each table are measured at first.
+const firstRound = 4096
+
 // measure counts the rows, and fails if they are certain to exceed the limit. It reads eight times as many rows in
 // each round, so it stops early in a huge table, and transfers none of it.
 func (r *run) measure(tables []*table, limit int64) error {
-	const firstRound, growth = 4096, 8
+	const growth = 8
 	for top := int64(firstRound); len(tables) > 0; top *= growth {
 		var sql strings.Builder
 		for _, t := range tables {
@@ -152,7 +184,7 @@ func (t *table) readMeasure(set *tds.ResultSet) (size int64, ok bool) {
 }
 
 // export reads and compresses the rows.
-func (r *run) export(tables []*table, limit int) error {
+func (r *run) export(tables []*table, limit int, proved Proof) error {
 	var sql strings.Builder
 	for _, t := range tables {
 		sql.WriteString(t.exportSQL(t.name))
@@ -168,14 +200,19 @@ func (r *run) export(tables []*table, limit int) error {
 			return fail(Unreadable, t.name, "the exported columns or rows differ from the server's description")
 		}
 		t.exported = set.Columns
-		t.digest, err = r.encode(t, set, func(rows []byte, count int) error {
+		t.digest, err = r.encode(t, set, func(rows []byte, _ int) error {
 			t.size += len(rows)
 			if t.size > limit {
 				return fail(TooLarge, t.name, "")
 			}
-			t.chunks = append(t.chunks, compress(rows, count))
 			return nil
 		})
+		if t.chunks = proved.chunksOf(t); err == nil && t.chunks == nil {
+			_, err = r.encode(t, set, func(rows []byte, count int) error {
+				t.chunks = append(t.chunks, compress(rows, count))
+				return nil
+			})
+		}
 		if err != nil {
 			return err
 		}
@@ -223,7 +260,11 @@ func (r *run) encode(t *table, set *tds.ResultSet, add func(rows []byte, count i
 
 // savedAs returns what is needed to restore the table under a name.
 func (t *table) savedAs(name string, f Format) savedTable {
-	s := savedTable{name: name, create: t.createSQL(name), index: t.indexSQL(name), chunks: t.chunks, digest: t.digest}
+	s := savedTable{create: t.createSQL(name), index: t.indexSQL(name), chunks: t.chunks, inserts: PlainInserts}
+	s.provedTable = provedTable{name, t.digest, t.measureSQL(name, firstRound), t.sourceSQL(name), t.maxFirstRound()}
+	if t.identity.seed != "" {
+		s.inserts = IdentityInserts
+	}
 	if len(t.chunks) > 0 {
 		s.load = t.loadSQL(name, t.exported)
 		s.columns = string(tds.AppendBulkColumns(nil, name, t.exported, f.Version, f.Encryption))

@@ -19,6 +19,7 @@ import (
 // any other, the check can be repeated.
 func (c Conn) SelfCheck(ctx context.Context) error {
 	r := c.begin(ctx, roundtrip.CheckTables)
+	r.inserts = IdentityInserts
 	err := r.checkSamples()
 	if err == nil {
 		err = r.checkComparison()

@@ -60,7 +60,7 @@ func (s *directServer) trySamples(ctx context.Context) error {
 		return err
 	}
 	again, err := c.save(ctx, Options{Names: names, Proved: saved.Proof()})
-	if err == nil && (!slices.Equal(again.Names(), names) || !slices.Equal(again.Proof(), saved.Proof())) {
+	if err == nil && (!slices.Equal(again.Names(), names) || !slices.Equal(again.Proof().tables, saved.Proof().tables)) {
 		err = errors.New("the restored tables differ from their originals")
 	}
 	return err

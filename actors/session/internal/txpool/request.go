@@ -95,6 +95,7 @@ type backendRun struct {
 
 	tableLookup    *storedcode.Lookup    // may show that needsTables is not true after all; usually nil
 	analysisGaps   storedcode.Doubt      // gaps in the analysis when the request got its backend
+	tablesInDoubt  bool                  // the server has not shown whether a rollback has removed the client's #tables
 	seesOnlyItself bool                  // a list of users has only the client's row, as on a direct connection
 	assumed        statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
 	risk           declaredRisk

@@ -20,8 +20,11 @@ import (
 // This file lets package savedtables send requests on the client's backend. Their errors can quote a row, so unlike those
 // of other queries they are not reported.
 
-// runForTables implements savedtables.Server.Run on a link.
-func runForTables(l *serversession.Link, r savedtables.Request) (result query.Result, err error) {
+// runForTables implements savedtables.Server.Run in the session s.
+func runForTables(s *serversession.Session, l query.Runner, r savedtables.Request) (result query.Result, err error) {
+	if r.Inserts == savedtables.IdentityInserts || r.Inserts == savedtables.PlainInserts && s.Values.MayHaveIdentity() {
+		s.Tables.Inserted = true
+	}
 	result, err = l.Run(query.Request{Kind: r.Kind, Type: r.Type, Body: r.Body, Keep: r.Keep})
 	if errors.Is(err, query.ErrCancelled) {
 		err = savedtables.ErrInterrupted
@@ -29,12 +32,27 @@ func runForTables(l *serversession.Link, r savedtables.Request) (result query.Re
 	return result, err
 }
 
+// restoreRunner runs the queries of a restore: in the client's transaction if one is open, and never in a spare one.
+type restoreRunner struct{ w preparation }
+
+// Run implements query.Runner.
+func (l restoreRunner) Run(q query.Request) (query.Result, error) {
+	if descriptor := l.w.c.machine.Transaction(); descriptor != 0 && q.Type == tds.PacketSQLBatch {
+		tds.SetTransaction(q.Body, descriptor)
+	}
+	return l.w.link.RunEndingSpare(q)
+}
+
+func (w preparation) tableProber() *query.Prober {
+	return &query.Prober{Server: restoreRunner{w}, Format: w.c.login.Format}
+}
+
 // restoreLink is the savedtables.Server of a request that needs its client's tables.
 type restoreLink struct{ w preparation }
 
 // Run implements savedtables.Server.
 func (l restoreLink) Run(_ context.Context, r savedtables.Request) (payload []byte, truncated bool, err error) {
-	result, err := runForTables(l.w.link, r)
+	result, err := runForTables(l.w.s, restoreRunner(l), r)
 	if r.Type == tds.PacketBulkLoad && errors.Is(err, savedtables.ErrInterrupted) && !result.Cancelled { // the server still awaits the rows
 		idle := l.w.c.untimedLink()
 		defer idle.close()
@@ -58,6 +76,7 @@ type saveLink struct {
 	stop   context.CancelCauseFunc // ends the save
 
 	ctx     context.Context // of the request in progress
+	room    int             // how many more bytes of its response are kept
 	unwatch func() bool
 
 	mu         sync.Mutex
@@ -79,8 +98,8 @@ func (l *saveLink) Run(ctx context.Context, r savedtables.Request) (payload []by
 	case r.Type != tds.PacketBulkLoad && (ctx.Err() != nil || l.client.conn.Closed()):
 		return nil, false, savedtables.ErrInterrupted
 	}
-	l.ctx = ctx
-	result, err := runForTables(&l.Link, r)
+	l.ctx, l.room = ctx, r.Keep
+	result, err := runForTables(l.Session, &l.Link, r)
 	return result.Payload, result.Truncated, err
 }
 
@@ -96,7 +115,9 @@ func (l *saveLink) Next() (tds.Header, []byte, error) {
 // Take implements serversession.Wire.
 func (l *saveLink) Take(n int) {
 	const copies = 2 // a response grows by doubling, and its rows are then converted
-	if l.memory != nil && !l.memory.Resize(l.memory.Bytes()+copies*int64(n)) {
+	kept := min(n, l.room)
+	l.room -= kept
+	if l.memory != nil && !l.memory.Resize(l.memory.Bytes()+copies*int64(kept)) {
 		l.stop(errNoTableMemory)
 	}
 	l.Wire.Take(n)

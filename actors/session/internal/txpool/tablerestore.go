@@ -15,7 +15,6 @@ import (
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend/savedtables"
-	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
@@ -23,7 +22,7 @@ import (
 
 // A request gets its client's saved tables, unless it cannot reach them and leaves the client free to get them later. A
 // rollback would remove tables that were restored in a transaction. So a transaction without them may only read, and is
-// released before they are restored.
+// released before they are restored. If that proves impossible, see tablefallback.go.
 
 // mayNeedTables reports whether the analyzed request must run with its client's #tables.
 func (r *request) mayNeedTables() bool {
@@ -79,12 +78,15 @@ func (r *request) planTables() clientstate.Needs {
 func (r *request) restoresTables() bool { return r.run.needsTables && r.client.state.LacksTables() }
 
 // releaseForTables releases a transaction that keeps a new request from getting its client's tables. It precedes the
-// analysis, which a release can invalidate. The results are those of waitWhileBlocked. If the transaction is still
-// open afterwards, preparation.provideTables refuses the request.
+// analysis, which a release can invalidate. The results are those of waitWhileBlocked.
 func (r *request) releaseForTables() (proceeds, alive bool) {
 	c := r.client
-	if !c.machine.Open() || !c.state.LacksTables() || r.msg.abandoned || !r.needsTablesUnanalyzed() {
+	blocked := func() bool { return c.machine.Open() && c.state.LacksTables() }
+	if c.state.Tables() == nil || !blocked() && !c.state.CanCheckFallback() || r.msg.abandoned || !r.needsTablesUnanalyzed() {
 		return true, true
+	}
+	if proceeds, alive = r.awaitFallbackCheck(); !proceeds || !blocked() {
+		return proceeds, alive
 	}
 	named := c.machine.Transaction() != 0
 	for attempt := 0; ; attempt++ {
@@ -126,17 +128,16 @@ func (w preparation) provideTables() error {
 	if c.state.Tables() == nil || r.msg.reset {
 		return nil
 	}
-	if !r.restoresTables() {
-		return w.retryAfter(c.revertSession(r.prober()))
+	if err := w.refuseIfTablesMayVanish(); err != nil {
+		return err
 	}
-	if c.machine.Open() {
-		return refusedError{c.conn.Error(refusal.BackendUnavailable, nil,
-			"the client's saved temporary tables cannot be restored, because its open transaction cannot be released; end the transaction")}
+	if !r.restoresTables() {
+		return w.revertForRequest()
 	}
 	err := w.restoreTables()
 	if err == nil {
 		c.conn.Bucket().Metrics.SavedTables.Restores.Add(1)
-		return w.retryAfter(c.revertSession(r.prober()))
+		return w.revertForRequest()
 	}
 	if err = w.retryAfter(err); !errors.Is(err, query.ErrCancelled) {
 		c.conn.Bucket().Metrics.SavedTables.RestoreFailures.Add(1)
@@ -144,22 +145,37 @@ func (w preparation) provideTables() error {
 	return err
 }
 
+// revertForRequest reverts the session, if it is borrowed. The same batch begins a deferred transaction where possible.
+func (w preparation) revertForRequest() error {
+	c, want := w.c, &w.r.analysis.want
+	switch {
+	case w.s.Tables.Revert == "":
+		return nil
+	case w.beginsDeferred() && w.s.Has(want) && w.s.AcceptsSpares() && c.canUsePlainBegin(want):
+		return w.retryAfter(c.revertWith(w.tableProber(), func(sql string) error { return w.link.Apply(sql, want, true) }))
+	}
+	return w.retryAfter(c.revertSession(w.tableProber()))
+}
+
 func (w preparation) restoreTables() error {
 	c, saved, server := w.c, w.c.state.SavedTables(), restoreLink{w}
-	if err := c.borrowSession(w.r.prober()); err != nil {
+	if err := c.borrowSession(w.tableProber()); err != nil {
 		return err
 	}
 	if w.s.Tables.Copy != 0 {
-		if err := w.r.prober().Exec(roundtrip.RestoreTables, dropSQL(saved.Copy.Names())); err != nil {
+		if err := w.tableProber().Exec(roundtrip.RestoreTables, dropSQL(saved.Copy.Names())); err != nil {
 			return err
 		}
 	}
-	w.s.Tables.Copy = serversession.PartialCopy
+	w.s.Tables.Copy, w.s.Tables.Marker = serversession.PartialCopy, ""
 	if err := w.checkServer(server); err != nil {
 		return err
 	}
 	if err := c.tableConn(server).Restore(context.Background(), saved.Copy); err != nil {
 		return err
+	}
+	if c.machine.Open() { // the copy stays partial, because a rollback may follow even if the request never runs
+		return w.createMarker()
 	}
 	w.s.Tables.Copy = saved.ID
 	return nil

@@ -67,6 +67,17 @@ type tableSave struct {
 
 // saveTables saves the client's tables, and releases its backend. An error means that the backend is unusable.
 func (c *Client) saveTables() error {
+	switch err := c.checkFallback(); {
+	case err != nil:
+		c.state.Tables().History.Failed(c.conn.Age(), false)
+		return err
+	case c.state.SavedTables() != nil:
+		c.publishTables()
+		return nil
+	}
+	if c.lease.InDemand() {
+		c.login.Policy.Server.TablePressure.Note(time.Now())
+	}
 	ctx, stop := context.WithCancelCause(context.Background())
 	defer stop(nil)
 	c.owner.interruptWith(func() { stop(nil) })
@@ -119,7 +130,7 @@ func (s *tableSave) copyTables() (*savedtables.Copy, error) {
 		}
 	}
 	if s.tables.ProvedFor != subject {
-		s.tables.Proof, s.tables.ProvedFor = nil, subject
+		s.tables.Proof, s.tables.ProvedFor = savedtables.Proof{}, subject
 	}
 	names, _ := c.state.TableNames()
 	s.link.memory = &s.memory
@@ -193,6 +204,9 @@ func (s *tableSave) recordFailure(f *savedtables.Failure) {
 		history.Refused(age)
 	}
 	s.tables.Failure = f.Error()
+	if s.queried {
+		s.tables.Proof = savedtables.Proof{} // the next attempt assumes nothing about the tables
+	}
 }
 
 // releaseBackend makes the copy the client's tables. The backend keeps the originals in case the client gets it back,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/tablestore"
+	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend/savedtables"
@@ -20,8 +21,7 @@ import (
 const borrowedOptions statement.Options = 1<<statement.ImplicitTransactions | 1<<statement.NoCount | 1<<statement.AnsiNulls |
 	1<<statement.AnsiPadding | 1<<statement.NoBrowsetable | 1<<statement.ForcePlan | 1<<statement.RowCount | 1<<statement.TextSize
 
-// borrowSession records what revertSession needs. The options are read from the server, because a login's defaults are
-// not all known.
+// borrowSession records what revertSession needs.
 func (c *Client) borrowSession(server *query.Prober) error {
 	s := c.session()
 	if s.Tables.Revert != "" {
@@ -34,27 +34,51 @@ func (c *Client) borrowSession(server *query.Prober) error {
 	if err != nil {
 		return err
 	}
-	answer, err := server.Options(borrowedOptions)
-	if err != nil {
-		return err
-	}
-	revert, err := statement.RevertSQL(borrowedOptions, answer, s.Settings())
+	revert, err := c.optionsSQL(server)
 	if err == nil {
 		s.Tables.Revert, s.Tables.Reports = revert, s.Reports.Clone()
 	}
 	return err
 }
 
-// revertSession gives a borrowed session the client's options and identity values again. It can be repeated after an error.
+// optionsSQL returns a batch that gives the borrowedOptions their present values. It asks the server, because a login's
+// defaults are not all known. The answer stays valid until the client changes one of those options. The query also
+// carries a due reset, which would otherwise clear the record of the borrowed session.
+func (c *Client) optionsSQL(server *query.Prober) (string, error) {
+	s, last := c.session(), &c.state.Tables().Options
+	tracked := func() statement.Settings { return statement.Settings{}.Adopt(s.Settings(), borrowedOptions) }
+	if last.SQL != "" && last.Tracked == tracked() && !s.NeedsReset() {
+		return last.SQL, nil
+	}
+	answer, err := server.Options(borrowedOptions)
+	if err != nil {
+		return "", err
+	}
+	sql, err := statement.RevertSQL(borrowedOptions, answer, s.Settings())
+	if now := tracked(); now.Unknown() == 0 {
+		*last = clientstate.Options{Tracked: now, SQL: sql}
+	}
+	return sql, err
+}
+
+// revertSession gives a borrowed session the client's identity values and options again. It can be repeated after an error.
 func (c *Client) revertSession(server *query.Prober) error {
+	return c.revertWith(server, func(sql string) error { return server.Exec(roundtrip.SetupBatch, sql) })
+}
+
+// revertWith is revertSession, with a function that runs the batch for the options.
+func (c *Client) revertWith(server *query.Prober, setOptions func(sql string) error) error {
 	s := c.session()
 	if s.Tables.Revert == "" {
 		return nil
 	}
-	if err := server.Exec(roundtrip.SetupBatch, s.Tables.Revert); err != nil {
-		return err
+	if s.Tables.Inserted {
+		if err := c.state.Values().Rewrite(&s.Values, server, new(s.Settings().Forget(borrowedOptions))); err != nil {
+			return err
+		}
+		s.Tables.Inserted = false
 	}
-	if err := c.state.Values().Rewrite(&s.Values, server, new(s.Settings())); err != nil {
+	if err := setOptions(s.Tables.Revert); err != nil {
 		return err
 	}
 	s.Reports = *s.Tables.Reports // the changes that the server has reported since then cancel out

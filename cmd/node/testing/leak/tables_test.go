@@ -76,6 +76,9 @@ type tableTrial struct {
 	t              *testing.T
 	node           *nodetest.Node
 	compared, lost atomic.Int64
+
+	pooled     *sandbox.Server
+	bypassTurn chan struct{} // full while a connection bypasses the node
 }
 
 func (x *tableTrial) run(t *testing.T) {
@@ -98,6 +101,7 @@ func (x *tableTrial) run(t *testing.T) {
 	c.Proxy.Pooling, c.Proxy.QueueTimeout, c.BackendTLS.Mode = configs.PoolingTransaction, tableTimeout, configs.BackendTLSOff
 	c.Log.Level, c.Recovery.Key = "info", recoveryKey
 	x.node = nodetest.Start(t, c)
+	x.pooled, x.bypassTurn = pooled, make(chan struct{}, 1)
 	// Requests take time, so that others arrive in the middle of a save or a restore.
 	pooled.SetFault(sandbox.Fault{Kind: sandbox.LateAnswer, Delay: 2 * time.Millisecond})
 	faults := x.disturb(pooled)
@@ -130,7 +134,7 @@ func (x *tableTrial) check(pooled *sandbox.Server, faults *sandbox.ActiveRequest
 	if x.disturbance != undisturbed && faults.Requests() == 0 {
 		t.Error("no request was disturbed")
 	}
-	if n := pooled.PeakSessions(); n > 2 {
+	if n := pooled.PeakSessions(); n > 2+1 { // one bypasses the node
 		t.Errorf("%d sessions at the server", n)
 	}
 	testwait.Until(t, "the saved tables to be freed", func() bool { return m.Clients.Load() == 0 && m.Bytes.Load() == 0 })
@@ -211,6 +215,9 @@ func (x *tableTrial) record(server *sandbox.Server, s *tableScript) {
 	}
 	defer func() { _ = c.Close() }()
 	for i := range s.steps {
+		if text := s.steps[i].behindNode; text != "" {
+			x.install(server, []string{text})
+		}
 		if s.steps[i].direct, err = s.send(c, &s.steps[i], 1); err != nil {
 			x.t.Fatalf("%s\ndirectly: %v", s.history(i), err)
 		}
@@ -238,6 +245,9 @@ func (x *tableTrial) replay(s *tableScript) {
 			testwait.Pause(x.t.Context(), time.Duration(s.r.IntN(12))*time.Millisecond)
 			return
 		}
+		if step.behindNode != "" {
+			x.bypassNode(step.behindNode)
+		}
 		if err = x.compare(s, c, step); err != nil {
 			x.fail(s, i, err)
 			return
@@ -256,6 +266,17 @@ func (x *tableTrial) replay(s *tableScript) {
 	defer func() { _ = recovered.Close() }()
 	if err = x.compare(s, recovered, &s.steps[last]); err != nil {
 		x.fail(s, last, fmt.Errorf("after session recovery: %w", err))
+	}
+}
+
+// bypassNode sends a batch directly to the server behind the node. No response depends on its success.
+func (x *tableTrial) bypassNode(text string) {
+	x.bypassTurn <- struct{}{}
+	defer func() { <-x.bypassTurn }()
+	if c, err := x.connect(x.pooled.Addr(), nil, nil); err == nil {
+		_, _ = c.Query(text)
+		_ = c.Close()
+		testwait.Pause(x.t.Context(), time.Millisecond) // for the server to end the session
 	}
 }
 

@@ -47,6 +47,8 @@ type tableStep struct {
 	pause time.Duration
 	slot  int // the prepared statement that the request returns, if its handle is set
 
+	behindNode string // a batch that another connection sends directly to the server before the request
+
 	direct tdstest.Response
 }
 
@@ -96,6 +98,7 @@ func (s *tableScript) schema() []string {
 	name := strings.TrimPrefix(s.orders, "app1.dbo.")
 	return []string{
 		"CREATE TABLE " + name + " (id int IDENTITY(1000, 1) PRIMARY KEY, v int)",
+		"CREATE VIEW " + name + "view AS SELECT v FROM " + name,
 		"CREATE TRIGGER log_" + name + " ON " + name + " AFTER INSERT, UPDATE AS IF OBJECT_ID('tempdb..#log') IS NOT NULL INSERT #log SELECT v FROM inserted",
 	}
 }
@@ -142,7 +145,7 @@ var tableActions = []func(*tableScript){
 	(*tableScript).readTable, (*tableScript).readTable, (*tableScript).readTable,
 	(*tableScript).readElsewhere, (*tableScript).readElsewhere, (*tableScript).readElsewhere,
 	(*tableScript).write, (*tableScript).write, (*tableScript).write,
-	(*tableScript).lastValues, (*tableScript).lastValues,
+	(*tableScript).lastValues, (*tableScript).lastValues, (*tableScript).lastError, (*tableScript).lockThroughView,
 	(*tableScript).transaction, (*tableScript).transaction,
 	(*tableScript).fill, (*tableScript).recreate, (*tableScript).alter, (*tableScript).copyTable, (*tableScript).explicitIdentity,
 	(*tableScript).indirect, (*tableScript).indirect, (*tableScript).call, (*tableScript).dynamic,
@@ -221,11 +224,45 @@ func (s *tableScript) readElsewhere() {
 func (s *tableScript) lastValues() {
 	pickRandom(s.r, s.write, s.write, s.readTable, s.readElsewhere)()
 	values := pickRandom(s.r, "@@ROWCOUNT", "@@ERROR", "@@IDENTITY", "SCOPE_IDENTITY()", "@@ROWCOUNT, @@ERROR, @@IDENTITY, SCOPE_IDENTITY()")
-	withTable := ", COUNT(*) FROM #log"
-	if strings.Contains(values, "@@ERROR") { // a node can substitute it only in a SELECT without FROM
-		withTable = " SELECT COUNT(*) FROM #log"
+	s.batch("SELECT %s%s", values, pickRandom(s.r, "", ", COUNT(*) FROM #log", " SELECT COUNT(*) FROM #log"))
+}
+
+// lastError reads the number of an error, which may have come without the tables, in a statement that needs them.
+func (s *tableScript) lastError() {
+	s.batch("%s", pickRandom(s.r, "SELECT 1 / n FROM app1.dbo.numbers", "SELECT * FROM app1.dbo.missing", "SELECT missing FROM #log", "DROP TABLE #missing"))
+	s.batch("%s", pickRandom(s.r,
+		"SELECT @@ERROR, COUNT(*) FROM #log", "INSERT #log VALUES (@@ERROR)", "INSERT #log SELECT @@ERROR UNION ALL SELECT @@ERROR SELECT @@ERROR",
+		"UPDATE #log SET n = @@ERROR WHERE n IS NULL", "EXEC app1.dbo.writeLog @@ERROR", "IF (SELECT COUNT(*) FROM #log) < @@ERROR PRINT 'fewer'",
+	))
+}
+
+// lockThroughView reads a view that has gained a lock hint without the node's knowledge. The transaction then runs without
+// the tables, and cannot be released. The requests that follow are those that a restore inside it allows.
+func (s *tableScript) lockThroughView() {
+	view := s.orders + "view"
+	alter := func(hint string) {
+		s.add(batchOf("SELECT 1"))
+		s.steps[len(s.steps)-1].behindNode = "ALTER VIEW " + strings.TrimPrefix(view, "app1.") + " AS SELECT v FROM " + s.orders + hint
 	}
-	s.batch("SELECT %s%s", values, pickRandom(s.r, "", withTable))
+	s.endTransaction(true)
+	s.batch("SELECT COUNT(*) FROM %s", view)
+	s.endTransaction(true)
+	alter(" WITH (UPDLOCK)")
+	if s.mode == nil {
+		s.batch("BEGIN TRAN")
+	}
+	s.batch("SELECT COUNT(*) FROM %s", view)
+	for range 1 + s.r.IntN(3) {
+		s.batch("%s", pickRandom(s.r, s.query(), "UPDATE #log SET n = n + 1", "DELETE #log WHERE n % 2 = 0", "DELETE "+s.shape().name, "DROP TABLE #log"))
+	}
+	if commit := s.r.IntN(2) == 0; s.mode != nil {
+		s.endTransaction(commit)
+	} else {
+		s.batch("IF @@TRANCOUNT > 0 %s", map[bool]string{true: "COMMIT", false: "ROLLBACK"}[commit])
+	}
+	alter("")
+	s.batch("%s", s.dump())
+	s.createLog()
 }
 
 // transaction begins with a read that needs no #table, so that a node must restore them late.

@@ -30,7 +30,8 @@ type application struct{ user, name string }
 // ServerFacts is what clients' requests have shown about a bucket's server. The zero value is ready for
 // concurrent use.
 type ServerFacts struct {
-	TableChecks tablestore.Checks // each names its server, so Forget keeps them
+	TableChecks   tablestore.Checks // each names its server, so Forget keeps them
+	TablePressure tablestore.Pressure
 
 	readBacks      readBacks
 	levelAtReset   atomic.Int32 // whether resets keep the isolation level; see levelUntested

@@ -1,6 +1,7 @@
 package clientstate
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -20,6 +21,9 @@ import (
 type Tables struct {
 	History idlepolicy.TableHistory
 	Saved   *SavedTables // nil while the tables pin the client
+	// Fallback replaces the tables if the transaction in which they were restored is rolled back. It is usually nil.
+	Fallback *SavedTables
+	Options  Options
 	// Proof is that of the last copy, which was made with the self-check of ProvedFor.
 	Proof     savedtables.Proof
 	ProvedFor tablestore.Subject
@@ -28,12 +32,19 @@ type Tables struct {
 	Yielded   bool   // see idlepolicy.YieldTables
 }
 
+// Options are the options that a save or a restore changes, as the server has last reported them.
+type Options struct {
+	Tracked statement.Settings // what the node knew of them at that time
+	SQL     string             // the batch that sets them; "" before the first save
+}
+
 // SavedTables is a proved copy of all #tables of a client.
 type SavedTables struct {
 	ID     uint64
 	Copy   *savedtables.Copy
 	Memory tablestore.Reservation
 	pins   []statement.Pin
+	marker string // of a fallback; see serversession.Tables
 }
 
 // Tables returns the record of the client's #tables, or nil if it has none. The caller may update it.
@@ -70,7 +81,7 @@ func (s *State) DiscardTables() {
 	if s.Tables() == nil {
 		return
 	}
-	if saved := s.SavedTables(); saved != nil {
+	if saved := cmp.Or(s.SavedTables(), s.Tables().Fallback); saved != nil {
 		saved.Memory.Free()
 	}
 	s.calls.rare.tables = nil
@@ -96,9 +107,13 @@ func (s *State) TablesSaved(saved *SavedTables) {
 func (s *State) TablesUsed(now time.Time) {
 	t := s.Tables()
 	s.session.ReturnTables(t.Saved.pins, now)
-	t.Saved.Memory.Free()
+	if s.server.Tables.Marker != "" {
+		s.keepFallback(now)
+	} else {
+		t.Saved.Memory.Free()
+	}
 	t.Saved = nil
-	s.server.Tables.Copy = 0
+	s.server.Tables.Copy, s.server.Tables.Marker = 0, ""
 	s.server.Open.BeganPinned = true
 }
 
@@ -157,7 +172,7 @@ func (s *State) TableNames() ([]string, TableObstacle) {
 		return nil, serverUnlike
 	case s.parseFailed, s.server.NeedsClosing(), !s.session.Settings.Executes(), slices.ContainsFunc(s.Pins(), outlastsProbes):
 		return nil, hasOtherState
-	case s.values.NeedsServer(), s.values.ErrorAtRisk(&s.server.Values):
+	case s.values.NeedsServer():
 		return nil, needsLastValue
 	}
 	names, why := s.session.TempTables(s.login.Base.Database())
@@ -190,6 +205,7 @@ func (s *State) describeTables(c *idlepolicy.Client, age time.Duration) {
 	if s.tablesAreSavable() {
 		t := s.Tables()
 		c.Tables = idlepolicy.Tables{Savable: true, Yielded: t.Yielded, Age: age, History: t.History}
+		c.Tables.Scarce = s.login.Policy.Server.TablePressure.Recent(time.Now())
 		c.LastValue = s.lastValue()
 	}
 }

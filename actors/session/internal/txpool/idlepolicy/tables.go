@@ -17,6 +17,9 @@ const (
 	// minSpared is how many of a client's last eight bursts of requests must have done without the tables. With fewer,
 	// the client counts as using them for almost every request.
 	minSpared = 2
+	// patientSaves is how many saves wait for MinIdle after one has begun too early. Other saves wait only for
+	// minIdleAfterPauses, because MinIdle is longer than the usual save and restore together.
+	patientSaves = 32
 	// The pause after a failed save doubles from firstBackoff to maxBackoff. Each attempt can keep a struggling server
 	// busy for seconds.
 	firstBackoff = time.Second
@@ -29,6 +32,7 @@ const (
 type Tables struct {
 	Savable bool // nothing that the node knows rules out a save
 	Yielded bool // the step YieldTables has been taken since the last request
+	Scarce  bool // a request has recently waited for a save
 	Age     time.Duration
 	History TableHistory
 }
@@ -42,13 +46,19 @@ type TableHistory struct {
 	awaitsUse               bool  // another save would fail too, unless the tables change
 	failures, interruptions uint8
 	timeouts                uint8
+	everSaved               bool
+	attempted               bool  // a save has succeeded or was interrupted since the last request
+	patience                uint8 // how many more saves wait for MinIdle
 }
 
 // Request records a request that has ended at the given age. pause is the idle time before it.
 func (h *TableHistory) Request(age, pause time.Duration, usedTables bool) {
 	if pause >= MinIdle {
 		h.spared = h.spared<<1 | 1
+	} else if h.attempted {
+		h.patience = patientSaves
 	}
+	h.attempted = false
 	if !usedTables {
 		return
 	}
@@ -64,16 +74,27 @@ func (h *TableHistory) Request(age, pause time.Duration, usedTables bool) {
 func (h *TableHistory) Busy() bool { return bits.OnesCount8(h.spared) < minSpared }
 
 // Saved records a successful save.
-func (h *TableHistory) Saved() { h.failures, h.interruptions = 0, 0 }
+func (h *TableHistory) Saved() {
+	h.failures, h.interruptions = 0, 0
+	h.everSaved, h.attempted = true, true
+	h.patience -= min(h.patience, 1)
+}
 
 // Interrupted records a save that a request has cut short. The next one waits for a longer pause.
 func (h *TableHistory) Interrupted() {
-	if h.minIdle() < MaxInterval {
+	h.attempted = true
+	if MinIdle<<h.interruptions < MaxInterval {
 		h.interruptions++
 	}
 }
 
-func (h *TableHistory) minIdle() time.Duration { return MinIdle << h.interruptions }
+// minIdle returns how long the client must be idle before a save. A first save is long, and an @@ERROR may be read at once.
+func (h *TableHistory) minIdle(last LastValue) time.Duration {
+	if h.everSaved && h.patience == 0 && h.interruptions == 0 && last == NoLastValue {
+		return minIdleAfterPauses
+	}
+	return MinIdle << h.interruptions
+}
 
 // Postponed records a save that has to wait for another client's self-check.
 func (h *TableHistory) Postponed(age time.Duration) { h.retryAt = age + MinIdle }
@@ -109,10 +130,10 @@ func untilSave(c *Client, demand Demand, idle time.Duration) (wait time.Duration
 	if !c.Tables.Savable || h.awaitsUse {
 		return 0, false
 	}
-	wait = max(h.retryAt-age, h.minIdle()-idle)
+	wait = max(h.retryAt-age, h.minIdle(c.LastValue)-idle)
 	switch {
 	case demand >= Awaited:
-	case h.Busy(), c.LastValue != NoLastValue:
+	case h.Busy() && !c.Tables.Scarce, c.LastValue != NoLastValue:
 		wait = max(wait, QuietHold-idle)
 	case h.rapid:
 		wait = max(wait, h.lastUse+rapidUse-age)
@@ -135,7 +156,7 @@ func decideForTables(c *Client, d Decision, due Step, cause Cause, demand Demand
 	case wait <= 0 && cause == Timer && !c.Done.Has(due):
 		d.Step = due
 		return d
-	case idle < MinIdle: // demand is not watched before then
+	case idle < MinIdle && (wait <= 0 || wait > MinIdle-idle): // demand is not watched before then
 		wait = MinIdle - idle
 	}
 	wait = min(max(wait, time.Millisecond), MaxInterval)

@@ -47,7 +47,13 @@ func TestWhenTablesAreSaved(t *testing.T) {
 	unsupported := func(h *TableHistory) { h.Failed(now, true) }
 	refused := func(h *TableHistory) { h.Refused(now) }
 	used := func(h *TableHistory) { h.Request(now, 0, true) }
-	interrupted := (*TableHistory).Interrupted
+	interrupted, saved := (*TableHistory).Interrupted, (*TableHistory).Saved
+	paused := func(h *TableHistory) { h.Request(now, MinIdle, false) }
+	patient := func(h *TableHistory) {
+		for range patientSaves {
+			h.Saved()
+		}
+	}
 	for name, test := range map[string]struct {
 		history        TableHistory
 		quiet, awaited time.Duration
@@ -57,6 +63,9 @@ func TestWhenTablesAreSaved(t *testing.T) {
 		"occasional":             {occasional, MinIdle, MinIdle},
 		"rapid":                  {historyOf("rtrtrt", 100*time.Millisecond), rapidUse, MinIdle},
 		"interrupted":            {after(interrupted, interrupted), 4 * MinIdle, 4 * MinIdle},
+		"saved before":           {after(saved, paused), time.Millisecond, time.Millisecond},
+		"saved too early":        {after(saved, used, saved, paused), MinIdle, MinIdle},
+		"patient for long":       {after(saved, used, patient, paused), time.Millisecond, time.Millisecond},
 		"failed":                 {after(failed, failed, failed), 4 * time.Second, 4 * time.Second},
 		"failed often":           {after(failed, failed, failed, failed, failed, failed, failed, failed, failed), time.Minute, time.Minute},
 		"refused":                {after(refused, refused, refused), time.Second, time.Second},
@@ -69,6 +78,18 @@ func TestWhenTablesAreSaved(t *testing.T) {
 				t.Errorf("%s, %s: saved after %v, or %v on demand; want %v, %v", name, c.Reason, quiet, awaited, test.quiet, test.awaited)
 			}
 		}
+	}
+}
+
+func TestBusyClientIsSavedWhileConnectionsAreScarce(t *testing.T) {
+	t.Parallel()
+	c := Client{Reason: Pinned, Pinned: true, Tables: Tables{Savable: true, Scarce: true}}
+	if idle := savedAfter(c, Routine); idle != MinIdle {
+		t.Errorf("saved after %v", idle)
+	}
+	c.LastValue = UnsavedLastValue
+	if idle := savedAfter(c, Routine); idle != QuietHold {
+		t.Errorf("with an @@ERROR, saved after %v", idle)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // Rewrite gives a backend the client's identity values again, after the node's own inserts. The values must have been
-// saved before those, and no transaction may be open.
+// saved before those.
 func (c *Client) Rewrite(b *Backend, server Server, s *statement.Settings) error {
 	vs, held := c.ownLasting(), &b.lasting
 	r := query.Restoration{Identities: true, ClearsScope: true, Cursors: vs.usesCursors()}
@@ -25,6 +25,11 @@ func (c *Client) Rewrite(b *Backend, server Server, s *statement.Settings) error
 		vs.recordRestored(read, held)
 	}
 	return err
+}
+
+// MayHaveIdentity reports whether either identity value may be other than NULL.
+func (b *Backend) MayHaveIdentity() bool {
+	return b.lasting[query.ScopeIdentity]|b.lasting[query.SessionIdentity] != 0
 }
 
 // ReadsErrorOnServer reports whether the client's application has read @@ERROR where no saved number can take its place.

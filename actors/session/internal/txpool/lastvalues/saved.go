@@ -39,9 +39,6 @@ func (c *Client) Unsaved(b *Backend) bool { return !c.SurvivesQuery() && c.isCur
 // AtRisk reports whether saving the Unsaved values would probably remove one from the server for good.
 func (c *Client) AtRisk(b *Backend) bool { return c.Unsaved(b) && c.last.failure != canceled }
 
-// ErrorAtRisk is AtRisk for a nonzero @@ERROR, which no statement can set again.
-func (c *Client) ErrorAtRisk(b *Backend) bool { return c.AtRisk(b) && c.last.hasError() }
-
 // OnlyLastAtRisk is AtRisk for a client that is not expected to read an identity value, which would have to be saved.
 func (c *Client) OnlyLastAtRisk(b *Backend) bool {
 	return c.AtRisk(b) && c.pastEffects.among(readsIdentities) == 0
