@@ -207,7 +207,8 @@ func (r *run) export(tables []*table, limit int, proved Proof) error {
 			}
 			return nil
 		})
-		if t.chunks = proved.chunksOf(t); err == nil && t.chunks == nil {
+		t.chunks = proved.chunksOf(t)
+		if err == nil && t.chunks == nil {
 			_, err = r.encode(t, set, func(rows []byte, count int) error {
 				t.chunks = append(t.chunks, compress(rows, count))
 				return nil

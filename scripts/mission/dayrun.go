@@ -53,7 +53,9 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 		return ctx.Err()
 	}
 	deployed := make(chan error, 1)
-	go func() { deployed <- d.deployer.run(ctx, r.slowed(r.day.deployEvery), r.slowed(r.day.viewGap), r.measured()) }()
+	go func() {
+		deployed <- d.deployer.run(ctx, r.slowed(r.day.deployEvery), r.slowed(r.day.viewGap), r.measured())
+	}()
 	err := r.offer(ctx, workload{dropsOverdueCalls: r.hasFaults(), call: func(t *tenant, c call) error {
 		p := d.programs[t.id]
 		return r.watch.call(p, func() error { return d.call(ctx, p, c) })
@@ -126,7 +128,7 @@ func (d *dayLoad) perform(ctx context.Context, p *program, c call) error {
 		return p.searchInAnyWay()
 	}
 	if p.random.IntN(reportEvery) == 0 {
-		return count(&d.reports, p.report(c.procedure%reportProcedures))
+		return count(&d.reports, d.tables.restoring(p, c, func() error { return p.report(c.procedure % reportProcedures) }))
 	}
 	return d.tables.performDaily(ctx, p, c)
 }

@@ -24,7 +24,7 @@ type tableOptions struct {
 func (o *tableOptions) register(f *flag.FlagSet) {
 	f.IntVar(&o.rowFactor, "row-factor", 1, "guide-tables: multiplies the rows of each #table")
 	f.IntVar(&o.tableFactor, "table-factor", 1, "guide-tables: multiplies the #tables of each program")
-	f.StringVar(&o.previous, "previous", "", "guide-tables: binary of an earlier release with which to repeat each variant; its failure does not fail the run")
+	f.StringVar(&o.previous, "previous", "", "guide-tables: binary of an earlier release with which to repeat the first variant; its failure does not fail the run")
 }
 
 // A tablePlan adds calls that name a #table to a working day.
@@ -40,7 +40,7 @@ func tableVariants() []legacyVariant {
 			day: workingDay(true), guide: new(guidePlan), tables: new(tablePlan),
 		}
 	}
-	return []legacyVariant{variant("guide-tables", ""), variant("guide-tables-share", shareFlags)}
+	return []legacyVariant{variant("guide-tables", ""), variant("guide-tables-half", "--rate 208 "), variant("guide-tables-share", shareFlags)}
 }
 
 func isTablesName(name string) bool {
@@ -66,8 +66,11 @@ func measureTables(ctx context.Context, o options, selected []legacyVariant, dir
 	}
 	var results []tablesResult
 	var failed []error
-	for _, v := range selected {
+	for i, v := range selected {
 		v.sluice = o.sluice
+		if i > 0 {
+			v.previous = ""
+		}
 		rows, err := runTables(ctx, v, dir)
 		for _, r := range rows {
 			fmt.Println(r.text())

@@ -52,7 +52,7 @@ func TestCostOfTablesIsPublished(t *testing.T) {
 	without.last.nodes = rig.Metrics{"process_resident_memory_bytes": 100e6}
 	page := tablesSection(v.options, []tablesResult{{with, &without}})
 	for _, want := range []string{
-		"| `guide-tables` | 2500 / 50 / 25 | 2500 | 1000 | 0 | 9.0 / 6.0 | 9.0 / 6.0 | passed |",
+		"| `guide-tables` | 2500 / 50 / 25 | 417 | 2500 | 1000 | 0 | 9.0 / 6.0 | 9.0 / 6.0 | passed |",
 		"| `guide-tables` | 6.0 / 5.0 | 1.20 (target missed) | 25.0 / 5.0 | 20.0 (target met) | 15.0 | 40 |",
 	} {
 		if !strings.Contains(page, want) {

@@ -160,14 +160,19 @@ func (l *tableLoad) useTable(p *program, c call) error {
 	if l.absent {
 		read = func() error { return p.browse(0) }
 	}
-	switch {
-	case edits && !l.absent:
+	if edits && !l.absent {
 		t.edits++
 		return p.sendAll(batchMessage("UPDATE "+t.name+" SET amount = amount + 1 WHERE id = 0"), p.requests.commit)
-	case isTimed(p.id):
-		return l.record(&l.counts.timed, c, read)
 	}
-	return read()
+	return l.restoring(p, c, read)
+}
+
+// restoring makes a read that needs the program's tables, and times it if they have timedRows rows.
+func (l *tableLoad) restoring(p *program, c call, read func() error) error {
+	if l == nil || !isTimed(p.id) {
+		return read()
+	}
+	return l.record(&l.counts.timed, c, read)
 }
 
 // verify has the server count the rows, and those that still have their amounts.

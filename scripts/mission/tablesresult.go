@@ -39,6 +39,7 @@ func (r tablesResult) service() []figure {
 	out := r.total().out
 	return []figure{
 		{"Programs / connections / open edits", fmt.Sprintf("%d / %d / %d", r.tenants, r.connections, r.longEdits())},
+		{"Calls per second", fmt.Sprintf("%.0f", r.rate)},
 		{"Programs that could start", strconv.Itoa(r.tableCounts.started)},
 		{"Calls", strconv.Itoa(len(out.samples))},
 		{"Failed calls", strconv.Itoa(out.notServed())},
@@ -98,11 +99,12 @@ func tablesSection(o options, results []tablesResult) string {
 	return strings.Join([]string{
 		fmt.Sprintf("In [the recommended setup](#the-recommended-setup), every program keeps one to three committed `#tables`, which Sluice [saves](../reference/saved-tables.md). "+
 			"Nine programs in ten have %d to %d rows in each, and the others up to %d. One call in %d names a table. Writes, procedures and cursors restore the tables too. "+
-			"The emulated server is not Microsoft SQL Server, whose time for a restore is unmeasured. "+
+			"The emulated server is not Microsoft SQL Server, whose time for a restore is unmeasured; it waits for assumed times. "+
 			"[scripts/mission](../../scripts/mission/README.md#programs-with-temporary-tables) explains the method.",
 			minRows*o.rowFactor, maxSmallRows*o.rowFactor, maxLargeRows*o.rowFactor, namesTableEvery),
 		provenance(o),
-		"Each variant is compared with the same calls through Sluice without tables. `guide-tables-share` is one node with its share of the connections and the load. " +
+		"Each variant is compared with the same calls through Sluice without tables. The whole load of `guide-tables` needs more than two cores, " +
+			"so `guide-tables-half` makes only half as many calls. `guide-tables-share` is one node with its share of the programs, connections and calls, which fills its pool as much as the whole load. " +
 			"A name that ends with a release number is that release. If each table pins its program, the pool is full once a few programs have started.",
 		legacyTable(results, tablesResult.service),
 		fmt.Sprintf("The targets are at most %g times the median for reads that need no restore, and at most %d ms more for each %d rows that a call restores.",
