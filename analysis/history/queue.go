@@ -137,7 +137,9 @@ func (q *queue) advance(v *interval, capacity, seconds float32) float32 {
 
 	q.isCarried = q.backlog > 0 && q.backlog+surplus > 0
 	q.backlog, q.even = max(q.backlog+surplus, burst), max(q.even+surplus, 0)
-	q.highest, q.rate, q.rest = highest, rate, v.rest
+	q.highest = highest
+	q.rate = rate
+	q.rest = v.rest
 	q.standing += seconds
 	if q.even == 0 {
 		q.standing = 0
