@@ -89,6 +89,7 @@ func (r tablesResult) text() string {
 	return figureText(r.name, slices.Concat(r.service(), r.cost(), []figure{
 		{"Timed reads: without / with a restore", fmt.Sprintf("%d / %d", len(r.tableCounts.plain), len(r.tableCounts.timed))},
 		{"Saves / restores", fmt.Sprintf("%.0f / %.0f", increase("proxy_table_saves_total"), increase("proxy_table_restores_total"))},
+		{"Idle holders after the load", fmt.Sprint(r.dayCounts.holders)},
 		{"Failed saves", r.increases("proxy_table_save_failures_total", "reason")},
 		{"Sluice's own round trips", r.increases("proxy_node_round_trips_total", "purpose")},
 	}))

@@ -204,7 +204,7 @@ func (s *State) tablesAreSavable() bool {
 func (s *State) describeTables(c *idlepolicy.Client, age time.Duration) {
 	if s.tablesAreSavable() {
 		t := s.Tables()
-		c.Tables = idlepolicy.Tables{Savable: true, Yielded: t.Yielded, Age: age, History: t.History}
+		c.Tables = idlepolicy.Tables{Savable: true, Yielded: t.Yielded, Called: s.server.Open.HasCalls, Age: age, History: t.History}
 		c.Tables.Scarce = s.login.Policy.Server.TablePressure.Recent(time.Now())
 		c.LastValue = s.lastValue()
 	}

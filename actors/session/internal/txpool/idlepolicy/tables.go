@@ -32,6 +32,7 @@ const (
 type Tables struct {
 	Savable bool // nothing that the node knows rules out a save
 	Yielded bool // the step YieldTables has been taken since the last request
+	Called  bool // the open transaction has called a procedure
 	Scarce  bool // a request has recently waited for a save
 	Age     time.Duration
 	History TableHistory
@@ -149,6 +150,9 @@ func savesOnDemand(c *Client, idle time.Duration) bool {
 
 // decideForTables completes a decision to keep the backend of a pinned client. due is the step to take once a save is due.
 func decideForTables(c *Client, d Decision, due Step, cause Cause, demand Demand, idle time.Duration) Decision {
+	if due == YieldTables && c.Tables.Called { // a deployment could soon make the transaction impossible to release
+		demand = max(demand, Awaited)
+	}
 	wait, ok := untilSave(c, demand, idle)
 	switch {
 	case !ok:

@@ -93,6 +93,14 @@ func TestBusyClientIsSavedWhileConnectionsAreScarce(t *testing.T) {
 	}
 }
 
+func TestBusyClientReleasesATransactionThatHasCalledAProcedure(t *testing.T) {
+	t.Parallel()
+	c := Client{Reason: InTransaction, Obstacle: readonly.Pinned, Pinned: true, Tables: Tables{Savable: true, Called: true}}
+	if idle := savedAfter(c, Routine); idle != MinIdle {
+		t.Errorf("the tables yield after %v", idle)
+	}
+}
+
 func TestTablesAreNotSaved(t *testing.T) {
 	t.Parallel()
 	savable := Tables{Savable: true, Age: now}
