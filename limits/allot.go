@@ -24,13 +24,13 @@ type allotment struct {
 func (p *pool) allot() *allotment {
 	a := &allotment{limit: p.limit.Max, free: p.limit.Max, fair: map[Session]int{}, held: map[Session]int{}, turns: map[Session]int64{}}
 	a.divideShares(p)
-	a.findTurns(p)
 	for s, sh := range p.shares {
 		a.held[s] = sh.held
 		a.free -= sh.held
 		a.unmet += max(a.fair[s]-sh.held, 0)
 		a.excess += max(sh.held-a.fair[s], 0)
 	}
+	a.findTurns(p)
 	return a
 }
 

@@ -281,8 +281,10 @@ func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 	al := p.allot()
 	if granted := al.grant(s, i.Ahead); granted > 0 && l.open && l.mayOwnSlots(a) && mine.declared >= 0 {
 		mine.held += granted
+		mine.unserved = 0
+		turns := al.turns
 		al = p.allot()
-		mine.unserved = 0 // only now, so that this reply does not recall the slot of a turn
+		al.turns = turns // so that this reply does not recall the slot of a turn
 	}
 	out := p.shareFor(s, al, i.Return > 0)
 	out.Moved = moved

@@ -11,6 +11,7 @@ import (
 // That pool serves a request at the latest when it has released a connection for each request that was waiting.
 type poolWatch struct {
 	wave
+	delay   time.Duration // the time that may pass before a waiting process has a turn
 	waits   map[*host]*poolWait
 	ends    []time.Duration // when each request of the fleet was completed
 	longest time.Duration   // the longest wait beyond that in a single pool
@@ -29,7 +30,7 @@ func (p *poolWatch) completed() (n int) {
 }
 
 // watch runs the fleet for d. Each waiting process may delay another by one turn: by maxTurn, and by one released
-// connection. A further maxTurn passes before a process has a turn. Time in which no connection is released does not count.
+// connection. A process must first get its own turn. A pause in which no connection is released counts as one turn.
 func (p *poolWatch) watch(d time.Duration) {
 	for end := p.now + d; p.now < end && len(p.violations) == 0; {
 		p.run(p.now + 100*time.Millisecond)
@@ -50,14 +51,24 @@ func (p *poolWatch) watch(d time.Duration) {
 			case w == nil || w.since != g.lastServedAt:
 				p.waits[h] = &poolWait{since: g.lastServedAt, dueIn: completed + requests}
 			case completed-processes >= w.dueIn:
-				late := p.ends[completed-processes-1] - p.ends[w.dueIn-1]
+				late := timeOfReleases(p.ends[w.dueIn-1 : completed-processes])
 				p.longest = max(p.longest, late)
-				if late > time.Duration(1+processes)*maxTurn {
+				if late > p.delay+time.Duration(processes)*maxTurn {
 					p.violation("a single pool would have served n%d %s ago: %s", i, late, p.slots())
 				}
 			}
 		}
 	}
+}
+
+// timeOfReleases returns the time from the first release to the last. The longest pause between two counts as at most
+// maxTurn: a process that has just missed a release cannot be served before the next.
+func timeOfReleases(ends []time.Duration) time.Duration {
+	var longest time.Duration
+	for i := 1; i < len(ends); i++ {
+		longest = max(longest, ends[i]-ends[i-1])
+	}
+	return ends[len(ends)-1] - ends[0] - max(longest-maxTurn, 0)
 }
 
 // maxTurn is the time of one turn if nudges are lost: the waiting process reports it, a holder learns of it, and the
@@ -66,7 +77,7 @@ const maxTurn = 3 * pollMax
 
 // simulateOnePool runs random waves of work beside open edits, busy pinned programs, long transactions and reports.
 // As few as one slot may turn over.
-func simulateOnePool(seed uint64, setUp func(*world)) *poolWatch {
+func simulateOnePool(seed uint64, delay time.Duration, setUp func(*world)) *poolWatch {
 	nodes := 3 + int(seed%4)
 	w := newWave(seed, nodes, 20+int(seed%5)*10)
 	for range w.rnd.IntN(nodes + 1) {
@@ -79,7 +90,7 @@ func simulateOnePool(seed uint64, setUp func(*world)) *poolWatch {
 		held[min(w.rnd.IntN(len(held)), w.rnd.IntN(len(held)+2))]++ // uneven
 	}
 	w.hold(held...)
-	p := &poolWatch{wave: w, waits: map[*host]*poolWait{}}
+	p := &poolWatch{wave: w, delay: delay, waits: map[*host]*poolWait{}}
 	for range 4 {
 		w.disturbGossip([]float64{0, 0.3, 1}[w.rnd.IntN(3)], []float64{0, 0.3, 1}[w.rnd.IntN(3)])
 		slowest := queryTimes[w.rnd.IntN(len(queryTimes))]
@@ -99,25 +110,34 @@ func simulateOnePool(seed uint64, setUp func(*world)) *poolWatch {
 
 // TestSimulationOnePool checks that a working ledger serves every waiting process about as soon as a single pool
 // would, whatever holds the slots and whatever gossip shows. It takes the flags of TestSimulationProgress.
-func TestSimulationOnePool(t *testing.T) { checkOnePool(t, func(*world) {}) }
+func TestSimulationOnePool(t *testing.T) { checkOnePool(t, maxTurn, func(*world) {}) }
 
-// The same holds while other buckets make all nodes busy (pacing.go).
-func TestSimulationOnePoolWhileBusy(t *testing.T) { checkOnePool(t, (*world).keepBusy) }
+// The same holds while other buckets make all nodes busy (pacing.go). Such nodes poll less often, so a wait takes longer
+// to become a turn.
+func TestSimulationOnePoolWhileBusy(t *testing.T) { checkOnePool(t, 3*busyInterval, (*world).keepBusy) }
 
 // In this schedule, three processes begin to wait within a second, and no connection is released for 35 s.
 func TestUsedTurnIsReportedAtOnce(t *testing.T) {
 	const seed = 273
-	if p := simulateOnePool(seed, (*world).keepBusy); len(p.violations) > 0 {
+	if p := simulateOnePool(seed, maxTurn, (*world).keepBusy); len(p.violations) > 0 {
 		t.Error(p.report(seed))
 	}
 }
 
-func checkOnePool(t *testing.T, setUp func(*world)) {
+// In this schedule, a busy node has just synced, gets no nudge, and keeps reusing the only slot that turns over.
+func TestBusyHolderLearnsOfATurn(t *testing.T) {
+	const seed = 1177
+	if p := simulateOnePool(seed, maxTurn, (*world).keepBusy); len(p.violations) > 0 {
+		t.Error(p.report(seed))
+	}
+}
+
+func checkOnePool(t *testing.T, delay time.Duration, setUp func(*world)) {
 	first, seeds := progressSeeds()
 	var longest time.Duration
 	calls, logins := 0, 0
 	for seed := first; seed < first+uint64(seeds); seed++ {
-		p := simulateOnePool(seed, setUp)
+		p := simulateOnePool(seed, delay, setUp)
 		if len(p.violations)+p.aborted > 0 {
 			t.Error(p.report(seed))
 		}
@@ -132,7 +152,7 @@ func TestOnePoolNeedsTurns(t *testing.T) {
 	seeds = max(seeds, 5)
 	failed := 0
 	for seed := first; seed < first+uint64(seeds); seed++ {
-		if p := simulateOnePool(seed, func(w *world) { w.allReleased = true }); len(p.violations) > 0 {
+		if p := simulateOnePool(seed, maxTurn, func(w *world) { w.allReleased = true }); len(p.violations) > 0 {
 			failed++
 		}
 	}

@@ -76,7 +76,9 @@ func (n *Node) ignoresNudge(b *bucketState) bool {
 }
 
 // skipsRefresh reports whether a busy node omits a bucket with unchanged demand from a periodic Sync, because another
-// Sync has carried it since the last one.
+// Sync has carried it since the last one. It does not if a connection may serve further requests meanwhile, because the
+// node may owe that slot.
 func (n *Node) skipsRefresh(b *bucketState) bool {
-	return n.ledger.isBusy(n.now) && n.now-b.syncedAt < n.p.Heartbeat
+	turnsOverQuickly := b.owned > b.fixed() && b.use.Patience < n.p.Heartbeat
+	return n.ledger.isBusy(n.now) && n.now-b.syncedAt < n.p.Heartbeat && !turnsOverQuickly
 }

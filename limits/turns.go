@@ -16,7 +16,12 @@ func (a *allotment) findTurns(p *pool) {
 	least := leasetime.MinPatience.Milliseconds()
 	quickest := int64(math.MaxInt64)
 	for _, sh := range p.shares {
-		if min(sh.held, sh.needs()) > sh.base() {
+		// Without the free slots, a turn would end whenever the quicker session returned its last slot that turns over.
+		slots := sh.held
+		if sh.unserved < sh.patience {
+			slots += max(a.free, 0)
+		}
+		if min(slots, sh.needs()) > sh.base() {
 			quickest = min(quickest, sh.patience)
 		}
 	}

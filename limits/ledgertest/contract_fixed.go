@@ -165,6 +165,17 @@ var turnScenarios = []scenario{
 		all[1].patience = 4000
 		s.wantOwed("with quicker ones", b, all[1], 1)
 	}},
+	{"a turn outlasts the return of the quicker session's last slot", func(s *scene) {
+		slow := use{held: 6, fixed: 3, demand: 7, unserved: 2000, patience: 15000}
+		all := uses{slow, {held: 5, fixed: 4, demand: 5}, {held: 3, fixed: 3, demand: 3}}
+		s.beginFull(all)
+		if got := s.report(b, all[1], 1); got.Held != 4 {
+			s.Errorf("the quicker session got its slot back: %+v", got)
+		}
+		if got := s.report(a, slow, 0); got.Held != 7 || got.Owe != 0 {
+			s.Errorf("the slow session cannot use the slot: %+v", got)
+		}
+	}},
 	{"a turn that is not taken ends", func(s *scene) {
 		all := scarce.with(0, unserved(5000))
 		s.beginFull(all)

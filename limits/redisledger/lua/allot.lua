@@ -136,10 +136,14 @@ local function divideShares(t, a, u)
   end
 end
 
-local function findTurns(t)
+local function findTurns(t, free)
   local turns, quickest = {}, math.huge
   for o = FIRST, #t, WIDTH do
-    if patience[o] < quickest and t[o + HELD] > base[o] and needs[o] > base[o] then quickest = patience[o] end
+    if patience[o] < quickest and needs[o] > base[o] then
+      local slots = t[o + HELD]
+      if free > 0 and unserved[o] < patience[o] then slots = slots + free end
+      if slots > base[o] then quickest = patience[o] end
+    end
   end
   for o = FIRST, #t, WIDTH do
     if t[o + AGE] >= MIN_PATIENCE then
@@ -180,7 +184,7 @@ local function allot(p, known)
   local a = {limit = limit, free = free, conflict = conflict, sessions = sessions, turns = NO_TURNS, tight = wanted > max(limit, 0), usage = false, unmet = 0, excess = 0}
   if a.tight or waitsLong then a.usage = known or usage(p) end
   if a.tight then divideShares(t, a, a.usage) end
-  if waitsLong then a.turns = findTurns(t) end
+  if waitsLong then a.turns = findTurns(t, free) end
   tally(t, a)
   return a
 end

@@ -73,7 +73,9 @@ local function item(p, s, a, i)
   local granted = l.open and a.clear and p.t[o + DECLARED] >= 0 and grant(p, al, o, i.ahead or 0) or 0
   if granted > 0 then
     set(p, o, HELD, p.t[o + HELD] + granted)
+    local turns = al.turns
     al = allot(p, al.usage)
+    al.turns = turns
     if unserved > 0 then setUsage(p, s, age, fixed, spare, 0, patience) end
   end
   return answer(p, al, o, returned > 0, moved)
