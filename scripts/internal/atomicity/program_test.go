@@ -18,6 +18,7 @@ import (
 const (
 	transfersPerProgram = 4
 	duplicateKey        = 2627
+	noTransaction       = 3903
 	noSavepoint         = 6401
 	firstSluiceError    = 50000
 )
@@ -155,7 +156,7 @@ func (p *program) send(q request) result {
 	switch {
 	case errors.Is(r.err, os.ErrDeadlineExceeded):
 		p.violate("no response to %s", q.name)
-	case number == noSavepoint && p.history.has(func(s skip) bool { return s.key == setSavepoint }):
+	case p.lacksSavepoint(q, number):
 	case number != 0 && number != duplicateKey && number < firstSluiceError:
 		p.violate("error %d, which a direct connection would not get", number)
 	case p.disconnected:
@@ -174,6 +175,18 @@ func (p *program) send(q request) result {
 	p.noteTransaction(q, r)
 	p.noteResult(q, r, start)
 	return r
+}
+
+// lacksSavepoint reports whether a rollback has failed as it would on a direct connection: the program has ignored that
+// its savepoint was never set, or that a timeout under XACT_ABORT has ended the transaction.
+func (p *program) lacksSavepoint(q request, number int32) bool {
+	switch {
+	case q.name != undoFee || p.disconnected:
+		return false
+	case p.transfer.aborted:
+		return number == noSavepoint || number == noTransaction
+	}
+	return number == noSavepoint && p.history.has(func(s skip) bool { return s.key == setSavepoint })
 }
 
 // insist repeats an idempotent request until the program accepts its result.

@@ -16,6 +16,7 @@ const (
 	errorCheck   = "SELECT @@ERROR"
 	innerCommit  = "COMMIT TRAN"
 	setSavepoint = "SAVE TRAN Fee"
+	undoFee      = "ROLLBACK TRAN Fee"
 	setDateFirst = "IF 1 = 1 SET DATEFIRST 3 "
 
 	// A transfer has its own accounts: for the debit, the credit, and a fee that it takes back.
@@ -243,7 +244,7 @@ func (p *program) moveMoney(cursor int) {
 			p.uses("a savepoint")
 			p.step(batch(setSavepoint))
 			p.write(t.account+2, 1)
-			p.step(batch("ROLLBACK TRAN Fee"))
+			p.step(batch(undoFee))
 		}
 		if p.oneIn(10) {
 			p.provokeError()
