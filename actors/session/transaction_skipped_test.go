@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -151,4 +152,24 @@ func TestPinnedClientInAutocommitModeSurvivesASkippedRead(t *testing.T) {
 			s.expectMarks(1)
 		}))
 	}
+}
+
+// The #table pins the client, but its transaction is new, so the name cannot be that of a savepoint.
+func TestNamedRollbackEndsTheMarkOfAPinnedClient(t *testing.T) {
+	t.Parallel()
+	virtual(func(t *testing.T) {
+		r := startTables(t, tds.V71, 1) // here the node's BEGIN is a batch, which a fault can delay
+		query(t, r.c, "SET XACT_ABORT ON")
+		query(t, r.c, createCart)
+		query(t, r.c, "BEGIN TRANSACTION Sale")
+		slowBegin := r.server.SetRequestFault(sandbox.RequestFault{Match: ofNode, Times: 1, Block: true})
+		sendBatch(t, r.c, "WAITFOR DELAY '01:00:00' SELECT item FROM #cart")
+		pause(2 * unserved.BlameAfter)
+		slowBegin.Release()
+		pause(time.Second)
+		skipping{node: r.node, t: t}.cancel(r.c)
+		r.expectMarks(1)
+		query(t, r.c, "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION Sale")
+		r.expectMarks(0)
+	})(t)
 }

@@ -232,6 +232,7 @@ func (w preparation) beginDeferred() (err error) {
 	s.SetSettings(c.tran.ApplyIsolation(s.Settings(), v))
 	_, descriptor := c.tran.Descriptors()
 	c.step(txstate.Event{Kind: txstate.EvBegan, Transaction: descriptor, Unannounced: descriptor == 0})
+	r.run.beganDeferred = true
 	if r.msg.hasNodeDescriptor {
 		r.msg.setTransaction(descriptor)
 	}

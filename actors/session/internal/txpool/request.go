@@ -72,6 +72,7 @@ type backendRun struct {
 	long               bool         // the request was longer than the buffer when it was sent
 	canceledAtEnd      bool         // a long request was discarded, because an attention followed its last packet
 	needsTables        bool         // the request may use its client's #tables; see tablerestore.go
+	beganDeferred      bool         // the client's transaction was begun for this request, so nothing earlier has run in it
 	hasRowCount        bool         // the backend has the @@ROWCOUNT of the client's last request
 	rolledBack         bool         // the server has announced a rollback during a query of the node
 	queryCanceled      bool         // a query of the node was canceled

@@ -142,7 +142,7 @@ func (r *request) describeSkip(a *unserved.Action, err error) unserved.Skip {
 	return unserved.Skip{
 		Nested: c.machine.Open() && nesting.Depth() > 1, // a cancel under XACT_ABORT would erase the evidence
 		Action: a, Client: r.unservedClient(), Err: err, XactAbort: r.analysis.want.MayBe(statement.XactAbort, false),
-		Savepoints: c.machine.Open() && !c.machine.Free() || c.tran.MayLackSavepoint(),
+		Savepoints: c.machine.Open() && !r.run.beganDeferred && !c.machine.Free() || c.tran.MayLackSavepoint(),
 	}
 }
 
