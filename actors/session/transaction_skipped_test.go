@@ -156,7 +156,6 @@ func TestPinnedClientInAutocommitModeSurvivesASkippedRead(t *testing.T) {
 
 // The #table pins the client, but its transaction is new, so the name cannot be that of a savepoint.
 func TestNamedRollbackEndsTheMarkOfAPinnedClient(t *testing.T) {
-	t.Parallel()
 	virtual(func(t *testing.T) {
 		r := startTables(t, tds.V71, 1) // here the node's BEGIN is a batch, which a fault can delay
 		query(t, r.c, "SET XACT_ABORT ON")
