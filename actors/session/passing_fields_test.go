@@ -42,7 +42,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"phase.Times":             {"Idle Busy InTransaction Pinned", "", ""},
 	"drain.State":             {"stateful lastStep", "bytesBefore", "active identityHoldEnd"},
 
-	"mars.Lane": {"mars", "Conn writeMu", "lease branch writes answered blocked closed served turn stream since unreadPacket writeDeadline"},
+	"mars.Lane": {"mars", "Conn writeMu", "lease branch writes answered blocked closed served turn stream since unreadPacket writeDeadline readDeadline"},
 	"mars.Conn": {
 		"main framed branchRan branchWrote rowCount lost state", "client memory frames sendMu mu changed",
 		"head receiving parkingCanceled paused contended flushing allowsBranches branchLeases streams waiting branches control advancedAt buffered err",

@@ -312,7 +312,7 @@ func (l *Lane) SetReadDeadline(t time.Time) error {
 	}
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
-	l.readDeadline = t
+	l.readDeadline = deadlineAt(t)
 	l.mars.changed.Broadcast()
 	return nil
 }

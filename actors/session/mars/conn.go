@@ -196,10 +196,6 @@ func (l *Lane) OthersIdleFor() time.Duration {
 	return time.Since(epoch) - m.advancedAt
 }
 
-// epoch is the origin of Conn.advancedAt, which is a Duration because that takes less memory than
-// a time.Time.
-var epoch = time.Now()
-
 // StayAwake cancels an attempt to park the client. It does nothing on a branch, whose deadlines never pause the reader.
 func (l *Lane) StayAwake() {
 	if l == nil || l.branch {

@@ -37,8 +37,8 @@ type Lane struct {
 	stream        *stream   // the stream whose turn it is, or nil
 	since         time.Time // when the turn began
 	unreadPacket  []byte    // unread rest of the current packet
-	writeDeadline time.Time // write deadline; zero means none
-	readDeadline  time.Time // branch only: the same for reads
+	writeDeadline deadline
+	readDeadline  deadline // branch only
 }
 
 // Client returns the client that the lane belongs to.
@@ -55,7 +55,7 @@ func (l *Lane) AnswerBy(t time.Time) {
 	}
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
-	l.writeDeadline = t
+	l.writeDeadline = deadlineAt(t)
 	l.mars.changed.Broadcast()
 }
 
@@ -93,10 +93,10 @@ func (l *Lane) Read(b []byte) (int, error) {
 		case m.paused && !l.branch:
 			m.paused = false
 			return 0, os.ErrDeadlineExceeded
-		case l.readDeadline.IsZero():
+		case l.readDeadline == 0:
 			m.awaitInput(l)
 		default:
-			left := time.Until(l.readDeadline)
+			left := l.readDeadline.left()
 			if left <= 0 {
 				return 0, os.ErrDeadlineExceeded
 			}
@@ -284,8 +284,8 @@ func (l *Lane) await(timeout time.Duration) error {
 	if l.closed {
 		return net.ErrClosed
 	}
-	if !l.writeDeadline.IsZero() {
-		left := time.Until(l.writeDeadline)
+	if l.writeDeadline != 0 {
+		left := l.writeDeadline.left()
 		if left <= 0 {
 			return os.ErrDeadlineExceeded
 		}
