@@ -13,7 +13,7 @@ import (
 type FirstStatement struct {
 	text  []byte
 	reads []lastValueRead
-	// takesArguments means that the statement is an EXEC or a RAISERROR, which allow only constants and variables.
+	// takesArguments means that the statement is a call or a RAISERROR, which allow only constants and variables.
 	takesArguments bool
 }
 
@@ -28,9 +28,9 @@ type lastValueRead struct {
 func ReadFirstStatement(utf16 []byte) FirstStatement {
 	toks, ends := allTokens(utf16)
 	start := toks.firstRunning()
-	f := FirstStatement{text: utf16, takesArguments: toks.kw(start) == kwExec || toks.kw(start) == kwRaiserror}
+	f := FirstStatement{text: utf16, takesArguments: toks.kw(start) == kwExec || toks.kw(start) == kwRaiserror || toks.startsWithBareCall()}
 	end, known := toks.statementEnd(start)
-	for i := start; known && i < end; i++ {
+	for i := start + 1; known && i < end; i++ {
 		read := lastValueRead{from: ends[i] - len(toks[i].text), to: ends[i], value: NeedsRowCount, typ: "int"}
 		switch t := &toks[i]; {
 		case t.kw != kwLastError && t.kw != kwLastRowCount:

@@ -64,6 +64,9 @@ func TestFirstStatementEnds(t *testing.T) {
 		"WITH c AS (SELECT ? AS e) INSERT t SELECT e + ? FROM c SELECT !",
 		"MERGE t USING u ON 1 = 1 WHEN MATCHED THEN UPDATE SET e = ? WHEN NOT MATCHED THEN INSERT VALUES (?); SELECT !",
 		"EXEC @r = db..[log] ?, @b = ? SELECT !", "RAISERROR('%d', 16, 1, ?) SELECT !",
+		"lg ?", "dbo.[lg] 1, @b = ? SELECT !", "(SELECT ? FROM #t) SELECT !", "((SELECT ?) UNION (SELECT ?)) UNION SELECT ? PRINT !",
+		"EXEC sp_executesql N'SELECT @e, ''!''', N'@e int', ? SELECT !", "sys.sp_executesql N'EXEC lg @e', N'@e int', @e = ?",
+		"DECLARE @a int, @b bit INSERT t VALUES (?)",
 	} {
 		if f := ReadFirstStatement(toUTF16(toSQL.Replace(text))); len(f.reads) != strings.Count(text, "?") {
 			t.Errorf("%s: %d reads", text, len(f.reads))
@@ -73,19 +76,27 @@ func TestFirstStatementEnds(t *testing.T) {
 		"SELECT ? (SELECT !)", "IF ? = 0 (SELECT !)", "SELECT ? FROM t ((SELECT !))", "INSERT t (a) (SELECT ?) SELECT !", "INSERT t EXEC p ?",
 		"SELECT ? FROM t INNER MERGE JOIN u ON a = ?", "SELECT ? FROM t ORDER BY a OFFSET 0 ROWS FETCH NEXT ? ROWS ONLY",
 		"EXEC sys.sp_executesql N'SELECT ?, @e', N'@e int', ?", "EXEC @p ?", "EXEC", "EXEC a.", "SELECT (?", "SELECT ?) SELECT !",
+		"; lg ?", "DECLARE @a int; lg ?", "RECEIVE TOP (?) * FROM q", "RECEIVE @e = ? FROM q", "lg (?)", "rowcount_big ?", "a.", "(?)", "(",
+		"SET ? = 1", "(SELECT ?) (SELECT !)", "(SELECT ?", "DECLARE @t TABLE (e int) INSERT @t VALUES (?)",
+		"EXEC sp_executesql @text, N'@e int', ?", "EXEC sp_executesql N'', N'@e int', ? SELECT !", "sp_executesql N'SELECT ?', N'@e int', ?",
+		"EXEC sp_executesql N'EXEC (''SELECT ?'')', N'@e int', ?", "EXEC sp_executesql N'sp_executesql N''SELECT ?''', N'@e int', ?",
 	} {
 		if f := ReadFirstStatement(toUTF16(toSQL.Replace(text))); f.Substitutable() {
 			t.Errorf("%s is substitutable", text)
 		}
 	}
-	f := ReadFirstStatement(toUTF16("EXEC p @@ERROR,@@ERROR"))
-	if got := tds.DecodeUTF16(f.Substitute(NeedsError, 208)); got != "EXEC p  208 , 208 " {
-		t.Errorf("arguments: got %q", got)
+	for _, call := range []string{"EXEC p ", "p "} {
+		f := ReadFirstStatement(toUTF16(call + "@@ERROR,@@ERROR"))
+		if got := tds.DecodeUTF16(f.Substitute(NeedsError, 208)); got != call+" 208 , 208 " {
+			t.Errorf("arguments: got %q", got)
+		}
 	}
 }
 
 func FuzzSubstituteKeepsLines(f *testing.F) {
 	f.Add("DECLARE @e int\nSELECT @e = @@ERROR,\nROWCOUNT_BIG() IF @@ERROR > 0 PRINT 1")
+	f.Add("sp_executesql N'EXEC a.b @e', N'@e int', @@ERROR")
+	f.Add("((SELECT @@ERROR) UNION SELECT 1)")
 	f.Fuzz(func(t *testing.T, text string) {
 		first := ReadFirstStatement(toUTF16(text))
 		if !first.Substitutable() {
