@@ -67,13 +67,20 @@ func TestTablesAreRestoredInATransactionThatCannotBeReleased(t *testing.T) {
 func TestRequestThatCouldLoseItsTablesInARollbackIsSkipped(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
-		for _, text := range []string{"EXEC undo", "INSERT #cart VALUES ('advances the counter')"} {
-			_, c := lockWithoutTables(t, m)
+		for _, text := range []string{"EXEC undo", "ROLLBACK SELECT * FROM #cart", "INSERT #cart VALUES ('advances the counter')"} {
+			r, c := lockWithoutTables(t, m)
 			expectTrue(t, c, cartIsIntact)
-			response, err := c.Query(text)
-			if err != nil || !slices.Contains(errorNumbers(response), int32(refusal.BackendUnavailable)) {
-				t.Errorf("%s: %v, %v", text, errorNumbers(response), err)
+			query(t, c, "DELETE #cart DELETE stock")
+			expectRefusal := func(sql string, want refusal.Cause) {
+				response, err := c.Query(sql)
+				if err != nil || !slices.Equal(errorNumbers(response), []int32{int32(want)}) {
+					t.Fatalf("%s, %s: %v, %v", text, sql, errorNumbers(response), err)
+				}
 			}
+			expectRefusal(text, refusal.ValueLost)
+			expectRefusal("IF @@TRANCOUNT > 0 COMMIT TRAN", refusal.IncompleteTransaction)
+			r.displace()
+			expectTrue(t, c, cartIsIntact+" AND EXISTS (SELECT * FROM stock)")
 		}
 	}))
 }

@@ -67,8 +67,10 @@ func (w preparation) refuseIfTablesMayVanish() error {
 	if saved == nil || !r.run.needsTables || !r.run.tablesInDoubt && !(c.machine.Open() && r.outlastsRollback(saved.Copy)) {
 		return nil
 	}
-	return refusedError{c.conn.Error(refusal.BackendUnavailable, nil,
-		"a rollback could remove the client's saved temporary tables, because its transaction could not be released for their restore; end the transaction")}
+	why := c.conn.Error(refusal.ValueLost, nil, "the transaction could not be released before they were restored")
+	why.Text = "the request was not run, because a rollback could remove or change the client's saved temporary tables"
+	why.Remedy = "Roll back, and then repeat the whole transaction."
+	return refusedError{why}
 }
 
 // outlastsRollback reports whether the request may continue after a rollback, or may advance an identity counter of the
