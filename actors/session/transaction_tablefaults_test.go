@@ -109,6 +109,42 @@ func TestRequestDoesNotWaitForASave(t *testing.T) {
 	})
 }
 
+// Each pause of the client is long enough for a save, but not for the whole self-check.
+func TestSelfCheckContinuesInLaterPauses(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const requestsPerPause = 16
+		r := startTables(t, tds.V71, 1)
+		query(t, r.c, createCart)
+		if err := r.other.Batch("SELECT 1"+clientMark, 0); err != nil {
+			t.Fatal(err)
+		}
+		for pauses := 0; ; pauses++ {
+			fault := r.server.SetRequestFault(sandbox.RequestFault{Match: ofNode, Skip: requestsPerPause, Times: 1, Block: true})
+			pause(3 * idlepolicy.MinIdle)
+			if r.tableStats().Saves.Load() > 0 {
+				fault.Release()
+				break
+			}
+			if pauses == 20 {
+				t.Fatalf("nothing is saved: %v", r.tableStats().Failures())
+			}
+			if err := r.c.Batch("SELECT 1"+clientMark, 0); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			fault.Release()
+			if _, err := r.c.Read(); err != nil {
+				t.Fatal(err)
+			}
+			r.expectPinnedFor("interrupted")
+		}
+		if n := r.tableStats().Failures()["interrupted"]; n < 2 {
+			t.Errorf("only %d attempts were interrupted", n)
+		}
+		expectTrue(t, r.c, cartIsIntact)
+	})
+}
+
 func TestFailedSavesBackOff(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		r := startTables(t, tds.V74, 1)

@@ -26,6 +26,8 @@ func TestSavedTablesAnswerLikeADirectConnection(t *testing.T) {
 		"errors": {
 			"CREATE PROCEDURE note @e int AS INSERT #cart VALUES (@e)", createCart, "SELECT 1 / 0", "SELECT @@ERROR, COUNT(*) FROM #cart",
 			"SELECT * FROM missing", "INSERT #cart VALUES (@@ERROR)", "SELECT id / 0 FROM #cart", "EXEC note @@ERROR", "SELECT * FROM #cart",
+			"SELECT 1 / 0", "note @@ERROR", "SELECT 1 / 0", "(SELECT @@ERROR, item FROM #cart)",
+			"SELECT 1 / 0", "EXEC sp_executesql N'SELECT @e FROM #cart', N'@e int', @@ERROR",
 		},
 		"no identity yet": {"EXEC ('SELECT 1') CREATE TABLE #cart (id int IDENTITY, item int)", "EXEC ('INSERT #cart VALUES (1)')", values + " FROM #cart", values + " FROM #cart"},
 		"options": {
@@ -265,6 +267,7 @@ func TestBusyClientKeepsItsConnectionUnlessOthersWait(t *testing.T) {
 			query(t, r.c, "SELECT 1")
 		}
 		expectTrue(t, r.c, cartIsIntact)
+		r.expectPinnedFor("busy: the client has not yet paused")
 		pause(2 * idlepolicy.MinIdle) // the client is no longer busy, so it is saved although nothing waits
 		r.expectCounts(1, 2, 1)
 	})

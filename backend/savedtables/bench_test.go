@@ -32,7 +32,7 @@ func BenchmarkSelfCheck(b *testing.B) {
 	s := connect(b, e, tds.V71)
 	for b.Loop() {
 		s.requests = nil
-		if err := s.conn().SelfCheck(b.Context()); err != nil {
+		if err := s.conn().SelfCheck(b.Context(), new(Progress)); err != nil {
 			b.Fatal(err)
 		}
 	}

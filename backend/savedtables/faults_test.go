@@ -205,7 +205,7 @@ func TestSelfCheckNoticesAHiddenCatalog(t *testing.T) {
 		}
 		for _, f := range faults {
 			fault := server.SetCatalogFault(f)
-			err := s.conn().SelfCheck(t.Context())
+			err := s.conn().SelfCheck(t.Context(), new(Progress))
 			fault.Release()
 			if failure, ok := errors.AsType[*Failure](err); !ok || failure.Reason != SelfCheckFailed {
 				t.Errorf("%s %v: got %v", view, f.HideColumns, err)
@@ -220,7 +220,7 @@ func TestHiddenDefaultsPinOnlyTheirTables(t *testing.T) {
 	server, e := embedded(t)
 	s, _ := withTwoTables(t, e)
 	defer server.SetCatalogFault(sandbox.CatalogFault{Database: "tempdb", View: "sys.default_constraints", HideRows: true}).Release()
-	if err := s.conn().SelfCheck(t.Context()); err != nil {
+	if err := s.conn().SelfCheck(t.Context(), new(Progress)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := s.save(Options{})
@@ -259,7 +259,7 @@ func TestSelfCheckNoticesABlindComparison(t *testing.T) {
 		"a changed value":         strings.NewReplacer("CAST([c3] AS varbinary(32))", "0"),
 	} {
 		fault := server.SetRequestFault(sandbox.RequestFault{Rewrite: r.Replace})
-		err := s.conn().SelfCheck(t.Context())
+		err := s.conn().SelfCheck(t.Context(), new(Progress))
 		fault.Release()
 		wantFailure(t, err, SelfCheckFailed, detail)
 		checkUnchanged()
@@ -271,7 +271,7 @@ func TestTransientErrorIsNoVerdict(t *testing.T) {
 	s, checkUnchanged := withTwoTables(t, e)
 	for _, step := range []string{"@describe", "INSERT BULK", "a int CHECK"} {
 		fault := server.SetRequestFault(sandbox.RequestFault{Match: containing(step), Error: 1222})
-		err := s.conn().SelfCheck(t.Context())
+		err := s.conn().SelfCheck(t.Context(), new(Progress))
 		fault.Release()
 		wantFailure(t, err, ServerError, "")
 		checkUnchanged()

@@ -81,7 +81,7 @@ func TestFeatures(t *testing.T) {
 			s := connect(t, e, v)
 			s.exec(fill("#t", 3))
 			before := s.answer(tableCount + "SELECT * FROM #t")
-			if err := s.conn().SelfCheck(t.Context()); err != nil {
+			if err := s.conn().SelfCheck(t.Context(), new(Progress)); err != nil {
 				t.Fatal(err, s.direct.lastError)
 			}
 			if s.answer(tableCount+"SELECT * FROM #t") != before {

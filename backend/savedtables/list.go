@@ -85,8 +85,10 @@ func (r *run) readList(set *tds.ResultSet, knownByID map[int64]string) (tables [
 		switch name := unpad(padded, known); {
 		case !isTable:
 			err = fail(Unsupported, name, "a temporary procedure")
-		case known == "" && trialNamePattern.MatchString(name): // an earlier run has failed to drop it
-			r.trials = append(r.trials, name)
+		case known == "" && trialNamePattern.MatchString(name): // of an earlier step, or of a run that has failed to drop it
+			if !slices.Contains(r.trials, name) {
+				r.trials = append(r.trials, name)
+			}
 		default:
 			tables = append(tables, object{name, id})
 		}

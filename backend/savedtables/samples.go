@@ -142,9 +142,11 @@ func samples() []sample {
 // filteredIndexOptions are required for a filtered index, beside Settings. They end with the dynamic SQL that sets them.
 const filteredIndexOptions = "SET QUOTED_IDENTIFIER ON SET ANSI_WARNINGS ON SET ARITHABORT ON SET CONCAT_NULL_YIELDS_NULL ON SET NUMERIC_ROUNDABORT OFF "
 
-// exclusions create tables with features that are not allowed. {table} stands for the name of the table, and {name}
+// exclusion creates a table with a feature that is not allowed. {table} stands for the name of the table, and {name}
 // for another unique name.
-var exclusions = []struct{ feature, sql string }{
+type exclusion struct{ feature, sql string }
+
+var exclusions = []exclusion{
 	{"a CHECK constraint", "CREATE TABLE {table} (a int CHECK (a > 0))"},
 	{"a computed column", "CREATE TABLE {table} (a int, b AS a + 1)"},
 	{"rowversion", "CREATE TABLE {table} (a int, b rowversion)"},

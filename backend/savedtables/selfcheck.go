@@ -12,22 +12,48 @@ import (
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
+// exclusionsPerStep keeps a step of the self-check about as short as the save of one table.
+const exclusionsPerStep = 3
+
+// Progress records the steps that a self-check has passed. The zero value is its beginning.
+type Progress struct {
+	steps           int
+	createdExcluded bool // the server has accepted a table with an excluded feature
+}
+
 // SelfCheck tests whether Save can be trusted for this server, login and Format. A proof cannot notice what the
 // server hides about both the original and the copy, so SelfCheck uses tables whose features it knows.
 //
 // The session may have tables of its own. Only the Reason SelfCheckFailed is a verdict about the server. After
-// any other, the check can be repeated.
-func (c Conn) SelfCheck(ctx context.Context) error {
+// any other, the check can continue from p, also in another session.
+func (c Conn) SelfCheck(ctx context.Context, p *Progress) error {
 	r := c.begin(ctx, roundtrip.CheckTables)
 	r.inserts = IdentityInserts
-	err := r.checkSamples()
-	if err == nil {
-		err = r.checkComparison()
+	return r.finish(verdict(r.checkFrom(p)))
+}
+
+// checkFrom runs the remaining steps. No step needs the tables of another.
+func (r *run) checkFrom(p *Progress) error {
+	if _, err := r.list(nil); err != nil { // refuses an open transaction before anything is created
+		return err
 	}
-	if err == nil {
-		err = r.checkExclusions()
+	var steps []func() error
+	for _, s := range samples() {
+		steps = append(steps, func() error { return r.checkSample(&s) })
 	}
-	return r.finish(verdict(err))
+	steps = append(steps, r.checkComparison)
+	for some := range slices.Chunk(exclusions, exclusionsPerStep) {
+		steps = append(steps, func() error { return r.checkExclusions(some, p) })
+	}
+	for ; p.steps < len(steps); p.steps++ {
+		if err := steps[p.steps](); err != nil {
+			return err
+		}
+	}
+	if !p.createdExcluded {
+		return fail(SelfCheckFailed, "", "the server has refused every test table")
+	}
+	return nil
 }
 
 // verdict turns the failures that the server is to blame for into SelfCheckFailed.
@@ -39,58 +65,36 @@ func verdict(err error) error {
 	return err
 }
 
-// checkSamples tests that every allowed feature is listed, is described as it was created, and survives a restore.
-func (r *run) checkSamples() error {
-	if _, err := r.list(nil); err != nil { // refuses an open transaction before anything is created
+// checkSample tests that a table with allowed features is listed, is described as it was created, and survives a restore.
+func (r *run) checkSample(s *sample) error {
+	name := r.newTrialName()
+	if err := r.exec(s.createSQL(name)); err != nil {
 		return err
 	}
-	all := samples()
-	objects, names := make([]object, len(all)), make([]string, len(all))
-	var sql strings.Builder
-	for i := range all {
-		names[i] = r.newTrialName()
-		objects[i].name = names[i]
-		sql.WriteString(all[i].createSQL(names[i]))
-	}
-	if err := r.exec(sql.String()); err != nil {
-		return err
-	}
-	listed, err := r.list(names)
+	listed, err := r.list([]string{name})
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		if !slices.ContainsFunc(listed, func(o object) bool { return o.name == name }) {
-			return fail(SelfCheckFailed, "", "tempdb's catalog does not list the session's tables")
-		}
+	if !slices.ContainsFunc(listed, func(o object) bool { return o.name == name }) {
+		return fail(SelfCheckFailed, "", "tempdb's catalog does not list the session's tables")
 	}
-	tables, err := r.describeSamples(all, objects)
+	sets, err := r.query(describeSQL([]object{{name: name}}), describeSets, keepCatalog)
 	if err != nil {
 		return err
 	}
-	_, err = r.copyTables(tables, Options{})
-	if f, ok := errors.AsType[*Failure](err); ok && slices.Contains(names, f.Table) {
-		f.Detail = strings.TrimSuffix("in the test of "+all[slices.Index(names, f.Table)].feature+", "+f.Detail, ", ")
+	d, err := readDefinition(object{name: name}, sets)
+	if s.mayBeRefused && isUnsupported(err) {
+		return nil
+	}
+	if err != nil || !reflect.DeepEqual(d, s.definition) {
+		return fail(SelfCheckFailed, "", "tempdb's catalog does not describe "+s.feature+" correctly")
+	}
+	_, err = r.copyTables([]*table{{name: name, definition: d}}, Options{})
+	if f, ok := errors.AsType[*Failure](err); ok && f.Table == name {
+		f.Detail = strings.TrimSuffix("in the test of "+s.feature+", "+f.Detail, ", ")
 		f.Table = ""
 	}
 	return err
-}
-
-func (r *run) describeSamples(all []sample, objects []object) (tables []*table, err error) {
-	sets, err := r.query(describeSQL(objects), describeSets*len(objects), keepCatalog)
-	if err != nil {
-		return nil, err
-	}
-	for i := range all {
-		s := &all[i]
-		switch d, err := readDefinition(objects[i], sets[describeSets*i:]); {
-		case err == nil && reflect.DeepEqual(d, s.definition):
-			tables = append(tables, &table{name: objects[i].name, definition: d})
-		case !s.mayBeRefused || !isUnsupported(err):
-			return nil, fail(SelfCheckFailed, "", "tempdb's catalog does not describe "+s.feature+" correctly")
-		}
-	}
-	return tables, nil
 }
 
 func isUnsupported(err error) bool {
@@ -130,10 +134,10 @@ func (r *run) checkComparison() error {
 
 // checkExclusions tests that the description reveals each excluded feature. If the server refuses to create a
 // feature, then clients cannot have it either.
-func (r *run) checkExclusions() error {
+func (r *run) checkExclusions(some []exclusion, p *Progress) error {
 	var created []object
 	var features []string
-	for _, e := range exclusions {
+	for _, e := range some {
 		name := r.newTrialName()
 		names := strings.NewReplacer("{table}", sqlquote.Name(name), "{name}", sqlquote.Name(name[1:]))
 		err := r.exec(Settings + names.Replace(e.sql))
@@ -146,8 +150,9 @@ func (r *run) checkExclusions() error {
 		created, features = append(created, object{name: name}), append(features, e.feature)
 	}
 	if len(created) == 0 {
-		return fail(SelfCheckFailed, "", "the server has refused every test table")
+		return nil
 	}
+	p.createdExcluded = true
 	sets, err := r.query(describeSQL(created), describeSets*len(created), keepCatalog)
 	if err != nil {
 		return err

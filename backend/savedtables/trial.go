@@ -19,7 +19,7 @@ func Try(ctx context.Context, conn *backend.Conn, kind roundtrip.Kind, timings *
 	var err error
 	switch kind {
 	case roundtrip.CheckTables:
-		err = server.open().SelfCheck(ctx)
+		err = server.open().SelfCheck(ctx, new(Progress))
 	case roundtrip.SaveTables, roundtrip.RestoreTables, roundtrip.DropTrialTables:
 		err = server.trySamples(ctx)
 	default:

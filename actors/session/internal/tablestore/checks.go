@@ -34,7 +34,9 @@ type Checks struct {
 
 type result struct {
 	running  bool
-	failure  *savedtables.Failure // nil if the self-check has passed, or is running
+	paused   bool // it has ended without a verdict
+	progress savedtables.Progress
+	failure  *savedtables.Failure // nil if the self-check has passed, or has no verdict yet
 	failedAt time.Time
 }
 
@@ -58,6 +60,9 @@ func (c *Checks) Begin(s Subject, now time.Time) (Standing, *savedtables.Failure
 	case !known, r.failure != nil && now.Sub(r.failedAt) >= RecheckAfter:
 		c.results.Add(key, result{running: true})
 		return Due, nil
+	case r.paused:
+		c.results.Add(key, result{running: true, progress: r.progress})
+		return Due, nil
 	case r.running:
 		return Running, nil
 	case r.failure != nil:
@@ -74,13 +79,32 @@ func (c *Checks) End(s Subject, failure *savedtables.Failure, now time.Time) {
 	c.results.Add(key, result{failure: failure, failedAt: now})
 }
 
-// Abandon lets another client run a self-check that has ended without a verdict. After End it does nothing.
+// Progress returns the point from which a self-check continues.
+func (c *Checks) Progress(s Subject) savedtables.Progress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := c.keyOf(s)
+	r, _ := c.results.Peek(key)
+	return r.progress
+}
+
+// Advance records the progress of a running self-check.
+func (c *Checks) Advance(s Subject, p savedtables.Progress) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := c.keyOf(s)
+	if r, _ := c.results.Peek(key); r.running {
+		c.results.Add(key, result{running: true, progress: p})
+	}
+}
+
+// Abandon lets another client continue a self-check that has ended without a verdict. After End it does nothing.
 func (c *Checks) Abandon(s Subject) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := c.keyOf(s)
 	if r, _ := c.results.Peek(key); r.running {
-		c.results.Remove(key)
+		c.results.Add(key, result{paused: true, progress: r.progress})
 	}
 }
 

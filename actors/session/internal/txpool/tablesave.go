@@ -63,6 +63,8 @@ type tableSave struct {
 	link    *saveLink
 	memory  tablestore.Reservation
 	queried bool // the attempt has reached the server
+	// advanced means that the attempt has passed steps of the self-check, so an interruption has not made it useless.
+	advanced bool
 }
 
 // saveTables saves the client's tables, and releases its backend. An error means that the backend is unusable.
@@ -93,6 +95,7 @@ func (c *Client) saveTables() error {
 		err = c.revertIdleSession() // after a server error, the next request tries again
 	}
 	if errors.Is(err, errCheckRunning) {
+		s.tables.Delay = clientstate.AwaitsSelfCheck
 		s.tables.History.Postponed(c.conn.Age())
 		return nil
 	}
@@ -125,7 +128,10 @@ func (s *tableSave) copyTables() (*savedtables.Copy, error) {
 	if standing == tablestore.Due {
 		ctx, cancel := context.WithTimeout(s.ctx, selfCheckTimeout)
 		defer cancel()
-		if err := c.runSelfCheck(ctx, s.link, subject); err != nil {
+		before := checks.Progress(subject)
+		err := c.runSelfCheck(ctx, s.link, subject)
+		s.advanced = err == nil || checks.Progress(subject) != before
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -194,7 +200,10 @@ func (s *tableSave) recordFailure(f *savedtables.Failure) {
 	}
 	switch {
 	case f.Reason == savedtables.Interrupted:
-		history.Interrupted()
+		s.tables.Delay = clientstate.Interrupted
+		if !s.advanced {
+			history.Interrupted()
+		}
 		return
 	case f.Reason == savedtables.TooSlow:
 		history.TimedOut(age)

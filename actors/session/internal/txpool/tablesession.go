@@ -104,11 +104,14 @@ func (c *Client) checkSubject() tablestore.Subject {
 	return tablestore.Subject{Address: b.Net.RemoteAddr().String(), Product: b.Answer.Ack.ProgVersion, Login: b.Key.User, Format: c.tableConn(nil).Format}
 }
 
-// runSelfCheck runs the self-check in the borrowed session, and records any verdict.
+// runSelfCheck runs the self-check in the borrowed session, and records its progress and any verdict.
 func (c *Client) runSelfCheck(ctx context.Context, server savedtables.Server, subject tablestore.Subject) error {
-	err := c.tableConn(server).SelfCheck(ctx)
+	checks := &c.login.Policy.Server.TableChecks
+	progress := checks.Progress(subject)
+	err := c.tableConn(server).SelfCheck(ctx, &progress)
+	checks.Advance(subject, progress)
 	if failure, _ := errors.AsType[*savedtables.Failure](err); err == nil || failure != nil && failure.Reason == savedtables.SelfCheckFailed {
-		c.login.Policy.Server.TableChecks.End(subject, failure, time.Now())
+		checks.End(subject, failure, time.Now())
 		if failure != nil {
 			c.conn.Host().Log.Warn("self-check for saved tables failed; temporary tables pin this login's clients",
 				"bucket", c.conn.Bucket().ID, "user", subject.Login, "err", failure)

@@ -27,9 +27,10 @@ type Tables struct {
 	// Proof is that of the last copy, which was made with the self-check of ProvedFor.
 	Proof     savedtables.Proof
 	ProvedFor tablestore.Subject
-	Failure   string // why the last save has failed, or ""
-	Saving    bool   // a goroutine has been started to save the tables
-	Yielded   bool   // see idlepolicy.YieldTables
+	Failure   string        // why the last save has failed, or ""
+	Delay     TableObstacle // what has last put off a save without a failure, or ""
+	Saving    bool          // a goroutine has been started to save the tables
+	Yielded   bool          // see idlepolicy.YieldTables
 }
 
 // Options are the options that a save or a restore changes, as the server has last reported them.
@@ -94,7 +95,7 @@ func (s *State) TablesSaved(saved *SavedTables) {
 	saved.pins = s.session.TakeTables()
 	t.Saved = saved
 	t.Proof = saved.Copy.Proof()
-	t.Failure = ""
+	t.Failure, t.Delay = "", ""
 	t.History.Saved()
 	s.values.Expect(statement.NeedsRowCount) // the pin would have kept it, even for a first read
 	s.server.Tables.Copy = saved.ID
@@ -158,9 +159,16 @@ const (
 	serverUnlike    TableObstacle = "unsupported: the server's sessions do not work like those of SQL Server"
 	hasOtherState   TableObstacle = "other_state: the client has other session state that keeps its connection"
 	needsLastValue  TableObstacle = "other_state: the client may read an @@ERROR or @@ROWCOUNT that only its connection has"
-	busyWithTables                = "busy: the tables are new or used by almost every request, and no other client waits"
+	busyWithTables                = "busy: the tables are new or used by almost every request, so they are saved in a pause only if other clients need the connection"
+	awaitsPause                   = "busy: the client has not yet paused long enough for a save"
 	byClientsOwnUse               = "client_use: "
 	byTransaction                 = "transaction: "
+)
+
+// The values of Tables.Delay.
+const (
+	Interrupted     TableObstacle = "interrupted: a request arrived during the last attempt"
+	AwaitsSelfCheck TableObstacle = "self_check: the last attempt had to wait for the test of the server"
 )
 
 // TableNames returns the names of the #tables that pin the client, or else why they cannot be saved.
@@ -248,8 +256,12 @@ func (s *State) TableStatus() (status savedstats.Client) {
 		status.WhyNotSaved = t.Failure
 	case s.machine.Open():
 		status.WhyNotSaved = byTransaction + "the client's transaction is open"
+	case t.Delay != "":
+		status.WhyNotSaved = string(t.Delay)
 	case t.History.Busy():
 		status.WhyNotSaved = busyWithTables
+	default:
+		status.WhyNotSaved = awaitsPause
 	}
 	return status
 }

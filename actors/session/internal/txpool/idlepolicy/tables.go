@@ -24,6 +24,9 @@ const (
 	// busy for seconds.
 	firstBackoff = time.Second
 	maxBackoff   = time.Minute
+	// interruptionsLast is how long a client may send requests without another attempt, before its interruptions are
+	// forgotten. The doubled idle time could otherwise exceed all of its pauses forever.
+	interruptionsLast = time.Second
 	// maxTimeoutDoublings limits TableHistory.Timeout.
 	maxTimeoutDoublings = 5
 )
@@ -42,9 +45,10 @@ type Tables struct {
 // The zero value is a client that uses its tables for every request.
 type TableHistory struct {
 	lastUse, retryAt        time.Duration
-	spared                  uint8 // a bit for each recent burst of requests, set if the burst did not need the tables
-	rapid                   bool  // the last two uses were less than rapidUse apart, with a pause between them
-	awaitsUse               bool  // another save would fail too, unless the tables change
+	lastAttempt             time.Duration // the end of the first request after an attempt
+	spared                  uint8         // a bit for each recent burst of requests, set if the burst did not need the tables
+	rapid                   bool          // the last two uses were less than rapidUse apart, with a pause between them
+	awaitsUse               bool          // another save would fail too, unless the tables change
 	failures, interruptions uint8
 	timeouts                uint8
 	everSaved               bool
@@ -58,6 +62,11 @@ func (h *TableHistory) Request(age, pause time.Duration, usedTables bool) {
 		h.spared = h.spared<<1 | 1
 	} else if h.attempted {
 		h.patience = patientSaves
+	}
+	if h.attempted {
+		h.lastAttempt = age
+	} else if h.interruptions > 0 && age-h.lastAttempt >= interruptionsLast {
+		h.interruptions, h.patience = 0, max(h.patience, 1)
 	}
 	h.attempted = false
 	if !usedTables {

@@ -49,6 +49,7 @@ func TestWhenTablesAreSaved(t *testing.T) {
 	used := func(h *TableHistory) { h.Request(now, 0, true) }
 	interrupted, saved := (*TableHistory).Interrupted, (*TableHistory).Saved
 	paused := func(h *TableHistory) { h.Request(now, MinIdle, false) }
+	pausedEarlier := func(h *TableHistory) { h.Request(now-interruptionsLast, MinIdle, false) }
 	patient := func(h *TableHistory) {
 		for range patientSaves {
 			h.Saved()
@@ -63,6 +64,8 @@ func TestWhenTablesAreSaved(t *testing.T) {
 		"occasional":             {occasional, MinIdle, MinIdle},
 		"rapid":                  {historyOf("rtrtrt", 100*time.Millisecond), rapidUse, MinIdle},
 		"interrupted":            {after(interrupted, interrupted), 4 * MinIdle, 4 * MinIdle},
+		"interrupted just now":   {after(interrupted, interrupted, paused, paused), 4 * MinIdle, 4 * MinIdle},
+		"interrupted earlier":    {after(saved, interrupted, interrupted, pausedEarlier, paused), MinIdle, MinIdle},
 		"saved before":           {after(saved, paused), time.Millisecond, time.Millisecond},
 		"saved too early":        {after(saved, used, saved, paused), MinIdle, MinIdle},
 		"patient for long":       {after(saved, used, patient, paused), time.Millisecond, time.Millisecond},
