@@ -44,6 +44,7 @@ func (g *governor) reviewServer(c *actor.Context[Msg], now time.Time) {
 	g.reportUnansweredHandshake(now)
 	pool := s.describePool()
 	pool.LastResponse = func() time.Time { return g.counts.census.LastData(g.counts.addresses, now) }
+	pool.PeerStall = g.cfg.PeerStall
 	d := g.events.server.Review(pool, now)
 	if d.Recovered {
 		g.events.markReachable(now)

@@ -3,6 +3,7 @@ package bucket
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/panics"
@@ -48,6 +49,8 @@ type Config struct {
 	// AwaitsInspection reports whether an idle client keeps its connection until a query in the background slot has
 	// run. It runs in the governor's turn and must not block. It may be nil.
 	AwaitsInspection func() bool
+	// PeerStall is servercheck.Pool.PeerStall. It runs in the governor's turn and must not block. It may be nil.
+	PeerStall func() time.Duration
 	// FileCeiling returns how many connections the process's file descriptors allow, given how many the
 	// bucket has open; 0 means unlimited. The governor calls it for each message. It may be nil.
 	FileCeiling func(open int) int

@@ -181,6 +181,7 @@ func (f *Fleet) ConfigureGovernor(c *bucket.Config, b configs.EffectiveBucket) {
 		f.slots.Report(u)
 	}
 	c.Admit, c.Why = f.slots.Admit(name), f.slots.Why
+	c.PeerStall = func() time.Duration { return f.longestPeerStall(name) }
 }
 
 // RecordServerPort saves a server's TCP port in the state file. Call it before connecting to that

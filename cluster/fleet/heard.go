@@ -19,6 +19,19 @@ type gossipedStatus struct {
 	at     time.Time
 }
 
+// longestPeerStall returns the longest time for which a peer's requests have waited without a released connection. name is
+// the bucket's name in the slot protocol.
+func (f *Fleet) longestPeerStall(name string) (longest time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, statuses := range f.peerStatuses {
+		if s := statuses[name]; s.status.Waiting > 0 {
+			longest = max(longest, time.Duration(s.status.StalledMS)*time.Millisecond+s.age+time.Since(s.at))
+		}
+	}
+	return longest
+}
+
 // livePeers returns the other nodes that gossip considers alive.
 func (f *Fleet) livePeers() []limits.Process {
 	g := f.gossip.Load()

@@ -34,7 +34,12 @@ type Pool struct {
 	MayCheck    bool // a check could start now
 	// LastResponse returns when an established connection last received data. It is called only in doubt.
 	LastResponse func() time.Time
+	// PeerStall returns the longest time for which another node's clients have waited without a released connection.
+	// It is called only in doubt, and may be nil.
+	PeerStall func() time.Duration
 }
+
+func (p *Pool) stallsPeer() bool { return p.PeerStall != nil && p.PeerStall() >= stalledAfter }
 
 // Decision is the result of Monitor.Review.
 type Decision struct {
@@ -96,7 +101,7 @@ func (m *Monitor) Review(p Pool, now time.Time) (d Decision) {
 	silence := m.silence(p, now)
 	d.Check = m.changed || m.lost && p.Established == 0 || silence > 0 && silence >= m.patience
 	ignored := m.ownWorkIgnored(p, now)
-	isFull := p.Queued > 0 && !p.MayCheck && !p.Connecting
+	isFull := !p.MayCheck && !p.Connecting && (p.Queued > 0 || silence > 0 && p.stallsPeer())
 	if !isFull || silence == 0 || m.uncheckedSince.Before(m.quietSince) {
 		m.uncheckedSince = now
 	}

@@ -178,3 +178,16 @@ func TestOneSilentRequestStallsAPoolThatNothingCanCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentPoolIsStalledIfAPeerWaits(t *testing.T) {
+	for peerStall, want := range map[time.Duration]bool{0: false, time.Second: false, stalledAfter: true} {
+		var m Monitor
+		var d Decision
+		for second := range 10 {
+			d = m.Review(Pool{Established: 2, Running: 2, LastResponse: respondedAt(0), PeerStall: func() time.Duration { return peerStall }}, at(second))
+		}
+		if d.Stalled != want {
+			t.Errorf("a peer has waited for %v: %+v", peerStall, d)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package node_test
 import (
 	"database/sql"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,6 +117,31 @@ func TestLongQueryWithWaitersStaysOK(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestServerThatHangsWhileClientsWaitOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	f := nodetest.NewFleet(t, 2)
+	for _, name := range nodetest.Names(2) {
+		c := f.Config(name)
+		c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, 3*time.Minute
+		c.Admin.Users = nodetest.ConsoleConfig().Admin.Users
+		f.Start(c)
+	}
+	f.AwaitGrants()
+	holder, waiter := f.Nodes[0], f.Nodes[1].Conn(t, "app1")
+	running := []*sql.Conn{holder.Conn(t, "app1"), holder.Conn(t, "app1")}
+	for _, c := range running {
+		mustExec(t, c, "BEGIN TRAN SAVE TRAN held")
+	}
+	silent := f.SQL.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool { return strings.Contains(text, "'silent'") }, Block: true})
+	waitForRunning := runAll(t, "SELECT 'silent' ROLLBACK", running...)
+	wait := runAll(t, "SELECT 1", waiter)
+	awaitBucketStatus(t, holder, "stalled")
+	silent.Release()
+	waitForRunning()
+	wait()
+	awaitBucketStatus(t, holder, "ok")
 }
 
 func TestPausedClientsWaitInTheFleet(t *testing.T) {
