@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,12 +200,18 @@ func TestRestoreTakesFourRoundTripsAndASaveTwo(t *testing.T) {
 			m.end(t, c, tds.TMCommit)
 		}
 		r.displace()
-		var sent []string
+		var mu sync.Mutex
+		var seen []string
 		r.server.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool {
-			sent = append(sent, text)
+			mu.Lock()
+			defer mu.Unlock()
+			seen = append(seen, text)
 			return false
 		}})
 		query(t, c, "SELECT n FROM #list")
+		mu.Lock()
+		sent := slices.Clone(seen)
+		mu.Unlock()
 		begins := slices.IndexFunc(sent, func(text string) bool { return strings.Contains(text, "CREATE TABLE") })
 		if n := slices.Index(sent, "SELECT n FROM #list") - begins; n != 4 || begins > 1 { // a setup may precede it
 			t.Errorf("the restore has sent %q", sent)
