@@ -156,7 +156,7 @@ func (w *world) settle() {
 	w.turnover()
 	w.run(w.now + 3*(w.p.Hold+w.p.KeepAlive) + w.p.Lag + 20*w.p.Heartbeat)
 	text := ""
-	for range 30 { // some message is always in transit, so one good sample is enough
+	for range 100 { // some message or slot is always in transit, so one good sample is enough
 		if w.shouldStop() {
 			return
 		}
