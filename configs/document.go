@@ -36,11 +36,11 @@ func parseDocument(source string, data []byte, ps *problems) (document, error) {
 		if errors.Is(err, io.EOF) { // an empty file sets nothing
 			return doc, nil
 		}
-		return doc, errors.New(withCause(withoutQuotes(err.Error()), data))
+		return doc, syntaxError(data, err)
 	}
 	var second yaml.Node
 	if err := dec.Decode(&second); err != nil && !errors.Is(err, io.EOF) {
-		return doc, errors.New(withCause(withoutQuotes(err.Error()), data))
+		return doc, syntaxError(data, err)
 	} else if err == nil {
 		return doc, errors.New("more than one YAML document, separated by ---")
 	}
@@ -85,15 +85,6 @@ func yamlText(data []byte) ([]byte, error) {
 		data = bytes.ReplaceAll(data, []byte(lineBreak), []byte{'\n'})
 	}
 	return data, checkValueCount(data)
-}
-
-// withoutQuotes removes quoted text from a YAML error. An unquoted password such as `*secret` would
-// otherwise appear as the name of an unknown anchor.
-func withoutQuotes(s string) string {
-	if i := strings.IndexAny(s, "'`\""); i >= 0 {
-		return strings.TrimSpace(s[:i]) + " (the text is not shown here; does a value that begins with a special character lack quotation marks?)"
-	}
-	return s
 }
 
 // builder turns YAML nodes into values and notes where each came from.

@@ -2,7 +2,6 @@ package configs
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -17,28 +16,9 @@ const typographicQuotes = "“”„‟‘’‚‛«»"
 
 const backslashHint = `has a \ in double quotation marks, where it starts an escape sequence; use single quotation marks`
 
-var (
-	escapeError     = regexp.MustCompile(`escape|hexa?decimal`)               // "C:\Users" causes the error about hexadecimal digits
-	quotedBackslash = regexp.MustCompile(`^[^"]*("[^"\\]*"[^"]*)*"[^"\\]*\\`) // a backslash after an opening quotation mark
-)
-
 // isEscaped reports whether r results from a YAML escape sequence, as in "C:\new".
 func isEscaped(r rune) bool {
 	return r < ' ' || r == '\u0085' || r == '\u00a0' || r == '\u2028' || r == '\u2029'
-}
-
-// withCause explains the two YAML parser errors whose messages do not show their cause: a tab, and a backslash.
-func withCause(message string, data []byte) string {
-	for i, line := range strings.Split(string(data), "\n") {
-		switch text := strings.TrimSpace(line); {
-		case text == "", text[0] == '#':
-		case strings.HasPrefix(strings.TrimLeft(line, " -"), "\t"):
-			return fmt.Sprintf("line %d is indented with a tab; YAML requires spaces (%s)", i+1, message)
-		case escapeError.MatchString(message) && quotedBackslash.MatchString(text):
-			return fmt.Sprintf("line %d %s (%s)", i+1, backslashHint, message)
-		}
-	}
-	return message
 }
 
 // describePastedText describes typographic quotation marks or non-ASCII spaces in an unquoted value. Inside

@@ -61,23 +61,33 @@ func TestCopiedText(t *testing.T) {
 		{"x-a: \"1\n\t2\"\nproxy: [1\n", "", "did not find expected"}, // that tab is allowed
 		{"proxy:\n  listen_addr: 127.0.0.1\n\u00a0 listen_port: 1\n", "", "line 3"},
 		{"proxy:\n  listen\u00a0port: 1\n", "", "line 2 has a non-ASCII space character"},
-		{"```yaml\nproxy:\n  listen_port: 1\n```\n", "", "yaml: "},
+		{"```yaml\nproxy:\n  listen_port: 1\n```\n", "", "line 1: found character"},
 		{"proxy:\n  listen_port:\u00a01\n", "proxy", "after the colon"},
-		{"proxy:\n  listen_port: 1\nbuckets:\n  – id: b1\n    host: h\n", "", "yaml: "},
-		{"; a comment\nproxy:\n  listen_port: 1\n", "", "yaml: "},
-		{"// a comment\nproxy:\n  listen_port: 1\n", "", "yaml: "},
-		{"[proxy]\nlisten_port = 1\n", "", "yaml: "},
-		{"proxy：\n  listen_port: 1\n", "", "yaml: "},
+		{"proxy:\n  listen_port: 1\nbuckets:\n  – id: b1\n    host: h\n", "", "line 5: a value cannot contain a colon"},
+		{"; a comment\nproxy:\n  listen_port: 1\n", "", "line 1 is not a key"},
+		{"// a comment\nproxy:\n  listen_port: 1\n", "", "line 1 is not a key"},
+		{"[proxy]\nlisten_port = 1\n", "", "line 2: "},
+		{"proxy：\n  listen_port: 1\n", "", "line 1 is not a key"},
 		{"tls:\n  cert_file: \"C:\\certs\\node.pem\"\n", "", "line 2 has a \\ in double"},
-		{"proxy:\n  listen_port: 1\n   metrics_port: 2\n", "", "yaml: "},
+		{"proxy:\n  listen_port: 1\n   metrics_port: 2\n", "", "line 3: "},
 		{"proxy:\n  listen_port:1\n", "proxy", "a colon and a space"},
 		{"proxy:\n  listen_port = 1\n", "proxy", "a colon and a space"},
-		{"proxy:\n  listen_port:\u00a01\n  metrics_port: 2\n", "", "yaml: "},
-		{"redis:\n  password: “sec: secret”\n", "", "yaml: "},
-		{"x-a:\n  - id: a\n    b: 1\n- id: c\n", "", "yaml: "},
-		{"x-a:\n  - id: a\n    b: 1\n   - id: c\n", "", "yaml: "},
-		{"x-a:\n  - id: a\n   b: 1\n", "", "yaml: "},
-		{"x-a:\n- id: a\n  b: 1\n- c\nx-b:\n    c: 2\n  d: 3\n", "", "yaml: "},
+		{"proxy:\n  listen_port:\u00a01\n  metrics_port: 2\n", "", "line 2 has a non-ASCII space character after the colon"},
+		{"redis:\n  password: “sec: secret”\n", "", "line 2: "},
+		{"x-a:\n  - id: a\n    b: 1\n- id: c\n", "", "line 4: "},
+		{"x-a:\n  - id: a\n    b: 1\n   - id: c\n", "", "line 4: "},
+		{"x-a:\n  - id: a\n   b: 1\n", "", "line 3: "},
+		{"x-a:\n- id: a\n  b: 1\n- c\nx-b:\n    c: 2\n  d: 3\n", "", "line 7: "},
+		{"proxy:\n  a: 1\n  b:\u00a01\n\n  c: 2\n", "", "line 3 has a non-ASCII space character after the colon"},
+		{"proxy:\n  a:\u00a01\n\n  # b\n  c: 2\n", "", "line 2 has a non-ASCII space character after the colon"},
+		{"proxy:\n  a: 1\n  b:1\n\n  c: 2\n", "", "line 3: a key must be followed by a colon and a space"},
+		{"x-a: \"1\n\t2\"\nx-b: \"\\n\"\nx-c:\n  a: 1\n\tb: 2\n", "", "line 6 is indented with a tab"},
+		{"x-a: \"\\n\"\nx-b: \"C:\\Users\"\n", "", "line 2 has a \\ in double"},
+		{"x-a: 1\nx-b: 'secret\nx-c: 2\n", "", "line 2: the quotation mark is not closed"},
+		{"x-a: 1\nx-b: [1\nx-c: 2\n", "", "that begins on line 2"},
+		{"x-a: 1\nx-b: *secret\n", "", "line 2: invalid anchor or tag; a value that begins with a special character needs quotation marks"},
+		{"x-a: 1\nx-b: @secret\n", "", "needs quotation marks"},
+		{"x-a: é\nx-b: 1\nx-c: \x01\n", "", "line 3: control characters"},
 		{"redis: {password: “secret”}", "redis.password", "not “"},
 		{"log: {level: ‘info’}", "log.level", "not ‘"},
 		{"proxy: {instance_id: node\u00a0}", "proxy.instance_id", "non-ASCII space"},
@@ -90,6 +100,20 @@ func TestCopiedText(t *testing.T) {
 	}
 	if c := mustParse(t, oneBucket, "redis: {addr: 'r:1', password: '“meant”'}", gossipKey); c.Redis.Password != "“meant”" {
 		t.Error("quotation marks within others are part of the text")
+	}
+}
+
+// Version 4 of the parser rejects or changes these values.
+func TestLenientSyntaxKeepsItsMeaning(t *testing.T) {
+	for text, want := range map[string]string{
+		"redis: {addr: 'r:1', password: a:}":             "a:",
+		"redis: {addr: 'r:1', password: -}":              "-",
+		"redis:\n  addr: r:1\n  password: 'a'#comment\n": "a",
+		"redis:\n  addr: r:1\n  password: \"a\\'b\"\n":   "a'b",
+	} {
+		if got := mustParse(t, oneBucket, text, gossipKey).Redis.Password.Reveal(); got != want {
+			t.Errorf("%s: the password is %q", text, got)
+		}
 	}
 }
 
