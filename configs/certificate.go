@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 
@@ -16,7 +15,6 @@ var (
 	errNoCertificate = errors.New("no certificate found in PEM, DER (.cer) or PKCS #7 (.p7b) format")
 	errPFXAsCA       = errors.New("this is a .pfx file; export the CA's certificate without a private key, as a .cer file")
 	errPFXAsKey      = errors.New("this is a .pfx file; name it in tls.cert_file, and remove tls.key_file")
-	errEncryptedKey  = errors.New("the key is encrypted; decrypt it, or use a .pfx file")
 )
 
 // LoadCertificate reads the certificate chain and the private key that CertFile, and KeyFile or
@@ -39,17 +37,12 @@ func (t TLS) loadCertificate() (tls.Certificate, *Problem) {
 		return tls.Certificate{}, fileProblem("tls.cert_file", t.CertFile, want, err)
 	case certfile.IsPFX(data):
 		return t.loadPFX(data)
-	case certfile.IsPEM(data):
-		return t.loadPEM(data)
 	}
-	var chain []byte
-	for _, c := range certfile.Certificates(data) {
-		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	chain, err := certificatesOf(data)
+	if err != nil {
+		return tls.Certificate{}, fileProblem("tls.cert_file", t.CertFile, want, err)
 	}
-	if chain == nil {
-		return tls.Certificate{}, fileProblem("tls.cert_file", t.CertFile, want, errNoCertificate)
-	}
-	return t.loadPEM(chain)
+	return t.loadKey(chain)
 }
 
 func (t TLS) loadPFX(data []byte) (tls.Certificate, *Problem) {
@@ -68,7 +61,8 @@ func (t TLS) loadPFX(data []byte) (tls.Certificate, *Problem) {
 	return cert, t.passwordProblem("does not open "+t.CertFile+": "+err.Error(), err)
 }
 
-func (t TLS) loadPEM(chain []byte) (cert tls.Certificate, _ *Problem) {
+// loadKey reads the private key of a chain from KeyFile.
+func (t TLS) loadKey(chain []*x509.Certificate) (cert tls.Certificate, _ *Problem) {
 	switch {
 	case t.CertPassword != "":
 		return cert, t.passwordProblem("applies only to a .pfx file, and "+t.CertFile+" is not one; remove the password, or export the certificate with its private key", nil)
@@ -77,14 +71,12 @@ func (t TLS) loadPEM(chain []byte) (cert tls.Certificate, _ *Problem) {
 	}
 	key, err := readCertificateFile(t.KeyFile)
 	if err == nil {
-		switch cert, err = tls.X509KeyPair(chain, key); {
+		switch cert, err = certfile.KeyPair(chain, key); {
 		case err == nil:
 			return cert, nil
 		case certfile.IsPFX(key):
 			err = errPFXAsKey
-		case bytes.Contains(key, []byte("ENCRYPTED")):
-			err = errEncryptedKey
-		default:
+		case errors.Is(err, certfile.ErrOtherKey):
 			return cert, fileProblem("tls.cert_file", t.CertFile, "must be a PEM certificate chain whose key is tls.key_file", err)
 		}
 	}
@@ -152,7 +144,13 @@ func LoadCertificates(path string) ([]*x509.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading certificates: %w", err)
 	}
-	switch all := certfile.Certificates(data); {
+	return certificatesOf(data)
+}
+
+func certificatesOf(data []byte) ([]*x509.Certificate, error) {
+	switch all, err := certfile.Certificates(data); {
+	case err != nil:
+		return nil, err
 	case len(all) > 0:
 		return all, nil
 	case certfile.IsPFX(data):
@@ -173,14 +171,12 @@ func readCertificateFile(path string) ([]byte, error) {
 	return pemText(data)
 }
 
-// pemText converts PEM or Base64 text from Windows encodings to UTF-8, and leaves DER as it is. The PEM
-// decoder would silently skip a block after a byte order mark, and in concatenated files such marks also
-// occur in the middle.
+// pemText converts PEM or Base64 text from Windows encodings to UTF-8, and leaves DER as it is.
 func pemText(data []byte) ([]byte, error) {
 	data = decodeIfMarked(data)
-	before, _, unmarked := bytes.Cut(data, []byte("-\x00B\x00E\x00G\x00I\x00N")) // a block in UTF-16 would be skipped too
+	before, _, unmarked := bytes.Cut(data, []byte("-\x00B\x00E\x00G\x00I\x00N")) // a block in UTF-16 would be taken for a comment
 	if unmarked {
 		return nil, encodingError(1 + bytes.Count(before, []byte{'\n'}))
 	}
-	return bytes.ReplaceAll(data, []byte(byteOrderMark+"-----BEGIN "), []byte("\n-----BEGIN ")), nil
+	return data, nil
 }

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/asn1"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
 	"time"
+
+	"sluice.internal/sluice.git/configs/certfile"
 )
 
 // Revocations holds the client certificates that their CAs have revoked.
@@ -47,19 +48,24 @@ func LoadRevocations(path, authorities string) (*Revocations, error) {
 	return parseRevocations(text, cas)
 }
 
-func pemBlocks(text []byte, kind string) (ders [][]byte) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == kind {
-			ders = append(ders, block.Bytes)
+// splitLists returns the revocation lists of a PEM or DER file.
+func splitLists(data []byte) (ders [][]byte, _ error) {
+	if len(data) > 0 && !certfile.IsPEM(data) {
+		return [][]byte{data}, nil
+	}
+	blocks, err := certfile.Blocks(data)
+	for _, b := range blocks {
+		if b.Type == "X509 CRL" {
+			ders = append(ders, b.Bytes)
 		}
 	}
-	return ders
+	return ders, err
 }
 
 func parseRevocations(text []byte, cas []*x509.Certificate) (*Revocations, error) {
-	lists := pemBlocks(text, "X509 CRL")
-	if len(lists) == 0 && !bytes.Contains(text, []byte("-----BEGIN")) && len(text) > 0 {
-		lists = [][]byte{text}
+	lists, err := splitLists(text)
+	if err != nil {
+		return nil, err
 	}
 	if len(lists) == 0 {
 		return nil, errNoList

@@ -7,11 +7,9 @@ import (
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
-	"encoding/pem"
+	"errors"
+	"fmt"
 )
-
-// IsPEM reports whether data has the beginning of a PEM block.
-func IsPEM(data []byte) bool { return bytes.Contains(data, []byte("-----BEGIN ")) }
 
 // decodeIfBase64 returns data, decoded if it is Base64 without PEM's header lines, as Azure Key Vault
 // delivers certificates.
@@ -22,19 +20,40 @@ func decodeIfBase64(data []byte) []byte {
 	return data
 }
 
-// Certificates returns the certificates of a PEM, DER or PKCS #7 file. Like
-// [x509.CertPool.AppendCertsFromPEM], it skips those that it cannot parse.
-func Certificates(data []byte) (all []*x509.Certificate) {
+var (
+	errTrustSettings = errors.New("a TRUSTED CERTIFICATE has OpenSSL's trust settings, which are not supported; convert it with openssl x509")
+	errTrailingData  = errors.New("a certificate is incomplete, or is followed by other data")
+)
+
+// Certificates returns all certificates of a PEM, DER or PKCS #7 file, or an error if one cannot be read. It ignores PEM
+// blocks of other kinds, such as keys. A file in another format has no certificates.
+func Certificates(data []byte) ([]*x509.Certificate, error) {
 	if !IsPEM(data) {
-		return fromDER(decodeIfBase64(data))
+		all, err := fromDER(decodeIfBase64(data))
+		if len(all) == 0 {
+			return nil, nil
+		}
+		return all, err
 	}
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+	blocks, err := Blocks(data)
+	if err != nil {
+		return nil, err
+	}
+	var all []*x509.Certificate
+	for _, b := range blocks {
+		switch b.Type {
 		// Active Directory Certificate Services labels PKCS #7 as CERTIFICATE too.
-		if (block.Type == "CERTIFICATE" || block.Type == "PKCS7") && len(block.Headers) == 0 {
-			all = append(all, fromDER(block.Bytes)...)
+		case "CERTIFICATE", "X509 CERTIFICATE", "PKCS7", "PKCS #7 SIGNED DATA", "CMS":
+			certificates, err := fromDER(b.Bytes)
+			if err != nil {
+				return nil, atLine(b.Line, err)
+			}
+			all = append(all, certificates...)
+		case "TRUSTED CERTIFICATE":
+			return nil, atLine(b.Line, errTrustSettings)
 		}
 	}
-	return all
+	return all, nil
 }
 
 // signedData is the beginning of a PKCS #7 file (RFC 2315, sections 7 and 9.1).
@@ -47,17 +66,27 @@ type signedData struct {
 	} `asn1:"explicit,tag:0"`
 }
 
-func fromDER(der []byte) (all []*x509.Certificate) {
-	var bundle signedData
-	if _, err := asn1.Unmarshal(der, &bundle); err == nil {
-		der = bundle.Content.Certificates.Bytes
-	}
-	for _, e := range elements(der) {
-		if c, err := x509.ParseCertificate(e.FullBytes); err == nil {
-			all = append(all, c)
+// fromDER reads a series of certificates and PKCS #7 bundles. With an error, it returns the certificates before the fault.
+func fromDER(der []byte) (all []*x509.Certificate, _ error) {
+	const padding = "\x00\x1a\r\n " // the copy command of Windows ends a joined file with Ctrl+Z
+	for len(bytes.Trim(der, padding)) > 0 {
+		var value asn1.RawValue
+		var err error
+		if der, err = asn1.Unmarshal(der, &value); err != nil {
+			return all, errTrailingData
 		}
+		series := value.FullBytes
+		var bundle signedData
+		if _, err := asn1.Unmarshal(series, &bundle); err == nil {
+			series = bundle.Content.Certificates.Bytes
+		}
+		certificates, err := x509.ParseCertificates(series)
+		if err != nil {
+			return all, fmt.Errorf("a certificate cannot be read: %w", err)
+		}
+		all = append(all, certificates...)
 	}
-	return all
+	return all, nil
 }
 
 // elements splits a series of DER values, up to the first that is malformed.

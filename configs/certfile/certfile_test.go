@@ -7,10 +7,10 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/asn1"
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -173,31 +173,71 @@ func TestEveryIterationCountIsLimited(t *testing.T) {
 
 func TestCertificates(t *testing.T) {
 	t.Parallel()
-	cer, p7b := fixture(t, "root.cer"), fixture(t, "cas.p7b")
-	text := func(label string, der []byte) []byte {
-		return bytes.ReplaceAll(pem.EncodeToMemory(&pem.Block{Type: label, Bytes: der}), []byte("\n"), []byte("\r\n"))
+	cer, p7b := string(fixture(t, "root.cer")), string(fixture(t, "cas.p7b"))
+	text := func(label, der string) string {
+		return strings.ReplaceAll(string(pem.EncodeToMemory(&pem.Block{Type: label, Bytes: []byte(der)})), "\n", "\r\n")
 	}
-	for i, tc := range []struct {
-		data []byte
-		want string
+	root, bare := text("CERTIFICATE", cer), base64.StdEncoding.EncodeToString([]byte(cer))
+	next := 1 + strings.Count(root, "\n") // the line after root
+	for name, tc := range map[string]struct {
+		data, want string
+		line       int
+		err        error
 	}{
-		{cer, "root"},
-		{slices.Concat(cer, cer), "root root"},
-		{[]byte(base64.StdEncoding.EncodeToString(cer)), "root"},
-		{slices.Concat(text("CERTIFICATE", asn1.NullBytes), text("PRIVATE KEY", cer), text("CERTIFICATE", cer)), "root"},
-		{p7b, "root issuer"},
-		{text("PKCS7", p7b), "root issuer"},
-		{text("CERTIFICATE", p7b), "root issuer"},
-		{cer[:100], ""},
-		{nil, ""},
+		"DER":                   {data: cer, want: "root"},
+		"joined DER":            {data: cer + cer + p7b + "\x1a", want: "root root root issuer"},
+		"Base64":                {data: bare, want: "root"},
+		"with a key":            {data: text("PRIVATE KEY", cer) + root, want: "root"},
+		"PKCS #7":               {data: p7b, want: "root issuer"},
+		"PKCS #7 in PEM":        {data: text("PKCS7", p7b), want: "root issuer"},
+		"PKCS #7 of Windows":    {data: text("CERTIFICATE", p7b), want: "root issuer"},
+		"without a line break":  {data: strings.TrimSpace(root) + strings.TrimSpace(root) + "\x1a", want: "root root"},
+		"indented":              {data: root + "  " + strings.ReplaceAll(root, "\n", "\n\t\u00a0"), want: "root root"},
+		"carriage returns":      {data: strings.ReplaceAll(root+root, "\n", ""), want: "root root"},
+		"comments":              {data: "Bag Attributes\n" + strings.TrimSpace(root) + "subject=x\n# y\n" + root, want: "root root"},
+		"commented out":         {data: root + "# " + strings.ReplaceAll(root, "\n", "\n# ") + "\n#" + root + root, want: "root root"},
+		"truncated DER":         {data: cer[:100]},
+		"empty":                 {},
+		"truncated second DER":  {data: cer + cer[:100], want: "root", err: errTrailingData},
+		"appended DER":          {data: root + cer, line: next, err: errOutsideBlock},
+		"appended Base64":       {data: root + bare, line: next, err: errOutsideBlock},
+		"damaged BEGIN line":    {data: root + root[1:], line: next + 1, err: errOutsideBlock},
+		"missing END line":      {data: root + root[:200] + "\n" + root, line: next, err: errDamagedBlock},
+		"damaged Base64":        {data: root + root[:100] + "?" + root[100:], line: next, err: errDamagedBlock},
+		"incomplete in a block": {data: root + text("CERTIFICATE", cer[:100]), line: next, err: errTrailingData},
+		"trust settings":        {data: root + text("TRUSTED CERTIFICATE", cer), line: next, err: errTrustSettings},
 	} {
+		all, err := Certificates([]byte(tc.data))
 		var chain [][]byte
-		for _, c := range Certificates(tc.data) {
+		for _, c := range all {
 			chain = append(chain, c.Raw)
 		}
-		if got := names(t, chain...); got != tc.want || IsPFX(tc.data) {
-			t.Errorf("case %d: got %q, want %q", i, got, tc.want)
+		if got := names(t, chain...); got != tc.want || IsPFX([]byte(tc.data)) || !errors.Is(err, tc.err) {
+			t.Errorf("%s: got %q and %v, want %q and %v", name, got, err, tc.want, tc.err)
 		}
+		if tc.line > 0 && !strings.HasPrefix(fmt.Sprint(err), fmt.Sprintf("line %d: ", tc.line)) {
+			t.Errorf("%s: got %v, want line %d", name, err, tc.line)
+		}
+	}
+}
+
+func TestKeyPairPutsTheLeafFirst(t *testing.T) {
+	t.Parallel()
+	root := issue(t, "root", nil, nil, 2100)
+	issuer := issue(t, "issuer", nil, root, 2100)
+	leaf := issue(t, "leaf", nil, issuer, 2100)
+	der, err := x509.MarshalECPrivateKey(leaf.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := bytes.TrimSpace(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw}))
+	key = append(key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})...)
+	pair, err := KeyPair([]*x509.Certificate{root.Certificate, issuer.Certificate, leaf.Certificate}, key)
+	if got := names(t, pair.Certificate...); got != "leaf issuer root" || err != nil {
+		t.Errorf("chain %q, error %v", got, err)
+	}
+	if _, err := KeyPair([]*x509.Certificate{root.Certificate}, key); !errors.Is(err, ErrOtherKey) {
+		t.Errorf("without the key's certificate: %v", err)
 	}
 }
 
@@ -206,7 +246,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(fixture(f, name))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		Certificates(data)
+		_, _ = Certificates(data)
 		isPFX := IsPFX(data)
 		if cert, err := DecodePFX(data, ""); err == nil && (!isPFX || !bytes.Equal(cert.Leaf.Raw, cert.Certificate[0])) {
 			t.Errorf("recognized: %t; chain of %d", isPFX, len(cert.Certificate))

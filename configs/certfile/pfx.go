@@ -81,11 +81,7 @@ func DecodePFX(data []byte, password string) (tls.Certificate, error) {
 	if chain == nil {
 		return none, errNoLeaf
 	}
-	cert := tls.Certificate{PrivateKey: key, Leaf: chain[0]}
-	for _, c := range chain {
-		cert.Certificate = append(cert.Certificate, c.Raw)
-	}
-	return cert, nil
+	return pairOf(signer, chain), nil
 }
 
 // explain translates an error of the PKCS #12 library. Most can be identified only by their text.
@@ -141,8 +137,7 @@ func tooManyIterations(der []byte, inData bool, depth int) bool {
 func chainOf(key crypto.PublicKey, all []*x509.Certificate) []*x509.Certificate {
 	var leaf *x509.Certificate
 	for _, c := range all {
-		own, ok := c.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
-		if ok && own.Equal(key) && (leaf == nil || c.NotAfter.After(leaf.NotAfter)) {
+		if certifies(c, key) && (leaf == nil || c.NotAfter.After(leaf.NotAfter)) {
 			leaf = c
 		}
 	}
