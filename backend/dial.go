@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -126,8 +127,9 @@ func (w *Wire) negotiate(fedAuth bool) (Stage, error) {
 		Encryption: tds.EncryptNotSupported, Strict: t.Encryption == EncryptStrict, Budget: serverHandshakeBudget,
 		Product: tds.ProductVersion{Major: 16}, FedAuth: fedAuth, LoopMark: t.LoopMark,
 	}
+	var limiting *x509.Certificate
 	if t.Encryption != EncryptOff {
-		h.TLS = t.tlsConfig(hostOf(w.Address), w.Address != t.Address || t.alternate)
+		h.TLS = t.tlsConfig(hostOf(w.Address), w.Address != t.Address || t.alternate, &limiting)
 	}
 	switch t.Encryption {
 	case EncryptFull:
@@ -149,6 +151,9 @@ func (w *Wire) negotiate(fedAuth bool) (Stage, error) {
 			return StagePreLogin, ErrMustEncrypt
 		}
 		return StagePreLogin, ErrNoEncryption
+	}
+	if err == nil {
+		t.Expiries.record(cmp.Or(t.origin, t.Address), w.Address != t.Address, limiting)
 	}
 	return StagePreLogin, err
 }

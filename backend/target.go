@@ -41,6 +41,10 @@ type Target struct {
 	Trusts func(host string) bool
 	// CertificateHint, if set, returns a remark on where to get the CA of a rejected certificate, or "".
 	CertificateHint func(host string, failure error) string
+	// CertificateSettings are named in the advice on a rejected certificate. The default is those of a bucket.
+	CertificateSettings CertificateSettings
+	// Expiries, if set, records when the servers' certificates expire.
+	Expiries *Expiries
 	// Forcing, if set, records whether the servers force encryption.
 	Forcing *Forcing
 	// RSAKeyExchange offers RSA key exchange, for servers that support nothing

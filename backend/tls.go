@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -25,7 +26,8 @@ var rsaKeyExchange = []uint16{
 
 // tlsConfig returns the TLS configuration for the server at host. After a
 // redirect, the certificate may have either that name or the configured one.
-func (t *Target) tlsConfig(host string, redirected bool) *tls.Config {
+// If the handshake validates the certificates, it stores the one that expires first in limiting.
+func (t *Target) tlsConfig(host string, redirected bool, limiting **x509.Certificate) *tls.Config {
 	cfg := &tls.Config{}
 	if t.TLS != nil {
 		cfg = t.TLS.Clone()
@@ -41,34 +43,15 @@ func (t *Target) tlsConfig(host string, redirected bool) *tls.Config {
 	if configured == "" || redirected {
 		cfg.ServerName = host
 	}
-	if t.Trusts != nil && !t.Trusts(host) {
-		cfg.InsecureSkipVerify = false
+	if cfg.InsecureSkipVerify && (t.Trusts == nil || t.Trusts(host)) {
+		return cfg
 	}
-	if redirected && configured != "" && !cfg.InsecureSkipVerify {
-		AcceptNames(cfg, host, configured)
+	cfg.InsecureSkipVerify = true // VerifyConnection checks the certificate instead
+	cfg.VerifyConnection = func(s tls.ConnectionState) (err error) {
+		*limiting, err = validate(s.PeerCertificates, cfg.RootCAs, []string{cfg.ServerName, configured})
+		return err
 	}
 	return cfg
-}
-
-// AcceptNames makes cfg accept a valid certificate for any of several names.
-func AcceptNames(cfg *tls.Config, names ...string) {
-	cfg.InsecureSkipVerify = true // VerifyConnection checks the certificate instead
-	cfg.VerifyConnection = func(s tls.ConnectionState) error { return verifyAny(s, cfg.RootCAs, names...) }
-}
-
-// verifyAny verifies the server's certificate as crypto/tls does, but accepts
-// any of several names.
-func verifyAny(s tls.ConnectionState, roots *x509.CertPool, names ...string) (err error) {
-	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-	for _, c := range s.PeerCertificates[1:] {
-		o.Intermediates.AddCert(c)
-	}
-	for _, o.DNSName = range names {
-		if _, err = s.PeerCertificates[0].Verify(o); err == nil {
-			return nil
-		}
-	}
-	return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 }
 
 // explainTLS adds advice to a handshake error.
@@ -91,19 +74,13 @@ func (t *Target) explainTLS(host string, err error) error {
 	return fmt.Errorf("%w (%s)", err, advice)
 }
 
-// certificateAdvice names every remedy, because only a certificate's first fault is reported. SQL Server's self-signed
-// certificate has both a wrong name and an unknown issuer.
+// certificateAdvice names the settings that can correct a certificate's faults.
 func (t *Target) certificateAdvice(host string, err error) string {
-	text := "set backend_tls.ca_file to the CA that issued the server's certificate"
-	if _, wrongName := errors.AsType[x509.HostnameError](err); wrongName {
-		text = "if this is the right server, set backend_tls.server_name to a name in its certificate, and backend_tls.ca_file to its CA"
-	}
+	var hint string
 	if t.CertificateHint != nil {
-		if hint := t.CertificateHint(host, err); hint != "" {
-			text += "; " + hint
-		}
+		hint = t.CertificateHint(host, err)
 	}
-	return text + "; or set the bucket's backend_tls.mode to required, to encrypt without verification"
+	return cmp.Or(t.CertificateSettings, bucketCertificateSettings).Advice(err, hint)
 }
 
 // oldTLSAdvice suggests the settings for old servers that are not enabled yet.

@@ -18,11 +18,11 @@ import (
 func TestTLSConfig(t *testing.T) {
 	t.Parallel()
 	tg := &Target{TLS: &tls.Config{}}
-	if got := tg.tlsConfig("db.example", false); got.ServerName != "db.example" || !got.DynamicRecordSizingDisabled {
+	if got := tg.tlsConfig("db.example", false, nil); got.ServerName != "db.example" || !got.DynamicRecordSizingDisabled {
 		t.Errorf("%+v", got.ServerName)
 	}
 	tg.TLS.ServerName = "other"
-	if got := tg.tlsConfig("db.example", false); got.ServerName != "other" || got.InsecureSkipVerify {
+	if got := tg.tlsConfig("db.example", false, nil); got.ServerName != "other" || got.VerifyConnection == nil {
 		t.Errorf("got %q", got.ServerName)
 	}
 	if tg.TLS.DynamicRecordSizingDisabled {
@@ -223,22 +223,6 @@ func TestRedirectsAreVerified(t *testing.T) {
 		c.Close()
 		if l, err := tds.DecodeLogin7(received(last, tds.PacketLogin7)[0].Payload); err != nil || l.ServerName != tc.to {
 			t.Errorf("the login names %q, %v", l.ServerName, err)
-		}
-	}
-}
-
-func TestVerifyAny(t *testing.T) {
-	t.Parallel()
-	cert := tdstest.Certificate(t, 0)
-	s := tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert.Leaf}}
-	for _, tc := range []struct {
-		names []string
-		ok    bool
-	}{
-		{[]string{"localhost"}, true}, {[]string{"other", "localhost"}, true}, {[]string{"127.0.0.1", "other"}, true}, {[]string{"other", "another"}, false},
-	} {
-		if err := verifyAny(s, tdstest.Roots(cert), tc.names...); (err == nil) != tc.ok {
-			t.Errorf("%v: %v", tc.names, err)
 		}
 	}
 }

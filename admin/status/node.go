@@ -108,6 +108,7 @@ type Bucket struct {
 
 	Inspector  *inspect.Inspector // may be nil
 	Blockers   *blockers.Watch    // may be nil
+	Expiries   *backend.Expiries  // may be nil
 	Configured []string           // the addresses of host and failover_hosts
 }
 

@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"slices"
 	"strconv"
@@ -96,6 +95,7 @@ func (n *Node) problems(h Health) []Problem {
 		if b.suffersFromRejectedLogin() {
 			all = append(all, Problem{Kind: "bucket_login", Text: "clients of bucket " + b.ID + " are pinned or delayed, because the server rejects the bucket's own login. " + correctBucketLogin})
 		}
+		all = append(all, b.certificateProblems(time.Now())...)
 		all = append(all, b.formerServerProblems(!n.Fleet.Alone())...)
 	}
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {
@@ -167,18 +167,6 @@ func (h Health) ProblemList() (all []Problem) {
 		add(KindServer, bucketErrorsPrefix, strconv.Itoa(failing))
 	}
 	return classifyProblems(all, h.Diagnosis)
-}
-
-// CertificateExpiry returns when the certificate presented to clients expires, or zero without TLS.
-func CertificateExpiry(c *tls.Config) time.Time {
-	if c == nil {
-		return time.Time{}
-	}
-	cert, err := c.GetCertificate(&tls.ClientHelloInfo{})
-	if err != nil || cert.Leaf == nil {
-		return time.Time{}
-	}
-	return cert.Leaf.NotAfter
 }
 
 func showHealth(_ context.Context, n *Node, _ Query) Table { return n.healthTable(n.Health()) }

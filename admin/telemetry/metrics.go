@@ -106,6 +106,9 @@ func (m *Metrics) Watch(n *status.Node) {
 	})
 	m.watchTLS(n.Sessions.TLS())
 	m.set.RegisterMetricsWriter(func(w io.Writer) {
+		if at := n.FirstCertificateExpiry(); !at.IsZero() {
+			fmt.Fprintf(w, "proxy_tls_certificate_expiry_timestamp_seconds %d\n", at.Unix())
+		}
 		if r := n.Revocations(); r != nil && !r.Till().IsZero() {
 			fmt.Fprintf(w, "proxy_tls_client_crl_expiry_timestamp_seconds %d\n", r.Till().Unix())
 		}
@@ -139,7 +142,6 @@ func (m *Metrics) watchTLS(c *tls.Config) {
 		}
 		return m.set.GetOrCreateCounter(fmt.Sprintf("proxy_tls_handshakes_total{version=%q}", version))
 	}
-	m.set.NewGauge("proxy_tls_certificate_expiry_timestamp_seconds", func() float64 { return float64(status.CertificateExpiry(c).Unix()) })
 }
 
 func writeProblems(w io.Writer, problems []fleetsummary.Problem) {

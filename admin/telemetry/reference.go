@@ -46,6 +46,7 @@ var conditions = map[string]string{
 	"observe":     "with `proxy.pooling: observe`",
 	"code":        "if stored code is read",
 	"tls":         "with TLS for clients",
+	"certificate": "if there is such a certificate",
 	"crl":         "with `tls.client_crl_file`",
 	"directory":   "with a tenant directory",
 	"holders":     "during an extended wait",
@@ -116,7 +117,7 @@ var reference = []section{
 		{"proxy_transaction_oldest_seconds", highestGauge, "bucket_id", "Age of the oldest open transaction; 0 if there is none.", ""},
 		{"proxy_tls_handshakes_total", counter, "version", "Completed TLS handshakes with clients.", "tls"},
 		{"proxy_tls_handshake_failures_total", counter, "", "Failed TLS handshakes with clients.", "tls"},
-		{"proxy_tls_certificate_expiry_timestamp_seconds", ownGauge, "", "Expiry of the certificate presented to clients, in Unix time.", "tls"},
+		{"proxy_tls_certificate_expiry_timestamp_seconds", ownGauge, "", "Earliest expiry of the certificate presented to clients and of the servers' validated chains, in Unix time.", "certificate"},
 		{"proxy_tls_client_crl_expiry_timestamp_seconds", ownGauge, "", "Earliest expiry of a CRL for client certificates, in Unix time.", "crl"},
 	}},
 	{"Transaction pooling", []family{

@@ -844,8 +844,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: 'n1:9090', severity: warning}
             exp_annotations:
-              summary: 'The TLS certificate of n1:9090 expires soon'
-              description: 'The certificate that n1:9090 presents to clients expires in less than 14 days.'
+              summary: 'A TLS certificate that n1:9090 needs expires soon'
+              description: 'The certificate of n1:9090, or one in the chain of a server, expires in less than 14 days. sluice status names the server.'
               runbook_url: docs/runbook.md#sluicecertificateexpiressoon
 
   - name: SluiceCertificateExpiresSoon does not fire
@@ -869,8 +869,8 @@ tests:
         exp_alerts:
           - exp_labels: {instance: 'n1:9090', severity: critical}
             exp_annotations:
-              summary: 'The TLS certificate of n1:9090 has expired or expires within a day'
-              description: 'Clients that validate the certificate of n1:9090 cannot connect once it has expired. Replace it and reload.'
+              summary: 'A TLS certificate that n1:9090 needs has expired or expires within a day'
+              description: 'After the expiry, validating clients cannot connect to n1:9090, or that node cannot connect to a server. sluice status names the server.'
               runbook_url: docs/runbook.md#sluicecertificateexpired
 
   - name: SluiceCertificateExpired does not fire

@@ -33,11 +33,12 @@ func connectionSettings(c *configs.Config) (msdsn.Config, error) {
 			return s, fmt.Errorf("backend_tls.ca_file: %w", err)
 		}
 	}
-	s.TLSConfig.InsecureSkipVerify = false
+	names := []string{s.TLSConfig.ServerName}
 	if s.FailOverPartner != "" && !s.HostInCertificateProvided { // the driver expects the first server's name from both
 		partner, _, _ := strings.Cut(s.FailOverPartner, `\`)
-		backend.AcceptNames(s.TLSConfig, s.Host, partner)
+		names = append(names, partner)
 	}
+	backend.AcceptNames(s.TLSConfig, names...)
 	return s, nil
 }
 
@@ -66,6 +67,11 @@ func systemRootsWith(path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
+var certificateSettings = backend.CertificateSettings{
+	CAFile: "backend_tls.ca_file", ServerName: "HostNameInCertificate in directory.connection_string",
+	Skip: "add TrustServerCertificate=true to directory.connection_string",
+}
+
 // explainTLS adds the remedies to an error of the catalog server's encryption. It returns nil for any other error.
 // The driver's errors have only a text.
 func explainTLS(host string, err error) error {
@@ -75,12 +81,7 @@ func explainTLS(host string, err error) error {
 	switch {
 	case err == nil:
 	case strings.Contains(err.Error(), "failed to verify certificate"):
-		authority := "set backend_tls.ca_file to the CA that issued it"
-		if hint := rds.CertificateHint(host, err); hint != "" {
-			authority += " (" + hint + ")"
-		}
-		return fmt.Errorf("%w; to validate the certificate, %s, and add HostNameInCertificate to directory.connection_string if it has another name; "+
-			"or skip the validation by adding TrustServerCertificate=true to that string", err, authority)
+		return fmt.Errorf("%w; %s", err, certificateSettings.Advice(err, rds.CertificateHint(host, err)))
 	case errors.Is(err, backend.ErrNoEncryption), strings.Contains(err.Error(), "server does not support encryption"):
 		return errors.New("the server does not support encryption; enable TLS on it, or add Encrypt=disable to directory.connection_string, which sends the password unencrypted")
 	}

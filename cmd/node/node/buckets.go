@@ -56,7 +56,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	t.Connecting, t.LoggedIn = n.fleet.RecordServerPort, n.agreement.Servers.Track(b)
 	m := n.metrics.Bucket(b.ID)
 	p := n.newPool(b.ID, m, n.learnedFor(cfg, b))
-	t.Places = &p.places
+	t.Places, t.Expiries = &p.places, &p.expiries
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
 		Target: t, Warm: n.minIdleLogin(b), Metrics: m.Governor, Log: n.log.Logger, Panics: n.metrics.Sessions.Panics, FileCeiling: n.fileCeiling,
@@ -98,7 +98,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 		return
 	}
 	t.Connecting, t.LoggedIn = n.fleet.RecordServerPort, n.agreement.Servers.Track(ch.New)
-	t.Places = rb.Places
+	t.Places, t.Expiries = rb.Places, &rb.pool.expiries
 	changed := *rb
 	changed.target = t
 	changed.Username = ch.New.Username
@@ -176,6 +176,7 @@ func (n *Node) statusBuckets() []status.Bucket {
 		shown[i] = status.Bucket{ID: b.ID, Address: b.target.Address, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Disabled: b.Disabled, Traffic: b.Traffic, Code: &b.pool.code, Sessions: b.metrics.Session, Inspector: b.pool.inspector}
 		shown[i].FormerID, shown[i].Places = b.FormerID, b.Places
 		shown[i].Blockers = &b.pool.blockers
+		shown[i].Expiries = &b.pool.expiries
 		shown[i].Configured = b.target.Addresses()
 		if primary := shown[i].Gauges.Primary.Load(); primary != nil {
 			shown[i].Address = *primary

@@ -17,6 +17,7 @@ import (
 	"time"
 	"unicode"
 
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -183,17 +184,13 @@ func revocationWarning(till, now time.Time) string {
 
 func formatUTC(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
 
-// expiryWarningPeriod is how long before a certificate's expiry the warnings begin. The alert uses the same
-// threshold.
-const expiryWarningPeriod = 14 * 24 * time.Hour
-
 func certificateWarning(c *x509.Certificate, now time.Time) string {
 	switch {
 	case now.After(c.NotAfter):
 		return "the TLS certificate has expired; it was valid until " + formatUTC(c.NotAfter) + ": clients that validate it cannot connect"
 	case now.Before(c.NotBefore):
 		return "the TLS certificate is not valid before " + formatUTC(c.NotBefore) + ": clients that validate it cannot connect"
-	case c.NotAfter.Sub(now) < expiryWarningPeriod:
+	case c.NotAfter.Sub(now) < backend.ExpiryWarningPeriod:
 		return "the TLS certificate expires on " + formatUTC(c.NotAfter)
 	}
 	return ""

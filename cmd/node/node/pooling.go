@@ -25,6 +25,7 @@ type pool struct {
 	id         atomic.Pointer[string] // of the bucket; see Node.renameBuckets
 	paused     atomic.Bool            // the governor has been told to pause
 	places     backend.Places
+	expiries   backend.Expiries
 	metrics    *telemetry.BucketMetrics
 	statements *prepared.Store // shared by all sessions, because they share their backends
 	code       storedcode.Library

@@ -24,7 +24,8 @@ type Trial struct {
 	// ResetFailure is why the server failed the reset check. The check runs only if
 	// the bucket has credentials.
 	ResetFailure string
-	MajorVersion byte // 0 if unknown
+	MajorVersion byte           // 0 if unknown
+	Expiry       backend.Expiry // the earliest in the validated chains of all servers
 	// ForcesEncryption is tested only if tls.mode lets clients leave their requests unencrypted.
 	ForcesEncryption bool
 	// RDS means that a login reached Amazon RDS. LacksDefinitions is tested only there, and means
@@ -48,6 +49,8 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 	if err != nil {
 		return tried, err
 	}
+	t.Expiries = new(backend.Expiries)
+	defer func() { tried.Expiry = t.Expiries.First(t.Addresses()) }()
 	if c.TLS.Mode == configs.TLSOff || c.TLS.Mode == configs.TLSOptional {
 		t.Forcing = new(backend.Forcing)
 		defer func() {

@@ -197,6 +197,9 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accoun
 				result += fmt.Sprintf(" to the first %d of %d databases", node.MaxTriedDatabases, len(b.Databases))
 			}
 		}
+		if warning := tried[i].Expiry.Warning(time.Now()); warning != "" {
+			f.warnings = append(f.warnings, "bucket "+b.ID+": "+warning)
+		}
 		if why := tried[i].ResetFailure; why != "" {
 			f.warnings = append(f.warnings, fmt.Sprintf("bucket %s: the reset check failed, so connections are not shared between clients: %s; run sluice verify", b.ID, why))
 		}

@@ -2,16 +2,19 @@ package command
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/platform/rds"
 	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds/tdstest"
 )
 
 // remoteHost leads to this machine's loopback ports, but counts as another machine.
@@ -67,7 +70,10 @@ func TestCheckAndTakeoverNameTheLinesForACertificate(t *testing.T) {
 }
 
 func TestCertificateStepsNameTheBundleOfRDS(t *testing.T) {
-	rejected := []error{&tls.CertificateVerificationError{}}
+	cert := tdstest.Certificate(t, 0)
+	cfg := &tls.Config{RootCAs: x509.NewCertPool()}
+	backend.AcceptNames(cfg, "localhost")
+	rejected := []error{cfg.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert.Leaf}})}
 	for host, want := range map[string]bool{"a.b.eu-west-1.rds.amazonaws.com": true, "sql1": false} {
 		if steps := certificateSteps([]configs.EffectiveBucket{{ID: "b", Host: host}}, rejected); strings.Contains(steps, rds.BundleAddress) != want {
 			t.Errorf("%s: %s", host, steps)

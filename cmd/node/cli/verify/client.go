@@ -49,6 +49,7 @@ func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
+	target.CertificateSettings = s.certificateSettings
 	l := tds.Login7{
 		Version: version, PacketSize: tds.DefaultPacketSize, AppName: appName,
 		UserName: s.User, Password: string(s.Password), Database: s.Database,

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/cmd/node/cli/connstring"
 	"sluice.internal/sluice.git/configs"
 )
@@ -21,6 +22,8 @@ type Server struct {
 	ReadOnly bool // ApplicationIntent=ReadOnly
 	TLS      configs.BackendTLS
 	Kerberos *Kerberos // nil if Kerberos is not tested
+
+	certificateSettings backend.CertificateSettings // zero for a bucket's server
 
 	// literalPassword is a second password to try if the server rejects Password. It is the value with
 	// its quotes or braces left on, and is set only if drivers disagree about removing them. For
@@ -70,6 +73,9 @@ func NewServer(c connstring.Connection) (Server, error) {
 		Host: c.Server.BucketHost(), Port: c.Server.Port, Database: c.Database,
 		User: c.User, Password: configs.Secret(c.Password), ReadOnly: strings.EqualFold(c.Value("applicationintent"), "ReadOnly"),
 		TLS: configs.BackendTLS{Mode: configs.BackendTLSVerifyFull, CAFile: c.Value("certificate"), ServerName: c.CertificateName, MinVersion: c.Value("tlsmin")},
+		certificateSettings: backend.CertificateSettings{
+			CAFile: "Certificate in the connection string", ServerName: "HostNameInCertificate", Skip: "add TrustServerCertificate=true to the connection string",
+		},
 	}
 	validates := c.IsTrue("encrypt") || c.Value("trust") != "" || s.TLS.CAFile != "" || strings.EqualFold(c.Value("ssl"), "authenticate")
 	switch {

@@ -291,8 +291,8 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The TLS certificate of {{ $labels.instance }} expires soon'
-          description: 'The certificate that {{ $labels.instance }} presents to clients expires in less than 14 days.'
+          summary: 'A TLS certificate that {{ $labels.instance }} needs expires soon'
+          description: 'The certificate of {{ $labels.instance }}, or one in the chain of a server, expires in less than 14 days. sluice status names the server.'
           runbook_url: docs/runbook.md#sluicecertificateexpiressoon
 
       - alert: SluiceCertificateExpired
@@ -300,8 +300,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'The TLS certificate of {{ $labels.instance }} has expired or expires within a day'
-          description: 'Clients that validate the certificate of {{ $labels.instance }} cannot connect once it has expired. Replace it and reload.'
+          summary: 'A TLS certificate that {{ $labels.instance }} needs has expired or expires within a day'
+          description: 'After the expiry, validating clients cannot connect to {{ $labels.instance }}, or that node cannot connect to a server. sluice status names the server.'
           runbook_url: docs/runbook.md#sluicecertificateexpired
 
       - alert: SluiceCleansFail
