@@ -1,6 +1,7 @@
 package mishap
 
 import (
+	"errors"
 	"slices"
 
 	"sluice.internal/sluice.git/scripts/rig"
@@ -69,6 +70,24 @@ type driver struct {
 	commit, rollback request
 	managed          bool // it sends a BEGIN only without a transaction descriptor, and the others only with one
 	beginsItself     bool // it sends its BEGIN before any statement that has no transaction
+}
+
+var errNoTransaction = errors.New("the driver has no transaction")
+
+// perform sends what the driver sends for a call of its program. open means that it has a transaction descriptor.
+func (d driver) perform(q request, open, autocommit bool, send func(request) error) error {
+	switch {
+	case !d.managed, q.send == nil:
+	case q.kind == begin && open, q.kind == rollback && !open:
+		return nil
+	case q.kind == commit && !open:
+		return errNoTransaction
+	case q.kind != begin && !open && d.beginsItself && !autocommit:
+		if err := send(d.begin); err != nil {
+			return err
+		}
+	}
+	return send(q)
 }
 
 var (

@@ -161,23 +161,8 @@ func (t *transfer) record(step kind, err error) {
 	}
 }
 
-var errNoTransaction = errors.New("the driver has no transaction")
-
-// perform does what the driver does for a call of the program.
 func (p *program) perform(q request) error {
-	d, open := p.driver, p.client.Transaction != 0
-	switch {
-	case !d.managed, q.send == nil:
-	case q.kind == begin && open, q.kind == rollback && !open:
-		return nil
-	case q.kind == commit && !open:
-		return errNoTransaction
-	case q.kind != begin && !open && d.beginsItself && !p.autocommit:
-		if err := p.send(d.begin); err != nil {
-			return err
-		}
-	}
-	return p.send(q)
+	return p.driver.perform(q, p.client.Transaction != 0, p.autocommit, p.send)
 }
 
 func (p *program) send(q request) error {
@@ -208,13 +193,17 @@ func (p *program) query(q request) (tdstest.Response, error) {
 	return r, err
 }
 
-// exchange sends a request and reads its response. At the command timeout, it cancels the request.
 func exchange(c *tdstest.Client, q request) (tdstest.Response, error) {
-	_ = c.Conn().SetDeadline(time.Now().Add(commandTimeout + cancelTimeout))
+	return exchangeWithin(commandTimeout, c, q)
+}
+
+// exchangeWithin sends a request and reads its response. At the timeout, it cancels the request.
+func exchangeWithin(timeout time.Duration, c *tdstest.Client, q request) (tdstest.Response, error) {
+	_ = c.Conn().SetDeadline(time.Now().Add(timeout + cancelTimeout))
 	if err := q.send(c); err != nil {
 		return tdstest.Response{}, err
 	}
-	timer := time.AfterFunc(commandTimeout, func() { _ = c.Attention() })
+	timer := time.AfterFunc(timeout, func() { _ = c.Attention() })
 	r, err := c.Read()
 	if timer.Stop() {
 		return r, cmp.Or(err, r.Err())
