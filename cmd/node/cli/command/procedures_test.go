@@ -65,7 +65,7 @@ func (o operator) expect(exit int, args []string, texts ...string) (out string) 
 	}()
 	nodetest.Eventually(o.t, fmt.Sprintf("%q exits with %d and prints %q", args, exit, texts), func() bool {
 		var got int
-		out, got = o.try(args...)
+		out, got = o.tryFor(exit, args)
 		for _, text := range texts {
 			if !strings.Contains(out, text) {
 				return false
@@ -79,7 +79,7 @@ func (o operator) expect(exit int, args []string, texts ...string) (out string) 
 // do runs a command once.
 func (o operator) do(exit int, args []string, texts ...string) {
 	o.t.Helper()
-	out, got := o.try(args...)
+	out, got := o.tryFor(exit, args)
 	if got != exit {
 		o.t.Errorf("%q exits with %d, want %d:\n%s", args, got, exit, out)
 	}

@@ -161,19 +161,19 @@ func TestRedirectWithoutTheKeyIsReported(t *testing.T) {
 	s.edit()
 	const address = "bucket bucket-002, with 4 clients on this node, gets the address"
 	s.do(0, reloadFleet(), "warning: redirect: "+address, "of bucket bucket-001")
-	s.expectHealthy(address)
+	s.expect(0, []string{"status"}, "OK", address)
 	s.mapAliases("bucket-001")
 	s.hosts[1] = 1
 	s.edit()
 	s.do(0, reloadFleet())
-	if out := s.expectHealthy(); strings.Contains(out, address) {
+	if out := s.expect(0, []string{"status"}, "OK"); strings.Contains(out, address) {
 		t.Errorf("the status reports a redirect that was undone:\n%s", out)
 	}
 
 	s.mapAliases("bucket-002")
 	const name = "with 4 clients on this node, moves from bucket bucket-001 to bucket bucket-002"
 	s.do(0, reloadFleet())
-	s.expectHealthy(name)
+	s.expect(0, []string{"status"}, "OK", name)
 	expectText(t, "the log", s.fleet.Nodes[1].Log.String(), name)
 	wantServerName(t, "SQL2", s.sites[0].programs...)
 }
