@@ -28,14 +28,15 @@ const (
 
 // Handler is a slog.Handler that omits repeats. It omits nothing while debug lines are enabled.
 type Handler struct {
-	next   slog.Handler
-	counts *counts
-	line   line // the fields from WithAttrs
+	next    slog.Handler
+	counts  *counts
+	records *records
+	line    line // the fields from WithAttrs
 }
 
 // New returns a Handler that writes to next.
 func New(next slog.Handler) *Handler {
-	return &Handler{next: next, counts: &counts{seed: maphash.MakeSeed()}}
+	return &Handler{next: next, counts: &counts{seed: maphash.MakeSeed()}, records: newRecords(next)}
 }
 
 // Unlimited returns a logger like l that omits nothing. Use it for audit records, and for lines that
@@ -52,7 +53,7 @@ func (h *Handler) Enabled(ctx context.Context, l slog.Level) bool { return h.nex
 
 // WithAttrs implements slog.Handler.
 func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	with := &Handler{h.next.WithAttrs(attrs), h.counts, h.line}
+	with := &Handler{h.next.WithAttrs(attrs), h.counts, h.records, h.line}
 	for _, a := range attrs {
 		with.line.add(a, h.counts.seed)
 	}
@@ -61,7 +62,7 @@ func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 // WithGroup implements slog.Handler.
 func (h *Handler) WithGroup(name string) slog.Handler {
-	return &Handler{h.next.WithGroup(name), h.counts, h.line}
+	return &Handler{h.next.WithGroup(name), h.counts, h.records, h.line}
 }
 
 // Handle implements slog.Handler.
@@ -80,7 +81,10 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // Flush ends the window now, and reports the omitted lines. Call it before the process exits.
-func (h *Handler) Flush() { h.counts.endWindow() }
+func (h *Handler) Flush() {
+	h.counts.endWindow()
+	h.records.reportDropped()
+}
 
 type groupKey struct {
 	level                   slog.Level

@@ -22,6 +22,7 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 		err = c.cause
 	}
 	now := c.Age()
+	lost := c.writeLostByClose(err)
 	c.countInterrupted()
 	c.setPhase(phase.Done, now)
 	c.host.changes.end(c)
@@ -30,6 +31,9 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 	c.mu.Unlock()
 	if parked {
 		c.host.Poller.Remove(ticket)
+	}
+	if lost.outcome != "" {
+		c.logLostWrite(lost, closeReason(err))
 	}
 	if c.Tracing() && c.Bucket() != nil {
 		c.Trace(disconnectLine(c.Usage.Read(now), how, err))

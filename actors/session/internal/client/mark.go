@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,7 @@ func (c *Conn) UpdateMark(change func(*unserved.Mark) *unserved.Mark) (before, a
 // RecordSkip marks the client after a skipped request, and returns the mark.
 func (c *Conn) RecordSkip(s unserved.Skip) *unserved.Mark {
 	before, after := c.UpdateMark(func(m *unserved.Mark) *unserved.Mark { return m.After(s) })
+	c.logSkip(&s)
 	if after.Firm() && !before.Firm() {
 		who := c.Client()
 		c.host.Log.Warn("transaction is incomplete; its client must roll back", "bucket", who.Bucket, "user", who.User, "app", who.App, "reason", after.Why())
@@ -70,6 +72,9 @@ func (c *Conn) Admit(a *unserved.Action, s unserved.Situation) (result unserved.
 		result, next = m.Admit(a, s)
 		return next
 	})
+	if result == unserved.FailsCommit && s.HasWritten {
+		c.logLostWrite(lostWrite{writeRolledBack, slices.Concat(a.Tables, c.uncommittedTables())}, before.Why())
+	}
 	return result, before
 }
 

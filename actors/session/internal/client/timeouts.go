@@ -137,6 +137,7 @@ func logTimeout(c *Profile, cause refusal.Cause, e timeout.Elapsed, statement st
 // backend. The client stays connected, and its next request gets the error. That request must fail,
 // because it may be the second half of the transaction. The caller must hold mu.
 func (c *Conn) rollBack(why *refusal.Error) {
+	lost := c.uncommittedWrite()
 	c.traits = Traits{AnyMessage: true, LeasesPerRequest: c.traits.LeasesPerRequest}
 	r := &rolledBackService{conn: c, previous: c.service, traits: c.traits, why: why, released: make(chan struct{})}
 	c.service, c.movable = r, false
@@ -146,6 +147,7 @@ func (c *Conn) rollBack(why *refusal.Error) {
 	c.tran.set(NoTransaction, 0)
 	c.Wire.endStall()
 	c.Go(func() {
+		c.logLostWrite(lost, why.Error())
 		how := r.previous.Close(bucket.Used)
 		c.Usage.Detach(c.Now())
 		c.Pins.Set(nil, nil)

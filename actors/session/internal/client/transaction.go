@@ -55,9 +55,10 @@ func (c *Conn) Transaction() Transaction { return c.tran.state() }
 func (c *Conn) NoteRequest(wrote, ended bool) {
 	switch now := c.tran.began.Load(); {
 	case now <= 0:
-	case wrote && now&wroteBit == 0:
+	case wrote:
+		c.Usage.NoteWrite(ended || now&wroteBit == 0)
 		c.tran.began.CompareAndSwap(now, now|wroteBit)
-	case !wrote && ended:
+	case ended:
 		c.tran.began.CompareAndSwap(now, now&^wroteBit)
 	}
 }

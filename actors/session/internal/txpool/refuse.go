@@ -161,6 +161,9 @@ func (r *request) errorResponse(err error) (tokens []byte) {
 // closeWithError answers a request with an error, and ends the session. how is the state in which to release
 // the client's backend, if it has one.
 func (c *Client) closeWithError(r *request, how bucket.GiveBack, err error) {
+	if _, _, recorded := c.conn.Usage.Unanswered(); !recorded { // for the log of lost writes
+		c.conn.Running(r.describe(), r.msg.start)
+	}
 	c.skipRest(r)
 	tokens, _ := c.conn.Wire.ReportError(err)
 	own, isOwn := errors.AsType[*refusal.Error](err)

@@ -44,6 +44,8 @@ type Action struct {
 	Commit  *tds.TransMgr
 	Manager bool // it is a transaction manager request
 
+	Tables []string // the tables and procedures that it may write, for the log
+
 	exact   uint64 // identifies its text and parameters; 0 if they are unknown
 	shape   uint64 // identifies its text without values; 0 if that is unknown
 	named   names
@@ -167,6 +169,7 @@ func (s *Source) describeText(a *Action, text []byte) {
 	a.named.add(access.Named...)
 	a.named.all = a.named.all || access.Shape == 0
 	a.written.add(access.Written...)
+	a.Tables = append(a.Tables, access.Written...)
 	if !a.Writes || s.Inert {
 		return
 	}
@@ -231,6 +234,7 @@ func (s *Source) describeCalls(a *Action) {
 		a.shape, a.opaque = access.Shape, a.opaque || access.Opaque
 		a.named.add(access.Named...)
 		a.written.add(access.Written...)
+		a.Tables = append(a.Tables, access.Written...)
 	}
 	a.exact = digest(parts...)
 	switch {

@@ -19,7 +19,8 @@ type lastStatement struct {
 	queuedBefore time.Duration   // the client's total time in the queue when the request began
 	pending      *pendingSum     // the statement's cost not yet added to the Account; may be nil
 	state        statementState
-	pinnedBefore bool // the client was pinned when the request began
+	pinnedBefore bool  // the client was pinned when the request began
+	losses       uint8 // see CountLoss
 }
 
 type statementState uint8
@@ -36,6 +37,7 @@ type pendingSum struct {
 	workload.Sum
 	flushedAt time.Duration
 	blamed    *workload.Shape // the statement that Blame recorded; a field of Meter would enlarge every client
+	writes    writeList       // see NoteWrite
 }
 
 // pendingSums recycles pendingSum values. Park frees a client's sum, so a client that is parked
@@ -203,6 +205,6 @@ func (s *lastStatement) flush(now time.Duration) Update {
 		return Update{}
 	}
 	u := Update{at: now, shape: s.shape, sum: s.pending.Sum}
-	*s.pending = pendingSum{flushedAt: now, blamed: s.pending.blamed}
+	*s.pending = pendingSum{flushedAt: now, blamed: s.pending.blamed, writes: s.pending.writes}
 	return u
 }

@@ -1,0 +1,128 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/loglimit"
+	"sluice.internal/sluice.git/tds"
+)
+
+// This file logs each write that a client may have lost, so that an operator can name its user. The runbook lists
+// these lines by their message.
+
+// The values of the field "outcome".
+const (
+	writeSkipped    = "skipped"     // the request has not run
+	writeRolledBack = "rolled_back" // the transaction that had the write has ended without a commit
+	writeUnknown    = "unknown"     // the write may be stored, or there may have been none
+)
+
+const (
+	// usualLosses is how many lines a client logs before it counts as a loglimit.Frequent source.
+	usualLosses = 10
+	// maxLoggedTables limits the names in a line.
+	maxLoggedTables = 16
+)
+
+// lostWrite is one line. It is zero if nothing was lost.
+type lostWrite struct {
+	outcome string
+	tables  []string // or procedures
+}
+
+func (c *Conn) logLostWrite(w lostWrite, reason string) {
+	if w.outcome == "" {
+		return
+	}
+	from := loglimit.Frequent
+	if c.Usage.CountLoss() <= usualLosses {
+		from = loglimit.Rare
+	}
+	tables := slices.Compact(slices.Sorted(slices.Values(w.tables)))
+	h := c.loadHandshake()
+	loglimit.Record(c.host.Log, from, "lost write", "host", h.host, "user", h.user, "table", strings.Join(tables[:min(len(tables), maxLoggedTables)], ","),
+		"outcome", w.outcome, "database", h.database, "app", h.app, "bucket", c.bucketID(), "id", c.owner.ID(), "client", c.Address().String(),
+		"reason", fmt.Sprintf("%.300s", reason))
+}
+
+// logSkip logs a skipped request if it was to write or to commit writes, or if it has aborted a transaction with writes.
+func (c *Conn) logSkip(s *unserved.Skip) {
+	w := lostWrite{writeSkipped, s.Tables}
+	switch {
+	case s.HasWritten && s.XactAbort && s.Err == nil && !s.StaysOpen:
+		w = lostWrite{writeRolledBack, slices.Concat(s.Tables, c.uncommittedTables())}
+	case s.HasWritten && s.Commits:
+		w.tables = slices.Concat(s.Tables, c.uncommittedTables())
+	case s.RanInPart:
+		w.outcome = writeUnknown
+	case !s.Writes && !s.PreparesWrite:
+		return
+	}
+	reason := "the client canceled the request after it had waited in Sluice"
+	if s.Err != nil {
+		reason = s.Err.Error()
+	}
+	c.logLostWrite(w, reason)
+}
+
+// uncommittedTables returns what the open transaction may have written. Only transaction pooling records that.
+func (c *Conn) uncommittedTables() (tables []string) {
+	if !c.tran.wrote() {
+		return nil
+	}
+	for _, text := range c.Usage.Writes() {
+		tables = append(tables, accessOf(text).Written...)
+	}
+	return tables
+}
+
+func accessOf(text string) statement.Access { return statement.ReadAccess(tds.AppendUTF16(nil, text)) }
+
+// uncommittedWrite describes what a rollback of the open transaction loses. The caller must hold mu.
+func (c *Conn) uncommittedWrite() lostWrite {
+	switch {
+	case c.tran.wrote():
+		return lostWrite{writeRolledBack, c.uncommittedTables()}
+	case c.tran.state() == OpenTransaction && !c.traits.LeasesPerRequest:
+		return lostWrite{writeUnknown, accessOf(c.Usage.LastText()).Written}
+	}
+	return lostWrite{}
+}
+
+// writeLostByClose describes what the client loses if its session ends with err. A client that leaves by itself counts
+// only if its request was still waiting in the node. The caller must hold mu.
+func (c *Conn) writeLostByClose(err error) lostWrite {
+	text, sent, unanswered := c.Usage.Unanswered()
+	if lost, ok := errors.AsType[*LostError](err); (err == nil || ok && lost.Side == "client") && (!unanswered || sent) {
+		return lostWrite{}
+	}
+	if errors.Is(err, ErrDeparted) || c.traits.Console {
+		return lostWrite{}
+	}
+	w := c.uncommittedWrite()
+	if !unanswered {
+		return w
+	}
+	if a := accessOf(text); !a.OnlyScratch {
+		w.tables = append(w.tables, a.Written...)
+		if w.outcome == "" {
+			w.outcome = writeSkipped
+		}
+	}
+	if sent && w.outcome != "" { // the request may have committed
+		w.outcome = writeUnknown
+	}
+	return w
+}
+
+func closeReason(err error) string {
+	if err == nil {
+		return "the client disconnected while the request waited in Sluice"
+	}
+	return err.Error()
+}
