@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -229,5 +230,42 @@ func TestACheckShowsANewDefaultDatabase(t *testing.T) {
 	x.database = "other"
 	if got := only[doReplyFromCache](t, x.accept(x.logIn())); got.answer.Database != "other" || !x.hasFormerDefault(x.request(9), former) {
 		t.Errorf("the login ends up in %s", got.answer.Database)
+	}
+}
+
+// With a login per tenant, nearly every visit needs a check. It must cost no more than the login for a connected client.
+func TestFrequentPasswordChecksCostOnlyTheLogin(t *testing.T) {
+	const limit, tenants = 8, 100
+	x := newTrustRig(t, limit, true)
+	x.sparePlan.enabled = true
+	visit := func(tenant int) (d *dial, tested bool) {
+		x.now = x.now.Add(2 * testTrust / tenants)
+		x.sessions++
+		r := x.request(x.sessions)
+		r.Key.User, r.Digest[0], r.AnswerOnly = fmt.Sprint("tenant", tenant), byte(tenant), true
+		for todo := x.acquire(r, x.now); len(todo) > 0; todo = todo[1:] {
+			switch e := todo[0].(type) {
+			case doClose:
+				if e.plannedSpare != nil {
+					todo = append(todo, x.handleClosedForSpare(e.plannedSpare)...)
+				} else {
+					todo = append(todo, x.handleCloseResult(e.slotRecipient)...)
+				}
+			case doDial:
+				d, tested = e.dial, x.cachedSharingResult(e.dial.req) == nil
+				todo = append(todo, x.accept([]effect{e})...)
+			case doGrant:
+				todo = append(todo, x.release(e.req.Session, e.lease.ID, Unused, x.now)...)
+			}
+		}
+		return d, tested
+	}
+	for i := range 2 * tenants {
+		visit(i % tenants)
+	}
+	for i := range tenants {
+		if d, tested := visit(i); d.req.check == nil || d.spare == nil || tested || x.conns.open > limit {
+			t.Fatalf("tenant %d: check %v, spare %v, test for sharing %v, %d connections", i, d.req.check != nil, d.spare != nil, tested, x.conns.open)
+		}
 	}
 }

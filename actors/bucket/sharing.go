@@ -29,11 +29,11 @@ func (s *state) recordDatabase(c *backend.Conn) {
 }
 
 // cachedSharingResult returns a cached login response whose Shareable field applies to r's login. That saves
-// the two round trips that test whether the login can share connections across databases. The result is
-// nil if the test must run. The password must be the same, because another one may belong to a contained
-// user. r may be nil.
+// the two round trips that test whether the login can share connections across databases, for a connected
+// client or a password check. The result is nil if the test must run. The password must be the same, because
+// another one may belong to a contained user. r may be nil.
 func (s *state) cachedSharingResult(r *Request) *backend.Answer {
-	if r == nil || !r.Trusted || s.logins.UsesSeveralDatabases(r.Key.User) {
+	if r == nil || !r.Trusted && r.check == nil || s.logins.UsesSeveralDatabases(r.Key.User) {
 		return nil
 	}
 	id := r.loginID()

@@ -55,12 +55,18 @@ func (cs *connections) takeSpare() *spare {
 	return p
 }
 
+// countsForSpares reports whether r's login shows a demand for spares: a connected client has no connection that it
+// could wait for, or a password that the server has accepted before needs a check.
+func (cs *connections) countsForSpares(r *Request) bool {
+	return r.check != nil || r.Trusted && !r.Background && !cs.hasAtLeast(1, r)
+}
+
 // openFor finds a slot for r, in which a connection is then opened. The pool must have a free or
 // replaceable slot.
 func (s *state) openFor(r *Request) (out []effect) {
 	cs := &s.conns
 	full := cs.open >= s.limit()
-	unavoidable := s.sparePlan.enabled && (full || len(cs.spares) > 0) && r.Trusted && !r.Background && !cs.hasAtLeast(1, r)
+	unavoidable := s.sparePlan.enabled && (full || len(cs.spares) > 0) && cs.countsForSpares(r)
 	if unavoidable {
 		s.sparePlan.demand.recordReplacement(r, s.now)
 	}
