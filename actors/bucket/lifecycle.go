@@ -267,7 +267,7 @@ func (s *state) takeBack(l *Lease, how GiveBack, now time.Time) []effect {
 	case how == Known:
 		l.Conn.CheckedAt = now // the server has just responded
 		return join(s.reserveForTenant(l, now), s.makeIdle(l.Conn, now))
-	case how == Used && l.Conn.SingleClient():
+	case how == Used && (l.Conn.SingleClient() || l.Conn.Kept):
 		return []effect{s.close(l.Conn, "reset unsafe")}
 	case how == Used && l.Conn.Born.Before(s.retireBefore):
 		return []effect{s.close(l.Conn, "target changed")}

@@ -270,7 +270,7 @@ func (p *Pool) Close(how bucket.GiveBack) bucket.GiveBack {
 		return bucket.Broken
 	}
 	c.Keys = c.Keys || p.words.has(foundContext)
-	c.Kept = c.Kept || p.words.has(foundStoredSPID)
+	c.Kept = c.Kept || p.words.forbidsReuse()
 	return how
 }
 

@@ -38,15 +38,29 @@ const (
 	foundSessionView
 	// foundDefinition means that the client may have put one of those words into stored code.
 	foundDefinition
+	// foundContextSet means that the client may have called sp_set_session_context, and foundReset that it has reset
+	// its session at least once.
+	foundContextSet
+	foundReset
 
 	foundIdentityWords = foundHostID | foundSessionView
 )
 
 func (w *stateWordScanner) has(what uint32) bool { return w.found.Load()&what != 0 }
 
-// Each of these names has exactly one underscore, which scan searches for.
+// forbidsReuse reports whether the backend must be closed when its client leaves, instead of being reset.
+//
+// Microsoft documents that SESSION_CONTEXT can return wrong results in a parallel plan after a reset. A client that resets
+// its own session has that risk on a direct connection too. For any other, only the pool would cause it.
+func (w *stateWordScanner) forbidsReuse() bool {
+	return w.has(foundStoredSPID) || w.has(foundContextSet) && !w.has(foundReset)
+}
+
+// scan searches for the first underscore of each of these names.
 const (
 	contextName   = "session_context"
+	setterName    = "set_session_con" // part of sp_set_session_context that fits in stateWordScanner.last
+	resetName     = "reset_connectio" // the same for sp_reset_connection
 	insertName    = "identity_insert"
 	settingName   = "set_config"
 	configureName = "babelfish_conf" // part of sp_babelfish_configure that fits in stateWordScanner.last
@@ -65,6 +79,7 @@ func (w *stateWordScanner) begin(status tds.Status) {
 	w.n = 0
 	if status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
 		w.found.And(^uint32(foundState))
+		w.found.Or(foundReset)
 	}
 }
 
@@ -93,6 +108,10 @@ func (w *stateWordScanner) scan(b []byte) {
 		if hasName(b, at, contextName, len("session")) || hasName(b, at, insertName, len("identity")) ||
 			hasName(b, at, settingName, len("set")) || hasName(b, at, configureName, len("babelfish")) {
 			w.found.Or(foundContext)
+		} else if hasName(b, at, setterName, len("set")) {
+			w.found.Or(foundContextSet)
+		} else if hasName(b, at, resetName, len("reset")) {
+			w.found.Or(foundReset)
 		} else if hasName(b, at, lockName, len("sp")) {
 			w.found.Or(foundState)
 		} else if hasName(b, at, abortName, len("xact")) {
