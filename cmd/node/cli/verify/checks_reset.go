@@ -26,6 +26,9 @@ const (
 	readRandom    = "SELECT CAST(RAND() * 2000000000 AS int)"
 	seedRandom    = "DECLARE @f float SET @f = RAND(7)"
 	readOpenKeys  = "SELECT COUNT(*) FROM sys.openkeys"
+
+	fetchNoRow = "DECLARE @n int DECLARE sluice_verify CURSOR LOCAL STATIC FOR SELECT 0 WHERE 1 = 0" +
+		" OPEN sluice_verify FETCH NEXT FROM sluice_verify INTO @n CLOSE sluice_verify DEALLOCATE sluice_verify"
 )
 
 // resetChecks test which session state one client can leave behind for the next.
@@ -65,6 +68,7 @@ func resetChecks() []check {
 			"EXEC sp_getapplock @Resource = "+lock+", @LockMode = 'Exclusive', @LockOwner = 'Session', @LockTimeout = 0",
 			"SELECT APPLOCK_MODE('public', "+lock+", 'Session')").withRemedy(notReused),
 		clearedByResetCheck("reset-identity", "@@IDENTITY and SCOPE_IDENTITY()", setIdentity, readIdentity),
+		clearedByResetCheck("reset-fetch-status", "@@FETCH_STATUS", fetchNoRow, "SELECT @@FETCH_STATUS"),
 		{
 			id: "reset-prepared", title: "A reset frees prepared statement handles",
 			consequence: "Prepared statements accumulate on the server for as long as a connection lives.", remedy: shorterLifetime,

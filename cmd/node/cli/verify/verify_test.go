@@ -145,7 +145,7 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		"reset-temp-tables": {kept}, "reset-set-options": {kept}, "reset-language": {kept}, "reset-database": {kept},
 		"reset-context-info": {kept}, "reset-session-context": {kept}, "reset-read-only-context": {kept},
 		"reset-cursors": {kept}, "reset-app-locks": {kept}, "reset-identity": {kept}, "reset-prepared": {kept},
-		"reset-temp-keys": {kept}, "reset-tds71": {kept}, "reset-transaction": {kept},
+		"reset-temp-keys": {kept}, "reset-tds71": {kept}, "reset-transaction": {kept}, "reset-fetch-status": {kept},
 		"cleanup-isolation-level": {noCleanup("READ COMMITTED", "after the cleanup")},
 		"cleanup-open-keys":       {noCleanup("CLOSE ALL", "after the cleanup")},
 		"cleanup-rand-seed":       {noCleanup("NEWID", "continues the seeded sequence")},
