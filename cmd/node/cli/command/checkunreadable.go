@@ -21,9 +21,18 @@ func unreadableWarnings(cfg *configs.Config, b configs.EffectiveBucket, tried no
 		warnings = append(warnings, fmt.Sprintf("bucket %s: %s; %s",
 			b.ID, status.DescribeUnreadable(status.UnreadableNames(modules), len(tried.Unreadable)), status.UnreadableRemedy))
 	}
-	if len(tried.HiddenDatabases) > 0 && !tried.LacksDefinitions { // platformWarnings has the advice for Amazon RDS
-		warnings = append(warnings, fmt.Sprintf("bucket %s: %q cannot read the definitions in %q, so procedures, triggers, views and functions there pin clients "+
-			"whose login cannot read them either; GRANT VIEW DEFINITION to its user", b.ID, b.Username, tried.HiddenDatabases))
+	switch {
+	case cfg.Pool.Procedures != configs.ProceduresRead:
+	case !b.HasLogin():
+		warnings = append(warnings, fmt.Sprintf("bucket %s: it has no username with which to read stored code; %s; "+
+			"set username and password_file to a login with VIEW DEFINITION", b.ID, costOfHiddenCode))
+	case len(tried.HiddenDatabases) > 0:
+		warnings = append(warnings, fmt.Sprintf("bucket %s: %q cannot read the definitions in %q; %s; GRANT VIEW DEFINITION to its user",
+			b.ID, b.Username, tried.HiddenDatabases, costOfHiddenCode))
 	}
 	return warnings
 }
+
+// costOfHiddenCode is conditional, because check does not know the clients' logins.
+const costOfHiddenCode = "if the clients' login lacks VIEW DEFINITION too, then in transaction pooling procedures, triggers, views and functions pin their callers, " +
+	"and different computers share no connections, so that most requests can need a server login"

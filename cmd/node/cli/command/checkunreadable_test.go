@@ -33,16 +33,24 @@ func TestCheckListsUnreadableCode(t *testing.T) {
 	}{
 		{"sa", []string{"app1"}, configs.PoolingTransaction, listed},
 		{"sa", nil, configs.PoolingObserve, listed},
-		{"plain", []string{"app1"}, configs.PoolingTransaction, `"plain" cannot read the definitions in ["app1"]`},
+		{"plain", []string{"app1"}, configs.PoolingTransaction, `"plain" cannot read the definitions in ["app1"]; ` + costOfHiddenCode},
+		{"", []string{"app1"}, configs.PoolingTransaction, "it has no username with which to read stored code; " + costOfHiddenCode},
+		{"", []string{"app1"}, configs.PoolingSession, ""},
 		{"sa", []string{"app1"}, configs.PoolingSession, ""},
 	} {
 		cfg := nodetest.Config(nodetest.Bucket("b", s, 5, c.databases...))
 		cfg.Proxy.Pooling, cfg.Pool.StatelessProcedures = c.pooling, "dbo.trusted"
 		cfg.Buckets[0].Username, cfg.Buckets[0].Password = c.user, nodetest.Password
+		if c.user == "" {
+			cfg.Buckets[0].Password = ""
+		}
 		var out strings.Builder
 		err := check(t.Context(), cfg, true, false, &out)
 		if err != nil || !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "Audit") != (c.want == listed) {
 			t.Errorf("%+v: %v\n%s", c, err, &out)
+		}
+		if got, want := strings.Contains(out.String(), costOfHiddenCode), strings.Contains(c.want, costOfHiddenCode); got != want {
+			t.Errorf("%+v: the cost is named: %v", c, got)
 		}
 	}
 }
