@@ -191,8 +191,9 @@ func TestCommitSucceedsOnlyAfterASkippedRead(t *testing.T) {
 		m.end(s.t, c, tds.TMRollback)
 		for text, reads := range map[string]bool{
 			readStock: true, "EXEC browse_stock": true, lockStock: true, "SELECT n FROM locked_stock": true, "EXEC lock_stock": true,
-			"SELECT n INTO #t FROM stock": true, "DECLARE c CURSOR FOR " + readStock: true,
-			"EXEC add_stock": false, lockStock + " " + addStock: false, lockStock + " EXEC add_stock": false, "EXEC lock_and_add_stock": false,
+			"SELECT n INTO #t FROM stock": true, "SELECT n INTO ##t FROM stock": true, "EXEC sp_getapplock 'a', 'Shared'": true,
+			"DECLARE c CURSOR FOR " + readStock: true,
+			"EXEC add_stock":                    false, lockStock + " " + addStock: false, lockStock + " EXEC add_stock": false, "EXEC lock_and_add_stock": false,
 			"EXEC missing": false, "SAVE TRAN s": false,
 		} {
 			query(s.t, c, readStock)
@@ -202,6 +203,8 @@ func TestCommitSucceedsOnlyAfterASkippedRead(t *testing.T) {
 			m.sendCommit(s.t, c)
 			if reads {
 				expectOrdinaryCommit(s.t, c)
+				s.expectMarks(1)
+				s.pause(c)
 			} else {
 				expectFailedCommit(s.t, c, cause)
 			}
@@ -299,11 +302,11 @@ func TestWhichCancelsMark(t *testing.T) {
 	}{
 		"a write":                     {before: []string{"BEGIN TRAN"}, canceled: addStock, marks: 1, next: []string{addStock}},
 		"autocommit":                  {canceled: addStock, marks: 1, refused: "DELETE stock"},
-		"autocommit, read":            {canceled: readStock},
+		"autocommit, read":            {canceled: readStock, marks: 1, refused: addStock},
 		"a whole transaction":         {canceled: "BEGIN TRAN " + addStock + " COMMIT", marks: 1, refused: "DELETE stock"},
 		"a commit of nothing":         {before: []string{implicit}, canceled: "IF @@TRANCOUNT > 0 COMMIT TRAN"},
 		"an option":                   {before: []string{"BEGIN TRAN"}, canceled: "SET DATEFIRST 3"},
-		"an option and a read":        {before: []string{"BEGIN TRAN"}, canceled: "SET DATEFIRST 3 " + readStock, marks: 1, next: []string{"ROLLBACK"}, refused: addStock},
+		"an option and a read":        {before: []string{"BEGIN TRAN"}, canceled: "SET DATEFIRST 3 " + readStock, marks: 1, next: []string{"ROLLBACK"}},
 		"first statement":             {before: []string{implicit}, canceled: addStock, marks: 1, next: []string{"IF @@TRANCOUNT > 0 ROLLBACK TRAN"}},
 		"first statement, then BEGIN": {before: []string{implicit}, canceled: addStock, marks: 1, next: []string{"BEGIN TRAN"}, refused: "DELETE stock"},
 		"BEGIN with a write":          {canceled: "BEGIN TRAN " + addStock, marks: 1, refused: addStock},

@@ -14,6 +14,8 @@ import (
 
 const (
 	dayFirstAndRead = "SET DATEFORMAT dmy; " + readStock
+	dayFirst        = "MONTH(CAST('03/04/2027' AS datetime)) = 4"
+	mayBeDayFirst   = "IF 1 = 1 " + dayFirstAndRead // only a server can tell what this leaves
 	declareCursor   = "DECLARE c CURSOR FOR " + readStock + " "
 )
 
@@ -56,6 +58,7 @@ func (s skipping) commitAfterSkip(c *tdstest.Client, m manualCommit, lostState b
 		s.t.Fatal(err)
 	}
 	if !lostState {
+		s.pause(c) // a skipped read outlasts the commit
 		s.expectNextTransaction(c, m)
 		return
 	}
@@ -70,25 +73,26 @@ func TestMarkOutlastsACommitOnlyIfKnownStateIsLost(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before, skipped string
 		lost            bool
+		kept            string // a condition that shows the options of the skipped batch
 	}{
-		"date format":                {skipped: dayFirstAndRead, lost: true},
-		"conditional option":         {skipped: "IF 1 = 1 " + dayFirstAndRead, lost: true},
-		"first NOCOUNT":              {skipped: "SET NOCOUNT ON EXEC add_stock", lost: true},
-		"option and unread code":     {skipped: "SET NOCOUNT ON EXEC missing", lost: true},
-		"option and dynamic SQL":     {skipped: variable + "SET DATEFORMAT dmy EXEC (@t)", lost: true},
-		"option back to its default": {before: "SET DATEFORMAT dmy", skipped: "SET DATEFORMAT mdy " + readStock, lost: true},
-		"NOCOUNT off":                {before: "SET NOCOUNT ON", skipped: "SET NOCOUNT OFF " + addStock, lost: true},
-		"language":                   {skipped: "SET LANGUAGE german " + readStock, lost: true},
+		"date format":                {skipped: dayFirstAndRead, kept: dayFirst},
+		"conditional option":         {skipped: mayBeDayFirst, lost: true},
+		"first NOCOUNT":              {skipped: "SET NOCOUNT ON EXEC add_stock", kept: "@@OPTIONS & 512 = 512"},
+		"option and unread code":     {skipped: "SET NOCOUNT ON EXEC missing", kept: "@@OPTIONS & 512 = 512"},
+		"option and dynamic SQL":     {skipped: variable + "SET DATEFORMAT dmy EXEC (@t)", kept: dayFirst},
+		"option back to its default": {before: "SET DATEFORMAT dmy", skipped: "SET DATEFORMAT mdy " + readStock, kept: "NOT " + dayFirst},
+		"NOCOUNT off":                {before: "SET NOCOUNT ON", skipped: "SET NOCOUNT OFF " + addStock, kept: "@@OPTIONS & 512 = 0"},
+		"language":                   {skipped: "SET LANGUAGE german " + readStock, kept: "@@LANGUAGE = 'Deutsch'"},
 		"USE":                        {skipped: "USE master SELECT 1", lost: true},
 		"procedure's context":        {skipped: "EXEC set_user", lost: true},
 		"computed context":           {skipped: "EXEC compute_user", lost: true},
-		"context in a literal":       {skipped: "EXEC sp_executesql N'SET CONTEXT_INFO 0x01'", lost: true},
+		"context in a literal":       {skipped: "EXEC sp_executesql N'SET CONTEXT_INFO 0x01'", kept: "SUBSTRING(CONTEXT_INFO(), 1, 1) = 0x01"},
 		"session context":            {skipped: "EXEC sp_set_session_context 'user', 1", lost: true},
 		"temporary table":            {skipped: "SELECT n INTO #t FROM stock"},
 		"replaced temporary table":   {skipped: "IF EXISTS (SELECT 1) DROP TABLE #t CREATE TABLE #t (n int)"},
-		"global temporary table":     {skipped: "CREATE TABLE ##t (n int)", lost: true},
+		"global temporary table":     {skipped: "CREATE TABLE ##t (n int)"},
 		"cursor":                     {skipped: declareCursor + "OPEN c"},
-		"application lock":           {skipped: "EXEC sp_getapplock 'a', 'Exclusive', 'Session'", lost: true},
+		"application lock":           {skipped: "EXEC sp_getapplock 'a', 'Exclusive', 'Session'"},
 		"key of a procedure":         {skipped: "EXEC set_key", lost: true},
 		"IDENTITY_INSERT":            {skipped: "SET IDENTITY_INSERT stock ON " + addStock, lost: true},
 
@@ -137,6 +141,9 @@ func TestMarkOutlastsACommitOnlyIfKnownStateIsLost(t *testing.T) {
 					}
 					s.timeOut(c, tc.skipped)
 					s.commitAfterSkip(c, m, tc.lost)
+					if tc.kept != "" {
+						expectTrue(t, c, tc.kept)
+					}
 				}))
 			}
 		})
@@ -221,7 +228,7 @@ func TestSkippedRPCSetsAKeyFromItsParameter(t *testing.T) {
 	}
 }
 
-func TestLostStateIsKnownIfItsProcedureIsReadDuringThePause(t *testing.T) {
+func TestLostStateIsKnownWheneverItsProcedureIsRead(t *testing.T) {
 	t.Parallel()
 	for name, read := range map[string]bool{"read": true, "unread": false} {
 		t.Run(name, virtual(func(t *testing.T) {
@@ -240,7 +247,7 @@ func TestLostStateIsKnownIfItsProcedureIsReadDuringThePause(t *testing.T) {
 				query(t, other, "ROLLBACK")
 				return err
 			})
-			s.commitAfterSkip(c, m, read)
+			s.commitAfterSkip(c, m, true)
 		}))
 	}
 }
@@ -291,16 +298,16 @@ func TestStateIsLostInATransactionThatIsAlreadyIncomplete(t *testing.T) {
 		text          string
 		lost          bool
 	}{
-		"timeout":                 {true, skipping.timeOut, dayFirstAndRead, true},
-		"timeout at the server":   {true, skipping.timeOutAtServer, dayFirstAndRead, true},
-		"timeout without the key": {false, skipping.timeOut, dayFirstAndRead, true},
+		"timeout":                 {true, skipping.timeOut, mayBeDayFirst, true},
+		"timeout at the server":   {true, skipping.timeOutAtServer, mayBeDayFirst, true},
+		"timeout without the key": {false, skipping.timeOut, mayBeDayFirst, true},
 		"lone SET without it":     {false, skipping.timeOut, "SET DATEFORMAT dmy", false},
 		"lone SET that applies":   {true, skipping.timeOut, "SET DATEFORMAT dmy", false},
 		"read":                    {true, skipping.timeOut, readStock, false},
 		"read without the key":    {false, skipping.timeOut, readStock, false},
 		"quick cancel": {true, func(s skipping, c *tdstest.Client, text string) {
 			s.cancelAfter(c, text, unserved.BlameAfter/10)
-		}, dayFirstAndRead, false},
+		}, mayBeDayFirst, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -319,7 +326,7 @@ func TestStateIsLostInATransactionThatIsAlreadyIncomplete(t *testing.T) {
 // Without ignores_errors, the first statement of an implicit transaction fails at queue_timeout.
 func TestStateIsLostByARefusalInAnIncompleteTransaction(t *testing.T) {
 	t.Parallel()
-	for text, lost := range map[string]bool{dayFirstAndRead: true, readStock: false} {
+	for text, lost := range map[string]bool{mayBeDayFirst: true, readStock: false} {
 		t.Run(text, virtual(func(t *testing.T) {
 			s, m := startWithProcedures(t), pausable["implicit 7.1"]
 			c := m.connect(t, s.node)
@@ -352,7 +359,7 @@ func TestRefusedPrepareLosesTheStateOfItsStatement(t *testing.T) {
 func TestLostStateOutlastsLaterSkipsUntilItsRetry(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		s, m := startWithProcedures(t), pausable["implicit 7.1"]
-		c, long := m.connect(t, s.node), readStock+strings.Repeat(" ", 1<<16)+dayFirstAndRead
+		c, long := m.connect(t, s.node), readStock+strings.Repeat(" ", 1<<16)+mayBeDayFirst
 		s.timeOut(c, long)
 		s.timeOut(c, readStock)
 		s.commitAfterSkip(c, m, true)

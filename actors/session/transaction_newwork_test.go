@@ -1,174 +1,139 @@
 package session
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
-	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-const (
-	createNotes = "CREATE TABLE notes (n int)"
-	addNote     = "INSERT notes VALUES (1)"
-)
+var autocommit71 = manualCommit{version: tds.V71, begin: "SELECT 1"}
 
-func TestExactRetryEndsTheMark(t *testing.T) {
+func TestOptionsOfASkippedBatchTakeEffect(t *testing.T) {
 	t.Parallel()
-	eachPoolingAndVersion(t, func(t *testing.T, s skipping, m manualCommit) {
-		c, long := m.connect(t, s.node), addStock+padding
-		s.timeOutPaused(c, long)
-		s.timeOutPaused(c, long)
+	const options = "SET DATEFIRST 3 SET ROWCOUNT 1 "
+	for name, tc := range map[string]struct {
+		before string
+		skip   func(skipping, *tdstest.Client)
+	}{
+		"timeout":  {"SELECT 1", func(s skipping, c *tdstest.Client) { s.timeOut(c, options+readStock+" SET ROWCOUNT 0") }},
+		"refusal":  {"SELECT 1", func(s skipping, c *tdstest.Client) { s.refuse(c, options+addStock+" SET ROWCOUNT 0") }},
+		"pinned":   {"CREATE TABLE #t (n int)", func(s skipping, c *tdstest.Client) { s.timeOutPaused(c, options+readStock+" SET ROWCOUNT 0") }},
+		"lone SET": {"SET ROWCOUNT 1", func(s skipping, c *tdstest.Client) { s.timeOut(c, "SET DATEFIRST 3 SET ROWCOUNT 0") }},
+		"reset": {"SET ROWCOUNT 1", func(s skipping, c *tdstest.Client) {
+			s.timeOutInPause(c, func() error { return c.Batch("SET DATEFIRST 3 "+readStock, tds.StatusReset) })
+		}},
+		"at the server": {"SELECT 1", func(s skipping, c *tdstest.Client) {
+			s.timeOutAtServer(c, "SET ROWCOUNT 1"+waitForever+" SET ROWCOUNT 0 SET DATEFIRST 3 "+readStock)
+		}},
+	} {
+		for _, version := range []tds.Version{tds.V71, tds.V74} {
+			t.Run(name+", "+version.String(), virtual(func(t *testing.T) {
+				s := startSkipping(t)
+				c := manualCommit{version: version, begin: tc.before}.connect(t, s.node)
+				tc.skip(s, c)
+				testwait.Pause(t.Context(), unserved.GiveUpAfter)
+				if rows := query(t, c, "SELECT @@DATEFIRST WHERE @@DATEFIRST = 3 UNION ALL SELECT 0").Rows; rows != 2 {
+					t.Errorf("got %d rows, want 2", rows)
+				}
+				query(t, c, addStock)
+				s.expectStored(1)
+			}))
+		}
+	}
+}
+
+func TestXactAbortOfASkippedBatchEndsItsTransaction(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		s := startSkipping(t)
+		c := s.reader(manualCommit{version: tds.V74})
+		s.timeOut(c, "SET XACT_ABORT ON "+addStock)
+		expectTrue(t, c, "@@TRANCOUNT = 0 AND @@OPTIONS & 16384 > 0")
+		expectRefused(t, c, "DELETE stock", "canceled")
+		testwait.Pause(t.Context(), unserved.GiveUpAfter)
+		expectRefused(t, c, "CREATE TABLE notes (n int)", "canceled")
+		testwait.Pause(t.Context(), unserved.GiveUpAfter)
 		query(t, c, readStock)
-		query(t, c, long)
-		m.end(t, c, tds.TMCommit)
+		query(t, c, addStock)
 		s.expectStored(1)
 	})
 }
 
-// JDBC sends a statement with sp_executesql first, then with sp_prepexec, and then with sp_execute.
-func TestRetryIsRecognizedByItsTextAndValues(t *testing.T) {
+func TestProgramThatPollsRecoversFromASkippedRead(t *testing.T) {
 	t.Parallel()
-	const declaration, text = "@a int", "UPDATE stock SET n = n + @a"
 	eachPooling(t, func(t *testing.T, s skipping) {
-		m := pausable["request"]
-		c := m.connect(t, s.node)
-		for _, value := range []int32{7, 10} {
-			s.timeOutInPause(c, func() error {
-				return c.RPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}, intParam(textParam(textParam(nil, "", text), "", declaration), 10), 0)
-			})
-			mustSucceed(t, c.RPC(tds.RPCHeader{ProcID: tds.ProcPrepExec}, intParam(prepareParams(declaration, text), value), 0))
-			if value == 10 {
-				readSuccess(t, c)
-				m.end(t, c, tds.TMCommit)
-			} else {
-				expectFailedCommit(t, c, "canceled")
+		c := autocommit71.connect(t, s.node)
+		poll := func(times int) {
+			for range times {
+				testwait.Pause(t.Context(), unserved.GiveUpAfter/4)
+				query(t, c, "SELECT 2")
+			}
+		}
+		s.timeOutPaused(c, readStock)
+		for range 2 {
+			poll(3)
+			expectRefused(t, c, addStock, "canceled")
+		}
+		poll(4)
+		query(t, c, addStock)
+		s.expectStored(1)
+	})
+}
+
+func TestIdentityOfASkippedInsertAndTheNextSaveAreRefused(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		c := autocommit71.connect(t, s.node)
+		query(t, c, "CREATE TABLE orders (id int IDENTITY, n int)")
+		query(t, c, "INSERT orders VALUES (1)")
+		s.timeOutPaused(c, "INSERT orders VALUES (2)")
+		expectRefused(t, c, "SELECT @@IDENTITY", "canceled")
+		testwait.Pause(t.Context(), time.Minute)
+		query(t, c, readStock)
+		expectRefused(t, c, addStock, "canceled")
+		testwait.Pause(t.Context(), unserved.GiveUpAfter)
+		query(t, c, readStock)
+		query(t, c, addStock)
+		s.expectStored(1)
+	})
+}
+
+func TestSecondSaveAfterLostStateClosesTheConnection(t *testing.T) {
+	t.Parallel()
+	eachPooling(t, func(t *testing.T, s skipping) {
+		c := autocommit71.connect(t, s.node)
+		s.timeOutPaused(c, "USE master")
+		for range 5 {
+			expectRefused(t, c, addStock, "session state")
+		}
+		s.pause(c)
+		sendBatch(t, c, addStock)
+		expectIncomplete(t, c, "session state")
+		s.expectStored(0)
+	})
+}
+
+func TestWriteWaitsForTheLookupOfASkippedCall(t *testing.T) {
+	t.Parallel()
+	for body, lost := range map[string]bool{"EXEC sp_set_session_context N'clerk', @clerk": true, addStock: false} {
+		for mode, m := range pausable {
+			t.Run(mode+", "+body, virtual(func(t *testing.T) {
+				s := startSkipping(t)
+				query(t, s.direct, "CREATE PROCEDURE sign_on @clerk int AS "+body)
+				testwait.Pause(t.Context(), 50*time.Millisecond) // as in startSkipping
+				c := m.connect(t, s.node)
+				s.timeOutPaused(c, "EXEC sign_on 2")
 				m.end(t, c, tds.TMRollback)
-			}
+				if lost {
+					expectRefused(t, c, addStock, "session state")
+					m.end(t, c, tds.TMRollback)
+					query(t, c, "EXEC sign_on 2")
+				}
+				s.expectNextTransaction(c, m)
+			}))
 		}
-		s.expectStored(1)
-	})
-}
-
-func TestProgramSavesAfterItsBrowseHasTimedOut(t *testing.T) {
-	t.Parallel()
-	eachPoolingAndVersion(t, func(t *testing.T, s skipping, m manualCommit) {
-		query(t, s.direct, createNotes)
-		c := m.connect(t, s.node)
-		for _, later := range [][]string{{addNote, addStock}, {"SELECT n FROM notes", addStock}} {
-			s.timeOutPaused(c, readStock)
-			testwait.Pause(t.Context(), unserved.GiveUpAfter)
-			for _, text := range later {
-				query(t, c, text)
-			}
-			m.end(t, c, tds.TMRollback)
-		}
-		s.timeOutPaused(c, lockStock)
-		testwait.Pause(t.Context(), unserved.GiveUpAfter)
-		expectRefused(t, c, addStock, "canceled")
-		s.checkEmptyCommit(c, m, "canceled")
-	})
-}
-
-func TestBusyConnectionInAutocommitModeWritesAgain(t *testing.T) {
-	t.Parallel()
-	const otherValue = "UPDATE stock SET n = n + 0"
-	eachPooling(t, func(t *testing.T, s skipping) {
-		query(t, s.direct, createNotes)
-		c := s.connect(credentials())
-		s.timeOutPaused(c, addStock)
-		expectRefused(t, c, otherValue, "canceled")
-		query(t, c, otherValue)
-		query(t, c, addNote)
-		mustSucceed(t, c.Close())
-
-		java := credentials()
-		java.Login.CltIntName = "Microsoft JDBC Driver 12.8"
-		c = s.connect(java)
-		s.timeOutPaused(c, addStock)
-		query(t, c, otherValue)
-		s.timeOutPaused(c, addStock)
-		for range 3 {
-			expectRefused(t, c, addNote, "canceled")
-		}
-		sendBatch(t, c, addNote)
-		expectIncomplete(t, c, "canceled") // so that the pool replaces the connection
-		s.expectStored(0)
-	})
-}
-
-// From TDS 7.2, a request shows no transaction before the first statement of an implicit one.
-func TestFirstWriteOfAnImplicitTransactionIsNoAutocommitWrite(t *testing.T) {
-	t.Parallel()
-	eachPooling(t, func(t *testing.T, s skipping) {
-		m := manualCommit{version: tds.V74, begin: "set implicit_transactions on"}
-		c := m.connect(t, s.node)
-		s.timeOutPaused(c, addStock)
-		testwait.Pause(t.Context(), unserved.GiveUpAfter)
-		query(t, c, readStock)
-		s.checkEmptyCommit(c, m, "canceled")
-	})
-}
-
-func TestWriteThatTimesOutOnTheServerAfterAPauseMarks(t *testing.T) {
-	t.Parallel()
-	eachPoolingAndVersion(t, func(t *testing.T, s skipping, m manualCommit) {
-		c := m.connect(t, s.node)
-		s.srv.SetPauses([]Pause{{Kind: PauseUser, Name: credentials().Login.UserName}})
-		s.setIgnoresErrors(true)
-		sendBatch(t, c, waitForever+" "+addStock)
-		testwait.Pause(t.Context(), time.Second)
-		s.srv.SetPauses(nil)
-		testwait.Pause(t.Context(), time.Second)
-		s.cancel(c)
-		expectRefused(t, c, addStock, "canceled")
-	})
-}
-
-func TestRefusedOptionsAreSetAndSucceed(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		s := startSkipping(t)
-		c, leave := s.connect(credentials()), s.occupy()
-		s.withQueueTimeout(time.Millisecond, func() { query(t, c, "SET IMPLICIT_TRANSACTIONS ON") })
-		leave()
-		query(t, c, addStock)
-		query(t, c, "ROLLBACK")
-		s.expectStored(0)
-	})
-}
-
-func TestMarkOfAReadOrOfLostStateSurvivesAnUpgrade(t *testing.T) {
-	t.Parallel()
-	for _, text := range []string{"SELECT 1", "SET DATEFIRST 3 SELECT 1"} {
-		p := startProcesses(t, func(o *setup) { o.limit, o.transaction.ExtensionLimit = 1, time.Nanosecond })
-		c := manualCommit{version: tds.V71, begin: "BEGIN TRANSACTION"}.connect(t, p.from)
-		query(t, p.from.connect(credentials()), beginOnServer)
-		p.from.timesOutInQueue(c, text, time.Millisecond)
-		p.pass()
-		p.from.expectMarks(1)
-		query(t, c, text)
-		p.from.expectMarks(0)
 	}
-}
-
-func expectRefusal(t *testing.T, c *tdstest.Client, text string, want refusal.Cause) {
-	t.Helper()
-	if r, err := c.Query(text); err != nil || !slices.Equal(errorNumbers(r), []int32{int32(want)}) {
-		t.Fatalf("%s: got %v, %v, want error %d", text, r.Errors(), err, want)
-	}
-}
-
-func TestRefusedReadUnderXactAbortKeepsTheClient(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		s := startSkipping(t)
-		c := s.reader(manualCommit{version: tds.V71, begin: "SET XACT_ABORT ON BEGIN TRANSACTION"})
-		query(t, c, addStock)
-		expectRefusal(t, c, "SELECT COUNT(*) FROM master..sysprocesses WHERE program_name = 'till'", refusal.SessionList)
-		query(t, c, "COMMIT")
-		s.expectStored(1)
-	})
 }

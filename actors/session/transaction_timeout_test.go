@@ -42,6 +42,14 @@ func (s skipping) timeOutInStall(c *tdstest.Client, text string) {
 	testwait.Pause(s.t.Context(), time.Second)
 }
 
+// pause leaves the client idle until its requests can be new work. It then sends one that neither reads nor writes, because
+// only a request revises a mark.
+func (s skipping) pause(c *tdstest.Client) {
+	s.t.Helper()
+	testwait.Pause(s.t.Context(), unserved.GiveUpAfter)
+	query(s.t, c, "DECLARE @unused int")
+}
+
 func (m manualCommit) sendCommit(t *testing.T, c *tdstest.Client) {
 	t.Helper()
 	if m.begin != "" {
@@ -70,6 +78,7 @@ func TestLockInAnIncompleteTransactionKeepsItsConnectionUntilTheCommit(t *testin
 		query(s.t, c, lockStock)
 		query(s.t, c, "EXEC lock_stock")
 		s.timesOutInQueue(other, "SELECT 1", 5*time.Second)
+		_ = other.Close() // it has a mark too
 		s.checkEmptyCommit(c, m, cause)
 		s.occupy()()
 	})
@@ -204,7 +213,7 @@ func TestSkippedOptionsFollowTheirReset(t *testing.T) {
 func TestSkippedOptionsThatAreLost(t *testing.T) {
 	t.Parallel()
 	eachPoolingAndVersion(t, func(t *testing.T, s skipping, m manualCommit) {
-		for _, text := range []string{"USE master", "SET ROWCOUNT 1", "SET DATEFIRST 3 SET NOEXEC ON"} {
+		for _, text := range []string{"USE master", "SET DATEFIRST 3 SET NOEXEC ON"} {
 			t.Log(text)
 			s.expectTimeoutLosesState(manualCommit{version: m.version, begin: "SELECT 1"}.connect(t, s.node), text)
 		}

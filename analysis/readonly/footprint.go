@@ -70,14 +70,20 @@ func (f *Footprint) Settled() bool { return f.BeyondLocks && (!f.Full || f.Obsta
 
 // Note records an obstacle.
 func (f *Footprint) Note(o Obstacle) {
-	if o != None && !f.Settled() {
-		f.note(o)
+	if o != None {
+		f.note(o, o.BeyondLocks())
 	}
 }
 
-func (f *Footprint) note(o Obstacle) {
+// NoteAppLock records a call that takes or releases an application lock. It is no plain read, but it writes nothing.
+func (f *Footprint) NoteAppLock() { f.note(OtherStatement, false) }
+
+func (f *Footprint) note(o Obstacle, beyondLocks bool) {
+	if f.Settled() {
+		return
+	}
 	f.Obstacle = f.Obstacle.Or(o)
-	f.BeyondLocks = f.BeyondLocks || o.BeyondLocks()
+	f.BeyondLocks = f.BeyondLocks || beyondLocks
 	f.Hazards |= o.Hazards()
 	if f.Settled() {
 		*f = Footprint{Obstacle: f.Obstacle, Full: f.Full, Partial: f.Partial || !f.Full, Impersonates: f.Impersonates, BeyondLocks: true}
@@ -137,8 +143,7 @@ func (f *Footprint) Merge(o *Footprint) {
 	f.Impersonates = f.Impersonates || o.Impersonates
 	f.TempTables = f.TempTables || o.TempTables
 	f.Hazards |= o.Hazards
-	f.Note(o.Obstacle)
-	f.BeyondLocks = f.BeyondLocks || o.BeyondLocks
+	f.note(o.Obstacle, o.BeyondLocks)
 	f.Cursors.Add(o.Cursors)
 	f.add(o.inline[:o.inlineLen])
 	f.addOverflow(o.overflow)

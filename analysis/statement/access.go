@@ -14,10 +14,12 @@ type Access struct {
 	Named, Written []string
 	// Opaque means that the text may write other tables too, as through a procedure or dynamic SQL.
 	Opaque bool
-	// OnlyScratch means that the text writes nothing but #tables and table variables.
+	// OnlyScratch means that the text writes nothing but #tables, ##tables and table variables.
 	OnlyScratch bool
-	// FillsOlder means that the text changes the rows of a #table that it has not created.
+	// FillsOlder means that the text changes the rows of a #table or ##table that it has not created.
 	FillsOlder bool
+	// TakesAppLock means that the text calls sp_getapplock.
+	TakesAppLock bool
 	// Queries means that the text has a SELECT, a FETCH or a call.
 	Queries bool
 	// Shape is equal for texts that differ only in their literals, comments, case and spacing. It is 0 if the text is
@@ -95,6 +97,7 @@ func (r *accessReader) readCall(i int) {
 	if name, _ := r.toks.objectName(i); name != "" {
 		r.Named = append(r.Named, name)
 		r.Written = append(r.Written, name)
+		r.TakesAppLock = r.TakesAppLock || procedureNamed(name) == procGetAppLock
 	}
 }
 
@@ -149,7 +152,7 @@ func (r *accessReader) readTarget(i int, defines bool) (next int) {
 	case name == "":
 		r.Opaque = true
 		return next
-	case next > i+1 || !r.toks[i].isLocalTempTable():
+	case next > i+1 || !r.toks[i].isLocalTempTable() && !r.toks[i].hasPrefix("##"):
 		r.lasting = true
 	case defines:
 		r.created = append(r.created, name)

@@ -195,6 +195,8 @@ func (r *reader) noteSystemCall(p procedure, name string, args []argument) {
 		source, _ := findArgument(args, "@procname", 1).text()
 		allowed = traitsOfQualifiedName(source).onlyReads
 		reads.Cursors.Opened++
+	case procGetAppLock, procReleaseAppLock:
+		reads.NoteAppLock()
 	case procCursorClose:
 		reads.Cursors.Closed++
 	case procCursorUse:

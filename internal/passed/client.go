@@ -215,7 +215,7 @@ type Incomplete struct {
 	Details                     *Skipped `json:",omitzero"`
 }
 
-// Skipped has the fields of an unserved.Mark that an exact retry or new work can end.
+// Skipped has the details of an unserved.Mark.
 type Skipped struct {
 	Write, State, Read, Autocommit bool // what was skipped
 	Retry, StateRetry, Shape       uint64
@@ -223,6 +223,15 @@ type Skipped struct {
 	Refusals, Abort                uint8
 
 	AllNames, InTransaction, Lock, Opens, Nested, AssumesAbort, Inherited, Refused, Idle bool `json:",omitzero"`
+
+	Identity uint8         `json:",omitzero"` // 1 + the stage of a lost identity, unless Write or Autocommit implies it
+	Calls    []SkippedCall `json:",omitempty"`
+}
+
+// SkippedCall is a skipped call of procedures that have not been read yet.
+type SkippedCall struct {
+	Text  string
+	Retry uint64
 }
 
 // Resets are the resets that the client's driver has asked for.

@@ -42,7 +42,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	if s.LeasesPerRequest && s.Usage.Attached { // a released transaction has begun again on this backend
 		s.Transaction = min(s.Transaction, max(s.Usage.Backend.Held, 1))
 	}
-	s.IncompleteTransaction = c.Mark() != nil
+	s.IncompleteTransaction = c.Mark().StopsWrites()
 	if service, ok := c.Service().(interface{ SPIDAlias() uint16 }); ok {
 		s.SPIDAlias = service.SPIDAlias()
 	}

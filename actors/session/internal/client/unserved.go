@@ -15,7 +15,7 @@ func (p *Profile) IgnoresErrors() bool {
 
 // UnanalyzedRequest describes a request of the client whose effects are unknown.
 func (c *Conn) UnanalyzedRequest() unserved.Request {
-	r := unserved.Request{IgnoresErrors: c.IgnoresErrors(), Writes: true, ChangesSession: true}
+	r := unserved.Request{IgnoresErrors: c.IgnoresErrors(), ChangesSession: true}
 	switch t := c.Transaction(); {
 	case t == EmptyTransaction && !c.Quirks().BeginsByText:
 		r.Transaction = unserved.Empty
@@ -23,6 +23,12 @@ func (c *Conn) UnanalyzedRequest() unserved.Request {
 		r.Transaction = unserved.Started
 	}
 	return r
+}
+
+// MarkedClient describes the client for its mark.
+func (c *Conn) MarkedClient(t unserved.Transaction, hasWritten bool) unserved.Client {
+	q := c.Quirks()
+	return unserved.Client{Transaction: t, HasWritten: hasWritten, Pooled: q.PoolsWithoutReset(), Legacy: q.BeginsByText || c.IgnoresErrors()}
 }
 
 // DelayedByStall reports whether a stall of the node may have delayed a request that was read at the given time.

@@ -1,8 +1,10 @@
 package driver
 
-// PoolsWithoutReset reports whether the driver is one of Java's. They raise an exception for each error, and their pools,
-// such as HikariCP, lend a connection again without a reset.
-func (q Quirks) PoolsWithoutReset() bool { return q.Drain == DrainLate || q.Fatal == FatalTruncated }
+// PoolsWithoutReset reports whether the driver is one of Java's, or tedious. They raise an exception for each error, and
+// their pools, such as HikariCP and those of Knex and Sequelize, lend a connection again without a reset.
+func (q Quirks) PoolsWithoutReset() bool {
+	return q.Drain == DrainLate || q.Fatal == FatalTruncated || q.CrashesAtRollback
+}
 
 // NeedsChainedBegin reports whether the driver cannot continue after a failed commit request that has no chained BEGIN.
 // Microsoft's driver for ODBC turns autocommit on with such a request. If it fails, the driver stays in manual mode, and

@@ -35,12 +35,8 @@ func (p *Pool) sourceOf(m client.Message, r *pausedRequest) *unserved.Source {
 // unservedClient describes the client of a request that has not been sent.
 func (p *Pool) unservedClient() unserved.Client {
 	legacy, state := p.currentLegacy(), p.conn.Transaction()
-	c := unserved.Client{
-		Transaction: p.conn.UnanalyzedRequest().Transaction,
-		// Session pooling does not record what an open transaction has done.
-		HasWritten: state == client.OpenTransaction || legacy.uncommitted.possible(),
-		Pooled:     p.conn.Quirks().PoolsWithoutReset(),
-	}
+	// Session pooling does not record what an open transaction has done.
+	c := p.conn.MarkedClient(p.conn.UnanalyzedRequest().Transaction, state == client.OpenTransaction || legacy.uncommitted.possible())
 	if c.Transaction == unserved.Autocommit && (legacy.implicit || p.implicit) { // the request would begin a transaction
 		c.Transaction = unserved.Implicit
 	}

@@ -73,13 +73,20 @@ func (w *conclusion) conclude() txstate.Decision {
 	}
 	certainlyOpen := wasOpen && !c.state.InDoubt()
 	timedOut := w.timedOut()
-	if timedOut {
-		w.recordTimeout()
-	} else if r.run.wrongValue != nil {
+	var sent *unserved.Skip
+	switch {
+	case timedOut && r.msg.ignored:
+		r.markUnsent(nil)
+	case timedOut:
+		sent = r.describeSent()
+	case r.run.wrongValue != nil:
 		r.markWrongValue()
 	}
 	missed := w.missedSavepoint() // before the response changes the transaction
 	w.record()
+	if sent != nil {
+		r.markSent(sent)
+	}
 	c.nextStartsIdentityHold = false
 	if probes := w.PlanProbes(); probes.Any() || w.owesNestedBegin() {
 		if err := w.runProbes(probes); !query.Answered(err) {
@@ -121,15 +128,6 @@ func (w *conclusion) timedOut() bool {
 	r := w.r
 	canceled := w.Response.Cancelled || r.msg.ignored && r.err == nil
 	return r.run.delayed && canceled && !w.c.machine.Left()
-}
-
-// recordTimeout marks the client of a request that has timed out.
-func (w *conclusion) recordTimeout() {
-	if w.r.msg.ignored {
-		w.r.markUnsent(nil)
-	} else {
-		w.r.markSent()
-	}
 }
 
 // missedSavepoint describes the request if a ROLLBACK in it has missed a savepoint that a release may have discarded, and

@@ -64,8 +64,9 @@ func (r *request) applyCancel() (tokens []byte) {
 	c := r.client
 	c.state.Values().Answered()
 	tokens = c.resets.appendRollback(nil)
-	s := c.state.Settings()
-	aborts := s.MayBe(statement.XactAbort, false) && !s.Unknown().Has(statement.XactAbort) && !r.msg.reset
+	before, _ := r.analysis.want.Flag(statement.XactAbort)
+	after, _ := c.state.Settings().Flag(statement.XactAbort) // the request's own SET may have taken effect
+	aborts := (before || after) && !r.msg.reset
 	switch {
 	case c.machine.Deferred() && aborts:
 		tokens = c.endDeferred(tokens, tds.EnvRollbackTransaction)

@@ -69,6 +69,7 @@ func (c *Client) rollBackAtServer(r *request, commit *tds.TransMgr, mark *unserv
 	r.analysis = analysis{}
 	c.analyze(r) // only requests about prepared statements get an answer
 	r.run.marked = r.action()
+	r.run.marked.ReplacesCommit = true
 	// Keep the mark until the rollback has run. Otherwise the client could cancel it, and then commit with success.
 	c.conn.UpdateMark(func(*unserved.Mark) *unserved.Mark { return mark })
 	r.next.failedCommit = mark

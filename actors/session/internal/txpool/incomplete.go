@@ -34,20 +34,24 @@ func (r *request) admit() *denial {
 // proceeds, and preparation.checkMarkedCode decides.
 func (r *request) passMark() *denial {
 	denied := r.admit()
-	if denied != nil && r.fullyAnalyzed() && r.analysis.verdict.ReadsOrLocks() {
+	if denied != nil && r.run.marked.Writes && r.fullyAnalyzed() && r.analysis.verdict.ReadsOrLocks() {
 		r.run.codeInDoubt = true
 		return nil
 	}
 	return denied
 }
 
-// mustOnlyRead reports whether the mark admits the request only if its procedures do not write.
-func (r *request) mustOnlyRead() bool { return r.run.codeInDoubt }
+// mustOnlyRead reports whether the mark admits the request only if its procedures do not write, or if those of
+// a skipped call change no state.
+func (r *request) mustOnlyRead() bool { return r.run.codeInDoubt || r.dependsOnSkippedCalls() }
 
 // checkMarkedCode refuses such a request, unless its procedures are known to only read. It first waits briefly for their
 // footprints.
 func (w preparation) checkMarkedCode() error {
 	r := w.r
+	if !r.run.codeInDoubt {
+		return w.awaitSkippedCalls()
+	}
 	if r.admit() == nil {
 		return nil
 	}
@@ -71,10 +75,16 @@ func (w *conclusion) reviseMark(certainlyOpen bool) {
 	if a == nil || w.r.msg.ignored {
 		return
 	}
+	if w.c.conn.Mark() != nil {
+		w.r.judgeSkippedCalls()
+	}
 	reported := found.Transaction.RolledBack || (found.Transaction.Aborted || found.Number() == errorNoTransaction) && !a.NamesRollback
+	rolledBack := a.HasRollback() && (reported || a.Rollback == unserved.RollsBack && !w.Failed() || certainlyOpen && !w.Open())
 	switch {
 	case a.NamesRollback && found.Number() == errorNoSavepoint: // the error may end a transaction that the program continues
-	case a.HasRollback() && (reported || a.Rollback == unserved.RollsBack && !w.Failed() || certainlyOpen && !w.Open()):
+	case rolledBack && a.ReplacesCommit:
+		w.c.conn.UpdateMark((*unserved.Mark).AfterFailedCommit)
+	case rolledBack:
 		w.c.conn.UpdateMark((*unserved.Mark).AfterRollback)
 	case !found.Failed && !found.Cancelled:
 		w.c.conn.RecordSuccess(a)

@@ -7,7 +7,6 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
-	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/refusal"
@@ -28,7 +27,6 @@ func (r *request) unservedRequest(v *statement.Verdict) unserved.Request {
 		IgnoresErrors:  c.conn.IgnoresErrors(),
 		XactAbort:      a.want.MayBe(statement.XactAbort, false) || v.Settings.MayBe(statement.XactAbort, false),
 		Extended:       r.run.extension.Active() || c.inheritsExtension,
-		Writes:         unknown || v.Obstacle() != readonly.None || r.executesNothing() && r.prepares(), // perhaps a write
 		ChangesSession: unknown || v.Effects&statement.Saves != 0 || v.TransactionControl()&statement.Begins != 0 || v.ChangesSession(),
 		ReadsError:     v.Effects&statement.NeedsError != 0,
 		AfterFailure:   r.followsFailure(),
@@ -143,7 +141,7 @@ func (r *request) refuseRest(err error, v *statement.Verdict) {
 		return
 	}
 	skip := r.describeSkip(r.source(v).Describe(), err)
-	skip.LosesState = r.losesState(v, 0)
+	skip.LosesState, skip.Unread = r.losesState(v, 0), r.unreadCalls(v)
 	r.run.refusal, _ = r.client.conn.Wire.ReportError(r.client.conn.RecordSkip(skip).Marking(err))
 }
 

@@ -75,11 +75,8 @@ func (c *Client) mayBeInTransaction() bool {
 // unservedClient describes the client of a request that has not run.
 func (r *request) unservedClient() unserved.Client {
 	c := r.client
-	return unserved.Client{
-		Transaction: r.transactionKind(r.verdictSoFar()),
-		HasWritten:  c.machine.Open() && !r.msg.resetsTransaction() && !c.state.HasOnlyRead(),
-		Pooled:      c.conn.Quirks().PoolsWithoutReset(),
-	}
+	hasWritten := c.machine.Open() && !r.msg.resetsTransaction() && !c.state.HasOnlyRead()
+	return c.conn.MarkedClient(r.transactionKind(r.verdictSoFar()), hasWritten)
 }
 
 // waitedInNode reports whether the request has waited so long, until the given time, that its cancel counts as a timeout
@@ -111,30 +108,33 @@ func (r *request) markUnsent(err error) *unserved.Mark {
 	s := r.describeSkip(r.action(), err)
 	if r.fullyAnalyzed() {
 		r.analyzeWithLastKnownCode()
-		kept := r.keepBrowseOptions(s.Action)
-		if r.keepCommitMode(err) {
-			kept |= 1 << statement.ImplicitTransactions
-		}
-		s.LosesState = r.losesState(&r.analysis.verdict, kept)
+		s.Unread = r.unreadCalls(&r.analysis.verdict)
+		s.LosesState = r.losesState(&r.analysis.verdict, r.keepOptions(err))
+		s.XactAbort = s.XactAbort || r.client.state.Settings().MayBe(statement.XactAbort, false) && !r.msg.reset
 	}
 	return r.client.conn.RecordSkip(s)
 }
 
-// markSent is markUnsent for a request that has timed out on the server, before the client got any of its response.
-func (r *request) markSent() {
-	s, v := r.describeSkip(r.action(), nil), &r.analysis.verdict
+// describeSent describes a request that has timed out on the server, before the client got any of its response. It returns
+// nil if the request is not skipped. Call it before the response changes the transaction.
+func (r *request) describeSent() *unserved.Skip {
 	if r.appliesOptions() { // the server completes such a batch
-		return
+		return nil
 	}
+	s, v := r.describeSkip(r.action(), nil), &r.analysis.verdict
 	// The row counts show whether a statement has completed, unless an option or a procedure hides them.
 	hidesCounts := r.analysis.want.MayBe(statement.NoCount, false) || v.Changes().Has(statement.NoCount) || s.Opaque()
 	s.RanInPart = s.Writes && (r.response.summary.Rows > 0 || hidesCounts || s.Begins)
-	kept := statement.Options(1 << statement.ImplicitTransactions)
-	if s.Reads && !s.Begins {
-		kept |= unserved.BrowseOptions
+	return &s
+}
+
+// markSent is markUnsent for the result of describeSent. Call it after the client's state has recorded the response.
+func (r *request) markSent(s *unserved.Skip) {
+	if v := &r.analysis.verdict; r.fullyAnalyzed() {
+		s.Unread = r.unreadCalls(v)
+		s.LosesState = r.losesState(v, r.completeOptions())
 	}
-	s.LosesState = r.fullyAnalyzed() && r.losesState(v, kept)
-	r.client.conn.RecordSkip(s)
+	r.client.conn.RecordSkip(*s)
 }
 
 func (r *request) describeSkip(a *unserved.Action, err error) unserved.Skip {
@@ -149,9 +149,12 @@ func (r *request) describeSkip(a *unserved.Action, err error) unserved.Skip {
 // losesState reports whether a skipped request with verdict v is known to leave session state. kept are the options whose
 // changes are not lost.
 func (r *request) losesState(v *statement.Verdict, kept statement.Options) bool {
-	c := r.client
-	session := unserved.Session{Base: c.login.Base, Pins: c.state.Pins(), Silenced: c.state.Silenced(), Exempt: kept}
+	session := r.client.sessionState(kept)
 	return session.ChangedBy(v) || r.msg.typ == tds.PacketRPC && session.ChangedByPrepared(&r.rpc, func(text []byte) *statement.Verdict {
 		return new(r.lastKnownAnalyzer().Text(text, true, r.analysis.want))
 	})
+}
+
+func (c *Client) sessionState(kept statement.Options) *unserved.Session {
+	return &unserved.Session{Base: c.login.Base, Pins: c.state.Pins(), Silenced: c.state.Silenced(), Exempt: kept}
 }

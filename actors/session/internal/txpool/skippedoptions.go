@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// This file applies the options of a request that would otherwise be skipped. The rules are in unserved.OptionChangeOf.
+// This file applies the options of a request that cannot run. The rules are in package unserved.
 
 // appliesOptions reports whether the request only sets options, which take effect even if it times out.
 func (r *request) appliesOptions() bool {
@@ -64,40 +64,59 @@ func (r *request) answerOptions() (response []byte, err error) {
 	return tds.Done{}.Append(c.resets.appendRollback(response), c.conn.Version()), nil
 }
 
-// keepBrowseOptions applies the unserved.BrowseOptions of a skipped read, and returns those that it has applied.
-func (r *request) keepBrowseOptions(a *unserved.Action) statement.Options {
+// commitMode is the option that drivers track themselves.
+const commitMode statement.Options = 1 << statement.ImplicitTransactions
+
+// keepOptions applies the options that a request would have left, if no server has run it. It returns those whose change
+// the client has not lost. err is the refusal, or nil after a timeout.
+func (r *request) keepOptions(err error) (kept statement.Options) {
 	c, v := r.client, &r.analysis.verdict
-	kept := unserved.BrowseOptions & v.Changes() &^ v.Settings.Unknown()
-	if kept == 0 || !a.Reads || a.Begins || r.msg.reset {
+	o := r.restorableOptions()
+	switch turnsOn := v.Settings.MayBe(statement.ImplicitTransactions, false); {
+	case err != nil && c.conn.Quirks().PoolsWithoutReset(): // the driver knows that its own statement has failed
+		o, kept = o&^commitMode, commitMode
+	case !turnsOn && (err != nil || c.machine.Held()): // the client may still expect a transaction, or has one
+		o &^= commitMode
+	}
+	if o == 0 || r.msg.reset && (c.machine.Held() || !c.resetWithoutServer(r)) {
+		return kept
+	}
+	if c.machine.Held() && (!r.run.fresh || c.machine.Open()) {
+		serverMayAwaitRest := !r.msg.short() || r.msg.abandoned
+		if serverMayAwaitRest || !r.setOptionsOnBackend(o) {
+			return kept
+		}
+	}
+	c.state.AdoptOptions(o, v, c.conn.Now())
+	return kept | o
+}
+
+// completeOptions is keepOptions for a request that has timed out on the server, at an unknown statement. Its commit mode
+// stays as the server has left it.
+func (r *request) completeOptions() (kept statement.Options) {
+	c, o := r.client, r.restorableOptions()&^commitMode
+	if o == 0 || r.response.summary.Fatal || r.response.unparsable || !r.setOptionsOnBackend(o) {
+		return commitMode
+	}
+	c.state.AdoptOptions(o, &r.analysis.verdict, c.conn.Now())
+	c.state.Values().Answered()
+	return commitMode | o
+}
+
+// restorableOptions returns the options of a skipped request that can take effect without it.
+func (r *request) restorableOptions() statement.Options {
+	c, v := r.client, &r.analysis.verdict
+	after, valid := unserved.Accepted(v, &r.analysis.want, &c.login.Base, c.login.ReleasesTransactions())
+	if r.msg.typ != tds.PacketSQLBatch || !valid {
 		return 0
 	}
-	if c.machine.Held() && (!r.run.fresh || c.machine.Open()) && !r.setOptionsOnBackend(kept) {
-		return 0
-	}
-	c.state.AdoptOptions(kept, v, c.conn.Now())
-	return kept
+	v.Settings = after
+	return unserved.KeptOptions(r.source(v).Body, v)
 }
 
 // setOptionsOnBackend gives the client's backend some options of a skipped request, and reports whether that has succeeded.
 func (r *request) setOptionsOnBackend(o statement.Options) bool {
-	if !r.msg.short() || r.msg.ignored || r.msg.abandoned { // the server may await the rest of the request
-		return false
-	}
 	c, link := r.client, r.client.untimedLink()
 	defer link.close()
 	return c.revertSession(&link.prober) == nil && link.SetOptions(o, &r.analysis.verdict.Settings, c.machine.Transaction()) == nil
-}
-
-// keepCommitMode applies the SET IMPLICIT_TRANSACTIONS of a skipped batch that does more than set options. It returns
-// false if the client may rely on a change that was not applied. err is the refusal, or nil after a timeout.
-func (r *request) keepCommitMode(err error) bool {
-	c, v := r.client, &r.analysis.verdict
-	switch turnsOn := v.Settings.MayBe(statement.ImplicitTransactions, false); {
-	case err != nil && c.conn.Quirks().PoolsWithoutReset(): // the driver knows that its own statement has failed
-		return true
-	case r.msg.reset, c.machine.Held(), err != nil && !turnsOn:
-		return false
-	}
-	c.state.AdoptOptions(1<<statement.ImplicitTransactions, v, c.conn.Now())
-	return true
 }

@@ -27,8 +27,9 @@ const (
 type Action struct {
 	Writes        bool // it may do more than read, lock, set options, use #tables, or begin or end a transaction
 	Reads         bool // it queries, and does not write
-	Locks         bool // it reads with a lock hint
+	Locks         bool // it reads with a lock hint, or takes an application lock
 	NeedsEarlier  bool // it reads a value of an earlier request, such as @@IDENTITY
+	ReadsIdentity bool // that value is @@IDENTITY or SCOPE_IDENTITY()
 	PreparesWrite bool // if that call fails, the driver never executes the statement
 	FillsScratch  bool // it changes the rows of an older #table, which later writes may copy
 	Resets        bool // it is a call of sp_reset_connection
@@ -43,6 +44,8 @@ type Action struct {
 	// can take the place of the whole request.
 	Commit  *tds.TransMgr
 	Manager bool // it is a transaction manager request
+	// ReplacesCommit means that the node has written this rollback; see FailsCommit.
+	ReplacesCommit bool
 
 	Tables []string // the tables and procedures that it may write, for the log
 
@@ -50,6 +53,8 @@ type Action struct {
 	shape   uint64 // identifies its text without values; 0 if that is unknown
 	named   names
 	written names
+	inserts bool // it may generate an identity value
+	call    bool // it is an RPC
 	opaque  bool // it may write other tables than those in written
 }
 
@@ -112,7 +117,7 @@ func (s *Source) Describe() *Action {
 	if s.Manager != nil {
 		return describeManager(s.Manager)
 	}
-	a, v := &Action{Writes: true, opaque: true}, s.Verdict
+	a, v := &Action{Writes: true, opaque: true, inserts: true, call: s.Type == tds.PacketRPC}, s.Verdict
 	if v == nil {
 		a.named.all = true
 		return a
@@ -121,6 +126,8 @@ func (s *Source) Describe() *Action {
 	a.Reads = true
 	a.Locks = v.Obstacle() == readonly.LockHint
 	a.NeedsEarlier = v.Effects&statement.NeedsEarlier != 0
+	a.ReadsIdentity = v.Effects&(statement.NeedsIdentity|statement.NeedsScopeIdentity) != 0
+	a.inserts = v.Effects&statement.Identity != 0
 	a.Saves = v.Effects&statement.Saves != 0
 	a.Opens = v.BeginsWithoutCommit()
 	a.Begins = a.Opens
@@ -165,6 +172,7 @@ func (s *Source) describeText(a *Action, text []byte) {
 	access := statement.ReadAccess(text)
 	a.shape = access.Shape
 	a.opaque = access.Opaque
+	a.Locks = a.Locks || access.TakesAppLock
 	a.Reads = access.Queries || len(access.Written) > 0 // a #table counts
 	a.named.add(access.Named...)
 	a.named.all = a.named.all || access.Shape == 0
@@ -228,6 +236,7 @@ func (s *Source) describeCalls(a *Action) {
 			name := strings.ToLower(tds.DecodeUTF16(call.ProcName()))
 			access.Named = []string{strings.Trim(name[strings.LastIndexByte(name, '.')+1:], `[]"`)}
 			access.Written = access.Named
+			a.Locks = a.Locks || access.Named[0] == "sp_getapplock"
 			a.named.all = a.named.all || call.Proc != 0 // the statement of a handle is unknown
 		}
 		parts = append(parts, tag, text, s.Payload[call.ValuesAt:call.End])

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/analysis/statement"
 )
 
-// On a direct connection a SET never waits, and clients rely on it. So a batch that only sets options takes effect instead
-// of being skipped, where that is safe.
+// On a direct connection a SET never waits, and clients rely on it. So the options that a skipped batch would have left take
+// effect, if the node can restore them. A batch that only sets such options is not skipped at all.
 
 // OptionChange classifies the options that a batch sets.
 type OptionChange uint8
@@ -25,13 +25,21 @@ const (
 	Redirects
 )
 
-// stopsOrRedirects are the options that decide where later statements run, on how many rows, or whether they run at all.
-const stopsOrRedirects statement.Options = 1<<statement.Database | 1<<statement.RowCount | 1<<statement.FmtOnly | 1<<statement.NoExec |
+// stopsOrRedirects are the options that decide where later statements run, or whether they run at all.
+const stopsOrRedirects statement.Options = 1<<statement.Database | 1<<statement.FmtOnly | 1<<statement.NoExec |
 	1<<statement.ParseOnly | 1<<statement.ShowplanAll | 1<<statement.ShowplanText | 1<<statement.ShowplanXML
 
-// BrowseOptions are the options that programs set in the batch of a browse or a record lock. On a direct connection they
-// take effect even if the read then times out.
-const BrowseOptions statement.Options = 1<<statement.NoCount | 1<<statement.Isolation | 1<<statement.LockTimeout
+// KeptOptions returns the options that take effect although their batch, with verdict v, is skipped. text is nil unless
+// it is the whole batch. The context that a procedure sets is not among them, because the procedure might have failed.
+func KeptOptions(text []byte, v *statement.Verdict) statement.Options {
+	kept := v.Changes() &^ (v.Settings.Unfollowed() | stopsOrRedirects | 1<<statement.SessionKeys)
+	if kept.Has(statement.ContextInfo) {
+		if own := new(statement.Judge).Batch(text, true, statement.Settings{}); !own.Changes().Has(statement.ContextInfo) {
+			kept &^= 1 << statement.ContextInfo
+		}
+	}
+	return kept
+}
 
 // OptionChangeOf classifies a whole batch with verdict v. base holds the settings of a new login, and identityInsert
 // means that the client has turned IDENTITY_INSERT on.

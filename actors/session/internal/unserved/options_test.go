@@ -24,11 +24,11 @@ func TestOptionChangeOf(t *testing.T) {
 		{"", "SET STATISTICS IO ON", Applies},
 		{"", "SET DATEFIRST 3 SET ROWCOUNT 0 SET NOEXEC OFF USE [APP]", Applies},
 		{"", "USE app", Applies},
+		{"", "SET DATEFIRST 3 SET ROWCOUNT 5", Applies},
+		{"SET ROWCOUNT 5", "SET ROWCOUNT 0", Applies},
 
 		{"", "USE other", Redirects},
 		{"USE other", "USE app", Redirects},
-		{"", "SET DATEFIRST 3 SET ROWCOUNT 5", Redirects},
-		{"SET ROWCOUNT 5", "SET ROWCOUNT 0", Redirects},
 		{"", "SET NOEXEC ON", Redirects},
 		{"", "SET PARSEONLY ON", Redirects},
 		{"", "SET SHOWPLAN_XML ON", Redirects},

@@ -23,7 +23,7 @@ type Session struct {
 var droppable = statement.SetOf(statement.TempTable, statement.GlobalTemp, statement.Cursor)
 
 // scratch is state whose creation counts as a read.
-var scratch = statement.SetOf(statement.TempTable, statement.Cursor)
+var scratch = droppable | statement.SetOf(statement.AppLock)
 
 // ChangedBy reports whether a request with verdict v is known to leave the session in another state.
 func (s *Session) ChangedBy(v *statement.Verdict) bool {

@@ -77,7 +77,6 @@ type Request struct {
 	XactAbort     bool // the client relies on a failure to end its transaction
 	Extended      bool // the request's wait is already extended
 
-	Writes         bool // it may do more than a plain read
 	ChangesSession bool // it begins a transaction, sets a savepoint, or changes other session state
 	ReadsError     bool // it reads the @@ERROR of an earlier request
 	AfterFailure   bool // the @@ERROR of the previous request is not 0
@@ -87,9 +86,8 @@ type Request struct {
 // decide returns what happens to a request that cannot run for this cause.
 func decide(c Cause, r Request) Outcome {
 	transactional := r.Transaction != Autocommit
-	indispensable := r.IgnoresErrors && (transactional || r.ChangesSession || r.Writes)
 	reliedOn := r.Transaction == Started || transactional && r.XactAbort
-	waits := indispensable || reliedOn || r.Extended
+	waits := r.IgnoresErrors || reliedOn || r.Extended
 	if c == Busy && waits || c == Outage && (waits || transactional) {
 		return Wait
 	}

@@ -19,23 +19,20 @@ func TestDecide(t *testing.T) {
 		r    Request
 		want outcomes
 	}{
-		"autocommit":               {Request{Writes: true}, outcomes{Fail, Fail, Fail, Fail}},
-		"autocommit, XACT_ABORT":   {Request{Writes: true, XactAbort: true}, outcomes{Fail, Fail, Fail, Fail}},
+		"autocommit":               {Request{}, outcomes{Fail, Fail, Fail, Fail}},
+		"autocommit, XACT_ABORT":   {Request{XactAbort: true}, outcomes{Fail, Fail, Fail, Fail}},
 		"session state":            {Request{ChangesSession: true}, outcomes{Fail, Close, Fail, Fail}},
 		"@@ERROR":                  {Request{ReadsError: true}, outcomes{Fail, Close, Fail, Fail}},
 		"@@ERROR after a failure":  {Request{ReadsError: true, AfterFailure: true}, outcomes{Close, Close, Close, Close}},
 		"bulk rows":                {Request{BulkRows: true}, outcomes{Close, Close, Close, Close}},
-		"implicit":                 {Request{Transaction: Implicit, Writes: true}, outcomes{Fail, Wait, Fail, Fail}},
-		"implicit, XACT_ABORT":     {Request{Transaction: Implicit, Writes: true, XactAbort: true}, outcomes{Wait, Wait, Fail, Fail}},
-		"first statement":          {Request{Transaction: Empty, Writes: true}, outcomes{Fail, Wait, Fail, Fail}},
+		"implicit":                 {Request{Transaction: Implicit}, outcomes{Fail, Wait, Fail, Fail}},
+		"implicit, XACT_ABORT":     {Request{Transaction: Implicit, XactAbort: true}, outcomes{Wait, Wait, Fail, Fail}},
+		"first statement":          {Request{Transaction: Empty}, outcomes{Fail, Wait, Fail, Fail}},
 		"backlog of an outage":     {Request{Transaction: Empty, Extended: true}, outcomes{Wait, Wait, Fail, Fail}},
-		"XACT_ABORT, read":         {Request{Transaction: Empty, XactAbort: true}, outcomes{Wait, Wait, Fail, Fail}},
-		"XACT_ABORT, write":        {Request{Transaction: Empty, Writes: true, XactAbort: true}, outcomes{Wait, Wait, Fail, Fail}},
-		"started, read":            {Request{Transaction: Started}, outcomes{Wait, Wait, Fail, Fail}},
-		"started, write":           {Request{Transaction: Started, Writes: true}, outcomes{Wait, Wait, Fail, Fail}},
+		"XACT_ABORT":               {Request{Transaction: Empty, XactAbort: true}, outcomes{Wait, Wait, Fail, Fail}},
+		"started":                  {Request{Transaction: Started}, outcomes{Wait, Wait, Fail, Fail}},
 		"started, @@ERROR":         {Request{Transaction: Started, ReadsError: true, AfterFailure: true}, outcomes{Wait, Wait, Close, Close}},
-		"ignored, autocommit":      {Request{IgnoresErrors: true, Writes: true}, outcomes{Wait, Wait, Fail, Fail}},
-		"ignored, autocommit read": {Request{IgnoresErrors: true}, outcomes{Fail, Fail, Fail, Fail}},
+		"ignored, autocommit":      {Request{IgnoresErrors: true}, outcomes{Wait, Wait, Fail, Fail}},
 		"ignored, session state":   {Request{IgnoresErrors: true, ChangesSession: true}, outcomes{Wait, Wait, Fail, Fail}},
 		"ignored, implicit":        {Request{IgnoresErrors: true, Transaction: Implicit}, outcomes{Wait, Wait, Fail, Fail}},
 		"ignored, first statement": {Request{IgnoresErrors: true, Transaction: Empty}, outcomes{Wait, Wait, Fail, Fail}},
@@ -88,7 +85,7 @@ func TestAfterWait(t *testing.T) {
 		r    Request
 		want outcomes
 	}{
-		"autocommit":                 {Request{Writes: true, IgnoresErrors: true}, outcomes{Fail, Fail}},
+		"autocommit":                 {Request{IgnoresErrors: true}, outcomes{Fail, Fail}},
 		"autocommit, session state":  {Request{ChangesSession: true}, outcomes{Fail, Close}},
 		"transaction, session state": {Request{Transaction: Started, ChangesSession: true}, outcomes{Fail, Fail}},
 		"XACT_ABORT":                 {Request{Transaction: Started, XactAbort: true}, outcomes{Fail, Fail}},
