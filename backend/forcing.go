@@ -44,6 +44,16 @@ func (f *Forcing) Result(addresses ...string) (forced, known bool) {
 	return forced, known
 }
 
+// Outdated reports whether none of the servers at these configured addresses has given a recent answer.
+func (f *Forcing) Outdated(addresses ...string) bool {
+	for _, address := range addresses {
+		if v, ok := f.servers.Load(address); ok && !v.(*forcingRecord).isDue() {
+			return false
+		}
+	}
+	return true
+}
+
 // Retain forgets all other servers than the given ones.
 func (f *Forcing) Retain(addresses map[string]bool) {
 	for address := range f.servers.Range {

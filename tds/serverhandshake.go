@@ -71,6 +71,9 @@ type ServerHandshake struct {
 	// Forced reports whether OfferOptional acts as OfferFull. It is called only for a client that would encrypt nothing
 	// but its login, and may be nil.
 	Forced func() bool
+	// Required reports whether OfferOptional acts as OfferRequired. It is called only for a client whose PRELOGIN offers
+	// no TLS, and may be nil.
+	Required func() bool
 	// BeforeTLS may delay the server's first step toward a TLS handshake, or end the exchange with an
 	// error. That step is the PRELOGIN response or, in TDS 8.0, the handshake itself. It may be nil.
 	BeforeTLS func() error
@@ -231,6 +234,8 @@ func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer
 	answer.Encryption, agreed = AnswerEncryption(want, h.Offer)
 	if answer.Encryption == EncryptOff && h.Forced != nil && h.Forced() {
 		answer.Encryption, agreed = AnswerEncryption(want, OfferFull)
+	} else if answer.Encryption == EncryptNotSupported && h.Required != nil && h.Required() {
+		answer.Encryption, agreed = AnswerEncryption(want, OfferRequired)
 	}
 	return answer, agreed
 }

@@ -12,11 +12,11 @@ import (
 type ForcedEncryption interface {
 	// Anywhere reports whether any server forces encryption. It may wait briefly.
 	Anywhere() bool
+	// Everywhere reports whether every bucket's server does. It may wait briefly.
+	Everywhere() bool
 	// In reports whether a bucket's server is known to force encryption. That is known once the bucket has opened a
 	// connection.
 	In(bucket string) bool
-	// Await waits briefly until the answers of these buckets' servers are known.
-	Await(buckets []string)
 }
 
 // checkEncryption refuses a routed login that is less encrypted than its server demands.

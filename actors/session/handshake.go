@@ -32,7 +32,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 	if r := srv.Routing.Load(); r != nil {
 		offer.FedAuth, offer.PreferTLS12 = r.FedAuth, r.PreferTLS12
 		if r.ForcedEncryption != nil {
-			offer.Forced = r.ForcedEncryption.Anywhere
+			offer.Forced, offer.Required = r.ForcedEncryption.Anywhere, r.ForcedEncryption.Everywhere
 		}
 	}
 	hello, err := offer.Handshake(socket, conn.Born().Add(srv.limits().loginTimeout))

@@ -18,5 +18,7 @@ func (n *Node) forcedEncryption() session.ForcedEncryption {
 			buckets[id] = forcedtls.Bucket{Addresses: b.target.Addresses(), Governor: b.Governor}
 		}
 	}
-	return n.forcedTLS.For(buckets)
+	servers := n.forcedTLS.For(buckets)
+	servers.Partial = len(buckets) < len(n.buckets)
+	return servers
 }

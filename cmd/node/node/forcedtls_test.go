@@ -3,6 +3,7 @@ package node_test
 import (
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,16 +25,27 @@ func forcingAndPlain(t *testing.T) (_ *configs.Config, forcing, plain *sandbox.S
 // answerToEncryptFalse returns the node's PRELOGIN response to a client that would encrypt only its login.
 func answerToEncryptFalse(t *testing.T, n *nodetest.Node) tds.Encryption {
 	t.Helper()
+	return answerTo(t, n, tds.EncryptOff)
+}
+
+func answerTo(t *testing.T, n *nodetest.Node, asked tds.Encryption) tds.Encryption {
+	t.Helper()
 	conn, err := net.Dial("tcp", n.TDS().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	greeted, err := (&tds.ClientHandshake{Encryption: tds.EncryptOff}).Greet(conn)
+	greeted, err := (&tds.ClientHandshake{Encryption: asked}).Greet(conn)
 	if !greeted.Server.Has(tds.OptEncryption) {
 		t.Fatal(err)
 	}
 	return greeted.Server.Encryption
+}
+
+// answerToNoTLS returns the node's PRELOGIN response to a client that supports no TLS.
+func answerToNoTLS(t *testing.T, n *nodetest.Node) tds.Encryption {
+	t.Helper()
+	return answerTo(t, n, tds.EncryptNotSupported)
 }
 
 func logInWithoutTLS(t *testing.T, n *nodetest.Node, database string, options ...string) error {
@@ -48,6 +60,25 @@ func wantForcedRefusal(t *testing.T, err error) {
 	refused, ok := errors.AsType[mssql.Error](err)
 	if !ok || refused.Number != 50008 || !strings.Contains(refused.Message, "SQL Server forces encryption, and the client uses no TLS") {
 		t.Errorf("a client without TLS gets %v", err)
+	}
+}
+
+func TestAClientWithoutTLSSendsNoPasswordIfAllServersForceEncryption(t *testing.T) {
+	t.Parallel()
+	both, _, _ := forcingAndPlain(t)
+	one, unencrypted := *both, *both
+	one.Buckets = both.Buckets[:1]
+	unencrypted.Buckets = slices.Clone(both.Buckets)
+	unencrypted.Buckets[1].BackendTLS = &configs.BackendTLS{Mode: configs.BackendTLSOff}
+	n := nodetest.Start(t, &one)
+	if got := answerToNoTLS(t, n); got != tds.EncryptRequired {
+		t.Errorf("the first client's answer is %v", got)
+	}
+	for _, c := range []*configs.Config{both, &unencrypted} {
+		n.ReloadWith(t, c)
+		if err := logInWithoutTLS(t, n, "app2"); err != nil {
+			t.Error("with a server that does not force encryption:", err)
+		}
 	}
 }
 

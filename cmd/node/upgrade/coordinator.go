@@ -43,7 +43,6 @@ type Coordinator struct {
 	reloads        atomic.Uint64 // reloads begun since the new process was started
 
 	previous     []*previousProcess // the oldest first; fixed once this process has started
-	oldLayout    Layout             // of the process that this one replaces
 	takeoverWG   sync.WaitGroup     // counts the goroutines that take over from the previous processes
 	received     passing.Totals
 	relayedConns tlsrelay.ConnCounts // counts this process's clients whose TLS an older process relays

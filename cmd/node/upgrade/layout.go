@@ -22,8 +22,7 @@ type Layout struct {
 	KeepsClients bool `json:"keeps_clients,omitempty"`
 	Attaches     bool `json:"attaches,omitempty"`
 	HoldsCalls   bool `json:"holds_calls,omitempty"`
-	// FollowsServerTLS means that with tls.mode optional, the process refuses a client without TLS if its server forces
-	// encryption.
+	// FollowsServerTLS is always true. Without it, a rollback to 0.20.0 would test the clients' encryption again.
 	FollowsServerTLS bool `json:"follows_server_tls,omitempty"`
 }
 

@@ -58,9 +58,6 @@ func forEachConcurrently(previous []*previousProcess, f func(i int, p *previousP
 func (c *Coordinator) attachPrevious(p *previousProcess) {
 	c.previous = append(c.previous, p)
 	handover.Handle(p.Link, callCheckLogins, func(_ context.Context, logins []resident.Login) (any, error) {
-		if err := c.checkForcedEncryption(logins); err != nil {
-			return nil, err
-		}
 		all := make([]resident.Verdict, len(logins))
 		for i, login := range logins {
 			all[i] = c.sessions.Judge(login)

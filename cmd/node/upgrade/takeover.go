@@ -154,7 +154,6 @@ func createNode(old *handover.Predecessor, o offer, create CreateFunc) (*Coordin
 	if err != nil {
 		return nil, nil, err
 	}
-	c.oldLayout = o.Layout
 	c.status.Routing.Inherit(o.Routing)
 	if err := c.restore(o.State); err != nil { // a paused bucket must not open min_idle connections
 		node.Close()

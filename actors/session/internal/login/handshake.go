@@ -32,6 +32,7 @@ type Offer struct {
 	Product     tds.ProductVersion
 	Encryption  tds.Offer   // applies to TDS 7.x clients
 	Forced      func() bool // reports whether a server forces encryption; see tds.ServerHandshake
+	Required    func() bool // reports whether every server does
 	Strict      bool        // TDS 8.0 is accepted
 	MARS        bool
 	TLS         *TLS
@@ -77,7 +78,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
 	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: maxHandshakeBytes, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
 	h.BeforeTLS = shake.offerTLS
-	h.Forced = o.Forced
+	h.Forced, h.Required = o.Forced, o.Required
 	if t := o.TLS.config.Load(); t != nil {
 		h.TLS = *t
 	}
@@ -86,7 +87,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	}
 	greeted, err := h.GreetFrom(head, rawio.Wrap(socket))
 	hello.AsksMARS, hello.Certificate = greeted.Asked.MARS != 0, shake.certificate
-	if errors.Is(err, tds.ErrNoAgreement) && h.Offer == tds.OfferRequired {
+	if errors.Is(err, tds.ErrNoAgreement) && h.Offer != tds.OfferNone {
 		_ = socket.SetReadDeadline(time.Now().Add(unencryptedLoginWait))
 		hello.Login, _ = readLogin(greeted.Login, time.Now())
 	}

@@ -1,5 +1,6 @@
 // Package forcedtls makes tls.mode optional follow the servers that force encryption. PRELOGIN precedes routing, so
 // one such server makes the node encrypt every client that supports TLS. Only that server's other clients are refused.
+// If all servers force encryption, those clients are refused at PRELOGIN, before they send a password.
 package forcedtls
 
 import (
@@ -65,6 +66,9 @@ func startProbe(governor bucket.Ref, done func()) {
 
 // Servers is the view of one configuration. It implements session.ForcedEncryption.
 type Servers struct {
+	// Partial means that the node also has buckets whose connections are not encrypted.
+	Partial bool
+
 	survey  *Survey
 	buckets map[string]Bucket
 }
@@ -85,7 +89,7 @@ func (s *Survey) For(buckets map[string]Bucket) *Servers {
 			delete(s.probes, address)
 		}
 	}
-	return &Servers{s, buckets}
+	return &Servers{survey: s, buckets: buckets}
 }
 
 // In reports whether a bucket's server is known to force encryption.
@@ -106,16 +110,40 @@ func (v *Servers) Anywhere() bool {
 	return forced
 }
 
-// Await waits up to firstProbeWait for the answers of these buckets' servers.
-func (v *Servers) Await(ids []string) {
-	var unknown []Bucket
-	for _, id := range ids {
-		b, encrypted := v.buckets[id]
-		if _, known := v.survey.Forcing.Result(b.Addresses...); encrypted && !known {
-			unknown = append(unknown, b)
+// Everywhere reports whether every bucket's server forces encryption. It waits like Anywhere.
+func (v *Servers) Everywhere() bool {
+	unknown, possible := v.unknownIfAllForce()
+	if possible && len(unknown) > 0 {
+		v.survey.await(unknown)
+		unknown, possible = v.unknownIfAllForce()
+	}
+	if !possible || len(unknown) > 0 {
+		return false
+	}
+	// A client that is refused at PRELOGIN opens no server connection, which would renew the answers.
+	for _, b := range v.buckets {
+		if v.survey.Forcing.Outdated(b.Addresses...) {
+			v.survey.startIfDue(b)
 		}
 	}
-	v.survey.await(unknown)
+	return true
+}
+
+// unknownIfAllForce returns the buckets whose servers have not answered. possible is false if some bucket takes
+// unencrypted clients.
+func (v *Servers) unknownIfAllForce() (unknown []Bucket, possible bool) {
+	if v.Partial || len(v.buckets) == 0 {
+		return nil, false
+	}
+	for _, b := range v.buckets {
+		switch forced, known := v.survey.Forcing.Result(b.Addresses...); {
+		case !known:
+			unknown = append(unknown, b)
+		case !forced:
+			return nil, false
+		}
+	}
+	return unknown, true
 }
 
 func (v *Servers) tally() (forced bool, unknown []Bucket) {
