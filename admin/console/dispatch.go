@@ -159,12 +159,11 @@ func (o *operator) pause(args []token, allNodes bool) (status.Table, *refusal.Er
 	}
 	waitUntil(o.ctx, inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
 	waitUntil(o.waiting, wait, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Open.Load() == 0 || g.Paused.Load() == 0 }))
+	if err := o.checkStillPaused(about); err != nil {
+		return status.Table{}, err
+	}
 	return bucketStateTable(about, func(b status.Bucket) string {
-		n := b.Gauges.Open.Load()
-		switch {
-		case b.Gauges.Paused.Load() == 0:
-			return "not paused: another operator resumed the bucket in the meantime"
-		case n > 0:
+		if n := b.Gauges.Open.Load(); n > 0 {
 			return "paused, but " + strconv.FormatInt(n, 10) + " backends are " + stillInUse + ": SHOW BACKENDS " + b.ID + " lists their clients" + warning
 		}
 		return "paused: no backend is open" + warning

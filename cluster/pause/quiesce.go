@@ -31,13 +31,18 @@ type pauseReply struct {
 	Superseded bool `json:"superseded,omitempty"`
 }
 
-var errSuperseded = errors.New("another operator resumed or repeated the pause in the meantime")
+var (
+	errSuperseded = errors.New("another operator resumed or repeated the pause in the meantime")
+	errResumed    = errors.New("another operator resumed the pause in the meantime, so requests are running again; repeat PAUSE if you still need it")
+)
 
 // awaitNodes sends the pauses to all nodes, and waits for their clients. It fails each outcome that a
 // node has not confirmed.
 func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
 	for i, problems := range p.confirmQuiet(ctx, b, wait, false) {
-		if len(problems) > 0 {
+		if !p.snapshot().pauses.inForce(b[i].Pause) {
+			b[i].Err = errResumed
+		} else if len(problems) > 0 {
 			b[i].Err = fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems, "; "))
 		}
 	}
