@@ -113,6 +113,14 @@ func (c *Config) CertPool(path string) (*x509.CertPool, error) {
 	return LoadCertPool(path)
 }
 
+// Certificates is like [Config.CertPool], but returns a list.
+func (c *Config) Certificates(path string) ([]*x509.Certificate, error) {
+	if f, read := c.caFiles[path]; read {
+		return f.certificates, nil
+	}
+	return LoadCertificates(path)
+}
+
 func poolOf(certificates []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, c := range certificates {
@@ -123,8 +131,9 @@ func poolOf(certificates []*x509.Certificate) *x509.CertPool {
 
 // caFile is the content of a ca_file. A bundle may have over a hundred certificates, and as many buckets may use it.
 type caFile struct {
-	pool   *x509.CertPool
-	digest caDigest
+	certificates []*x509.Certificate
+	pool         *x509.CertPool
+	digest       caDigest
 }
 
 // caDigest identifies the certificates of a ca_file, so that a reload notices a file that was replaced.

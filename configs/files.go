@@ -41,7 +41,7 @@ func (c *Config) checkFiles(ps *problems) {
 			report(key, path, "must be a file of certificates", err)
 			return
 		}
-		c.caFiles[path] = caFile{pool: poolOf(authorities), digest: digestOf(authorities)}
+		c.caFiles[path] = caFile{certificates: authorities, pool: poolOf(authorities), digest: digestOf(authorities)}
 	}
 	checkCA("tls.client_ca_file", c.TLS.ClientCAFile)
 	if c.TLS.ClientCRLFile != "" {

@@ -34,8 +34,9 @@ RUN mkdir -p /out/state
 # Certificates of public authorities and the user nonroot (65532); no shell.
 FROM gcr.io/distroless/static-debian13:nonroot
 COPY --from=build /out/sluice /usr/bin/sluice
-# limits.state_dir. A volume that is mounted here takes over its owner.
+# A volume that is mounted here takes over its owner.
 COPY --from=build --chown=65532:65532 /out/state /var/lib/sluice
+ENV SLUICE_LIMITS_STATE_DIR=/var/lib/sluice
 USER 65532:65532
 EXPOSE 1433 7946/tcp 7946/udp 7947 8080 9090
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10s --retries=3 CMD ["/usr/bin/sluice", "health"]

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/configs"
@@ -27,6 +28,12 @@ type Consent struct {
 }
 
 func (c Consent) confirms(r Redirect) bool { return c.Redirect != nil && c.Redirect(r) }
+
+// ConfirmsToken reports whether the operator has confirmed name=target, for a change that is no Redirect.
+func (c Consent) ConfirmsToken(token string) bool {
+	name, target, _ := strings.Cut(token, "=")
+	return c.confirms(Redirect{Name: name, To: target})
+}
 
 // ConfirmTokens returns the value of Consent.Redirect for an operator's list of [Redirect.Token].
 func ConfirmTokens(tokens []string) func(Redirect) bool {
@@ -145,7 +152,7 @@ func (l *Live) review(ctx context.Context, next *Table, consent Consent) (redire
 func (l *Live) findRedirects(ctx context.Context, next *Table, consent Consent, lifted func(ClientGroup) bool) (all []Redirect, unconfirmed RedirectError) {
 	old, state := l.Table(), l.guard.Load()
 	if old.Router != next.Router {
-		all = addressRedirects(old, next, state.Addresses)
+		all = addressRedirects(old, next, state.Addresses, l.resolve(ctx, old, next))
 		// A restart may have applied the rest of a refused change, so that no other bucket has the address any more.
 		for _, r := range inEffectIn(next, state.refusedFiles) {
 			if r.Name == "" && r.To != "" && !r.inEffect(old) && !slices.ContainsFunc(all, r.hasSameToken) && old.servers[r.From] != "" {

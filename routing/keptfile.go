@@ -64,6 +64,9 @@ func loadKept(c *configs.Config) (map[string]string, error) {
 // saveJSON replaces a file, or removes it if content is nil.
 func saveJSON(path string, content any) error {
 	if content == nil {
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) { // Remove would fail on a read-only disk
+			return nil
+		}
 		if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -25,6 +25,10 @@ type Options struct {
 	Log      *slog.Logger
 	Names    Store // shares the directory's names with the fleet; nil without a fleet
 	Unlisted Store // likewise, for the names that have used a fallback
+	// LookupHost resolves the buckets' hosts. If it is nil, addresses are compared only by their spelling.
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// NoStateDir is why the node has no state directory. If it is nil, a node without one saves nothing by design.
+	NoStateDir error
 	// Replaced reports whether an upgrade has replaced this process. It may be nil.
 	Replaced func() bool
 	// WithCredential adds the node's Kerberos credential, if any, for a query of the directory. It is
@@ -49,11 +53,12 @@ type Live struct {
 	rereader *directory.Rereader
 	unlisted directory.Unlisted
 
-	refusal        atomic.Pointer[refusalRecord] // the last one that was loaded or saved
-	refusalErr     error                         // why the saved one cannot be read; set only by Open
-	refusalUnsaved bool                          // saving it has failed; guarded by updating
-	lastGood       *directory.State              // the saved copy, if Settle may need it
-	settled        atomic.Bool
+	refusal    atomic.Pointer[refusalRecord] // the last one that was loaded or saved
+	refusalErr error                         // why the saved one cannot be read; set only by Open
+	lastGood   *directory.State              // the saved copy, if Settle may need it
+	settled    atomic.Bool
+
+	refusalFailure, keptFailure saveFailure // written only with updating locked
 }
 
 // Open reads the directory at startup. The caller must also call Join, and then Settle or SettleUpgrade.
@@ -148,7 +153,7 @@ func (l *Live) commitKept(previous map[string]string, t *Table) {
 	if maps.Equal(previous, t.kept) {
 		return
 	}
-	if err := saveKept(t); err != nil {
+	if err := l.saveRemovals(t); l.keptFailure.record(err) {
 		l.o.Log.Error("failed to save unconfirmed removals in limits.state_dir; a restart would lose the change", "err", err)
 	}
 	if len(t.kept) > 0 {
@@ -190,6 +195,7 @@ func (l *Live) Run(ctx context.Context) {
 	defer loops.Wait()
 	loops.Go(func() { l.rereadForLogins(ctx) })
 	loops.Go(func() { l.keepUnlisted(ctx) })
+	loops.Go(func() { l.retrySaves(ctx) })
 	if l.o.Names != nil {
 		loops.Go(func() { l.shareNames(ctx) })
 	}

@@ -20,7 +20,7 @@ type Redirect struct {
 	Name    string `json:"name,omitempty"`
 	From    string `json:"from"`
 	To      string `json:"to"`
-	Address string `json:"address"` // the address of To that the clients reach
+	Address string `json:"address"` // the address by which the clients reach the server of To
 	Clients int    `json:"clients"`
 	// Returns means that From had Address before To got it. That needs no confirmation.
 	Returns bool `json:"returns,omitempty"`
@@ -105,8 +105,22 @@ func addresses(b configs.EffectiveBucket) (all []string) {
 	return all
 }
 
-// addressRedirects returns the existing buckets that next gives an address of another bucket, without their clients.
-func addressRedirects(old, next *Table, history addressHistory) (all []Redirect) {
+// ownersOf returns the buckets that have the server of an address, under any name.
+func (x bucketIndex) ownersOf(address string, resolved resolvedAddresses) []*configs.EffectiveBucket {
+	owners := slices.Clone(x.owners[address])
+	if len(resolved[address]) == 0 {
+		return owners
+	}
+	for i, b := range x.all {
+		if resolved.includes(addresses(b), address) && !slices.Contains(owners, &x.all[i]) {
+			owners = append(owners, &x.all[i])
+		}
+	}
+	return owners
+}
+
+// addressRedirects returns the existing buckets that next gives the server of another bucket, without their clients.
+func addressRedirects(old, next *Table, history addressHistory, resolved resolvedAddresses) (all []Redirect) {
 	before, after := indexBuckets(old), indexBuckets(next)
 	for _, b := range after.all {
 		was := before.find(&b)
@@ -116,13 +130,13 @@ func addressRedirects(old, next *Table, history addressHistory) (all []Redirect)
 		former := history[configs.FoldName(was.SlotsID)]
 		isForeign := func(owner *configs.EffectiveBucket) bool {
 			earlier := before.find(owner)
-			return earlier == nil || !strings.EqualFold(earlier.Addr(), was.Addr()) && !old.isStandbyOf(earlier.ID, was.ID)
+			return earlier == nil || !resolved.same(old.servers[earlier.ID], old.servers[was.ID]) && !old.isStandbyOf(earlier.ID, was.ID)
 		}
 		for _, address := range addresses(b) {
-			if slices.Contains(addresses(*was), address) {
+			if resolved.includes(addresses(*was), address) {
 				continue
 			}
-			owners := slices.Concat(before.owners[address], after.owners[address])
+			owners := slices.Concat(before.ownersOf(address, resolved), after.ownersOf(address, resolved))
 			returns := slices.Contains(former.Addresses, address)
 			if returns { // restoring a shared server or undoing an exchange is no redirect
 				staying := after.ledgerNames([]string{address})

@@ -77,7 +77,7 @@ func TestAddressRedirects(t *testing.T) {
 		steps := strings.Split(tc.steps, "|")
 		for i := range steps[1:] {
 			old, next := tableOf(steps[i]), tableOf(steps[i+1])
-			got, history = addressRedirects(old, next, history), history.afterChange(old, next)
+			got, history = addressRedirects(old, next, history, nil), history.afterChange(old, next)
 		}
 		if summarize(got) != tc.want {
 			t.Errorf("%s: got %q, want %q", name, summarize(got), tc.want)

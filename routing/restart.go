@@ -47,7 +47,8 @@ func (l *Live) loadRefusal(c *configs.Config) {
 		}
 		l.refusalErr = fmt.Errorf("%s records the changes that a reload has refused, but cannot be read: %w. Repair the file, or "+
 			"check that your buckets, routes and directory send every tenant to the right server, and delete it", refusalPath(c), err)
-		l.refusalUnsaved, l.lastGood = true, directory.Saved(c)
+		l.refusalFailure.record(err) // the new process of an upgrade starts nevertheless, and replaces the file
+		l.lastGood = directory.Saved(c)
 		return
 	}
 	l.refusal.Store(&r)
@@ -69,14 +70,19 @@ func (l *Live) saveRefusal() {
 	} else {
 		r = refusalRecord{}
 	}
-	if before := l.refusal.Swap(&r); c.StateDir() == "" || l.o.Replaced != nil && l.o.Replaced() || !l.refusalUnsaved && reflect.DeepEqual(before, &r) {
+	unchanged := reflect.DeepEqual(l.refusal.Swap(&r), &r) && !l.refusalFailure.isSet()
+	if unchanged || l.isReplaced() {
 		return
 	}
-	err := saveJSON(refusalPath(c), content)
-	if err != nil && !l.refusalUnsaved {
+	var err error
+	if c.StateDir() != "" {
+		err = saveJSON(refusalPath(c), content)
+	} else if content != nil {
+		err = l.o.NoStateDir
+	}
+	if l.refusalFailure.record(err) {
 		l.o.Log.Error("failed to save the outcome of a reload in limits.state_dir; a restart could apply a refused change", "err", err)
 	}
-	l.refusalUnsaved = err != nil
 }
 
 // ServeRefusal handles RefusalTopic. The request lists the changes that the caller has refused.

@@ -40,6 +40,8 @@ type Health struct {
 	CertificateExpired time.Time `json:"certificate_expired,omitzero"`
 	ReloadRefused      bool      `json:"reload_refused,omitempty"`
 	ReloadUnconfirmed  bool      `json:"reload_unconfirmed,omitempty"` // a missing confirmation caused ReloadRefused
+	// Unsaved describes the pauses, refusals and confirmations that are not in limits.state_dir yet.
+	Unsaved []string `json:"unsaved,omitempty"`
 	// RemovedDatabases describes the databases that no bucket lists, but that keep their last bucket until CONFIRM.
 	RemovedDatabases string `json:"removed_databases,omitempty"`
 
@@ -92,6 +94,7 @@ func (n *Node) Health() Health {
 	h.ReloadRefused = n.ReloadRefused.Load()
 	h.ReloadUnconfirmed = h.ReloadRefused && n.ReloadUnconfirmed.Load()
 	h.RemovedDatabases = n.Routing.Table().KeptWarning()
+	h.Unsaved = append(n.Routing.Unsaved(), n.Pauses.Unsaved()...)
 	if at := CertificateExpiry(n.Sessions.TLS()); at.Before(time.Now()) {
 		h.CertificateExpired = at
 	}

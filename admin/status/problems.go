@@ -140,6 +140,7 @@ func (h Health) ProblemList() (all []Problem) {
 	} else if h.ReloadRefused {
 		add("reload", "", "the last reload was refused, so a restart may fail; sluice check or the log shows why. Correct the files and reload")
 	}
+	add("state", "", h.Unsaved...)
 	add("directory", "", h.RemovedDatabases)
 	if d := h.Directory; d != nil {
 		if routing.IsRefusal(d.Error) {

@@ -29,8 +29,8 @@ type bucketPauses struct {
 
 	mu        sync.Mutex // held while the orders are enforced, so that governors get them in order
 	orders    atomic.Pointer[bucketOrders]
-	inherited map[BucketName]bool // the last argument of InheritBuckets
-	failing   bool                // the last attempt to save has failed
+	inherited map[BucketName]bool    // the last argument of InheritBuckets
+	failure   atomic.Pointer[string] // the error of the last attempt to save
 }
 
 // orderStore is a Store of bucketOrders. An unchanged value is not decoded again.
@@ -75,6 +75,17 @@ func (s *orderStore) sync(ctx context.Context, orders bucketOrders) (bucketOrder
 	return orders, errContended
 }
 
+// hasPause reports whether the value that was last loaded or stored pauses a bucket.
+func (s *orderStore) hasPause() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stored.hasPause()
+}
+
+func (all bucketOrders) hasPause() bool {
+	return slices.ContainsFunc(all, func(o bucketOrder) bool { return o.Paused })
+}
+
 // attachBuckets enforces the pauses that the node has saved.
 func (p *Pauses) attachBuckets(ctx context.Context) error {
 	b := &p.buckets
@@ -114,13 +125,14 @@ func (p *Pauses) mergeBuckets(news bucketOrders) bucketOrders {
 func (p *Pauses) saveBuckets(ctx context.Context) error {
 	b := &p.buckets
 	all, err := b.file.sync(ctx, p.bucketSnapshot())
-	p.changeBuckets(func(own bucketOrders) bucketOrders {
-		if err != nil && !b.failing {
-			p.o.Log.Error("failed to save the pauses of buckets in limits.state_dir", "err", err)
-		}
-		b.failing = err != nil
-		return own.merge(all)
-	})
+	p.mergeBuckets(all)
+	if err == nil || !all.hasPause() && !b.file.hasPause() { // a restart would resume every bucket either way
+		b.failure.Store(nil)
+		return nil
+	}
+	if b.failure.Swap(new(err.Error())) == nil {
+		p.o.Log.Error("failed to save the pauses of buckets in limits.state_dir", "err", err)
+	}
 	return err
 }
 

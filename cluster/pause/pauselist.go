@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // pauseList saves the pauses of applications and addresses, which the node's saved record (localCopy) omits. Their
@@ -15,7 +16,8 @@ type pauseList struct {
 	mu       sync.Mutex
 	restored bool  // the list from before the restart has been read
 	saved    state // the content of the store
-	failing  bool  // the last write failed
+
+	failure atomic.Pointer[string] // the error of the last write
 }
 
 // restore returns the entries from before the restart that the fleet may have lost. Only its first call returns any.
@@ -61,13 +63,14 @@ func (l *pauseList) update(ctx context.Context, log *slog.Logger, latest func() 
 	}
 	listed := slices.DeleteFunc(slices.Clone(latest().pauses), func(e entry) bool { return isTenant(e.Pause) })
 	if listed.equal(l.saved) {
+		l.failure.Store(nil)
 		return
 	}
 	_, err := l.store.Swap(ctx, nil, record{pauses: listed}.encode())
 	if err == nil {
 		l.saved = listed
-	} else if !l.failing {
+		l.failure.Store(nil)
+	} else if l.failure.Swap(new(err.Error())) == nil {
 		log.Warn("failed to save the list of pauses in limits.state_dir", "err", err)
 	}
-	l.failing = err != nil
 }

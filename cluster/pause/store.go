@@ -16,8 +16,7 @@ type Store interface {
 	Swap(ctx context.Context, old, next []byte) (bool, error)
 }
 
-// File is a Store that no other node writes. The empty File stores nothing, so the data is lost
-// when the process exits.
+// File is a Store that no other node writes.
 type File string
 
 // Load implements Store.
@@ -30,12 +29,19 @@ func (f File) Load(context.Context) ([]byte, error) {
 
 // Swap implements Store.
 func (f File) Swap(_ context.Context, _, next []byte) (bool, error) {
-	if f == "" {
-		return true, nil
-	}
 	_, err := atomicfile.Replace(string(f), func(w io.Writer) error {
 		_, err := w.Write(next)
 		return err
 	})
 	return err == nil, err
 }
+
+// NoFile is the Store of a node without a state directory. Every write fails with Err. If Err is nil, writes succeed,
+// and the data is lost when the process exits.
+type NoFile struct{ Err error }
+
+// Load implements Store.
+func (NoFile) Load(context.Context) ([]byte, error) { return nil, nil }
+
+// Swap implements Store.
+func (f NoFile) Swap(context.Context, []byte, []byte) (bool, error) { return f.Err == nil, f.Err }

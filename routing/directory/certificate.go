@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -29,7 +28,7 @@ func connectionSettings(c *configs.Config) (msdsn.Config, error) {
 		return s, nil
 	}
 	if s.TLSConfig.RootCAs == nil && c.BackendTLS.CAFile != "" {
-		if s.TLSConfig.RootCAs, err = systemRootsWith(c.BackendTLS.CAFile); err != nil {
+		if s.TLSConfig.RootCAs, err = systemRootsWith(c, c.BackendTLS.CAFile); err != nil {
 			return s, fmt.Errorf("backend_tls.ca_file: %w", err)
 		}
 	}
@@ -52,8 +51,8 @@ func needsValidation(s msdsn.Config) bool {
 
 // systemRootsWith returns the system's CAs and those of a file. The file is for the buckets, and the catalog may be on
 // another kind of server.
-func systemRootsWith(path string) (*x509.CertPool, error) {
-	certificates, err := configs.LoadCertificates(path)
+func systemRootsWith(c *configs.Config, path string) (*x509.CertPool, error) {
+	certificates, err := c.Certificates(path)
 	if err != nil {
 		return nil, err
 	}
@@ -61,8 +60,8 @@ func systemRootsWith(path string) (*x509.CertPool, error) {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	for _, c := range certificates {
-		pool.AddCert(c)
+	for _, ca := range certificates {
+		pool.AddCert(ca)
 	}
 	return pool, nil
 }
@@ -88,23 +87,15 @@ func explainTLS(host string, err error) error {
 	return nil
 }
 
-// CheckCertificate fails if the catalog's server responds, but its encryption is not accepted. It sends no login.
-func CheckCertificate(ctx context.Context, c *configs.Config) error {
+// ValidatedServer returns the settings for a handshake with the server of directory.query. It returns nil unless that
+// server's certificate is validated, and also for a connection string that a read would reject.
+func ValidatedServer(c *configs.Config) *backend.Target {
 	if c.Directory.Query == "" {
 		return nil
 	}
 	s, err := connectionSettings(c)
 	if err != nil || !needsValidation(s) {
-		return err
+		return nil
 	}
-	t := catalogServer(s)
-	for _, address := range t.Addresses() {
-		w, err := backend.Open(ctx, t, address, false)
-		if err == nil {
-			w.Close()
-		} else if err = explainTLS(s.Host, err); err != nil {
-			return sourceError(c.Directory, err)
-		}
-	}
-	return nil
+	return catalogServer(s)
 }

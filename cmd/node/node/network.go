@@ -21,6 +21,14 @@ type Network interface {
 // lookupFunc is net.Resolver's LookupHost.
 type lookupFunc = func(ctx context.Context, host string) ([]string, error)
 
+// resolver returns the function that looks up the names of servers.
+func (n *Node) resolver() lookupFunc {
+	if n.lookupHost != nil {
+		return n.lookupHost
+	}
+	return net.DefaultResolver.LookupHost
+}
+
 // newPoller returns nil if the node has no sockets to watch.
 func newPoller(o Options) (*idle.Poller, error) {
 	if o.Network != nil {

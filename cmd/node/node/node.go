@@ -131,6 +131,9 @@ type Options struct {
 	// Crashes is the record of crashes in CrashDir. The node calls Crashes.Enter, and the owner of the process must
 	// call Crashes.Leave. If it is nil, no crash of this process is reported.
 	Crashes *crashes.Record
+	// NoStateDir is why the default state directory could not be created. The node then treats it like one that cannot
+	// be written.
+	NoStateDir error
 	// BlindAnalyzer makes the analyzer treat every request as an empty batch (statement.Judge.Blind). It is for tests.
 	BlindAnalyzer bool
 	// Network is nil, except in tests in virtual time.
@@ -236,7 +239,7 @@ func (n *Node) assemble(o Options) error {
 	n.fleet.Handle(clientcensus.Topic, census.Serve)
 	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names, Unlisted: unlisted,
-		Replaced: func() bool { return n.life.Phase().Replaced() },
+		Replaced: func() bool { return n.life.Phase().Replaced() }, LookupHost: n.resolver(), NoStateDir: o.NoStateDir,
 		WithCredential: func(ctx context.Context) context.Context {
 			// Reuse the node's Kerberos account instead of loading the keytab again. Its cache keeps
 			// an outdated keytab from being retried until the domain locks the account.
@@ -285,7 +288,7 @@ func (n *Node) assemble(o Options) error {
 	}
 	n.publishRouting()
 	n.fleet.HandleNotices(codeevents.Topic, n.changes.Receive)
-	return n.attachPauses()
+	return n.attachPauses(o.NoStateDir)
 }
 
 // Start opens the ports and serves them.

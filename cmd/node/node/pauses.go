@@ -12,8 +12,14 @@ import (
 	"sluice.internal/sluice.git/routing/rules"
 )
 
-// attachPauses connects the node's pauses to its sessions and its fleet.
-func (n *Node) attachPauses() error {
+// attachPauses connects the node's pauses to its sessions and its fleet. noStateDir is Options.NoStateDir.
+func (n *Node) attachPauses(noStateDir error) error {
+	stateFile := func(name string) pause.Store {
+		if n.cfg.StateDir() == "" {
+			return pause.NoFile{Err: noStateDir}
+		}
+		return pause.File(filepath.Join(n.cfg.StateDir(), "sluice-"+name))
+	}
 	name := url.PathEscape(n.cfg.Proxy.InstanceID)
 	o := pause.Options{
 		Sessions: n.sessions, Fleet: n.fleet, Log: n.log.Audit(),
@@ -25,27 +31,20 @@ func (n *Node) attachPauses() error {
 		Explain:        func(who session.Client) (rules.RoutedBy, string) { return n.routing.Table().Explain(who) },
 	}
 	if n.fleet.Alone() {
-		o.Store = n.stateFile(name + ".pauses")
+		o.Store = stateFile(name + ".pauses")
 	} else {
 		o.Store = n.fleet.Register("pauses")
 		o.Buckets.Shared = n.fleet.Register("bucket-pauses")
 		o.MovesStore = n.fleet.Register("moves")
 		o.MovesJournal = n.fleet.Register("moves-journal")
 		name = url.PathEscape(n.cfg.Gossip.ClusterName) + "-" + name // one fleet's moves must not reach another
-		o.List = n.stateFile(name + ".pause-list")
+		o.List = stateFile(name + ".pause-list")
 	}
-	o.Copy, o.CopyJournal = n.stateFile(name+".moves"), n.stateFile(name+".moves-journal")
+	o.Copy, o.CopyJournal = stateFile(name+".moves"), stateFile(name+".moves-journal")
 	o.Buckets.Node = n.cfg.Proxy.InstanceID
-	o.Buckets.File = n.stateFile(name + ".bucket-pauses")
+	o.Buckets.File = stateFile(name + ".bucket-pauses")
 	o.Buckets.Enforce = n.enforceBucketPauses
 	return n.pauses.Attach(o)
-}
-
-func (n *Node) stateFile(name string) pause.File {
-	if n.cfg.StateDir() == "" {
-		return ""
-	}
-	return pause.File(filepath.Join(n.cfg.StateDir(), "sluice-"+name))
 }
 
 // keepVacant stops buckets from opening min_idle connections in a database.

@@ -22,8 +22,8 @@ import (
 var ErrNoFiles = errors.New("this node has no configuration files")
 
 // Reload rereads the configuration and applies the reloadable settings. An unreadable or invalid
-// configuration changes nothing, nor does one with a bucket login that its server rejects. Reload returns once the directory has been reread and is in
-// effect. If that read fails, Reload applies the rest and returns [directory.ErrStale]. If Redis
+// configuration changes nothing, nor does one that fails tryChange. Reload returns once the directory has been reread
+// and is in effect. If that read fails, Reload applies the rest and returns [directory.ErrStale]. If Redis
 // rejects its new settings, Reload applies the rest and returns [fleet.ErrRedisRejected].
 func (n *Node) Reload() error {
 	_, untested, err := n.reloadAllProcesses(routing.Consent{})
@@ -121,6 +121,7 @@ func (n *Node) reloadProcess(consent routing.Consent) (r console.Reloaded, redis
 	n.status.FindSharedLogins()
 	r.Warnings = append(r.Warnings, warnOfOldConnections(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
 	r.Warnings = append(r.Warnings, dir.WarningsSince(old.Directory)...)
+	r.Warnings = append(r.Warnings, n.routing.Unsaved()...)
 	for _, k := range replaced {
 		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
 	}
@@ -172,7 +173,7 @@ func prepareReload(n *Node, consent routing.Consent) (p pendingReload, err error
 	if p.plan, err = n.routing.Plan(n.runCtx, p.cfg.Running(n.cfg), consent); err != nil {
 		return p, err
 	}
-	p.logins, err = n.tryNewLogins(p.cfg.Running(n.cfg), p.accounts)
+	p.logins, err = n.tryChange(p.cfg.Running(n.cfg), p.accounts, consent)
 	return p, err
 }
 

@@ -31,9 +31,6 @@ type loginTrial struct {
 // tryNewLogins tests the bucket logins that cfg adds or changes, concurrently. It fails if a server rejects one. A server
 // that does not respond in time does not fail the reload, which may be meant to repair just that.
 func (n *Node) tryNewLogins(cfg *configs.Config, accounts *keytabs.Set) ([]*loginTrial, error) {
-	if n.life.Phase().Replaced() { // the serving process has tested them
-		return nil, nil
-	}
 	ctx, cancel := context.WithTimeout(n.runCtx, loginTestTimeout)
 	defer cancel()
 	trials := n.planLoginTrials(cfg, accounts)
@@ -57,14 +54,6 @@ func (n *Node) tryNewLogins(cfg *configs.Config, accounts *keytabs.Set) ([]*logi
 		return nil, fmt.Errorf("%w\ncorrect the login on the server or in the bucket's entry, and then reload again", errors.Join(rejections...))
 	}
 	return trials, nil
-}
-
-// tryLoginsOfUpgrade is tryNewLogins for the files that a new process would read. Only that process must accept their keytabs.
-func (n *Node) tryLoginsOfUpgrade(cfg *configs.Config) (rejection error) {
-	if accounts, err := keytabs.Load(cfg, n.keytabs); err == nil {
-		_, rejection = n.tryNewLogins(cfg, accounts)
-	}
-	return rejection
 }
 
 func (n *Node) planLoginTrials(cfg *configs.Config, accounts *keytabs.Set) (trials []*loginTrial) {

@@ -17,10 +17,10 @@ import (
 )
 
 // serverWarnings reloads n with c, and returns the warnings about servers.
-func serverWarnings(t *testing.T, n *nodetest.Node, c *configs.Config) []string {
+func serverWarnings(t *testing.T, n *nodetest.Node, c *configs.Config, confirmations ...string) []string {
 	t.Helper()
 	n.Next = c
-	r, err := n.ReloadAndDescribe(0)
+	r, err := n.ReloadAndDescribe(0, confirmations...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestMistakenReloadCanBeUndone(t *testing.T) {
 			}
 			wrong := config()
 			tc.mistake(t, wrong)
-			if w := serverWarnings(t, n, wrong); len(w) != 1 || !strings.Contains(w[0], "bucket-001: the server cannot be reached") || !strings.Contains(w[0], tc.cause) {
+			if w := serverWarnings(t, n, wrong, "backend_tls="+wrong.BackendTLSDigest()); len(w) != 1 || !strings.Contains(w[0], "bucket-001: the server cannot be reached") || !strings.Contains(w[0], tc.cause) {
 				t.Errorf("the reload warns of %q", w)
 			}
 			if got := firstBucketStatus(n); got != "unreachable" {

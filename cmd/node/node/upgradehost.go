@@ -137,7 +137,7 @@ func (h upgradeHost) CheckFiles(ctx context.Context) ([]routing.Redirect, routin
 	history := n.routing.History()
 	cfg, err := n.read()
 	if err == nil {
-		if err := n.tryLoginsOfUpgrade(cfg.Running(running)); err != nil {
+		if err := n.tryChangeOfUpgrade(cfg.Running(running)); err != nil {
 			return nil, history, err
 		}
 		redirects, history, err = n.routing.PlanUpgrade(ctx, cfg.Running(running))

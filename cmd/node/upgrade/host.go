@@ -21,7 +21,7 @@ type Host interface {
 
 	// CheckFiles returns the redirects that a new process would cause with the present files, and the history
 	// for that process. It fails if confirm_redirects or confirm_new_hosts forbids the upgrade, or if a server rejects a changed
-	// bucket login.
+	// bucket login or fails changed TLS settings.
 	CheckFiles(context.Context) ([]routing.Redirect, routing.History, error)
 	// ReloadReplaced reloads a process that an upgrade has replaced. It leaves min_idle to the serving process, and
 	// returns only the warnings about this process's own connections.

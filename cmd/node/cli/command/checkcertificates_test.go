@@ -33,7 +33,7 @@ func certifiedServer(t *testing.T, o sandbox.Options) (s *sandbox.Server, port i
 	return s, s.Addr().(*net.TCPAddr).Port, caFile
 }
 
-func TestCheckAndTakeoverNameTheLinesForACertificate(t *testing.T) {
+func TestCheckNamesTheLinesForACertificate(t *testing.T) {
 	t.Parallel()
 	server, port, caFile := certifiedServer(t, sandbox.Options{})
 	o := operator{t, t.TempDir()}
@@ -45,12 +45,10 @@ func TestCheckAndTakeoverNameTheLinesForACertificate(t *testing.T) {
 		o.write("buckets.yaml", text)
 	}
 	remote := fmt.Sprintf("host: %s, port: %d", remoteHost, port)
-	commands := [][]string{{"check", "--connect"}, {"takeover"}}
+	check := []string{"check", "--connect"}
 	for _, keys := range []string{remote, fmt.Sprintf("host: %s, port: %d, failover_hosts: ['%[1]s:%[3]d']", remoteHost, nodetest.Port(t), port)} {
 		configure(keys)
-		for _, command := range commands {
-			o.do(1, command, "5 buckets: b0, b1, b2, b3, b4\n", "ca_file: FILE\n", "backend_tls: {mode: required}")
-		}
+		o.do(1, check, "5 buckets: b0, b1, b2, b3, b4\n", "ca_file: FILE\n", "backend_tls: {mode: required}")
 	}
 	if logins := server.Stats().TotalLogins; logins > 0 {
 		t.Errorf("the server has received %d logins", logins)
@@ -61,12 +59,8 @@ func TestCheckAndTakeoverNameTheLinesForACertificate(t *testing.T) {
 		fmt.Sprint("host: 127.0.0.1, port: ", port),
 	} {
 		configure(keys)
-		for _, command := range commands {
-			o.do(0, command)
-		}
+		o.do(0, check)
 	}
-	configure(fmt.Sprintf("host: %s, port: %d", remoteHost, nodetest.Port(t)))
-	o.do(0, []string{"takeover"}, layoutPrefix) // the server is down
 }
 
 func TestCertificateStepsNameTheBundleOfRDS(t *testing.T) {
@@ -106,12 +100,10 @@ limits: {state_dir: '%s'}
 directory: {query: "SELECT 'app1' AS name, 'b' AS bucket", connection_string: 'Server=%s;User Id=sa;Password=%s'}
 buckets: [{id: b, host: 127.0.0.1, port: %d, max_connections: 1}]
 `, tc.caFile, o.dir, tc.server, nodetest.Password, port))
-			for _, command := range [][]string{{"check", "--connect"}, {"takeover"}} {
-				if tc.remedy == "" {
-					o.do(0, command)
-				} else {
-					o.do(1, command, tc.remedy)
-				}
+			if check := []string{"check", "--connect"}; tc.remedy == "" {
+				o.do(0, check)
+			} else {
+				o.do(1, check, tc.remedy)
 			}
 		})
 	}

@@ -21,7 +21,7 @@ any node refused or did not answer, or with --fleet if their routing differs.`,
 	}
 	fleet := c.Flags().Bool("fleet", false, "reload all nodes, each from its own files")
 	fallbacks := c.Flags().Uint32("confirm", 0, "confirm that this `number` of names fall back to another server")
-	redirects := c.Flags().StringArray("redirect", nil, "confirm the redirect or new host `name=target` that a refused reload has shown; may be repeated")
+	redirects := c.Flags().StringArray("redirect", nil, "confirm the redirect, new host or TLS settings `name=target` that a refused reload has shown; may be repeated")
 	c.RunE = addConnectionFlags(c, 90*time.Second).run(func(ctx context.Context, client *adminclient.Client) error {
 		return admincmd.Reload(ctx, client, *fleet, int(*fallbacks), *redirects, c.OutOrStdout())
 	})

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"os/signal"
@@ -97,6 +98,8 @@ func serve(ctx context.Context, args []string, h host) error {
 // cost to an uncontended mutex.
 const mutexProfileFraction = 10
 
+var errNoStateDir = errors.New("the node has no state directory; set limits.state_dir to a writable one")
+
 // configure loads the configuration, and sets up the process for it.
 func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, node.Options, error) {
 	cfg, read, err := h.load()
@@ -108,12 +111,15 @@ func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, no
 	log := p.logQueue.logger(cfg.Log)
 	redisledger.LogClient(log.Logger)
 	p.log = log.Logger
+	var noStateDir error
 	if err := statedir.Create(cfg); err != nil {
 		log.Error("failed to create a state directory, so pauses do not survive a restart; set limits.state_dir", "err", err)
+		noStateDir = errNoStateDir
 	}
 	p.crashes = crashes.New(node.CrashDir(cfg), log.Logger)
 	return cfg, node.Options{
 		Log: log, Memory: memlimit.New(log.Logger), Version: programVersion(), Read: read, Sockets: given, Next: p.startSuccessor, Crashes: p.crashes,
+		NoStateDir: noStateDir,
 	}, nil
 }
 

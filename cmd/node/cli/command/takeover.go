@@ -15,15 +15,16 @@ import (
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/node"
 	"sluice.internal/sluice.git/cmd/node/upgrade"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
 )
 
 // layoutPrefix begins the line in which `sluice takeover` prints its upgrade.Layout.
 const layoutPrefix = "handover: "
 
-// callerValidatesVariable is set for `sluice takeover` by nodes that validate the servers' certificates by default.
-// Version 0.19.0 does not.
-const callerValidatesVariable = "SLUICE_TAKEOVER_VALIDATES"
+// callerVersionVariable gives `sluice takeover` the version of the node that runs it. Version 0.20.0 sets it to 1, and
+// as the new binary of a rollback needs it to be set.
+const callerVersionVariable = "SLUICE_TAKEOVER_VALIDATES"
 
 // takeoverCommand returns `sluice takeover`, which checks that this binary can start with a node's
 // configuration, and prints its upgrade.Layout. A running node invokes the command on the new binary
@@ -36,13 +37,13 @@ func takeoverCommand() *cobra.Command {
 	}
 	addConfigFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		cfg, _, err := load(c, lenient)
+		var src configs.Sources
+		cfg, _, err := loadFrom(c, lenient, &src)
 		if err != nil {
 			return err
 		}
-		// A caller that validates certificates already must not be kept from its upgrade by one server's fault.
-		if os.Getenv(callerValidatesVariable) == "" {
-			if err := checkCertificates(c.Context(), cfg); err != nil {
+		if os.Getenv(callerVersionVariable) != programVersion() { // the same version tests the files itself
+			if err := tryWorkingServers(c.Context(), src, cfg); err != nil {
 				return err
 			}
 		}
@@ -71,7 +72,7 @@ func installedBinary() (string, error) {
 // checkBinary runs a binary's `takeover` command with this node's flags.
 func checkBinary(ctx context.Context, path string, args []string) (layout upgrade.Layout, err error) {
 	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
-	cmd.Env = append(os.Environ(), callerValidatesVariable+"=1")
+	cmd.Env = append(os.Environ(), callerVersionVariable+"="+programVersion())
 	cmd.WaitDelay = time.Second // do not wait long for children of a killed script that keep its output open
 	out, err := cmd.CombinedOutput()
 	text := strings.TrimSpace(string(out))
