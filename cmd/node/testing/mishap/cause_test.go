@@ -1,6 +1,12 @@
 package mishap
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
+
+// newWorkPause is the idle time after which a skipped read refuses no more writes.
+const newWorkPause = 2 * time.Second
 
 const (
 	noTransaction         = 3902
@@ -25,18 +31,29 @@ func timeoutOf(k kind) string { return "a timeout of " + string(k) }
 type history struct {
 	holds bool // only the server knows whether the transaction has locks or writes
 
-	skippedWork  bool // a request other than a lone SET has timed out or was refused
-	nested       bool // a COMMIT may be meant for an inner transaction
-	skippedState bool // a USE, or a SET beside another statement, was skipped; no rollback makes up for that
+	skippedWork  bool      // a request other than a lone SET has timed out or was refused
+	nested       bool      // a COMMIT may be meant for an inner transaction
+	skippedState bool      // a USE was skipped; no rollback makes up for that
+	skippedRead  bool      // a commit does not make up for that
+	lastSkip     time.Time // plus the time that requests have taken since
 }
 
-func (h *history) ended() { *h = history{skippedState: h.skippedState} }
+func (h *history) ended() {
+	*h = history{skippedState: h.skippedState, skippedRead: h.skippedRead, lastSkip: h.lastSkip}
+}
 
-func (h *history) incomplete() bool { return h.skippedWork || h.skippedState }
+func (h *history) incomplete() bool { return h.skippedWork || h.skippedState || h.skippedRead }
+
+// waited records a request that has just ended, and had begun at the given time.
+func (h *history) waited(start time.Time) {
+	h.skippedRead = h.skippedRead && start.Sub(h.lastSkip) < newWorkPause
+	h.lastSkip = h.lastSkip.Add(time.Since(start))
+}
 
 func (h *history) succeeded(k kind) {
 	switch k {
 	case commit, commitAndSet, rollback:
+		h.skippedRead = h.skippedRead && k != rollback
 		h.ended()
 	case nest:
 		h.nested = true
@@ -48,7 +65,9 @@ func (h *history) succeeded(k kind) {
 func (h *history) skipped(k kind) {
 	h.skippedWork = h.skippedWork || k != set
 	h.nested = h.nested || k == begin || k == nest
-	h.skippedState = h.skippedState || k == use || k == setAndRead || k == setAndBrowse
+	h.skippedState = h.skippedState || k == use
+	h.skippedRead = h.skippedRead || k == read || k == setAndRead || k == lock
+	h.lastSkip = time.Now()
 }
 
 // judge checks that the result of a request has a permitted cause, and adds it to the history.

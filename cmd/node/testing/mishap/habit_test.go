@@ -56,7 +56,7 @@ var habits = []habit{
 	{name: "changes a setting beside a read", steps: []kind{begin, read, setAndRead, commit}, meets: []int{2}, typical: setAndRead},
 	{
 		name: "changes a setting beside a procedure", steps: []kind{begin, read, setAndBrowse, commit}, meets: []int{2},
-		typical: setAndBrowse, results: []string{refusedWrite},
+		typical: setAndBrowse, results: []string{emptyCommit},
 	},
 	{name: "changes its database", steps: []kind{use, begin, write, write, commit}, meets: []int{0}, typical: use},
 }

@@ -110,6 +110,9 @@ func (p *program) checkAfterwards() {
 	if p.random.IntN(2) == 0 {
 		p.transact([]kind{begin, write, rollback}, nil)
 	}
+	if p.history.skippedRead {
+		p.idle(newWorkPause, newWorkPause+time.Second)
+	}
 	if p.history.skippedWork { // under XACT_ABORT, a driver may have had no transaction to end
 		p.transact([]kind{begin, write, commit}, nil)
 	}

@@ -189,6 +189,7 @@ func (p *program) query(q request) (tdstest.Response, error) {
 		p.seen[delayOf(q.kind)] = true
 	}
 	p.disconnected = endsConnection(err)
+	p.history.waited(start)
 	p.judge(q.kind, err)
 	return r, err
 }
