@@ -3,6 +3,7 @@ package atomicity
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"sluice.internal/sluice.git/tds"
 )
@@ -22,6 +23,9 @@ var waitErrors = []int32{noServer, 50004, 50018, 50037, 50040}
 
 // drainingUpgrade is the upgrade that drains the process to which a program has logged in, if the program is still there.
 const drainingUpgrade = 3
+
+// pooledRefusals is the number of refused writes that a program with a pool survives.
+const pooledRefusals = 3
 
 // changesSession matches the requests that a client cannot safely continue without.
 var changesSession = regexp.MustCompile(`(?i)BEGIN|#|SET (IMPLICIT|ANSI|XACT|DATEFIRST)|reset`)
@@ -58,6 +62,10 @@ func (p *program) causeOfDisconnect(q request, r result) string {
 // causeOfFatalRefusal returns why the program cannot continue after the node has refused q because of a skipped request, or "".
 func (p *program) causeOfFatalRefusal(q request) string {
 	switch e := p.effectOf(q); {
+	case e != commits && p.history.refusals > 0 && p.history.has(skip.losesState):
+		return "a second refused save after skipped session state"
+	case p.history.refusals >= pooledRefusals && strings.HasPrefix(q.name, "RPC") && p.client.Version != tds.V71 && !p.ignoresErrors:
+		return "a fourth refused write of a program that sends parameters"
 	case e == commits && p.mode.switches:
 		return "a refused commit that turns autocommit on"
 	case q.name == innerCommit, e == commits && p.history.mayBeNested:

@@ -21,7 +21,6 @@ const (
 
 var (
 	implicitBegin = regexp.MustCompile(`^(BEGIN TRANSACTION IF @@TRANCOUNT > 1|IF @@OPTIONS & 2 = 0 BEGIN)`)
-	readBack      = regexp.MustCompile(`CONCAT\(@@OPTIONS|^SELECT @@ROWCOUNT$`)
 	namedRollback = regexp.MustCompile(`ROLLBACK TRANSACTION \w`)
 )
 
@@ -44,7 +43,6 @@ func (r *relay) resolveFailures(n int) { r.locked(func() { r.failures = r.failur
 // forgetFailures discards the failures of the previous program.
 func (r *relay) forgetFailures() {
 	r.failedQueries.Store(0)
-	r.failedOptions.Store(false)
 	r.locked(func() { r.failures = nil })
 }
 

@@ -163,8 +163,8 @@ func (p *program) send(q request) result {
 		p.checkDisconnect(q, r)
 	case r.refusedForMark():
 		p.checkRefusal(q)
-	case p.ignoresErrors && slices.Contains(waitErrors, number) && p.effectOf(q) == writesAlone:
-		p.violate("error %d, although a write must wait with ignores_errors", number)
+	case p.ignoresErrors && slices.Contains(waitErrors, number):
+		p.violate("error %d, although every request must wait with ignores_errors", number)
 	case r.succeeded() && p.undone != "":
 		p.violate("the program is still connected, although %s rolled back its write", p.undone)
 		p.undone = ""

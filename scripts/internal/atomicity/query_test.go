@@ -40,7 +40,6 @@ func (r *relay) failQuery(id int, m *tds.Message, v tds.Version) {
 	r.trace.add("    connection %d: a failure replaces %s", id, text)
 	r.failedQueries.Add(1)
 	if !r.foreign[id] && m.Status&tds.StatusReset == 0 { // otherwise the connection has nothing of the program
-		r.failedOptions.CompareAndSwap(false, readBack.MatchString(text))
 		r.failures = append(r.failures, queryFailure{text: text, rolledBack: strings.Contains(describe(*m, v), "ROLLBACK")})
 	}
 }

@@ -56,7 +56,6 @@ type relay struct {
 
 	injector      queryfault.Injector
 	failedQueries atomic.Int64 // since the program has logged in
-	failedOptions atomic.Bool  // one of them was part of a read-back, so the node may not know the program's commit mode
 
 	mu      sync.Mutex
 	network context.Context // canceled during an outage

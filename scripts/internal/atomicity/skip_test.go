@@ -78,6 +78,8 @@ type skip struct {
 
 func (s skip) onlyRead() bool { return s.effect == reads || s.effect == locks }
 
+func (s skip) losesState() bool { return s.effect == changesState || s.effect == resetsSession }
+
 // A history models the rules for skipped requests in docs/reference/waits.md.
 type history struct {
 	skips []skip // those whose mark may be in force, with distinct keys
@@ -85,19 +87,22 @@ type history struct {
 	mayHaveWritten bool // in the current transaction
 	upgraded       bool // the program may have passed to another process, which cannot recognize the retry of a transaction's write
 	mayBeNested    bool
-	mayHaveState   bool // a change of session state may have run, so that a skipped one changes nothing
-	ended          bool // a timeout under XACT_ABORT has ended the transaction, and no BEGIN has followed
-	lostWrite      bool // that timeout may have rolled back a write
+	mayHaveState   bool      // a change of session state may have run, so that a skipped one changes nothing
+	ended          bool      // a timeout under XACT_ABORT has ended the transaction, and no BEGIN has followed
+	lostWrite      bool      // that timeout may have rolled back a write
+	lacksIdentity  bool      // a write was skipped, and no write, rollback or reset has followed
+	refusals       int       // of writes, since the program last had no mark
+	lastSkip       time.Time // when the last skipped request was sent
 }
 
-var outlastCommits = []effect{changesState, resetsSession, writesAlone, prepares}
+var outlastCommits = []effect{changesState, resetsSession, writesAlone, prepares, reads, locks}
 
 func (h *history) has(match func(skip) bool) bool { return slices.ContainsFunc(h.skips, match) }
 
 // endTransaction forgets the transaction, and the skips that do not outlive it.
 func (h *history) endTransaction(outliving ...effect) {
 	skips := slices.DeleteFunc(h.skips, func(s skip) bool { return !slices.Contains(outliving, s.effect) })
-	*h = history{skips: skips, mayHaveState: h.mayHaveState, upgraded: h.upgraded}
+	*h = history{skips: skips, mayHaveState: h.mayHaveState, upgraded: h.upgraded, lacksIdentity: h.lacksIdentity, refusals: h.refusals}
 }
 
 // retriedBy reports whether q is an exact retry that ends the mark.
@@ -107,6 +112,9 @@ func (h *history) retriedBy(q request) bool {
 
 // mayRefuse reports whether the node may answer a request with error 50044.
 func (h *history) mayRefuse(q request, e effect) bool {
+	if h.lacksIdentity && strings.HasPrefix(q.name, readIdentity) {
+		return true
+	}
 	if len(h.skips) == 0 || h.retriedBy(q) && !(h.upgraded && h.skips[0].effect != writesAlone) {
 		return false
 	}
@@ -137,7 +145,7 @@ func (h *history) requiredRefusal(q request) (_ skip, required bool) {
 // admitted records a request that the node may have let end the mark, whatever became of that request.
 func (h *history) admitted(q request, e effect) {
 	for i, s := range h.skips {
-		endsWork := (e == rollsBackAll || e == commits) && s.effect != changesState
+		endsWork := e == rollsBackAll && s.effect != changesState || e == commits && s.effect != changesState && !s.onlyRead()
 		if s.key == q.key || s.effect == locks && e == locks || endsWork || e == resetsSession {
 			h.skips[i].certain = false
 		}
@@ -152,10 +160,12 @@ func (h *history) ran(q request, e effect, succeeded, retried bool) {
 		*h = history{upgraded: h.upgraded}
 	case e == rollsBackAll:
 		h.endTransaction(changesState, resetsSession)
+		h.lacksIdentity = false
 	case e == commits:
 		h.endTransaction(outlastCommits...)
 	case retried, q.stores():
-		h.skips = nil
+		h.skips, h.refusals = nil, 0
+		h.lacksIdentity = h.lacksIdentity && !q.stores()
 	case e == begins:
 		h.ended = false
 	case q.name == innerCommit:
@@ -213,6 +223,9 @@ func (p *program) noteResult(q request, r result, sent time.Time) {
 	case e == commits && r.refusedForMark():
 		h.endTransaction(outlastCommits...)
 	case cause != "":
+		if r.refusedForMark() && e != reads {
+			h.refusals++
+		}
 		p.noteSkip(skip{key: q.key, effect: e, cause: cause, sent: sent, certain: r.skipped()}, r.canceled)
 	default:
 		h.ran(q, e, r.succeeded(), retried)
@@ -223,11 +236,11 @@ func (p *program) noteResult(q request, r result, sent time.Time) {
 func (p *program) noteSkip(s skip, canceled bool) {
 	h := &p.history
 	inTransaction := p.transfer.begun || p.autocommitOff || p.client.Transaction != 0
-	loneRead := s.onlyRead() && !inTransaction
-	if s.effect == setsOptions || loneRead && !p.relay.failedOptions.Load() {
+	if s.effect == setsOptions {
 		return
 	}
-	s.certain = s.certain && !loneRead
+	h.lastSkip = s.sent
+	h.lacksIdentity = h.lacksIdentity || s.effect == writes || s.effect == writesAlone
 	switch s.effect {
 	case changesState:
 		s.certain = s.certain && !h.mayHaveState

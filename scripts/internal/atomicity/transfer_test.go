@@ -3,6 +3,7 @@ package atomicity
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"sluice.internal/sluice.git/internal/testing/queryfault"
 	"sluice.internal/sluice.git/scripts/rig"
@@ -14,6 +15,7 @@ const (
 	updateParams = "@amount int, @account int"
 	updateText   = "UPDATE entries SET amount = amount + %d WHERE account = %d"
 	errorCheck   = "SELECT @@ERROR"
+	readIdentity = "SELECT @@IDENTITY "
 	innerCommit  = "COMMIT TRAN"
 	setSavepoint = "SAVE TRAN Fee"
 	undoFee      = "ROLLBACK TRAN Fee"
@@ -145,6 +147,9 @@ func (p *program) step(q request) result {
 	t.intricate = t.intricate || p.needsItsTransaction(q)
 	r := p.sendAndRetry(q)
 	t.failed = !p.accepts(r) || t.outcome == withoutTransaction
+	if t.aborted && !q.stores() && r.succeeded() && time.Since(p.history.lastSkip) >= newWorkPause {
+		t.failed = true // a pause and a read begin new work, so the program must not continue this transfer
+	}
 	if r.timeout != "" && p.policy == ignoresTimeouts {
 		p.ignoreTimeout()
 	}
@@ -266,7 +271,7 @@ func (p *program) moveMoney(cursor int) {
 
 // read reads a table. Some variants make the node save, restore or read back session state.
 func (p *program) read() {
-	text := pick(p.choices, "", "", "", "SELECT @@IDENTITY ", setDateFirst) + "SELECT id FROM rates"
+	text := pick(p.choices, "", "", "", readIdentity, setDateFirst) + "SELECT id FROM rates"
 	if p.step(batch(text)).succeeded() {
 		p.transfer.usedTable = true
 	}
