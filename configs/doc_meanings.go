@@ -204,7 +204,7 @@ var meanings = map[string]string{
 	"buckets[].backend_tls.allow_sha1":             weakTLSOverride,
 	"buckets[].backend_tls.allow_rsa_key_exchange": weakTLSOverride,
 	"buckets[].pooling":                            bucketOverride,
-	"buckets[].ignores_errors":                     "Set it for programs that continue after an error. A request that writes, is in a transaction, begins one or changes session state then [keeps waiting](waits.md#extended-waits) instead of failing. That wait has no time limit, so set `reserve_connections` if a program uses two connections. A change also applies to connected clients.",
+	"buckets[].ignores_errors":                     "Set it for programs that continue after an error. Every request then [keeps waiting](waits.md#extended-waits) instead of timing out in the queue. That wait has no time limit, so set `reserve_connections` if a program uses two connections. A change also applies to connected clients.",
 	"buckets[].pins.silence":                       "Reasons that [do not pin](pins.md#silencing-and-raising-pins). Clients can lose that state.",
 	"buckets[].pins.raise":                         "Reasons that [pin where they do not by default](pins.md#silencing-and-raising-pins): `set_option`, `prepared_statement`, `unseen_code`, `spid`, `transaction` or `temp_table`.",
 	"buckets[].idle_transaction_timeout":           bucketOverride,
