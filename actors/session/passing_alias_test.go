@@ -3,6 +3,8 @@ package session
 import (
 	"bytes"
 	"errors"
+	"net"
+	"os"
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session/spidalias"
@@ -14,8 +16,8 @@ import (
 // withAliases gives a node numbers for clients that fetch @@SPID.
 func withAliases(o *setup) {
 	p := spidalias.NewPool()
-	p.Claim(spidalias.Blocks{}, 1)
-	p.Confirm(spidalias.Blocks{})
+	p.Claim(&spidalias.Others{})
+	p.Confirm(&spidalias.Others{})
 	o.transaction.Aliases = p.NewBucket()
 }
 
@@ -30,8 +32,8 @@ func TestAliasPassesWithItsHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	query(t, c, "DELETE items WHERE n = "+alias[0])
-	if state, err := passed.Decode(p.pass()); err != nil || state.SPIDAlias == nil {
-		t.Fatalf("the state has no alias: %v", err)
+	if state, err := passed.Decode(p.pass()); err != nil || state.SPIDAlias == nil || !state.SPIDAlias.Low {
+		t.Fatalf("the state has no alias that 0.20.0 would decline: %v", err)
 	}
 	if after := query(t, c, fetch).Message.Payload; !bytes.Equal(before, after) {
 		t.Errorf("the response changed from %x to %x", before, after)
@@ -39,6 +41,28 @@ func TestAliasPassesWithItsHistory(t *testing.T) {
 	r, err := c.Query("DELETE items WHERE n = @@SPID")
 	if e, ok := errors.AsType[*tds.ServerError](r.Err()); err != nil || !ok || e.Number != int32(refusal.SPIDAlias) {
 		t.Errorf("a use of the server's ID gave %v, %v", err, r.Err())
+	}
+}
+
+// The client has fetched the alias 10080, and sent it back.
+func TestReleasedClientKeepsItsAlias(t *testing.T) {
+	t.Parallel()
+	state, err := os.ReadFile("testdata/0.20.0/passed-with-alias.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := startProcesses(t, withAliases)
+	socket, peer := net.Pipe()
+	defer peer.Close()
+	a, err := p.from.srv.Arrive(state, socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.Commit()
+	d := p.stop()
+	defer d.Resume()
+	if want := `"SPIDAlias":{"Number":10080,"FetchedByProgram":true,"SentBack":true}`; !bytes.Contains(d.State, []byte(want)) {
+		t.Errorf("a rollback would get %s", d.State)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sluice.internal/sluice.git/analysis/utf16word"
 	"sluice.internal/sluice.git/tds"
@@ -106,10 +107,24 @@ func (f *SPIDFetch) Substitute(alias uint16) []byte {
 	return append(out, f.text[done:]...)
 }
 
-// BySQLRDD reports whether the text is the one that Harbour's SQLRDD sends after its login. That library never
-// compares the result with a @@SPID that the server has stored.
-func (f *SPIDFetch) BySQLRDD() bool {
-	return bytes.Equal(f.text, toUTF16("select cast( @@spid as numeric )"))
+// IsSQLRDDFetch reports whether a text is the one that Harbour's SQLRDD sends after its login.
+func IsSQLRDDFetch(utf16 []byte) bool { return bytes.Equal(utf16, sqlrddFetch) }
+
+// IsRailsFetch reports whether a text is the one that the SQL Server adapter of Rails sends after its login. Many
+// programs send the same text.
+func IsRailsFetch(utf16 []byte) bool { return bytes.Equal(utf16, railsFetch) }
+
+var sqlrddFetch, railsFetch = toUTF16("select cast( @@spid as numeric )"), toUTF16("SELECT @@SPID")
+
+// PinsForSPID reports whether a module, or the expression of a default or a constraint, pins its callers for its own
+// use of @@SPID.
+func PinsForSPID(definition string) bool {
+	j := Judge{Code: Unread{}, GuardsFetchedSPID: true}
+	analyze := j.Module
+	if strings.HasPrefix(definition, "(") {
+		analyze = j.MayWrite
+	}
+	return slices.ContainsFunc(analyze(definition).changes, func(c change) bool { return c.reason == SPID })
 }
 
 // sessionIDTakers are the system objects and commands that describe a session with a given ID.

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/spidalias"
@@ -14,11 +16,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Topic is the topic of the call between processes. Register is the name of the value in Redis.
-const (
-	Topic    = "spids.v1"
-	Register = "spids"
-)
+// Topic is the topic of the call between processes.
+const Topic = "spids.v1"
 
 const (
 	// interval is the time between rounds while the pool has enough numbers.
@@ -39,12 +38,17 @@ type announcement struct {
 type Leaser struct {
 	Pool    *spidalias.Pool
 	Self    limits.Process
-	Store   fleet.Register // nil on a standalone node
+	Store   *Store     // nil on a standalone node
+	Clients func() int // returns the number of the process's client connections
 	CallAll func(ctx context.Context, topic string, payload []byte) []fleet.Result
 	Log     *slog.Logger
 
 	others others
+	scarce atomic.Bool
 }
+
+// Shortage reports whether the pool has been unable to lease the numbers that it needs.
+func (l *Leaser) Shortage() bool { return l.scarce.Load() }
 
 // Serve handles Topic. It records the caller's holdings before it reads its own, so that one of two concurrent
 // claims sees the other.
@@ -62,22 +66,24 @@ func (l *Leaser) Serve(_ context.Context, _ string, payload []byte) ([]byte, err
 // record stores the holdings of another process. It returns false if too many processes are known.
 func (l *Leaser) record(p limits.Process, h spidalias.Holdings) bool {
 	l.Pool.LearnStorers(&h)
-	return l.others.record(p, h, time.Now())
+	changed, ok := l.others.record(p, h, time.Now())
+	if changed && h.Retired && p.Name() == l.Self.Name() { // it has left numbers to this process
+		l.Pool.Wake()
+	}
+	return ok
 }
 
 // Run leases blocks until ctx ends.
 func (l *Leaser) Run(ctx context.Context) {
-	pause, warned := minPause, false
-	for {
+	for pause := minPause; ; {
 		unknown := l.round(ctx)
-		short := l.Pool.Short()
-		if short && pause == maxPause && !warned && ctx.Err() == nil {
-			warned = true
+		scarce := l.Pool.Scarce() && pause == maxPause && ctx.Err() == nil
+		if known := l.scarce.Swap(scarce); scarce && !known {
 			l.Log.Warn("few aliases for @@SPID are left; without one, a client that fetches @@SPID is pinned", "unknown_nodes", unknown)
 		}
-		settled := unknown == "" && !short
+		settled := unknown == "" && !l.Pool.Short()
 		if settled {
-			pause, warned = minPause, false
+			pause = minPause
 		}
 		if !sleep(ctx, pause, nil) || settled && !sleep(ctx, interval, l.Pool.Wakes()) {
 			return
@@ -103,7 +109,10 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 // round announces the holdings of this process, and leases the blocks that it lacks. It describes the processes whose
 // holdings are unknown. If there are any, it has leased nothing.
 func (l *Leaser) round(ctx context.Context) (unknown string) {
-	l.Pool.Claim(l.others.taken())
+	if l.Pool.Retired() {
+		l.Pool.Retire(l.Clients())
+	}
+	l.Pool.Claim(l.others.seenBy(l.Self))
 	own := l.Pool.Holdings()
 	stored := l.store(ctx, own)
 	for process, h := range stored {
@@ -111,11 +120,9 @@ func (l *Leaser) round(ctx context.Context) (unknown string) {
 			l.record(process, h)
 		}
 	}
-	payload, _ := json.Marshal(announcement{l.Self, own}) // encoding plain values cannot fail
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
+	results := l.call(ctx, own)
 	var silent []fleet.Result
-	for _, r := range l.CallAll(ctx, Topic, payload) {
+	for _, r := range results {
 		if r.Self {
 			continue
 		}
@@ -129,10 +136,34 @@ func (l *Leaser) round(ctx context.Context) (unknown string) {
 		l.Pool.Withdraw()
 		return fleet.Failures(silent)
 	}
-	l.others.forgetDeparted(time.Now())
-	taken, _ := l.others.taken()
-	l.Pool.Confirm(taken)
+	l.others.noteAbsent(results, time.Now())
+	l.Pool.Confirm(l.others.seenBy(l.Self))
 	return ""
+}
+
+// call sends the holdings of this process to all processes.
+func (l *Leaser) call(ctx context.Context, own spidalias.Holdings) []fleet.Result {
+	payload, _ := json.Marshal(announcement{l.Self, own}) // encoding plain values cannot fail
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	return l.CallAll(ctx, Topic, payload)
+}
+
+// Retire hands the lease over, once an upgrade has replaced this process and it accepts no more clients.
+func (l *Leaser) Retire() {
+	l.Pool.Retire(l.Clients())
+	l.Pool.Wake()
+}
+
+// Leave announces what a retired process still uses, because it may end before its next round. Leave waits for at most
+// stepTimeout.
+func (l *Leaser) Leave(ctx context.Context) {
+	l.Pool.Retire(l.Clients())
+	own := l.Pool.Holdings()
+	var storing sync.WaitGroup
+	storing.Go(func() { l.store(ctx, own) })
+	l.call(ctx, own)
+	storing.Wait()
 }
 
 // receive records the reply of a process.
@@ -150,44 +181,8 @@ func (l *Leaser) receive(r fleet.Result) error {
 	if r.Node == l.Self.Name() { // the processes of a node share the blocks of passed clients
 		return nil
 	}
-	if lost := l.Pool.Revoke(theirs.Held); lost > 0 {
+	if lost := l.Pool.Revoke(theirs.Held()); lost > 0 {
 		l.Log.Warn("clients have lost their aliases for @@SPID, because another node has leased the same numbers", "clients", lost, "other_node", r.Node)
-	}
-	return nil
-}
-
-// maxSwaps limits the attempts to write the register while other processes change it.
-const maxSwaps = 8
-
-// store writes the holdings of this process to Redis, and returns those of all processes. It returns nil after a
-// failure, which the fleet's own use of Redis reports.
-func (l *Leaser) store(ctx context.Context, own spidalias.Holdings) map[limits.Process]spidalias.Holdings {
-	if l.Store == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	for range maxSwaps {
-		old, err := l.Store.Load(ctx)
-		if err != nil {
-			return nil
-		}
-		var all map[limits.Process]spidalias.Holdings
-		if json.Unmarshal(old, &all) != nil || all == nil { // every process writes its entry again
-			all = map[limits.Process]spidalias.Holdings{}
-		}
-		before := len(all)
-		l.others.removeDeparted(all, time.Now())
-		if entry, ok := all[l.Self]; ok && entry == own && len(all) == before {
-			return all
-		}
-		all[l.Self] = own
-		next, _ := json.Marshal(all) // encoding plain values cannot fail
-		if swapped, err := l.Store.Swap(ctx, old, next); err != nil {
-			return nil
-		} else if swapped {
-			return all
-		}
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type testFleet struct {
 	t          *testing.T
 	members    []*member
 	started    int
-	value      []byte
+	v1, v2     testRegister
 	redisDown  bool
 	beforeCall func() // may be nil
 }
@@ -38,24 +38,61 @@ type member struct {
 
 var errDown = errors.New("no connection to Redis")
 
-func (f *testFleet) Load(context.Context) ([]byte, error) {
-	if f.redisDown {
-		return nil, errDown
-	}
-	return f.value, nil
+type testRegister struct {
+	down  *bool
+	value []byte
 }
 
-func (f *testFleet) Swap(_ context.Context, old, next []byte) (bool, error) {
-	same := bytes.Equal(old, f.value)
+func (r *testRegister) Load(context.Context) ([]byte, error) {
+	if *r.down {
+		return nil, errDown
+	}
+	return r.value, nil
+}
+
+func (r *testRegister) Swap(_ context.Context, old, next []byte) (bool, error) {
+	same := bytes.Equal(old, r.value)
 	if same {
-		f.value = next
+		r.value = next
 	}
 	return same, nil
 }
 
+func (f *testFleet) emptyRedis() { f.v1.value, f.v2.value = nil, nil }
+
+func (f *testFleet) remove(m *member) {
+	f.members = slices.DeleteFunc(f.members, func(other *member) bool { return other == m })
+}
+
+// upgrade starts a successor, and passes it all clients of the node but the first few of each process.
+func (f *testFleet) upgrade(old *member, staying int) *member {
+	next := f.start(old.Self.Name())
+	f.lease(next, 0)
+	old.Retire()
+	for _, m := range f.members {
+		if m == next || m.Self.Name() != next.Self.Name() {
+			continue
+		}
+		f.lease(m, 0)
+		f.lease(next, 0)
+		stay := min(staying, len(m.aliases))
+		for _, a := range m.aliases[stay:] {
+			a.Pass()
+			adopted, _ := next.bucket.Adopt(a.Number())
+			next.aliases = append(next.aliases, &adopted)
+			a.Release()
+		}
+		m.aliases = m.aliases[:stay]
+		m.Leave(f.t.Context())
+	}
+	return next
+}
+
 func (f *testFleet) start(node string) *member {
 	f.started++
-	m := &member{Leaser: Leaser{Pool: spidalias.NewPool(), Self: limits.Process(fmt.Sprint(node, "#", f.started)), Store: f, Log: slog.New(slog.DiscardHandler)}}
+	f.v1.down, f.v2.down = &f.redisDown, &f.redisDown
+	m := &member{Leaser: Leaser{Pool: spidalias.NewPool(), Self: limits.Process(fmt.Sprint(node, "#", f.started)), Store: &Store{&f.v1, &f.v2}, Log: slog.New(slog.DiscardHandler)}}
+	m.Clients = func() int { return len(m.aliases) }
 	m.bucket = m.Pool.NewBucket()
 	m.CallAll = func(ctx context.Context, _ string, payload []byte) (results []fleet.Result) {
 		for _, to := range f.members {
@@ -134,23 +171,16 @@ func TestAliasesStayUniqueThroughFaults(t *testing.T) {
 		for range 60 {
 			switch m := pick(); rng.IntN(10) {
 			case 0:
-				f.value = nil
+				f.emptyRedis()
 			case 1:
 				f.redisDown = !f.redisDown
 			case 2:
 				m.silent = !m.silent
 			case 3: // an upgrade, after which the old process exits
-				next := f.start(m.Self.Name())
-				f.lease(next, 10)
-				for _, a := range m.aliases {
-					a.Pass()
-					next.aliases = append(next.aliases, new(next.bucket.Adopt(a.Number())))
-					a.Release()
-				}
-				f.lease(next, 10)
+				f.lease(f.upgrade(m, 0), 10)
 				fallthrough
 			case 4:
-				f.members = slices.DeleteFunc(f.members, func(other *member) bool { return other == m })
+				f.remove(m)
 				if len(f.members) < 4 {
 					f.start(m.Self.Name())
 				}
@@ -173,10 +203,10 @@ func TestLeaseNeedsEveryProcess(t *testing.T) {
 		leases bool
 	}{
 		"Redis is down":          {func(f *testFleet, _ *member) { f.redisDown = true }, true},
-		"Redis is empty":         {func(f *testFleet, _ *member) { f.value = nil }, true},
+		"Redis is empty":         {func(f *testFleet, _ *member) { f.emptyRedis() }, true},
 		"the node is silent":     {func(_ *testFleet, m *member) { m.silent = true }, true},
-		"the node is older":      {func(f *testFleet, m *member) { f.value, m.older, m.aliases = nil, true, nil }, true},
-		"silent, Redis is empty": {func(f *testFleet, m *member) { f.value, m.silent = nil, true }, false},
+		"the node is older":      {func(f *testFleet, m *member) { f.emptyRedis(); m.older, m.aliases = true, nil }, true},
+		"silent, Redis is empty": {func(f *testFleet, m *member) { f.emptyRedis(); m.silent = true }, false},
 		"silent, Redis is down":  {func(f *testFleet, m *member) { f.redisDown, m.silent = true, true }, false},
 	} {
 		f := &testFleet{t: t}
@@ -204,7 +234,7 @@ func TestNodeThatWasTakenForDeadLosesOnlyDuplicates(t *testing.T) {
 
 		testwait.Pause(t.Context(), quarantine+time.Second)
 		f.lease(other, 0)
-		if f.lease(other, spidalias.Count) == 0 || bytes.Contains(f.value, []byte(away.Self)) {
+		if f.lease(other, spidalias.Count) == 0 || bytes.Contains(slices.Concat(f.v1.value, f.v2.value), []byte(away.Self)) {
 			t.Fatal("the blocks of the removed node were not freed")
 		}
 		away.removed = false

@@ -3,10 +3,12 @@ package spidblocks
 import (
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/spidalias"
+	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -29,6 +31,7 @@ type others struct {
 type other struct {
 	holdings spidalias.Holdings
 	seen     time.Time // when the fleet last listed the process, or its holdings changed
+	absent   bool      // the fleet did not list it in the last complete round
 	older    bool      // its version has no aliases
 }
 
@@ -45,15 +48,15 @@ func (o *others) entry(p limits.Process, now time.Time) *other {
 	return o.all[p]
 }
 
-// record keeps the holdings of a process, unless later ones are known. It returns false if there is no room.
-func (o *others) record(p limits.Process, h spidalias.Holdings, now time.Time) bool {
+// record keeps the holdings of a process, unless later ones are known. ok is false if there is no room.
+func (o *others) record(p limits.Process, h spidalias.Holdings, now time.Time) (changed, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	e := o.entry(p, now)
-	if e != nil && h.Sequence > e.holdings.Sequence {
+	if changed = e != nil && h.Supersedes(&e.holdings); changed {
 		e.holdings, e.seen = h, now
 	}
-	return e != nil
+	return changed, e != nil
 }
 
 // listed records that a process belongs to the fleet, and whether it has refused the call as unknown. It reports
@@ -69,25 +72,46 @@ func (o *others) listed(p limits.Process, refused bool, now time.Time) (older bo
 	return e.older
 }
 
-// taken returns the blocks of the other processes, and the number of all processes.
-func (o *others) taken() (blocks spidalias.Blocks, processes int) {
+// seenBy returns what the other processes leave to self. It inherits the blocks of its node's retired processes, unless
+// they can pass clients to another process of the node: neither announcement might then show a client's number.
+func (o *others) seenBy(self limits.Process) *spidalias.Others {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, e := range o.all {
-		blocks = blocks.Union(e.holdings.All())
+	var seen spidalias.Others
+	var inherited spidalias.Blocks
+	onlyHeir := true
+	for p, e := range o.all {
+		h, sibling := &e.holdings, p.Name() == self.Name()
+		if !h.Retired {
+			seen.Processes++
+		}
+		if sibling && h.Retired {
+			inherited = inherited.Union(h.All())
+			seen.Kept.AddAll(&h.Kept)
+			continue
+		}
+		seen.Taken = seen.Taken.Union(h.All())
+		onlyHeir = onlyHeir && (!sibling || e.absent)
 	}
-	return blocks, len(o.all) + 1
+	if !onlyHeir {
+		seen.Taken = seen.Taken.Union(inherited)
+	}
+	return &seen
 }
 
-// forgetDeparted frees the blocks of the processes whose quarantine has ended. Call it only after the whole fleet was listed.
-func (o *others) forgetDeparted(now time.Time) {
+// noteAbsent records which processes are missing from a list of the whole fleet. It frees the blocks of those whose
+// quarantine has ended.
+func (o *others) noteAbsent(listed []fleet.Result, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	maps.DeleteFunc(o.all, func(_ limits.Process, e *other) bool { return e.departed(now) })
+	for p, e := range o.all {
+		e.absent = !slices.ContainsFunc(listed, func(r fleet.Result) bool { return r.Process == p })
+	}
 }
 
 // removeDeparted removes the processes whose quarantine has ended from the contents of the register.
-func (o *others) removeDeparted(stored map[limits.Process]spidalias.Holdings, now time.Time) {
+func (o *others) removeDeparted(stored entries, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	maps.DeleteFunc(stored, func(p limits.Process, _ spidalias.Holdings) bool { return o.all[p] != nil && o.all[p].departed(now) })

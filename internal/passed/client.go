@@ -30,6 +30,8 @@ type Client struct {
 type SPIDAlias struct {
 	Number                           uint16
 	Lost, FetchedByProgram, SentBack bool `json:",omitzero"`
+	// Low marks a number below 10,000. Version 0.20.0 would take it for lost, so this field makes it decline the client.
+	Low bool `json:",omitzero"`
 }
 
 // Connection describes the client's handshake and its activity since.

@@ -16,12 +16,23 @@ type Pool struct {
 	mu      sync.Mutex
 	open    Blocks               // the leased blocks whose numbers are handed out
 	claimed Blocks               // see Claim
-	holders [Count]uint32        // how many buckets use each number
+	holders [indexCount]uint32   // how many buckets use each number
 	buckets map[*Bucket]struct{} // the buckets that use a number
-	next    int                  // where the search for a number starts, so that a freed one is reused late
-	spare   int                  // how many free numbers each bucket should have
-	stated  Holdings             // the last result of Holdings
-	storers storers
+	bands   [bandCount]supply
+	// reserved is Others.Kept. A retired process keeps the last value, because it cannot see where those clients go.
+	reserved Numbers
+	passed   Numbers // see Alias.Pass
+	retired  bool
+	demanded bool     // a client has asked for a number
+	stated   Holdings // the last result of Holdings
+	storers  storers
+}
+
+// supply is the state of one band.
+type supply struct {
+	next      int  // the offset where the search for a number starts, so that a freed one is reused late
+	spare     int  // how many free numbers each bucket should have
+	exhausted bool // the last Claim found no further block
 }
 
 // NewPool returns a pool without blocks.
@@ -34,6 +45,8 @@ type Bucket struct {
 	pool  *Pool
 	used  [blockCount]uint16 // one bit for each number
 	count int
+	// crowded means that the server's own session IDs are near the low band.
+	crowded atomic.Bool
 }
 
 // NewBucket returns the aliases of a further bucket.
@@ -41,10 +54,38 @@ func (p *Pool) NewBucket() *Bucket { return &Bucket{pool: p} }
 
 func (b *Bucket) uses(i int) bool { return b.used[i/blockSize]&(1<<(i%blockSize)) != 0 }
 
-// free returns how many numbers the bucket can still hand out.
-func (b *Bucket) free() (n int) {
-	for block := range b.pool.open.all() {
-		n += blockSize - bits.OnesCount16(b.used[block])
+// crowdedFrom is the session ID from which a server may soon assign those of the low band.
+const crowdedFrom = First - 500
+
+// NoteSessionID records the ID of a session on the bucket's server.
+func (b *Bucket) NoteSessionID(id uint16) {
+	if id >= crowdedFrom && b != nil && !b.crowded.Load() {
+		b.crowded.Store(true)
+	}
+}
+
+// Lowest returns the lowest number that is an alias rather than the ID of a session on the bucket's server.
+func (b *Bucket) Lowest() int {
+	if b != nil && b.crowded.Load() {
+		return FirstHigh
+	}
+	return First
+}
+
+// freeIn returns one bit for each number of a block that the bucket could hand out.
+func (b *Bucket) freeIn(block int) uint16 {
+	const belowFirst = 1<<((First-base)%blockSize) - 1
+	free := ^(b.used[block] | b.pool.reserved.in(block) | b.pool.passed.in(block))
+	if block == firstBlock {
+		free &^= belowFirst
+	}
+	return free
+}
+
+// free returns how many numbers of a band the bucket can still hand out.
+func (b *Bucket) free(in band) (n int) {
+	for block := range b.pool.open.between(in.blocks()) {
+		n += bits.OnesCount16(b.freeIn(block))
 	}
 	return n
 }
@@ -57,45 +98,64 @@ func (b *Bucket) Take() (a Alias, ok bool) {
 	p := b.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.demanded = true
+	in := low
+	if b.crowded.Load() {
+		in = high
+	}
+	for ; in < bandCount; in++ {
+		if s := &p.bands[in]; b.free(in) <= s.spare/2 && (in == high || !s.exhausted) {
+			p.Wake()
+		}
+		if i := b.cheapest(in); i >= 0 {
+			return b.occupy(i), true
+		}
+	}
+	return a, false
+}
+
+// cheapest returns the index of the next number to hand out, or -1.
+func (b *Bucket) cheapest(in band) int {
+	p, s := b.pool, &b.pool.bands[in]
+	from, to := in.blocks()
+	first, count := from*blockSize, (to-from)*blockSize
 	best := -1
-	for step := 0; step < Count && (best < 0 || p.cost(best) > 0); step++ {
-		i := (p.next + step) % Count
-		if p.open.has(i/blockSize) && !b.uses(i) && (best < 0 || p.cost(i) < p.cost(best)) {
+	for step := 0; step < count && (best < 0 || p.cost(best) > 0); step++ {
+		i := first + (s.next+step)%count
+		free := p.open.has(i/blockSize) && b.freeIn(i/blockSize)&(1<<(i%blockSize)) != 0
+		if free && (best < 0 || p.cost(i) < p.cost(best)) {
 			best = i
 		}
 	}
-	if b.free() <= p.spare/2 {
-		p.Wake()
+	if best >= 0 {
+		s.next = best - first + 1
 	}
-	if best < 0 {
-		return a, false
-	}
-	p.next = best + 1
-	return b.occupy(best), true
+	return best
 }
 
-// cost ranks the free numbers. A client can keep a number that no other bucket uses when it moves. Round numbers come
-// last, because they are common amounts, and a request that contains its client's alias can be refused.
+// cost ranks the free numbers. A client can keep a number that no other bucket uses when it moves. Numbers such as 8000,
+// 8192 and 9999 come last, because they are common in SQL, and a request that contains its client's alias can be refused.
 func (p *Pool) cost(i int) uint32 {
-	if (First+i)%50 == 0 {
+	if n := base + i; n%50 == 0 || n%1024 == 0 || n%1111 == 0 {
 		return math.MaxUint32
 	}
 	return p.holders[i]
 }
 
 // Adopt returns the alias of a client that another process of the node has passed. That process still holds the
-// number's block. The alias is lost if the number is not an alias, or if another client has it.
-func (b *Bucket) Adopt(number uint16) Alias {
+// number's block. The alias is lost if the number is not an alias, or if another client has it. ok is false if the
+// pool is retired, and so must not get the client.
+func (b *Bucket) Adopt(number uint16) (a Alias, ok bool) {
 	if b == nil || number < First || number > Last {
-		return LostAlias(number)
+		return LostAlias(number), true
 	}
 	b.pool.mu.Lock()
 	defer b.pool.mu.Unlock()
-	if b.uses(int(number - First)) {
-		return LostAlias(number)
+	if b.pool.retired || b.uses(int(number-base)) {
+		return LostAlias(number), !b.pool.retired
 	}
 	b.pool.Wake()
-	return b.occupy(int(number - First))
+	return b.occupy(int(number - base)), true
 }
 
 func (b *Bucket) occupy(i int) Alias {
@@ -104,7 +164,7 @@ func (b *Bucket) occupy(i int) Alias {
 	b.count++
 	p.holders[i]++
 	p.buckets[b] = struct{}{}
-	return Alias{bucket: b, number: uint16(First + i), generation: p.generations[i/blockSize].Load()}
+	return Alias{bucket: b, number: uint16(base + i), generation: p.generations[i/blockSize].Load()}
 }
 
 func (b *Bucket) vacate(i int) {
@@ -114,6 +174,9 @@ func (b *Bucket) vacate(i int) {
 	if b.count == 0 {
 		delete(b.pool.buckets, b)
 	}
+	if b.pool.retired { // the successor may now use the number
+		b.pool.Wake()
+	}
 }
 
 // Alias is one client's number. Number may be called by any goroutine, and the other methods by one at a time.
@@ -121,7 +184,6 @@ type Alias struct {
 	bucket     *Bucket // nil once the client has no right to the number
 	generation uint32
 	number     uint16
-	passed     bool
 }
 
 // LostAlias returns an alias to which its client has no right any more.
@@ -135,10 +197,21 @@ func (a *Alias) Lost() bool {
 	return a.bucket == nil || a.bucket.pool.generations[a.index()/blockSize].Load() != a.generation
 }
 
-func (a *Alias) index() int { return int(a.number - First) }
+func (a *Alias) index() int { return int(a.number - base) }
 
-// Pass keeps the number taken for as long as this process runs, because its client may continue in another.
-func (a *Alias) Pass() { a.passed = true }
+// Pass records that the client may continue in another process. For as long as this process runs, it does not hand out
+// the number again, and holds its block against other nodes.
+func (a *Alias) Pass() {
+	if a.bucket == nil {
+		return
+	}
+	p := a.bucket.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !a.Lost() {
+		p.passed.add(a.index())
+	}
+}
 
 // Release frees the number.
 func (a *Alias) Release() { a.MoveTo(nil) }
@@ -159,7 +232,5 @@ func (a *Alias) MoveTo(to *Bucket) {
 	if to != nil && !to.uses(a.index()) {
 		a.bucket = to.occupy(a.index()).bucket
 	}
-	if !a.passed {
-		from.vacate(a.index())
-	}
+	from.vacate(a.index())
 }

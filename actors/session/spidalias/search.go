@@ -32,12 +32,13 @@ func (s *Search) Add(part []byte, last bool) {
 	if searched > 0 {
 		part = slices.Concat(s.tail, part)
 	}
-	var narrow [5]byte
-	var wide [10]byte
-	for i, digit := range strconv.AppendUint(narrow[:0], uint64(s.Number), 10) {
-		wide[2*i] = digit
+	var narrowBuffer [5]byte
+	var wideBuffer [10]byte
+	narrow, wide := strconv.AppendUint(narrowBuffer[:0], uint64(s.Number), 10), wideBuffer[:0]
+	for _, digit := range narrow {
+		wide = append(wide, digit, 0)
 	}
-	s.Found = hasDigits(part, wide[:], 2, searched, last) || s.Typed && (hasDigits(part, narrow[:], 1, searched, last) || hasValue(part, s.Number))
+	s.Found = hasDigits(part, wide, 2, searched, last) || s.Typed && (hasDigits(part, narrow, 1, searched, last) || hasValue(part, s.Number))
 	if !last {
 		s.tail = bytes.Clone(part[max(len(part)-overlap, 0):])
 	}

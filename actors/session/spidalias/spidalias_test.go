@@ -10,8 +10,8 @@ import (
 
 func leased(processes int) *Pool {
 	p := NewPool()
-	p.Claim(Blocks{}, processes)
-	p.Confirm(Blocks{})
+	p.Claim(&Others{Processes: processes - 1})
+	p.Confirm(&Others{})
 	return p
 }
 
@@ -26,10 +26,32 @@ func take(t *testing.T, b *Bucket) *Alias {
 
 func TestRoundNumbersComeLast(t *testing.T) {
 	b := leased(1).NewBucket()
-	for range 2000 {
-		if n := take(t, b).Number(); n%50 == 0 {
+	for range 1000 {
+		if n := take(t, b).Number(); n%50 == 0 || n == 9999 {
 			t.Fatalf("got %d while other numbers were free", n)
 		}
+	}
+}
+
+func TestFourDigitsComeFirst(t *testing.T) {
+	p := NewPool()
+	b, crowded := p.NewBucket(), p.NewBucket()
+	b.NoteSessionID(2600)
+	crowded.NoteSessionID(4900)
+	for i := range FirstHigh - First + 1 {
+		if p.Short() {
+			p.Claim(&Others{})
+			p.Confirm(&Others{})
+		}
+		if n := take(t, b).Number(); n < First || n < FirstHigh != (i < FirstHigh-First) {
+			t.Fatalf("client %d got %d", i, n)
+		}
+	}
+	if p.Short() || p.Scarce() {
+		t.Error("the end of the low band counts as a shortage")
+	}
+	if n := take(t, crowded).Number(); n < FirstHigh || crowded.Lowest() != FirstHigh || b.Lowest() != First {
+		t.Errorf("a server with 4,900 sessions got %d", n)
 	}
 }
 
@@ -40,8 +62,8 @@ func TestBucketGetsEveryNumberOnce(t *testing.T) {
 		if leases > 50 {
 			t.Fatalf("only %d numbers were handed out", len(seen))
 		}
-		p.Claim(Blocks{}, 1)
-		p.Confirm(Blocks{})
+		p.Claim(&Others{})
+		p.Confirm(&Others{})
 		for a, ok := b.Take(); ok; a, ok = b.Take() {
 			if n := a.Number(); n < First || n > Last || seen[n] != nil {
 				t.Fatalf("the number %d is out of range, or taken", n)
@@ -65,20 +87,25 @@ func TestPassedNumberIsNeverReused(t *testing.T) {
 	b := old.NewBucket()
 	a := take(t, b)
 	a.Pass()
-	adopted := next.NewBucket().Adopt(a.Number())
+	adopted, _ := next.NewBucket().Adopt(a.Number())
 	a.Release()
 	for other, ok := b.Take(); ok; other, ok = b.Take() {
 		if other.Number() == a.Number() {
 			t.Fatal("the old process has reused the number")
 		}
 	}
-	if _, ok := adopted.bucket.Take(); ok || adopted.Lost() || next.Holdings().Held == (Blocks{}) {
+	h := next.Holdings()
+	if _, ok := adopted.bucket.Take(); ok || adopted.Lost() || h.Held() == (Blocks{}) {
 		t.Error("the new process must hold the block without handing out its numbers")
 	}
 	for _, n := range []uint16{a.Number(), 57, Last + 1} {
-		if again := adopted.bucket.Adopt(n); !again.Lost() {
+		if again, _ := adopted.bucket.Adopt(n); !again.Lost() {
 			t.Errorf("%d was adopted", n)
 		}
+	}
+	next.Retire(1)
+	if _, ok := adopted.bucket.Adopt(Last); ok {
+		t.Error("a retired pool has adopted a number")
 	}
 }
 
@@ -102,14 +129,20 @@ func TestMoveKeepsAFreeNumber(t *testing.T) {
 func TestSpareBlocksShrinkAsTheFleetGrows(t *testing.T) {
 	p := leased(1)
 	a := take(t, p.NewBucket())
-	p.Claim(Blocks{}, 10)
-	if free, held := p.free(), p.Holdings().Held; free < p.spare || free > 2*p.spare || !held.has(a.index()/blockSize) {
-		t.Errorf("%d numbers are free, want about %d", free, p.spare)
+	p.Claim(&Others{Processes: 9})
+	p.Confirm(&Others{})
+	h := p.Holdings()
+	for in := range bandCount {
+		if free, spare, held := p.free(in), p.bands[in].spare, h.Held(); free < spare || free > 2*spare || !held.has(a.index()/blockSize) {
+			t.Errorf("%d numbers are free, want about %d", free, spare)
+		}
 	}
 }
 
 func TestHoldingsEncoding(t *testing.T) {
-	want := leased(3).Holdings()
+	p := leased(3)
+	p.Retire(5)
+	want := p.Holdings()
 	var got Holdings
 	if b, err := json.Marshal(want); err != nil || json.Unmarshal(b, &got) != nil || got != want {
 		t.Errorf("the holdings differ after their encoding: %v", err)
@@ -142,6 +175,17 @@ func TestSearch(t *testing.T) {
 			s.Add(tc.request[cut:], true)
 			if s.Found != tc.found {
 				t.Errorf("%s, cut at %d: found is %v", name, cut, s.Found)
+			}
+		}
+	}
+}
+
+func TestSearchForFourDigits(t *testing.T) {
+	for text, found := range map[string]bool{"id = 5123": true, "IN (5123, 7)": true, "id = 51230": false, "id = 15123": false} {
+		for _, request := range [][]byte{[]byte(text), tds.AppendUTF16(nil, text)} {
+			s := Search{Number: 5123, Typed: true}
+			if s.Add(request, true); s.Found != found {
+				t.Errorf("%q: found is %v", request, s.Found)
 			}
 		}
 	}

@@ -20,16 +20,21 @@ const (
 	sqlrddFetch  = "select cast( @@spid as numeric )"
 )
 
+// codeWithSPID is stored code that uses the server's number.
+var codeWithSPID = []string{
+	"CREATE TRIGGER audit ON orders AFTER INSERT AS DELETE who WHERE spid = @@SPID",
+	"CREATE PROC my_id AS SELECT @@SPID",
+}
+
 // aliasNode starts a node in transaction pooling, and its server.
-func aliasNode(t *testing.T, limit int, pins configs.Pins) (*nodetest.Node, *sandbox.Server) {
+func aliasNode(t *testing.T, limit int, pins configs.Pins, objects ...string) (*nodetest.Node, *sandbox.Server) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{})
-	mustExec(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1")),
+	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
+	mustExec(t, direct,
 		"CREATE TABLE who (spid int) CREATE TABLE orders (a int) CREATE TABLE failures (spid int)",
-		"CREATE TRIGGER audit ON orders AFTER INSERT AS DELETE who WHERE spid = @@SPID",
-		"CREATE PROC my_id AS SELECT @@SPID",
-		"CREATE PROC log_failure AS INSERT failures VALUES (@@SPID)",
-		"CREATE PROC browse_orders AS BEGIN TRY SELECT COUNT(*) FROM orders END TRY BEGIN CATCH EXEC log_failure END CATCH")
+		"CREATE PROC browse_orders AS BEGIN TRY SELECT COUNT(*) FROM orders END TRY BEGIN CATCH INSERT failures VALUES (@@SPID) END CATCH")
+	mustExec(t, direct, objects...)
 	b := nodetest.Bucket("bucket-001", s, limit, "app1")
 	b.Pooling, b.Pins = configs.PoolingTransaction, &pins
 	return nodetest.Start(t, nodetest.ConsoleConfig(b)), s
@@ -131,11 +136,13 @@ func TestFetchWithoutAnAlias(t *testing.T) {
 		"from a view":     {fetch: "SELECT spid" + ownProcessRow, pinned: 1},
 		"in a long batch": {fetch: strings.Repeat(" ", 100_000) + "EXEC my_id", pinned: 1},
 		"raised":          {fetch: fetchOwnSPID, pins: configs.Pins{Raise: []string{"spid"}}, pinned: 1},
-		"tool":            {app: "SSMS", fetch: fetchOwnSPID},
-		"tool, late":      {app: "SSMS", before: "SELECT a FROM orders", fetch: fetchOwnSPID},
+		"tool":            {app: "SSMS", fetch: "EXEC my_id", pinned: 1},
 	} {
 		t.Run(name, nodetest.Virtual(func(t *testing.T) {
 			n, _ := aliasNode(t, 3, tc.pins)
+			if strings.Contains(tc.fetch, "my_id") {
+				mustExec(t, n.Conn(t, "app1"), codeWithSPID...)
+			}
 			c := n.Conn(t, "app1", "app name", tc.app)
 			mustExec(t, c, "SELECT 1 "+tc.before)
 			got := nodetest.One[int](t, c, tc.fetch)
@@ -189,6 +196,7 @@ func TestClientWithAnAliasFetchesNoOtherNumber(t *testing.T) {
 		n, _ := aliasNode(t, 2, configs.Pins{})
 		c := n.Conn(t, "app1")
 		fetchAlias(t, c, fetchOwnSPID)
+		mustExec(t, n.Conn(t, "app1"), codeWithSPID...)
 		wantAliasError(t, c, "EXEC my_id")
 	})
 }
@@ -244,14 +252,15 @@ func TestAliasAndServerSPIDDoNotMix(t *testing.T) {
 			}
 			n, _ := aliasNode(t, 5, configs.Pins{})
 			c, text, args := begin(n, fetchOwnSPID)
+			second, secondText, secondArgs := begin(n, fetchOwnSPID)
+			mustExec(t, n.Conn(t, "app1"), codeWithSPID...)
 			mustSend(c, text, args)
 			wantAliasError(t, c, usesServers)
 
-			c, text, args = begin(n, fetchOwnSPID)
-			mustExec(t, c, usesServers, usesServers)
-			wantAliasError(t, c, text, args...)
+			mustExec(t, second, usesServers, usesServers)
+			wantAliasError(t, second, secondText, secondArgs...)
 
-			silenced, _ := aliasNode(t, 5, configs.Pins{Silence: []string{"spid"}})
+			silenced, _ := aliasNode(t, 5, configs.Pins{Silence: []string{"spid"}}, codeWithSPID...)
 			for n, fetch := range map[*nodetest.Node]string{n: sqlrddFetch, silenced: fetchOwnSPID} {
 				c, text, args = begin(n, fetch)
 				mustSend(c, text, args)

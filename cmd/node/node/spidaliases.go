@@ -7,9 +7,10 @@ func attachAliases(n *Node) {
 	l := &n.aliases
 	l.Self = n.fleet.Self()
 	l.CallAll = n.fleet.CallAll
+	l.Clients = func() int { return int(n.sessions.Connections()) }
 	l.Log = n.log.Logger
 	if !n.fleet.Alone() {
-		l.Store = n.fleet.Register(spidblocks.Register)
+		l.Store = spidblocks.OpenStore(n.fleet.Register)
 	}
 	n.fleet.HandlePublic(spidblocks.Topic, l.Serve)
 }

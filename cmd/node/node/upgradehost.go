@@ -117,6 +117,7 @@ func (h upgradeHost) ReleasePorts() (awaitRequests func()) {
 	n.port.close()
 	n.http.stopAccepting()
 	n.sockets.Close()
+	n.aliases.Retire()
 	return n.http.awaitRequests
 }
 
@@ -189,6 +190,7 @@ func (h upgradeHost) DrainPatiently(busy func() bool) { h.node.drainPatiently(bu
 
 func (h upgradeHost) Drain(times lifecycle.DrainTimes, abort func() bool) (closedAtServers bool) {
 	n := h.node
+	n.aliases.Leave(n.runCtx)
 	n.drain(times, func() bool { return n.sessions.Connections() > 0 }, abort)
 	return n.closedAtServers
 }

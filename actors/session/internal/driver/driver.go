@@ -18,8 +18,10 @@ type Quirks struct {
 	// CrashesAtRollback means that the driver may be the one below node-mssql, whose process ends with an uncaught
 	// exception if the response to its commit request reports a rollback.
 	CrashesAtRollback bool
-	Fatal             FatalStyle
-	Drain             DrainStyle
+	// MayBeRails means that the driver may be TinyTDS, which Rails uses. It identifies itself only as DB-Library.
+	MayBeRails bool
+	Fatal      FatalStyle
+	Drain      DrainStyle
 }
 
 // FatalStyle selects how the node ends its last response before it disconnects a client. The right
@@ -91,6 +93,7 @@ const (
 // For returns the quirks of the driver that sent a login.
 func For(l *tds.Login7) Quirks {
 	q := Quirks{BeginsByText: l.CltIntName == dbLibrary || !l.Version.AtLeast(tds.V72), CrashesAtRollback: l.CltIntName == tedious}
+	q.MayBeRails = l.CltIntName == dbLibrary && !strings.HasPrefix(l.AppName, "pymssql")
 	switch {
 	case l.CltIntName == "jTDS":
 		q.Fatal = FatalTruncated

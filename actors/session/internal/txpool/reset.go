@@ -15,7 +15,7 @@ import (
 type resets struct {
 	count      uint32     // number of requests with a reset bit so far; identifies the connection's current user
 	pending    tds.Status // a reset that has not been sent to the client's backend yet
-	usedTables bool       // the client has used a table since its last reset; see mayTakeAlias
+	usedTables bool       // the client has used a table since its last reset; see spidrules.Fetch
 	rolledBack uint64     // descriptor of a transaction ended by a reset, until the client is notified
 }
 

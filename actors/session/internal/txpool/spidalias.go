@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"errors"
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
@@ -19,6 +20,9 @@ import (
 type clientAlias struct {
 	spidalias.Alias
 	history spidrules.History
+	// returned is false until the request that has taken the number is sent. Stored code that is read meanwhile can
+	// change the decision.
+	returned bool
 }
 
 // SPIDAlias returns the number that the client sees as its @@SPID, or 0 if it has none. Any goroutine may call it.
@@ -29,9 +33,9 @@ func (c *Client) SPIDAlias() uint16 {
 	return 0
 }
 
-// guardsFetchedSPID reports whether a fetch of @@SPID needs an alias or a pin. Tools get the current backend's ID,
-// because they look it up on the server. A client with session pooling keeps its backend anyway.
-func (c *Client) guardsFetchedSPID() bool { return !c.login.Tool && !c.state.KeepsSession() }
+// guardsFetchedSPID reports whether a fetch of @@SPID needs an alias or a pin. A client with session pooling keeps its
+// backend anyway.
+func (c *Client) guardsFetchedSPID() bool { return !c.state.KeepsSession() }
 
 // planSPID decides after each analysis whether an alias answers the request's fetch of @@SPID.
 func (r *request) planSPID() {
@@ -42,26 +46,58 @@ func (r *request) planSPID() {
 	if r.msg.reset && !a.aliased {
 		c.resetAlias()
 	}
-	if a.streamed || !a.verdict.FetchesSPID() || c.alias.Load() == nil && !r.mayTakeAlias() {
-		return
+	a.aliased = !a.streamed && a.verdict.FetchesSPID() && r.getsAlias() && (c.alias.Load() != nil || c.takeAlias())
+	if a.aliased {
+		a.verdict.DropFetchPin()
+	} else if alias := c.alias.Load(); alias != nil && !alias.returned {
+		c.alias.Store(nil)
+		alias.Release()
 	}
-	fetch := statement.ReadSPIDFetch(r.replaceableText())
-	if !fetch.Substitutable() || c.alias.Load() == nil && !c.takeAlias() {
-		return
+	if a.aliased && c.shadow() != nil { // an observed request has run already
+		r.noteFetch(c.alias.Load())
 	}
-	c.alias.Load().history.Fetched(fetch.BySQLRDD())
-	a.verdict.DropFetchPin()
-	a.aliased = true
 }
 
-// mayTakeAlias reports whether the client's first fetch gets an alias. A program that fetches the number after it has
-// begun to work is likely to use it on the server too, so it gets the server's.
-func (r *request) mayTakeAlias() bool {
-	c := r.client
-	if !c.guardsFetchedSPID() || c.settings.Judge.PinsFetchedSPID || c.state.Raised().Has(statement.SPID) {
+func (r *request) getsAlias() bool {
+	c, text := r.client, r.replaceableText()
+	if !statement.ReadSPIDFetch(text).Substitutable() {
 		return false
 	}
-	return c.state.Silenced().Has(statement.SPID) || !c.resets.usedTables && !r.usesServerSPID(&r.analysis.verdict)
+	var history spidrules.History
+	f := spidrules.Fetch{
+		By:     r.fetcher(),
+		Raised: !c.guardsFetchedSPID() || c.settings.Judge.PinsFetchedSPID || c.state.Raised().Has(statement.SPID), Silenced: c.state.Silenced().Has(statement.SPID),
+		Late: c.resets.usedTables, Pinned: !r.msg.reset && c.state.PinnedBeyondTransaction(),
+		HasServerID: r.usesServerSPID(&r.analysis.verdict),
+	}
+	if a := c.alias.Load(); a != nil {
+		history, f.HasAlias = a.history, a.returned
+	}
+	return history.GetsAlias(f)
+}
+
+// fetcher returns the author of a request that fetches @@SPID.
+func (r *request) fetcher() spidrules.Fetcher {
+	c, text := r.client, r.replaceableText()
+	switch {
+	case c.login.Tool:
+		return spidrules.Tool
+	case statement.IsSQLRDDFetch(text), c.conn.Quirks().MayBeRails && !c.resets.usedTables && statement.IsRailsFetch(text):
+		return spidrules.Library
+	}
+	return spidrules.Program
+}
+
+// fetchAwaitsCode reports whether the answer to the request's fetch depends on the stored code of its database.
+func (r *request) fetchAwaitsCode() bool {
+	c := r.client
+	return r.analysis.aliased && !c.alias.Load().history.FetchedByProgram && !c.state.Silenced().Has(statement.SPID) && r.fetcher() == spidrules.Program
+}
+
+// noteFetch records that the request returns the alias.
+func (r *request) noteFetch(a *clientAlias) {
+	a.returned = true
+	a.history.Fetched(r.fetcher())
 }
 
 // usesServerSPID reports whether the session depends on its backend's ID, once a request with verdict v has run.
@@ -106,7 +142,11 @@ func (r *request) aliasNeeds() clientstate.Needs {
 // code has been read. A long request is checked again before its last packet.
 func (w preparation) checkAlias() error {
 	r := w.r
+	w.c.settings.Aliases.NoteSessionID(w.c.lease.Conn.SPID)
 	a := w.c.alias.Load()
+	if r.analysis.aliased && r.analysis.want.Executes() {
+		r.noteFetch(a)
+	}
 	if a == nil && !r.analysis.verdict.TakesSessionID() {
 		return nil
 	}
@@ -187,7 +227,7 @@ func (r *request) looksUpOthersAlias(v *statement.Verdict) bool {
 		return false
 	}
 	// In a write, only a trigger may read the system views.
-	if ids := statement.ReadSessionIDs(r.replaceableText()); ids.Highest >= spidalias.First && (ids.System || v.Effects&statement.Writes == 0) {
+	if ids := statement.ReadSessionIDs(r.replaceableText()); ids.Highest >= c.settings.Aliases.Lowest() && (ids.System || v.Effects&statement.Writes == 0) {
 		return true
 	}
 	getsNoAlias := c.settings.Judge.PinsFetchedSPID || c.state.Raised().Has(statement.SPID)
@@ -225,23 +265,30 @@ func (c *Client) moveAlias(to *spidalias.Bucket) {
 // exportAlias returns the alias for another process of the node, or nil.
 func (c *Client) exportAlias() *passed.SPIDAlias {
 	a := c.alias.Load()
-	if a == nil {
+	if a == nil || !a.returned {
 		return nil
 	}
 	a.Pass()
-	return &passed.SPIDAlias{Number: a.Number(), Lost: a.Lost(), SentBack: a.history.SentBack, FetchedByProgram: a.history.FetchedByProgram}
+	return &passed.SPIDAlias{
+		Number: a.Number(), Lost: a.Lost(), Low: a.Number() < spidalias.FirstHigh && !a.Lost(),
+		SentBack: a.history.SentBack, FetchedByProgram: a.history.FetchedByProgram,
+	}
 }
 
 // importAlias is the reverse of exportAlias. Whether the client has used a table is not passed, so any request counts as such a use.
-func (c *Client) importAlias(p *passed.Client) {
+func (c *Client) importAlias(p *passed.Client) error {
 	c.resets.usedTables = p.Connection.Requests > 0
 	from := p.SPIDAlias
 	if from == nil {
-		return
+		return nil
 	}
-	a := &clientAlias{spidalias.LostAlias(from.Number), spidrules.History{SentBack: from.SentBack, FetchedByProgram: from.FetchedByProgram}}
+	alias, ok := spidalias.LostAlias(from.Number), true
 	if !from.Lost {
-		a.Alias = c.settings.Aliases.Adopt(from.Number)
+		alias, ok = c.settings.Aliases.Adopt(from.Number)
 	}
-	c.alias.Store(a)
+	if !ok {
+		return errors.New("the new process has been replaced")
+	}
+	c.alias.Store(&clientAlias{Alias: alias, history: spidrules.History{SentBack: from.SentBack, FetchedByProgram: from.FetchedByProgram}, returned: true})
+	return nil
 }

@@ -13,7 +13,7 @@ func (s *State) recordLoginValueReads(name string, m *statement.Module, now time
 	case !m.FetchesSPID():
 	case s.raised.Has(statement.SPID):
 		s.session.Pin(statement.SPID, raisedPin, name, now)
-	case !s.login.Tool && !s.KeepsSession():
+	case !s.KeepsSession():
 		s.session.Pin(statement.SPID, "", name, now)
 	}
 }

@@ -1,11 +1,11 @@
-// Package spidrules decides which requests a client with an alias for @@SPID may send. The alias exists only in the
-// node, so the server must never compare it with the ID of a session. The package does no I/O.
+// Package spidrules decides which client gets an alias for @@SPID, and which requests it may then send. The alias
+// exists only in the node, so the server must never compare it with the ID of a session. The package does no I/O.
 package spidrules
 
 // History is what a client has done with its alias.
 type History struct {
-	// FetchedByProgram means that a text other than SQLRDD's has fetched the alias. That library uses either the
-	// fetched number or the server's for each purpose, but never both.
+	// FetchedByProgram means that the Fetcher of some fetch was Program. SQLRDD uses either the fetched number or
+	// the server's for each purpose, but never both. Rails and tools only display the number.
 	FetchedByProgram bool
 	SentBack         bool // the alias may be stored on the server
 }
@@ -28,14 +28,14 @@ type Refusal string
 
 // The refusals.
 const (
-	NotASession Refusal = "a session ID from 10000 up is an alias, which names no session on the server; find its client with SHOW CLIENTS, or add spid to pins.raise"
+	NotASession Refusal = "a session ID from 5000 up is an alias, which names no session on the server; find its client with SHOW CLIENTS, or add spid to pins.raise"
 	Mixed       Refusal = "the client both sends that number and uses @@SPID on the server, where it differs; add spid to pins.raise, or to pins.silence if the server only logs it"
 	TwoIDs      Refusal = "stored code or dynamic SQL would return the server's number instead; add spid to pins.raise, or to pins.silence if the number is only displayed"
 	Duplicate   Refusal = "another client may now have the same number; open a new connection"
 )
 
 // Fetched records a fetch of the alias.
-func (h *History) Fetched(bySQLRDD bool) { h.FetchedByProgram = h.FetchedByProgram || !bySQLRDD }
+func (h *History) Fetched(by Fetcher) { h.FetchedByProgram = h.FetchedByProgram || by == Program }
 
 // Reset records a reset by the client, after which it relies on nothing that it has stored for its session.
 func (h *History) Reset() { h.SentBack = false }
