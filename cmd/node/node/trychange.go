@@ -57,7 +57,7 @@ func (n *Node) tryChangeOfUpgrade(cfg *configs.Config) error {
 // serversWithNewTLS returns the servers that keep their address in cfg, but get other TLS settings.
 func (n *Node) serversWithNewTLS(cfg *configs.Config) (servers []changetest.Server, _ error) {
 	running := n.config()
-	for _, ch := range configs.Compare(running, cfg).Changed {
+	for _, ch := range successorsOf(configs.Compare(running, cfg)) {
 		if ch.New.HasTLSOf(ch.Old) {
 			continue
 		}
@@ -88,6 +88,17 @@ func (n *Node) serversWithNewTLS(cfg *configs.Config) (servers []changetest.Serv
 		})
 	}
 	return servers, nil
+}
+
+// successorsOf returns the changed buckets, and those that take over the server of a removed one, as in a rename.
+func successorsOf(d configs.Diff) []configs.BucketChange {
+	all := d.Changed
+	for _, b := range d.Added {
+		if i := slices.IndexFunc(d.Removed, func(was configs.EffectiveBucket) bool { return strings.EqualFold(was.Addr(), b.Addr()) }); i >= 0 {
+			all = append(all, configs.BucketChange{Old: d.Removed[i], New: b})
+		}
+	}
+	return all
 }
 
 func hasAddress(t *backend.Target, address string) bool {

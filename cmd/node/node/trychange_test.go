@@ -77,6 +77,12 @@ func TestReloadRefusesTLSSettingsThatAWorkingServerFails(t *testing.T) {
 			t.Fatalf("the reload fails with %q", text)
 		}
 	}
+	renamed := site.load(otherCA, "verify-full", "")
+	renamed.Buckets[0].ID, renamed.Buckets[0].FormerID = "c", "b"
+	if text := reloadError(t, n, renamed); !strings.HasPrefix(text, "bucket c: the server works") {
+		t.Errorf("with a rename, the reload fails with %q", text)
+	}
+	n.Next = site.load(otherCA, "verify-full", "")
 	executeAll(t, program, "DROP TABLE #left")
 	nodetest.One[int](t, n.Conn(t, "app1", "encrypt", "true", "TrustServerCertificate", "true", "app name", "new"), "SELECT 1")
 
