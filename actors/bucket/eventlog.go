@@ -154,6 +154,7 @@ func (l *eventLog) failingSince(t time.Time) bool { return l.failure != "" && l.
 // markReachable records that the server responded.
 func (l *eventLog) markReachable(now time.Time) {
 	l.reachedAt = now
+	l.metrics.Gauges.ContactAt.Store(now.Unix())
 	l.server.Reached(now)
 	if l.failure != "" {
 		l.log.Info("server is reachable again", "bucket", l.bucket)

@@ -75,6 +75,10 @@ type Gauges struct {
 	Holdings atomic.Pointer[holding.Counts]
 	// WaitingAtLimit equals Waiting while no connection is left for a client, and is otherwise 0.
 	WaitingAtLimit atomic.Int64
+	// Reserved is 1 while one of the Idle connections is kept for inspection, and otherwise 0.
+	Reserved atomic.Int64
+	// ContactAt is when the server last accepted a connection or had one open, in Unix seconds; 0 if it never has.
+	ContactAt atomic.Int64
 	// Spare is how many of the Dialing connections were opened in advance, and have no login yet.
 	Spare atomic.Int64
 	// Unanswered is how many of the Closing connections are closed locally, but
@@ -183,6 +187,14 @@ func (g *governor) publish() {
 	setGauge(&m.Closing, s.conns.closing+len(s.conns.slotRecipients))
 	setGauge(&m.Unanswered, s.conns.unacknowledgedCloses)
 	setGauge(&m.Waiting, s.queue.waiting-len(s.queue.background))
+	reserved := 0
+	if s.reservedConn() != nil {
+		reserved = 1
+	}
+	setGauge(&m.Reserved, reserved)
+	if s.conns.idle.len()+len(s.conns.leases) > 0 {
+		setGauge(&m.ContactAt, s.now.Unix())
+	}
 	atLimit := int64(0)
 	if s.queue.waiting > 0 && (s.headroom() <= 0 || s.onlyReserveLeft()) {
 		atLimit = m.Waiting.Load()

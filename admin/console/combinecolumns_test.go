@@ -13,7 +13,7 @@ import (
 // After an upgrade, a number that no rule names would omit the clients of the previous process.
 func TestEveryNumberIsCombinedOrDescribesTheServingProcess(t *testing.T) {
 	servingOnly := map[string][]string{
-		"buckets":   {"limit", "fleet_held", "fleet_in_use", "fleet_open", "fleet_waiting"},
+		"buckets":   {"limit", "fleet_held", "fleet_in_use", "fleet_open", "fleet_waiting", "unchecked_ms"},
 		"databases": {"port", "min_pool_size", "max_connections"},
 		"health":    {"uptime_s"},
 		"processes": {"held"}, // each process has its own row

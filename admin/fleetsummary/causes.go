@@ -46,52 +46,67 @@ func (s *summary) addRedirects(r status.Row) {
 	}
 }
 
-// BlockedBuckets returns up to three buckets in which a client may be blocking others. They have
-// connections in use, and a queue, advice or failing requests. Paused and unreachable buckets come last.
+// BlockedBuckets returns up to three buckets in which a client may be blocking others. They have connections in use,
+// and show a delay or are nearly full. Paused and unreachable buckets come late, and those that are only full come last.
 func (s Snapshot) BlockedBuckets() (ids []string) {
 	const most = 3
-	advised := map[string]bool{}
-	for _, a := range s.Advice {
-		advised[a.Bucket] = true
-	}
-	buckets := slices.Clone(s.Buckets)
-	slices.SortStableFunc(buckets, func(x, y Bucket) int { return trueFirst(x.isAvailable(), y.isAvailable()) })
-	for _, b := range buckets {
-		if (b.Waiting > 0 || advised[b.ID] || b.Status == statusFailing) && b.InUse > 0 && len(ids) < most {
-			ids = append(ids, b.ID)
+	var delayed, full []Bucket
+	for _, b := range s.Buckets {
+		switch {
+		case b.InUse == 0:
+		case s.showsDelay(&b):
+			delayed = append(delayed, b)
+		case b.isNearlyFull():
+			full = append(full, b)
 		}
 	}
-	return ids
+	slices.SortStableFunc(delayed, func(x, y Bucket) int { return trueFirst(x.isAvailable(), y.isAvailable()) })
+	for _, b := range append(delayed, full...) {
+		ids = append(ids, b.ID)
+	}
+	return ids[:min(len(ids), most)]
+}
+
+// showsDelay reports whether a bucket has a queue, advice or failing requests.
+func (s Snapshot) showsDelay(b *Bucket) bool {
+	isAdvised := slices.ContainsFunc(s.Advice, func(a Advice) bool { return a.Bucket == b.ID })
+	return b.Waiting > 0 || isAdvised || b.Status == statusFailing
 }
 
 // addHolders adds the confirmed blockers, and then up to one Holder for each of the other BlockedBuckets, with the likely
 // blockers first. all is the rows of SHOW BACKENDS, and answers the result of serverAnswers.
 func (s *summary) addHolders(all []status.Row, answers map[string][]status.Row) {
-	unexplained := s.BlockedBuckets()
-	for _, b := range s.Buckets {
+	unexplained, byID := s.BlockedBuckets(), map[string]*Bucket{}
+	for i := range s.Buckets {
+		b := &s.Buckets[i]
+		byID[b.ID] = b
 		if s.addConfirmedBlockers(b, answers[b.ID]) {
 			unexplained = slices.DeleteFunc(unexplained, func(id string) bool { return id == b.ID })
 		}
 	}
 	for _, id := range unexplained {
-		var rows []status.Row
-		for _, r := range all {
-			if r["state"] == "in use" && r["bucket"] == id {
-				rows = append(rows, r)
-			}
-		}
-		if len(rows) == 0 {
-			continue
-		}
-		h := chooseHolder(rows, answers[id])
-		if h.LikelyBlocker {
-			s.dropSymptoms(id)
-		} else if !slices.ContainsFunc(s.Buckets, func(b Bucket) bool { return b.ID == id && b.Waiting > 0 }) {
-			continue
-		}
-		s.Holders = append(s.Holders, h)
+		rows := slices.DeleteFunc(slices.Clone(all), func(r status.Row) bool { return r["bucket"] != id })
+		s.addHolder(byID[id], rows, answers[id])
 	}
 	slices.SortStableFunc(s.Holders, func(x, y Holder) int { return trueFirst(x.LikelyBlocker, y.LikelyBlocker) })
+	s.listTroubledBucketsFirst()
+}
+
+// addHolder adds the Holder of a bucket without a confirmed blocker, if it needs one. rows are those of its connections.
+func (s *summary) addHolder(b *Bucket, rows, answer []status.Row) {
+	inUse := slices.DeleteFunc(slices.Clone(rows), func(r status.Row) bool { return r["state"] != "in use" })
+	if len(inUse) == 0 {
+		return
+	}
+	h, isDelayed := chooseHolder(inUse, answer), s.showsDelay(b)
+	isStuck := s.addStuckPool(b, rows, h.LikelyBlocker)
+	switch {
+	case h.LikelyBlocker && (isDelayed || isStuck):
+		s.dropSymptoms(b.ID)
+		s.Holders = append(s.Holders, h)
+	case b.Waiting > 0:
+		s.Holders = append(s.Holders, h)
+	}
 }
 
 // dropSymptoms drops a bucket's advice, because blocked requests only make the server look slow and their tenant noisy.

@@ -38,7 +38,7 @@ func serverAnswers(rows []status.Row) map[string][]status.Row {
 }
 
 // addConfirmedBlockers adds the head blockers in a bucket's rows of SHOW BLOCKERS, and reports whether there are any.
-func (s *summary) addConfirmedBlockers(b Bucket, rows []status.Row) bool {
+func (s *summary) addConfirmedBlockers(b *Bucket, rows []status.Row) bool {
 	if b.Waiting == 0 { // the stall has ended since the server's answer
 		return false
 	}
@@ -52,6 +52,7 @@ func (s *summary) addConfirmedBlockers(b Bucket, rows []status.Row) bool {
 		added++
 		if r["stalls_pool"] == "true" {
 			s.dropSymptoms(b.ID)
+			b.markStuck(statusBlocked)
 			text := fmt.Sprintf("spid %d blocks %d of %d connections", h.SPID, h.BlockedConnections, b.Limit)
 			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: text})
 		}

@@ -18,6 +18,7 @@ func (s *summary) addFailingBuckets(rows []status.Row) {
 	byBucket := map[string][]status.Row{}
 	for _, r := range s.extractNodeErrors(rows) {
 		byBucket[r["bucket"]] = append(byBucket[r["bucket"]], r)
+		s.queueTimeouts[r["bucket"]] += status.OutcomesOf(r).Queued
 	}
 	for i := range s.Buckets {
 		b := &s.Buckets[i]
@@ -32,6 +33,10 @@ func (s *summary) addFailingBuckets(rows []status.Row) {
 			}
 		}
 	}
+	s.listTroubledBucketsFirst()
+}
+
+func (s *summary) listTroubledBucketsFirst() {
 	slices.SortStableFunc(s.Buckets, func(x, y Bucket) int { return trueFirst(x.Status != ok, y.Status != ok) })
 }
 

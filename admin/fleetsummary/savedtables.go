@@ -41,7 +41,7 @@ func (s Snapshot) SavedTableTexts() (texts []string) {
 		if t == nil {
 			continue
 		}
-		text := fmt.Sprintf("%s: %s with %.1f MiB; %s", b.ID, plural.Count(t.Clients, "client"), float64(t.Bytes)/(1<<20), plural.Count(t.Restores, "restore"))
+		text := fmt.Sprintf("%s: %s with %s; %s", b.ID, plural.Count(t.Clients, "client"), status.FormatBytes(t.Bytes), plural.Count(t.Restores, "restore"))
 		if t.RestoreFailures > 0 {
 			text += fmt.Sprintf(", and %d failed", t.RestoreFailures)
 		}

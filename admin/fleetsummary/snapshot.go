@@ -60,7 +60,7 @@ type Node struct {
 // Bucket holds a bucket's totals over all nodes.
 type Bucket struct {
 	ID           string   `json:"id"`
-	Status       string   `json:"status"`          // as in SHOW BUCKETS, or "failing"; ok only if all nodes report ok
+	Status       string   `json:"status"`          // as in SHOW BUCKETS, or "failing", "blocked" or "stalled"; ok only if all nodes report ok
 	Nodes        []string `json:"nodes,omitempty"` // the nodes that report Status; empty if it is ok
 	Server       string   `json:"server"`
 	InUse        int64    `json:"in_use"`
@@ -77,6 +77,8 @@ type Bucket struct {
 	Pooling string `json:"pooling,omitempty"`
 	// SavedTables is nil if no client has had #tables.
 	SavedTables *SavedTables `json:"saved_tables,omitempty"`
+	// UncheckedMS is how long no node has had a connection that would show a fault of the server. It is 0 unless Status is ok.
+	UncheckedMS int64 `json:"unchecked_ms,omitempty"`
 }
 
 // Waiters is a group of queued clients with the same bucket, node, identity and wait reason.
@@ -184,7 +186,7 @@ const (
 )
 
 // IsFine reports whether the status of a node or bucket needs no attention.
-func IsFine(status string) bool { return status == ok || status == up }
+func IsFine(status string) bool { return status == ok || status == up || status == Unchecked }
 
 // OK reports whether the fleet has no problems.
 func (s Snapshot) OK() bool { return len(s.Problems) == 0 }

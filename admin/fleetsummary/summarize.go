@@ -23,6 +23,8 @@ type summary struct {
 	troubled   map[string]bool   // the nodes that have a problem
 	paused     map[string]int64  // by node: the paused clients that its buckets count as waiting
 	incomplete bool              // a node's rows are missing
+	// queueTimeouts counts, by bucket, the recent requests that timed out before they got a connection.
+	queueTimeouts map[string]int64
 }
 
 // Summarize combines the nodes' responses.
@@ -33,6 +35,7 @@ func Summarize(a Responses, now time.Time) Snapshot {
 			Pauses: []Pause{}, Unshared: []Unshared{}, Errors: []Errors{},
 		},
 		nodes: map[string]*Node{}, problems: map[[2]string]int{}, troubled: map[string]bool{}, paused: map[string]int64{},
+		queueTimeouts: map[string]int64{},
 	}
 	s.addNodes(a)
 	s.addPreviousProcesses(a.Health)
@@ -63,6 +66,7 @@ func Summarize(a Responses, now time.Time) Snapshot {
 		return cmp.Or(trueFirst(!IsFine(x.Status), !IsFine(y.Status)), cmp.Compare(x.Name, y.Name))
 	})
 	s.addUnevenSpread()
+	s.markUnchecked(a.Buckets)
 	if !s.OK() {
 		s.Status = degraded
 	}
@@ -241,7 +245,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string, anyPause bool) {
 	for _, b := range s.Buckets {
 		s.Waiting += b.Waiting
 		onlyPaused := anyPause && b.PausedWaiting > 0 && b.PausedWaiting >= b.Waiting
-		if (b.Status == ok || b.Status == "stalled") && b.OldestWaitMS >= longWait.Milliseconds() && !onlyPaused {
+		if (b.Status == ok || b.Status == statusStalled) && b.OldestWaitMS >= longWait.Milliseconds() && !onlyPaused {
 			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: fmt.Sprintf("%s waiting for up to %s", plural.Count(b.Waiting, "client"), Age(b.OldestWaitMS))})
 		}
 		if b.ExtendedWaits > 0 {
@@ -263,7 +267,7 @@ func serverRemedy(r status.Row) string {
 		return wait.ServerFull.Describe().Remedy
 	case "failing":
 		return cmp.Or(status.Diagnosis(r["diagnosis"]).Remedy(), wait.ServerError.Describe().Remedy)
-	case "stalled":
+	case statusStalled:
 		return status.StalledAdvice
 	}
 	return status.Diagnosis(r["diagnosis"]).Remedy()

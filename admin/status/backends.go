@@ -15,7 +15,6 @@ import (
 // Values of the column "reason" in SHOW BACKENDS. The others are those of the column "why" in SHOW POOLING.
 const (
 	reasonIdle     = "idle in the pool"
-	reasonReserved = "reserved for inspection"
 	reasonOpening  = "being opened"
 	reasonCleaning = "being reset or checked"
 	reasonClosing  = "being closed"
@@ -23,6 +22,9 @@ const (
 	reasonRunning  = "running a request"
 	reasonSession  = "session pooling"
 )
+
+// ReasonReserved is the reason of the idle connection that no client can get.
+const ReasonReserved = "reserved for inspection"
 
 func showBackends(ctx context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i", "idle_ms:i",
@@ -101,7 +103,7 @@ func addUnheldBackends(t *Table, id string, i bucket.Info) {
 	}
 	for _, p := range idlePools(i) {
 		if p.Reserved {
-			add(1, "idle", reasonReserved, p)
+			add(1, "idle", ReasonReserved, p)
 			p.Idle--
 		}
 		add(p.Idle, "idle", reasonIdle, p)

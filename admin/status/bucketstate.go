@@ -53,5 +53,24 @@ func (b Bucket) serverState() (status, why string, _ Diagnosis) {
 	return "ok", "", ""
 }
 
+// uncheckedAfter is how long after its last connection the node trusts that a server is up.
+const uncheckedAfter = 5 * time.Second
+
+// uncheckedFor returns how long the node has been without a connection that would show a fault of the server, or 0 if it
+// has or just had one. started is the start of the process.
+func (b Bucket) uncheckedFor(started, now time.Time) time.Duration {
+	g := b.Gauges
+	switch contact := g.ContactAt.Load(); {
+	case g.Idle.Load()+g.Leased.Load() > 0:
+		return 0
+	case contact == 0:
+		return max(now.Sub(started), time.Millisecond)
+	case now.Sub(time.Unix(contact, 0)) < uncheckedAfter:
+		return 0
+	default:
+		return now.Sub(time.Unix(contact, 0))
+	}
+}
+
 // LongestWait returns how long the bucket's oldest queued or paused client has waited.
 func (b Bucket) LongestWait() time.Duration { return b.Sessions.LongestWait(time.Now()) }

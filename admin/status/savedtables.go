@@ -21,6 +21,14 @@ func sumCounts(counts map[string]int64) (total int64) {
 	return total
 }
 
+// FormatBytes formats the size of saved tables. It rounds up, so that only no data is 0.
+func FormatBytes(n int64) string {
+	if n < 1<<20 {
+		return fmt.Sprintf("%d KiB", (n+1023)>>10)
+	}
+	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
+}
+
 // FormatCounts lists names with their counts, as in "mismatch 1, too_large 20".
 func FormatCounts(counts map[string]int64) string {
 	var all []string

@@ -31,3 +31,11 @@ func TestSaveFailuresOfTwoProcessesAreAdded(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestSmallTablesHaveASize(t *testing.T) {
+	for bytes, want := range map[int64]string{0: "0 KiB", 1: "1 KiB", 40 << 10: "40 KiB", 1 << 20: "1.0 MiB"} {
+		if got := FormatBytes(bytes); got != want {
+			t.Errorf("%d bytes are %s, want %s", bytes, got, want)
+		}
+	}
+}

@@ -154,6 +154,10 @@ func showClient(ctx context.Context, n *Node, q Query) Table {
 	for _, p := range c.Pins {
 		add("pinned", describePins([]session.PinInfo{p})+" for "+p.For.Round(time.Millisecond).String()+": "+p.Statement)
 	}
+	if saved := c.Tables; saved.Tables > 0 {
+		add("saved #tables", fmt.Sprintf("%d, with %s", saved.Tables, FormatBytes(saved.Bytes)))
+	}
+	add("#tables not saved", c.Tables.WhyNotSaved)
 	add("bucket", c.Bucket)
 	add("spid at the server", c.BackendPID)
 	if c.SPIDAlias != 0 {

@@ -95,6 +95,9 @@ type view struct{ terminal.Screen }
 func (v view) title(s Snapshot) []string {
 	text := fmt.Sprintf("%s at %s: %s, %s, %s, %d waiting", strings.ToUpper(s.Status), s.Time.Format(time.TimeOnly),
 		plural.Count(len(s.Nodes), "node"), plural.Count(len(s.Buckets), "bucket"), plural.Count(s.Clients, "client"), s.Waiting)
+	if n := s.UncheckedBuckets(); n > 0 {
+		text += "; " + plural.Count(n, "bucket") + " unchecked"
+	}
 	color := terminal.Green
 	if !s.OK() {
 		color = terminal.Red
@@ -226,7 +229,7 @@ func (v view) buckets(s Snapshot) *section {
 		if b.Pooling != "" {
 			clients = number(b.Clients)
 		}
-		rows = append(rows, []string{b.ID, b.Status, number(b.InUse), number(b.Open), number(b.Limit), number(b.Waiting), longest, clients, cmp.Or(b.Pooling, "-")})
+		rows = append(rows, []string{b.ID, b.StatusLabel(), number(b.InUse), number(b.Open), number(b.Limit), number(b.Waiting), longest, clients, cmp.Or(b.Pooling, "-")})
 	}
 	return v.table(rows)
 }
@@ -262,6 +265,9 @@ func (v view) table(rows [][]string) *section {
 	}
 	c.rest = func(shown int) string {
 		state := "all ok"
+		if slices.ContainsFunc(rows[shown:], func(row []string) bool { return row[1] == fleetsummary.Unchecked }) {
+			state = "all ok or unchecked"
+		}
 		if bad := len(slices.DeleteFunc(slices.Clone(rows[shown:]), func(row []string) bool { return fleetsummary.IsFine(row[1]) })); bad > 0 {
 			state = fmt.Sprintf("%d not ok", bad)
 		}
