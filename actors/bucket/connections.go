@@ -169,6 +169,12 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 	if !r.Trusted && !r.Background { // session pooling, or a login
 		l.Holding.Set(holding.Other)
 	}
+	switch {
+	case r.Background:
+		l.Holding.SetPurpose(holding.ForNode)
+	case !r.Trusted && !r.Key.Transaction:
+		l.Holding.SetPurpose(holding.ForSession)
+	}
 	cs.leases[r.Session] = l
 	return l
 }

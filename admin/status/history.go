@@ -8,7 +8,8 @@ import (
 	"sluice.internal/sluice.git/analysis/workload"
 )
 
-// History holds the time series of the last minutes, oldest first, for charts.
+// History holds the time series of the last minutes, oldest first, for charts. InUse, Open, Waiting and LongestWait have
+// the peak of each period, followed by the current value.
 type History struct {
 	EveryMS  int64     `json:"every_ms"`
 	InUse    []float64 `json:"in_use"`
@@ -19,6 +20,31 @@ type History struct {
 	Errors   []float64 `json:"errors_s"`
 	Served   []float64 `json:"served_ms"` // average duration of a request
 	Waited   []float64 `json:"waited_ms"`
+	// LongestWait is in milliseconds. Waited covers only waits that have ended, so it is 0 during a stall.
+	LongestWait []int64 `json:"-"`
+}
+
+// Levels are the figures of a bucket or node that can peak between two records.
+type Levels struct {
+	InUse, Open, Waiting int64
+	LongestWait          time.Duration
+}
+
+// Add adds the levels of another bucket.
+func (l *Levels) Add(o Levels) {
+	*l = Levels{l.InUse + o.InUse, l.Open + o.Open, l.Waiting + o.Waiting, max(l.LongestWait, o.LongestWait)}
+}
+
+// NotePeaks raises the latest record to the node's current levels. The chart of the day has the same samples.
+func (n *Node) NotePeaks(l Levels) {
+	h := &n.history
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.records) > 0 {
+		r := &h.records[len(h.records)-1]
+		r.inUse, r.open = max(r.inUse, l.InUse), max(r.open, l.Open)
+		r.waiting, r.longestWait = max(r.waiting, l.Waiting), max(r.longestWait, l.LongestWait)
+	}
 }
 
 const (
@@ -32,7 +58,7 @@ type record struct {
 	at                            time.Time
 	inUse, open, waiting, clients int64
 	requests, errors              uint64
-	served, waited                time.Duration
+	served, waited, longestWait   time.Duration
 	byBucket                      map[string]requestCounts
 	hostLogins                    map[string]int64 // each bucket's Gauges.HostEvictions, unless it is 0
 }
@@ -79,6 +105,7 @@ func (n *Node) takeSample() record {
 		r.inUse += g.InUse()
 		r.open += g.Open.Load()
 		r.waiting += b.Health().Waiting
+		r.longestWait = max(r.longestWait, b.LongestWait())
 		r.byBucket[b.ID] = countsOf(t)
 		if logins := g.HostEvictions.Load(); logins > 0 {
 			r.hostLogins[b.ID] = logins
@@ -139,6 +166,7 @@ func historyOf(all []record) History {
 	for i, r := range all {
 		h.InUse, h.Open = append(h.InUse, float64(r.inUse)), append(h.Open, float64(r.open))
 		h.Waiting, h.Clients = append(h.Waiting, float64(r.waiting)), append(h.Clients, float64(r.clients))
+		h.LongestWait = append(h.LongestWait, ms(r.longestWait))
 		var requests, errors uint64
 		var served, waited, took time.Duration
 		if i > 0 && r.requests >= all[i-1].requests { // the count drops when a bucket is removed

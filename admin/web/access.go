@@ -140,13 +140,27 @@ func (p *Pages) requireRole(to route) http.Handler {
 			return
 		}
 		code, hasUsers := http.StatusForbidden, p.Users() != nil
-		// Status 401 makes a browser prompt for credentials, and prompt again after a typo.
-		if hasUsers && r.Header.Get("Authorization") == "" || wantsHTML(r) && (hasUsers || a.Token != "") {
+		if shouldPrompt(r, hasUsers, a.Token != "") {
 			w.Header().Set("WWW-Authenticate", `Basic realm="admin.users"`)
 			code = http.StatusUnauthorized
 		}
 		http.Error(w, "access denied: "+denialMessage(c, given, a, to.role, hasUsers), code)
 	}))
+}
+
+// pageHeader marks the requests of the status page's script.
+const pageHeader = "Sluice-Page"
+
+// shouldPrompt reports whether a denial has status 401, which makes a browser prompt for credentials, and prompt again
+// after a typo. A prompt would suspend a request of the page's script, so the page could not say what has happened.
+func shouldPrompt(r *http.Request, hasUsers, hasToken bool) bool {
+	switch {
+	case r.Header.Get(pageHeader) != "":
+		return false
+	case wantsHTML(r):
+		return hasUsers || hasToken
+	}
+	return hasUsers && r.Header.Get("Authorization") == ""
 }
 
 // denialMessage explains why a caller lacks a role, and names only remedies that work on this node.

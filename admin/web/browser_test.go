@@ -41,7 +41,7 @@ func TestDebugPageInABrowser(t *testing.T) {
 	}
 	connectWaitingClient(t, n, "report by a latecomer")
 	b.awaitText("waiting", "report by a latecomer")
-	// No wait has ended yet, so the average wait is 0.
+	// No wait has ended yet, but the chart has those in progress.
 	b.awaitValue(`/^[1-9]/.test(document.querySelector("#wait-chart b").textContent)`, "true")
 	// The literal has more digits than a port, so it cannot match a client port on the page.
 	if text := b.eval("document.documentElement.outerHTML"); strings.Contains(text, "471147114") || strings.Contains(text, nodetest.Password) {

@@ -24,15 +24,17 @@ func startPooledNode(t *testing.T, limit int) *nodetest.Node {
 	return nodetest.Start(t, c)
 }
 
-// runUntilTheEnd starts a batch on each connection, and cancels it when the test ends.
-func runUntilTheEnd(t *testing.T, batch string, conns ...*sql.Conn) {
+// runUntilTheEnd starts a batch on each connection, and cancels it when end is called or the test ends.
+func runUntilTheEnd(t *testing.T, batch string, conns ...*sql.Conn) (end func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	t.Cleanup(func() { cancel(); running.Wait() })
+	end = func() { cancel(); running.Wait() }
+	t.Cleanup(end)
 	for _, c := range conns {
 		running.Go(func() { _, _ = c.ExecContext(ctx, batch) }) // ends with the cancellation
 	}
+	return end
 }
 
 func TestForgottenPauseReachesTheMetricButNotReadiness(t *testing.T) {

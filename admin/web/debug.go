@@ -45,10 +45,11 @@ func (p *Pages) actors(w http.ResponseWriter, r *http.Request) {
 	case wantsHTML(r) && q.Get("format") != "json" || q.Get("format") == "html":
 		p.page(w, r)
 	default:
+		overview := p.Node.Overview(ctx)
 		writeJSON(w, http.StatusOK, struct {
 			*status.Overview
 			LongestWait []int64 `json:"longest_wait_ms"`
-		}{p.Node.Overview(ctx), p.waits.withCurrent(longestWait(p.Node))})
+		}{overview, overview.History.LongestWait})
 	}
 }
 

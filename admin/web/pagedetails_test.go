@@ -86,7 +86,7 @@ func TestPageDrawsOnlyNoticeableWaitsAsWarnings(t *testing.T) {
 			t.Fatal(err)
 		}
 		history, _ := overview["history"].(map[string]any)
-		history["waited_ms"], history["waiting"] = []float64{tc.ms}, []int{1}
+		overview["longest_wait_ms"], history["waiting"] = []float64{tc.ms}, []int{1}
 		f.answer("/debug/actors", func(w http.ResponseWriter, _ *http.Request) {
 			_ = json.NewEncoder(w).Encode(overview) // the browser may have left
 		})
@@ -100,13 +100,14 @@ func TestPageShowsSavedTables(t *testing.T) {
 	n := startPooledNode(t, 2)
 	b.openPage(n)
 	b.awaitStatus("ok")
-	b.awaitCount("#saved-part", 0)
+	b.awaitText("saved", "No client's #tables have been saved yet")
 	counts := &n.Status().Buckets()[0].Sessions.SavedTables
 	counts.Replace(savedstats.Client{}, savedstats.Client{Tables: 2, Bytes: 3 << 19})
 	counts.Saves.Add(8)
 	counts.Restores.Add(7)
 	counts.Failed("too_large")
 	b.awaitText("saved", "b1\t1\t1.5 MiB\t8\t7\t0\ttoo_large: 1")
+	b.awaitText("saved", "clients now\tmemory now\ttotal saves\ttotal restores")
 }
 
 func TestPageSaysWhyAHoldersTablesAreNotSaved(t *testing.T) {
@@ -125,5 +126,11 @@ func TestPageSaysWhyAHoldersTablesAreNotSaved(t *testing.T) {
 	b.openPage(n)
 	b.awaitText("holding", "not saved: disabled")
 	b.awaitText("pins", "not saved: disabled")
-	b.awaitValue(`document.querySelector("#saved [data-name=clients]")?.innerText`, "1")
+	b.awaitValue(`document.querySelector('#saved [data-name="clients now"]')?.innerText`, "1")
+	b.awaitValue(`/^[1-9]\d* KiB$/.test(document.querySelector('#saved [data-name="memory now"]').innerText)`, "true")
+	awaitSluiceStatus(t, n, `1 client with [1-9]\d* KiB`)
+
+	b.search("DESK-1", "1 client ")
+	b.enter("#found button.num", "")
+	b.awaitText("list-rows", "saved #tables\n1, with ")
 }

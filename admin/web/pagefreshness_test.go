@@ -103,3 +103,24 @@ func TestPageAsksForAChangedPassword(t *testing.T) {
 	b.enter("#old button", "Sign in again")
 	b.awaitText("live", "live, ")
 }
+
+func TestPageAsksForAChangedToken(t *testing.T) {
+	b := startChromium(t)
+	bucket := nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 2, "app1")
+	// With users, the node would prompt a browser for their passwords.
+	for _, users := range [][]configs.AdminUser{nil, {{User: "ops", Password: nodetest.Password, Roles: []string{configs.RoleOperator}}}} {
+		withToken := func(token configs.Secret) *configs.Config {
+			c := nodetest.Config(bucket)
+			c.Admin.Token, c.Admin.Users = token, users
+			return c
+		}
+		n := nodetest.Start(t, withToken(pageToken))
+		b.open("http://" + n.Addr("health").String() + "/debug/actors?token=" + pageToken)
+		b.awaitText("live", "live, ")
+		n.ReloadWith(t, withToken("another-"+pageToken))
+		b.awaitText("old", "no longer accepts your password or token")
+	}
+	if log := strings.Join(b.pageProblems(), "\n"); strings.Contains(log, "status of 401") {
+		t.Errorf("a poll has asked the browser to prompt: %s", log)
+	}
+}

@@ -53,7 +53,6 @@ type Pages struct {
 	// Upgrade replaces the running version by the installed one, and describes the outcome.
 	Upgrade func(ctx context.Context, mode status.UpgradeMode, timeout time.Duration) (lines []string, err error)
 
-	waits   waitHistory
 	viewers sync.Map // *viewer values, by user and role
 }
 

@@ -16,6 +16,21 @@ type Chart struct {
 	Nodes       []string  `json:"nodes"` // the nodes that have responded
 	Missing     []Missing `json:"missing_nodes,omitempty"`
 	Points      []Point   `json:"points"` // oldest first, and evenly spaced
+	// Starts lists the nodes whose history began within the day.
+	Starts []NodeStart `json:"starts,omitempty"`
+}
+
+// NodeStart is when a node's history began.
+type NodeStart struct {
+	Node string `json:"node"`
+	Start
+}
+
+// AddStart lists the start of a node's series, unless its history covers the whole day before c.Time.
+func (c *Chart) AddStart(node string, s Start) {
+	if !s.At.IsZero() && c.Time.Sub(s.At) < Length {
+		c.Starts = append(c.Starts, NodeStart{node, s})
+	}
 }
 
 // Missing is a node that has not sent its history.
@@ -24,7 +39,8 @@ type Missing struct {
 	Error string `json:"error"`
 }
 
-// Point has the mean use in the busiest interval of its step, and the step's highest demand and wait.
+// Point describes one step. The page draws InUse. Edits, Pins, Other and Running are the mean need in the step's busiest
+// interval, and Peak is its highest demand.
 type Point struct {
 	Time        time.Time `json:"time"` // the start of the step
 	Edits       int       `json:"open_edits"`
@@ -35,6 +51,10 @@ type Point struct {
 	LongestWait float64   `json:"longest_wait_seconds"`
 	Limit       int       `json:"limit"`
 	State       State     `json:"state"`
+	// InUse has the connections at the step's busiest moment. It is nil if they are unknown.
+	InUse       *Use    `json:"in_use,omitempty"`
+	MeanInUse   float64 `json:"mean_in_use,omitempty"` // over the whole step
+	IsEstimated bool    `json:"estimated,omitempty"`   // a node has not recorded InUse itself
 }
 
 // State says how far a Point can be trusted.
@@ -44,7 +64,7 @@ type State string
 const (
 	StateMeasured   State = "measured"
 	StateIncomplete State = "incomplete" // a node's share is missing
-	StateObserved   State = "observed"   // observe mode; the point has no figures
+	StateObserved   State = "observed"   // observe mode; the point has no figures of need
 	StateNone       State = "none"       // nothing was recorded
 )
 
@@ -54,7 +74,38 @@ func (t *Timeline) Draw(c *Chart) {
 	c.StepSeconds = width * int(t.Step()/time.Second)
 	c.Points = []Point{}
 	for i := 0; i < len(t.intervals); i += width {
-		c.Points = append(c.Points, pointOf(t.startOf(i), t.intervals[i:min(i+width, len(t.intervals))]))
+		end := min(i+width, len(t.intervals))
+		p := pointOf(t.startOf(i), t.intervals[i:end])
+		t.drawUse(&p, i, end)
+		c.Points = append(c.Points, p)
+	}
+}
+
+// drawUse adds the use in the intervals from first to before end.
+func (t *Timeline) drawUse(p *Point, first, end int) {
+	var whole usePeriod
+	recorded := 0
+	for index := int64(first) * t.steps; index < int64(end)*t.steps; index++ {
+		var sum usePeriod
+		for i := range t.series {
+			sum.add(t.series[i].useAt(t.first + index))
+		}
+		if !sum.isRecorded {
+			continue
+		}
+		recorded++
+		// The nodes' busiest moments need not coincide. Only a lowered limit is really exceeded, and then by the mean too.
+		limit := int(t.intervals[index/t.steps].limit)
+		sum.busiest.reduceTo(max(limit, int(math.Round(sum.mean))))
+		if sum.busiest.Total() >= whole.busiest.Total() {
+			p.Limit = limit
+		}
+		whole.extend(sum)
+	}
+	if whole.isRecorded {
+		p.InUse, p.IsEstimated = &whole.busiest, whole.isEstimated
+		p.MeanInUse = tenths(float32(min(whole.mean/float64(recorded), float64(whole.busiest.Total()))))
+		p.LongestWait = whole.wait.Round(time.Millisecond).Seconds()
 	}
 }
 

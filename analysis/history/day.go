@@ -19,6 +19,7 @@ type Day struct {
 	// cells is a ring with the finished intervals from first to last. It includes those of the node's earlier processes.
 	cells       []cell
 	first, last int64
+	use         UseSeries // likewise
 	// own has the latest finished intervals of this process alone.
 	own Series
 	// absorbed has, for each earlier process, its last interval that cells includes.
@@ -82,10 +83,13 @@ func (d *Day) finish() {
 		return
 	}
 	d.store(d.current.index, &c)
+	use := d.current.useOver(Step) // in an upgrade, the mean of a part of the interval is added to that of the whole
+	d.use.add(d.current.index, use, dayIntervals)
 	if d.own.end() != d.current.index {
 		d.own = Series{First: d.current.index, Steps: 1}
 	}
 	d.own.Cells = append(d.own.Cells, c[:]...)
+	d.own.Use.add(d.current.index, use, ownIntervals)
 	if d.own.len() > ownIntervals {
 		d.own.First++
 		d.own.Cells = d.own.Cells[cellSize:]
@@ -122,7 +126,7 @@ func sum(a, b *cell) cell {
 func (d *Day) Reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.cells, d.own = nil, Series{}
+	d.cells, d.use, d.own = nil, UseSeries{}, Series{}
 	d.start = Start{IsReset: true}
 	d.resetAt = d.current.index
 	d.current = recording{index: d.current.index}
@@ -171,6 +175,16 @@ func (d *Day) Series(steps int, shift time.Duration) Series {
 	return s
 }
 
+// Use returns the Use for a Series with that shift.
+func (d *Day) Use(shift time.Duration) UseSeries {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.use.clone()
+	s.add(d.current.index, d.current.useOver(tickLength), dayIntervals)
+	s.First += int64(shift.Round(Step) / Step)
+	return s
+}
+
 func (d *Day) cellAt(index int64) (c cell) {
 	if d.cells != nil && d.first <= index && index <= d.last {
 		c = d.cells[index%dayIntervals]
@@ -203,7 +217,7 @@ func (d *Day) Bequeath(self string) Legacy {
 			*l.Series.at(index) = d.cells[index%dayIntervals]
 		}
 	}
-	l.Series.Start = d.start
+	l.Series.Start, l.Series.Use = d.start, d.use.clone()
 	return l
 }
 
@@ -228,7 +242,7 @@ func (d *Day) Inherit(l Legacy) {
 func (d *Day) Own() Series {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return Series{First: d.own.First, Steps: 1, Cells: append([]byte(nil), d.own.Cells...)}
+	return Series{First: d.own.First, Steps: 1, Cells: append([]byte(nil), d.own.Cells...), Use: d.own.Use.clone()}
 }
 
 // Absorb adds the result of Own in an earlier process, without the intervals that it has already added.
@@ -249,6 +263,7 @@ func (d *Day) storeAfter(known int64, s Series) {
 	for index := max(s.First, known+1); index < s.end(); index++ {
 		if c := s.at(index); c.mode() != none {
 			d.store(index, c)
+			d.use.add(index, s.useAt(index), dayIntervals)
 		}
 	}
 }

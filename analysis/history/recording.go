@@ -22,6 +22,11 @@ type Sample struct {
 	Turns []Turn // the turns in progress; Record does not retain the slice
 	// Unlisted is the part of Edits that is only an estimate, and so is not among Turns.
 	Unlisted int
+
+	// InUse and LongestWait are only for the chart. Unlike Wait, LongestWait includes paused clients.
+	InUse       Use
+	LongestWait time.Duration
+	HasUse      bool // without it, the chart estimates both
 }
 
 // recording accumulates the samples of the current interval. The work and the rounds are those beyond the interval's
@@ -36,7 +41,8 @@ type recording struct {
 	reached ages
 	// rounds has room for those of a whole interval, and for the one that precedes it.
 	rounds    [Step/roundInterval + 1]round
-	unsettled int // how many of rounds are in use
+	unsettled int       // how many of rounds are in use
+	use       usePeriod // has the mean multiplied by seconds
 }
 
 // next returns the recording of a later interval. It begins with the latest round, which may still be queued.
@@ -58,6 +64,7 @@ func (r *recording) add(s *Sample, covers time.Duration, running *ages, hadReque
 	v.mode, v.limit = max(v.mode, s.Mode), max(v.limit, int32(s.Limit))
 	v.atLimit = v.atLimit || s.AtLimit
 	r.seconds += seconds
+	r.addUse(s, covers, hadRequests)
 	v.edits += seconds * float32(s.Edits)
 	v.pins += seconds * float32(s.Pins)
 	v.other += seconds * float32(s.Other)
@@ -75,6 +82,21 @@ func (r *recording) add(s *Sample, covers time.Duration, running *ages, hadReque
 		r.reached[age] = max(r.reached[age], older)
 	}
 	v.lasting = scale[codeOf(float32(r.reached[longTurn-1]))]
+}
+
+func (r *recording) addUse(s *Sample, covers time.Duration, hadRequests bool) {
+	p := usePeriod{isRecorded: s.HasUse, busiest: s.InUse, mean: covers.Seconds() * float64(s.InUse.Total()), wait: s.LongestWait}
+	if hadRequests && s.InUse.Total() == s.InUse.Own {
+		p.busiest.Running = 1 // they ran between two samples
+	}
+	r.use.extend(p)
+}
+
+// useOver returns the use so far. Its mean is over at least the given time.
+func (r *recording) useOver(least time.Duration) usePeriod {
+	p := r.use
+	p.mean /= max(float64(r.seconds), least.Seconds())
+	return p
 }
 
 func (r *recording) addRound(o round) {

@@ -11,6 +11,8 @@ type Series struct {
 	Steps int    `json:"steps"` // the intervals in each cell; a power of two
 	Cells []byte `json:"cells"`
 	Start Start  `json:"start,omitzero"`
+	// Use is optional. Release 0.20.0 neither sends nor reads it.
+	Use UseSeries `json:"use,omitzero"`
 }
 
 const (
@@ -64,6 +66,7 @@ type Timeline struct {
 	steps     int64
 	intervals []interval
 	nodes     [][]cell // each node's part of the intervals
+	series    []Series // what the nodes have sent
 }
 
 // Merge adds up the nodes' series for the day before now. It omits a malformed series, so its node counts as missing.
@@ -90,6 +93,7 @@ func Merge(all []Series, now time.Time) *Timeline {
 	for len(t.intervals) > 0 && t.intervals[len(t.intervals)-1].isIncomplete() && t.startOf(len(t.intervals)-1).Add(Step).After(now) {
 		t.intervals = t.intervals[:len(t.intervals)-1] // it has only just begun, and not on every node
 	}
+	t.series = valid
 	t.judgeStart(valid, now)
 	return t
 }

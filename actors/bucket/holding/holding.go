@@ -61,24 +61,30 @@ func (t *tally) add(k Kind, n int64) {
 	}
 }
 
-// state is a lease's kind, its latest kind other than Running, and the number of its turn. They share a word, so that
-// all change atomically.
+// state is a lease's kind, its purpose, its latest kind other than Running, and the number of its turn. They share a
+// word, so that all change atomically.
 type state uint32
 
-func (s state) kind() Kind      { return Kind(s & 0xff) }
-func (s state) lastPause() Kind { return Kind(s >> 8 & 0xff) }
-func (s state) turn() uint16    { return uint16(s >> 16) }
+func (s state) kind() Kind       { return Kind(s & 0xf) }
+func (s state) purpose() Purpose { return Purpose(s >> 4 & 0xf) }
+func (s state) lastPause() Kind  { return Kind(s >> 8 & 0xff) }
+func (s state) turn() uint16     { return uint16(s >> 16) }
 
 func (s state) after(k Kind) state {
-	turn, lastPause := s.turn(), k
+	turn, lastPause, purpose := s.turn(), k, s.purpose()
 	if k.inTurn() && !s.kind().inTurn() {
 		turn++
 	}
-	if k == Running {
-		lastPause = s.lastPause()
+	switch k {
+	case Running:
+		lastPause, purpose = s.lastPause(), purpose.duringRequest()
+	case Resting:
+		purpose = ForRequest
 	}
-	return state(turn)<<16 | state(lastPause<<8|k)
+	return (state(turn)<<16 | state(lastPause<<8|k)).withPurpose(purpose)
 }
+
+func (s state) withPurpose(p Purpose) state { return s&^(0xf<<4) | state(p<<4) }
 
 // Mark is a lease's entry in Counts. Before Begin and after End, its methods have no effect.
 type Mark struct {
@@ -108,6 +114,16 @@ func (m *Mark) Set(k Kind) {
 			m.counts.byKind.move(was.kind(), k)
 			m.counts.byLastPause.move(was.lastPause(), now.lastPause())
 			m.meter.change(was.kind(), k)
+			return
+		}
+	}
+}
+
+// SetPurpose changes the lease's purpose, until the lease rests. A request ends the purposes of an idle client.
+func (m *Mark) SetPurpose(p Purpose) {
+	for m.counts != nil {
+		was := state(m.state.Load())
+		if was.purpose() == p || m.state.CompareAndSwap(uint32(was), uint32(was.withPurpose(p))) {
 			return
 		}
 	}

@@ -1,8 +1,11 @@
 // The table of buckets: one row for each, summed over all nodes.
 
 // severity orders states; an unknown one counts as a failure.
-const severity = (status) => ({ ok: 0, up: 0, removed: 0, plain: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
-const pill = (status, label) => el("span", "pill " + (status === "plain" ? status : ["", "warn", "warn", "bad"][severity(status)]), label ?? status);
+const severity = (status) => ({ ok: 0, up: 0, removed: 0, plain: 0, unchecked: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
+const pill = (status, label) => el("span", "pill " + (status === "plain" || status === "unchecked" ? "plain" : ["", "warn", "warn", "bad"][severity(status)]), label ?? status);
+
+/** @param {{unchecked_ms: number}} b */
+const whyUnchecked = (b) => "No connection to this server has been open for " + time(b.unchecked_ms) + ", so Sluice does not know whether it is up. The next request will show that.";
 
 const hasQueue = (b) => b.waiting > 0 && b.oldest_wait_ms >= noticeableWaitMS;
 const waitingCount = (b) => (hasQueue(b) ? hot(b.waiting) : b.waiting);
@@ -13,9 +16,10 @@ const bucketRows = (report) => {
   const removed = [...gossip.values()].filter((b) => rounds.complete && !known.has(b.bucket) && b.open > 0).map((b) => ({ ...b, id: b.bucket, status: "removed", limit: 0, nodes: [], oldest_wait_ms: 0, clients: 0 }));
   return [...fleetState.buckets, ...removed].map(({ nodes = [], ...b }) => {
     // "waiting" only sets the color and the order. The label is the status that the console shows.
-    const status = b.status === "ok" && hasQueue(b) ? "waiting" : b.status, heard = gossip.get(b.id)?.nodes ?? [];
+    const label = b.unchecked_ms > 0 ? "unchecked" : b.status;
+    const status = b.status === "ok" && hasQueue(b) ? "waiting" : label, heard = gossip.get(b.id)?.nodes ?? [];
     const on = nodes.length > 0 && nodes.length < fleetState.nodes.length ? " on " + (nodes.length === 1 ? nodes[0] : count(nodes.length, "node")) : "";
-    return { ...b, bucket: b.id, status, label: b.status + on, heard, difference: sum(heard, (s) => Math.abs(s.difference)) };
+    return { ...b, bucket: b.id, status, label: label + on, heard, difference: sum(heard, (s) => Math.abs(s.difference)) };
   });
 };
 
@@ -48,7 +52,7 @@ const toggleDetails = (b) => {
 const numberColumn = (title, key, cell = (n) => n, cls = "n") => [title, (b) => cell(b[key]), cls, mostFirst((b) => b[key])];
 const bucketColumns = () => [
   ["bucket", (b) => button("expand", b.bucket, { "aria-expanded": bucketView.expanded.has(b.bucket) }, () => toggleDetails(b)), "one", (x, y) => byName(x.bucket, y.bucket)],
-  ["status", (b) => pill(b.status, b.label), "one", (x, y) => severity(y.status) - severity(x.status) || hasQueue(y) * y.waiting - hasQueue(x) * x.waiting || isFull(y) - isFull(x)],
+  ["status", (b) => withAttributes(pill(b.status, b.label), b.unchecked_ms > 0 ? { title: whyUnchecked(b) } : {}), "one", (x, y) => severity(y.status) - severity(x.status) || hasQueue(y) * y.waiting - hasQueue(x) * x.waiting || isFull(y) - isFull(x)],
   ["waiting", waitingCount, "n", mostFirst((b) => b.waiting)], numberColumn("longest wait", "oldest_wait_ms", (ms) => ms > 0 && waitTime(ms), "n wide"),
   numberColumn("clients", "clients", undefined, "n wide"), ["pooling", (b) => b.pooling, "one soft wide", (x, y) => byName(x.pooling ?? "", y.pooling ?? "")],
   numberColumn("in use", "in_use"), numberColumn("open", "open", undefined, "n wide"), numberColumn("limit", "limit"),
@@ -59,8 +63,8 @@ const bucketColumns = () => [
 
 const bucketDetails = (b, width) => {
   const fleet = bucketView.fleet, shares = sharesOf(b);
-  const cell = el("td", "", el("div", "contained", el("p", "narrow soft", b.server), ...shares.filter((s) => s.error).map((s) => el("p", "bad", s.node + ": " + s.error)), table(shares, [
-    ["node", (s) => (fleet ? nodeButton(s.node) : s.node), "one"], ["status", (s) => (s.status ? pill(s.status) : "no answer"), "one"], ["waiting", waitingCount, "n"],
+  const cell = el("td", "", el("div", "contained", el("p", "narrow soft", b.server), b.unchecked_ms > 0 && el("p", "soft", whyUnchecked(b)), ...shares.filter((s) => s.error).map((s) => el("p", "bad", s.node + ": " + s.error)), table(shares, [
+    ["node", (s) => (fleet ? nodeButton(s.node) : s.node), "one"], ["status", (s) => (s.status ? pill(s.status === "ok" && s.unchecked_ms > 0 && s.open === 0 ? "unchecked" : s.status) : "no answer"), "one"], ["waiting", waitingCount, "n"],
     ["longest wait", (s) => s.waiting > 0 && time(s.oldest_wait_ms), "n narrow"],
     ["clients", (s) => s.clients, "n"], ["pooling", (s) => s.pooling, "one"], ["in use", (s) => s.in_use, "n"], ["idle", (s) => s.idle, "n"], ["opening", (s) => s.opening, "n"], ["resetting", (s) => s.cleaning, "n"], ["open", (s) => s.open, "n"], ["slots", (s) => s.held, "n"],
     fleet && ["owned: gossip", (s) => s.owned, "n"], fleet && ["owned: ledger", (s) => (s.ledger < 0 ? "?" : s.ledger), "n"], fleet && ["lent", (s) => s.lent, "n"], fleet && ["borrowed", (s) => s.borrowed, "n"],
@@ -80,6 +84,7 @@ const sortHeader = ([title, , cls]) => {
   return withAttributes(th, v.sortBy === title ? { "aria-sort": ascending ? "ascending" : "descending" } : {});
 };
 
+const noBucketMatches = "No bucket matches the filter. To find a computer, user or application, search for clients at the top of the page.";
 const bucketFilter = () => $("bucket-filter").value.trim().toLowerCase();
 const filteredBuckets = () => bucketView.all.filter((b) => [b.bucket, b.label, b.server, b.pooling].join("\n").toLowerCase().includes(bucketFilter()));
 
@@ -88,7 +93,8 @@ const drawBuckets = () => {
   const order = (columns.find(([title]) => title === v.sortBy) ?? columns[0])[3];
   const shown = filteredBuckets().sort((x, y) => (v.reversed ? order(y, x) : order(x, y)) || byName(x.bucket, y.bucket));
   fill("buckets-note", (filter ? shown.length + " of " : "") + count(v.all.length, "bucket") + (v.fleet ? ", connections of all nodes" : ""));
-  fill("buckets", shown.length === 0 ? el("div", "none", "No bucket matches.") : el("table", "", el("thead", "", el("tr", "", ...columns.map(sortHeader))),
+  fill("buckets-legend", shown.some((b) => b.status === "unchecked") && "unchecked: no connection is open, so Sluice does not know whether the server is up.");
+  fill("buckets", shown.length === 0 ? el("div", "none", noBucketMatches) : el("table", "", el("thead", "", el("tr", "", ...columns.map(sortHeader))),
     el("tbody", "", ...shown.flatMap((b) => [tableRow(b, columns, "bucket " + b.bucket), v.expanded.has(b.bucket) && bucketDetails(b, columns.length)]))));
 };
 $("bucket-filter").oninput = () => {

@@ -28,9 +28,9 @@ const code = (statement) => statement && el("code", "", statement.replace(/\s+/g
 const time = (ms) => {
   if (ms === null || ms === undefined) return "";
   if (ms < 1000) return ms + " ms";
-  const s = ms / 1000;
-  if (s < 60) return s.toFixed(1) + " s";
-  if (s < 3600) return Math.floor(s / 60) + " min " + Math.floor(s % 60) + " s";
+  if (ms < 59950) return (ms / 1000).toFixed(1) + " s";
+  const s = Math.round(ms / 1000);
+  if (s < 3600) return Math.floor(s / 60) + " min " + (s % 60) + " s";
   return Math.floor(s / 3600) + " h " + Math.floor((s % 3600) / 60) + " min";
 };
 
@@ -81,8 +81,9 @@ const link = (query, page = "actors") => {
   if (token) q.set("token", token);
   return location.origin + location.pathname.replace(/[^/]*$/, page) + "?" + q;
 };
+// The header stops the node from asking the browser to prompt for a password, which would suspend the request.
 const request = async (address, options) => {
-  const response = await fetch(address, { cache: "no-store", signal: AbortSignal.timeout(20000), ...options });
+  const response = await fetch(address, { cache: "no-store", headers: { "Sluice-Page": "1" }, signal: AbortSignal.timeout(20000), ...options });
   if (!response.ok) throw new Error((await response.text()).trim().slice(0, 2000) || "status " + response.status, { cause: response.status });
   return response;
 };

@@ -23,7 +23,7 @@ const noteAnswer = (feed) => {
 const noteFailure = (feed, error) => {
   feeds[feed].failure = messageOf(error);
   // Every role may poll, so a refusal means that the credentials are wrong. Each repetition would be a failed login.
-  loginRejected ||= error instanceof Error && (error.cause === 401 || error.cause === 403);
+  loginRejected ||= error instanceof Error && [401, 403, 429].includes(Number(error.cause));
   drawFreshness();
 };
 

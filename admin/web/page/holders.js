@@ -119,6 +119,11 @@ const drawBucketMenu = (menu, unchosen) => {
   fill(menu.id, ...(unchosen ? ["", ...ids] : ids).map((id) => withAttributes(el("option", "", id || unchosen), { value: id, "data-key": "bucket " + id })));
 };
 
+const whyNoHolders = () => {
+  if (!bucketFilter()) return "No connection is in use.";
+  return filteredBuckets().length === 0 ? "No bucket matches the filter." : "No connection is in use in the filtered buckets.";
+};
+
 const drawHolders = () => {
   const chosen = holdersBucket.value, missing = [...new Set(silentNodes().map(([node]) => node))];
   const partial = fleetState.partial_nodes.filter((node) => !missing.includes(node));
@@ -128,6 +133,6 @@ const drawHolders = () => {
   fill("holders-note", chosen ? "held longest first" : (bucketFilter() ? "in the filtered buckets, " : "") + "full buckets first");
   fill("holding", missing.length > 0 && el("p", "bad", "These lists lack " + missing.join(", ") + ": no answer."),
     partial.length > 0 && el("p", "soft", "These lists may lack connections of " + partial.join(", ") + ". SHOW HOLDERS in the console has them all."),
-    ...shown.map(holderCard), wanted.length === 0 && el("div", "card none", "No connection is in use."), omittedBuckets(wanted.filter((l) => !shown.includes(l))));
+    ...shown.map(holderCard), wanted.length === 0 && el("div", "card none", whyNoHolders()), omittedBuckets(wanted.filter((l) => !shown.includes(l))));
 };
 

@@ -15,10 +15,8 @@ const chart = (name, values, { format = (v) => v.toLocaleString("en"), second = 
     el("div", "figures", el("b", "", format(values.at(-1))), el("span", "soft", "peak " + format(peak))));
 };
 
-const drawCharts = ({ history: h, longest_wait_ms: sampled }) => {
-  // Waits that began and ended between two samples appear only in the average.
-  const longest = h.waited_ms.map((average, i) => Math.max(average, sampled.at(i - h.waited_ms.length) ?? 0));
-  fill("charts-note", "last " + count(Math.max(Math.round(((h.in_use.length - 1) * h.every_ms) / 60000), 1), "minute"));
+const drawCharts = ({ history: h, longest_wait_ms: longest }) => {
+  fill("charts-note", "all buckets, last " + count(Math.max(Math.round(((h.in_use.length - 1) * h.every_ms) / 60000), 1), "minute"));
   fill("charts", chart("in use (pale: open)", h.in_use, { second: h.open }), chart("waiting", h.waiting, { hotFrom: Math.max(...longest) >= noticeableWaitMS ? 1 : Infinity }),
     withAttributes(chart("longest wait", longest, { format: time, hotFrom: noticeableWaitMS }), { id: "wait-chart" }),
     chart("requests per second", h.requests_s), chart("response time", h.served_ms, { format: time }), chart("errors per second", h.errors_s, { hotFrom: Number.MIN_VALUE }));
@@ -44,10 +42,11 @@ const drawNodes = (r) => {
 const drawFleet = (r) => {
   const buckets = bucketRows(r.fleet), shownProblems = 5, unanswered = silentNodes();
   const total = (key) => sum(buckets, (b) => b[key]), troubled = buckets.filter((b) => severity(b.status) > 0).length;
+  const unchecked = buckets.filter((b) => b.status === "unchecked").length;
   const answered = fleetState.nodes.filter((n) => n.status !== "unknown").length;
   drawHeader(r.status, buckets);
   fill("tiles", r.fleet && tile("nodes answering", answered + " of " + Math.max(fleetState.nodes.length, r.fleet.view.members), answered < fleetState.nodes.length),
-    tile("buckets with problems", troubled + " of " + buckets.length, troubled > 0), tile("clients", fleetState.clients),
+    tile("buckets with problems", troubled + " of " + buckets.length, troubled > 0), unchecked > 0 && tile("buckets unchecked", unchecked + " of " + buckets.length), tile("clients", fleetState.clients),
     tile("waiting", fleetState.waiting, buckets.some(hasQueue)), tile("connections in use", total("in_use")), tile("open, limit " + total("limit").toLocaleString("en"), total("open")));
   const problems = [
     unanswered.length > 0 && noAnswer(unanswered) + " Connection counts there come from gossip; clients and bucket status are missing.",
@@ -97,7 +96,7 @@ const drawLists = (r) => {
     ["errors", (x) => hot(x.errors), "n"], ["pins", (x) => x.pins, "n"], ["statement", (x) => el("span", "name", code(x.statement), " ", el("span", "soft", x.apps || x.users)), "w"],
   ], "No statement has run.") });
   drawShortList("pooling", { list: "held_for", show: "POOLING", title: "Why connections are in use", noun: "row", rows: 24, rank: (x) => x.backends, draw: (rows) => table(rows, [
-    ["connections", (x) => x.backends, "n"], ["idle holders", (x) => x.idle_holders > 0 && x.idle_holders, "n"], node, bucket, ["longest", (x) => time(x.longest_ms), "n"],
+    ["connections", (x) => x.backends > 0 && x.backends, "n"], ["idle holders", (x) => x.idle_holders > 0 && x.idle_holders, "n"], node, bucket, ["longest", (x) => x.longest_ms > 0 && time(x.longest_ms), "n"],
     ["why", (x) => (x.statement ? el("span", "name", x.why, " ", code(x.statement)) : x.why), "w"], ["applications", (x) => el("span", "name", x.apps), "w"], ["remedy", (x) => x.what_helps, "w"],
   ], "No connection is open.") });
   $("pins-part").hidden = !answering().some((s) => s.pooling === "transaction") && rowsOf("pins").length === 0;

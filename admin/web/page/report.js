@@ -24,7 +24,9 @@ const drawReport = (r) => {
   const step = (s) => el("span", "name", s.text, s.configuration && el("pre", "", ...s.configuration.split("\n").map((line) => el("div", "", line))));
   fill("report-note", r.nodes.join(", ") + ", " + new Date(r.time).toLocaleTimeString());
   fill("report", el("p", "", el("b", "", r.verdict)), ...(r.notes ?? []).map((note) => el("p", "soft", note)),
-    reportCard(r.buckets.filter(measures), [id, measured("requests", "requests"), measured("peak use", "peak"), measured("99% use", "p99"), recommendation]),
+    reportCard(r.buckets.filter(measures), [id, measured("requests", "requests"), measured("sustained use", "peak"), measured("use in short waves", "p99"), recommendation]),
+    r.buckets.some(measures) && el("p", "note soft", "Use is the connections that clients need or wait for. Sustained use lasted 5 seconds in 30 (PEAK USE in sluice report). " +
+      "The use in short waves covers 99% of the requests (99% USE), so it can exceed the sustained use and the limit."),
     reportCard(observed, [id, ...usage, ["overhead", (b) => b.overhead_connections, "n"], recommendation]),
     reportCard(hints, [bucket, ["programs", (h) => h.title], ["observation", (h) => el("span", "name", h.text), "w"]]),
     reportCard(apps, [bucket, ["application", (a) => el("span", "name", appName(a)), "w"], ...usage]),

@@ -10,10 +10,11 @@ const drawSavedTables = () => {
   const rows = fleetState.buckets.filter((b) => b.saved_tables).map((b) => ({ ...b.saved_tables, id: b.id })).sort((x, y) => byName(x.id, y.id));
   /** @type {[string, (t: SavedTables) => unknown, string][]} */
   const columns = [
-    ["bucket", (t) => t.id, "one"], ["clients", (t) => t.clients, "n"], ["memory", (t) => size(t.bytes), "n"], ["saves", (t) => t.saves, "n"],
-    ["restores", (t) => t.restores, "n"], ["failed restores", (t) => hot(t.restore_failures), "n"],
-    ["failed saves", (t) => Object.entries(t.save_failures).map(([reason, n]) => reason + ": " + n.toLocaleString("en")).join(", ") || 0, ""],
+    ["bucket", (t) => t.id, "one"], ["clients now", (t) => t.clients, "n"], ["memory now", (t) => size(t.bytes), "n"], ["total saves", (t) => t.saves, "n"],
+    ["total restores", (t) => t.restores, "n"], ["total failed restores", (t) => hot(t.restore_failures), "n"],
+    ["total failed saves", (t) => Object.entries(t.save_failures).map(([reason, n]) => reason + ": " + n.toLocaleString("en")).join(", ") || 0, "n"],
   ];
-  $("saved-part")?.toggleAttribute("hidden", rows.length === 0);
-  fill("saved", table(rows, columns, ""));
+  const maySave = fleetState.buckets.some((b) => b.pooling === "transaction" || b.pooling === "mixed");
+  $("saved-part")?.toggleAttribute("hidden", rows.length === 0 && !maySave);
+  fill("saved", table(rows, columns, "No client's #tables have been saved yet."));
 };

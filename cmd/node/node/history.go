@@ -42,9 +42,13 @@ func (n *Node) historyPart(q report.Query) *report.NodeHistory {
 	steps, shift := history.StepsFor(intervals, n.fleet.Members()), time.Until(q.HistoryAt)
 	for _, rb := range buckets {
 		if b, ok := cfg.Bucket(rb.ID); ok {
+			series := rb.pool.day.Series(steps, shift)
+			if q.Bucket != "" { // only the chart needs it
+				series.Use = rb.pool.day.Use(shift)
+			}
 			part.Buckets = append(part.Buckets, report.BucketHistory{
 				ID: b.ID, IsPooled: rb.pool.isMeasured.Load(), Inspects: b.InspectTransactions, Reserve: b.ReserveConnections,
-				Kinds: int(rb.metrics.Governor.Gauges.ActiveKeys.Load()), Series: rb.pool.day.Series(steps, shift),
+				Kinds: int(rb.metrics.Governor.Gauges.ActiveKeys.Load()), Series: series,
 			})
 		}
 	}

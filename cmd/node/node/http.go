@@ -24,7 +24,6 @@ func (n *Node) openHTTP() error {
 			return console.Run(n.runCtx, request, n, n.status, n.log.Audit(), who, role, from, text)
 		},
 	}
-	n.background.Go(func() { pages.RecordWaits(n.runCtx) })
 	health, metrics, debug := pages.Handlers()
 	address := func(port int) string { return net.JoinHostPort(n.cfg.Proxy.AdminAddr, strconv.Itoa(port)) }
 	if err := n.listenHTTP("health", "proxy.health_check_port", address(n.cfg.Proxy.HealthCheckPort), health); err != nil {

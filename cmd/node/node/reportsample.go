@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/readiness"
@@ -31,11 +32,15 @@ func (n *Node) measureUse(ctx context.Context) {
 			if n.lacksPreviousUse.Load() {
 				members++ // like a node without a history
 			}
+			var total status.Levels
 			for _, rb := range buckets {
 				rb.sampleUse(now)
-				sample = history.Sample{At: now, Members: members, Turns: sample.Turns[:0]}
+				levels := rb.levels(now)
+				total.Add(levels)
+				sample = history.Sample{At: now, Members: members, LongestWait: levels.LongestWait, Turns: sample.Turns[:0]}
 				rb.recordHistory(&sample)
 			}
+			n.status.NotePeaks(total)
 		}
 	}
 }
@@ -66,9 +71,11 @@ func (rb *runningBucket) recordHistory(s *history.Sample) {
 	p, g := rb.pool, &rb.metrics.Governor.Gauges
 	held := g.Holdings.Load()
 	s.Limit, s.Requests = int(g.Limit.Load()), rb.Traffic.Requests.Load()
-	switch {
-	case held == nil:
+	if held == nil {
 		return
+	}
+	s.InUse, s.HasUse = rb.connectionsInUse(held), true
+	switch {
 	case p.observed.Sample(s):
 		s.Mode = history.Observed
 		p.day.Record(s)

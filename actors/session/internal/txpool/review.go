@@ -94,6 +94,7 @@ func (v *review) decide(state *idlepolicy.Client, demand idlepolicy.Demand, idle
 		since, _ := c.lease.Held()
 		state.Leased = c.conn.Now().Sub(since)
 		c.lease.Holding.Set(idlepolicy.Holding(state, idle, c.state.AwaitsInspection()))
+		c.lease.Holding.SetPurpose(idlepolicy.Purpose(state))
 	}
 	return d
 }

@@ -17,7 +17,7 @@ func Holding(c *Client, idle time.Duration, asked bool) holding.Kind {
 		return holding.Other
 	case c.Reason == Pinned && savesOnDemand(c, idle):
 		return holding.Available
-	case c.Pinned && (c.Reason != InTransaction || c.LastingPin):
+	case c.heldByPin():
 		return holding.Pin
 	case c.Reason == InTransaction && c.InDoubt:
 		return holdingInDoubt(c, idle)
@@ -30,6 +30,22 @@ func Holding(c *Client, idle time.Duration, asked bool) holding.Kind {
 	}
 	return holding.Other
 }
+
+// Purpose returns what an idle client holds its backend for now.
+func Purpose(c *Client) holding.Purpose {
+	switch {
+	case c.Reason == NotKept:
+		return holding.ForRequest
+	case c.heldByPin():
+		return holding.ForPin
+	case c.Reason == InTransaction:
+		return holding.ForTransaction
+	}
+	return holding.ForNextRequest
+}
+
+// heldByPin is false for a pin that ends with the client's transaction.
+func (c *Client) heldByPin() bool { return c.Pinned && (c.Reason != InTransaction || c.LastingPin) }
 
 func holdingInDoubt(c *Client, idle time.Duration) holding.Kind {
 	switch delay := c.AskAfter.InDemand; {
