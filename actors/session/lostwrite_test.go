@@ -48,7 +48,7 @@ func TestUncommittedWritesAreLoggedIfTheNodeEndsThem(t *testing.T) {
 		end      func(skipping, *tdstest.Client)
 		want     []string
 	}{
-		"one write":     {[]string{readStock, addStock}, terminate, []string{"stock rolled_back"}},
+		"one write":     {[]string{addStock}, terminate, []string{"stock rolled_back"}},
 		"two tables":    {[]string{readStock, addStock, "INSERT visits VALUES (1)", readStock}, terminate, []string{"stock,visits rolled_back"}},
 		"only a lock":   {[]string{lockStock}, terminate, nil},
 		"client leaves": {[]string{addStock}, func(_ skipping, c *tdstest.Client) { _ = c.Close() }, nil},

@@ -25,6 +25,7 @@ type conclusion struct {
 	c        *Client
 	r        *request
 	probeErr error // why a probe got no answer
+	wrote    bool  // the request may have written
 }
 
 func (r *request) newConclusion() conclusion {
@@ -116,6 +117,7 @@ func (w *conclusion) conclude() txstate.Decision {
 		c.conn.Host().Log.Debug("backend is not reused as it is", "bucket", c.conn.Bucket().ID, "reason", fate.String())
 	}
 	d := c.step(w.Event)
+	c.conn.NoteRequest(w.wrote, w.Response.Transaction.Ended) // only now is a transaction without a token recorded
 	if !c.state.Stateless() {
 		c.stopBranches()
 	}
@@ -202,7 +204,7 @@ func (w *conclusion) record() {
 	case t.Changed:
 		c.stepKind(txstate.EvEnded)
 	}
-	c.conn.NoteRequest(wrote, w.Response.Transaction.Ended)
+	w.wrote = wrote
 }
 
 // runProbes first determines whether a transaction is open, because that decides what else the backend needs. If the
