@@ -52,12 +52,3 @@ func OutcomesOf(r Row) outcomes.Counts {
 		Completed: r.Int("completed"), TimedOut: r.Int("timed_out"), Queued: r.Int("timed_out_in_queue"), Unanswered: r.Int("unanswered"), Clients: r.Int("failed_clients"),
 	}
 }
-
-// suffersFromRejectedLogin reports whether the server rejects the bucket's own login, and clients are pinned or
-// delayed because their own logins cannot read the stored code either.
-func (b Bucket) suffersFromRejectedLogin() bool {
-	if b.Code == nil || b.Code.Status().RejectedUser == "" {
-		return false
-	}
-	return b.Code.PinsClients() || b.Sessions.AwaitingCode.Load() > 0 && len(b.Code.Problems()) > 0
-}

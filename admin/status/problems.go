@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/cluster/fleet"
-	"sluice.internal/sluice.git/internal/stats/clienterrors"
 	"sluice.internal/sluice.git/routing"
 )
 
@@ -77,8 +75,8 @@ var shortages = map[admission.Resource]string{
 	admission.Memory: "the node is near its memory limit, so few requests may wait and others get error 50005; add nodes or memory",
 }
 
-// problems returns the problems in h, the node's CPU and memory shortages, rejected bucket logins that affect
-// clients, connections to former servers, and each kind of error that clients have often received in the last minute.
+// problems returns the problems in h, the node's CPU and memory shortages, rejected bucket logins,
+// connections to former servers, and each kind of error that clients have often received in the last minute.
 //
 // /health has only the problems in h. Anyone who can reach the client port can cause the others, and could thereby
 // change the status that a load balancer reads.
@@ -92,15 +90,12 @@ func (n *Node) problems(h Health) []Problem {
 		}
 	}
 	for _, b := range n.Buckets() {
-		if b.suffersFromRejectedLogin() {
-			all = append(all, Problem{Kind: "bucket_login", Text: "clients of bucket " + b.ID + " are pinned or delayed, because the server rejects the bucket's own login. " + correctBucketLogin})
-		}
+		all = append(all, b.loginProblems()...)
 		all = append(all, b.certificateProblems(time.Now())...)
 		all = append(all, b.formerServerProblems(!n.Fleet.Alone())...)
 	}
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {
-		who := strings.TrimSuffix("clients of bucket "+s.Bucket, " of bucket ")
-		all = append(all, Problem{Kind: "client_errors", Text: fmt.Sprintf("%s failed with %s at least %d times in the last minute; see FLEET SHOW ERRORS", who, s.Cause, clienterrors.Threshold)})
+		all = append(all, clientErrorProblem(s))
 	}
 	return all
 }

@@ -63,7 +63,7 @@ func NewMetrics() *Metrics {
 		MARS:    m.set.NewCounter("proxy_clients_mars_total"),
 		Tenants: tenantstats.NewTable(),
 	}
-	for _, reason := range []string{"login_timeout", "hung_up", "protocol", "tls", "encryption", "strict_disabled", "network", "no_route", "max_client_connections", "out_of_files"} {
+	for _, reason := range []string{"login_timeout", "hung_up", "protocol", "tls", "encryption", "forced_encryption", "strict_disabled", "network", "no_route", "max_client_connections", "out_of_files"} {
 		m.Sessions.Dropped(reason) // create the counter at 0, so that the first event shows as an increase
 	}
 	return m

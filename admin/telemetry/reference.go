@@ -108,7 +108,7 @@ var reference = []section{
 		{"proxy_clients_relayed", summedGauge, "", "Clients whose TLS connection is relayed by the process of an earlier version.", ""},
 		{"proxy_clients_max", ownGauge, "", "The configured max_client_connections; 0 means unlimited.", ""},
 		{"proxy_clients_accepted_total", counter, "", "Client connections accepted.", ""},
-		{"proxy_clients_dropped_total", counter, "reason", "Clients disconnected before their login completed, by reason: login_timeout, hung_up, protocol, tls, encryption, strict_disabled, network, no_route, max_client_connections, out_of_files.", ""},
+		{"proxy_clients_dropped_total", counter, "reason", "Clients disconnected before their login completed, by reason: login_timeout, hung_up, protocol, tls, encryption, forced_encryption, strict_disabled, network, no_route, max_client_connections, out_of_files.", ""},
 		{"proxy_clients_mars_total", counter, "", "Clients that requested MARS (MultipleActiveResultSets).", ""},
 		{"proxy_unread_result_bytes", summedGauge, "", "Memory for results that stalled or MARS clients have not read, out of mars_memory.", ""},
 		{"proxy_login_seconds", histogram, "", "Time from accepting a client connection to the login response.", ""},

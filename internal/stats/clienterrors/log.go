@@ -18,6 +18,8 @@ const (
 	maxMessage         = 600 // characters
 	// Threshold is the number of errors in a minute at which a Source becomes a problem.
 	Threshold = 10
+	// ForcedEncryption is the cause for a client that rejects the encryption that a server forces on it.
+	ForcedEncryption = "forced_encryption"
 )
 
 // Source identifies a cause of errors and the bucket in which they occur. Bucket
@@ -121,6 +123,8 @@ func isProblem(cause string, errors, logins int) bool {
 	switch cause {
 	case "", "killed", "draining", "moved", "bucket_removed", "paused", "client_paused", "client_idle_timeout", "session_expired":
 		return false // the operator caused these errors deliberately
+	case ForcedEncryption: // such a client worked before, and may never try again
+		return true
 	case "login_refused", "login_rejected", "credential_rejected", "too_many_failed_logins", "login_timeout", "protocol", "tls":
 		return errors >= Threshold && errors > logins // wrong passwords and port scans are common
 	}

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/session/resident"
 	"sluice.internal/sluice.git/internal/netio/rawio"
+	"sluice.internal/sluice.git/internal/stats/clienterrors"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -76,9 +77,10 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 		return hello, err
 	}
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
+	defer func() { err = shake.blameForcing(err) }()
 	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: maxHandshakeBytes, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
 	h.BeforeTLS = shake.offerTLS
-	h.Forced, h.Required = o.Forced, o.Required
+	h.Forced, h.Required = shake.isForced, o.Required
 	if t := o.TLS.config.Load(); t != nil {
 		h.TLS = *t
 	}
@@ -120,6 +122,8 @@ func FailureReason(err error) string {
 	}
 	failed := (*tds.TLSError)(nil)
 	switch {
+	case errors.Is(err, errForcedTLS):
+		return clienterrors.ForcedEncryption
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "hung_up"
 	case errors.As(err, &failed):

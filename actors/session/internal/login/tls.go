@@ -79,6 +79,8 @@ type tlsHandshake struct {
 	socket      net.Conn
 	deadline    time.Time // the login deadline
 	admitted    bool
+	answered    bool // the node has gone on to answer the ClientHello
+	forced      bool // a server makes the client encrypt more than it has asked for
 	hello       helloSummary
 	slots       chan struct{} // the handshake semaphore, while acquired
 	certificate *Certificate
@@ -104,6 +106,7 @@ func (h *tlsHandshake) begin() error {
 	if h.offer.Gate.HungUp(h.socket) {
 		return io.EOF
 	}
+	h.answered = true
 	return nil
 }
 
