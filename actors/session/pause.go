@@ -42,8 +42,10 @@ type PausedClients struct {
 	// paused client starts a request until the pause ends.
 	Active  int      `json:"active"`
 	Example actor.ID `json:"example,omitempty"` // one of the Active clients
-	Waiting int      `json:"waiting"`           // clients that wait for the end of the pause
-	Holding int      `json:"holding"`           // clients that are not Active but keep a server connection
+	// ExampleHost is the computer of that client.
+	ExampleHost string `json:"example_host,omitempty"`
+	Waiting     int    `json:"waiting"` // clients that wait for the end of the pause
+	Holding     int    `json:"holding"` // clients that are not Active but keep a server connection
 	// Unbuffered counts the Active clients whose unread result does not fit in Server.MARS.
 	Unbuffered int `json:"unbuffered,omitempty"`
 }
@@ -96,6 +98,9 @@ func (s *Server) quiesce(pauses []Pause) (counts map[Pause]PausedClients, active
 				t = transaction{m.ref.ID(), began}
 			}
 			n.Example = cmp.Or(t.client, n.Example)
+			if n.Example == m.ref.ID() {
+				n.ExampleHost = st.Host
+			}
 			counts[p], oldest[p] = n, t
 		}
 		if a.Active {

@@ -20,7 +20,7 @@ func (s *summary) addPreviousProcesses(health []status.Row) {
 		}
 		s.Advice = append(s.Advice, Advice{
 			Node: r["node"], Text: r["previous_process"],
-			Remedy: "FLEET SHOW PREVIOUS lists them. A node keeps up to two previous processes; a further upgrade drains the older one.",
+			Remedy: "FLEET SHOW PREVIOUS lists them. A node keeps up to two previous processes. With two, a further upgrade fails, unless --keep-clients=false disconnects the clients of the older one.",
 		})
 		s.setHealth(r["node"], s.node(r["node"]).Status, status.ProblemsOf(r))
 	}

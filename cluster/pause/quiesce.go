@@ -36,6 +36,13 @@ var (
 	errResumed    = errors.New("another operator resumed the pause in the meantime, so requests are running again; repeat PAUSE if you still need it")
 )
 
+func (r pauseReply) describeExample() string {
+	if r.ExampleHost == "" {
+		return fmt.Sprintf("client %d", r.Example)
+	}
+	return fmt.Sprintf("client %d on computer %q", r.Example, r.ExampleHost)
+}
+
 // awaitNodes sends the pauses to all nodes, and waits for their clients. It fails each outcome that a
 // node has not confirmed.
 func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
@@ -63,7 +70,7 @@ func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, 
 		case err != nil:
 			problems[i] = append(problems[i], node+": "+err.Error())
 		case reply.Active > 0:
-			problems[i] = append(problems[i], fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", node, reply.Active, reply.Example))
+			problems[i] = append(problems[i], fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as %s", node, reply.Active, reply.describeExample()))
 			if reply.Unbuffered > 0 {
 				problems[i] = append(problems[i], fmt.Sprintf("%s: clients whose unread result does not fit in proxy.mars_memory: %d", node, reply.Unbuffered))
 			}
