@@ -10,13 +10,17 @@ const (
 	dynamicSQL             = "dynamic SQL" // ends the object of a pin for SQL whose text is built at run time
 	dynamicSQLIsUnreadable = "No login or permission lets Sluice read dynamic SQL. "
 	tablesAreSaved         = "None is needed. Sluice saves these tables while their client is idle, so the clients share connections."
+	keepSessionPooling     = "Give the application a route with pooling: session."
 	checkBucketUser        = "Check that the bucket's login works, and has VIEW DEFINITION in the database."
 )
 
 // ForFinding returns the remedies for a finding of the report. hasLogin means that the bucket has its own login.
 func (a Applied) ForFinding(f readiness.Finding, hasLogin bool) string {
-	if f.Reason == readiness.ReasonSavedTables {
+	switch f.Reason {
+	case readiness.ReasonSavedTables:
 		return tablesAreSaved
+	case readiness.ReasonSPIDAlias, readiness.ReasonValueLost:
+		return keepSessionPooling
 	}
 	text := a.For(f.Reason)
 	if hasLogin {

@@ -34,6 +34,7 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 	b.Notes = nil
 	b.RecommendedConnections = 0
 	b.InspectedConnections = 0
+	b.EstimatedLimit = 0
 	b.OverheadConnections = b.overhead(s)
 	if b.Measures() {
 		b.concludeMeasured(s, now)
@@ -72,7 +73,7 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 		b.setTooFewRequests(b.Requests)
 	case b.ResetCheckFailed:
 		b.Status, b.Summary = NoBenefit, "keep session pooling: the server failed the reset check (see sluice verify)"
-	case b.savesLittle(b.IdleHolders):
+	case b.savesLittle(b.IdleHolders), b.refusesUnnamed:
 		b.setNoSaving()
 	default:
 		b.setReady(b.limitFor(b.NeededAtMost, s), b.limitFor(b.NeededAtMost-b.inspectionSaves(), s))
@@ -84,17 +85,17 @@ func (b *Bucket) concludeObserved(s settings, now time.Time) {
 	b.addNoteIf(b.isObserved() && now.Sub(b.Since) < minObservationPeriod, "Observed for only %v. "+coverWholeDay, age(b.Since, now))
 	b.addNoteIf(b.PeakConnections >= b.MaxConnections && b.isObserved(), "The bucket reached max_connections (%d). Clients that were queued or rejected are not included, so the real need may be higher.", b.MaxConnections)
 	b.addNoteIf(b.Unobserved > 1 && b.isObserved(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
-	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
+	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, "The peak was brief, so a stall or a wave may have raised the estimate.")
 	b.addNoteIf(b.Status == Ready && b.savesLittle(b.bestP99()),
 		"Nearly all clients were busy at the same time, which sets the estimate. Idle clients would keep only %s, so a lower limit may be enough if requests can wait at such times.",
 		plural.Count(b.IdleHolders, "connection"))
 	b.addNoteIf(b.Status == Ready && b.savesLittle(b.bestLimit()) && 2*b.IdleHolders >= b.PeakConnections,
-		"Idle clients would keep %d of %d connections, for pins or open transactions. If you cannot change the programs, keep session pooling, which needs about as many connections.",
-		b.IdleHolders, b.PeakConnections)
-	b.addNoteIf(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The need is %d if they leave no session state and Sluice can read them, and %d otherwise.", b.Needed, b.NeededAtMost)
+		"Idle clients would keep %d of %d connections, for %s. If you cannot change the programs, keep session pooling, which needs about as many connections.",
+		b.IdleHolders, b.PeakConnections, b.holdCauses())
+	b.addNoteIf(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The estimate assumes that they pin their callers, and Sluice cannot tell whether it would refuse them.")
 	b.addNoteIf(b.HasLogin && b.hasFinding(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
-	b.addNoteIf(b.Status == Ready && b.Pools.Connections > b.RecommendedConnections,
-		"A connection serves only one login and database. With fewer than %d connections, Sluice may have to reconnect when clients of different logins or databases take turns.", b.Pools.Connections)
+	b.addNoteIf(b.Status == Ready && b.Pools.Connections > b.EstimatedLimit,
+		"A connection serves only one login and database. At the estimated limit, Sluice may have to reconnect when clients of different logins or databases take turns.")
 }
 
 // savesLittle reports whether the given number of connections is less than 10% below those of session pooling.
@@ -109,7 +110,14 @@ func savesLittle(pooled, unpooled int) bool { return 10*pooled > 9*unpooled }
 func (b *Bucket) setNoSaving() {
 	b.Status = NoBenefit
 	b.Summary = "keep session pooling: transaction pooling would save less than 10%"
-	b.addNoteIf(true, "Idle clients would keep %d of %d connections, for pins or open transactions.", b.IdleHolders, b.PeakConnections)
+	b.addNoteIf(true, "Idle clients would keep %d of %d connections, for %s.", b.IdleHolders, b.PeakConnections, b.holdCauses())
+}
+
+func (b *Bucket) holdCauses() string {
+	if len(b.SessionApps) > 0 || b.refusesUnnamed {
+		return "session pooling, pins or open transactions"
+	}
+	return "pins or open transactions"
 }
 
 // limitFor returns the estimated limit for the observed clients' need.
@@ -161,7 +169,13 @@ func (b *Bucket) setReady(limit, inspected int) {
 	if inspected < limit {
 		b.InspectedConnections = inspected
 	}
-	b.Summary = fmt.Sprintf("enable transaction pooling; later about max_connections %s (now %d)", span(b.bestLimit(), limit), b.MaxConnections)
+	_, safe := b.forecastSafeLimits()
+	b.setEstimatedLimit(safe)
+}
+
+func (b *Bucket) setEstimatedLimit(limit int) {
+	b.EstimatedLimit = limit
+	b.Summary = fmt.Sprintf("enable transaction pooling; later about max_connections %d (now %d)", limit, b.MaxConnections)
 }
 
 func (b *Bucket) setTooFewRequests(requests int64) {

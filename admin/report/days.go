@@ -21,7 +21,8 @@ type BucketHistory struct {
 	IsPooled bool           `json:"pooled,omitempty"` // see Observation.Measures
 	Inspects bool           `json:"inspect_transactions,omitempty"`
 	Reserve  int            `json:"reserve_connections,omitempty"`
-	Kinds    int            `json:"pool_keys,omitempty"` // the kinds of connection in regular use
+	Kinds    int            `json:"pool_keys,omitempty"` // the most kinds of connection in use
+	IsFair   bool           `json:"fair_queuing,omitempty"`
 	Series   history.Series `json:"series"`
 }
 
@@ -73,6 +74,7 @@ func (f *fleetDays) addBuckets(buckets []BucketHistory, byID map[string]*bucketD
 		}
 		b.IsPooled, b.Inspects = b.IsPooled && h.IsPooled, b.Inspects || h.Inspects
 		b.Reserve = max(b.Reserve, h.Reserve)
+		b.IsFair = b.IsFair || h.IsFair
 		b.Kinds += h.Kinds
 		b.all = append(b.all, h.Series)
 	}
@@ -101,7 +103,7 @@ func (r *Report) addDays(f fleetDays, s settings) {
 			days.Inspects = days.Inspects || b.wantsInspection()
 			days.Reserve = max(days.Reserve, b.lowestReserve+b.missingReserve(s))
 		}
-		b.Day = new(f.day(history.Merge(days.all, r.Time), mode, days.pool(b.MaxConnections, len(f.nodes)), SafeWait))
+		b.Day = new(f.day(&days, history.Merge(days.all, r.Time), mode, days.pool(b.MaxConnections, len(f.nodes)), SafeWait))
 	}
 }
 

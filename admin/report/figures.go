@@ -11,18 +11,20 @@ import (
 
 // describeForecast says what the observed programs would hold while idle, and which limit would keep their waits safe.
 func describeForecast(buckets []*Bucket) string {
-	var programs, held, best, worst int
+	var programs, held, best, limit int
 	for _, b := range buckets {
 		programs += b.forecastPrograms()
 		held += b.IdleHolders + b.unobservedPrograms()
-		low, high := b.forecastSafeLimits()
+		low, _ := b.forecastSafeLimits()
 		best += low
-		worst += high
+		limit += b.EstimatedLimit
 	}
-	text := fmt.Sprintf(" %s would hold %s while idle, and a limit of about %s would keep waits within %s.",
-		plural.Count(programs, "program"), plural.Count(held, "connection"), span(best, worst), waitText(SafeWait.Seconds()))
+	text := fmt.Sprintf(" %s would hold %s while idle, and a limit of about %d would keep waits within %s.",
+		plural.Count(programs, "program"), plural.Count(held, "connection"), limit, waitText(SafeWait.Seconds()))
 	if savesLittle(best, programs) && 2*held >= programs { // busy clients can always wait for each other
 		text += " That saves little or nothing."
+	} else if !savesLittle(best, limit) {
+		text += " The measurement in transaction pooling may allow a lower one."
 	}
 	return text
 }

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 func TestVerdictCarriesItsNumbers(t *testing.T) {
 	const ready, little = "Ready for transaction pooling", " That saves little or nothing."
+	const lower = " The measurement in transaction pooling may allow a lower one."
 	forecast := func(programs, held int, limit string) string {
 		return fmt.Sprintf(" %d programs would hold %d connections while idle, and a limit of about %s would keep waits within 10 s.", programs, held, limit)
 	}
@@ -24,7 +26,7 @@ func TestVerdictCarriesItsNumbers(t *testing.T) {
 		ready + "." + forecast(40, 8, "41"):                     changed(func(o *Observation) { o.Needed, o.NeededAtMost = 40, 40 }),
 		ready + "." + forecast(45, 13, "16"):                    changed(func(o *Observation) { o.Unobserved = 5 }),
 		ready + " in 2 of 3 buckets." + forecast(100, 16, "22"): build(observation("b1", 40, 8), observation("b2", 60, 8), observation("b3", 20, 20)),
-		ready + ", once sluice verify has found inspection safe." + forecast(40, 8, "11 to 41"): changed(func(o *Observation) {
+		ready + ", once sluice verify has found inspection safe." + forecast(40, 8, "41") + lower: changed(func(o *Observation) {
 			o.Needed, o.NeededAtMost = 40, 40
 			o.Programs = readiness.Programs{InspectionSaves: 32, Transactions: readiness.Transactions{Unproven: 1}}
 		}),
@@ -40,11 +42,17 @@ func TestVerdictCarriesItsNumbers(t *testing.T) {
 	}
 }
 
-func TestForecastExplainsItsTwoLimits(t *testing.T) {
-	for holders, want := range map[int]bool{8: true, 39: false} {
-		if text := unwrapped(build(observation("b1", 40, holders))); strings.Contains(text, "The RECOMMENDATION can be higher") != want {
-			t.Errorf("%d idle holders: %s", holders, text)
-		}
+func TestForecastNamesOneLimit(t *testing.T) {
+	o := observation("b1", 90, 23)
+	o.NeededAtMost, o.NeededP99, o.IdleHolders = 37, 7, 5
+	o.Programs = readiness.Programs{Clients: 90, InspectionSaves: 11, Transactions: readiness.Transactions{OpenAfterRead: 50, Unproven: 50}}
+	r := build(o)
+	text := unwrapped(r)
+	if !strings.Contains(r.Verdict, "a limit of about 48 ") || !strings.Contains(text, "max_connections 48 ") || r.Buckets[0].EstimatedLimit != 48 {
+		t.Error(text)
+	}
+	if other := regexp.MustCompile(`\d to \d| (7|12|16|23|37) `).FindString(text); other != "" {
+		t.Errorf("the report also has %q: %s", other, text)
 	}
 }
 

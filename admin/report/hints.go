@@ -90,8 +90,10 @@ func (b *Bucket) describeReaders(settings) (Evidence, string) {
 	if t.Unproven+t.Kept == 0 {
 		text += "Sluice could release all of them, but other procedures or a deployment can prevent that. "
 	}
-	return Seen, text + fmt.Sprintf("Connections needed: %s without inspect_transactions, and %s with it.",
-		span(b.Needed, b.NeededAtMost), span(b.Needed-b.inspectionSaves(), b.NeededAtMost))
+	if b.inspectionSaves() > 0 {
+		text += "The estimated limit allows a connection for those that inspect_transactions may release."
+	}
+	return Seen, strings.TrimSpace(text)
 }
 
 func (b *Bucket) describeCommits(settings) (Evidence, string) {
@@ -169,7 +171,7 @@ func (b *Bucket) describeHostNames(s settings) (Evidence, string) {
 	text += fmt.Sprintf("%d of %s would share connections only with clients on the same host. ", p.HostNameClients, plural.Count(p.Clients, "client"))
 	if b.Status == Ready {
 		c := b.HostNameLogins
-		text += fmt.Sprintf("With max_connections %d, that would cost a server login for %.0f%% of transactions, or %.1f per second. More hosts raise that share. ", b.bestLimit(), 100*c.Share, c.PerSecond)
+		text += fmt.Sprintf("In a pool without spare connections, that would cost a server login for %.0f%% of transactions, or %.1f per second. More hosts raise that share. ", 100*c.Share, c.PerSecond)
 	}
 	return Seen, text + status.HostNameRemedy
 }

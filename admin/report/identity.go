@@ -40,9 +40,7 @@ func (b *Bucket) addIdentityNotes() {
 	b.addNoteIf(fetching != "", "These applications fetch @@SPID: %s. Each client gets a constant number that the server does not know. "+
 		"A program that also uses @@SPID on the server, or looks its number up in sysprocesses, cannot share connections: set pins.raise: [spid] for it, and observe again.", fetching)
 	b.addUnreadableNote()
-	listing := b.formatAppsWith(statement.SessionList.String())
-	b.addNoteIf(listing != "", "These applications count or list users in system views: %s. In transaction pooling, those requests get error 50046 if the login has VIEW SERVER STATE. "+
-		"Before you enable it, give them a route with pooling: session, or with pins.silence: [session_list] for a monitoring tool.", listing)
+	b.addRefusalNotes()
 	for _, c := range b.Callers {
 		b.Notes = append(b.Notes, fmt.Sprintf("In database %s, %s calls %s. Transactions there share connections only among clients with the same value, even if they never run that code.",
 			c.Database, cmp.Or(c.Module, "a module"), c.Function))

@@ -30,7 +30,7 @@ const (
 	Incomplete Answer = "incomplete"
 	NotEnough  Answer = "not_enough"
 	Capped     Answer = "capped"
-	Uncertain  Answer = "uncertain" // the history was too large to replay in full, and its upper bound is not safe
+	Uncertain  Answer = "uncertain" // the replay does not cover the load, or was too coarse to show that the limit is safe
 	TooShort   Answer = "too_short"
 	NotPooled  Answer = "not_pooled"
 	Enough     Answer = "enough"
@@ -62,8 +62,9 @@ type LimitBucket struct {
 	LongestWaitAt time.Time `json:"longest_wait_at,omitzero"`
 	NodeLoss      *NodeLoss `json:"node_loss,omitempty"` // nil for a single node
 
-	wasRaised bool // the limit has been raised since the waits that spoil the measurement
-	waitedAt  int  // the lower limit at which LongestWait was measured, or 0 if it is a prediction
+	wasRaised bool   // the limit has been raised since the waits that spoil the measurement
+	doubt     string // see bucketDays.doubt
+	waitedAt  int    // the lower limit at which LongestWait was measured, or 0 if it is a prediction
 }
 
 // Day sums up the history of a bucket, whatever its limit will be.
@@ -97,6 +98,8 @@ type NodeLoss struct {
 	LowestLimit   int       `json:"lowest_safe_limit"` // 0 if unknown
 	// IsUnderstated means that the limit in force capped the measurement, so the wait may be longer.
 	IsUnderstated bool `json:"understated,omitempty"`
+	// IsUncertain means that the replay does not cover the load, so the wait may be longer.
+	IsUncertain bool `json:"uncertain,omitempty"`
 }
 
 // BuildLimit answers the question for each bucket of the parts.
@@ -118,7 +121,7 @@ func BuildLimit(parts []Part, q Question, now time.Time) LimitReport {
 }
 
 // day sums up the intervals of a mode.
-func (f *fleetDays) day(t *history.Timeline, mode history.Mode, p history.Pool, safe time.Duration) Day {
+func (f *fleetDays) day(days *bucketDays, t *history.Timeline, mode history.Mode, p history.Pool, safe time.Duration) Day {
 	c, prediction := t.Coverage(mode), t.Predict(mode, p)
 	d := Day{
 		From: c.From, Measured: int(c.Measured / time.Second), Resolution: int(t.Step() / time.Second), Held: c.Held, HeldAt: c.HeldAt, Pins: c.Pins,
@@ -126,7 +129,7 @@ func (f *fleetDays) day(t *history.Timeline, mode history.Mode, p history.Pool, 
 		coverage: c, suffered: prediction.Suffered.Length,
 	}
 	if !c.IsIdle {
-		d.LowestLimit = t.LowestLimit(mode, p, safe)
+		d.LowestLimit = days.lowestLimit(t, mode, p, safe)
 	}
 	return d
 }
@@ -134,7 +137,8 @@ func (f *fleetDays) day(t *history.Timeline, mode history.Mode, p history.Pool, 
 func (f *fleetDays) answer(days *bucketDays, q Question, now time.Time) LimitBucket {
 	t, pool := history.Merge(days.all, now), days.pool(q.Limit, len(f.nodes))
 	p := t.Predict(history.Pooled, pool)
-	b := LimitBucket{ID: days.ID, Day: f.day(t, history.Pooled, pool, q.SafeWait), LongestWait: p.Length.Seconds(), LongestWaitAt: p.At}
+	b := LimitBucket{ID: days.ID, Day: f.day(days, t, history.Pooled, pool, q.SafeWait), LongestWait: p.Length.Seconds(), LongestWaitAt: p.At}
+	doubt := days.doubt(t, history.Pooled, pool)
 	switch isSafe := p.Length <= q.SafeWait; {
 	case b.Incomplete:
 		b.Answer = Incomplete
@@ -146,6 +150,8 @@ func (f *fleetDays) answer(days *bucketDays, q Question, now time.Time) LimitBuc
 		b.Answer = Capped
 	case b.coverage.Measured < q.MinDuration || b.coverage.IsIdle:
 		b.Answer = TooShort
+	case isSafe && doubt != "":
+		b.Answer, b.doubt = Uncertain, doubt
 	case isSafe:
 		b.Answer = Enough
 	case t.Step() > history.Step:
@@ -164,7 +170,7 @@ func (f *fleetDays) answer(days *bucketDays, q Question, now time.Time) LimitBuc
 			b.waitedAt = p.CappedBy
 		}
 	}
-	f.explain(&b, days, q, p)
+	f.explain(&b, q, p)
 	return b
 }
 
@@ -175,7 +181,8 @@ func predictNodeLoss(t *history.Timeline, days *bucketDays, whole history.Pool, 
 	p := t.Predict(history.Pooled, rest)
 	return &NodeLoss{
 		Connections: rest.Limit, LongestWait: p.Length.Seconds(), LongestWaitAt: p.At, IsUnderstated: p.IsUnderstated,
-		LowestLimit: (t.LowestLimit(history.Pooled, rest, safe)*whole.Nodes + others - 1) / others,
+		IsUncertain: days.doubt(t, history.Pooled, rest) != "",
+		LowestLimit: (days.lowestLimit(t, history.Pooled, rest, safe)*whole.Nodes + others - 1) / others,
 	}
 }
 

@@ -46,7 +46,7 @@ func (r *LimitReport) describe() string {
 }
 
 // explain sets the summary and the notes of b.
-func (f *fleetDays) explain(b *LimitBucket, days *bucketDays, q Question, p history.Prediction) {
+func (f *fleetDays) explain(b *LimitBucket, q Question, p history.Prediction) {
 	b.Summary = b.Answer.headline(q.Limit) + ". " + f.reason(b, q, p)
 	if b.wasRaised {
 		b.Summary = strings.Replace(b.Summary, "the current limit", "an earlier limit", 1)
@@ -61,8 +61,6 @@ func (f *fleetDays) explain(b *LimitBucket, days *bucketDays, q Question, p hist
 	note(isEnough && b.CappedWait > 0, "The measurement was capped by the limit of %d, with waits of up to %s. It cannot show whether a lower limit would do.",
 		p.CappedBy, waitText(b.CappedWait))
 	note(isEnough && p.Queued >= time.Minute, "Requests would queue for %v without a break, so the programs would be slower at that time.", p.Queued)
-	note(isEnough && days.Kinds > q.Limit-b.Held,
-		"Clients use %d kinds of connection, so many requests would need a server login. The prediction omits the time for those logins.", days.Kinds)
 	note(b.Answer != Uncertain && b.Resolution > int(history.Step/time.Second) && !b.coverage.IsIdle,
 		"The figures are upper bounds, from steps of %d seconds. For closer ones, add --bucket.", b.Resolution)
 }
@@ -88,6 +86,9 @@ func (f *fleetDays) reason(b *LimitBucket, q Question, p history.Prediction) str
 	case TooShort:
 		return whyTooShort(b, q)
 	case Uncertain:
+		if b.doubt != "" {
+			return b.doubt + " " + howToFindOut(q.Limit) + b.figures(q.SafeWait)
+		}
 		return fmt.Sprintf("A report on this many buckets uses steps of %d seconds, which overstate waits. Ask again with --bucket.", b.Resolution)
 	case NotEnough:
 		if p.Suffered.Length > q.SafeWait {
@@ -194,7 +195,7 @@ func (r *LimitReport) writeBucket(w *page, b *LimitBucket) {
 	if b.coverage.IsIdle {
 		return
 	}
-	if b.Answer != Enough && b.Answer != NotEnough && b.Answer != Uncertain {
+	if b.Answer != Enough && b.Answer != NotEnough && (b.Answer != Uncertain || b.doubt != "") {
 		line("", "These figures are provisional, and may be too low:")
 	}
 	held := plural.Count(b.Held, "connection")
@@ -229,12 +230,14 @@ func (r *LimitReport) describeNodeLoss(l *NodeLoss) string {
 	switch {
 	case l.IsUnderstated:
 		return text + "The wait is unknown, because the measurement was capped."
+	case l.IsUncertain && l.LongestWait <= r.SafeWait:
+		text += "The wait is uncertain, because the prediction does not cover this load."
 	case l.LongestWait == 0:
 		text += "No request would wait."
 	default:
 		text += "At the busiest time, a request would wait " + waitAt(l.LongestWait, l.LongestWaitAt) + "."
 	}
-	if l.LongestWait > r.SafeWait && l.LowestLimit > 0 {
+	if (l.LongestWait > r.SafeWait || l.IsUncertain) && l.LowestLimit > 0 {
 		text += fmt.Sprintf(" To keep waits safe then too, the limit must be %d.", l.LowestLimit)
 	}
 	return text

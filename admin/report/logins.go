@@ -67,7 +67,7 @@ func (b *Bucket) addMeasuredLogins() {
 		m.LoginRate, b.ServerLogins.describe(), mappedLoginAdvice)
 }
 
-// raiseLimitForLogins raises the recommended limit until it also covers the connections that are busy logging in.
+// raiseLimitForLogins raises the limits until they also cover the connections that are busy logging in.
 func (b *Bucket) raiseLimitForLogins(s settings) {
 	distances, keys := b.Reuse.ByDatabase, b.Pools.Databases
 	if s.willShareDatabases {
@@ -89,14 +89,15 @@ func (b *Bucket) raiseLimitForLogins(s settings) {
 			return math.Round(costOf(fullShare(base+extra)).Connections) <= float64(extra)
 		})
 	}
-	limit := raise(b.RecommendedConnections)
-	b.setReady(limit, raise(b.bestLimit()))
-	b.ServerLogins = costOf(fullShare(limit))
+	b.setReady(raise(b.RecommendedConnections), raise(b.bestLimit()))
+	b.ServerLogins = costOf(fullShare(b.RecommendedConnections))
 	if b.Programs.HostNameClients > 0 {
 		b.HostNameLogins = costOf(fullShare(b.bestLimit()) - keyShare(b.bestLimit()))
 	}
-	if b.ServerLogins.isSignificant() {
-		b.Summary += fmt.Sprintf(", at %.1f server logins per second", b.ServerLogins.PerSecond)
+	limit := min(raise(b.EstimatedLimit), b.RecommendedConnections)
+	b.setEstimatedLimit(limit)
+	if c := costOf(fullShare(limit)); c.isSignificant() {
+		b.Summary += fmt.Sprintf(", at %.1f server logins per second", c.PerSecond)
 	}
 	c := costOf(keyShare(limit))
 	b.addNoteIf(c.isSignificant(), "With max_connections %d, %.0f%% of transactions would wait for a server login: %.1f per second in the busiest minute. %s "+

@@ -107,7 +107,7 @@ type Report struct {
 	Buckets []Bucket  `json:"buckets"`
 	Steps   []Step    `json:"steps,omitempty"`
 	Next    string    `json:"next,omitempty"` // what to do if there are no Steps
-	// Configuration is the settings of all Steps as YAML. It contains no text from clients.
+	// Configuration is the settings of all Steps as YAML. Its only texts from clients are quoted application names.
 	Configuration string `json:"configuration,omitempty"`
 }
 
@@ -126,6 +126,10 @@ type Bucket struct {
 	// Ready it is only a forecast. With status Measured it is the value to configure.
 	RecommendedConnections int       `json:"recommended_max_connections,omitempty"`
 	ServerLogins           LoginCost `json:"server_logins,omitzero"`
+	// EstimatedLimit is the limit that the report names with status Ready. Requests may wait at it, but no longer than SafeWait.
+	EstimatedLimit int `json:"estimated_limit,omitempty"`
+	// SessionApps are the app_name patterns of the routes that keep session pooling. The forecast includes their clients.
+	SessionApps []string `json:"session_applications,omitempty"`
 	// Calculation says in words how the measured use becomes a limit.
 	Calculation string `json:"limit_calculation,omitempty"`
 	// InspectedConnections is the forecast if inspection releases every transaction that it might. It is 0 unless that
@@ -143,6 +147,7 @@ type Bucket struct {
 	lowestReserve int // among the nodes' reserve_connections
 
 	observingNodes int  // the nodes that have observed clients
+	refusesUnnamed bool // no route can select an application that would be refused
 	unmeasured     bool // at least one node has no measurement for the bucket
 }
 
@@ -193,6 +198,7 @@ func Build(parts []Part, now time.Time) Report {
 	s.nodes = len(r.Nodes)
 	s.willShareDatabases = s.sharesDatabasesNow
 	r.addDays(collectDays(parts), s)
+	r.countRefusedApps()
 	r.conclude(s)
 	if !s.willShareDatabases && slices.ContainsFunc(r.Buckets, func(b Bucket) bool { return b.needsSharing() }) {
 		s.willShareDatabases = true // sharing adds round trips in every bucket, so recompute the recommendations

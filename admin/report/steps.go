@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/internal/startupkey"
 )
 
-// Step is one action of the recommended procedure. Its texts contain nothing from clients.
+// Step is one action of the recommended procedure. Its Text contains nothing from clients.
 type Step struct {
 	Text          string `json:"text"`
 	Configuration string `json:"configuration,omitempty"` // YAML
@@ -55,6 +55,9 @@ func (r *Report) recommend(s settings) {
 	r.addPreparations(s)
 	add(pool.Len() > 0, "Add this key on every node. Then, on one node at a time, "+startupkey.Action()+".", section("pool", pool.String()))
 	add(limits.Len() > 0, "Lower these limits on every node, but keep more room if the server can afford it. Then run: "+reload, section("buckets", limits.String()))
+	routes := section("routes", r.sessionRoutes())
+	add(routes != "", "Transaction pooling would refuse some requests of these applications. On every node, put these routes before all others, "+
+		"and copy the options of any route that the applications match now.", routes)
 	add(modes.Len() > 0, "Add these keys to the existing entries on every node. Do not lower their limits yet. Then run: "+reload, section("buckets", modes.String()))
 	switching = switching || modes.Len() > 0
 	add(switching, "Restart the application instances one at a time. Connected clients keep session pooling until then. To see which remain, run: sluice console 'FLEET SHOW POOLING'", "")
@@ -63,7 +66,7 @@ func (r *Report) recommend(s settings) {
 		r.Steps = slices.Insert(r.Steps, 0, Step{Text: waitAdvice})
 	}
 
-	r.Configuration = section("buckets", modes.String()+limits.String()) + section("pool", pool.String())
+	r.Configuration = routes + section("buckets", modes.String()+limits.String()) + section("pool", pool.String())
 	if r.Configuration != "" {
 		r.Configuration = "# Add these keys to your existing entries.\n" + r.Configuration
 	}

@@ -23,7 +23,7 @@ const (
 	lineWidth       = 100
 )
 
-const usageHeader = "CONNECTIONS\tPEAK\tNEEDED\tPINNED CLIENTS"
+const usageHeader = "CONNECTIONS\tPEAK\tPINNED CLIENTS"
 
 // page accumulates the report's text for a terminal of a given width.
 type page struct {
@@ -107,17 +107,11 @@ func (r *Report) writeObserved(w *page) {
 	if len(observed) == 0 {
 		return
 	}
-	rows := []string{"BUCKET\t" + usageHeader + "\tOVERHEAD\tRECOMMENDATION"}
+	rows := []string{"BUCKET\t" + usageHeader + "\tRECOMMENDATION"}
 	for _, b := range observed {
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%d\t%s", status.Printable(b.ID), usageCells(b.Usage), b.OverheadConnections, status.Printable(b.Summary)))
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", status.Printable(b.ID), usageCells(b.Usage), status.Printable(b.Summary)))
 	}
 	writeTable(w, "", rows)
-	w.WriteString("\nCONNECTIONS are in use now. NEEDED is what transaction pooling would have used at its peak.\n" +
-		"OVERHEAD is what Sluice's own round trips would add to that.\n")
-	if strings.HasPrefix(r.Verdict, readyVerdict) {
-		w.WriteString("The verdict's limit lets requests wait briefly. The RECOMMENDATION can be higher, because it\n" +
-			"avoids waits: it covers NEEDED and OVERHEAD, with 25% of headroom.\n")
-	}
 
 	slices.SortStableFunc(observed, func(a, b Bucket) int { return cmp.Or(b.PeakPinned-a.PeakPinned, b.NeededAtMost-a.NeededAtMost) })
 	apps := listedApps
@@ -223,7 +217,7 @@ func appName(a readiness.App) string {
 }
 
 func usageCells(u readiness.Usage) string {
-	return fmt.Sprintf("%d\t%d\t%s\t%s", u.Connections, u.PeakConnections, span(u.Needed, u.NeededAtMost), share(u.PinnedClients, u.Clients))
+	return fmt.Sprintf("%d\t%d\t%s", u.Connections, u.PeakConnections, share(u.PinnedClients, u.Clients))
 }
 
 func share(n, all int64) string {

@@ -58,6 +58,9 @@ func (r *Report) decide(s settings) {
 		if len(r.Buckets) > 1 {
 			r.Verdict += fmt.Sprintf(" in %d of %d buckets", len(buckets), len(r.Buckets))
 		}
+		if v.text == readyVerdict {
+			r.Verdict += describeExceptions(buckets)
+		}
 		if v.text == readyVerdict && slices.ContainsFunc(buckets, (*Bucket).lacksInspection) {
 			r.Verdict += ", once sluice verify has found inspection safe"
 		}

@@ -40,8 +40,8 @@ type Coverage struct {
 	HeldAt     time.Time
 	// Peak is the highest demand.
 	Peak int
-	// Limit is the limit of the latest interval.
-	Limit int
+	// Limit is the limit of the latest interval, and HighestLimit that of any.
+	Limit, HighestLimit int
 }
 
 // Coverage sums up the intervals of a mode.
@@ -56,6 +56,7 @@ func (t *Timeline) Coverage(mode Mode) Coverage {
 			c.From = t.startOf(i)
 		}
 		c.To, c.Limit = t.startOf(i+1), int(v.limit)
+		c.HighestLimit = max(c.HighestLimit, c.Limit)
 		if v.isIncomplete() {
 			c.Incomplete += t.Step()
 			c.IncompleteUntil = c.To

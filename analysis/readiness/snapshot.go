@@ -89,6 +89,18 @@ const (
 	ReasonIdleTransaction = "idle_in_transaction" // Cause.Object says why the transaction cannot be released
 )
 
+// Reasons for findings about requests that transaction pooling would refuse. Each is the name of that error.
+const (
+	ReasonSessionList = "session_list"
+	ReasonSPIDAlias   = "spid_alias"
+	ReasonValueLost   = "value_lost"
+)
+
+// Refuses reports whether a finding's reason is one of those.
+func Refuses(reason string) bool {
+	return reason == ReasonSessionList || reason == ReasonSPIDAlias || reason == ReasonValueLost
+}
+
 // Snapshot returns a copy of the observations.
 func (r *Recorder) Snapshot() Snapshot {
 	s := r.copy()

@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/cluster/lifecycle"
+	"sluice.internal/sluice.git/configs"
 )
 
 // The topics by which the processes of one node pass on its history.
@@ -48,7 +49,8 @@ func (n *Node) historyPart(q report.Query) *report.NodeHistory {
 			}
 			part.Buckets = append(part.Buckets, report.BucketHistory{
 				ID: b.ID, IsPooled: rb.pool.isMeasured.Load(), Inspects: b.InspectTransactions, Reserve: b.ReserveConnections,
-				Kinds: int(rb.metrics.Governor.Gauges.ActiveKeys.Load()), Series: series,
+				IsFair: cfg.Fairness.Tenant != configs.TenantOff,
+				Kinds:  max(int(rb.metrics.Governor.Gauges.ActiveKeys.Load()), rb.pool.measured.Use().Keys), Series: series,
 			})
 		}
 	}

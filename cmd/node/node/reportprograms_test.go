@@ -197,7 +197,7 @@ func checkThreeKinds(t *testing.T, r report.Report) {
 			t.Errorf("%s: %+v, want %+v", a.Name, got, want[a.Name])
 		}
 	}
-	advice := []string{"Verdict: Ready", "22 without inspect_transactions, and 2 to 22 with it", "Run sluice verify", "ignores_errors: true", "reserve_connections: 2"}
+	advice := []string{"Verdict: Ready", "those that inspect_transactions may release", "Run sluice verify", "ignores_errors: true", "reserve_connections: 2"}
 	text := strings.Join(strings.Fields(r.Text()), " ")
 	if len(b.Apps) != len(want) || b.InspectedConnections > n/2 || slices.ContainsFunc(advice, func(s string) bool { return !strings.Contains(text, s) }) {
 		t.Fatal(r.Text())

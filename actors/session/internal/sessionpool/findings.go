@@ -14,11 +14,11 @@ import (
 // findings records the decisions of one client's txpool.Shadow for the readiness report and the metrics. It
 // implements txpool.Observer. The lock of the observer guards it.
 type findings struct {
-	config      *Observing
-	app         string
-	countsUsers func(*statement.Verdict) bool // txpool.Shadow.CountsUsers
-	record      *readiness.Client
-	timer       *time.Timer // calls observer.review
+	config   *Observing
+	app      string
+	refusals txpool.Refusals
+	record   *readiness.Client
+	timer    *time.Timer // calls observer.review
 
 	need           readiness.Need // the client's need for a connection after the shadow's last request
 	causes         []readiness.Cause
@@ -56,8 +56,8 @@ func (f *findings) Ran(v *statement.Verdict) {
 	if v.Effects&(statement.NeedsError|statement.NeedsRowCount) != 0 {
 		note(readiness.ReasonEarlierValue)
 	}
-	if f.countsUsers(v) {
-		note(statement.SessionList.String())
+	if reason := f.refusals.Of(v); reason != "" {
+		note(reason)
 	}
 	if v.FetchesSPID() && !(f.config.Silenced | statement.SetOf(v.Reasons()...)).Has(statement.SPID) {
 		note(readiness.ReasonSPIDReturned)

@@ -92,7 +92,7 @@ func (w *observer) recordLogin(l *Login, answer *backend.Answer) {
 		return
 	}
 	w.shadow = txpool.NewShadow(config.standIns.For(w.conn), config.shadowSettings(), l.Login7, &l.Match, answer, &w.findings)
-	w.findings.countsUsers = w.shadow.CountsUsers
+	w.findings.refusals.Shadow = w.shadow
 }
 
 // update applies a change, and lets the shadow catch up.
@@ -273,6 +273,7 @@ func (w *observer) feed(x *exchange) bool {
 		}
 	}
 	for len(x.response) > 0 {
+		w.findings.refusals.SPID = x.response[0].header.SPID
 		w.shadow.Response(x.response[0].header, x.response[0].bytes)
 		w.dropFirst(&x.response)
 	}

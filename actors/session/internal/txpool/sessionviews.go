@@ -29,12 +29,6 @@ func (r *request) requiredValues(v *statement.Verdict) statement.LoginValues {
 	return v.LoginValues() | gaps.Used | columns
 }
 
-// CountsUsers reports whether transaction pooling refuses a request with verdict v, if its login may see
-// other sessions.
-func (s *Shadow) CountsUsers(v *statement.Verdict) bool {
-	return s.client.countsUsers(v, v.OtherSessions())
-}
-
 // countsUsers reports whether a request with verdict v, which reads other sessions in these ways, takes their
 // rows for users.
 func (c *Client) countsUsers(v *statement.Verdict, how statement.OtherSessions) bool {
