@@ -158,8 +158,8 @@ drivers-main: ## compare FreeTDS, ODBC and jTDS through a node and directly
 typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm ci in scripts/drivers/tedious
 	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py odbc/odbcreaders.py odbc/odbccatalog.py odbc/odbctables.py pylib/readers.py pylib/lines.py pylib/outage.py pylib/stall.py
 	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null freetds/ftreaders.py
-	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py scripts/mission/recordings/program.py
-	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
+	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py scripts/mission/recordings/program.py scripts/drivers/djangoworkers/writers.py
+	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js writers.js
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --module node16 --target es2022 --typeRoots node_modules/@types stall.js ../mssql/stall.js
 	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom admin/web/page/*.js
 
@@ -309,7 +309,7 @@ tenants-full: ## the same with 300,000 connected clients on 16 nodes, one of whi
 overload: ## offer a fleet up to five times its capacity and write docs/results/overload.md
 	$(GO) run ./scripts/overload --document docs/results/overload.md
 
-overload-pools: ## compare the writes of HikariCP and SqlClient through an overloaded node with those through release 0.19.0
+overload-pools: ## compare the writes of five drivers' pools during and after an overload with those through release 0.20.0
 	$(GO) run ./scripts/overload/pools $(POOLSFLAGS)
 
 failover: ## time server failovers, directly and through a node, and write docs/results/failover.md

@@ -104,12 +104,9 @@ use_dotnet() {
 # install_for_release adds what the stages of `make release-check` need.
 install_for_release() {
   local manifest packages=(
-    pkg-config libssl-dev libicu-dev postgresql pgbouncer wine wine64 binutils-mingw-w64-x86-64
+    pkg-config libssl-dev libicu-dev python3-venv postgresql pgbouncer wine wine64 binutils-mingw-w64-x86-64
     samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind ldb-tools krb5-user python3-gssapi
   )
-  if [[ ${ACCEPT_EULA:-} == [yY] ]]; then
-    packages+=(python3-venv) # Microsoft's ODBC driver is installed there
-  fi
   install_packages "${packages[@]}"
 
   install_from_conda valkey-server kubernetes-helm kubernetes-server kubernetes-client etcd docker-compose

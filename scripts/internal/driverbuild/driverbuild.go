@@ -1,4 +1,4 @@
-// Package driverbuild builds the Java and .NET programs in scripts/drivers for the benchmarks.
+// Package driverbuild builds the programs in scripts/drivers for the benchmarks.
 package driverbuild
 
 import (
@@ -31,6 +31,27 @@ func Java(ctx context.Context, class string) ([]string, error) {
 	project, err := build(ctx, "jdbc", "mvn", "-q", "-B", "compile", "dependency:copy-dependencies", "-DoutputDirectory=target/lib")
 	classes := fmt.Sprintf("%[1]s/target/classes:%[1]s/target/lib/*", project)
 	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classes, "drivers." + class}, err
+}
+
+// Node installs the packages of the tedious suite, and returns the command that runs one of its scripts.
+func Node(ctx context.Context, script string, args ...string) ([]string, error) {
+	if _, err := exec.LookPath("npm"); err != nil {
+		return nil, fmt.Errorf("npm is %w", ErrNotInstalled)
+	}
+	project, err := build(ctx, "tedious", "npm", "install", "--no-save", "--no-audit", "--no-fund")
+	return append([]string{"node", filepath.Join(project, script)}, args...), err
+}
+
+// Django installs Django in a virtual environment, and returns the command that runs its program. It needs Debian's
+// pyodbc, and FreeTDS's ODBC driver.
+func Django(ctx context.Context) ([]string, error) {
+	const python, venv = "/usr/bin/python3", "../../../bin/.django"
+	if exec.CommandContext(ctx, python, "-c", "import ensurepip, pyodbc; assert 'FreeTDS' in pyodbc.drivers()").Run() != nil {
+		return nil, fmt.Errorf("one of python3-venv, python3-pyodbc and tdsodbc is %w", ErrNotInstalled)
+	}
+	const script = `"$1" -m venv --system-site-packages "$2" && "$2/bin/pip" install -q -r requirements.txt`
+	project, err := build(ctx, "djangoworkers", "sh", "-c", script, "sh", python, venv)
+	return []string{filepath.Join(project, venv, "bin/python"), filepath.Join(project, "writers.py")}, err
 }
 
 // build runs a tool in the directory of a suite, and returns that directory.

@@ -37,7 +37,18 @@ var drivers = []driver{
 		"Server=127.0.0.1,%d;Database=%s;User Id=%s;Password=%s;Application Name=%s;Encrypt=False",
 		[]mode{transaction, autocommit},
 	},
+	{
+		"Knex", func(ctx context.Context) ([]string, error) { return driverbuild.Node(ctx, "writers.js", "knex") },
+		jsonFormat, []mode{transaction, autocommit},
+	},
+	{
+		"Sequelize", func(ctx context.Context) ([]string, error) { return driverbuild.Node(ctx, "writers.js", "sequelize") },
+		jsonFormat, []mode{transaction, autocommit},
+	},
+	{"Django", driverbuild.Django, jsonFormat, []mode{transaction, autocommit}},
 }
+
+const jsonFormat = `{"port": %d, "database": %q, "user": %q, "password": %q, "appName": %q}`
 
 // A mode is how a call runs its statements.
 type mode string

@@ -1,5 +1,5 @@
-// Pools compares the writes that HikariCP and SqlClient complete through an overloaded node with those
-// through an earlier release. See README.md.
+// Pools compares the writes that drivers' pools complete through an overloaded node, and lose afterwards, with
+// those through an earlier release. See README.md.
 package main
 
 import (
@@ -11,27 +11,27 @@ import (
 	"path/filepath"
 	"time"
 
-	"sluice.internal/sluice.git/internal/testing/releasetest"
 	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// baselineRelease is the last release that refused nothing after a skipped request of these applications.
-const baselineRelease = "0.19.0"
+const baselineRelease, baselineCommit = "0.20.0", "41f9e42a"
 
 type options struct {
 	sluice, baseline, keep string
 	drivers                []driver
 	duration               time.Duration
+	onlyRecovery           bool
 }
 
 func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("pools", flag.ContinueOnError)
 	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
 	f.StringVar(&o.baseline, "baseline", "", "binary to compare with (default: build release "+baselineRelease+")")
-	names := f.String("drivers", "", "comma-separated drivers: HikariCP, SqlClient (default: both)")
+	names := f.String("drivers", "", "comma-separated drivers: HikariCP, SqlClient, Knex, Sequelize, Django (default: all)")
+	f.BoolVar(&o.onlyRecovery, "only-recovery", false, "count only the writes that are lost after a stall")
 	f.DurationVar(&o.duration, "duration", 80*time.Second, "time of the overload, for each driver")
 	f.StringVar(&o.keep, "keep", "", "directory in which to keep configurations and logs")
 	if err := f.Parse(args); err != nil {
@@ -67,15 +67,17 @@ func run(ctx context.Context, args []string) error {
 	if err := o.buildBinaries(ctx, dir); err != nil {
 		return err
 	}
-	var all []comparison
+	var m measurement
 	for _, d := range o.drivers {
-		measured, err := measure(ctx, o, d, dir)
-		if err != nil {
+		if err := m.measure(ctx, o, d, dir); err != nil {
 			return err
 		}
-		all = append(all, measured...)
 	}
-	passed := writeReport(os.Stdout, all)
+	passed := writeRecoveries(os.Stdout, m.recoveries)
+	if !o.onlyRecovery {
+		fmt.Println()
+		passed = writeReport(os.Stdout, m.overloads) && passed
+	}
 	fmt.Printf("\n%s\n", stamp.Sentence())
 	if !passed {
 		return errors.New("not all rows passed")
@@ -86,7 +88,7 @@ func run(ctx context.Context, args []string) error {
 func (o *options) buildBinaries(ctx context.Context, dir string) (err error) {
 	if o.baseline == "" {
 		o.baseline = filepath.Join(dir, "sluice-"+baselineRelease)
-		err = rig.BuildCommit(ctx, releasetest.Commit(baselineRelease), o.baseline)
+		err = rig.BuildCommit(ctx, baselineCommit, o.baseline)
 	}
 	if o.sluice == "" && err == nil {
 		o.sluice, err = rig.Build(ctx, dir, false)
@@ -94,39 +96,77 @@ func (o *options) buildBinaries(ctx context.Context, dir string) (err error) {
 	return err
 }
 
-// measure runs all trials of a driver at the same time, so that other work on the machine affects both binaries alike.
-func measure(ctx context.Context, o options, d driver, dir string) (all []comparison, err error) {
+// A measurement holds the rows of both tables.
+type measurement struct {
+	overloads  []comparison
+	recoveries []recoveryPair
+}
+
+// measure adds the rows of a driver.
+func (m *measurement) measure(ctx context.Context, o options, d driver, dir string) (err error) {
 	a, err := startApplication(ctx, d, dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var trials []*trial
+	var sites []*site
 	defer func() {
 		err = errors.Join(err, a.close())
-		for _, t := range trials {
-			err = errors.Join(err, t.site.close())
+		for _, s := range sites {
+			err = errors.Join(err, s.close())
 		}
 	}()
-	for _, m := range d.modes {
-		for _, load := range overloads {
-			for _, b := range []struct{ name, path string }{{"baseline", o.baseline}, {"current", o.sluice}} {
-				s, err := startSite(ctx, b.path, dir, fmt.Sprintf("%s-%s-%s-%s", d.name, m, load.name, b.name), nil)
-				if err != nil {
-					return nil, err
-				}
-				trials = append(trials, newTrial(load, m, a, s))
+	start := func(md mode, load overload) (baseline, current *site, err error) {
+		for _, b := range []struct{ name, path string }{{"baseline", o.baseline}, {"current", o.sluice}} {
+			s, err := startSite(ctx, b.path, dir, fmt.Sprintf("%s-%s-%s-%s", d.name, md, load.name, b.name), nil)
+			if err != nil {
+				return nil, nil, err
 			}
-			all = append(all, comparison{baseline: trials[len(trials)-2], current: trials[len(trials)-1]})
+			sites = append(sites, s)
+		}
+		return sites[len(sites)-2], sites[len(sites)-1], nil
+	}
+	for _, md := range d.modes {
+		baseline, current, err := start(md, busyPools)
+		if err != nil {
+			return err
+		}
+		p := recoveryPair{newRecovery(md, a, baseline), newRecovery(md, a, current)}
+		if err := loop.All([]*recovery{p.baseline, p.current}, func(_ int, r *recovery) error { return r.run(ctx) }); err != nil {
+			return err
+		}
+		m.recoveries = append(m.recoveries, p)
+	}
+	if o.onlyRecovery {
+		return nil
+	}
+	var all []comparison
+	for _, md := range d.modes {
+		for _, load := range overloads {
+			baseline, current, err := start(md, load)
+			if err != nil {
+				return err
+			}
+			all = append(all, comparison{newTrial(load, md, a, baseline), newTrial(load, md, a, current)})
 		}
 	}
-	if err := loop.All(trials, func(_ int, t *trial) error { return t.warmUp(ctx) }); err != nil {
-		return nil, err
+	m.overloads = append(m.overloads, all...)
+	return overloadAll(ctx, all, o.duration)
+}
+
+// overloadAll runs all trials at the same time, so that other work on the machine affects both binaries alike.
+func overloadAll(ctx context.Context, all []comparison, duration time.Duration) error {
+	var trials []*trial
+	for _, c := range all {
+		trials = append(trials, c.baseline, c.current)
 	}
-	timed, cancel := context.WithTimeout(ctx, o.duration)
+	if err := loop.All(trials, func(_ int, t *trial) error { return t.warmUp(ctx) }); err != nil {
+		return err
+	}
+	timed, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
 	if err := loop.All(trials, func(_ int, t *trial) error { return t.load(timed, func() bool { return true }) }); err != nil {
-		return nil, err
+		return err
 	}
 	audits := loop.All(all, func(_ int, c comparison) error { return errors.Join(c.current.site.stopNode(), c.current.audit()) })
-	return all, errors.Join(ctx.Err(), audits)
+	return errors.Join(ctx.Err(), audits)
 }

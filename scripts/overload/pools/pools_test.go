@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,23 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+func TestRecoveryVerdict(t *testing.T) {
+	for _, tt := range []struct {
+		lost     []int
+		timeouts int
+		want     string
+	}{
+		{[]int{4, 4}, 1, pass},
+		{[]int{0, 5}, 1, "**too many lost writes**"},
+		{[]int{0, 0}, 0, passUnaffected},
+	} {
+		r := recovery{trial: &trial{counts: map[string]int{timedOut: tt.timeouts}}, lost: tt.lost}
+		if got := r.verdict(); got != tt.want {
+			t.Errorf("%v lost writes after %d timeouts: %s, want %s", tt.lost, tt.timeouts, got, tt.want)
+		}
+	}
+}
+
 // An overload stores no call in part, and each driver's pool works again afterwards. SLUICE_TEST_BINARY selects another binary.
 func TestProgramKeepsDriverPoolsWorking(t *testing.T) {
 	binary := os.Getenv("SLUICE_TEST_BINARY")
@@ -50,6 +68,17 @@ func TestProgramKeepsDriverPoolsWorking(t *testing.T) {
 			must(t, err)
 			t.Cleanup(func() { must(t, a.close()) })
 			for _, m := range d.modes {
+				t.Run(string(m)+"-recovery", func(t *testing.T) {
+					t.Parallel()
+					s, err := startSite(t.Context(), binary, dir, string(m)+"-recovery", nil)
+					must(t, err)
+					t.Cleanup(func() { must(t, s.close()) })
+					r := newRecovery(m, a, s)
+					must(t, r.run(t.Context()))
+					if verdict := r.verdict(); !strings.HasPrefix(verdict, pass) {
+						t.Errorf("%s: %v, by connection; all failures: %s", verdict, r.lost, r.failures())
+					}
+				})
 				for _, tt := range []struct {
 					name                  string
 					timeout, queueTimeout time.Duration
@@ -89,7 +118,7 @@ func overloadAndRecover(t *testing.T, tr *trial) {
 			}
 		}
 		// SqlClient resets a connection before it lends it again, and a transaction is rolled back.
-		marked := tr.mode == autocommit && tr.application.name == "HikariCP"
+		marked := tr.mode == autocommit && tr.application.name != "SqlClient"
 		if !slices.Contains(results, succeeded) || !marked && len(results) > 1 {
 			t.Errorf("after the overload, the calls of a pool have the results %q", results)
 		}

@@ -15,6 +15,9 @@ import (
 // threadsPerPool is the default size of a HikariCP pool, so that no thread waits for its driver's pool.
 const threadsPerPool = 10
 
+// reportPool has the connections of the reports that cause stalls.
+const reportPool = "reports"
+
 // An overload is a load under which requests are skipped.
 type overload struct {
 	name     string
@@ -68,9 +71,14 @@ func (t *trial) statements() []string {
 	return all
 }
 
-// write makes one call, and records its result.
+// write makes one call of the overload.
 func (t *trial) write(ctx context.Context, pool int, timeout time.Duration) (result string, err error) {
-	id, result, err := t.application.do(ctx, call{t.connection(fmt.Sprint("pool", pool)), t.mode, timeout, t.statements()})
+	return t.record(ctx, call{t.connection(fmt.Sprint("pool", pool)), t.mode, timeout, t.statements()})
+}
+
+// record makes a call that writes, and records its result.
+func (t *trial) record(ctx context.Context, c call) (result string, err error) {
+	id, result, err := t.application.do(ctx, c)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.results[id] = result
@@ -83,18 +91,24 @@ func (t *trial) write(ctx context.Context, pool int, timeout time.Duration) (res
 // warmUp lets each pool open its connections, with calls that have no timeout. A login would wait long in the overload.
 func (t *trial) warmUp(ctx context.Context) error {
 	for pool := range t.pools {
-		c := call{t.connection(fmt.Sprint("pool", pool)), t.mode, 0, []string{"SELECT @id"}}
-		if err := loop.Each(ctx, threadsPerPool, threadsPerPool, func(int) error {
-			_, result, err := t.application.do(ctx, c)
-			if err == nil && result != succeeded && result != queueTimeout {
-				err = fmt.Errorf("%v: a call fails before the overload: %s", t, result)
-			}
-			return err
-		}); err != nil {
+		if err := loop.Each(ctx, threadsPerPool, threadsPerPool, func(int) error { return t.connect(ctx, fmt.Sprint("pool", pool)) }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// connect makes a call that only needs a connection of the pool.
+func (t *trial) connect(ctx context.Context, pool string) error {
+	m := t.mode
+	if pool == reportPool {
+		m = autocommit
+	}
+	_, result, err := t.application.do(ctx, call{t.connection(pool), m, 0, []string{"SELECT @id"}})
+	if err == nil && result != succeeded && result != queueTimeout {
+		err = fmt.Errorf("%v: a call fails before the overload: %s", t, result)
+	}
+	return err
 }
 
 // load makes calls while more returns true. When ctx ends, it returns without the results of the calls in progress.
@@ -125,7 +139,7 @@ func (t *trial) load(ctx context.Context, more func() bool) error {
 }
 
 func (t *trial) runReports(ctx context.Context) error {
-	report := call{t.connection("reports"), autocommit, 0, []string{delay(t.stall) + "SELECT @id"}}
+	report := call{t.connection(reportPool), autocommit, 0, []string{delay(t.stall) + "SELECT @id"}}
 	return loop.Each(ctx, connections, connections, func(int) error {
 		_, _, err := t.application.do(ctx, report)
 		return err
