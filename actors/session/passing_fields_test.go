@@ -75,7 +75,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending completes clientGone",
 	},
 
-	"clientstate.State":         {"login machine session values announces doubt inferred ownValues reclaimed raised", "readPauses", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},
+	"clientstate.State":         {"login machine session values announces doubt inferred own reclaimed raised", "readPauses", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},
 	"clientstate.announcements": {"seen missed", "", ""},
 	"statement.State":           {"Settings", "", "pins cursorTriggers"},
 	"statement.Settings": {

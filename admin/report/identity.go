@@ -42,7 +42,7 @@ func (b *Bucket) addIdentityNotes() {
 	b.addUnreadableNote()
 	b.addRefusalNotes()
 	for _, c := range b.Callers {
-		b.Notes = append(b.Notes, fmt.Sprintf("In database %s, %s calls %s. Transactions there share connections only among clients with the same value, even if they never run that code.",
+		b.Notes = append(b.Notes, fmt.Sprintf("In database %s, %s calls %s. Transactions that write there share connections only among clients with the same value, even if they never run that code.",
 			c.Database, cmp.Or(c.Module, "a module"), c.Function))
 	}
 }

@@ -61,8 +61,12 @@ func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 	var r reader
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, definition), true
 	var t token
+	var objects objectNames
 	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
-		use |= n.backendUse(&t) | r.identityUse(&t)
+		if name := objects.step(&t); name != nil {
+			use |= n.backendUse(name)
+		}
+		use |= r.identityUse(&t)
 		r.spid.step(&t, true)
 		r.followLoginValues(&t)
 	}
@@ -120,10 +124,13 @@ func (n *Names) backendUse(t *token) BackendUse {
 // requires Judge.Code.
 func (v *Verdict) NamesObjects() bool { return v.namesObjects }
 
-// mentionBackendUse checks whether t names an object that reads @@SPID or a login value such as
+// mentionBackendUse checks whether the named object reads @@SPID or a login value such as
 // HOST_NAME(). If so, the text counts as reading that value itself, except in a DROP or GRANT.
-func (r *reader) mentionBackendUse(t *token, names *Names) {
-	use := names.backendUse(t)
+func (r *reader) mentionBackendUse(name []byte, names *Names) {
+	if !names.hasBackendUses() {
+		return
+	}
+	use := names.backendUses[names.backendUseKey(name)]
 	if use == 0 {
 		return
 	}

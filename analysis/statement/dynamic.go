@@ -166,7 +166,7 @@ func (r *reader) traceOrigin(v *variable, u variableUse) bool {
 		if v.mayBeExternal || v.parameter != "" || len(v.values) == 0 {
 			r.noteUnknownText(u.tentative)
 		}
-	case v.inert, v.escapedFor.has(u.context):
+	case v.inert, v.short && u.context == inString, v.escapedFor.has(u.context):
 		return false
 	case v.mayBeExternal && u.context == asTable:
 		if names := r.j.Code.Names(); names.hasBackendUses() {
@@ -224,6 +224,7 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, site fragmen
 	n.mayHaveExited = true
 	n.textMayRepeat = true
 	n.beforeFirstStatement = site.at == atStart
+	n.mentions.objects.unknown = site.at == atMiddle
 	n.databaseOverride = site.databaseRef()
 	if site.impersonates {
 		n.impersonations = 1

@@ -73,6 +73,7 @@ func (r *reader) handleTracedToken(t *token) bool {
 		return false
 	}
 	r.restOptional = r.restOptional || id == gapMarker
+	r.mentions.objects.unknown = r.mentions.objects.unknown || !r.tracer.variables[id].inert
 	switch {
 	case joined && r.into == 2:
 		r.target.text = slices.Concat(r.target.text, t.text)

@@ -11,6 +11,9 @@ import (
 const (
 	// maxInertLength is the length of the longest string type that holds no code. "@@SPID" and "EXEC p" are longer.
 	maxInertLength = 5
+	// maxQuotedLength is the same for a variable between quotes, and suffices for a date or a time. Code would also
+	// have to end the string and absorb its closing quote, as in '+HOST_ID()+' or 'EXEC audit--.
+	maxQuotedLength = 12
 	// maxConvertedLength is the default length of CAST and CONVERT. The types of columns and of user-defined
 	// functions are not known, so a conversion of one to at most this length is read as that of a number or date.
 	maxConvertedLength = 30
@@ -32,6 +35,11 @@ func isInertFunction(name string) bool { return slices.Contains(inertFunctions, 
 func isInertType(typ string) bool {
 	base, _, _ := strings.Cut(typ, "(")
 	return slices.Contains(inertTypes, base) || isShortString(typ, maxInertLength, 1)
+}
+
+// setType records which values a variable of the given type cannot have.
+func (v *variable) setType(typ string) {
+	v.inert, v.short = isInertType(typ), isShortString(typ, maxQuotedLength, 1)
 }
 
 // isShortString reports whether a type is a string of at most limit characters. A type without a length has

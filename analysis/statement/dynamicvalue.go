@@ -34,6 +34,7 @@ type variable struct {
 	mayBeExternal bool         // the variable may also hold an unknown value from outside the text
 	parameter     string       // the variable may also hold the argument for the parameter of this name
 	inert         bool         // no value can be code
+	short         bool         // no value can be code between quotes
 	escapedFor    textContexts // the contexts whose delimiter is doubled or removed in every value
 	blank         bool         // a value may be white space only
 	replaced      []replacement
@@ -162,7 +163,8 @@ func (t *tracer) statement(k keyword, toks []token) {
 		for _, d := range splitAtCommas(toks) {
 			if len(d) > 0 && d[0].kind == tokVar {
 				v := t.variable(&d[0])
-				t.variables[v].declared, t.variables[v].inert = true, isInertType(typeAt(d[1:]))
+				t.variables[v].declared = true
+				t.variables[v].setType(typeAt(d[1:]))
 				if at := slices.IndexFunc(d, func(t token) bool { return t.is('=') }); at > 0 {
 					initial := t.expression(d[at+1:])
 					t.variables[v].initial, t.variables[v].region = append(initial, part{literal: true}), t.region
@@ -231,7 +233,7 @@ func (t *tracer) read(id int) int {
 		return inertValue
 	case !v.declared:
 		if v.entry == 0 {
-			entry := t.newVariable(variable{parameter: v.name, inert: v.inert})
+			entry := t.newVariable(variable{parameter: v.name, inert: v.inert, short: v.short})
 			t.variables[id].entry = entry
 		}
 		return t.variables[id].entry
@@ -264,7 +266,9 @@ func (t *tracer) variable(name *token) int { return t.variableNamed(strings.ToUp
 func (t *tracer) variableNamed(name string) int {
 	id, ok := t.named[name]
 	if !ok {
-		id = t.newVariable(variable{name: name, inert: isInertType(declaredType(t.declaration, name))})
+		v := variable{name: name}
+		v.setType(declaredType(t.declaration, name))
+		id = t.newVariable(v)
 		t.named[name] = id
 	}
 	return id

@@ -40,13 +40,13 @@ func (w *valueExpander) inContext(u variableUse) string {
 	return w.text()
 }
 
-// expandable reports whether the variable's one value can be written in its place. The parts of an inert or escaped
-// value cannot, because they would lose that property.
+// expandable reports whether the variable's one value can be written in its place. The parts of an inert, short or
+// escaped value cannot, because they would lose that property.
 func (v *variable) expandable() bool {
 	if len(v.values) != 1 || v.mayBeExternal || v.parameter != "" || v.escapedFor != 0 {
 		return false
 	}
-	return !v.inert || !slices.ContainsFunc(v.values[0], func(p part) bool { return !p.literal })
+	return !v.inert && !v.short || !slices.ContainsFunc(v.values[0], func(p part) bool { return !p.literal })
 }
 
 // writeVariable writes one value of a variable.

@@ -74,6 +74,35 @@ func (n *Names) LoginValues() LoginValues {
 	return n.loginValues
 }
 
+// Foreseen are the login values that a client must have before it is tied to a backend, because a later request may
+// reach code that reads them.
+type Foreseen struct {
+	ForTransaction LoginValues // before a transaction can no longer be released
+	ForPin         LoginValues // before a pin; includes ForTransaction
+}
+
+// WithUnreadable returns a copy of n for a database with unreadable code, which may read the client's names. triggers
+// means that any write may run such code.
+func (n *Names) WithUnreadable(triggers bool) *Names {
+	with := *n
+	with.foreseen.ForPin = LoginNames
+	if triggers {
+		with.foreseen.ForTransaction = LoginNames
+	}
+	return &with
+}
+
+// HasUnreadable reports whether the database has unreadable code. n may be nil.
+func (n *Names) HasUnreadable() bool { return n != nil && n.foreseen.ForPin != 0 }
+
+// Foreseen returns the values that the database's code may read. n may be nil.
+func (n *Names) Foreseen() Foreseen {
+	if n == nil {
+		return Foreseen{}
+	}
+	return Foreseen{n.foreseen.ForTransaction | n.loginValues, n.foreseen.ForPin | n.loginValues}
+}
+
 // followLoginValues looks for calls of loginFunctions. Without parentheses,
 // such a name is a column.
 func (r *reader) followLoginValues(t *token) {

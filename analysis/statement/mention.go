@@ -27,6 +27,7 @@ type mentions struct {
 	ddl      objectDDL
 	database databaseDDL
 	position tablePosition
+	objects  objectPosition
 	name     dottedName
 	span     targetSpan
 
@@ -93,16 +94,19 @@ func (r *reader) noteMention(t *token) {
 		if !n.table && n.parts > 1 && t.is('(') {
 			r.noteOtherDatabase()
 		}
+		if n.parts > 0 && t.is('(') {
+			r.noteObject(n.part(n.parts-2), n.part(n.parts-1))
+		}
 		r.endName()
 		r.noteWriteOrDefinition(t)
 		n.table = s.position.step(t)
+		s.objects.step(t)
 		if !t.isName() {
 			return
 		}
 	}
 	n.dot = false
 	names := r.j.Code.Names()
-	r.mentionBackendUse(t, names)
 	text := t.text
 	if t.doubled {
 		text = tds.AppendUTF16(nil, t.value())
@@ -112,10 +116,19 @@ func (r *reader) noteMention(t *token) {
 	if !n.table && names != nil && len(names.objects) > 0 && names.has(text) {
 		r.touchInInitialDatabase(n.part(n.parts-1), text)
 	}
-	if names.Unsearched(text) {
-		r.noteQueried(n.part(n.parts-1), text)
+	if n.table || s.objects.allowsObject() {
+		r.noteObject(n.part(n.parts-1), text)
 	}
 	n.add(text)
+}
+
+// noteObject records a name that may be a table, a view or a function.
+func (r *reader) noteObject(schema, name []byte) {
+	names := r.j.Code.Names()
+	r.mentionBackendUse(name, names)
+	if names.Unsearched(name) {
+		r.noteQueried(schema, name)
+	}
 }
 
 // continuesName reports whether a token of dynamic SQL is a placeholder that continues the

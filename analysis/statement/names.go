@@ -31,6 +31,7 @@ type Names struct {
 
 	backendUses    map[uint32]BackendUse
 	loginValues    LoginValues
+	foreseen       Foreseen
 	ignoresAccents bool // accents are ignored in the keys of backendUses, whose matches no lookup confirms
 
 	unsearched *Names // the objects that may be missing from backendUses, or nil; see WithUnsearched

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
-// A trigger that reads its client's names from sysprocesses or sys.dm_exec_sessions usually fires after its
-// transaction has written. So it counts like a call of HOST_NAME(): all transactions of its database get the
-// client's value from their start. Other modules do not count, because monitoring procedures read those views too.
+// Code that reads its client's names from sysprocesses or sys.dm_exec_sessions counts like a call of HOST_NAME().
+// For triggers and the modules that they use, the words in the text decide. Other procedures are analyzed, because
+// those for monitoring have the same words.
 
 const (
 	rowOwnRow = 'R' // a procedure or trigger that may read a login value from its session's row
@@ -32,8 +32,12 @@ func ownRowSelect(sys, filter string) string {
 		flags += ", CASE WHEN " + likeAny("m.definition", columns...) + " THEN N'1' ELSE N'0' END"
 	}
 	return "SELECT CONCAT(N'R', o.type" + collateBinary + flags + ", ISNULL(p.name, o.name)" + collateBinary + ")" + modulesWithParents(sys) +
-		" WHERE o.type IN ('P', 'TR')" + filter + " AND " + likeAny("m.definition", "@@spid") +
-		" AND " + likeAny("m.definition", "sysprocesses", "dm_exec_sessions")
+		" WHERE o.type IN ('P', 'TR')" + filter + " AND " + mayReadOwnRow()
+}
+
+// mayReadOwnRow returns a SQL condition on a definition m.
+func mayReadOwnRow() string {
+	return likeAny("m.definition", "@@spid") + " AND " + likeAny("m.definition", "sysprocesses", "dm_exec_sessions")
 }
 
 func modulesWithParents(sys string) string {
@@ -77,10 +81,11 @@ func triggerUsingQuery(database string, names []string) Query {
 	return q
 }
 
-// findAuditTriggers looks for triggers that use a procedure, function or view which reads the session's row.
+// findAuditTriggers records the functions and views that read the session's row, and looks for triggers that use a
+// procedure which may.
 func (r *searchResult) findAuditTriggers(ask queryFunc, database string) error {
-	for name, use := range r.uses {
-		r.addOwnRowReader(name, use.SessionColumns())
+	for _, name := range slices.Sorted(maps.Keys(r.uses)) {
+		r.addCaller(name, r.uses[name].SessionColumns())
 	}
 	for _, value := range searchedValues {
 		names := slices.DeleteFunc(slices.Sorted(maps.Keys(r.ownRowReaders)), func(name string) bool { return r.ownRowReaders[name]&value == 0 })
@@ -96,4 +101,20 @@ func (r *searchResult) findAuditTriggers(ask queryFunc, database string) error {
 		}
 	}
 	return nil
+}
+
+// findOwnRowReaders decides whether a procedure with the right words really reads a value from its session's row.
+func (r *searchResult) findOwnRowReaders(ask queryFunc, database string) error {
+	var mentioned statement.LoginValues
+	for _, values := range r.ownRowReaders {
+		mentioned |= values
+	}
+	return r.findCallers(ask, callerSearch{database: database, inOwnRow: true}, mentioned)
+}
+
+// readsOwnRow reports whether a definition that names the value's column may read it for its own session. A lookup by
+// ID counts, because the ID may be a variable that holds @@SPID.
+func readsOwnRow(definition string, value statement.LoginValues) bool {
+	own, others := statement.SessionReadsOf(definition)
+	return own&value != 0 || others == statement.FindsSessions
 }

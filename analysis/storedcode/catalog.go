@@ -255,8 +255,8 @@ func (c *catalog) updateSize() {
 // publish makes the results of the last check and search visible to requests.
 func (c *catalog) publish() {
 	own := c.databases[""]
-	current := own.markUnsearched(c.searchFindings.addTo(own.names).WithLoginValues(c.unreadableValues()), c.searchFindings.uses, c.searchDue.Load())
 	partial := own.status == readable && (!own.canViewDefinitions || c.searchFindings.partial)
+	current := own.markUnsearched(c.withUnreadable(c.searchFindings.addTo(own.names), partial), c.searchFindings.uses, c.searchDue.Load())
 	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone(), partial})
 }
 

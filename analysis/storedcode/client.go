@@ -152,7 +152,8 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	k.view.current.Load().resumeDefinitionSearch()
 	footprint, _ := v.Footprint()
 	l := Lookup{view: k.view, refs: refs, event: k.event}
-	if transacts && (len(refs) == 0 || !k.view.current.Load().expired.holds()) { // otherwise the check may make the code known, and the request is analyzed again
+	usesFootprints := transacts || k.view.current.Load().names.Load().isPartial()
+	if usesFootprints && (len(refs) == 0 || !k.view.current.Load().expired.holds()) { // otherwise the check may make the code known, and the request is analyzed again
 		l.mode = k.footprintsToAwait(footprint)
 	}
 	if l.mode != requestNothing {
@@ -179,10 +180,34 @@ func (k *Client) footprintsToAwait(f *readonly.Footprint) requestMode {
 			return requestAll
 		}
 	}
+	if k.Names().Foreseen().ForTransaction != 0 { // see ReadsPlainly
+		return requestAll
+	}
 	if f.Has(readonly.Calls) {
 		return requestCalls
 	}
 	return requestNothing
+}
+
+// ReadsPlainly reports whether a request that has not run yet is known to leave no write or lock in its transaction.
+// It does not block, but requests the footprints that it lacks.
+func (k *Client) ReadsPlainly(v *statement.Verdict) bool {
+	footprint, withCode := v.Footprint()
+	if o := v.Obstacle(); !o.Temporary() || !withCode || k.view == nil {
+		return o == readonly.None
+	}
+	read := k.newNameRead(k.event)
+	for read.Object = range footprint.Objects() {
+		if w := read.walk(requestAll, false); w.unknown || w.obstacle != readonly.None {
+			return false
+		}
+	}
+	return true
+}
+
+// mayReachHiddenCode reports whether a request may run code that the login cannot list.
+func (k *Client) mayReachHiddenCode(v *statement.Verdict) bool {
+	return v.Effects&(statement.Writes|statement.Unseen|statement.Private) != 0 || v.NamesObjects() && !k.ReadsPlainly(v)
 }
 
 // dependsOnCode reports whether a request's analysis depends on stored code.
@@ -197,7 +222,7 @@ func (k *Client) dependsOnCode(v *statement.Verdict, transacts bool) bool {
 type Doubt struct {
 	Unread     bool // the request runs stored code that has not been analyzed yet
 	Unsearched bool // it is unknown which login values the databases' code uses
-	Hidden     bool // the request may run code that no login can list, such as a security policy
+	Hidden     bool // the request may run code that no login can list, such as a trigger
 	// Used lists further login values, such as the host name, that the called code may read. If that
 	// code has not been analyzed yet, Used has every value that any code in its database reads.
 	Used statement.LoginValues
@@ -217,7 +242,7 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 	if c := k.view.current.Load(); !k.mayHaveChanged("") { // no lookup can see the client's uncommitted DDL
 		n := c.names.Load()
 		d.Unsearched = !c.searchedAt(k.event) || k.callsUnsearched
-		d.Hidden = n.isPartial() || k.callsPartial
+		d.Hidden = n.isPartial() && k.mayReachHiddenCode(v) || k.callsPartial
 		if n != nil && transacts {
 			d.Presumed = n.current.LoginValues() & statement.LoginDatabase
 		}

@@ -9,6 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/sqlquote"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // withObjects runs a test in virtual time, on an emulator whose database db has the tables t and u.
@@ -155,8 +156,14 @@ func TestLoginWithoutViewDefinitionGetsItsOwnNames(t *testing.T) {
 		r.executeOnly = true
 		r.expectNeeds("SELECT * FROM v", hiddenNeeds, "SELECT * FROM t", "")
 		k := &readTransaction{rig: r}
-		if d := k.Doubt(k.analyze("SELECT * FROM t"), false); !d.Hidden {
-			t.Errorf("a security policy could be hidden, but the doubt is %+v", d)
+		for text, mayBeHidden := range map[string]bool{"SELECT * FROM t": false, "DELETE t": true, "SELECT * FROM v": true} {
+			v := k.analyze(text)
+			if lookup := k.Request(v, false); lookup != nil {
+				lookup.Wait(time.Now().Add(testwait.Timeout), nil)
+			}
+			if d := k.Doubt(v, false); d.Hidden != mayBeHidden {
+				t.Errorf("%s: the doubt is %+v", text, d)
+			}
 		}
 	}, "CREATE VIEW v AS SELECT 1 AS a")
 }

@@ -220,6 +220,9 @@ func (l *Library) SetStateless(patterns []string) {
 	}
 	defer l.lock()()
 	for _, c := range l.catalogs {
+		if len(c.searchFindings.unreadable) > 0 && c.names.Load() != nil {
+			c.publish()
+		}
 		c.clear(provisionalOnly)
 	}
 }

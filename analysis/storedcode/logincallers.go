@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// One call of HOST_NAME() makes every transaction of its database need a backend with the client's host
+// One call of HOST_NAME() makes the writing transactions of its database need a backend with the client's host
 // name. The server's text search also matches the word in a comment, so the matching definitions are
 // read until one really has a call. A definition beyond these limits is assumed to have one.
 const (
@@ -111,17 +111,17 @@ func (f *findings) addCaller(module string, values statement.LoginValues) {
 }
 
 // findCallers decides which of the mentioned values are really called.
-func (f *findings) findCallers(ask queryFunc, database string, mentioned statement.LoginValues) error {
-	for _, value := range searchedValues {
-		if mentioned&value&^f.loginValues == 0 {
+func (f *findings) findCallers(ask queryFunc, search callerSearch, mentioned statement.LoginValues) error {
+	for _, search.value = range searchedValues {
+		if mentioned&search.value&^f.loginValues == 0 {
 			continue
 		}
-		module, found, err := callerSearch{database, value}.run(ask)
+		module, found, err := search.run(ask)
 		if err != nil && transient(err) {
 			return err
 		}
 		if found || err != nil {
-			f.addCaller(module, value)
+			f.addCaller(module, search.value)
 		}
 	}
 	return nil
@@ -131,6 +131,22 @@ func (f *findings) findCallers(ask queryFunc, database string, mentioned stateme
 type callerSearch struct {
 	database string
 	value    statement.LoginValues
+	inOwnRow bool // look for a read of the value's column instead
+}
+
+// condition returns a SQL condition on a definition m that is true for every candidate.
+func (s callerSearch) condition() string {
+	if s.inOwnRow {
+		return mayReadOwnRow() + " AND " + likeAny("m.definition", ownRowColumns[slices.Index(searchedValues[:], s.value)]...)
+	}
+	return containsAny("m.definition", expressions(callPatterns(s.value), sqlquote.Unicode)...)
+}
+
+func (s callerSearch) matches(definition string) bool {
+	if s.inOwnRow {
+		return readsOwnRow(definition, s.value)
+	}
+	return loginValuesCalledIn(definition)&s.value != 0
 }
 
 // candidate is a definition that contains the function's name.
@@ -161,7 +177,7 @@ func (s callerSearch) run(ask queryFunc) (module string, found bool, err error) 
 			texts[id] = text
 		}
 		for _, c := range page {
-			if text := texts[string(rowCandidate)+strconv.Itoa(c.id)]; text == "" || loginValuesCalledIn(text)&s.value != 0 {
+			if text := texts[string(rowCandidate)+strconv.Itoa(c.id)]; text == "" || s.matches(text) {
 				return c.name, true, nil
 			}
 		}
@@ -218,7 +234,7 @@ func (s callerSearch) selects(columns, condition string) string {
 	from := func(view, named string) string {
 		return "SELECT TOP " + strconv.Itoa(maxCandidates) + " CONCAT(N'i', m.object_id, " + columns + ") FROM " + sys + view +
 			" m LEFT JOIN " + sys + "objects o ON o.object_id = m." + named +
-			" WHERE " + condition + containsAny("m.definition", expressions(callPatterns(s.value), sqlquote.Unicode)...) + unionAll
+			" WHERE " + condition + s.condition() + unionAll
 	}
 	return from("sql_modules", "object_id") + from("default_constraints", "parent_object_id") + from("check_constraints", "parent_object_id") + "SELECT N'.'"
 }

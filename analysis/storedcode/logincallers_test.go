@@ -56,7 +56,7 @@ func TestUnreadCandidatesCountAsCallers(t *testing.T) {
 				return tt.list, tt.err
 			}
 			return []string{"i" + q.Params[0] + "\x01-- HOST_NAME()", "."}, nil
-		}, "db", statement.LoginHostName)
+		}, callerSearch{database: "db"}, statement.LoginHostName)
 		if (err != nil) != tt.retries || (f.loginValues == 0) != tt.retries {
 			t.Errorf("%s: values %b, error %v", name, f.loginValues, err)
 		}

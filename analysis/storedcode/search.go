@@ -105,10 +105,13 @@ func (r *searchResult) searchText(ask queryFunc, database string, policies bool,
 	}
 	r.loginValues |= r.mentioned & statement.LoginDatabase
 	r.partial = r.partial || r.hiding != hidesNothing
-	if err := r.findCallers(ask, database, r.mentioned); err != nil {
+	if err := r.findCallers(ask, callerSearch{database: database}, r.mentioned); err != nil {
 		return err
 	}
-	return r.findAuditTriggers(ask, database)
+	if err := r.findAuditTriggers(ask, database); err != nil {
+		return err
+	}
+	return r.findOwnRowReaders(ask, database)
 }
 
 // recordRows records the rows of a search or digest query, and returns the newly found

@@ -69,10 +69,12 @@ type trial struct {
 
 // searchFollowUps tries the queries that follow a search if it has found something.
 func (t trial) searchFollowUps() error {
-	callers := callerSearch{t.database, searchedValues[0]}
+	callers := callerSearch{database: t.database, value: searchedValues[0]}
+	readers := callerSearch{database: t.database, value: searchedValues[0], inOwnRow: true}
 	for _, q := range []Query{
 		dependentsQuery(t.database, []string{absentName}, false), triggerUsingQuery(t.database, []string{absentName}),
-		callers.listQuery(), callers.textQuery(0, 0), changedTextQuery(t.database, []int32{0}, true),
+		callers.listQuery(), callers.textQuery(0, 0), readers.listQuery(), readers.textQuery(0, 0),
+		changedTextQuery(t.database, []int32{0}, true),
 	} {
 		q.Kind = roundtrip.CatalogUsers // so that the timings of CatalogSearch cover only full searches
 		if err := t.expect(q, rowEnd); err != nil {

@@ -75,14 +75,19 @@ func compareUnreadable(a, b UnreadableModule) int {
 	return cmp.Or(cmp.Compare(a.Database, b.Database), cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name, b.Name))
 }
 
-// unreadableValues returns the login values that the catalog's unreadable triggers may read, even if they are
-// stateless: triggers commonly record the client's names. Other modules do not count, because one unused procedure
-// would end all sharing. The caller holds the library's lock.
-func (c *catalog) unreadableValues() statement.LoginValues {
-	if slices.ContainsFunc(c.searchFindings.unreadable, func(m UnreadableModule) bool { return isTrigger(m.kind) }) {
-		return statement.LoginNames
+// withUnreadable adds to the names that the database has unreadable code. Triggers count even if they are stateless,
+// because they commonly record the client's names. partial means that triggers may be hidden. The caller holds the
+// library's lock.
+func (c *catalog) withUnreadable(names *statement.Names, partial bool) *statement.Names {
+	modules := c.searchFindings.unreadable
+	pins := func(m UnreadableModule) bool { return !c.lib.isStateless(c.key.Database, m.Schema, m.Name) }
+	switch {
+	case slices.ContainsFunc(modules, func(m UnreadableModule) bool { return isTrigger(m.kind) }):
+		return names.WithLoginValues(statement.LoginNames).WithUnreadable(true)
+	case partial || slices.ContainsFunc(modules, pins):
+		return names.WithUnreadable(partial)
 	}
-	return 0
+	return names
 }
 
 // UnreadableModules returns the modules of the cached databases that pin their callers, ordered by database and name.
@@ -157,7 +162,7 @@ func (g *graphRead) withheldSummary(n *node, d definition) *statement.Module {
 	if !m.Harmless() {
 		g.unreadableReason = cmp.Or(g.unreadableReason, module.String()+": "+why)
 	}
-	if isTrigger(d.kind) { // see unreadableValues
+	if isTrigger(d.kind) { // see withUnreadable
 		return m.ReadingNames()
 	}
 	return m

@@ -14,7 +14,7 @@ import (
 // Three applications take turns on one bucket. If the pool has room, each gets a connection with its
 // own application name. With only two connections, transaction pooling shares them across names, and
 // rarely logs in again. It stops sharing if pool.match_app_name is true or, by default, if clients
-// call APP_NAME().
+// read the name from a system view.
 func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 	t.Parallel()
 	const rounds, names = 20, 3
@@ -34,7 +34,7 @@ func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 	}{
 		{transaction, uncalled, nil, 2, 2 * names, 2, false},
 		{transaction, column, nil, 2, 2 * rounds * names, rounds, true},
-		{transaction, called, nil, 2, 2 * rounds * names, rounds, true},
+		{transaction, called, nil, 2, 2 * names, 2, true},
 		{transaction, called, nil, 4 * names, 4 * names, names, true},
 		{transaction, uncalled, &yes, 2, 2 * rounds * names, rounds, true},
 		{transaction, called, &no, 2, 2, 1, false},
@@ -117,14 +117,15 @@ func TestAppNameInTransactionIsLearned(t *testing.T) {
 	shop, other := n.Conn(t, "app1", "app name", "shop"), n.Conn(t, "app1", "app name", "import")
 	mustExec(t, other, "SELECT 1")
 	mustExec(t, shop, beginOnServer)
-	wantWrongHostName(t, shop, "SELECT APP_NAME()")
-	mustExec(t, shop, "COMMIT")
+	computed := strings.ReplaceAll(computedHostName, "HOST_NAME", "APP_NAME")
+	wantWrongHostName(t, shop, computed)
+	mustExec(t, shop, "ROLLBACK")
 	if !strings.Contains(n.Log.String(), "APP_NAME() was called on a shared connection") {
 		t.Error("no warning was logged")
 	}
 	next := n.Conn(t, "app1", "app name", "shop")
 	mustExec(t, next, beginOnServer)
-	if got := nodetest.One[string](t, next, "SELECT APP_NAME()"); got != "shop" {
+	if got := nodetest.One[string](t, next, computed); got != "shop" {
 		t.Errorf("got %q", got)
 	}
 }

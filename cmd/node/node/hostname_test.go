@@ -108,6 +108,9 @@ func TestHostNameInSessionPooling(t *testing.T) {
 	}
 }
 
+// computedHostName calls HOST_NAME() where the node cannot put the client's name.
+const computedHostName = "DECLARE @s varchar(99) = 'SELECT HOST_NAME()' EXEC (@s)"
+
 func wantWrongHostName(t *testing.T, c *sql.Conn, query string, args ...any) {
 	t.Helper()
 	_, err := c.ExecContext(t.Context(), query, args...)
@@ -179,7 +182,7 @@ func TestIdentitySurvivesMoveToOwnHost(t *testing.T) {
 	_, from := hostNode(t, 1, "CREATE TABLE orders (id int IDENTITY(41, 1), a int)")
 	c := from("till-1")
 	mustExec(t, c, "INSERT orders (a) VALUES (1)")
-	if got := nodetest.One[string](t, c, "SELECT CONCAT(HOST_NAME(), ' ', @@IDENTITY)"); got != "till-1 41" {
+	if got := nodetest.One[string](t, c, "SELECT CONCAT("+ownHost+", ' ', @@IDENTITY)"); got != "till-1 41" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -195,14 +198,14 @@ func TestHostNameInTransactionIsLearned(t *testing.T) {
 		t.Errorf("a client that does not call HOST_NAME() has a backend of %q", got)
 	}
 	mustExec(t, first, beginOnServer)
-	wantWrongHostName(t, first, "SELECT HOST_NAME()")
-	mustExec(t, first, "COMMIT")
+	wantWrongHostName(t, first, computedHostName)
+	mustExec(t, first, "ROLLBACK")
 	if !strings.Contains(n.Log.String(), "HOST_NAME() was called on a shared connection") {
 		t.Error("no warning was logged")
 	}
 	for host, c := range map[string]*sql.Conn{"till-1": first, "till-2": from("till-2")} {
 		mustExec(t, c, beginOnServer)
-		if got := nodetest.One[string](t, c, "SELECT HOST_NAME()"); got != host {
+		if got := nodetest.One[string](t, c, computedHostName); got != host {
 			t.Errorf("%s got %q", host, got)
 		}
 		mustExec(t, c, "COMMIT")
@@ -244,12 +247,12 @@ func TestHostNameIsLearnedWhileQueued(t *testing.T) {
 	begun := make(chan error, 1)
 	go func() { begun <- execute(t, queued, "BEGIN TRAN SELECT 1") }()
 	nodetest.Eventually(t, "the request is queued", func() bool { return n.Metrics(t)[`proxy_queue_length{bucket_id="bucket-001"}`] == 1 })
-	wantWrongHostName(t, first, "SELECT HOST_NAME()")
-	mustExec(t, first, "COMMIT")
+	wantWrongHostName(t, first, computedHostName)
+	mustExec(t, first, "ROLLBACK")
 	if err := <-begun; err != nil {
 		t.Fatal(err)
 	}
-	if got := nodetest.One[string](t, queued, "SELECT HOST_NAME()"); got != "till-2" {
+	if got := nodetest.One[string](t, queued, computedHostName); got != "till-2" {
 		t.Errorf("got %q", got)
 	}
 }

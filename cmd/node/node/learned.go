@@ -33,5 +33,5 @@ func (n *Node) learnedFor(cfg *configs.Config, b configs.EffectiveBucket) *learn
 		}
 		return former.pool.learned
 	}
-	return &learned{aliases: n.aliases.Pool.NewBucket()}
+	return &learned{habits: session.Habits{Names: &n.habits.Table}, aliases: n.aliases.Pool.NewBucket()}
 }

@@ -37,8 +37,8 @@ func TestHabitsSurviveAReload(t *testing.T) {
 			awaitSearch(t, n, "app1")
 			first := n.Conn(t, "app1", "workstation id", "till-1")
 			mustExec(t, first, beginOnServer)
-			wantWrongHostName(t, first, "SELECT HOST_NAME()")
-			mustExec(t, first, "COMMIT")
+			wantWrongHostName(t, first, computedHostName)
+			mustExec(t, first, "ROLLBACK")
 			n.ResetHabit(reclaim.Application{}).Miss()
 
 			next := learningConfig(s)
@@ -47,7 +47,7 @@ func TestHabitsSurviveAReload(t *testing.T) {
 			for _, host := range []string{"till-2", "till-3"} {
 				c := n.Conn(t, "app1", "workstation id", host)
 				mustExec(t, c, beginOnServer)
-				if got := nodetest.One[string](t, c, "SELECT HOST_NAME()"); got != host {
+				if got := nodetest.One[string](t, c, computedHostName); got != host {
 					t.Errorf("%s got %q", host, got)
 				}
 				mustExec(t, c, "COMMIT")

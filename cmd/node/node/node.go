@@ -34,6 +34,7 @@ import (
 	"sluice.internal/sluice.git/cluster/codeevents"
 	"sluice.internal/sluice.git/cluster/directorycopy"
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/cluster/habitsync"
 	"sluice.internal/sluice.git/cluster/lifecycle"
 	"sluice.internal/sluice.git/cluster/pause"
 	"sluice.internal/sluice.git/cluster/spidblocks"
@@ -72,7 +73,8 @@ type Node struct {
 	changes   *codeevents.Relay
 	vacating  *vacate.Relay
 	aliases   spidblocks.Leaser
-	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
+	habits    *habitsync.Sync // which applications take their own names in advance
+	workers   sync.WaitGroup  // goroutines of the governors, the slot keeper and their tasks
 
 	conversions    conversionState
 	changedServers *availability.ChangedServers
@@ -230,6 +232,8 @@ func (n *Node) assemble(o Options) error {
 	attachVacating(n)
 	attachBlockers(n)
 	attachAliases(n)
+	n.habits = habitsync.New(n.fleet.CallAll)
+	n.fleet.HandlePublic(habitsync.Topic, n.habits.Serve)
 	n.changes = codeevents.New(n.fleet, n.applyCodeChange, n.log.Logger)
 	var names, unlisted routing.Store
 	if !n.fleet.Alone() {
@@ -342,6 +346,7 @@ func (n *Node) activate() {
 	n.background.Go(func() { n.blockers.Run(n.runCtx) })
 	n.background.Go(func() { n.crashes.Watch(n.runCtx) })
 	n.background.Go(func() { n.changes.Run(n.runCtx) })
+	n.background.Go(func() { n.habits.Run(n.runCtx) })
 	n.background.Go(func() { n.status.Record(n.runCtx) })
 	n.background.Go(func() { n.measureUse(n.runCtx) })
 	n.background.Go(func() { n.absorbHistory(n.runCtx) })

@@ -275,6 +275,7 @@ func TestHostNameLoginsAreReported(t *testing.T) {
 				}
 				for _, c := range slices.Repeat(desks, 4) {
 					c.run(readGoods)
+					c.run("UPDATE goods SET n = n")
 					c.commit()
 					testwait.Pause(t.Context(), 100*time.Millisecond)
 				}

@@ -123,9 +123,8 @@ func testHostColumnIsTheClients(t *testing.T) {
 			if got := nodetest.One[string](t, from("office"), "SELECT RTRIM(host) FROM seen DELETE seen"); got != host {
 				t.Errorf("%s: %s stored %q", request, host, got)
 			}
-			// A transaction may fire the trigger, so its client keeps its own name, as for HOST_NAME().
-			if own := nodetest.One[string](t, c, backendHost) == host; own != strings.HasPrefix(request, "BEGIN") {
-				t.Errorf("%s: a later request has the client's host name: %v", request, own)
+			if nodetest.One[string](t, c, backendHost) == host {
+				t.Errorf("%s: a later read has the client's host name", request)
 			}
 		}
 	}

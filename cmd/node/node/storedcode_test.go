@@ -360,7 +360,7 @@ func testUnreadCodeOnItsOwnConnection(t *testing.T) {
 	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7",
 		"CREATE PROCEDURE third AS RETURN", "CREATE TABLE t (id int IDENTITY(40, 1), a int)")
 	// A client that has read these values does not wait for its stored code to be looked up.
-	const ownValues = "SELECT HOST_NAME(), APP_NAME(), HOST_ID()"
+	const ownValues = "DECLARE @s varchar(99) = 'SELECT HOST_NAME(), APP_NAME(), HOST_ID()' EXEC (@s)"
 	inTransaction := func(text string) *sql.Conn {
 		c := n.Conn(t, "app1")
 		executeAll(t, c, ownValues, beginOnServer, text, "COMMIT")

@@ -95,13 +95,6 @@ func TestCodeGetsTheClientsHostName(t *testing.T) {
 			objects:  []string{"CREATE TRIGGER g ON ALL SERVER WITH ENCRYPTION FOR CREATE_TABLE AS " + recordHost},
 			requests: []string{"CREATE TABLE scratch (a int)"}, pins: "unseen_code",
 		},
-		"trigger of RDS": {
-			objects: []string{
-				"CREATE TRIGGER rds_audit ON ALL SERVER WITH ENCRYPTION FOR CREATE_TABLE AS " + recordHost,
-				"CREATE TRIGGER rds_copy ON DATABASE WITH ENCRYPTION FOR CREATE_TABLE AS RETURN", "CREATE TRIGGER g ON ALL SERVER WITH ENCRYPTION FOR LOGON AS RETURN",
-			},
-			requests: []string{"SELECT a FROM plain", "CREATE TABLE scratch (a int)"},
-		},
 	} {
 		t.Run(name, nodetest.Virtual(func(t *testing.T) {
 			n, direct := auditedNode(t, c.stateless, c.objects...)
@@ -140,10 +133,11 @@ func TestOrdinaryRequestsKeepSharing(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
 		n, direct := auditedNode(t, "dbo.trusted",
 			"USE app2", "CREATE TABLE far (a int)", "USE app1", "CREATE VIEW v AS SELECT dbo.plain.a FROM dbo.plain, app2.dbo.far",
-			"CREATE PROC trusted WITH ENCRYPTION AS RETURN", "CREATE PROC monitor AS SELECT "+ownHost,
+			"CREATE PROC trusted WITH ENCRYPTION AS RETURN", "CREATE PROC monitor AS SELECT host_name FROM sys.dm_exec_sessions WHERE session_id <> @@SPID",
+			"CREATE TRIGGER rds_audit ON ALL SERVER WITH ENCRYPTION FOR CREATE_TABLE AS RETURN",
 			"CREATE TABLE checked (a int CHECK (a > 0), b AS a + 1)", "CREATE TRIGGER rds_copy ON DATABASE WITH ENCRYPTION FOR CREATE_TABLE AS RETURN")
-		if got := serverHost(t, n.Conn(t, "app1", "workstation id", "DESK-0"), direct, "CREATE TABLE scratch (a int)"); got != "DESK-0" {
-			t.Errorf("DDL ran as %q", got)
+		if got := serverHost(t, n.Conn(t, "app1", "workstation id", "DESK-0"), direct, "CREATE TABLE scratch (a int)"); got == "DESK-0" || pinsOf(t, n) != "" {
+			t.Errorf("DDL: host name %q, pins %q", got, pinsOf(t, n))
 		}
 		c := n.Conn(t, "app1", "workstation id", "DESK-1")
 		for _, batch := range []string{

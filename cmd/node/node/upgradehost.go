@@ -89,6 +89,7 @@ func (s startup) AwaitReady(ctx context.Context) error {
 		case <-time.After(drainPoll):
 		}
 	}
+	n.habits.Fetch(ctx)
 	n.inheritHistory(ctx)
 	return nil
 }

@@ -93,8 +93,8 @@ func (r *request) mayResume(l *bucket.Lease, risk coderisk.Use, now time.Time) b
 }
 
 // requestBackend fills in the client's login in req, sends req to the bucket, and waits for the
-// reply. The backend must match the login values that the client is known to read, such as its host
-// name. The last argument adds values that must match for this request only.
+// reply. The backend must match the login values that the request is known to need, such as the host
+// name. The last argument adds values that it is only assumed to need.
 //
 // r is nil when a MARS branch asks for its backend, because a branch never waits in the queue.
 func (c *Client) requestBackend(r *request, req *bucket.Request, assumed statement.LoginValues) bucket.Grant {
@@ -102,7 +102,7 @@ func (c *Client) requestBackend(r *request, req *bucket.Request, assumed stateme
 	req.Key = c.login.Key
 	req.Digest = c.login.digest
 	req.Trusted = true
-	c.login.Own.Request(req, c.state.OwnValues()|c.login.Own.Detected(assumed))
+	c.login.Own.Request(req, c.state.NeededValues()|c.login.Own.Detected(assumed))
 	if assumed&statement.LoginDatabase == 0 {
 		c.preferNeutral(req)
 	}

@@ -200,7 +200,12 @@ func (r *request) effects() statement.Effects { return r.verdictSoFar().Effects 
 func (r *request) decideNeeds() {
 	a := &r.analysis
 	r.planSPID()
-	r.needs = r.aliasNeeds() | r.planTables() | r.client.state.Plan(clientstate.Request{Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.hasVerdict && !a.streamed, Complete: r.msg.complete, Reset: r.msg.reset})
+	r.planNames()
+	r.needs = r.aliasNeeds() | r.planTables()
+	r.needs |= r.client.state.Plan(r.planned())
+	if a.named { // the step that restores earlier values also substitutes the text
+		r.needs |= clientstate.NeedsEarlierValues
+	}
 	if a.needsHandlePlan || a.handlesInText {
 		r.needs |= clientstate.NeedsHandles
 	}

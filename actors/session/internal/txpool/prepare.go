@@ -302,7 +302,7 @@ func (w preparation) requireLoginValues() error {
 		c.sharesFrom = neverShares
 	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayChangeBackend():
 		run.assumed |= assumed
-	case c.state.Lacks(c.state.OwnValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
+	case c.state.Lacks(c.state.NeededValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
 	case c.state.Lacks(w.r.requiredValues(v)) != 0 && w.r.analysis.want.Executes():
 		return lostHostName
 	default:

@@ -54,6 +54,7 @@ type analysis struct {
 	streamed         bool               // the request is too long to buffer, so scan analyzes it while it is sent
 	unresolvedHandle bool               // request.Runs has found no statement for a call
 	aliased          bool               // the client's alias takes the place of the @@SPID that the request fetches
+	named            bool               // the client's names take the place of HOST_NAME() and APP_NAME()
 	commitsInHold    bool               // the request is a COMMIT during an identity hold, as after an INSERT
 }
 

@@ -51,6 +51,9 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	if proceeds, alive := r.releaseForTables(); !proceeds {
 		return alive && c.endRequest(r)
 	}
+	if proceeds, alive := r.releaseForNames(); !proceeds {
+		return alive && c.endRequest(r)
+	}
 	if err := r.awaitAdmission(); err != nil {
 		return r.answerWithdrawn(err) && c.endRequest(r)
 	}

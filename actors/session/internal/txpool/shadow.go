@@ -35,7 +35,8 @@ type Shadow struct {
 	cause    obstacleCause
 	tables   shadowTables
 
-	matchesHostName bool // every client needs backends with its own host name
+	ownValues       statement.LoginValues // those that the simulated backend would have; see followNames
+	matchesHostName bool                  // every client needs backends with its own host name
 }
 
 // Observer runs a Shadow, and receives its results.
@@ -56,7 +57,10 @@ type Observer interface {
 // in transaction pooling may use the settings or their statement store.
 func NewShadow(conn *client.Conn, settings *Settings, hello *tds.Login7, match *backend.Match, answer *backend.Answer, observer Observer) *Shadow {
 	login := new(backendLogin)
-	login.Key = backend.Key{User: hello.UserName, Database: hello.Database, AppName: hello.AppName}
+	login.Key = backend.Key{User: hello.UserName, Database: hello.Database}
+	if match.AppName {
+		login.Key.AppName, login.Key.OtherApps = hello.AppName, match.OtherApps
+	}
 	login.Tool = driver.IsTool(hello.AppName)
 	login.Own = loginvalues.Of(hello, &login.Key, match)
 	login.recordResponse(answer, hello, conn.Version())

@@ -94,6 +94,14 @@ func (k *shadowCode) CheckReads(r *storedcode.Reads) (o readonly.Obstacle, confi
 	return readonly.None, ""
 }
 
+// ReadsPlainly implements clientstate.Code.
+func (k *shadowCode) ReadsPlainly(v *statement.Verdict) bool {
+	if !k.mayRead() { // the check may start a lookup
+		return v.Obstacle() == readonly.None
+	}
+	return k.Client.ReadsPlainly(v)
+}
+
 // assumeNoEffect returns the summary of code that observe mode cannot read. A table need not have triggers, so only
 // procedures are reported.
 func (k *shadowCode) assumeNoEffect(ref statement.Reference) *statement.Module {

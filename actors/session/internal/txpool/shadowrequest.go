@@ -119,6 +119,7 @@ func (s *Shadow) start() shadowStage {
 	}
 	w := preparation{c, r, c.session(), r.link()}
 	r.run.analysisGaps = r.analysisGaps()
+	s.followNames(r)
 	if c.machine.Deferred() {
 		_ = w.beginDeferred() // an assumed BEGIN does not fail
 	}
@@ -195,7 +196,7 @@ func (s *Shadow) End(e ResponseEnd) (readiness.Cost, readiness.Outcome) {
 		c.settleReset(x.request)
 	}
 	c.state.Finished(c.conn.Age())
-	x.cost.OwnHostName = s.matchesHostName || c.state.OwnValues()&(statement.LoginHostName|statement.LoginProcessID) != 0
+	x.cost.OwnHostName = s.matchesHostName || c.state.NeededValues()&(statement.LoginHostName|statement.LoginProcessID) != 0
 	x.outcome.Open = s.hasUsedTransaction()
 	return x.cost, x.outcome
 }

@@ -42,13 +42,16 @@ func (r *request) substitutable() bool {
 // substitutedText returns the text to send instead of the request's, or nil.
 func (r *request) substitutedText() []byte {
 	text := r.withSavedValue()
-	if !r.analysis.aliased {
-		return text
-	}
-	if text == nil {
+	if text == nil && (r.analysis.aliased || r.analysis.named) {
 		text = r.replaceableText()
 	}
-	return r.withAlias(text)
+	if r.analysis.aliased {
+		text = r.withAlias(text)
+	}
+	if r.analysis.named {
+		text = r.withNames(text)
+	}
+	return text
 }
 
 // withSavedValue returns the request's text with the saved number, or nil if it needs none or cannot have it.

@@ -88,6 +88,13 @@ func (r *request) releaseForTables() (proceeds, alive bool) {
 	if proceeds, alive = r.awaitFallbackCheck(); !proceeds || !blocked() {
 		return proceeds, alive
 	}
+	return r.releaseTransaction()
+}
+
+// releaseTransaction releases the open transaction before a request is analyzed, unless it has a lasting obstacle. The
+// results are those of waitWhileBlocked.
+func (r *request) releaseTransaction() (proceeds, alive bool) {
+	c := r.client
 	named := c.machine.Transaction() != 0
 	for attempt := 0; ; attempt++ {
 		d, alive := c.review(idlepolicy.NeedsTables)

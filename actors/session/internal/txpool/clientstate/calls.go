@@ -21,6 +21,7 @@ type Code interface {
 	Concluded(open bool)
 	Names() *statement.Names
 	RecordReads(r *storedcode.Reads, v *statement.Verdict, failure *tds.ServerError)
+	ReadsPlainly(*statement.Verdict) bool
 	CheckReads(*storedcode.Reads) (o readonly.Obstacle, condition string)
 }
 

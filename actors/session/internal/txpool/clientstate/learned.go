@@ -1,6 +1,7 @@
 package clientstate
 
 import (
+	"cmp"
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/forecast"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
+	"sluice.internal/sluice.git/actors/session/namehabits"
 	"sluice.internal/sluice.git/analysis/statement"
 )
 
@@ -16,10 +18,14 @@ import (
 // request, so habits must outlast every reload. Each table is bounded. The zero value is ready for concurrent use.
 type Habits struct {
 	Setups forecast.Pools // which setups the clients need
+	// Names is the table of the whole node. If it is nil, the bucket has its own.
+	Names *namehabits.Table
 
-	valueUsers      loginvalues.Users
+	ownNames        namehabits.Table
 	valuesReadByApp loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
 }
+
+func (h *Habits) names() *namehabits.Table { return cmp.Or(h.Names, &h.ownNames) }
 
 // ExpectReads records that the client's application reads values of earlier requests; see lastvalues.Client.Expect.
 func (s *State) ExpectReads(habits statement.Effects) { s.shareReads(habits) }

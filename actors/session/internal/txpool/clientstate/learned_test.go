@@ -13,7 +13,7 @@ func TestHabitsOutlastThePolicyAndTheServer(t *testing.T) {
 	before := first.login.Policy
 	first.login.Key.Holder = new(credential.Holder)
 	first.run("SELECT @@ERROR", false)
-	before.Habits.valueUsers.Add(&first.login.Key, statement.LoginHostName)
+	first.LearnHabit(statement.LoginHostName)
 	before.Server.levelAtReset.Store(levelCleared)
 	before.Server.narrowReadBack.Store(true)
 
@@ -27,9 +27,9 @@ func TestHabitsOutlastThePolicyAndTheServer(t *testing.T) {
 	if !before.TestsLevel() || !later.login.Policy.TestsLevel() || before.Server.narrowReadBack.Load() {
 		t.Error("facts about the former server remain")
 	}
-	later.run("SELECT 1", false)
-	if later.OwnValues() != statement.LoginHostName {
-		t.Errorf("the backend must match %v", later.OwnValues())
+	later.run("BEGIN TRAN DELETE t", false)
+	if later.NeededValues() != statement.LoginHostName {
+		t.Errorf("the backend must match %v", later.NeededValues())
 	}
 	if reads := later.login.Policy.Habits.valuesReadByApp.Of(application{}); reads != lastvalues.Reads(statement.NeedsError, false) {
 		t.Errorf("the application reads %b", reads)

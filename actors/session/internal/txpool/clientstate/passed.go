@@ -2,6 +2,7 @@ package clientstate
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/serverstate"
+	"sluice.internal/sluice.git/actors/session/namehabits"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/passed"
 )
@@ -18,7 +19,7 @@ func (s *State) Export() (p passed.Session, ok bool) {
 	}
 	return passed.Session{
 		Settings: s.session.Settings.Export(), Inferred: uint16(s.inferred), Values: s.values.Export(),
-		OwnValues: uint8(s.ownValues), PoolValues: uint8(s.login.Policy.Habits.valueUsers.Of(&s.login.Key)),
+		OwnValues: uint8(s.own.used()), PoolValues: uint8(s.login.Policy.Habits.names().Of(s.habitGroup()).Ahead & clientValues),
 		Announced: s.announces.seen, NotAnnounced: s.announces.missed, AnnounceUnknown: s.doubt != 0, Reclaimed: s.reclaimed,
 	}, true
 }
@@ -32,8 +33,8 @@ func (s *State) Import(p *passed.Session) error {
 		return err
 	}
 	s.inferred = serverstate.Inferred(p.Inferred)
-	s.ownValues = s.login.Own.Detected(statement.LoginValues(p.OwnValues))
-	s.login.Policy.Habits.valueUsers.Add(&s.login.Key, statement.LoginValues(p.PoolValues))
+	s.own.addUsed(s.login.Own.Detected(statement.LoginValues(p.OwnValues)))
+	s.learn(s.habitGroup(), namehabits.Habit{Ahead: statement.LoginValues(p.PoolValues)})
 	s.announces = announcements{seen: p.Announced, missed: p.NotAnnounced}
 	if p.AnnounceUnknown {
 		s.doubt = inDoubt | noCount

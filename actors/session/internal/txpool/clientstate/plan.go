@@ -2,7 +2,6 @@ package clientstate
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/lastvalues"
-	"sluice.internal/sluice.git/actors/session/internal/txpool/txstate"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/tds"
@@ -15,6 +14,8 @@ type Request struct {
 	Analyzed bool // Verdict covers the whole request
 	Complete bool // the client has sent the whole request
 	Reset    bool // the request asks for a reset
+	Pins     bool // the request pins in a way that Verdict does not show, as by restoring saved tables
+	OnlyEnds bool // the request only ends the transaction
 }
 
 // Needs is the set of extra steps that a request requires, such as restoring @@ROWCOUNT or
@@ -34,24 +35,16 @@ const (
 // Any reports whether any of the given mechanisms is needed.
 func (n Needs) Any(of Needs) bool { return n&of != 0 }
 
-// Plan returns the extra steps that a request needs, except for NeedsHandles. It also adds to
-// OwnValues the login values that the request may read. It is called after each analysis, and after
+// Plan returns the extra steps that a request needs, except for NeedsHandles. It also sets
+// NeededValues. It is called after each analysis, and after
 // a wait in the queue.
 func (s *State) Plan(r Request) (n Needs) {
 	v, m := r.Verdict, s.machine
 	if r.Type == tds.PacketTransMgr || m.Deferred() || m.Open() || v.Effects&(statement.Begins|statement.Implicit) != 0 {
 		n |= NeedsTransaction
 	}
-	// A client in a transaction or with a pin cannot switch backends later. So its backend must
-	// already match every login value, such as HOST_NAME(), that any stored code in the database
-	// reads.
-	used := v.LoginValues() | s.login.Policy.Habits.valueUsers.Of(&s.login.Key)
-	awaitsLookup := len(v.Unread()) > 0 && m.Stage() != txstate.Preparing // the lookup may show that the code does not pin
-	if n.Any(NeedsTransaction) || v.Pins() && !awaitsLookup {
-		used |= s.calls.code.Names().LoginValues()
-	}
-	s.ownValues |= s.login.Own.Detected(used)
-	if s.ownValues|s.SessionValues() != 0 || v.LoginValues()|v.SessionColumns() != 0 {
+	s.planValues(r)
+	if s.NeededValues()|s.SessionValues() != 0 || v.LoginValues()|v.SessionColumns() != 0 {
 		n |= NeedsLoginValues
 	}
 	const readsValues = statement.NeedsEarlier | statement.MayNeedIdentity | statement.ReadsCursorValues | statement.Identity | statement.Remembered | statement.Unseen
@@ -62,29 +55,6 @@ func (s *State) Plan(r Request) (n Needs) {
 		n |= NeedsStateUpdate
 	}
 	return n
-}
-
-// OwnValues returns the login values, such as HOST_NAME(), that must be the same for the client and
-// any backend that it uses.
-func (s *State) OwnValues() statement.LoginValues { return s.ownValues }
-
-// Lacks returns the subset of the given login values that differ between the client and its backend.
-func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
-	if s.server == nil {
-		return 0
-	}
-	return s.login.Own.Lacking(used, &s.login.Key, s.server.Key())
-}
-
-// UsedLoginValues records that the client has run or sent code that reads login values, such as
-// HOST_NAME(). If the current backend has a different value, a warning is logged. From then on,
-// every client with the same pool key gets backends on which that value is its own.
-func (s *State) UsedLoginValues(used statement.LoginValues) {
-	l := s.login
-	s.ownValues |= l.Own.Detected(used)
-	for _, warning := range l.Policy.Habits.valueUsers.Add(&l.Key, s.Lacks(used)) {
-		l.Policy.Warn(warning, &l.Key)
-	}
 }
 
 // MissedValue is called when a request is refused because it reads a lost value, such as

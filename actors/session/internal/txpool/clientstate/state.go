@@ -44,11 +44,11 @@ type State struct {
 	doubt       doubt
 	revision    pinRevision
 	inferred    serverstate.Inferred
-	ownValues   statement.LoginValues // the login values in which backends must match the client
-	obstacle    readonly.Obstacle     // why the open transaction must keep its backend until it ends
-	parseFailed bool                  // a response could not be parsed
-	reclaimed   bool                  // the backend was released, possibly with session state
-	raised      statement.ReasonSet   // reasons that pin only because the configuration says so; see raised.go
+	own         ownValues
+	obstacle    readonly.Obstacle   // why the open transaction must keep its backend until it ends
+	parseFailed bool                // a response could not be parsed
+	reclaimed   bool                // the backend was released, possibly with session state
+	raised      statement.ReasonSet // reasons that pin only because the configuration says so; see raised.go
 }
 
 // New returns the state of a client that has just logged in.

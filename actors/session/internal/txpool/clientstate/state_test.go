@@ -57,6 +57,8 @@ func (*library) Triggers(statement.ObjectName) *statement.Module                
 func (*library) RecordReads(*storedcode.Reads, *statement.Verdict, *tds.ServerError) {}
 func (*library) CheckReads(*storedcode.Reads) (readonly.Obstacle, string)            { return readonly.None, "" }
 
+func (*library) ReadsPlainly(v *statement.Verdict) bool { return v.Obstacle() == readonly.None }
+
 func (*library) Names() *statement.Names { return statement.NewNames(nil, nil) }
 func (*library) Defined(storedcode.Call) {}
 func (*library) UncommittedCode() bool   { return false }

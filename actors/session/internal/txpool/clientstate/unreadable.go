@@ -2,15 +2,11 @@ package clientstate
 
 import "sluice.internal/sluice.git/analysis/statement"
 
-// Presumed returns the login values that a request may read in code that no analysis shows: dynamic SQL
-// of unknown origin, and triggers on the server that no login can list. The request gets a backend
-// with those values if it can move, and is not refused otherwise.
+// Presumed returns the login values that a request may read in code that no analysis shows, such as dynamic SQL of
+// unknown origin. The request gets a backend with those values if it can move, and is not refused otherwise.
 func (s *State) Presumed(v *statement.Verdict) statement.LoginValues {
-	switch {
-	case s.pinsForUnreadableCode(v):
+	if s.pinsForUnreadableCode(v) {
 		return clientValues | statement.LoginDatabase
-	case v.Effects&statement.Private != 0:
-		return statement.LoginNames
 	}
 	return 0
 }
@@ -27,7 +23,7 @@ func (s *State) RunsHere(v *statement.Verdict) {
 	if !s.pinsForUnreadableCode(v) {
 		return
 	}
-	if l := s.login; len(l.Policy.Habits.valueUsers.Add(&l.Key, s.Lacks(statement.LoginNames))) > 0 {
+	if l := s.login; s.LearnHabit(s.Lacks(statement.LoginNames)) != 0 {
 		l.Policy.Warn(unreadableCodeWarning, &l.Key)
 	}
 }

@@ -1,10 +1,6 @@
-// Package loginvalues decides which clients need backends with their own host name, application
-// name or process id, in transaction pooling. These values are fixed at a backend's login, so they
-// cannot be restored.
-//
-// A client that uses such a value gets only backends that match it from then on. If a transaction
-// or pin keeps the client on a mismatched backend at the first use, that request is refused. All
-// clients with the same pool key then get matching backends from the start.
+// Package loginvalues compares a client's host name, application name and process id with those of a backend, in
+// transaction pooling. These values are fixed at a backend's login, so they cannot be restored. Package clientstate
+// decides when a client needs its own.
 package loginvalues
 
 import (
@@ -44,6 +40,11 @@ func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 // ProcessID returns the client's process id.
 func (o *Own) ProcessID() uint32 { return o.process }
 
+// Names returns the names that a shared backend may lack. key is the client's pool key.
+func (o *Own) Names(key *backend.Key) statement.OwnNames {
+	return statement.OwnNames{Host: o.host, App: key.AppName, Of: o.detect & statement.LoginNames}
+}
+
 // Detected filters the login values that a request uses. It keeps those that require a backend
 // which logged in with the client's own value.
 func (o *Own) Detected(used statement.LoginValues) statement.LoginValues { return used & o.detect }
@@ -80,21 +81,6 @@ func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) stateme
 	return used
 }
 
-// Users remembers, for each pool key of a bucket, which login values a client has read on a backend
-// that did not match. All clients with that key then get backends that match in those values. The
-// zero value is ready for concurrent use.
-type Users struct {
-	keys Habits[backend.Key, statement.LoginValues]
-}
-
-// Group returns the key under which the habits of clients with pool key k are stored. It omits the holder of
-// their credentials, which a reload or a new login may replace.
-func Group(k *backend.Key) backend.Key {
-	group := *k
-	group.Holder = nil
-	return group
-}
-
 var warnings = [...]struct {
 	value statement.LoginValues
 	text  string
@@ -104,17 +90,12 @@ var warnings = [...]struct {
 	{statement.LoginProcessID, "HOST_ID() was called on a shared connection; this application now gets connections with its own process id"},
 }
 
-// Of returns the login values that backends must always match for clients with pool key k.
-func (u *Users) Of(k *backend.Key) statement.LoginValues { return u.keys.Of(Group(k)) }
-
-// Add records that a backend did not match these login values of its client. It returns a warning
-// for each value that was not recorded before.
-func (u *Users) Add(k *backend.Key, lacked statement.LoginValues) (warn []string) {
-	added := lacked &^ u.keys.Add(Group(k), lacked)
+// Warnings returns what to log when an application is first seen to read these values on a backend that lacks them.
+func Warnings(lacked statement.LoginValues) (texts []string) {
 	for _, w := range warnings {
-		if added&w.value != 0 {
-			warn = append(warn, w.text)
+		if lacked&w.value != 0 {
+			texts = append(texts, w.text)
 		}
 	}
-	return warn
+	return texts
 }

@@ -37,12 +37,8 @@ func TestConfigurationTurnsDetectionOff(t *testing.T) {
 	}
 }
 
-func TestUsersAreWarnedOfOnce(t *testing.T) {
-	var users Users
-	if first, second := users.Add(&key, statement.LoginNames), users.Add(&key, all); len(first) != 2 || len(second) != 1 {
-		t.Errorf("%q, then %q", first, second)
-	}
-	if own, other := users.Of(&key), users.Of(new(backend.Key)); own != all || other != 0 {
-		t.Errorf("%03b for the key, %03b for another", own, other)
+func TestEachValueHasAWarning(t *testing.T) {
+	if names, every := Warnings(statement.LoginNames), Warnings(all); len(names) != 2 || len(every) != 3 {
+		t.Errorf("%q, and %q", names, every)
 	}
 }

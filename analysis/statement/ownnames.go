@@ -1,0 +1,177 @@
+package statement
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// A backend's host and application names are fixed at its login. So a client's own names take the place of
+// HOST_NAME(), APP_NAME() and PROGRAM_NAME() in the text of its request.
+
+// OwnNames are the names of a client.
+type OwnNames struct {
+	Host, App string
+	Of        LoginValues // which of the names to put in a text
+}
+
+// Substitute returns a whole text in which the calls give the client's names, or nil if it has no call to replace. The
+// calls in a definition, such as a column default, stay as they are.
+//
+// Each call remains as a branch that is never taken, so the result keeps its type and nullability, and the text its
+// line numbers. The expression has no column name. It is not a constant, which ORDER BY would refuse.
+func (n OwnNames) Substitute(utf16 []byte) []byte {
+	return nameCalls{n.Of, func(call []byte, value LoginValues, level int) []byte {
+		name := n.App
+		if value == LoginHostName {
+			name = n.Host
+		}
+		out := toUTF16(" CASE WHEN @@TRANCOUNT >= 0 THEN CAST(" + nameExpression(name, level > 0) + " AS nvarchar(128)) ELSE ")
+		return append(append(out, call...), toUTF16(" END ")...)
+	}}.replace(utf16, 0)
+}
+
+// Omit returns the text without the calls that Substitute replaces, or nil if there are none. The result is only for
+// analysis, which shows whether the request reads the names in another way too.
+func (n OwnNames) Omit(utf16 []byte) []byte {
+	return nameCalls{n.Of, func([]byte, LoginValues, int) []byte { return toUTF16("DB_NAME()") }}.replace(utf16, 0)
+}
+
+// DropLoginValues records that the request does not read these values from its backend.
+func (v *Verdict) DropLoginValues(supplied LoginValues) {
+	v.sessionInfo &^= sessionInfoReads(supplied)
+	if v.LoginValues()&^LoginDatabase == 0 {
+		v.Effects &^= UsesHostName
+	}
+}
+
+// nameExpression returns a SQL expression for any name. A line break in a literal would change the line numbers, and
+// vanish after a backslash. Set onlyASCII for dynamic SQL, whose text may not be Unicode.
+func nameExpression(name string, onlyASCII bool) string {
+	var b strings.Builder
+	b.WriteString("N'")
+	for _, c := range name {
+		switch {
+		case c == '\'':
+			b.WriteString("''")
+		case unicode.IsGraphic(c) && (c < utf8.RuneSelf || !onlyASCII):
+			b.WriteRune(c)
+		default:
+			units := toUTF16(string(c))
+			for i := 0; i < len(units); i += 2 {
+				fmt.Fprintf(&b, "' + NCHAR(%d) + N'", utf16At(units, i))
+			}
+		}
+	}
+	return b.String() + "'"
+}
+
+// nameCalls replaces the calls of the functions for some login values.
+type nameCalls struct {
+	of   LoginValues
+	with func(call []byte, value LoginValues, level int) []byte
+}
+
+// replace returns nil if it has replaced nothing. level is the nesting of dynamic SQL.
+func (c nameCalls) replace(text []byte, level int) (out []byte) {
+	toks, ends := allTokens(text)
+	if level == maxLevels || toks.definesModule() {
+		return nil
+	}
+	var definition definitionFilter
+	var position tablePosition
+	copied := 0
+	for i := range toks {
+		t := &toks[i]
+		from, to, with := ends[i]-len(t.text), 0, []byte(nil)
+		isTable, inDefinition := position.step(t), definition.step(toks, i)
+		switch value := toks.calledName(i) & c.of; {
+		case inDefinition:
+		case value != 0 && !isTable:
+			to = ends[i+2]
+			with = c.with(text[from:to], value, level)
+		case toks.isExecutedLiteral(i):
+			const quoteBytes = 2
+			from, to = from-quoteBytes, ends[i]-quoteBytes
+			with = replaceUnits(c.replace(replaceUnits(t.text, `''`, `'`), level+1), `'`, `''`)
+		}
+		if with != nil {
+			out = append(append(out, text[copied:from]...), with...)
+			copied = to
+		}
+	}
+	if out == nil {
+		return nil
+	}
+	return append(out, text[copied:]...)
+}
+
+// calledName returns the name that the call at index i gives, or 0 if no such call begins there.
+func (toks tokenList) calledName(i int) LoginValues {
+	if i == 0 || i+2 >= len(toks) || toks[i-1].is('.') || !toks[i+1].is('(') || !toks[i+2].is(')') {
+		return 0
+	}
+	for _, f := range loginFunctions {
+		if toks[i].isWord(f.name) {
+			return f.value & LoginNames
+		}
+	}
+	return 0
+}
+
+// isExecutedLiteral reports whether the token at index i is the whole text of EXEC (...) or sp_executesql.
+func (toks tokenList) isExecutedLiteral(i int) bool {
+	if i == 0 || toks[i].kind != tokString || toks[i].incomplete {
+		return false
+	}
+	if i >= 2 && toks[i-2].kw == kwExec && toks[i-1].is('(') {
+		isRemote := i+2 < len(toks) && toks[i+2].isWord("AT")
+		return i+1 < len(toks) && toks[i+1].is(')') && !isRemote
+	}
+	name := i - 1
+	if i >= 3 && toks[i-1].is('=') && toks[i-2].kind == tokVar {
+		name = i - 3
+	}
+	const dotsOfRemoteName = 3
+	return toks[name].isName() && equalsWord(toks[name].text, "SP_EXECUTESQL") && toks.dotsBefore(name) < dotsOfRemoteName
+}
+
+// dotsBefore counts the dots of the multi-part name that ends at index i.
+func (toks tokenList) dotsBefore(i int) (dots int) {
+	for i--; i >= 0 && (toks[i].is('.') || toks[i+1].is('.') && toks[i].isName()); i-- {
+		if toks[i].is('.') {
+			dots++
+		}
+	}
+	return dots
+}
+
+// definesModule reports whether the text may be a definition that extends to its end, such as that of a procedure.
+func (toks tokenList) definesModule() bool {
+	at := toks.skipSemicolons(0)
+	if toks.kw(at) != kwCreate && toks.kw(at) != kwAlter || at+1 == len(toks) {
+		return false
+	}
+	return !toks[at+1].isOneOf([]string{"TABLE", "INDEX", "UNIQUE", "CLUSTERED", "NONCLUSTERED"})
+}
+
+// definitionFilter finds the statements whose expressions the server stores, as for a column default.
+type definitionFilter struct{ inside bool }
+
+// step consumes the token at index i, and reports whether it may belong to such a statement.
+func (f *definitionFilter) step(toks tokenList, i int) bool {
+	switch t := &toks[i]; t.kw {
+	case kwCreate, kwAlter:
+		f.inside = true
+	case kwTable: // a table variable has a list of columns
+		f.inside = f.inside || i+1 < len(toks) && toks[i+1].is('(')
+	case kwSelect, kwIf, kwWhile, kwDeclare, kwExec, kwPrint:
+		f.inside = false
+	case kwInsert, kwUpdate, kwDelete: // a foreign key has ON UPDATE, and a security policy AFTER UPDATE
+		f.inside = f.inside && toks[i-1].isOneOf([]string{"ON", "AFTER", "BEFORE"})
+	default:
+		f.inside = f.inside && !t.is(';')
+	}
+	return f.inside
+}
