@@ -20,7 +20,9 @@ type Survey struct {
 	// Stamp changes with the database's objects. If it is the one that was passed, the other fields are not set.
 	Stamp       string
 	Definitions []string
-	Incomplete  bool // some code is encrypted or hidden from the login, or too much code matches
+	// Uncalled has the names of some procedures that no other code mentions, by their definition.
+	Uncalled   map[string]string
+	Incomplete bool // some code is encrypted or hidden from the login, or too much code matches
 }
 
 // ErrNoSurvey means that the server's response to a survey had neither an error nor a result.
@@ -28,11 +30,12 @@ var ErrNoSurvey = errors.New("backend: the survey of stored code returned no res
 
 const (
 	maxSurveyed       = 64 // definitions
+	maxUncalled       = 8  // procedures, each of which costs a search of all definitions
 	maxSurveyResponse = 8 << 20
 )
 
-// surveyQuery returns a batch whose rows are "s" and the stamp, "h" for hidden code, and "d" and a definition.
-// It reads the definitions only if the stamp differs from the given one.
+// surveyQuery returns a batch whose rows are "s" and the stamp, "h" for hidden code, "d" and a definition, and
+// "p" and an element of Survey.Uncalled. It reads the definitions only if the stamp differs from the given one.
 func surveyQuery(stamp string) string {
 	const binary = " COLLATE Latin1_General_BIN2"
 	var texts, matches []string
@@ -43,6 +46,9 @@ func surveyQuery(stamp string) string {
 	for _, word := range []string{"host_id", "sysprocesses", "dm_exec_sessions", "dm_exec_connections", "sp_who"} {
 		matches = append(matches, "CHARINDEX(N'"+word+"', LOWER(body)) > 0")
 	}
+	code, matching := "("+strings.Join(texts, " UNION ALL ")+") code", " WHERE "+strings.Join(matches, " OR ")
+	procedures := "(SELECT o.name" + binary + " AS name, m.definition" + binary + " AS body FROM sys.sql_modules m WITH (NOLOCK)" +
+		" JOIN sys.objects o WITH (NOLOCK) ON o.object_id = m.object_id WHERE o.type = 'P') procedures"
 	return "SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 DECLARE @visible int, @stamp nvarchar(100)" +
 		" SET @visible = ISNULL(HAS_PERMS_BY_NAME(QUOTENAME(DB_NAME()), 'DATABASE', 'VIEW DEFINITION'), 0)" +
 		" SELECT @stamp = CAST(@visible AS nvarchar(1)) + N' ' + CAST(COUNT(*) AS nvarchar(12)) + N' ' +" +
@@ -50,8 +56,9 @@ func surveyQuery(stamp string) string {
 		" SELECT N's' + @stamp" +
 		" IF @stamp <> " + sqlquote.Unicode(stamp) + " BEGIN" +
 		" IF @visible = 0 OR EXISTS (SELECT 1 FROM sys.sql_modules WITH (NOLOCK) WHERE definition IS NULL) SELECT N'h'" +
-		" SELECT TOP " + strconv.Itoa(maxSurveyed) + " N'd' + body FROM (" + strings.Join(texts, " UNION ALL ") + ") code" +
-		" WHERE " + strings.Join(matches, " OR ") + " END"
+		" SELECT TOP " + strconv.Itoa(maxSurveyed) + " N'd' + body FROM " + code + matching +
+		" SELECT N'p' + p.name + NCHAR(1) + p.body FROM (SELECT TOP " + strconv.Itoa(maxUncalled) + " name, body FROM " + procedures + matching + ") p" +
+		" WHERE NOT EXISTS (SELECT 1 FROM " + code + " WHERE code.body <> p.body AND CHARINDEX(LOWER(p.name), LOWER(code.body)) > 0) END"
 }
 
 // survey leaves options changed, so the connection must be reset afterwards.
@@ -68,11 +75,15 @@ func (c *Conn) survey(stamp string) (s Survey, err error) {
 	case r.firstError != nil:
 		return s, r.firstError
 	}
+	s.Uncalled = map[string]string{}
 	for _, row := range r.rows {
 		if text, ok := strings.CutPrefix(row, "d"); ok {
 			s.Definitions = append(s.Definitions, text)
 		} else if text, ok := strings.CutPrefix(row, "s"); ok {
 			s.Stamp = strings.Clone(text)
+		} else if text, ok := strings.CutPrefix(row, "p"); ok {
+			name, definition, _ := strings.Cut(text, "\x01")
+			s.Uncalled[definition] = strings.Clone(name)
 		}
 		s.Incomplete = s.Incomplete || row == "h" || len(s.Definitions) == maxSurveyed
 	}

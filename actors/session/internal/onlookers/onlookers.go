@@ -55,6 +55,8 @@ type Registry struct {
 	// Trusting turns the surveys off, for an operator who trusts stored code.
 	Trusting atomic.Bool
 
+	listers atomic.Pointer[[]string] // in lower case; see listers.go
+
 	mu        sync.Mutex
 	requested *lru.Cache[Scope, Reads] // what requests have read
 	surveys   *lru.Cache[login, *survey]
@@ -83,6 +85,8 @@ func loginOf(k *backend.Key) login { return login{k.User, strings.ToLower(k.Data
 type survey struct {
 	stamp   string
 	reads   Reads
+	listers []string
+	watched time.Time // since when requests are searched for the login's listers; zero if it has none
 	due     time.Time
 	running chan struct{} // closed at the end of the current survey; nil if there is none
 }
@@ -129,7 +133,14 @@ func (r *Registry) Admit(processID uint32, l *tds.Login7, k *backend.Key) {
 // reusable reports whether c may serve another client with its pool key.
 func (r *Registry) reusable(c *backend.Conn) bool {
 	reads := r.known(&c.Key, c.Answer.Database) | r.known(&c.Key, c.Key.Database)&ProcessID
-	return reads&OtherSessions == 0 && (reads&ProcessID == 0 || c.ProcessID == c.Key.ProcessID)
+	return reads&OtherSessions == 0 && (reads&ProcessID == 0 || c.ProcessID == c.Key.ProcessID) && !r.mayHaveCalledLister(c)
+}
+
+// mayHaveCalledLister reports whether c has run requests before they were searched for its listers.
+func (r *Registry) mayHaveCalledLister(c *backend.Conn) bool {
+	defer r.lock()()
+	s, ok := r.surveys.Peek(loginOf(&c.Key))
+	return ok && c.Born.Before(s.watched)
 }
 
 // Release is called when the client of c has left. It reports whether c must be cleaned even if that client has
@@ -198,11 +209,12 @@ func (r *Registry) run(s *survey, stamp string, ask func(string) (backend.Survey
 	if errors.Is(err, backend.ErrNoSurvey) || err == nil && found.Stamp == stamp {
 		return
 	}
-	reads := readsOf(found)
+	reads, listers := readsOf(found)
 	defer r.lock()()
 	switch {
 	case err == nil:
 		s.stamp, s.reads = found.Stamp, reads
+		s.watch(r, listers)
 	case stamp == "": // nothing has been read yet
 		s.reads = ProcessID
 	}
@@ -210,12 +222,17 @@ func (r *Registry) run(s *survey, stamp string, ask func(string) (backend.Survey
 
 // readsOf analyzes a survey. Code that cannot be read is assumed to read the process ID. It is not assumed to
 // list sessions, because then no backend of the database could ever be reused.
-func readsOf(s backend.Survey) (reads Reads) {
+// The result omits that the listers read other sessions.
+func readsOf(s backend.Survey) (reads Reads, listers []string) {
 	if s.Incomplete {
 		reads = ProcessID
 	}
 	for _, definition := range s.Definitions {
-		reads |= Of(statement.SessionReadsOf(definition))
+		own := Of(statement.SessionReadsOf(definition))
+		if name := s.Uncalled[definition]; name != "" && own&OtherSessions != 0 && !s.Incomplete {
+			own, listers = own&^OtherSessions, append(listers, name)
+		}
+		reads |= own
 	}
-	return reads
+	return reads, listers
 }

@@ -32,17 +32,40 @@ func (p *Pool) noteIdentityUse(u identityUse) *refusal.Error {
 		return nil
 	}
 	registry.Add(onlookers.Scope{Database: home}, reads&onlookers.ProcessID)
-	seen := onlookers.SeenFrom(home, p.conn.Client().User)
-	if c := p.lease.Conn; c != nil {
-		seen = onlookers.SeenFrom(cmp.Or(c.Answer.Database, home), c.Key.User)
-	}
-	if registry.Add(seen, reads&onlookers.OtherSessions) != 0 {
+	if seen := p.seenSessions(); registry.Add(seen, reads&onlookers.OtherSessions) != 0 {
 		p.closeIdleBackends(seen)
 	}
 	if !p.otherProcess || reads&onlookers.ProcessID == 0 || u.defines || u.assumed {
 		return nil
 	}
 	return p.conn.Error(refusal.WrongHostName, nil, "this server connection was opened for another process; open a new connection")
+}
+
+// seenSessions returns the sessions that the client is assumed to look for in a list.
+func (p *Pool) seenSessions() onlookers.Scope {
+	home := p.conn.Client().Database
+	if c := p.lease.Conn; c != nil {
+		return onlookers.SeenFrom(cmp.Or(c.Answer.Database, home), c.Key.User)
+	}
+	return onlookers.SeenFrom(home, p.conn.Client().User)
+}
+
+// noteListerCall handles a request that names a procedure which lists sessions. It takes the request's last packets,
+// after w has scanned them. Every call closes the idle backends, because other nodes may not have seen one.
+func (p *Pool) noteListerCall(w *identityWatch, packets []byte) {
+	registry := p.conn.Bucket().Onlookers
+	if registry == nil || !registry.HasListers() {
+		return
+	}
+	payload := packets[tds.HeaderSize:]
+	if w.payload != nil {
+		payload = *w.payload
+	}
+	if registry.NamesLister(payload) && !driver.IsTool(p.conn.Client().App) {
+		seen := p.seenSessions()
+		registry.Add(seen, onlookers.OtherSessions)
+		p.closeIdleBackends(seen)
+	}
 }
 
 // closeIdleBackends ends the sessions of the clients that have left, on all nodes.

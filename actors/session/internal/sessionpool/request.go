@@ -250,6 +250,9 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 			if use, found := identity.scanPackets(b, &p.words, p.format.Version); found {
 				why = p.noteIdentityUse(use)
 			}
+			if eom {
+				p.noteListerCall(&identity, b)
+			}
 			if why == nil && eom && identity.payload != nil {
 				why = p.checkNewDatabasesInRest(typ, &identity)
 			}
