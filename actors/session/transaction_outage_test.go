@@ -60,10 +60,10 @@ func TestWaitThatExpiresInAnOutage(t *testing.T) {
 		begins, fatal   bool
 		marks           int
 	}{
-		"read":                       {request: read},
+		"read":                       {request: read, marks: 1},
 		"write":                      {request: write, marks: 1},
 		"write in a transaction":     {begins: true, request: write, marks: 1},
-		"implicit rollback":          {before: "SET IMPLICIT_TRANSACTIONS ON", request: "IF @@TRANCOUNT > 0 ROLLBACK", marks: 1}, // by the later read
+		"implicit rollback":          {before: "SET IMPLICIT_TRANSACTIONS ON", request: "IF @@TRANCOUNT > 0 ROLLBACK"},
 		"XACT_ABORT, autocommit":     {before: abort, request: write, marks: 1},
 		"XACT_ABORT, read":           {before: abort, begins: true, request: read, marks: 1},
 		"XACT_ABORT, write":          {before: abort, begins: true, request: write, marks: 1},
@@ -91,8 +91,9 @@ func TestWaitThatExpiresInAnOutage(t *testing.T) {
 			n.failsInOutage(other, read, int32(refusal.BackendUnavailable), false) // the bucket now knows of the outage
 			n.failsInOutage(c, tc.request, int32(refusal.BackendUnavailable), tc.fatal)
 			if !tc.fatal {
+				n.expectMarks(1 + tc.marks) // the other client has one too
 				n.failsInOutage(c, read, int32(refusal.BackendUnavailable), false)
-				n.expectMarks(tc.marks)
+				n.expectMarks(2)
 			}
 		}))
 	}

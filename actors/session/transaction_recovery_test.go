@@ -165,7 +165,7 @@ func TestRecoveryAfterAnUnacknowledgedReset(t *testing.T) {
 			// After the reset, the request proves to need a login to its own database, which it does not get.
 			srv.SetFault(sandbox.Fault{Kind: tt.fault})
 			n.withQueueTimeout(tt.queueTimeout, func() {
-				if err := c.Batch("SELECT ORIGINAL_DB_NAME()", tds.StatusReset); err != nil {
+				if err := c.Batch("PRINT ORIGINAL_DB_NAME()", tds.StatusReset); err != nil { // a skipped read would leave a mark
 					t.Fatal(err)
 				}
 				if tt.fault == sandbox.StallLogin {

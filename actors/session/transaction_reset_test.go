@@ -133,6 +133,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			query(t, c, "CREATE PROCEDURE p_context AS EXEC sp_set_session_context N'tenant', N'first'")
 			for _, left := range leftoverStates {
 				t.Log(left.name)
+				query(t, c, "IF @@TRANCOUNT > 0 ROLLBACK") // ends the mark of the previous round
 				query(t, c, left.leave)
 				if r := query(t, c, left.see); r.Rows != 1 {
 					t.Fatal("it was not left")

@@ -143,6 +143,7 @@ func TestPinnedClientInAutocommitModeSurvivesASkippedRead(t *testing.T) {
 				t.Errorf("@@ROWCOUNT is %s, want 3", got)
 			}
 			s.timeOutPaused(c, readStock)
+			s.pause(c) // in a transaction, the mark would outlast it
 			s.expectMarks(0)
 			query(t, c, addStock)
 			s.expectStored(1)

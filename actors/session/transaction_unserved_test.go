@@ -85,15 +85,15 @@ func testRequestsThatKeepWaitingInABusyPool(t *testing.T) {
 		}
 		sendBatch(t, sets, "SET DATEFIRST 3")
 		sendBatch(t, writes, addStock)
-		n.awaitExtendedWaits(10)
+		sendBatch(t, autocommit, "SELECT n FROM stock")
+		n.awaitExtendedWaits(11)
 	})
-	n.timesOutInQueue(autocommit, "SELECT n FROM stock", time.Millisecond)
 	if err := cancels.Attention(); err != nil {
 		t.Fatal(err)
 	}
 	readDoneStatuses(t, cancels, 2)
 	leave()
-	for _, c := range append(slices.Concat(waiters, firsts), sets, writes) {
+	for _, c := range append(slices.Concat(waiters, firsts), sets, writes, autocommit) {
 		readSuccess(t, c)
 	}
 	expectTrue(t, direct, "(SELECT MIN(n) FROM stock) = 81")
@@ -195,6 +195,11 @@ func TestPausedRequestIsNotSkipped(t *testing.T) {
 			query(t, c, tc.before)
 			n.srv.SetPauses([]Pause{{Kind: PauseUser, Name: credentials().Login.UserName}})
 			query(t, c, "SET DATEFIRST 4") // it takes effect instead of failing
+			if tc.pooled {
+				n.srv.SetPauses(nil)
+				expectTrue(t, c, "@@DATEFIRST = 4")
+				n.srv.SetPauses([]Pause{{Kind: PauseUser, Name: credentials().Login.UserName}})
+			}
 			if r, err := c.Query("SET DATEFIRST 3 SELECT 1"); err != nil || !slices.Equal(errorNumbers(r), []int32{int32(refusal.ClientPaused)}) {
 				t.Fatalf("got %v, %v", r.Errors(), err)
 			}
@@ -204,7 +209,11 @@ func TestPausedRequestIsNotSkipped(t *testing.T) {
 			n.srv.SetPauses(nil)
 			readSuccess(t, c)
 			n.awaitExtendedWaits(0)
-			expectTrue(t, c, "@@DATEFIRST = 4")
+			if tc.pooled { // the option of the refused batch has taken effect too
+				expectTrue(t, c, "@@DATEFIRST = 3")
+			} else {
+				expectTrue(t, c, "@@DATEFIRST = 4")
+			}
 		}))
 	}
 }

@@ -32,7 +32,7 @@ func TestReadAccess(t *testing.T) {
 		"CREATE TABLE #t (n int) CREATE INDEX i ON #t (n) INSERT #t VALUES (1)": {named: "#t", written: "#t", scratch: true},
 		"INSERT #t VALUES (1)":                                                  {named: "#t", written: "#t", scratch: true, fills: true},
 		"DROP TABLE IF EXISTS #t, stock":                                        {named: "#t stock", written: "#t stock"},
-		"CREATE TABLE ##t (n int)":                                              {named: "##t", written: "##t"},
+		"CREATE TABLE ##t (n int)":                                              {named: "##t", written: "##t", scratch: true},
 		"DECLARE c CURSOR FOR SELECT n FROM stock FOR UPDATE OF n":              {named: "of stock", scratch: true},
 		"SELECT 'unterminated":                                                  {opaque: true},
 	} {

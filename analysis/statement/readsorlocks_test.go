@@ -9,7 +9,8 @@ func TestReadsOrLocks(t *testing.T) {
 		"DECLARE @t TABLE (n int) INSERT @t " + lock: true,
 		lock + "UPDATE t SET n = 1":                  false, "UPDATE t SET n = 1 " + lock: false, "UPDATE t WITH (UPDLOCK) SET n = 1": false,
 		lock + "SELECT n INTO u FROM t": false, lock + "SELECT NEXT VALUE FOR s": false, lock + "COMMIT": false, lock + "SAVE TRAN s": false,
-		lock + "EXEC (@sql)": false, lock + "EXEC sp_getapplock 'a', 'Exclusive'": false, lock + "EXEC ('DELETE t')": false, lock + "'": false,
+		lock + "EXEC (@sql)": false, lock + "EXEC sp_getapplock 'a', 'Exclusive'": true, lock + "EXEC ('DELETE t')": false, lock + "'": false,
+		"EXEC sp_releaseapplock 'a'": true, "EXEC sp_getapplock 'a', 'Exclusive' DELETE t": false,
 	} {
 		for _, full := range []bool{false, true} {
 			j := Judge{FullFootprint: full, Texts: NewTexts()}

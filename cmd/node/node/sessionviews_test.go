@@ -91,6 +91,8 @@ func testCountOfUsersIsRefused(t *testing.T) {
 		for _, text := range counts {
 			r.refused(c, text, refusal.SessionList)
 		}
+		r.refused(c, "DELETE locks", refusal.IncompleteTransaction)
+		run(t, c, "IF @@TRANCOUNT > 0 ROLLBACK")
 		run(t, c, "BEGIN TRAN DELETE locks")
 		r.refused(c, countDesks, refusal.SessionList)
 		run(t, c, "ROLLBACK")
@@ -244,6 +246,7 @@ func testRefusedCountIsASkippedRead(t *testing.T) {
 	for _, count := range []string{countDesks, "EXEC sp_who", "EXEC users"} {
 		c := r.connect(2)
 		r.refused(c, count, refusal.SessionList)
+		testwait.Pause(t.Context(), 2*time.Second) // until then, it refuses writes in autocommit mode too
 		run(t, c, "BEGIN TRAN INSERT t VALUES (1)")
 		r.refused(c, count, refusal.SessionList)
 		run(t, c, "COMMIT")

@@ -75,6 +75,8 @@ func (r *request) keepOptions(err error) (kept statement.Options) {
 	switch turnsOn := v.Settings.MayBe(statement.ImplicitTransactions, false); {
 	case err != nil && c.conn.Quirks().PoolsWithoutReset(): // the driver knows that its own statement has failed
 		o, kept = o&^commitMode, commitMode
+	case turnsOn && !c.machine.Held() && !r.msg.reset: // a conditional SET counts as not run
+		kept = commitMode &^ o
 	case !turnsOn && (err != nil || c.machine.Held()): // the client may still expect a transaction, or has one
 		o &^= commitMode
 	}

@@ -127,6 +127,9 @@ func (m *Mark) addRefusal(a *Action) {
 }
 
 func (m *Mark) addState(exact uint64) {
+	if !m.has(lostState) {
+		m.refusals = 0 // so that Import can infer firstSave
+	}
 	m.stateRetry = only(m.has(lostState), m.stateRetry, exact)
 	m.lost |= lostState
 }

@@ -145,7 +145,7 @@ func TestMark(t *testing.T) {
 		"application lock":         {program{}, []string{"full: " + appLock + "'a'", "runs: EXEC sp_releaseapplock 'b'", "refused: " + note, "idle", "runs: " + line}},
 		"other application lock":   {program{}, []string{"full: " + appLock + "'a'", "runs: " + appLock + "'b'", "runs: " + note}},
 		"state, rollback":          {inTransaction, []string{"timeout: " + use, "runs: ROLLBACK", "idle", "runs: " + browse, "refused: " + debit, "fails: COMMIT", "runs: COMMIT", "closes: ROLLBACK " + note}},
-		"state, second save":       {program{}, []string{"full: " + use, "idle", "refused: " + debit, "runs: " + browse, "refused: " + credit, "idle", "runs: " + browse, "closes: " + note}},
+		"state, second save":       {program{}, []string{"full: " + use, "idle", "refused: " + debit, "runs: " + browse, "refused: " + credit, "passed", "idle", "runs: " + browse, "closes: " + note}},
 		"state, saves that commit": {inTransaction, []string{"full: " + use, "fails: " + debit + " COMMIT", "closes: " + debit + " COMMIT"}},
 		"state, save, retry":       {program{}, []string{"full: " + use, "refused: " + debit, "idle", "runs: " + use, "runs: " + note}},
 		"state after a write":      {inTransaction, []string{"runs: " + debit, "timeout: " + use, "fails: COMMIT", "runs: " + use, "runs: " + debit}},

@@ -64,8 +64,11 @@ func Import(p *passed.Incomplete) *Mark {
 	for _, c := range d.Calls {
 		m.addCall(call{c.Text, c.Retry})
 	}
+	if d.State && d.Refusals > 0 {
+		m.firstSave = inSave
+	}
 	if d.Idle {
-		return m.without(lostResult)
+		return m.endingSave(lostResult)
 	}
 	return m.without(0)
 }
