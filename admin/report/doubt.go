@@ -18,11 +18,14 @@ func (b *bucketDays) doubt(t *history.Timeline, mode history.Mode, p history.Poo
 	if mode == history.Pooled && p.Limit >= c.HighestLimit {
 		return ""
 	}
-	free := p.Limit - p.Withheld - c.Held
+	free, kinds := p.Limit-p.Withheld-c.Held, b.Kinds
+	if b.Inspects { // each node's own connection is a kind too, but is withheld
+		kinds -= p.Nodes
+	}
 	switch {
-	case mode == history.Pooled && b.Kinds > max(free, p.Nodes):
+	case mode == history.Pooled && kinds > max(free, p.Nodes):
 		return fmt.Sprintf("Clients use %d kinds of connection, which differ in login, database, host name or driver, and only %d connections would be free. "+
-			"The prediction omits the server logins that this causes.", b.Kinds, max(free, 0))
+			"The prediction omits the server logins that this causes.", kinds, max(free, 0))
 	case b.Reserve == 0 && !b.IsFair, t.Predict(mode, p).Length == 0:
 		return ""
 	case b.Reserve > 0:

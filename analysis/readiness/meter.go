@@ -27,6 +27,8 @@ type Use struct {
 	// requests need server logins. SharedKeys is what Keys would be with pool.share_databases.
 	Keys       int `json:"pool_keys"`
 	SharedKeys int `json:"shared_pool_keys"`
+	// CompetingKeys is the peak number of kinds that would take turns on the free connections of a full pool.
+	CompetingKeys int `json:"-"`
 	// Logins is the number of server logins, and LoginRate their mean number per second.
 	Logins    int64   `json:"logins"`
 	LoginRate float64 `json:"logins_per_second"`
@@ -40,6 +42,7 @@ type Sample struct {
 	Demand              Demand
 	Waiting             int // the part of Demand.Running that has no connection
 	Keys, SharedKeys    int
+	ActiveKeys          int    // the kinds in regular use, with or without a connection
 	Requests            uint64 // cumulative number of requests
 	Logins              int64  // cumulative number of server logins
 	HostLogins          int64  // likewise for Use.HostLogins
@@ -106,6 +109,7 @@ func (m *Meter) Record(s Sample) {
 	m.average.add(s.At.Sub(m.use.Since), s.Demand.Total()-s.Waiting)
 	m.use.Burst = max(m.use.Burst, s.Demand.Total())
 	m.use.Keys, m.use.SharedKeys = max(m.use.Keys, s.Keys), max(m.use.SharedKeys, s.SharedKeys)
+	m.use.CompetingKeys = max(m.use.CompetingKeys, s.ActiveKeys, s.Keys-s.Demand.Edits-s.Demand.Pins)
 }
 
 // Reset discards the measurement. The next sample begins a new one.

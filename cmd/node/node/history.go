@@ -50,7 +50,7 @@ func (n *Node) historyPart(q report.Query) *report.NodeHistory {
 			part.Buckets = append(part.Buckets, report.BucketHistory{
 				ID: b.ID, IsPooled: rb.pool.isMeasured.Load(), Inspects: b.InspectTransactions, Reserve: b.ReserveConnections,
 				IsFair: cfg.Fairness.Tenant != configs.TenantOff,
-				Kinds:  max(int(rb.metrics.Governor.Gauges.ActiveKeys.Load()), rb.pool.measured.Use().Keys), Series: series,
+				Kinds:  max(int(rb.metrics.Governor.Gauges.ActiveKeys.Load()), rb.pool.measured.Use().CompetingKeys), Series: series,
 			})
 		}
 	}

@@ -61,8 +61,9 @@ func (rb *runningBucket) sampleUse(now time.Time) {
 	}
 	p.measured.Record(readiness.Sample{
 		At: now, Demand: rb.demand(held, waiting, now), Waiting: waiting,
-		Keys: int(g.Keys.Load()), SharedKeys: int(g.SharedKeys.Load()), Requests: rb.Traffic.Requests.Load(),
-		Logins: rb.metrics.Logins.Total().Count, HostLogins: g.HostEvictions.Load(), Released: held.Released(), Inspected: p.inspector.Answers(),
+		Keys: int(g.Keys.Load()), SharedKeys: int(g.SharedKeys.Load()), ActiveKeys: int(g.ActiveKeys.Load()),
+		Requests: rb.Traffic.Requests.Load(),
+		Logins:   rb.metrics.Logins.Total().Count, HostLogins: g.HostEvictions.Load(), Released: held.Released(), Inspected: p.inspector.Answers(),
 	})
 }
 
