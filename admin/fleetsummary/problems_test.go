@@ -44,7 +44,7 @@ func symptomsByKind() map[string]status.Symptoms {
 		"requests":    {Buckets: []row{{"bucket": "b", "status": "ok"}}, Outcomes: []row{{"bucket": "b", "timed_out": "10", "failed_clients": "3"}}},
 		"failed_node": {FailedNodes: []string{"node-2"}},
 	}
-	for _, kind := range []string{"client_errors", "cpu", "memory", "bucket_login", "crash"} { // package status tests how these arise
+	for _, kind := range []string{"client_errors", "cpu", "memory", "aliases", "bucket_login", "crash"} { // package status tests how these arise
 		all[kind] = status.Symptoms{Problems: []status.Problem{{Kind: kind, Text: "a problem"}}}
 	}
 	return all

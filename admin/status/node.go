@@ -51,6 +51,8 @@ type Node struct {
 	Kerberos func() []string
 	// Relays returns the processes that only relay TLS for clients of this one. It may be nil.
 	Relays func() []Process
+	// AliasShortage reports whether the process lacks aliases for @@SPID. It may be nil.
+	AliasShortage func() bool
 	// Tables are the views of SHOW, by name.
 	Tables map[string]View
 

@@ -41,7 +41,7 @@ const KindIdleHolders = "idle_holders"
 // ProblemKinds are the labels of the metric proxy_problems.
 var ProblemKinds = []string{
 	KindNode, "ledger", KindFleet, "certificate", "reload", "directory", "kerberos", KindMoves, "min_idle", "stored_code", KindServer, "client_errors", "cpu", "memory",
-	KindFailedNode, KindPause, KindQueue, KindPoolKeys, KindRequests, "bucket_login", kindCrash, "witnesses",
+	KindFailedNode, KindPause, KindQueue, KindPoolKeys, KindRequests, "bucket_login", kindCrash, "witnesses", "aliases",
 }
 
 // bucketErrorsPrefix is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
@@ -75,6 +75,8 @@ var shortages = map[admission.Resource]string{
 	admission.Memory: "the node is near its memory limit, so few requests may wait and others get error 50005; add nodes or memory",
 }
 
+const aliasShortage = "few aliases for @@SPID are left, and a client that gets none is pinned; check that the node reaches Redis and all other nodes"
+
 // problems returns the problems in h, the node's CPU and memory shortages, rejected bucket logins,
 // connections to former servers, and each kind of error that clients have often received in the last minute.
 //
@@ -88,6 +90,9 @@ func (n *Node) problems(h Health) []Problem {
 		if short[r] {
 			all = append(all, Problem{Kind: r.String(), Text: shortages[r]})
 		}
+	}
+	if n.AliasShortage != nil && n.AliasShortage() {
+		all = append(all, Problem{Kind: "aliases", Text: aliasShortage})
 	}
 	for _, b := range n.Buckets() {
 		all = append(all, b.loginProblems()...)

@@ -188,7 +188,7 @@ func (c Cause) Describe() Info {
 	case WrongHostName:
 		return Info{"wrong_host_name", 16, 0, "the request was not run, because HOST_NAME(), APP_NAME(), HOST_ID() or a system view would return the value of a shared connection", false}
 	case SPIDAlias:
-		return Info{"spid_alias", 16, 0, "the request was not run, because a fetched @@SPID is an alias that the server does not know", false}
+		return Info{"spid_alias", 16, 0, "the request was not run, because it could confuse two values of @@SPID", false}
 	case WrongServer:
 		return Info{"wrong_server", 16, 0, "the request was not run, because CREATE DATABASE would create the database on the wrong server", false}
 	case NodeUnavailable:

@@ -67,7 +67,7 @@ func keyViews() map[string]sysRows {
 			s.eachTable(func(t *table) {
 				for i, c := range t.cols {
 					if c.deflt != nil {
-						rows = append(rows, append(s.constraintRow(t, c.defltName, int(t.defaultID(i)-t.id*constraintIDs), "D ", "DEFAULT_CONSTRAINT"), t.columnID(i), defaultText(c), c.defltSystemNamed))
+						rows = append(rows, append(s.constraintRow(t, c.defltName, int(t.defaultID(i)-t.id*constraintIDs), "D ", "DEFAULT_CONSTRAINT"), t.columnID(i), s.visibleDefault(c), c.defltSystemNamed))
 					}
 				}
 			})
@@ -205,6 +205,14 @@ func (t *table) defaultID(col int) int64 {
 		return 0
 	}
 	return t.id*constraintIDs + int64(checkIDOffset+len(t.checks)+col)
+}
+
+// visibleDefault is NULL without VIEW DEFINITION ("Metadata visibility configuration").
+func (s *Session) visibleDefault(c *column) Value {
+	if !s.seesDefinitions(s.db) {
+		return nil
+	}
+	return defaultText(c)
 }
 
 // defaultText is the definition of a column's default; the server puts numbers

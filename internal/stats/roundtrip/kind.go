@@ -40,6 +40,7 @@ const (
 	ReadBackNarrow
 	ReadContext
 	SessionVisibility
+	HiddenDefaults
 	SaveIdentity
 	RestoreIdentity
 	SaveRowCount
@@ -125,6 +126,7 @@ var kindTable = [kindLimit]struct {
 	ReadBackNarrow:      {"read-back-narrow", "The read-back of single options and of uncertain pins", BySession, Probe},
 	ReadContext:         {"read-context", "The read-back of CONTEXT_INFO and the session context", BySession, Probe},
 	SessionVisibility:   {"session-visibility", "The query whether a login sees other sessions", BySession, Probe},
+	HiddenDefaults:      {"hidden-defaults", "The query whether a column has a default that the login cannot read", BySession, Probe},
 	SaveIdentity:        {"save-identity", "Saving identity and cursor values", BySession, SaveValues},
 	RestoreIdentity:     {"restore-identity", "Restoring identity values and @@FETCH_STATUS", BySession, RestoreValues},
 	SaveRowCount:        {"save-rowcount", "Saving @@ROWCOUNT", BySession, SaveValues},

@@ -13,10 +13,11 @@ import (
 
 // resets tracks the resets that the client's driver asks for.
 type resets struct {
-	count      uint32     // number of requests with a reset bit so far; identifies the connection's current user
-	pending    tds.Status // a reset that has not been sent to the client's backend yet
-	usedTables bool       // the client has used a table since its last reset; see spidrules.Fetch
-	rolledBack uint64     // descriptor of a transaction ended by a reset, until the client is notified
+	count      uint32         // number of requests with a reset bit so far; identifies the connection's current user
+	pending    tds.Status     // a reset that has not been sent to the client's backend yet
+	usedTables bool           // the client has used a table since its last reset; see spidrules.Fetch
+	inserts    *hiddenInserts // those since the last reset; usually nil
+	rolledBack uint64         // descriptor of a transaction ended by a reset, until the client is notified
 }
 
 // resetWithoutServer applies the request's reset to the client's state, and releases any backend for

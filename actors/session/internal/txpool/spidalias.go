@@ -148,7 +148,7 @@ func (w preparation) checkAlias() error {
 		r.noteFetch(a)
 	}
 	if a == nil && !r.analysis.verdict.TakesSessionID() {
-		return nil
+		return w.checkHiddenDefaults()
 	}
 	v := r.verdictSoFar()
 	if a != nil && (!r.msg.complete || a.history.Searches(r.aliasUse(a, v))) {
@@ -157,7 +157,7 @@ func (w preparation) checkAlias() error {
 	if why := r.aliasError(v); why != nil {
 		return refusedError{why}
 	}
-	return nil
+	return w.checkHiddenDefaults()
 }
 
 // searchAlias searches the buffered part of the request, and the prepared statements that it runs.
@@ -275,9 +275,13 @@ func (c *Client) exportAlias() *passed.SPIDAlias {
 	}
 }
 
-// importAlias is the reverse of exportAlias. Whether the client has used a table is not passed, so any request counts as such a use.
+// importAlias is the reverse of exportAlias. Whether the client has used a table is not passed, so any request counts as such a use,
+// and as an insert.
 func (c *Client) importAlias(p *passed.Client) error {
 	c.resets.usedTables = p.Connection.Requests > 0
+	if c.resets.usedTables {
+		c.resets.inserts = &hiddenInserts{shared: statement.AnyTables}
+	}
 	from := p.SPIDAlias
 	if from == nil {
 		return nil

@@ -56,6 +56,8 @@ func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 		return "In session pooling, each process needs a login of its own, and stored code can find a closed program in sysprocesses.", grantDefinitions
 	case roundtrip.SessionVisibility:
 		return "In transaction pooling, a list of sessions gets error 50046 even if its login sees only its own.", featureInSessionPooling
+	case roundtrip.HiddenDefaults:
+		return "In transaction pooling without VIEW DEFINITION, a comparison with @@SPID can get error 50047 after an insert.", grantDefinitions
 	case roundtrip.Sharing, roundtrip.EnterDatabase:
 		return "Databases cannot share connections.", separateDatabases
 	case roundtrip.SetupBegin, roundtrip.BeginAhead, roundtrip.SetupBeginReported, roundtrip.BeginAheadReported, roundtrip.RollBackSpare:

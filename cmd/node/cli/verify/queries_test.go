@@ -92,6 +92,7 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 		roundtrip.ReadBackNarrow:      append(both("@@DATEFIRST"), refuse("dm_exec_xml_handles"), refuse("UserAccess")),
 		roundtrip.ReadContext:         slices.Concat(both("SELECT CONTEXT_INFO()"), both("ERROR_NUMBER()")),
 		roundtrip.SessionVisibility:   append(both("VIEW SERVER STATE"), replaceBatch("VIEW SERVER STATE", "SELECT 2")),
+		roundtrip.HiddenDefaults:      append(both("SIGN(COUNT(*))"), replaceBatch("SIGN(COUNT(*))", "SELECT 1")),
 		roundtrip.SaveIdentity:        both("SCOPE_IDENTITY()"),
 		roundtrip.RestoreIdentity:     append(both("IDENTITY(555"), rewrite("IDENTITY(8", "IDENTITY(1"), rewrite("0 WHERE 1 = 0 OPEN", "0 WHERE 1 = 1 OPEN")),
 		roundtrip.SaveRowCount:        both("SELECT @@ROWCOUNT"),

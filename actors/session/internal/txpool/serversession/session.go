@@ -62,6 +62,8 @@ type Session struct {
 	ReadBackPause ReadBackPause
 	// CheckedAtRefusal is the bucket's count of refused resets when this session last got a separate reset because of one.
 	CheckedAtRefusal uint32
+	// HiddenInserts is the owner's count of inserts into tables with hidden defaults, as of its last one on this session.
+	HiddenInserts uint32
 
 	conn              *backend.Conn
 	owner             Owner
@@ -108,6 +110,7 @@ func (s *Session) Claim(o Owner, want *statement.Settings) {
 	if resumed {
 		return
 	}
+	s.HiddenInserts = 0
 	if s.Foreign() && !s.neutral { // the differing options were relative to the last owner's defaults
 		s.settings = s.settings.Forget(s.differingDefaults)
 	}

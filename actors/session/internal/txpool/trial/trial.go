@@ -69,6 +69,7 @@ func trialOf(kind roundtrip.Kind) func(*trial) {
 		roundtrip.ReadBackNarrow:      func(t *trial) { t.readBack(true) },
 		roundtrip.ReadContext:         (*trial).readContext,
 		roundtrip.SessionVisibility:   (*trial).sessionVisibility,
+		roundtrip.HiddenDefaults:      (*trial).hiddenDefaults,
 		roundtrip.SaveIdentity:        (*trial).saveIdentity,
 		roundtrip.RestoreIdentity:     (*trial).restoreIdentity,
 		roundtrip.SaveRowCount:        (*trial).saveRowCount,
