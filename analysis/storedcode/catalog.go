@@ -76,6 +76,7 @@ type names struct {
 	severalSchemas bool // several schemas contain code, so a login's default schema matters
 	gone           bool // the database is offline or does not exist
 	partial        bool // the database may have code that the catalog's logins cannot list
+	usesSPID       bool // see spidUser
 }
 
 // isPartial accepts a nil n.
@@ -257,7 +258,7 @@ func (c *catalog) publish() {
 	own := c.databases[""]
 	partial := own.status == readable && (!own.canViewDefinitions || c.searchFindings.partial)
 	current := own.markUnsearched(c.withUnreadable(c.searchFindings.addTo(own.names), partial), c.searchFindings.uses, c.searchDue.Load())
-	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone(), partial})
+	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone(), partial, c.searchFindings.spidUser.found})
 }
 
 // entry is the cached result of a lookup, or the record of its failure. Its analysis field is kept only

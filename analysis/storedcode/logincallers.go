@@ -132,10 +132,14 @@ type callerSearch struct {
 	database string
 	value    statement.LoginValues
 	inOwnRow bool // look for a read of the value's column instead
+	forSPID  bool // look for a use of @@SPID instead
 }
 
 // condition returns a SQL condition on a definition m that is true for every candidate.
 func (s callerSearch) condition() string {
+	if s.forSPID {
+		return likeAny("m.definition", spidWord)
+	}
 	if s.inOwnRow {
 		return mayReadOwnRow() + " AND " + likeAny("m.definition", ownRowColumns[slices.Index(searchedValues[:], s.value)]...)
 	}
@@ -143,6 +147,9 @@ func (s callerSearch) condition() string {
 }
 
 func (s callerSearch) matches(definition string) bool {
+	if s.forSPID {
+		return pinsForSPID(definition)
+	}
 	if s.inOwnRow {
 		return readsOwnRow(definition, s.value)
 	}

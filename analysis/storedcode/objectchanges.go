@@ -115,7 +115,7 @@ func (f findings) mayInclude(k objectKey) bool {
 			return true
 		}
 	}
-	if slices.ContainsFunc(f.unreadable, func(m UnreadableModule) bool { return m.key.name == k.name }) {
+	if f.spidUser.mayBe(k) || slices.ContainsFunc(f.unreadable, func(m UnreadableModule) bool { return m.key.name == k.name }) {
 		return true
 	}
 	for _, name := range f.callers {

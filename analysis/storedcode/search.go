@@ -40,13 +40,15 @@ type findings struct {
 	uses        map[string]statement.BackendUse  // backend dependencies, by name of function, view, synonym or table
 	loginValues statement.LoginValues            // the login values that any definition reads by a function such as HOST_NAME()
 	callers     map[statement.LoginValues]string // one such definition for each value
+	spidUser    spidUser
 	unreadable  []UnreadableModule
 	partial     bool // the login may not see all code, or there is too much unreadable code to list
 }
 
 // sameValues reports whether two findings give transactions the same login values, for the same reasons.
 func (f findings) sameValues(o findings) bool {
-	return f.loginValues == o.loginValues && f.partial == o.partial && maps.Equal(f.callers, o.callers) && slices.Equal(f.unreadable, o.unreadable)
+	return f.spidUser == o.spidUser &&
+		f.loginValues == o.loginValues && f.partial == o.partial && maps.Equal(f.callers, o.callers) && slices.Equal(f.unreadable, o.unreadable)
 }
 
 func (f findings) addTo(names *statement.Names) *statement.Names {
@@ -70,8 +72,9 @@ const (
 // searchResult is what a searcher has learned of a database.
 type searchResult struct {
 	findings
-	mentioned statement.LoginValues // the login values whose functions appear in any definition, even in a comment
-	hiding    hiding
+	mentioned    statement.LoginValues // the login values whose functions appear in any definition, even in a comment
+	mentionsSPID bool
+	hiding       hiding
 	// ownRowReaders has the modules, other than triggers, that read login values from their session's row.
 	ownRowReaders map[string]statement.LoginValues
 	digest        string    // digest of the database's manifest; "" if there is none
@@ -108,6 +111,9 @@ func (r *searchResult) searchText(ask queryFunc, database string, policies bool,
 	if err := r.findCallers(ask, callerSearch{database: database}, r.mentioned); err != nil {
 		return err
 	}
+	if err := r.findSPIDUser(ask, database); err != nil {
+		return err
+	}
 	if err := r.findAuditTriggers(ask, database); err != nil {
 		return err
 	}
@@ -134,6 +140,7 @@ func (r *searchResult) recordRows(rows []string, names *statement.Names) map[str
 		case rowLoginValues:
 			for _, call := range strings.Fields(row[1:]) {
 				r.mentioned |= statement.LoginValueOf(call)
+				r.mentionsSPID = r.mentionsSPID || call == spidWord
 			}
 		case rowOwnRow:
 			r.recordOwnRow(row[1:])

@@ -91,9 +91,10 @@ func visibilitySelects(database string, denials bool) string {
 // loginValuesSelect extends a query by the rowLoginValues rows for the definitions in a catalog view.
 func loginValuesSelect(view string) string {
 	var calls []string
-	for _, call := range statement.LoginValueCalls {
+	words := append([]string{spidWord}, statement.LoginValueCalls...)
+	for _, call := range words {
 		calls = append(calls, "CASE WHEN "+containsAny("m.definition", sqlquote.Unicode(call))+" THEN "+sqlquote.Unicode(" "+strings.ReplaceAll(call, " ", ""))+" END")
 	}
 	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM " + view +
-		" m WHERE " + containsAny("m.definition", expressions(statement.LoginValueCalls, sqlquote.Unicode)...)
+		" m WHERE " + containsAny("m.definition", expressions(words, sqlquote.Unicode)...)
 }

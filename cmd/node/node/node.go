@@ -267,7 +267,7 @@ func (n *Node) assemble(o Options) error {
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: o.Version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
 		Condition: n.condition, Unready: n.notReadyReason, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
-		Life: &n.life, Crashes: n.crashes,
+		Life: &n.life, Crashes: n.crashes, AliasShortage: n.aliases.Shortage,
 		Kerberos: func() []string {
 			n.mu.Lock()
 			defer n.mu.Unlock()

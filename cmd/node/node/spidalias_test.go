@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -222,6 +223,7 @@ func TestRefusedCountWithOptionsBlocksNoLaterWork(t *testing.T) {
 			if nodetest.SQLError(err) != int32(refusal.SessionList) {
 				t.Fatalf("the count gave %v", err)
 			}
+			testwait.Pause(t.Context(), 3*time.Second) // a write directly after the count could depend on it
 			mustExec(t, c, "INSERT who VALUES (1)")
 			if got := nodetest.One[int](t, c, "SELECT @@LOCK_TIMEOUT"); got != 77 {
 				t.Errorf("the lock timeout is %d", got)

@@ -35,6 +35,9 @@ func (r *request) acquire() txstate.Decision {
 	if r.err != nil {
 		return r.handleFailedWait()
 	}
+	if r.err = r.awaitSPIDUsers(); r.err != nil {
+		return r.handleFailedWait()
+	}
 	assumed := r.run.assumed
 	var risk coderisk.Use
 	if risk, r.err = r.awaitCode(); r.err != nil {

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool/spidrules"
 	"sluice.internal/sluice.git/actors/session/spidalias"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/internal/passed"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
@@ -68,7 +69,7 @@ func (r *request) getsAlias() bool {
 		By:     r.fetcher(),
 		Raised: !c.guardsFetchedSPID() || c.settings.Judge.PinsFetchedSPID || c.state.Raised().Has(statement.SPID), Silenced: c.state.Silenced().Has(statement.SPID),
 		Late: c.resets.usedTables, Pinned: !r.msg.reset && c.state.PinnedBeyondTransaction(),
-		HasServerID: r.usesServerSPID(&r.analysis.verdict),
+		HasServerID: r.usesServerSPID(&r.analysis.verdict), CodeUsesServerID: c.code.UsesSPID(),
 	}
 	if a := c.alias.Load(); a != nil {
 		history, f.HasAlias = a.history, a.returned
@@ -88,10 +89,25 @@ func (r *request) fetcher() spidrules.Fetcher {
 	return spidrules.Program
 }
 
-// fetchAwaitsCode reports whether the answer to the request's fetch depends on the stored code of its database.
-func (r *request) fetchAwaitsCode() bool {
+// awaitSPIDUsers waits briefly for the search of the database's code, if its result decides the answer to a fetch.
+func (r *request) awaitSPIDUsers() error {
 	c := r.client
-	return r.analysis.aliased && !c.alias.Load().history.FetchedByProgram && !c.state.Silenced().Has(statement.SPID) && r.fetcher() == spidrules.Program
+	if !r.analysis.aliased || !r.mayAwaitCode() || c.state.Silenced().Has(statement.SPID) {
+		return nil
+	}
+	if c.alias.Load().history.FetchedByProgram || r.fetcher() != spidrules.Program {
+		return nil
+	}
+	lookup := c.code.Request(&r.analysis.verdict, true)
+	if lookup == nil {
+		return nil
+	}
+	deadline := c.conn.Now().Add(storedcode.MaxWait)
+	err := r.awaitCodeWith(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) })
+	if err == nil {
+		r.analyzeAgain(true)
+	}
+	return err
 }
 
 // noteFetch records that the request returns the alias.
