@@ -116,6 +116,7 @@ func BuildChart(parts []Part, now time.Time) (history.Chart, bool) {
 	c := history.Chart{Bucket: f.buckets[0].ID, Time: now, Nodes: f.nodes, Missing: f.missing}
 	history.Merge(f.buckets[0].all, now).Draw(&c)
 	for _, p := range parts {
+		c.IsUpgrading = c.IsUpgrading || p.History != nil && p.History.IsStandby
 		if p.History != nil && len(p.History.Buckets) > 0 {
 			c.AddStart(p.Node, p.History.Buckets[0].Series.Start)
 		}

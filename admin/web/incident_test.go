@@ -104,7 +104,7 @@ func TestIncidentInABrowser(t *testing.T) {
 	})
 	for id, texts := range map[string][]string{
 		"status": {"1 bucket unreachable", "1 bucket with a queue"}, "tiles": {"2\nwaiting"}, "waiting": {"webshop", "mailer"}, "holding": {"nightly import", "Kill"}, "statements": {"SELECT ?"},
-		"problems": {"archive on node-3: unreachable"}, "blockers": {"node-2", "held longest"},
+		"problems": {"archive on ", "node-3: unreachable"}, "blockers": {"node-2", "held longest"},
 	} {
 		for _, text := range texts {
 			b.awaitText(id, text)

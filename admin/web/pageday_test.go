@@ -83,10 +83,13 @@ func TestPageDrawsTheHoldersThatItLists(t *testing.T) {
 	b := startChromium(t)
 	n := startPooledNode(t, 20)
 	connectFrom(t, n, 1, "setup", "DBA", "CREATE TABLE t (v int) SELECT 1")
-	connectFrom(t, n, 5, "till", "TILL", "CREATE TABLE #items (id int) INSERT #items VALUES (1) SELECT 1")
+	connectFrom(t, n, 4, "billing", "OFFICE", pinCursor)
 	connectFrom(t, n, 2, "clinic", "DESK", "BEGIN TRAN IF 1 = 0 DELETE t SELECT 1")
+	// This pin would give way to a waiting request, so its client connects last.
+	connectFrom(t, n, 1, "till", "TILL", "CREATE TABLE #items (id int) INSERT #items VALUES (1) SELECT 1")
 	b.openPage(n)
-	b.awaitText("holding", "5 pinned")
+	b.awaitText("holding", "4 pinned: cursor")
+	b.awaitText("holding", "1 pinned: temp_table")
 	b.awaitText("holding", "2 idle in a transaction")
 	b.awaitDay("(5 pinned, 2 idle in a transaction")
 	b.awaitDay("pinned: a client has state on it")
@@ -132,11 +135,12 @@ func TestPageStacksTheDayUnderTheLimit(t *testing.T) {
 	for i := range day.Points {
 		day.Points[i].Time = start.Add(time.Duration(i*day.StepSeconds) * time.Second)
 	}
+	day.IsUpgrading = true
 	day.Starts = []history.NodeStart{{Node: "node-2", Start: history.Start{At: start, IsReset: true}}}
 	b.showDay(f, day)
 	for _, text := range []string{
 		"40 of 50 connections (20 pinned, 10 idle in a transaction, 10 running a request), average 31.5, longest wait 200 ms", "longest wait: 4.5 s at ",
-		"No answer from node-9", "each 5 minutes", "No history of node-2 before ", "sluice report --reset", "Some figures are estimated",
+		"No answer from node-9", "each 5 minutes", "No history of node-2 before ", "sluice report --reset", "Some figures are estimated", "a previous process",
 	} {
 		b.awaitText("day", text)
 	}

@@ -18,6 +18,8 @@ type Chart struct {
 	Points      []Point   `json:"points"` // oldest first, and evenly spaced
 	// Starts lists the nodes whose history began within the day.
 	Starts []NodeStart `json:"starts,omitempty"`
+	// IsUpgrading means that a node has several processes, so the latest intervals lack the use of the previous ones.
+	IsUpgrading bool `json:"upgrading,omitempty"`
 }
 
 // NodeStart is when a node's history began.

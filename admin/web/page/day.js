@@ -17,6 +17,7 @@
  * @property {string} bucket
  * @property {number} step_seconds
  * @property {DayPoint[]} points
+ * @property {boolean} [upgrading]
  * @property {string[] | null} nodes
  * @property {{node: string, error: string}[]} [missing_nodes]
  * @property {{node: string, at: string, reset?: boolean}[]} [starts]
@@ -147,6 +148,7 @@ const dayNotes = (day) => [
   describeStarts(day, false, "the node started or the bucket was added. A restart discards a node's history, but an upgrade keeps it."),
   describeStarts(day, true, "sluice report --reset discarded it."),
   (day.nodes?.length ?? 0) > 1 && "The nodes' peaks within each 10 seconds are added, so brief use can be drawn too high.",
+  day.upgrading && "The last 15 seconds may lack the clients that have stayed in a previous process after an upgrade.",
   day.points.some((p) => p.estimated) && "Some figures are estimated, because a node had an earlier version or missed its samples.",
 ].map((note) => note && el("p", "note soft", note));
 
