@@ -24,13 +24,14 @@ func TestShortagesAreProblemsOfTheirOwn(t *testing.T) {
 			t.Errorf("a new node has the problems %v", got)
 		}
 		<-time.After(time.Minute)
+		n.AliasShortage = func() bool { return true }
 		var kinds []string
 		for _, p := range n.problems(Health{}) {
 			if kinds = append(kinds, p.Kind); p.Text == "" || !slices.Contains(ProblemKinds, p.Kind) {
 				t.Errorf("%+v has no text, or no series in proxy_problems", p)
 			}
 		}
-		if !slices.Equal(kinds, []string{"cpu", "memory"}) {
+		if !slices.Equal(kinds, []string{"cpu", "memory", "aliases"}) {
 			t.Errorf("the problems are %v", kinds)
 		}
 	})
