@@ -41,17 +41,13 @@ func (r *request) passMark() *denial {
 	return denied
 }
 
-// mustOnlyRead reports whether the mark admits the request only if its procedures do not write, or if those of
-// a skipped call change no state.
-func (r *request) mustOnlyRead() bool { return r.run.codeInDoubt || r.dependsOnSkippedCalls() }
+// mustOnlyRead reports whether the mark admits the request only if its procedures do not write.
+func (r *request) mustOnlyRead() bool { return r.run.codeInDoubt }
 
 // checkMarkedCode refuses such a request, unless its procedures are known to only read. It first waits briefly for their
 // footprints.
 func (w preparation) checkMarkedCode() error {
 	r := w.r
-	if !r.run.codeInDoubt {
-		return w.awaitSkippedCalls()
-	}
 	if r.admit() == nil {
 		return nil
 	}

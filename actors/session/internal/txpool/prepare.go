@@ -130,6 +130,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	if err == nil {
 		err = w.restoreSession()
 	}
+	if err == nil && r.dependsOnSkippedCalls() {
+		err = w.awaitSkippedCalls()
+	}
 	if err == nil && r.run.analysisGaps.Unread {
 		err = w.readBeforeRunning()
 	}
