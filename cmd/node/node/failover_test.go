@@ -152,6 +152,7 @@ func testBackendLostDuringIdentityHold(t *testing.T) {
 	if err := c.QueryRowContext(t.Context(), "SELECT @@IDENTITY").Scan(&id); id != 7 && !strings.Contains(fmt.Sprint(err), "cannot be restored") {
 		t.Errorf("@@IDENTITY is %d, error %v", id, err)
 	}
+	mustExec(t, c, "IF @@TRANCOUNT > 0 ROLLBACK") // ends the mark of a refused read
 	writesTo(t, c, "one")
 }
 

@@ -309,6 +309,8 @@ func TestIdentitiesMadeByTriggers(t *testing.T) {
 				var got int
 				if err := a.QueryRowContext(t.Context(), ask).Scan(&got); got != 100+i && (c.hold > 0 || !valueLost(err)) {
 					t.Errorf("the client sees %d instead of %d: %v", got, 100+i, err)
+				} else if err != nil {
+					mustExec(t, a, "IF @@TRANCOUNT > 0 ROLLBACK") // ends the mark of the refused read
 				}
 			}
 		})
