@@ -62,7 +62,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"txpool.clientAlias":     {"Alias history", "returned", ""},
 	"spidalias.Alias":        {"number", "bucket generation", ""},
 	"spidrules.History":      {"FetchedByProgram SentBack", "", ""},
-	"txpool.resets":          {"count pending rolledBack", "usedTables", ""},
+	"txpool.resets":          {"count pending rolledBack", "usedTables inserts", ""},
 	"txpool.backendLogin":    {"Login answer", "governor digest storedLoginID", "pending"},
 	"txpool.loginResponse":   {"features checksum protocol shareable", "", ""},
 	"clientstate.Login":      {"Login Own", "Policy Key", ""},

@@ -92,7 +92,7 @@ var desktopHabits = map[string][]activity{
 	"Creates and drops":               {runs("SELECT n INTO #t FROM stock", "DROP TABLE #t")},
 	"Writes":                          {runs("EXEC maybe 0"), runs("CREATE TABLE more (n int)"), runs("SELECT n FROM stock WITH (UPDLOCK)")},
 	"Fetches `@@SPID` at login":       {runs("SELECT @@SPID", "EXEC maybe 1 SELECT @@SPID")},
-	"First fetches `@@SPID`":          {runs("EXEC maybe 1 SELECT @@SPID")},
+	"Fetches `@@SPID` itself":         {runs("EXEC maybe 1 SELECT @@SPID")},
 	"Keeps a `#table`":                {runs("SELECT n INTO #t FROM stock")},
 	"Keeps a cursor":                  {runs("SELECT n INTO ##t FROM stock"), runs("DECLARE c CURSOR GLOBAL FOR SELECT n FROM stock OPEN c")},
 	"Uses an encrypted":               {runs("EXEC secret")},
