@@ -36,7 +36,8 @@ func TestHabitReachesEveryProcess(t *testing.T) {
 		}
 		teacher, pupil := &processes[0].Table, &processes[1].Table
 		teacher.Learn(namehabits.Entry{Group: 1, Habit: hostName})
-		if synctest.Wait(); pupil.Of(1) != hostName {
+		synctest.Wait()
+		if pupil.Of(1) != hostName {
 			t.Error("a new habit was not sent at once")
 		}
 
@@ -50,7 +51,8 @@ func TestHabitReachesEveryProcess(t *testing.T) {
 		}
 
 		successor := New(callAll)
-		if successor.Fetch(t.Context()); len(successor.Table.Entries()) != 2 {
+		successor.Fetch(t.Context())
+		if len(successor.Table.Entries()) != 2 {
 			t.Errorf("a new process has %v", successor.Table.Entries())
 		}
 	})
