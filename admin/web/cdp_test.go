@@ -189,7 +189,12 @@ func (b *chromium) call(method string, params, result any) {
 	}
 }
 
-func (b *chromium) open(address string) { b.call("Page.navigate", map[string]any{"url": address}, nil) }
+// open waits until the page has loaded, because a form that is submitted earlier stops the loading.
+func (b *chromium) open(address string) {
+	b.t.Helper()
+	b.call("Page.navigate", map[string]any{"url": address}, nil)
+	b.awaitValue("document.readyState", "complete")
+}
 
 // eval evaluates a JavaScript expression, and returns the result as text.
 func (b *chromium) eval(expression string) string {
