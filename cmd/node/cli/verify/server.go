@@ -66,16 +66,19 @@ func ParseServer(connectionString string) (Server, error) {
 	return s, err
 }
 
+// stringSettings control the validation of a connection string's server. The configuration does not apply to it.
+var stringSettings = backend.CertificateSettings{
+	CAFile: "Certificate in the connection string", ServerName: "HostNameInCertificate", Skip: "add TrustServerCertificate=true to the connection string",
+}
+
 // NewServer returns the server of a parsed connection string. The whole session is encrypted unless
 // the string contains Encrypt=disable. As for a bucket, the certificate is validated unless the server is on loopback.
 func NewServer(c connstring.Connection) (Server, error) {
 	s := Server{
 		Host: c.Server.BucketHost(), Port: c.Server.Port, Database: c.Database,
 		User: c.User, Password: configs.Secret(c.Password), ReadOnly: strings.EqualFold(c.Value("applicationintent"), "ReadOnly"),
-		TLS: configs.BackendTLS{Mode: configs.BackendTLSVerifyFull, CAFile: c.Value("certificate"), ServerName: c.CertificateName, MinVersion: c.Value("tlsmin")},
-		certificateSettings: backend.CertificateSettings{
-			CAFile: "Certificate in the connection string", ServerName: "HostNameInCertificate", Skip: "add TrustServerCertificate=true to the connection string",
-		},
+		TLS:                 configs.BackendTLS{Mode: configs.BackendTLSVerifyFull, CAFile: c.Value("certificate"), ServerName: c.CertificateName, MinVersion: c.Value("tlsmin")},
+		certificateSettings: stringSettings,
 	}
 	validates := c.IsTrue("encrypt") || c.Value("trust") != "" || s.TLS.CAFile != "" || strings.EqualFold(c.Value("ssl"), "authenticate")
 	switch {

@@ -40,6 +40,7 @@ func TestParseServer(t *testing.T) {
 		"odbc:server=sql1;port=1444;database=app1;user id=app;password={secret}": configs.BackendTLSVerifyFull,
 	} {
 		want := Server{Host: "sql1", Port: 1444, Database: "app1", User: "app", Password: "secret", TLS: configs.BackendTLS{Mode: mode}}
+		want.certificateSettings = stringSettings
 		if got, err := ParseServer(text); err != nil || got != want {
 			t.Errorf("%s: got %+v, %v", text, got, err)
 		}
