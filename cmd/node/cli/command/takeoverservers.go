@@ -58,7 +58,7 @@ func workingServers(h status.Health, files []string, cfg *configs.Config) (serve
 		return err != nil || info.ModTime().After(h.Started)
 	})
 	for _, b := range cfg.EffectiveBuckets() {
-		if b.BackendTLS.Mode == configs.BackendTLSOff && !edited { // all versions treat such a bucket alike
+		if !b.BackendTLS.Mode.Verifies() && !edited { // nothing can differ, so spare the server a connection beyond the limit
 			continue
 		}
 		t, err := node.Target(cfg, b)
