@@ -3,7 +3,7 @@ package fleet
 import "fmt"
 
 // oldestMinor is the minor number of the oldest release with which this version shares a fleet or a node.
-const oldestMinor = 19
+const oldestMinor = 20
 
 // CheckVersion returns an error that completes the sentence "The node ...", if another node or process runs a release
 // that this one no longer supports. Such a node still uses the same ledger, so the limits hold.

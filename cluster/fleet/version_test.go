@@ -10,8 +10,8 @@ import (
 
 func TestSupportedVersions(t *testing.T) {
 	for version, want := range map[string]bool{
-		"0.1.0": false, "0.9.1": false, "0.18.0": false, "0.18.0+88c05361": false,
-		"0.19.0": true, "0.20.0-rc1": true, "0.100.0": true, "1.0.0": true, "test": true, "": true,
+		"0.1.0": false, "0.9.1": false, "0.19.0": false, "0.19.0+01fbdb38": false,
+		"0.20.0": true, "0.21.0-rc1": true, "0.100.0": true, "1.0.0": true, "test": true, "": true,
 	} {
 		if err := fleet.CheckVersion(version); (err == nil) != want {
 			t.Errorf("%q: %v", version, err)
@@ -23,10 +23,10 @@ func TestUnsupportedNodeIsReportedAndItsSlotsCount(t *testing.T) {
 	t.Parallel()
 	const limit = 4
 	f := nodetest.NewFleet(t, limit)
-	old := f.Start(f.Config("node-1"), func(o *node.Options) { o.Version = "0.18.0" })
+	old := f.Start(f.Config("node-1"), func(o *node.Options) { o.Version = "0.19.0" })
 	current := f.Start(f.Config("node-2"))
 	f.AwaitGrants()
-	current.AwaitProblem(t, "node-1 runs version 0.18", "upgrade it to 0.19.0 first")
+	current.AwaitProblem(t, "node-1 runs version 0.19", "upgrade it to 0.20.0 first")
 
 	first := old.Open(t, "app1")
 	if err := first.PingContext(t.Context()); err != nil {

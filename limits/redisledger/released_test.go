@@ -57,7 +57,7 @@ func (m mixedStore) Do(t testing.TB, op limits.Op) limits.Reply {
 }
 
 func TestReleasedScriptsShareTheHash(t *testing.T) {
-	s, scripts := startInstalled(t), releasedScripts(t, "0.19.0")
+	s, scripts := startInstalled(t), releasedScripts(t, releasetest.Latest().Version)
 	t.Run("contract", func(t *testing.T) {
 		ledgertest.Run(t, func(t *testing.T) ledgertest.Store { return s.openMixed(t, t.Name(), scripts) })
 	})
@@ -68,7 +68,7 @@ func TestReleasedScriptsShareTheHash(t *testing.T) {
 	})
 }
 
-// rollout is three sessions on one bucket, each of which may use the scripts of 0.19.0.
+// rollout is three sessions on one bucket, each of which may use the scripts of the latest release.
 type rollout struct {
 	mixedStore
 	epoch    limits.Epoch
@@ -111,7 +111,7 @@ func (r *rollout) held() [3]int { return [3]int{r.shares[0].Held, r.shares[1].He
 // Both versions arrive at the same shares, at each step of a rollout and of a rollback.
 func TestRolloutAndRollback(t *testing.T) {
 	s := startInstalled(t)
-	r := newRollout(t, s.openMixed(t, t.Name(), releasedScripts(t, "0.19.0")))
+	r := newRollout(t, s.openMixed(t, t.Name(), releasedScripts(t, releasetest.Latest().Version)))
 	fixed := []int{17, 12, 9}
 	for step, released := range [][3]bool{{true, true, true}, {false, true, true}, {false, false, true}, {}, {true, false, false}, {true, true, false}, {true, true, true}} {
 		r.released = released
@@ -122,7 +122,7 @@ func TestRolloutAndRollback(t *testing.T) {
 			}
 		}
 		if want := [3]int{fixed[0] + 4, fixed[1] + 4, fixed[2] + 4}; r.held() != want || r.shares[0].Owe+r.shares[1].Owe+r.shares[2].Owe > 0 {
-			t.Errorf("with 0.19.0 on %v: %+v, want %v", released, r.shares, want)
+			t.Errorf("with the release on %v: %+v, want %v", released, r.shares, want)
 		}
 		for i := range fixed {
 			account := s.client.HGet(t.Context(), r.key, "a:"+string(sessionName(i))).Val()
@@ -135,7 +135,7 @@ func TestRolloutAndRollback(t *testing.T) {
 
 func TestLimitBesideReleasedScripts(t *testing.T) {
 	s := startInstalled(t)
-	r := newRollout(t, s.openMixed(t, t.Name(), releasedScripts(t, "0.19.0")))
+	r := newRollout(t, s.openMixed(t, t.Name(), releasedScripts(t, releasetest.Latest().Version)))
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 2000 {
 		i := rnd.IntN(3)

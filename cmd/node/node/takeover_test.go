@@ -19,7 +19,7 @@ import (
 
 // offerOf returns what an old process with configuration c tells its successor.
 func offerOf(c *configs.Config) map[string]any {
-	return map[string]any{"layout": upgrade.LayoutOf(c), "programs": []map[string]any{{"pid": 1, "version": "0.19.0"}}}
+	return map[string]any{"layout": upgrade.LayoutOf(c), "programs": []map[string]any{{"pid": 1, "version": "0.20.0"}}}
 }
 
 func TestSuccessorThatCannotStartReportsWhy(t *testing.T) {

@@ -16,9 +16,9 @@ func TestNoTakeOverFromUnsupportedVersions(t *testing.T) {
 		programs []processInfo
 		want     string
 	}{
-		{0, []processInfo{{7, "0.19.0"}}, "<nil>"},
-		{0, []processInfo{{7, "0.18.0"}}, "process 7 runs version 0.18"},
-		{1, []processInfo{{6, "0.17.0"}, {7, "0.19.0"}}, "process 6 runs version 0.17"},
+		{0, []processInfo{{7, "0.20.0"}}, "<nil>"},
+		{0, []processInfo{{7, "0.19.0"}}, "process 7 runs version 0.19"},
+		{1, []processInfo{{6, "0.17.0"}, {7, "0.20.0"}}, "process 6 runs version 0.17"},
 		{0, nil, "the node is too old"},
 	} {
 		o := offer{Programs: c.programs, Fleet: fleet.Offer{Earlier: make([]fleet.Sibling, c.earlier)}}

@@ -11,13 +11,14 @@ import (
 	"path/filepath"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/releasetest"
 	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-const baselineRelease, baselineCommit = "0.20.0", "41f9e42a"
+const baselineRelease = "0.20.0"
 
 type options struct {
 	sluice, baseline, keep string
@@ -88,7 +89,7 @@ func run(ctx context.Context, args []string) error {
 func (o *options) buildBinaries(ctx context.Context, dir string) (err error) {
 	if o.baseline == "" {
 		o.baseline = filepath.Join(dir, "sluice-"+baselineRelease)
-		err = rig.BuildCommit(ctx, baselineCommit, o.baseline)
+		err = rig.BuildCommit(ctx, releasetest.Commit(baselineRelease), o.baseline)
 	}
 	if o.sluice == "" && err == nil {
 		o.sluice, err = rig.Build(ctx, dir, false)
