@@ -184,7 +184,8 @@ func TestSearchForFourDigits(t *testing.T) {
 	for text, found := range map[string]bool{"id = 5123": true, "IN (5123, 7)": true, "id = 51230": false, "id = 15123": false} {
 		for _, request := range [][]byte{[]byte(text), tds.AppendUTF16(nil, text)} {
 			s := Search{Number: 5123, Typed: true}
-			if s.Add(request, true); s.Found != found {
+			s.Add(request, true)
+			if s.Found != found {
 				t.Errorf("%q: found is %v", request, s.Found)
 			}
 		}
