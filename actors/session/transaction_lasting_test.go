@@ -140,7 +140,46 @@ func TestLostIdentityIsNotStored(t *testing.T) {
 	})
 }
 
-// A comparison with the placeholder cannot be noticed, so an application that has run with one keeps its values.
+// A request that compares a lost identity value, or stores it as text, gets an error, unless it generates a value first.
+func TestLostIdentityIsNotCompared(t *testing.T) {
+	t.Parallel()
+	const compare = " UPDATE orders SET n = 2 WHERE id = @@IDENTITY"
+	for text, want := range map[string]string{
+		"EXEC add_order 0" + compare:                                  lost,
+		"EXEC add_order 0 EXEC ('" + compare + "')":                   lost,
+		"EXEC add_order 0 UPDATE orders SET n = LEN(STR(@@IDENTITY))": lost,
+		"EXEC add_order" + compare:                                    "8",
+	} {
+		for _, rpc := range []bool{false, true} {
+			t.Run("", virtual(func(t *testing.T) {
+				s := newSharedBackend(t)
+				s.run(losesIdentity...)
+				send := s.c.Query
+				if rpc {
+					send = func(text string) (tdstest.Response, error) {
+						if err := s.c.RPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}, textParam(nil, "", text), 0); err != nil {
+							t.Fatal(err)
+						}
+						return s.c.Read()
+					}
+				}
+				r, err := send(text)
+				if err != nil {
+					t.Fatal(err)
+				}
+				changed := queryScalar(t, s.direct, "SELECT CONCAT(MAX(id), '') AS v FROM orders WHERE n <> 1")
+				if slices.Contains(errorNumbers(r), int32(refusal.ValueLost)) {
+					changed += lost
+				}
+				if changed != want {
+					t.Errorf("%s, as an RPC %v: got %q, want %q", text, rpc, changed, want)
+				}
+			}))
+		}
+	}
+}
+
+// A comparison with the placeholder in stored code cannot be noticed, so an application that has run with one keeps its values.
 func TestPlaceholderIsUsedOncePerApplication(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		s := newSharedBackend(t)

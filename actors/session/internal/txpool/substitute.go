@@ -41,7 +41,7 @@ func (r *request) substitutable() bool {
 
 // substitutedText returns the text to send instead of the request's, or nil.
 func (r *request) substitutedText() []byte {
-	text := r.withSavedValue()
+	text := r.withIdentityGuard(r.withSavedValue())
 	if text == nil && (r.analysis.aliased || r.analysis.named) {
 		text = r.replaceableText()
 	}
@@ -50,6 +50,22 @@ func (r *request) substitutedText() []byte {
 	}
 	if r.analysis.named {
 		text = r.withNames(text)
+	}
+	return text
+}
+
+// withIdentityGuard makes the reads in the request's text fail if they get the placeholder for a lost identity value.
+// Both the argument and the result are nil for the text as the client has sent it.
+func (r *request) withIdentityGuard(text []byte) []byte {
+	if !r.run.identityDoubt.HasPlaceholder() {
+		return text
+	}
+	unguarded := text
+	if text == nil {
+		unguarded = r.replaceableText()
+	}
+	if guarded := statement.GuardIdentity(unguarded); guarded != nil {
+		return guarded
 	}
 	return text
 }

@@ -13,8 +13,9 @@ import (
 
 // A request such as "EXEC p SELECT @@IDENTITY" reads an earlier value only if it generates none itself, which no analysis
 // can foresee. If the earlier value is lost, a refusal would stop correct programs, and NULL would be wrong. So the
-// session gets a placeholder. An insert replaces it. Otherwise the placeholder overflows any integer that it is
-// assigned to, or appears in the response. In both cases the client gets an error.
+// session gets a placeholder. An insert replaces it. Otherwise each read in the request's text overflows
+// (statement.GuardIdentity). In stored code, the placeholder overflows any integer that it is assigned to, or appears in
+// the response. In all these cases the client gets an error.
 
 // placeholder is an identity value that no table is expected to reach.
 const placeholder = "50035718264093857201648395027461938570"
@@ -75,7 +76,7 @@ func (c *Client) Doubt(b *Backend, r *Request) Doubt {
 }
 
 // Precautions returns the habits that keep the values which a request may read unnoticed. No response shows that a
-// placeholder was only compared, or that unreadable code has read @@FETCH_STATUS.
+// placeholder was only compared in stored code, or that unreadable code has read @@FETCH_STATUS.
 func (d Doubt) Precautions(r *Request) (habits statement.Effects) {
 	if r.Unreadable {
 		return needsIdentities | statement.NeedsFetchStatus
@@ -85,6 +86,9 @@ func (d Doubt) Precautions(r *Request) (habits statement.Effects) {
 	}
 	return 0
 }
+
+// HasPlaceholder reports whether the request may read the placeholder.
+func (d Doubt) HasPlaceholder() bool { return d&hasPlaceholder != 0 }
 
 // Scan examines the payload of one packet of the response.
 func (d *Doubt) Scan(payload []byte) {
