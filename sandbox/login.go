@@ -75,6 +75,9 @@ func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 	if l.ReadOnly() && c.srv.opts.ReadOnlyRouting != "" {
 		return nil, a.route(c.srv.opts.routing)
 	}
+	if refuses := c.srv.opts.RefusesHost; refuses != nil && refuses(l.HostName) {
+		return nil, a.fail(17892, 14, fmt.Sprintf("Logon failed for login '%s' due to trigger execution.", user))
+	}
 	return c.open(&a, r, user, account)
 }
 

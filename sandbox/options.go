@@ -106,6 +106,8 @@ type Options struct {
 	MaxConnections int
 	// LoginDelay delays the response to each login.
 	LoginDelay time.Duration
+	// RefusesHost, if set, acts like a logon trigger at a login: it selects the host names that get error 17892.
+	RefusesHost func(hostName string) bool
 	// LoginTimeout bounds the time from accept to LOGIN7; default 15 s.
 	LoginTimeout time.Duration
 

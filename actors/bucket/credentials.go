@@ -190,6 +190,9 @@ func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 			out = append(out, doAnnounceRevoked{Revoked{User: id.Key.User, Database: r.Key.Database, Hint: logins.Hint(id.Key.User, login.Password), Everywhere: everywhere}})
 		}
 	}
+	if r.checksLogon() && !logins.BadCredentials(err) { // the cached response stays valid for other computers
+		id = r.logonID()
+	}
 	s.logins.Refused(id, err)
 	return out
 }

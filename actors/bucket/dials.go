@@ -102,6 +102,9 @@ func (g *governor) dial(d *dial) {
 				login.HostName, login.Database = cmp.Or(r.HostName, login.HostName), r.Key.Database
 				login.ClientPID = r.Key.ProcessID
 			}
+		} else if r.checksLogon() {
+			login = new(*login) // r.Login is stored for shared connections, so it keeps the node's name
+			login.HostName = r.HostName
 		}
 		id.Key, own = r.Key, r.Credential
 	case d.checksServer:

@@ -46,7 +46,7 @@ func (s *state) hasVerifiedLogin(r *Request, now time.Time) bool {
 
 // wasAccepted reports whether the server has accepted r's login before: for r's session, or within Settings.ReverifyAfter.
 func (s *state) wasAccepted(r *Request, now time.Time) bool {
-	return r.Trusted || s.logins.Proven(r.loginID(), now)
+	return r.Trusted || s.logins.Proven(r.loginID(), now) && !s.awaitsLogonCheck(r, now)
 }
 
 // throttled reports whether a login for r must not reach the server now.
@@ -69,6 +69,9 @@ func (s *state) recordLoginStart(r *Request, now time.Time) {
 func (s *state) recordLoginSuccess(r *Request, now time.Time) {
 	if r.isAttempt() {
 		s.throttle.Accepted(r.attempt(), now)
+	}
+	if r.checksLogon() {
+		s.logins.Accepted(r.logonID(), now)
 	}
 	s.logins.Store(r.loginID(), r.Login)
 }

@@ -27,6 +27,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return []effect{doRefuse{r, ErrNotNow}}
 	}
 	s.chooseLoginDatabase(r)
+	s.chooseLoginHost(r)
 	s.reach.route(r)
 	s.arrivals++
 	r.order = s.arrivals

@@ -40,6 +40,8 @@ type Request struct {
 	// HostName, if set, is the host name to send instead of the one in the bucket's stored login.
 	// The bucket then ignores Key.HostName when it looks up that login.
 	HostName string
+	// Logon is set in a client's login if the server's logon triggers must see its host name.
+	Logon LogonCheck
 	// OwnAppName overrides Key.OtherApps: only a connection with Key.AppName can serve the request.
 	OwnAppName bool
 	// Negotiated, if set, describes what the server agreed to at the session's login (see

@@ -36,6 +36,7 @@ type pendingLogin struct {
 	serverRecovery bool
 	recoveryKeys   recovery.Bound // keys for the node's own session recovery in transaction pooling; may be nil
 	password       string         // kept in case the client turns out to need a dedicated connection
+	logonChecked   bool           // the logon triggers see the client's host name
 	key            backend.Key
 	digest         bucket.Digest
 }
@@ -209,6 +210,9 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	if s.state.transactionPooling {
 		backend.ForTransactionPooling(req.Login, &req.Key)
 		req.AnswerOnly = true
+		if triggers := p.transaction.StoredCode.Logon().Version; triggers != "" && match.DetectHost && !match.HostName {
+			req.Logon, p.logonChecked = bucket.LogonCheck{HostName: l.HostName, Triggers: triggers}, true
+		}
 	}
 	p.key, p.digest = req.Key, req.Digest
 	return s.sendAcquire(req)
@@ -261,7 +265,8 @@ func (s *Session) sendAcquire(req *bucket.Request) *refusal.Error {
 	req.Session = s.id
 	s.conn.Charge(req)
 	s.conn.Usage.BeginWait(req)
-	leave := func(kept uint64) { _ = governor.Tell(bucket.Left{Key: req.Key, Digest: req.Digest, Kept: kept}) }
+	key := req.Key // the governor may change req
+	leave := func(kept uint64) { _ = governor.Tell(bucket.Left{Key: key, Digest: req.Digest, Kept: kept}) }
 	reply := actor.ReplyTo(s.ref, func(g bucket.Grant) Msg { return granted{g, leave} })
 	if err := governor.Tell(bucket.Acquire{Request: req, Watch: s.owner.Watch, Reply: reply, Died: &s.owner}); err != nil {
 		return s.conn.Unreachable(err)
@@ -289,6 +294,7 @@ func (s *Session) handleGrant(c *actor.Context[Msg], g *granted) bool {
 	case g.Err != nil:
 	case p.transaction != nil:
 		l := &txpool.Login{Login7: p.login7, Key: p.key, Digest: p.digest, Match: s.srv.Match, Mapped: p.mapped, Kept: g.Kept, Recovery: p.recoveryKeys}
+		l.LogonChecked = p.logonChecked
 		s.conn.Serve(txpool.New(s.conn, p.transaction, l))
 		s.srv.noteUnconverted(s.conn)
 		s.state.identified = p.identified != nil

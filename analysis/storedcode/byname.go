@@ -89,8 +89,9 @@ func (d *database) markUnsearched(names *statement.Names, uses map[string]statem
 		return names.WithUnsearched(d.searchable)
 	}
 	var marked []string
+	signedList := d.signedFunctionLists(uses)
 	for name, use := range uses {
-		if use&statement.ByLookup != 0 {
+		if use&statement.ByLookup != 0 || signedList && use.ListsSessions() {
 			marked = append(marked, name)
 		}
 	}

@@ -34,8 +34,11 @@ type database struct {
 	staleDates         bool // ALTER does not update an object's date, as on Babelfish
 	hasDDLTriggers     bool // any are enabled, including those that ddlTriggers omits
 	ddlTriggers        ddlTriggers
-	unlistedCascades   bool // names omits tables with cascading foreign keys, because no write runs code
-	moduleCount        int  // the number of objects in the stamp
+	logonTriggers      string           // a fingerprint of the server's logon triggers
+	signatures         string           // a fingerprint of the signed modules
+	signed             *statement.Names // the signed modules; nil if there are none
+	unlistedCascades   bool             // names omits tables with cascading foreign keys, because no write runs code
+	moduleCount        int              // the number of objects in the stamp
 	defaults           *defaultsStamp
 	listing            *objectListing // set only until source.diff has used it
 	names              *statement.Names
@@ -77,7 +80,10 @@ func (d *database) same(o *database) bool { return d.sameModules(o) && d.default
 
 // sameModules is like same, but ignores column defaults.
 func (d *database) sameModules(o *database) bool {
-	return o != nil && d.hasDDLTriggers == o.hasDDLTriggers && d.ddlTriggers == o.ddlTriggers && o.hasReliableStamp() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables
+	if o == nil || d.logonTriggers != o.logonTriggers || d.signatures != o.signatures {
+		return false
+	}
+	return d.hasDDLTriggers == o.hasDDLTriggers && d.ddlTriggers == o.ddlTriggers && o.hasReliableStamp() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables
 }
 
 // outdatedCopy returns a copy of d that the next check treats as changed.
@@ -202,6 +208,8 @@ func readStamp(ask queryFunc, name string, list listing) (*database, error) {
 			d.namesHash += hashOf(r)
 		}
 	}
+	d.readSignatures(rows)
+	d.logonTriggers, _ = findTaggedRow(rows, rowLogonTriggers)
 	d.ddlTriggers = parseDDLTriggers(rows)
 	if d.ddlTriggers != (ddlTriggers{}) {
 		tables = append(tables, statement.DDLTable)

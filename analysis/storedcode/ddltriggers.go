@@ -6,8 +6,8 @@ import (
 )
 
 // DDL triggers are read as the triggers of statement.DDLTable. Those of the server run in master, so they have a
-// lookup of their own there. Logon triggers, the platform's own triggers, and triggers that the login cannot list
-// are left out.
+// lookup of their own there. The platform's own triggers, and triggers that the login cannot list, are left out. See
+// also logontriggers.go.
 
 const (
 	rowDatabaseTriggers = 'H' // a fingerprint of the database's DDL triggers; empty if there are none
@@ -25,8 +25,11 @@ func databaseTriggers(sys string, modules bool) string {
 }
 
 // serverTriggers is databaseTriggers for the server.
-func serverTriggers(modules bool) string {
-	return fromTriggers("sys.server_", modules) + " AND t.object_id IN (SELECT e.object_id FROM sys.server_trigger_events e WHERE e.type_desc <> N'LOGON')"
+func serverTriggers(modules bool) string { return serverTriggersFor("<> N'LOGON'", modules) }
+
+// serverTriggersFor selects the server's triggers by a comparison with the name of their event.
+func serverTriggersFor(event string, modules bool) string {
+	return fromTriggers("sys.server_", modules) + " AND t.object_id IN (SELECT e.object_id FROM sys.server_trigger_events e WHERE e.type_desc " + event + ")"
 }
 
 func fromTriggers(viewPrefix string, modules bool) string {
@@ -41,11 +44,12 @@ func triggersStampSelect(tag byte, from string) string {
 	return "SELECT CONCAT(" + sqlquote.Unicode(string(tag)) + ", " + sumOfHashes("t.object_id", "CONVERT(nvarchar(30), t.modify_date, 126)") + ")" + from
 }
 
-// serverTriggersStamp returns a statement for the rowServerTriggers row. Azure SQL Database and Babelfish lack the
-// views, and a hardened server may deny them. The statement then returns no row.
+// serverTriggersStamp returns a statement for the rowServerTriggers and rowLogonTriggers rows. Azure SQL Database and
+// Babelfish lack the views, and a hardened server may deny them. The statement then returns no row.
 func serverTriggersStamp() string {
+	stamps := triggersStampSelect(rowServerTriggers, serverTriggers(false)) + unionAll + triggersStampSelect(rowLogonTriggers, logonTriggers(false))
 	return " IF CAST(SERVERPROPERTY(N'EngineEdition') AS int) IN (2, 3, 4, 8) AND NOT " + onBabelfish + " BEGIN TRY EXEC(" +
-		sqlquote.Unicode(triggersStampSelect(rowServerTriggers, serverTriggers(false))) + ") END TRY BEGIN CATCH END CATCH"
+		sqlquote.Unicode(stamps) + ") END TRY BEGIN CATCH END CATCH"
 }
 
 // ddlTriggers fingerprints the triggers that DDL in a database fires.

@@ -58,6 +58,7 @@ type Library struct {
 	events    atomic.Uint64 // number of the latest change in any database
 	login     atomic.Pointer[bucketLogin]
 	stateless atomic.Pointer[[]string]
+	logon     atomic.Pointer[logonFinding] // nil: no logon trigger is known
 	holders   holders
 	workers   sync.WaitGroup
 

@@ -221,7 +221,8 @@ func stampSelects(database, sys, filter string, tables listing) string {
 }
 
 func stampQuery(database string, tables listing) Query {
-	return Query{Kind: roundtrip.CatalogStamp, Text: stampSelects(database, sqlquote.Name(database)+".sys", "", tables) + serverTriggersStamp()}
+	sys := sqlquote.Name(database) + ".sys"
+	return Query{Kind: roundtrip.CatalogStamp, Text: stampSelects(database, sys, "", tables) + signaturesStamp(sys, tables) + serverTriggersStamp()}
 }
 
 // textStampQuery fingerprints the text of all definitions. It supplements the stamp on

@@ -177,6 +177,7 @@ func (s source) check(name string, old *database, o checkOptions) (*database, er
 	}
 	if d.status == readable { // if the first query hit a lock, the fallback query has succeeded
 		s.worker.problem = earlier
+		s.updateLogon(d.logonTriggers)
 	}
 	unlock := s.catalog.lib.lockOnce()
 	defer unlock()

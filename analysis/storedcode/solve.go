@@ -195,7 +195,7 @@ func (g *graphRead) analyzeWith(names *statement.Names, n *node, d definition, c
 		code.schema = d.userSchema
 	}
 	if g.guardAnalyzer(n, func() { m = analyzeDefinition(statement.Judge{Code: code}, n, d) }) {
-		return m
+		return g.withSignature(n, d, m)
 	}
 	return g.unreadableSummary(n, d.schema, "could not be analyzed; please report this as a bug")
 }

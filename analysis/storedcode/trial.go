@@ -191,7 +191,7 @@ func (t trial) definitions() error {
 	return err
 }
 
-// ddlTriggers tests the lookups of DDL triggers: that of the server's only if the login can list them.
+// ddlTriggers tests the lookups of DDL and logon triggers: those of the server's only if the login can list them.
 func (t trial) ddlTriggers() error {
 	if _, err := t.lookUp(t.database, newLookup(statement.Reference{Triggers: true, Schema: statement.DDLSchema, Name: statement.DDLTable}, "")); err != nil {
 		return err
@@ -199,6 +199,9 @@ func (t trial) ddlTriggers() error {
 	rows, _ := t.ask(Query{Kind: roundtrip.CatalogDefinitions, Text: "SELECT N'.'" + serverTriggersStamp()})
 	if _, listed := findTaggedRow(rows, rowServerTriggers); !listed {
 		return nil
+	}
+	if err := t.expect(logonTextQuery(), rowEnd); err != nil {
+		return err
 	}
 	_, err := t.lookUp("master", serverDDLLookup)
 	return err

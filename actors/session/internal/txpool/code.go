@@ -103,7 +103,7 @@ func (r *request) analysisGaps() (d storedcode.Doubt) {
 	if r.mayRunCode() {
 		d = r.client.code.Doubt(v, r.mayTieToBackend(v))
 	}
-	d.Presumed |= r.client.state.Presumed(v)
+	d.Presumed |= r.client.state.Presumed(v) | r.client.logonValues()
 	return d
 }
 
@@ -212,6 +212,7 @@ const lookupWaitWithBackend = 250 * time.Millisecond
 // also wait briefly for the definitions.
 func (w preparation) updateAnalysis() error {
 	c, r := w.c, w.r
+	c.noteLogonChecked()
 	if c.settings.StoredCode != nil && (c.code.Stale() || len(r.verdictSoFar().Unread()) > 0) {
 		c.state.CodeRead(c.conn.Now())
 		r.analyzeAgain(r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)

@@ -20,6 +20,8 @@ type Login struct {
 	Digest bucket.Digest
 	Match  backend.Match // the rules from which Key was made
 	Mapped bool          // the server gets a configured login instead of the client's
+	// LogonChecked means that the server's logon triggers have accepted the client's host name.
+	LogonChecked bool
 	// Kept is the ID of the credentials that the bucket stores until the session ends; 0: none.
 	Kept uint64
 	// Recovery has the keys that seal the client's state; nil: it gets no session recovery.
