@@ -35,4 +35,4 @@ func unreadableWarnings(cfg *configs.Config, b configs.EffectiveBucket, tried no
 
 // costOfHiddenCode is conditional, because check does not know the clients' logins.
 const costOfHiddenCode = "if the clients' login lacks VIEW DEFINITION too, then in transaction pooling procedures, triggers, views and functions pin their callers, " +
-	"and different computers share no connections, so that most requests can need a server login"
+	"and each write needs a connection with its own computer's name, which usually costs a server login"
