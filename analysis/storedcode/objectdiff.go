@@ -164,6 +164,9 @@ func (s source) findingsStillApply(found findings, changed []indexedObject) bool
 		}
 		switch tag, text := row[0], row[1:]; tag {
 		case rowProcedure, rowBackendUse:
+			if !found.spidUser.found && pinsForSPID(text) {
+				return true
+			}
 			return loginValuesCalledIn(text)&^found.loginValues != 0 || tag == rowBackendUse && names.BackendUseOf(text) != 0
 		case rowUnreadable, rowThreeParts, rowOwnRow:
 			return true

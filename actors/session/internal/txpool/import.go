@@ -51,11 +51,13 @@ func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Log
 	if err == nil {
 		err = c.storeLogin(stored)
 	}
+	if err == nil {
+		err = c.importAlias(p)
+	}
 	if err != nil {
 		return nil, err
 	}
 	c.setRaised(c.state.Raised())
-	c.importAlias(p)
 	imported = true
 	return c, nil
 }
