@@ -319,7 +319,8 @@ func TestLookupDecidesASkippedCall(t *testing.T) {
 		p.play(t, step)
 	}
 	for _, p.mark = range []*Mark{p.mark, m} {
-		if p.play(t, "runs: EXEC sign_on"); p.mark != nil {
+		p.play(t, "runs: EXEC sign_on")
+		if p.mark != nil {
 			t.Errorf("a retry has left the mark %+v", p.mark)
 		}
 	}
