@@ -81,9 +81,9 @@ func validate(presented []*x509.Certificate, roots *x509.CertPool, names []strin
 	case isNamed:
 		err = chainFault(leaf, chainErr)
 	case chainErr == nil:
-		err = nameFault(leaf)
+		err = nameFault(leaf, names)
 	default:
-		err = fmt.Errorf("%w, and %w", chainFault(leaf, chainErr), nameFault(leaf))
+		err = fmt.Errorf("%w, and %w", chainFault(leaf, chainErr), nameFault(leaf, names))
 	}
 	return nil, &tls.CertificateVerificationError{UnverifiedCertificates: presented, Err: err}
 }
@@ -131,7 +131,7 @@ func validityFault(c *x509.Certificate) error {
 	return fmt.Errorf("the certificate %q expired at %s; renew it", nameOf(c.Subject), c.NotAfter.UTC().Format(time.RFC3339))
 }
 
-func nameFault(leaf *x509.Certificate) error {
+func nameFault(leaf *x509.Certificate, expected []string) error {
 	const maxShown = 5
 	names := slices.Clone(leaf.DNSNames)
 	for _, ip := range leaf.IPAddresses {
@@ -140,7 +140,7 @@ func nameFault(leaf *x509.Certificate) error {
 	if len(names) == 0 {
 		return errors.New("the certificate has no host name; install one that has the server's name")
 	}
-	return fmt.Errorf("%w: %q", errWrongName, names[:min(len(names), maxShown)])
+	return fmt.Errorf("%w: %q, not %q", errWrongName, names[:min(len(names), maxShown)], cmp.Or(expected...))
 }
 
 func nameOf(n pkix.Name) string { return cmp.Or(n.CommonName, n.String()) }
