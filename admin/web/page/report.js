@@ -1,7 +1,6 @@
 // Draws the readiness report. It is fetched on demand, because it queries every node.
 const maxReportRows = 300;
 
-const neededRange = (u) => (u.needed_at_most > u.needed ? u.needed + " to " + u.needed_at_most : u.needed);
 const clientShare = (n, all) => n.toLocaleString("en") + " of " + all.toLocaleString("en") + " (" + Math.round((100 * n) / Math.max(all, 1)) + "%)";
 const appName = (a) => (a.other ? "(other applications)" : a.name || "(no name)");
 
@@ -15,7 +14,7 @@ const drawReport = (r) => {
   const findings = apps.flatMap((a) => (a.findings ?? []).map((f) => ({ ...f, bucket: a.bucket, app: a })));
   const hints = observed.flatMap((b) => [{ title: "Observed", text: b.observed }, ...(b.hints ?? [])].map((h) => ({ ...h, bucket: b.id })));
   const usage = [
-    ["connections", (x) => x.connections, "n"], ["peak", (x) => x.peak_connections, "n"], ["needed", (x) => el("b", "", neededRange(x)), "n"],
+    ["connections", (x) => x.connections, "n"], ["peak", (x) => x.peak_connections, "n"],
     ["pinned clients", (x) => clientShare(x.pinned_clients, x.clients), "n"],
   ];
   const example = (e) => el("span", "name", e.object && e.object + " ", code(e.statement));
@@ -27,7 +26,7 @@ const drawReport = (r) => {
     reportCard(r.buckets.filter(measures), [id, measured("requests", "requests"), measured("sustained use", "peak"), measured("use in short waves", "p99"), recommendation]),
     r.buckets.some(measures) && el("p", "note soft", "Use is the connections that clients need or wait for. Sustained use lasted 5 seconds in 30 (PEAK USE in sluice report). " +
       "The use in short waves covers 99% of the requests (99% USE), so it can exceed the sustained use and the limit."),
-    reportCard(observed, [id, ...usage, ["overhead", (b) => b.overhead_connections, "n"], recommendation]),
+    reportCard(observed, [id, ...usage, recommendation]),
     reportCard(hints, [bucket, ["programs", (h) => h.title], ["observation", (h) => el("span", "name", h.text), "w"]]),
     reportCard(apps, [bucket, ["application", (a) => el("span", "name", appName(a)), "w"], ...usage]),
     reportCard(findings, [
