@@ -189,7 +189,7 @@ func findings() []problem {
 		r.last = r.query(r.Client, "EXEC sp_who")
 	}}
 	call := batches("EXEC p").with(pooling(configs.PoolingObserve))
-	inTransaction := attempt{batches: []string{"BEGIN TRAN SELECT 1"}, then: func(r *trial) { r.last = r.query(r.Client, "SELECT HOST_NAME()") }}
+	inTransaction := attempt{batches: []string{"BEGIN TRAN SELECT 1"}, then: func(r *trial) { r.last = r.query(r.Client, computedHostName) }}
 	// Disable catalog queries, which could open a second connection for the other client to use.
 	noCatalog := func(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust }
 	oneConnection := func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 }
