@@ -40,6 +40,7 @@ type Answer struct {
 type LoginError struct {
 	Errors []*tds.ServerError // never empty
 	Infos  []*tds.ServerError
+	Master MasterResult // set only with Target.MasterLogins
 }
 
 func (e *LoginError) Error() string { return "login refused: " + e.Errors[0].Error() }

@@ -73,6 +73,7 @@ func (s *Search) runDetectingDenial(ctx context.Context, key Key) (*Conn, error)
 			return nil, s.possibleDenial()
 		}
 	}
+	s.examineRejection(ctx, err)
 	if err != nil {
 		return s.detectRecovery(ctx, key, err)
 	}

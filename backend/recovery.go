@@ -82,17 +82,23 @@ func (s *Search) detectRecovery(ctx context.Context, key Key, err error) (*Conn,
 	return nil, err
 }
 
+// logInToMaster repeats the search's login in master, for a connection that is not pooled.
+func (s *Search) logInToMaster(ctx context.Context, address string) (*Conn, error) {
+	at := s.targetAt(address)
+	at.SkipResetCheck = true
+	login := *s.login
+	login.Database = NeutralDatabase
+	c, _, err := dialServer(ctx, at, &login, Key{})
+	return c, err
+}
+
 // queryDatabaseState returns the state of the login's database at a server. Without a response, or while
 // the slot is taken by a connection that is closing, the database counts as recovering.
 func (s *Search) queryDatabaseState(ctx context.Context, address string) databaseState {
 	if !s.mayContinue() {
 		return stateRecovering
 	}
-	at := s.targetAt(address)
-	at.SkipResetCheck = true
-	login := *s.login
-	login.Database = NeutralDatabase
-	c, _, err := dialServer(ctx, at, &login, Key{})
+	c, err := s.logInToMaster(ctx, address)
 	switch {
 	case masterLoginDenied(err):
 		return stateOther

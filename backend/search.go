@@ -66,12 +66,17 @@ func (s *Search) Next() *Target {
 //   - The expected primary is at its connection limit, and this login cannot prove that another
 //     server is primary.
 func (s *Search) mayContinue() bool {
+	return s.slotIsFree() && !slices.ContainsFunc(s.failures, func(f failure) bool {
+		return f.address == s.plan.expectedAddress && (rejectsCredentials(f.err) || !s.requiresWritable && isFull(f))
+	})
+}
+
+// slotIsFree reports whether the server has closed the connections of all earlier attempts.
+func (s *Search) slotIsFree() bool {
 	if spare := s.target.Spare; spare != nil && s.attempts > 0 && spare.mayBeOpen.Load() {
 		return false
 	}
-	return !s.mayBeOpen.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
-		return f.address == s.plan.expectedAddress && (rejectsCredentials(f.err) || !s.requiresWritable && isFull(f))
-	})
+	return !s.mayBeOpen.Load()
 }
 
 func isFull(f failure) bool { return errors.Is(f.err, census.ErrFull) }

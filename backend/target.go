@@ -104,6 +104,9 @@ type Target struct {
 	// DetectRecovery makes Dial log in to master if it cannot open a database, to find out whether that database is
 	// recovering; see ErrRecovering.
 	DetectRecovery bool
+	// MasterLogins, if set, makes Dial try a rejected password in master, to find out whether the database is in
+	// transition; see LoginError.Master. Set it only for a password that the server has accepted before.
+	MasterLogins *MasterLogins
 	// AfterFailure means that the previous login found the server or the database unavailable. On Linux,
 	// Dial then repeats its TCP handshakes sooner if the host name has several addresses.
 	AfterFailure bool

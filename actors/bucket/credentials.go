@@ -175,8 +175,7 @@ func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	if credentialFailed(err, credential.Unavailable) && r.Trusted && s.conns.hasKey()(r.Key) {
 		s.lockout.Suspect(id.Key.User) // the requests that wait try again at the next tick
 	}
-	// Only passwords get a test login in another database. Tickets and tokens do not.
-	everywhere := s.lockout.Tested(id.Digest, r.Key.Database) && id.Key.Holder == nil
+	everywhere := s.showsChangedPassword(r, err)
 	if logins.BadCredentials(err) && id.Key.Holder != nil {
 		id.Key.Holder.Refused(id.Digest)
 	}

@@ -85,6 +85,9 @@ func (g *governor) dial(d *dial) {
 	target.Spare = g.takeSpare(d.spare)
 	target.DetectRecovery = r != nil && r.Trusted
 	target.AfterFailure = r != nil && g.state.reach.outageFor(r) != nil
+	if g.state.testsInMaster(r) {
+		target.MasterLogins = g.state.masterLogins
+	}
 	target.Progress = d.recordProgress
 	tested := g.state.cachedSharingResult(r)
 	target.ShareDatabases = target.ShareDatabases && tested == nil

@@ -36,7 +36,7 @@ func (m *minIdle) backOff(err error, now time.Time) {
 	if logins.BadCredentials(err) {
 		first, last = minCredentialBackoff, maxCredentialBackoff
 	}
-	m.accepted = false
+	m.accepted = m.accepted && backend.MasterResultOf(err) == backend.MasterAccepts
 	m.refusals++
 	m.lastErr, m.retryAt = err, now.Add(min(first<<min(m.refusals-1, 10), last))
 }

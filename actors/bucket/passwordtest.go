@@ -21,6 +21,32 @@ const (
 	passwordHealthCheckTimeout = time.Second
 )
 
+// testsInMaster reports whether the dial for r, or for MinIdle if r is nil, tries a rejected password in master. That
+// login shows at once whether the database is only in transition. It takes the place of the test in another database,
+// so a password that has changed still costs two failed logins. A user of several contained databases needs that test.
+func (s *state) testsInMaster(r *Request) bool {
+	switch {
+	case r == nil:
+		return s.minIdle.accepted && s.minIdle.key != nil && s.minIdle.key.Holder == nil
+	case r.Key.Catalog:
+		return r.WasAccepted
+	case r.Key.Holder != nil:
+		return false
+	}
+	if _, inDoubt := s.lockout.InDoubt(r.Digest); inDoubt || !s.wasAccepted(r, s.now) {
+		return false
+	}
+	return s.logins.IsServerLogin(r.Key.User) || !s.lockout.UsedInSeveralDatabases(r.Digest)
+}
+
+// showsChangedPassword reports whether r's refused login has shown that no database accepts its password.
+func (s *state) showsChangedPassword(r *Request, err error) bool {
+	if r.Key.Holder != nil { // tickets and tokens get no test
+		return false
+	}
+	return s.lockout.Tested(r.Digest, r.Key.Database) || backend.MasterResultOf(err) == backend.MasterRejects && s.logins.IsServerLogin(r.Key.User)
+}
+
 // checkIdleForPasswordTest starts health checks on some idle connections whose
 // databases could be used for a test login.
 func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {

@@ -10,7 +10,7 @@ import (
 )
 
 // A server can refuse logins with an error that is neither final nor known to mean an unavailable database, as a
-// failing logon trigger does. A direct client would not log in again, so the request of a connected client waits.
+// failing logon trigger or a database in transition does. A direct client would not log in again, so the request of a connected client waits.
 // The cause may be one application name or host name, so only logins with the same pool key are held back.
 // Clients that log in are not, and get the server's own response.
 
@@ -23,7 +23,7 @@ func (r *Request) waitsOutRefusals() bool {
 // isUnknownRefusal reports whether err is such an error.
 func isUnknownRefusal(err error) bool {
 	refused, ok := errors.AsType[*backend.LoginError](err)
-	return ok && len(refused.Errors) > 0 && !pacing.IsFinal(refused.Errors[0].Number) && outcomeOf(err, "") == loginDecided
+	return ok && len(refused.Errors) > 0 && !refused.IsFinal() && outcomeOf(err, "") == loginDecided
 }
 
 // refusedKeys paces the logins of the pool keys that have got such an error. It has at most the keys of connected

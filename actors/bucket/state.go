@@ -69,6 +69,8 @@ type Request struct {
 	AtOnce bool
 	// IdleOnly means that a Background request fails with ErrNotNow unless it can have an idle connection.
 	IdleOnly bool
+	// WasAccepted means that the server accepted the bucket's own login the last time, as a login of the server.
+	WasAccepted bool
 	// Pins means that the session is expected to keep the connection after its request. See pins.go.
 	Pins bool
 	// Begins means that the request may begin a transaction, which lowers its priority in nextForReserve.
@@ -178,20 +180,22 @@ type state struct {
 	prunedFor families // the equivalent-key groups that had connections at the last pruneAnswers
 	throttle  *logins.Throttle
 	lockout   *logins.Lockout
-	passwords passwordTrust
-	stall     stall
-	turnover  turnover
-	pins      pinMargin
-	room      lookupRoom
-	loans     lender
-	reach     reachability
-	rate      logins.RateLimiter
-	pace      pace
-	sparePlan sparePlan
-	keyUsage  keyUse
-	needs     keyNeeds
-	loginAt   time.Time // when the latest loginDue timer fires
-	demandAt  time.Time // when the demandDue timer fires
+	// masterLogins is shared with the dials, and is not used by the rules.
+	masterLogins *backend.MasterLogins
+	passwords    passwordTrust
+	stall        stall
+	turnover     turnover
+	pins         pinMargin
+	room         lookupRoom
+	loans        lender
+	reach        reachability
+	rate         logins.RateLimiter
+	pace         pace
+	sparePlan    sparePlan
+	keyUsage     keyUse
+	needs        keyNeeds
+	loginAt      time.Time // when the latest loginDue timer fires
+	demandAt     time.Time // when the demandDue timer fires
 
 	minIdle   minIdle
 	vacancies vacancies
@@ -255,19 +259,20 @@ func (doNotifyDied) effect()     {}
 func newState(set Settings) *state {
 	waiting := queue.NewState[*Request](0)
 	s := &state{
-		pending:     map[actor.ID]*Request{},
-		conns:       newConnections(),
-		queue:       waitList{runOnQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
-		keyUsage:    keyUse{byKey: map[backend.Key]*keyRate{}},
-		needs:       keyNeeds{},
-		accounts:    newAccounts(),
-		entitlement: entitlement{acked: true},
-		logins:      logins.NewCache(),
-		throttle:    logins.NewThrottle(),
-		lockout:     logins.NewLockout(),
-		passwords:   newPasswordTrust(),
-		reach:       newReachability(),
-		vacancies:   newVacancies(),
+		pending:      map[actor.ID]*Request{},
+		conns:        newConnections(),
+		queue:        waitList{runOnQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
+		keyUsage:     keyUse{byKey: map[backend.Key]*keyRate{}},
+		needs:        keyNeeds{},
+		accounts:     newAccounts(),
+		entitlement:  entitlement{acked: true},
+		logins:       logins.NewCache(),
+		throttle:     logins.NewThrottle(),
+		lockout:      logins.NewLockout(),
+		masterLogins: backend.NewMasterLogins(),
+		passwords:    newPasswordTrust(),
+		reach:        newReachability(),
+		vacancies:    newVacancies(),
 	}
 	s.apply(set)
 	return s

@@ -24,6 +24,7 @@ type bucketLogin struct {
 
 	mu             sync.Mutex
 	accepted       bool                   // the server accepted the last attempt
+	isServerLogin  bool                   // the server has accepted a login that named no database, which a contained user must
 	lockout        retry.Lockout          // of all logins, because the credentials were rejected in a named database
 	defaultLockout retry.Lockout          // of logins that name no database, as for a contained user
 	refusals       map[string]*retry.Gate // the pauses after other refusals, by database; "" is the default
@@ -60,10 +61,19 @@ func (b *bucketLogin) recentRefusal(database string, now time.Time) error {
 	return nil
 }
 
+type wasAcceptedKey struct{}
+
+// WasAccepted reports whether the server accepted the last attempt of a Login.Connect, as a login of the server. If it is
+// rejected now, Connect should try master, because the database may only be in transition.
+func WasAccepted(ctx context.Context) bool { return ctx.Value(wasAcceptedKey{}) == true }
+
 func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error) {
 	b.mu.Lock()
-	accepted := b.accepted
+	accepted, isServerLogin := b.accepted, b.isServerLogin
 	b.mu.Unlock()
+	if accepted && isServerLogin {
+		ctx = context.WithValue(ctx, wasAcceptedKey{}, true)
+	}
 	if !accepted {
 		select {
 		case b.attemptSem <- struct{}{}:
@@ -87,7 +97,7 @@ func (b *bucketLogin) record(database string, err error, now time.Time) {
 	switch {
 	case err == nil:
 		b.recordSuccess(database)
-	case errors.Is(err, ErrCredentials) && database == "":
+	case errors.Is(err, ErrCredentials) && database == "" && !errors.Is(err, ErrCredentialsInMaster):
 		b.accepted = false
 		b.defaultLockout.Reject(firstDefaultLockout, now)
 	case errors.Is(err, ErrCredentials):
@@ -104,6 +114,7 @@ func (b *bucketLogin) recordSuccess(database string) {
 	b.lockout.Accept()
 	delete(b.refusals, database)
 	if database == "" {
+		b.isServerLogin = true
 		b.defaultLockout.Accept()
 	}
 }

@@ -3,6 +3,7 @@ package storedcode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
@@ -17,8 +18,11 @@ var (
 	ErrTooLong     = errors.New("the response is too long")
 )
 
+// ErrCredentialsInMaster is an ErrCredentials that a login to master has confirmed; see WasAccepted.
+var ErrCredentialsInMaster = fmt.Errorf("%w", ErrCredentials)
+
 // ErrLoginFailed means that the server has refused a login with an error that may pass, as a failing logon trigger
-// does. Other logins are tried. No account can be locked that way, so only a lasting failure causes a pause.
+// or a database in transition does. Other logins are tried. No account can be locked that way, so only a lasting failure causes a pause.
 var ErrLoginFailed = errors.New("the server failed the login")
 
 // ErrNotReset means that the server refused to reset a connection that a client had used. The query is

@@ -107,6 +107,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 	r.Background = true
 	r.AtOnce = ctx.Value(withoutWaitingKey{}) != nil
 	r.IdleOnly = storedcode.IdleOnly(ctx)
+	r.WasAccepted = storedcode.WasAccepted(ctx)
 	r.Tenant = bucket.Tenant{Name: AppName}
 	key, stored, granted := r.Key, r.Login == nil, make(chan bucket.Grant, 1)
 	err := governor.TellHere(bucket.Acquire{
@@ -168,8 +169,10 @@ func classify(err error, stored bool) error {
 		return storedcode.ErrLoginGone
 	case errors.As(err, &unavailable) || !errors.As(err, &refused) || len(refused.Errors) == 0:
 		return err
-	case !retry.IsFinal(refused.Errors[0].Number):
+	case !refused.IsFinal():
 		return fmt.Errorf("%w: %w", storedcode.ErrLoginFailed, err)
+	case refused.Master == backend.MasterRejects:
+		return fmt.Errorf("%w: %w", storedcode.ErrCredentialsInMaster, err)
 	case retry.IsRejection(refused.Errors[0].Number):
 		return fmt.Errorf("%w: %w", storedcode.ErrCredentials, err)
 	}

@@ -16,7 +16,8 @@ import (
 type Lockout struct {
 	acceptedAt map[Digest]time.Time // when each password was last accepted; entries expire after recentAcceptanceWindow
 	revoked    map[Digest]*revocation
-	suspected  map[string]bool // users whose logins Suspect has delayed until the next Expire
+	uses       map[Digest]databaseUse // where each password was accepted
+	suspected  map[string]bool        // users whose logins Suspect has delayed until the next Expire
 }
 
 // revocation records the databases that have refused a password that used to work.
@@ -29,6 +30,7 @@ type revocation struct {
 	databases []string
 	status    passwordStatus
 	tests     []string // databases chosen for test logins since the password became unverified
+	retried   []string // databases that were given a second attempt; see retryDatabases
 	at        time.Time
 }
 
@@ -51,6 +53,8 @@ const (
 	// revocationTTL is how long a revocation is kept: the longest common period in
 	// which Windows counts failed logins.
 	revocationTTL = 30 * time.Minute
+	// secondAttemptDelay is how long after a refusal a database gets a second attempt with a password that works elsewhere.
+	secondAttemptDelay = 10 * time.Second
 	// maxRevokedDatabases limits the databases of one revocation; the oldest is dropped.
 	maxRevokedDatabases = 64
 )
@@ -67,7 +71,7 @@ const (
 
 // NewLockout returns an empty Lockout.
 func NewLockout() *Lockout {
-	return &Lockout{acceptedAt: map[Digest]time.Time{}, revoked: map[Digest]*revocation{}, suspected: map[string]bool{}}
+	return &Lockout{acceptedAt: map[Digest]time.Time{}, revoked: map[Digest]*revocation{}, uses: map[Digest]databaseUse{}, suspected: map[string]bool{}}
 }
 
 // ForNode returns whether and when the node may log in on behalf of a connected client.
@@ -105,6 +109,9 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 	if len(l.acceptedAt) < maxGroups {
 		l.acceptedAt[id.Digest] = now
 	}
+	if id.Key.Holder == nil {
+		recordUse(l.uses, id.Digest, id.Key.Database)
+	}
 	r := l.revoked[id.Digest]
 	if r == nil {
 		return
@@ -113,9 +120,28 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 	r.status = valid
 	r.tests = nil
 	r.databases = slices.DeleteFunc(r.databases, func(d string) bool { return d == database })
-	if len(r.databases) == 0 {
+	r.retried = slices.DeleteFunc(r.retried, func(d string) bool { return d == database })
+	if len(r.databases)+len(r.retried) == 0 {
 		delete(l.revoked, id.Digest)
 	}
+}
+
+// UsedInSeveralDatabases reports whether more than one database has accepted a password.
+func (l *Lockout) UsedInSeveralDatabases(d Digest) bool { return l.uses[d].several }
+
+// retryDatabases gives each database that has refused a valid password one more attempt, because it may have been in
+// transition. The password has been accepted since the last refusal, so that attempt cannot lock the account.
+func (r *revocation) retryDatabases(now time.Time) {
+	if r.status != valid || now.Sub(r.at) < secondAttemptDelay {
+		return
+	}
+	r.databases = slices.DeleteFunc(r.databases, func(database string) bool {
+		if len(r.retried) >= maxRevokedDatabases || slices.Contains(r.retried, database) {
+			return false
+		}
+		r.retried = append(r.retried, database)
+		return true
+	})
 }
 
 // Revoke records that a previously accepted password was refused in a database.
@@ -190,6 +216,9 @@ func (l *Lockout) Expire(now time.Time) {
 	clear(l.suspected)
 	maps.DeleteFunc(l.acceptedAt, func(_ Digest, at time.Time) bool { return now.Sub(at) >= recentAcceptanceWindow })
 	maps.DeleteFunc(l.revoked, func(_ Digest, r *revocation) bool { return now.Sub(r.at) >= revocationTTL })
+	for _, r := range l.revoked {
+		r.retryDatabases(now)
+	}
 }
 
 // Hint returns a short hash by which other nodes, whose digests differ, can identify one of a

@@ -67,7 +67,10 @@ var credentialErrors = []int32{18456, 18470, 18486, 18487, 18488}
 // first: 18456 also follows 4060 (cannot open database).
 func BadCredentials(err error) bool {
 	var refused *backend.LoginError
-	return errors.As(err, &refused) && len(refused.Errors) > 0 && slices.Contains(credentialErrors, refused.Errors[0].Number)
+	if !errors.As(err, &refused) || len(refused.Errors) == 0 || refused.Master == backend.MasterAccepts {
+		return false
+	}
+	return slices.Contains(credentialErrors, refused.Errors[0].Number)
 }
 
 // resetChangesLogin is SQL Server's error for a reset after the login was altered.

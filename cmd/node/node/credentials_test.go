@@ -55,8 +55,8 @@ func TestFleetTriesAChangedPasswordOnce(t *testing.T) {
 	f.SQL.KillAll()
 	nodetest.Eventually(t, "the node has no connection", func() bool { return f.Nodes[2].Gauges().Unused() == 0 })
 	nodetest.One[int](t, clients[2], "SELECT 1")
-	if failed := f.SQL.Stats().FailedLogins; failed != 1 {
-		t.Errorf("%d failed logins at the server, want 1", failed)
+	if failed := f.SQL.Stats().FailedLogins; failed != 2 {
+		t.Errorf("%d failed logins at the server, want the first and its test in master", failed)
 	}
 }
 

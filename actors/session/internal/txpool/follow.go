@@ -12,7 +12,6 @@ import (
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/refusal"
-	"sluice.internal/sluice.git/internal/retry"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
@@ -148,7 +147,7 @@ func (r *request) logIn(to *Destination, stored *tds.Login7) (*backendLogin, str
 	g := c.askBucket(r, &bucket.Request{Session: c.conn.Owner().ID(), Key: login.Key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
 	c.conn.Usage.EndWait(g, c.conn.Now())
 	switch refused, isRefusal := errors.AsType[*backend.LoginError](g.Err); {
-	case isRefusal && retry.IsFinal(refused.Errors[0].Number):
+	case isRefusal && refused.IsFinal():
 		return nil, "", moveError("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
 	case isRefusal:
 		r.run.queryFailure = roundtrip.Failure{Purpose: roundtrip.Setup, Database: login.Key.Database, User: login.Key.User, Err: refused}
