@@ -71,7 +71,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"serversession.Protocol": {"packetSize encoding", "", ""},
 	"response.Format":        {"Version ColumnEncryption SensitivityRank", "", ""},
 	"backend.Traits":         {"Silent Uncounted OneLevel Contextless Keyless Seedless Keeps Lasting LastingInside", "", ""},
-	"storedcode.Client":      {"", "view counted", "event version analyzedAt callsUnsearched callsPartial spidSilenced pending holder hiddenCalls"},
+	"storedcode.Client":      {"", "view counted LogonChecked", "event version analyzedAt callsUnsearched callsPartial spidSilenced pending holder hiddenCalls"},
 	"txstate.Machine": {
 		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending completes clientGone",
 	},

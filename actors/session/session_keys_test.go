@@ -52,7 +52,14 @@ func TestKeysOfTheSessionContextStayWithTheirClient(t *testing.T) {
 			t.Helper()
 			c := n.connect(credentials())
 			defer func() { _ = c.Close(); n.awaitNoClients() }()
-			r, err := c.Query(text)
+			var status tds.Status
+			if strings.Contains(text, "sp_set_session_context") {
+				status = tds.StatusReset // the connection of a client that never resets would be closed in any case
+			}
+			if err := c.Batch(text, status); err != nil {
+				t.Fatal(err)
+			}
+			r, err := c.Read()
 			if err != nil || r.Err() != nil {
 				t.Fatal(err, r.Err())
 			}

@@ -28,6 +28,7 @@ type Client struct {
 	callsUnsearched bool
 	callsPartial    bool // the current request names an object in another database whose code is partly hidden
 	spidSilenced    bool
+	LogonChecked    bool        // the logon triggers need not see the client's host name any more
 	pending         *pendingDDL // nil unless the client has pending DDL
 	holder          *holder     // nil unless the client keeps its connection until code is read
 	hiddenCalls     *[]Call     // the current request's calls to unreadable code; usually nil

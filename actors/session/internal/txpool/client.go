@@ -52,7 +52,6 @@ type Client struct {
 	// are shared across databases. See stopSharing.
 	sharesFrom             uint32
 	listedAsReclaimable    bool // the client is listed in Settings.Idle
-	logonChecked           bool // the logon triggers need not see the client's host name any more; see logon.go
 	admissionUnused        bool // the last request passed admission, but needed no backend
 	inheritsExtension      bool // the request continues the previous request's extended wait
 	nextStartsIdentityHold bool // the next response starts an identity hold, so that Export can save all values
@@ -65,7 +64,7 @@ func New(conn *client.Conn, settings *Settings, login *Login) *Client {
 	l.Mapped, l.Tool = login.Mapped, driver.IsTool(login.Login7.AppName)
 	c := newClient(conn, settings, l)
 	c.login.pending = login
-	c.logonChecked = login.LogonChecked
+	c.code.LogonChecked = login.LogonChecked
 	c.handles.BeginAt(rand.Int32N(prepared.Elsewhere))
 	return c
 }

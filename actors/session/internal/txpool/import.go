@@ -37,7 +37,7 @@ func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Log
 		}
 	}()
 	c.login.pending = nil
-	c.logonChecked = true // it is connected already
+	c.code.LogonChecked = true // it is connected already
 	c.sharesFrom = p.Login.SharesFrom
 	c.resets = resets{count: p.Resets.Count, pending: pending, rolledBack: p.Resets.RolledBack}
 	if t.Deferred {

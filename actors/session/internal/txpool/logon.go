@@ -9,7 +9,7 @@ import "sluice.internal/sluice.git/analysis/statement"
 // logonValues returns the login values that the client's next backend must have for the logon triggers.
 func (c *Client) logonValues() statement.LoginValues {
 	logon := c.settings.StoredCode.Logon()
-	if logon.Version != "" && !c.logonChecked {
+	if logon.Version != "" && !c.code.LogonChecked {
 		return logon.Stored | statement.LoginHostName
 	}
 	return logon.Stored
@@ -18,7 +18,7 @@ func (c *Client) logonValues() statement.LoginValues {
 // noteLogonChecked is called when the client has a backend for a request. A trigger that is created later does not apply
 // to the client, as on a direct connection.
 func (c *Client) noteLogonChecked() {
-	if !c.logonChecked && c.code.IsCurrent() {
-		c.logonChecked = c.state.Lacks(c.logonValues()) == 0
+	if !c.code.LogonChecked && c.code.IsCurrent() {
+		c.code.LogonChecked = c.state.Lacks(c.logonValues()) == 0
 	}
 }
