@@ -39,7 +39,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"client.transactionClock": {"began", "", ""},
 	"packets.Conn":            {"taken", "conn raw", "buf from to"},
 	"gate.Place":              {"Name Local", "", ""},
-	"driver.Quirks":           {"BeginsByText Fatal Drain", "CrashesAtRollback MayBeRails", ""},
+	"driver.Quirks":           {"BeginsByText Fatal Drain", "Library", ""},
 	"phase.Times":             {"Idle Busy InTransaction Pinned", "", ""},
 	"drain.State":             {"stateful lastStep", "bytesBefore", "active identityHoldEnd"},
 
@@ -62,7 +62,8 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"txpool.clientAlias":     {"Alias history", "returned", ""},
 	"spidalias.Alias":        {"number", "bucket generation", ""},
 	"spidrules.History":      {"FetchedByProgram SentBack", "", ""},
-	"txpool.resets":          {"count pending rolledBack", "usedTables inserts", ""},
+	"txpool.resets":          {"count pending rare", "usedTables", ""},
+	"txpool.rareResetState":  {"rolledBack", "inserts", ""},
 	"txpool.backendLogin":    {"Login answer", "governor digest storedLoginID", "pending"},
 	"txpool.loginResponse":   {"features checksum protocol shareable", "", ""},
 	"clientstate.Login":      {"Login Own", "Policy Key", ""},

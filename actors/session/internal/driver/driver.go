@@ -15,14 +15,22 @@ type Quirks struct {
 	// off, it begins each transaction with SQL text. From other drivers, such text is the
 	// application's own.
 	BeginsByText bool
-	// CrashesAtRollback means that the driver may be the one below node-mssql, whose process ends with an uncaught
-	// exception if the response to its commit request reports a rollback.
-	CrashesAtRollback bool
-	// MayBeRails means that the driver may be TinyTDS, which Rails uses. It identifies itself only as DB-Library.
-	MayBeRails bool
-	Fatal      FatalStyle
-	Drain      DrainStyle
+	Library      Library
+	Fatal        FatalStyle
+	Drain        DrainStyle
 }
+
+// Library identifies the drivers that need more than a style of ending.
+type Library byte
+
+// The libraries. The zero value is any other.
+const (
+	// Tedious may be below node-mssql, whose process ends with an uncaught exception if the response to its commit
+	// request reports a rollback.
+	Tedious Library = iota + 1
+	// MaybeTinyTDS may be the driver of Rails, which identifies itself only as DB-Library.
+	MaybeTinyTDS
+)
 
 // FatalStyle selects how the node ends its last response before it disconnects a client. The right
 // ending makes the driver drop the connection from its pool at once. Otherwise the application's
@@ -92,8 +100,13 @@ const (
 
 // For returns the quirks of the driver that sent a login.
 func For(l *tds.Login7) Quirks {
-	q := Quirks{BeginsByText: l.CltIntName == dbLibrary || !l.Version.AtLeast(tds.V72), CrashesAtRollback: l.CltIntName == tedious}
-	q.MayBeRails = l.CltIntName == dbLibrary && !strings.HasPrefix(l.AppName, "pymssql")
+	q := Quirks{BeginsByText: l.CltIntName == dbLibrary || !l.Version.AtLeast(tds.V72)}
+	switch {
+	case l.CltIntName == tedious:
+		q.Library = Tedious
+	case l.CltIntName == dbLibrary && !strings.HasPrefix(l.AppName, "pymssql"):
+		q.Library = MaybeTinyTDS
+	}
 	switch {
 	case l.CltIntName == "jTDS":
 		q.Fatal = FatalTruncated

@@ -141,11 +141,12 @@ func (c *Client) deferBegin(dst []byte, t deferred.Transaction, inBatch bool) []
 func (c *Client) translateDescriptor(r *request) {
 	if c.machine.Deferred() && r.msg.resetsTransaction() {
 		c.stepKind(txstate.EvEnded)
-		c.resets.rolledBack, _ = c.tran.Descriptors()
+		ours, _ := c.tran.Descriptors()
+		c.resets.setRolledBack(ours)
 		c.tran = deferred.Transaction{}
 	}
-	r.response.needsPrefix = c.resets.rolledBack != 0
-	if r.response.needsPrefix && r.msg.headers.Transaction == c.resets.rolledBack {
+	r.response.needsPrefix = c.resets.rolledBack() != 0
+	if r.response.needsPrefix && r.msg.headers.Transaction == c.resets.rolledBack() {
 		r.msg.setTransaction(0)
 	}
 	ours, servers := c.tran.Descriptors()

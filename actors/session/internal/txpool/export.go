@@ -41,7 +41,7 @@ func (c *Client) Export() (*passed.Client, error) {
 	login.SharesFrom = c.sharesFrom
 	p := &passed.Client{
 		Connection: c.conn.Export(), MARS: c.conn.Lane().Export(), Login: login, Session: session, Handles: c.handles.Export(),
-		Resets:    passed.Resets{Count: c.resets.count, Pending: uint8(c.resets.pending), RolledBack: c.resets.rolledBack},
+		Resets:    passed.Resets{Count: c.resets.count, Pending: uint8(c.resets.pending), RolledBack: c.resets.rolledBack()},
 		SPIDAlias: c.exportAlias(), Recovery: c.recovery.Export(), Incomplete: c.conn.Mark().Export(),
 	}
 	if c.machine.Deferred() {

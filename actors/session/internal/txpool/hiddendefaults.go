@@ -33,15 +33,15 @@ func (h *hiddenInserts) follow(s *serversession.Session) {
 // checkHiddenDefaults records the request's inserts, and refuses it if it may look for earlier ones by another @@SPID.
 func (w preparation) checkHiddenDefaults() error {
 	c, r := w.c, w.r
-	if r.msg.reset {
-		c.resets.inserts = nil
+	if r.msg.reset && c.resets.rare != nil {
+		c.resets.rare.inserts = hiddenInserts{}
 	}
 	if !r.run.analysisGaps.Hidden || !r.analysis.want.Executes() || c.state.Silenced().Has(statement.SPID) {
 		return nil
 	}
 	v := r.verdictSoFar()
-	if c.resets.inserts != nil {
-		c.resets.inserts.follow(w.s)
+	if c.resets.rare != nil {
+		c.resets.rare.inserts.follow(w.s)
 		if err := w.checkComparison(v); err != nil {
 			return err
 		}
@@ -49,23 +49,21 @@ func (w preparation) checkHiddenDefaults() error {
 	if v.Effects&statement.Writes == 0 && !r.analysis.streamed || r.usesServerSPID(v) {
 		return nil
 	}
-	if c.resets.inserts == nil {
-		c.resets.inserts = new(hiddenInserts)
-	}
-	c.resets.inserts.here |= r.insertTargets()
-	c.resets.inserts.count++
-	w.s.HiddenInserts = c.resets.inserts.count
+	inserts := &c.resets.needRare().inserts
+	inserts.here |= r.insertTargets()
+	inserts.count++
+	w.s.HiddenInserts = inserts.count
 	return nil
 }
 
 // checkComparison asks the server whether a column that a request with verdict v compares with @@SPID has a hidden default.
 func (w preparation) checkComparison(v *statement.Verdict) error {
 	c, r := w.c, w.r
-	if c.resets.inserts.shared == 0 || !v.ComparesSPID() {
+	if c.resets.rare.inserts.shared == 0 || !v.ComparesSPID() {
 		return nil
 	}
 	var compared statement.SPIDComparison
-	r.forEachText(func(text []byte) { compared.Add(text, c.resets.inserts.shared) })
+	r.forEachText(func(text []byte) { compared.Add(text, c.resets.rare.inserts.shared) })
 	if len(compared.Tables) == 0 || len(compared.Columns) == 0 {
 		return nil
 	}

@@ -39,7 +39,8 @@ func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Log
 	c.login.pending = nil
 	c.code.LogonChecked = true // it is connected already
 	c.sharesFrom = p.Login.SharesFrom
-	c.resets = resets{count: p.Resets.Count, pending: pending, rolledBack: p.Resets.RolledBack}
+	c.resets = resets{count: p.Resets.Count, pending: pending}
+	c.resets.setRolledBack(p.Resets.RolledBack)
 	if t.Deferred {
 		c.tran = deferred.Import(t)
 		c.stepKind(txstate.EvDeferred)

@@ -13,11 +13,36 @@ import (
 
 // resets tracks the resets that the client's driver asks for.
 type resets struct {
-	count      uint32         // number of requests with a reset bit so far; identifies the connection's current user
-	pending    tds.Status     // a reset that has not been sent to the client's backend yet
-	usedTables bool           // the client has used a table since its last reset; see spidrules.Fetch
-	inserts    *hiddenInserts // those since the last reset; usually nil
-	rolledBack uint64         // descriptor of a transaction ended by a reset, until the client is notified
+	count      uint32          // number of requests with a reset bit so far; identifies the connection's current user
+	pending    tds.Status      // a reset that has not been sent to the client's backend yet
+	usedTables bool            // the client has used a table since its last reset; see spidrules.Fetch
+	rare       *rareResetState // usually nil
+}
+
+// rareResetState is allocated on demand, because few clients need it.
+type rareResetState struct {
+	inserts    hiddenInserts // those since the last reset
+	rolledBack uint64        // descriptor of a transaction ended by a reset, until the client is notified
+}
+
+func (s *resets) needRare() *rareResetState {
+	if s.rare == nil {
+		s.rare = new(rareResetState)
+	}
+	return s.rare
+}
+
+func (s *resets) rolledBack() uint64 {
+	if s.rare == nil {
+		return 0
+	}
+	return s.rare.rolledBack
+}
+
+func (s *resets) setRolledBack(descriptor uint64) {
+	if descriptor != s.rolledBack() {
+		s.needRare().rolledBack = descriptor
+	}
 }
 
 // resetWithoutServer applies the request's reset to the client's state, and releases any backend for
@@ -49,18 +74,18 @@ func (c *Client) resetWithoutServer(r *request) bool {
 func (c *Client) noteResetRollback(keepsTransaction bool) {
 	switch ours, servers := c.tran.Descriptors(); {
 	case c.machine.Deferred() && !keepsTransaction, c.machine.Transaction() != 0 && c.machine.Transaction() == servers:
-		c.resets.rolledBack = ours
+		c.resets.setRolledBack(ours)
 	case c.machine.Transaction() != 0:
-		c.resets.rolledBack = c.machine.Transaction()
+		c.resets.setRolledBack(c.machine.Transaction())
 	}
 }
 
 // appendRollback appends the rollback token for a transaction that a reset has ended. Drivers keep
 // sending its descriptor until they receive that token.
 func (s *resets) appendRollback(dst []byte) []byte {
-	if s.rolledBack != 0 {
-		dst = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(s.rolledBack)}.Append(dst)
-		s.rolledBack = 0
+	if s.rolledBack() != 0 {
+		dst = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(s.rolledBack())}.Append(dst)
+		s.setRolledBack(0)
 	}
 	return dst
 }

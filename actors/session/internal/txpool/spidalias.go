@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"sluice.internal/sluice.git/actors/session/internal/driver"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/txpool/spidrules"
 	"sluice.internal/sluice.git/actors/session/spidalias"
@@ -83,7 +84,7 @@ func (r *request) fetcher() spidrules.Fetcher {
 	switch {
 	case c.login.Tool:
 		return spidrules.Tool
-	case statement.IsSQLRDDFetch(text), c.conn.Quirks().MayBeRails && !c.resets.usedTables && statement.IsRailsFetch(text):
+	case statement.IsSQLRDDFetch(text), c.conn.Quirks().Library == driver.MaybeTinyTDS && !c.resets.usedTables && statement.IsRailsFetch(text):
 		return spidrules.Library
 	}
 	return spidrules.Program
@@ -296,7 +297,7 @@ func (c *Client) exportAlias() *passed.SPIDAlias {
 func (c *Client) importAlias(p *passed.Client) error {
 	c.resets.usedTables = p.Connection.Requests > 0
 	if c.resets.usedTables {
-		c.resets.inserts = &hiddenInserts{shared: statement.AnyTables}
+		c.resets.needRare().inserts = hiddenInserts{shared: statement.AnyTables}
 	}
 	from := p.SPIDAlias
 	if from == nil {
