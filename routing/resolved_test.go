@@ -53,7 +53,8 @@ func TestDNSDelaysOnlyANewAddress(t *testing.T) {
 		}}}
 		for next, want := range map[string]time.Duration{"b1=h1 b2=h2": 0, "b1=h3": resolveTimeout} {
 			began := time.Now()
-			if l.resolve(t.Context(), tableOf("b1=h1"), tableOf(next)); time.Since(began) != want {
+			l.resolve(t.Context(), tableOf("b1=h1"), tableOf(next))
+			if time.Since(began) != want {
 				t.Errorf("%s waits for %v, want %v", next, time.Since(began), want)
 			}
 		}

@@ -31,7 +31,8 @@ func TestADatabaseGetsOneMoreAttemptWithAPasswordThatWorksElsewhere(t *testing.T
 	if allowedLater() {
 		t.Error("the database gets a third attempt")
 	}
-	if l.Accepted(in("a"), now); l.Restricts() {
+	l.Accepted(in("a"), now)
+	if l.Restricts() {
 		t.Error("the revocation outlasts a login to the database")
 	}
 }

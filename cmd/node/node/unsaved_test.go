@@ -38,10 +38,12 @@ func TestWithoutAStateDirectoryNothingIsLostSilently(t *testing.T) {
 	if result := nodetest.Rows(t, console, "RESUME b1")[0]["result"]; result != "resumed" || hasUnsaved(n, "pauses of buckets") {
 		t.Errorf("RESUME gives %q, and the problems are %q", result, n.Status().Health().Problems())
 	}
-	if reloadError(t, n, config(second)); !hasUnsaved(n, "outcome of a reload") {
+	reloadError(t, n, config(second))
+	if !hasUnsaved(n, "outcome of a reload") {
 		t.Errorf("after a refused reload, the problems are %q", n.Status().Health().Problems())
 	}
-	if n.ReloadWith(t, config(first)); hasUnsaved(n, "not saved") {
+	n.ReloadWith(t, config(first))
+	if hasUnsaved(n, "not saved") {
 		t.Errorf("after the correction, the problems are %q", n.Status().Health().Problems())
 	}
 }
@@ -70,7 +72,8 @@ func TestFailedSavesAreRepeated(t *testing.T) {
 	if err != nil || !strings.Contains(strings.Join(r.Warnings, "\n"), "not saved in limits.state_dir") || !hasUnsaved(n, "outcome of a reload") {
 		t.Fatalf("the confirmed reload gives %q, %v", r.Warnings, err)
 	}
-	if nodetest.Rows(t, n.Console(t, "admin"), "PAUSE b2"); !hasUnsaved(n, "pauses of buckets") {
+	nodetest.Rows(t, n.Console(t, "admin"), "PAUSE b2")
+	if !hasUnsaved(n, "pauses of buckets") {
 		t.Errorf("the problems are %q", n.Status().Health().Problems())
 	}
 	must(os.Rename(dir+".away", dir))
