@@ -92,7 +92,7 @@ RELEASE_STAGES := test-race-core test-race-node test-norace drivers program-race
 .DEFAULT_GOAL := help
 .PHONY: help targets build generate demo test lint release-check $(RELEASE_STAGES) \
 	lint-quick linter typecheck test-rest test-privileged test-browser test-race-short program-main drivers-main \
-	test-full test-race program vuln race fuzz sim chaos leak day atomicity mishaps external sqlserver \
+	test-full test-race program vuln race fuzz sim chaos leak day atomicity mishaps differential external sqlserver \
 	scenarios bench pooling mission tenants tenants-full overload overload-pools failover upgrades prediction pins stack-up stack-down dist clean
 
 ##@ Start here
@@ -266,6 +266,9 @@ atomicity: ## check that commits store whole transactions, for SEEDS programs st
 
 mishaps: ## cross mishaps of the server with habits of programs, for ROUNDS seeds starting at SEED
 	$(GO) test -count=1 -timeout 0 -run '^TestMishapsAndHabits$$' ./cmd/node/testing/mishap -mishap.seeds=$(ROUNDS) -mishap.seed=$(or $(SEED),1)
+
+differential: ## compare ordinary programs through a node and directly, for SEEDS seeds starting at SEED
+	$(GO) test -count=1 -timeout 0 -run '^TestOrdinaryPrograms$$' -v ./cmd/node/testing/mishap -ordinary.seeds=$(SEEDS) -mishap.seed=$(or $(SEED),1)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)

@@ -20,4 +20,21 @@
 // without a rollback, and require that every kind of query has failed in both ways.
 //
 // -mishap.seed and -mishap.seeds select other seeds. The same programs measure docs/results/timeouts.md.
+//
+// # Ordinary programs
+//
+// TestOrdinaryPrograms is a differential test. A seed chooses the node's settings, a database's stored code, a stall or
+// none, and eight programs with their drivers and habits (task_test.go). Each program works through the node, and then
+// takes the same steps on a direct connection to another server. Four properties must hold together (property_test.go):
+//
+//   - Right: nothing wrong is stored or returned without an error. The exceptions are a missing result that is used
+//     after a pause, and a write that fails in autocommit mode, which is missing.
+//   - Served: with a free connection and no stall, the node refuses no request. The exceptions are lists of users, an
+//     alias that is compared with @@SPID, a lost identity, an application's first call of unreadable code in a
+//     transaction that cannot move, and writes that follow such a refusal.
+//   - Recovers: after a stall, a program that pauses and begins new work stores it. If it has lost session state, its
+//     second refused save closes the connection. A connection of a driver's pool loses at most four writes.
+//   - Cheap: plain reads and work tables cause no server login.
+//
+// The test logs how many programs have violated each property. -ordinary.seeds sets the number of seeds.
 package mishap
