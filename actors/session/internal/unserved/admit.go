@@ -188,6 +188,9 @@ func (m *Mark) afterBegin(a *Action, c Client) *Mark {
 	if m.abort == aborted && !a.Manager && c.Transaction == Autocommit {
 		n.abort = begunAgain
 	}
+	if m.assumesAbort && a.Manager && c.Transaction == Autocommit { // a server's error has ended the transaction since
+		n.over, n.assumesAbort = true, false
+	}
 	if m.assumesAbort && a.nests(c) { // the client's COMMIT would leave the outer transaction open
 		n.lost |= lostWrite
 		n.retry = 0

@@ -93,6 +93,25 @@ func (p *program) play(t *testing.T, step string) {
 	}
 }
 
+// Under XACT_ABORT, any error of the server ends the transaction. A driver that sends manager requests then has nothing to
+// commit or roll back.
+func TestNewWorkAfterAServerErrorUnderXactAbort(t *testing.T) {
+	for _, steps := range [][]string{
+		{"refused: " + note},
+		{"runs: " + browse, "runs: " + note},
+	} {
+		p := program{Situation: Situation{Client: Client{Transaction: Started}}, xactAbort: true}
+		for _, step := range []string{"full: " + debit, "ended", "refused: " + credit, "idle"} {
+			p.play(t, step)
+		}
+		_, p.mark = p.mark.Admit(&Action{Manager: true, Opens: true, Begins: true}, p.Situation)
+		p.Transaction = Started
+		for _, step := range steps {
+			p.play(t, step)
+		}
+	}
+}
+
 func TestMark(t *testing.T) {
 	inTransaction := program{Situation: Situation{Client: Client{Transaction: Started}}}
 	aborting, pooled := inTransaction, program{Situation: Situation{Client: Client{Pooled: true}}}
