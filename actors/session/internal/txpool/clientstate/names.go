@@ -63,6 +63,8 @@ func (s *State) valuesFor(r Request) (needed statement.LoginValues, postpones bo
 	case ahead.ForPin == 0:
 	case s.pins(r, inTransaction):
 		needed |= ahead.ForPin
+	case inTransaction && v.Obstacle() == readonly.SessionID: // SQLRDD pins next, when this transaction can no longer move
+		needed |= ahead.ForPin
 	case !r.Complete:
 		needed |= ahead.ForTransaction
 	case !inTransaction || ahead.ForTransaction == 0:
