@@ -42,7 +42,7 @@ func parseDocument(source string, data []byte, ps *problems) (document, error) {
 	if err := dec.Decode(&second); err != nil && !errors.Is(err, io.EOF) {
 		return doc, syntaxError(data, err)
 	} else if err == nil {
-		return doc, errors.New("more than one YAML document, separated by ---")
+		return doc, fmt.Errorf("line %d: more than one YAML document, separated by ---", second.Line)
 	}
 	if err := new(treeSize).add(&node, 0, 0); err != nil {
 		return doc, err
@@ -183,6 +183,7 @@ func (b *builder) fill(m map[string]any, n *yaml.Node, path string, merged bool)
 		if _, there := b.origins[key]; !there {
 			b.origins[key] = origin{source: b.source, line: k.Line}
 		}
+		b.warnIfCommentedOut(k, v, key)
 		value, err := b.value(v, key)
 		if err != nil {
 			return err
@@ -240,7 +241,20 @@ func (b *builder) warnIfTruncated(n *yaml.Node, path string) {
 	if n.Style != 0 || n.LineComment == "" || !b.isSecret(path) {
 		return
 	}
-	p := problemAt(origin{source: b.source, line: n.Line}, path)
+	b.warnOfComment(n.Line, path)
+}
+
+// warnIfCommentedOut warns about a password that begins with #, which YAML reads as a comment after an empty value.
+func (b *builder) warnIfCommentedOut(k, v *yaml.Node, path string) {
+	comment := k.LineComment + v.LineComment
+	if v.Tag != "!!null" || len(comment) < 2 || comment[1] == ' ' || !b.isSecret(path) {
+		return
+	}
+	b.warnOfComment(k.Line, path)
+}
+
+func (b *builder) warnOfComment(line int, path string) {
+	p := problemAt(origin{source: b.source, line: line}, path)
 	p.Want = "is cut off at the #, which starts a comment; put the whole value in quotation marks"
 	b.problems.warnings = append(b.problems.warnings, p.String())
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -36,6 +38,9 @@ func syntaxError(data []byte, err error) error {
 	case pasted != "":
 		return fmt.Errorf("line %d %s", line, pasted)
 	}
+	if i := slices.IndexFunc(lines[:line], hasStrangeIndent); i >= 0 { // the parser takes it for a part of the key
+		return fmt.Errorf("line %d is indented with a non-ASCII space character; replace it with a regular space", i+1)
+	}
 	// A line that is not a key and a value is a valid text, which continues to the next key. The parser fails only there.
 	before := []byte(strings.Join(lines[:line-1], "\n"))
 	switch last, onOwnLine := lastPlainValue(before); {
@@ -45,6 +50,11 @@ func syntaxError(data []byte, err error) error {
 		return fmt.Errorf(`line %d is not a key with a colon and a space, a list entry with "- ", or a comment with "#"`, last.Line)
 	}
 	return fmt.Errorf("line %d: %s", line, message)
+}
+
+func hasStrangeIndent(line string) bool {
+	first, _ := utf8.DecodeRuneInString(strings.TrimLeft(line, " -"))
+	return isStrangeSpace(first)
 }
 
 const colonInValue = "mapping values are not allowed in this context"

@@ -88,6 +88,8 @@ func TestCopiedText(t *testing.T) {
 		{"x-a: 1\nx-b: *secret\n", "", "line 2: invalid anchor or tag; a value that begins with a special character needs quotation marks"},
 		{"x-a: 1\nx-b: @secret\n", "", "needs quotation marks"},
 		{"x-a: é\nx-b: 1\nx-c: \x01\n", "", "line 3: control characters"},
+		{"proxy:\n  a: 1\n\u00a0\u00a0b: 1\n  c: 2\n", "", "line 3 is indented with a non-ASCII space"},
+		{"x-a: 1\n---\nx-b: 2\n", "", "line 2: more than one"},
 		{"redis: {password: “secret”}", "redis.password", "not “"},
 		{"log: {level: ‘info’}", "log.level", "not ‘"},
 		{"proxy: {instance_id: node\u00a0}", "proxy.instance_id", "non-ASCII space"},
@@ -168,6 +170,7 @@ func TestPasswordsWithASharp(t *testing.T) {
 		"redis: {addr: 'r:1'}\nadmin:\n  token: 'abcdefgh' # def\n": false,
 		"redis: {addr: 'r:1'}\nadmin:\n  token: abcdefgh#def\n":     false,
 		"redis: {addr: 'r:1'}\nadmin:\n  token: # none\n":           false,
+		"admin:\n  token: #abcdefgh\n":                              true,
 		"log: {level: warning} # not info\n":                        false,
 	} {
 		c := mustParse(t, oneBucket+gossipKey, yaml)
