@@ -48,7 +48,7 @@ func (s CertificateSettings) Advice(err error, caHint string) string {
 		remedies = append(remedies, caHint)
 	}
 	if wrongName {
-		remedies = append(remedies, "if this is the right server, set "+s.ServerName+" to a name in its certificate")
+		remedies = append(remedies, "if this is the right server, set "+s.ServerName+" to a host name that its certificate covers")
 	}
 	return strings.Join(append(remedies, "or "+s.Skip+", to encrypt without validation"), "; ")
 }
@@ -120,6 +120,8 @@ func chainFault(leaf *x509.Certificate, err error) error {
 		return fmt.Errorf("%w; install another certificate on the server", err)
 	case strings.Contains(err.Error(), "insecure algorithm"): // the error does not wrap its cause
 		return errors.New("a CA has signed the server's chain with SHA-1 or MD5, which no setting allows; install a certificate that is signed with SHA-256")
+	case strings.Contains(err.Error(), "cannot sign this kind"):
+		return errors.New("the issuer of a certificate in the server's chain is not a CA; install another certificate on the server")
 	}
 	return fmt.Errorf("%w (its issuer is %q): %w", errUnknownCA, nameOf(leaf.Issuer), err)
 }
@@ -133,7 +135,7 @@ func validityFault(c *x509.Certificate) error {
 
 func nameFault(leaf *x509.Certificate, expected []string) error {
 	const maxShown = 5
-	names := slices.Clone(leaf.DNSNames)
+	names := slices.DeleteFunc(slices.Clone(leaf.DNSNames), func(name string) bool { return strings.Contains(name, " ") })
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,8 @@ func TestValidationNamesTheRealCause(t *testing.T) {
 	roots := testcert.Roots(root)
 	roots.AddCert(expired.Leaf)
 	roots.AddCert(limited.Leaf)
+	noCA := issue(t, "server", none, form{BasicConstraintsValid: true})
+	roots.AddCert(noCA.Leaf)
 	sha1 := issue(t, "sql1", root, form{})
 	sha1.Leaf.SignatureAlgorithm = x509.ECDSAWithSHA1 // crypto/x509 rejects the algorithm before it tests the signature
 
@@ -56,6 +59,8 @@ func TestValidationNamesTheRealCause(t *testing.T) {
 		{"common name beside another name", "sql1", issue(t, "sql1", root, form{DNSNames: []string{"sql2"}}), `another name: ["sql2"]`, serverName},
 		{"wrong common name", "sql1", issue(t, "sql2", root, form{}), `another name: ["sql2"]`, serverName},
 		{"no name", "sql1", issue(t, "", root, form{}), "no host name", ""},
+		{"description as name", "sql1", issue(t, "My SQL Server", root, form{}), "no host name", ""},
+		{"issuer is no CA", "sql1", issue(t, "sql1", noCA, form{}), "is not a CA", ""},
 		{"unknown CA", "sql1", issue(t, "sql1", stranger, form{}), `issuer is "stranger"`, caFile},
 		{"both", "sql1", issue(t, "sql2", stranger, form{}), "not trusted", caFile + serverName},
 		{"expired", "sql1", issue(t, "sql1", root, form{NotAfter: yesterday}), `"sql1" expired at`, ""},
@@ -112,5 +117,12 @@ func TestExpiryIsThatOfTheLongestLastingChain(t *testing.T) {
 	seen.record("sql1:1433", false, nil)
 	if got := seen.First([]string{"sql1:1433"}); got != (Expiry{}) {
 		t.Errorf("after a handshake without validation: %v", got)
+	}
+}
+
+func TestStrictEncryptionNamesItselfIfTheServerHangsUp(t *testing.T) {
+	text := (&Target{Encryption: EncryptStrict}).explainTLS("sql1", io.EOF).Error()
+	if !strings.Contains(text, "TDS 8.0") || strings.Contains(text, "allow_sha1") {
+		t.Error(text)
 	}
 }

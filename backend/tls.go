@@ -65,6 +65,8 @@ func (t *Target) explainTLS(host string, err error) error {
 		advice = "remove GODEBUG=x509negativeserial=0 from the environment to accept such certificates"
 	case strings.Contains(text, "protocol version"):
 		advice = "the server supports no allowed TLS version: update the server, or lower backend_tls.min_version"
+	case t.Encryption == EncryptStrict && (errors.Is(err, io.EOF) || neterr.IsReset(err) || errors.As(err, new(tls.RecordHeaderError))):
+		advice = "the server may not support TDS 8.0, which needs SQL Server 2022: set backend_tls.mode to verify-full instead of strict"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), neterr.IsReset(err), strings.Contains(text, "handshake failure"),
 		strings.Contains(text, "signature algorithm"):
 		advice = "TLS negotiation failed." + t.oldTLSAdvice()
