@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/auth/keytabs"
-	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/cmd/node/node/changetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
@@ -54,7 +53,8 @@ func (n *Node) tryChangeOfUpgrade(cfg *configs.Config) error {
 	return err
 }
 
-// serversWithNewTLS returns the servers that keep their address in cfg, but get other TLS settings.
+// serversWithNewTLS returns the servers that get other TLS settings in cfg. Both settings are tried at the new address,
+// which may be another name of the same server.
 func (n *Node) serversWithNewTLS(cfg *configs.Config) (servers []changetest.Server, _ error) {
 	running := n.config()
 	for _, ch := range successorsOf(configs.Compare(running, cfg)) {
@@ -68,11 +68,9 @@ func (n *Node) serversWithNewTLS(cfg *configs.Config) (servers []changetest.Serv
 		}
 		before.Forcing, after.Forcing = nil, nil // a test must not change what clients are offered
 		for _, address := range after.Addresses() {
-			if hasAddress(before, address) {
-				servers = append(servers, changetest.Server{
-					Name: "bucket " + ch.New.ID, New: changetest.Handshake(after, address), Running: changetest.Handshake(before, address),
-				})
-			}
+			servers = append(servers, changetest.Server{
+				Name: "bucket " + ch.New.ID, New: changetest.Handshake(after, address), Running: changetest.Handshake(before, address),
+			})
 		}
 	}
 	if cfg.HasAuthoritiesOf(running) || cfg.Directory.ConnectionString != running.Directory.ConnectionString {
@@ -99,8 +97,4 @@ func successorsOf(d configs.Diff) []configs.BucketChange {
 		}
 	}
 	return all
-}
-
-func hasAddress(t *backend.Target, address string) bool {
-	return slices.ContainsFunc(t.Addresses(), func(own string) bool { return strings.EqualFold(own, address) })
 }

@@ -70,6 +70,11 @@ func TestReloadRefusesTLSSettingsThatAWorkingServerFails(t *testing.T) {
 	program := n.Conn(t, "app1", "encrypt", "true", "TrustServerCertificate", "true")
 	executeAll(t, program, "CREATE TABLE #left (a int)"+nodetest.KeepingPin) // the pool is full
 
+	otherHost := site.load(otherCA, "verify-full", "")
+	otherHost.Buckets[0].Host = "localhost"
+	if text := reloadError(t, n, otherHost); !strings.Contains(text, "works with the running settings") {
+		t.Errorf("with another name of the server: %s", text)
+	}
 	unencrypted := reloadError(t, n, site.load(site.trusted, "off", ""))
 	distrusted := reloadError(t, n, site.load(otherCA, "verify-full", ""))
 	for _, text := range []string{unencrypted, distrusted} {
