@@ -111,7 +111,7 @@ func (m *Mark) endedBy(a *Action, s Situation) (ended losses) {
 // isNewWrite reports whether a write shows that the client has given up the skipped requests.
 func (m *Mark) isNewWrite(a *Action, c Client) bool {
 	switch {
-	case m.has(lostWrite), m.assumesAbort, m.over, m.owesSave(), a.NeedsEarlier:
+	case m.has(lostWrite), m.assumesAbort, m.owesSave(), a.NeedsEarlier:
 		return false
 	case m.lost&lostWork == lostAutocommit && a.shape != 0 && a.shape == m.shape:
 		// A busy connection never pauses, but it starts its unit of work again. The first such write may still be the

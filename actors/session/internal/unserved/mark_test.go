@@ -203,7 +203,7 @@ func TestMark(t *testing.T) {
 		"abort, pause, read":       {aborting, []string{"runs: " + debit, "timeout: " + credit, "passed", "idle", "runs: BEGIN TRAN", "runs: " + browse, "runs: " + note, "runs: COMMIT"}},
 		"abort, pause, write":      {aborting, []string{"timeout: " + debit, "idle", "refused: " + note, "idle", "runs: " + browse, "runs: " + note}},
 		"abort, read at once":      {aborting, []string{"timeout: " + debit, "runs: " + browse, "refused: " + note}},
-		"abort of a read, write":   {aborting, []string{"timeout: " + browse, "idle", "refused: " + note}},
+		"abort of a read, write":   {aborting, []string{"timeout: " + browse, "idle", "runs: " + note}},
 		"abort, then incomplete":   {aborting, []string{"timeout: " + debit, "runs: BEGIN TRAN", "refused: " + credit, "passed", "idle", "runs: " + browse, "refused: " + note}},
 		"abort, implicit":          {implicit, []string{"timeout: " + debit, "idle", "runs: " + browse, "runs: " + note}},
 		"refusal, pause, read":     {aborting, []string{"full: " + debit, "idle", "runs: " + browse, "refused: " + note}},
