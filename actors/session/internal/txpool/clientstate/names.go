@@ -117,7 +117,19 @@ func (s *State) tiesTransaction(r Request) bool {
 	case v.Obstacle() == readonly.ControlsTransaction:
 		return v.Effects&(statement.Writes|statement.Unseen|statement.Saves) != 0
 	}
-	return !s.calls.code.ReadsPlainly(v)
+	return callsProcedure(v) || !s.calls.code.ReadsPlainly(v)
+}
+
+// callsProcedure reports whether a request calls one. Even a procedure that only reads can leave state or a doubt about
+// its code, which prevents the release of its transaction.
+func callsProcedure(v *statement.Verdict) bool {
+	footprint, _ := v.Footprint()
+	for o := range footprint.Objects() {
+		if o.Access == readonly.Calls {
+			return true
+		}
+	}
+	return false
 }
 
 // MayChangeBackend reports whether the client has no pin, and no transaction that is known to have done more than read.
