@@ -32,6 +32,7 @@ var batchKinds = []struct {
 	{roundtrip.IsolationLevel, regexp.MustCompile(`^SET TRANSACTION ISOLATION LEVEL [A-Z ]+;?\s*$`)},
 	{roundtrip.EmptyBatch, regexp.MustCompile(`^IF 1 = 0 SELECT 1$`)},
 	{roundtrip.SessionVisibility, regexp.MustCompile(`^SELECT CASE WHEN HAS_PERMS_BY_NAME\(NULL`)},
+	{roundtrip.HiddenDefaults, regexp.MustCompile(`SELECT SIGN\(COUNT\(\*\)\) FROM sys\.default_constraints`)},
 	{roundtrip.TranCount, regexp.MustCompile(`^SELECT @@TRANCOUNT$`)},
 	{roundtrip.TranCountKept, regexp.MustCompile(`^DECLARE @r int, @n int`)},
 	{roundtrip.TransactionID, regexp.MustCompile(`^IF @@TRANCOUNT = 0 SELECT '0\|0'`)},

@@ -36,6 +36,8 @@ type Script struct {
 	Targets []roundtrip.Kind
 	// SharesDatabases and SessionPooling are settings that the node needs.
 	SharesDatabases, SessionPooling bool
+	// HidesCode means that the login must lack VIEW DEFINITION.
+	HidesCode bool
 
 	version tds.Version
 	risk    risk
@@ -83,8 +85,11 @@ func Scripts() []Script {
 	moving := []step{begin, write(1), move, write(2), commit}
 	unpooled := script("a former server in session pooling", old, always, moving...).sends(roundtrip.SaveLast)
 	unpooled.SessionPooling = true
+	compare := batch("SELECT id FROM ledger WHERE n = @@SPID")
+	hidden := script("a default that may be hidden", recent, atRollback, write(1), handover, begin, write(2), compare, write(3), commit).sends(roundtrip.HiddenDefaults)
+	hidden.HidesCode = true
 	return slices.Concat(scriptsFor(old), scriptsFor(recent), []Script{
-		shared, unpooled,
+		shared, unpooled, hidden,
 		script("a former server", old, atRollback, moving...).sends(roundtrip.TransactionID),
 		script("implicit writes", old, atRollback, implicit, write(1), idle, write(2), commit).sends(roundtrip.TranCountKept),
 		script("a procedure's transaction", old, atRollback, begin, write(1), batch("EXEC dbo.book"), idle, write(2), commit).sends(roundtrip.TranCountKept),

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/internal/testing/queryfault"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
@@ -48,6 +49,11 @@ func (r *relay) failQuery(id int, m *tds.Message, v tds.Version) {
 // Random programs would never make the node send some of those kinds.
 func failEachQuery(t *testing.T, binary string) {
 	var seen queryfault.Coverage
+	if *external { // its login reads all definitions, so the node never sends this query
+		for _, rollsBack := range []bool{false, true} {
+			seen.Add(queryfault.Fault{RollsBack: rollsBack}, []roundtrip.Kind{roundtrip.HiddenDefaults})
+		}
+	}
 	for pass := 0; pass < scriptPasses && len(seen.Missing()) > 0 && !t.Failed(); pass++ {
 		var running sync.WaitGroup
 		turns := make(chan struct{}, sites)

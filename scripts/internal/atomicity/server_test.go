@@ -20,11 +20,11 @@ type server struct {
 	library                           string // the name of the driver in logins
 }
 
-func embeddedServer(t *testing.T, releases *atomic.Int64) server {
+func embeddedServer(t *testing.T, releases *atomic.Int64, hidesCode bool) server {
 	const database = "bank"
 	s, err := sandbox.Start(sandbox.Options{
 		Addr: "127.0.0.1:0", Databases: []string{database, otherDatabase}, Encryption: sandbox.EncryptionOff,
-		Logins: map[string]sandbox.Login{rig.User: {Password: rig.Password}},
+		Logins: map[string]sandbox.Login{rig.User: {Password: rig.Password, ExecuteOnly: hidesCode}},
 		OnRollback: func(batch string, _ []string) {
 			if strings.Contains(batch, releaseMark) {
 				releases.Add(1)

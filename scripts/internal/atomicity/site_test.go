@@ -61,7 +61,7 @@ func startSite(t *testing.T, binary string, with settings, seen *coverage) *site
 	if *external {
 		s.server = externalServer(t, &s.releases)
 	} else {
-		s.server = embeddedServer(t, &s.releases)
+		s.server = embeddedServer(t, &s.releases, s.script != nil && s.script.HidesCode)
 	}
 	var err error
 	s.auditor, err = s.server.connect(s.server.address, tds.V74)

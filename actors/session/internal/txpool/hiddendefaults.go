@@ -69,6 +69,9 @@ func (w preparation) checkComparison(v *statement.Verdict) error {
 	}
 	if !r.queryWouldInterfere() {
 		hidden, err := r.prober().HasHiddenDefault(&compared, &r.analysis.want, c.machine.Transaction())
+		if query.IsServerError(err) { // the failure says nothing about the column, so the request waits and asks again
+			return repeatable{err}
+		}
 		if !hidden || !query.Answered(err) || errors.Is(err, query.ErrCancelled) {
 			return err
 		}

@@ -74,7 +74,7 @@ func runScript(t *testing.T, script queryfault.Script, f queryfault.Fault) (sent
 }
 
 func startScriptSite(t *testing.T, script queryfault.Script) *queryfault.Site {
-	s := &site{t: t}
+	s := &site{t: t, hidesCode: script.HidesCode}
 	server := s.startServer(queryfault.Schema())
 	config := func(r *relay) *configs.Config {
 		c := nodeConfig(r.listener.Addr().(*net.TCPAddr), 1)

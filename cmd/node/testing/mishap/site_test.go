@@ -47,10 +47,11 @@ func failing(name string, f failure) mishap {
 
 // A site is a node with its relay and server, which has one mishap.
 type site struct {
-	t      *testing.T
-	seed   uint64
-	mishap mishap
-	length time.Duration
+	hidesCode bool // the login lacks VIEW DEFINITION
+	t         *testing.T
+	seed      uint64
+	mishap    mishap
+	length    time.Duration
 
 	relay     *relay
 	node      *nodetest.Node
@@ -76,7 +77,11 @@ func startSite(t *testing.T, seed uint64, m mishap, length time.Duration, connec
 func (s *site) startServer(schema []string) net.Addr {
 	t := s.t
 	var releases nodetest.Releases
-	server := nodetest.Server(t, releases.Watch(t, sandbox.Options{Databases: []string{"app1", "app2"}, Encryption: sandbox.EncryptionOff}))
+	o := sandbox.Options{Databases: []string{"app1", "app2"}, Encryption: sandbox.EncryptionOff}
+	if s.hidesCode {
+		o.Logins = map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password, ExecuteOnly: true}}
+	}
+	server := nodetest.Server(t, releases.Watch(t, o))
 	s.auditor = s.connect(server.Addr(), tds.V74)
 	for _, text := range schema {
 		s.direct(text)
