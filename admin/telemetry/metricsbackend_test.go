@@ -15,6 +15,7 @@ import (
 func checkBackendMetrics(t *testing.T, seen *changedFamilies) {
 	s := nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "bob": {Password: nodetest.Password}}})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
+	c.TLS.Mode = configs.TLSOff           // otherwise a probe for forced encryption would meet the first fault
 	c.Pool.CleanTimeout = 2 * time.Second // long enough for the cleanups that should succeed
 	patience := 5 * time.Second
 	c.Buckets[0].ConnectionTimeout = &patience

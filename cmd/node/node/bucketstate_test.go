@@ -168,7 +168,7 @@ func TestBucketIsNotUnreachableWhileRequestsSucceed(t *testing.T) {
 	wrong := stateConfig(s, 3, configs.PoolingTransaction)
 	wrong.BackendTLS.Mode = configs.BackendTLSVerifyFull
 	wrong.BackendTLS.CAFile, _ = nodetest.CertificateFiles(t)
-	n.ReloadWith(t, wrong)
+	serverWarnings(t, n, wrong, "backend_tls="+wrong.BackendTLSDigest())
 	nodetest.Eventually(t, "only new connections are reported to fail", func() bool {
 		mustExec(t, pinned, "SELECT * FROM #left")
 		h := n.Status().Buckets()[0].Health()

@@ -3,6 +3,7 @@ package churn
 import (
 	"slices"
 
+	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/configs"
@@ -25,8 +26,10 @@ func limitsFor(bucketIDs, series int) statedLimits {
 		"clienterrors.Log.entries":             100,   // clienterrors.maxEntriesPerCause
 		"codeevents.journal.entries":           16384, // codeevents.maxEntries
 		"codeevents.journal.index":             16384,
-		"dnscache.Cache.names":                 4096,  // dnscache.maxNames
-		"onlookers.Registry.surveys":           16384, // onlookers.maxEntries
+		"dnscache.Cache.names":                 4096,                                  // dnscache.maxNames
+		"history.UseSeries.Periods":            20 * int(history.Length/history.Step), // history.useSize bytes for each step of a day
+		"logins.Lockout.uses":                  16384,                                 // logins.maxProofs
+		"onlookers.Registry.surveys":           16384,                                 // onlookers.maxEntries
 		"readiness.period.apps":                readiness.MaxApps,
 		"readiness.period.other":               1,
 		"readiness.pools.byLogin":              observedKeys,
