@@ -45,7 +45,7 @@ var listedRoute = regexp.MustCompile(`\{"(GET|POST|DELETE) (/[^"{]*)", `)
 // listedRoutes compares the HTTP routes in the release's table, apart from those that replace the process.
 func (c versionPair) listedRoutes(source string) {
 	c.t.Helper()
-	text, err := os.ReadFile(filepath.Join(source, "cmd/node/internal/admin/web/routes.go"))
+	text, err := os.ReadFile(filepath.Join(source, "admin/web/routes.go"))
 	found := listedRoute.FindAllStringSubmatch(string(text), -1)
 	if len(found) < 15 {
 		c.t.Fatalf("found %d routes of the release: %v", len(found), err)

@@ -1,9 +1,11 @@
 package atomicity
 
 import (
+	"fmt"
 	"maps"
 	"net"
 	"net/netip"
+	"regexp"
 	"testing"
 
 	"sluice.internal/sluice.git/internal/testing/testport"
@@ -46,5 +48,11 @@ func (p *program) reloadMistake() (end func()) {
 func (s *site) reload(what string, bucket rig.Settings) {
 	s.trace.add("operator: reloads with %s", what)
 	s.node.Buckets[0] = bucket
-	must(s.t, s.node.Reload(s.t.Context()))
+	err := s.node.Reload(s.t.Context())
+	if confirmation := tlsConfirmation.FindString(fmt.Sprint(err)); confirmation != "" { // the operator insists on the mistake
+		err = s.node.ReloadConfirming(s.t.Context(), confirmation)
+	}
+	must(s.t, err)
 }
+
+var tlsConfirmation = regexp.MustCompile(`backend_tls=[0-9a-f]+`)
