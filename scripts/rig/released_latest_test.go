@@ -54,6 +54,10 @@ func (c versionPair) listedRoutes(source string) {
 		switch method, path := m[1], m[2]; {
 		case path == "/debug/console":
 			c.request(method, path+"?format=json", "SHOW BUCKETS")
+		case path == "/debug/report/limit":
+			c.http(method, path+"?limit=5")
+		case path == "/debug/history":
+			c.http(method, path+"?bucket="+BucketName(1))
 		case strings.HasPrefix(path, "/debug/upgrade"), method == http.MethodDelete && path == "/debug/actors":
 		default:
 			c.http(method, path)

@@ -72,6 +72,7 @@ func (s *site) pause(what string) (end func()) {
 func (p *program) upgrade() {
 	p.upgrades++
 	p.history.upgraded = true
+	p.history.lacksIdentity = p.history.lacksIdentity || len(p.history.skips) > 1 // the passed mark does not say which request named a table
 	p.formerServer = p.formerServer || p.node.Buckets[0]["port"] != p.relay.port()
 	p.upgradeNode()
 }

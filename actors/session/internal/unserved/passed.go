@@ -74,10 +74,11 @@ func Import(p *passed.Incomplete) *Mark {
 }
 
 func importLosses(d *passed.Skipped) (lost losses) {
+	mayHaveInserted := len(d.Names) > 0 || d.AllNames // a BEGIN or a savepoint names no table
 	for l, set := range map[losses]bool{
 		lostWrite: d.Write, lostAutocommit: d.Autocommit, lostState: d.State, lostCall: len(d.Calls) > 0,
 		lostResult: d.Read, lostRead: d.Read && (d.InTransaction || d.AssumesAbort || d.Abort != 0),
-		lostIdentity: d.Identity != 0 || d.Write || d.Autocommit,
+		lostIdentity: d.Identity != 0 || (d.Write || d.Autocommit) && mayHaveInserted,
 	} {
 		if set {
 			lost |= l
