@@ -30,9 +30,10 @@ func describeForecast(buckets []*Bucket) string {
 }
 
 // forecastSafeLimits returns the lowest limit with safe waits, if inspection and the reading of stored code release all
-// that they might, and if they release nothing. Without a history, it returns the limits that avoid waits.
+// that they might, and if they release nothing. It returns the limits that avoid waits if there is no history, or if
+// the node's own round trips matter, because the history of observed clients lacks those.
 func (b *Bucket) forecastSafeLimits() (low, high int) {
-	if !b.Day.isUsable() {
+	if !b.Day.isUsable() || 4*b.OverheadConnections > b.Needed {
 		return b.bestLimit(), b.RecommendedConnections
 	}
 	low = b.Day.LowestLimit + b.unobservedPrograms() // the history assumes inspection

@@ -90,3 +90,18 @@ func TestRemediesFitProgramsThatIgnoreErrors(t *testing.T) {
 		}
 	}
 }
+
+// On a slow server, the node's own round trips can need more connections than the observed requests.
+func TestEstimatedLimitCoversTheOverhead(t *testing.T) {
+	b := Bucket{Day: &Day{LowestLimit: 3}, OverheadConnections: 10}
+	b.Needed, b.NeededAtMost = 5, 5
+	b.setReady(19, 19)
+	if b.EstimatedLimit != 19 {
+		t.Errorf("the limit is %d, want 19", b.EstimatedLimit)
+	}
+	b.OverheadConnections = 1
+	b.setReady(8, 8)
+	if b.EstimatedLimit != 3 {
+		t.Errorf("with little overhead, the limit is %d, want 3", b.EstimatedLimit)
+	}
+}
