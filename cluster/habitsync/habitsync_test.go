@@ -45,7 +45,7 @@ func TestHabitReachesEveryProcess(t *testing.T) {
 		teacher.Learn(namehabits.Entry{Group: 2, Habit: hostName})
 		testwait.Pause(t.Context(), time.Hour)
 		partitioned.Store(false)
-		testwait.Pause(t.Context(), maxPause + time.Second)
+		testwait.Pause(t.Context(), maxPause+time.Second)
 		if pupil.Of(2) != hostName {
 			t.Error("a lost message was not repaired")
 		}

@@ -101,7 +101,7 @@ func TestReloadRefusesTLSSettingsThatAWorkingServerFails(t *testing.T) {
 	}
 	n.ReloadWith(t, site.load(site.trusted, "off", "")) // the server fails anyway
 	n.ReloadWith(t, site.load(site.trusted, "verify-full", ""))
-	site.server.Close()
+	nodetest.MustClose(t, site.server)
 	n.ReloadWith(t, site.load(otherCA, "verify-full", ""))
 }
 

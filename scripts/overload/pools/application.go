@@ -39,11 +39,13 @@ var drivers = []driver{
 	},
 	{
 		"Knex", func(ctx context.Context) ([]string, error) { return driverbuild.Node(ctx, "writers.js", "knex") },
-		jsonFormat, []mode{transaction, autocommit},
+		jsonFormat,
+		[]mode{transaction, autocommit},
 	},
 	{
 		"Sequelize", func(ctx context.Context) ([]string, error) { return driverbuild.Node(ctx, "writers.js", "sequelize") },
-		jsonFormat, []mode{transaction, autocommit},
+		jsonFormat,
+		[]mode{transaction, autocommit},
 	},
 	{"Django", driverbuild.Django, jsonFormat, []mode{transaction, autocommit}},
 }
