@@ -51,7 +51,7 @@ func (n *Node) tryNewLogins(cfg *configs.Config, accounts *keytabs.Set) ([]*logi
 		rejections = append(rejections[:maxLoginWarnings], fmt.Errorf("the logins of %d more buckets were rejected", more))
 	}
 	if len(rejections) > 0 {
-		return nil, fmt.Errorf("%w\ncorrect the login on the server or in the bucket's entry, and then repeat the reload or upgrade", errors.Join(rejections...))
+		return nil, fmt.Errorf("%w\ncorrect the login on the server or in the bucket's entry, and then reload again, or repeat the upgrade", errors.Join(rejections...))
 	}
 	return trials, nil
 }
