@@ -77,27 +77,17 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 		return hello, err
 	}
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
-	defer func() { err = shake.blameForcing(err) }()
-	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: maxHandshakeBytes, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
-	h.BeforeTLS = shake.offerTLS
-	h.Forced, h.Required = shake.isForced, o.Required
-	if t := o.TLS.config.Load(); t != nil {
-		h.TLS = *t
-	}
-	if !o.Strict {
-		h.TLS.Strict = nil
-	}
-	greeted, err := h.GreetFrom(head, rawio.Wrap(socket))
+	greeted, err := o.greet(&shake, head, socket)
 	hello.AsksMARS, hello.Certificate = greeted.Asked.MARS != 0, shake.certificate
-	if errors.Is(err, tds.ErrNoAgreement) && h.Offer != tds.OfferNone {
+	if errors.Is(err, tds.ErrNoAgreement) && o.Encryption != tds.OfferNone {
 		_ = socket.SetReadDeadline(time.Now().Add(unencryptedLoginWait))
 		hello.Login, _ = readLogin(greeted.Login, time.Now())
 	}
-	if err != nil {
-		return hello, err
+	if err == nil {
+		hello.Login, err = readLogin(greeted.Login, deadline)
 	}
-	if hello.Login, err = readLogin(greeted.Login, deadline); err != nil {
-		return hello, err
+	if err != nil {
+		return hello, shake.blameForcing(err)
 	}
 	hello.Admitted = shake.admitted
 	hello.Claimed = dropUnverifiedName(hello.Login)
@@ -110,6 +100,21 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	hello.MARS = greeted.MARS
 	_ = socket.SetDeadline(time.Time{})
 	return hello, nil
+}
+
+// greet exchanges PRELOGIN messages, and runs any TLS handshake. It is a separate function so that its variables are off
+// the stack while the LOGIN7 is awaited, because the runtime shrinks only a stack that is little used.
+func (o *Offer) greet(shake *tlsHandshake, head [tds.HeaderSize]byte, socket net.Conn) (tds.Greeting, error) {
+	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: maxHandshakeBytes, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
+	h.BeforeTLS = shake.offerTLS
+	h.Forced, h.Required = shake.isForced, o.Required
+	if t := o.TLS.config.Load(); t != nil {
+		h.TLS = *t
+	}
+	if !o.Strict {
+		h.TLS.Strict = nil
+	}
+	return h.GreetFrom(head, rawio.Wrap(socket))
 }
 
 // TimedOut is the FailureReason of clients that do not log in within the login timeout.
