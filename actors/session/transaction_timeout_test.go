@@ -78,7 +78,9 @@ func TestLockInAnIncompleteTransactionKeepsItsConnectionUntilTheCommit(t *testin
 		query(s.t, c, lockStock)
 		query(s.t, c, "EXEC lock_stock")
 		s.timesOutInQueue(other, "SELECT 1", 5*time.Second)
+		connected := s.srv.Connections()
 		_ = other.Close() // it has a mark too
+		eventually(s.t, "the other client has left", func() bool { return s.srv.Connections() < connected })
 		s.checkEmptyCommit(c, m, cause)
 		s.occupy()()
 	})
