@@ -55,7 +55,7 @@ UPPER_LAYERS := ./cmd/... ./admin/... ./cluster/... ./routing/...
 
 # Packages whose tests give the race detector nothing to find.
 SEQUENTIAL := . ./analysis/prepared ./analysis/statement ./cmd/node/cli/connstring ./configs ./docker ./docker/internal/tests \
-	./analysis/readiness ./scripts/plot ./scripts/stats ./tds
+	./observation/readiness ./scripts/plot ./scripts/stats ./tds
 
 # Packages that run both ways. Without the race detector, sessions use other system
 # calls, and the simulations of buckets, pauses, stored code and limits are ten times as long.
@@ -144,7 +144,7 @@ test-browser: ## test the status page in Chromium
 
 test-race-short: ## run the short tests of the concurrent core with the race detector (needs a C compiler)
 	$(RACE_TEST) $(RACE_LIMITS) -short -skip '$(SEPARATE)' ./cmd/node/node \
-		$(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./actors/... ./backend/... ./analysis/workload ./internal/netio/... ./limits/... ./gossip/...))
+		$(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./actors/... ./backend/... ./observation/workload ./internal/netio/... ./limits/... ./gossip/...))
 
 MAIN_PROGRAMS := StoresWholeTransactions|KeepsItsBudgets|FollowsTheAWSGuide|FollowsThePilot|ServesRecommendedSetup|KeepsItsLimit|PassesItsClientsThroughUpgrades
 

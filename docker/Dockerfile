@@ -24,6 +24,7 @@ COPY cmd cmd
 COPY gossip gossip
 COPY internal internal
 COPY limits limits
+COPY observation observation
 COPY routing routing
 COPY sandbox sandbox
 COPY tds tds

@@ -9,5 +9,5 @@
 //   - cmd/node/node/terms.go and cmd/node/node/codechecks.go
 //   - admin/status/routes.go
 //
-// It may import actors, backend, analysis, auth, internal, configs, limits, gossip and tds.
+// It may import actors, observation, backend, analysis, auth, internal, configs, limits, gossip and tds.
 package routing

@@ -16,7 +16,7 @@ import (
 // Clients describes the connected clients.
 type Clients interface {
 	// Census returns the clients in this process. With everywhere, it adds those of all processes and nodes that respond.
-	Census(ctx context.Context, s Scope, everywhere bool) Census
+	Census(ctx context.Context, s Scope, everywhere bool) AffectedClients
 	// Paused reports whether this node makes the clients of a group wait, whichever bucket they get.
 	Paused(ClientGroup) bool
 }

@@ -65,7 +65,7 @@ func (l *Live) findNewHosts(ctx context.Context, next *Table, consent Consent, r
 	if old.Router == next.Router || !old.Router.Config().ConfirmNewHosts && !next.Router.Config().ConfirmNewHosts {
 		return nil
 	}
-	var census *Census // taken only if needed, so that a confirmed failover waits for no other node
+	var census *AffectedClients // taken only if needed, so that a confirmed failover waits for no other node
 	for _, c := range hostChanges(old, next) {
 		r := Redirect{From: c.now.ID, Address: c.address, newHost: true}
 		if !c.isNew(history) || consent.confirms(r) {

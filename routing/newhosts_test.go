@@ -16,11 +16,11 @@ type unpausedClients map[string]int
 
 func (unpausedClients) Paused(ClientGroup) bool { return false }
 
-func (c unpausedClients) Census(_ context.Context, s Scope, everywhere bool) Census {
+func (c unpausedClients) Census(_ context.Context, s Scope, everywhere bool) AffectedClients {
 	if s.Unpaused && everywhere {
-		return Census{Unpaused: c}
+		return AffectedClients{Unpaused: c}
 	}
-	return Census{}
+	return AffectedClients{}
 }
 
 // hostsConfig returns the configuration of [tableOf], with confirm_new_hosts unless text begins with "off".

@@ -41,8 +41,8 @@ type ClientGroup struct {
 	Entered bool `json:"entered,omitempty"`
 }
 
-// Census describes the clients that a change may redirect.
-type Census struct {
+// AffectedClients describes the clients that a change may redirect.
+type AffectedClients struct {
 	Groups   []ClientGroup  `json:"groups,omitempty"`    // only those that a Scope covers, and that are not paused
 	ByBucket map[string]int `json:"by_bucket,omitempty"` // all clients, by case-folded bucket id
 	OneNode  bool           `json:"-"`                   // the other nodes of the fleet were not asked

@@ -177,11 +177,11 @@ type fixedClients struct {
 
 func (c *fixedClients) Paused(ClientGroup) bool { return c.paused }
 
-func (c *fixedClients) Census(context.Context, Scope, bool) Census {
+func (c *fixedClients) Census(context.Context, Scope, bool) AffectedClients {
 	if c.paused {
-		return Census{}
+		return AffectedClients{}
 	}
-	return Census{Groups: slices.Clone(c.groups)}
+	return AffectedClients{Groups: slices.Clone(c.groups)}
 }
 
 func TestRefreshKeepsTheMappingUntilConfirmed(t *testing.T) {

@@ -14,9 +14,9 @@ type Scope struct {
 	All   bool                 `json:"all,omitempty"`
 	Key   configs.DirectoryKey `json:"key,omitempty"`
 	Names map[string]bool      `json:"names,omitempty"` // case-folded names in the directory
-	// Unpaused asks for Census.Unpaused. It selects no login.
+	// Unpaused asks for AffectedClients.Unpaused. It selects no login.
 	Unpaused bool `json:"unpaused,omitempty"`
-	// OnlyGroups means that Census.ByBucket is not needed, so that other clients can be skipped.
+	// OnlyGroups means that AffectedClients.ByBucket is not needed, so that other clients can be skipped.
 	OnlyGroups bool `json:"only_groups,omitempty"`
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket/holding"
-	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/internal/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

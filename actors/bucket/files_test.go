@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/internal/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

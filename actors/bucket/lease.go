@@ -7,8 +7,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket/holding"
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 // Lease is the right to use one backend connection until it is released or
@@ -24,9 +24,9 @@ type Lease struct {
 	Target  *backend.Target // the target that the session of a dedicated lease dials
 	// Code shows whether the client may keep the connection until stored code is read. The session
 	// updates it.
-	Code coderisk.Mark
+	Code coderisk.LeaseRisk
 	// Holding shows what the client holds the connection for. The session updates it.
-	Holding holding.Mark
+	Holding holding.Entry
 
 	session actor.ID
 	charge

@@ -3,7 +3,7 @@ package bucket
 import (
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/internal/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket/logins"
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 var errBroken = errors.New("broken")

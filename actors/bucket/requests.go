@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 // errDuplicateRequest refuses a session that already has a request or a lease. A second

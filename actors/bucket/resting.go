@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket/holding"
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 // restEpoch is the base time for a lease's Rest and Resume timestamps, which are

@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket/logins"
 	"sluice.internal/sluice.git/actors/queue"
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/coderisk"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )

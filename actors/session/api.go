@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/report"
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
 	"sluice.internal/sluice.git/actors/session/internal/timeout"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 )
 
 // These aliases export types that are defined in the internal packages that use them.

@@ -7,9 +7,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/resident"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/internal/passed"
 )

@@ -3,7 +3,7 @@ package session
 import (
 	"sluice.internal/sluice.git/actors/session/conversion"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/passed"
 )

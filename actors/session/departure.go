@@ -8,7 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/internal/passed"
 )
 

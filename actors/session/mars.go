@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/mars"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )

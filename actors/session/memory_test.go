@@ -14,9 +14,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
-	"sluice.internal/sluice.git/actors/session/internal/txpool/clientrecovery"
 	"sluice.internal/sluice.git/actors/session/mars"
+	"sluice.internal/sluice.git/actors/session/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool/clientrecovery"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -22,7 +22,6 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/netio/idle"
@@ -31,6 +30,7 @@ import (
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -7,8 +7,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/passed"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 )
 
 // clientFields declares what becomes of each field of a client when it passes to another process.

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/internal/passed"
 	"sluice.internal/sluice.git/internal/refusal"

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 	"sluice.internal/sluice.git/actors/session/internal/report"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 )
 
 type (

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 )
 

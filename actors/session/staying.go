@@ -6,7 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 )
 
 // The values of Stay.Reason.

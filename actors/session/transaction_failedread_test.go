@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/tds"
 )
 

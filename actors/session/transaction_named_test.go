@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

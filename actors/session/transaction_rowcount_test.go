@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	nodequery "sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	nodequery "sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/tablestore"
-	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/sandbox"

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"

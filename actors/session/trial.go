@@ -1,7 +1,7 @@
 package session
 
 import (
-	"sluice.internal/sluice.git/actors/session/internal/txpool/trial"
+	"sluice.internal/sluice.git/actors/session/txpool/trial"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )

@@ -3,7 +3,7 @@ package session
 import (
 	"testing"
 
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/refusal"
 )

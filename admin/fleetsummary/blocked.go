@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/internal/stats/outcomes"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 )
 
 // maxConfirmed limits the confirmed blockers of one bucket in Snapshot.Holders.

@@ -3,7 +3,7 @@ package fleetsummary
 import (
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/internal/wait"
 )
 

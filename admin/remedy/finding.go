@@ -3,7 +3,7 @@ package remedy
 import (
 	"strings"
 
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // Reasons for which a client keeps a connection, other than pins and logins that cannot be pooled.

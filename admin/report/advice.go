@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/remedy"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // NodeHistory is the history in a Part. Release 0.19.0 sends none.

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // The replay assumes that any free connection serves any request, in the order of arrival, and that a request needs only

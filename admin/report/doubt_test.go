@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 func TestLoadsThatTheReplayOmitsAreUncertain(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 func TestVerdictCarriesItsNumbers(t *testing.T) {

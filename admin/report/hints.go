@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // Hint describes one behavior of a bucket's programs, and what follows from it for a setting.

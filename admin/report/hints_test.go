@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // quietPrograms has clients of which no notable behavior was seen.

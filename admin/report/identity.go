@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // MaxCallers limits the Callers of a bucket.

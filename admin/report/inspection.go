@@ -3,8 +3,8 @@ package report
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // inspectionHelps reports whether f is about idle transactions that pool.inspect_transactions might release.

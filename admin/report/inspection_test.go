@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 func TestInspectionIsRecommendedWhereItHelps(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // The defaults of a Question.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // recordDay returns the history of a node whose clients hold pins and run a wave of queries every hour, until now.

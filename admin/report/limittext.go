@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // headlines has the first words of each answer. Only that of Enough has the word "enough", which scripts may look for.

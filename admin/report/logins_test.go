@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // loginPerTenant has 2,500 logins that take turns, 400 times per second. A login takes 150 ms.

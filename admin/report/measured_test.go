@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 func unwrapped(r Report) string { return strings.Join(strings.Fields(r.Text()), " ") }

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // An application of which transaction pooling would refuse a request keeps session pooling. Its route matches its name,

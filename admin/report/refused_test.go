@@ -6,8 +6,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // withApp adds an application with 10 clients to a bucket of 80, which otherwise needs 8 connections.

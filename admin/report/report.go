@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/history"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/history"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // Query selects what a report covers.

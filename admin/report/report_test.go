@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"sluice.internal/sluice.git/admin/remedy"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 var now = time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/internal/startupkey"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // Step is one action of the recommended procedure. Its Text contains nothing from clients.

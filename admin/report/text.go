@@ -12,8 +12,8 @@ import (
 	"unicode/utf8"
 
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // The text of a report on several buckets is abridged.

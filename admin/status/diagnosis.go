@@ -9,11 +9,11 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/remedy"
-	"sluice.internal/sluice.git/analysis/blocking"
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/stats/outcomes"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 func TestDiagnosis(t *testing.T) {

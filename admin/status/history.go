@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // History holds the time series of the last minutes, oldest first, for charts. InUse, Open, Waiting and LongestWait have

@@ -16,7 +16,6 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/storedcode"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/cluster/agreement"
 	"sluice.internal/sluice.git/cluster/blockers"
@@ -26,6 +25,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/platform/crashes"
 	"sluice.internal/sluice.git/internal/wait"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/routing"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 func TestStallIsNamed(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // The tables of this file show what connections are used for.

@@ -15,9 +15,9 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/analysis/prepared"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
+	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/tds"
 )
 

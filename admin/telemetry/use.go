@@ -1,6 +1,6 @@
 package telemetry
 
-import "sluice.internal/sluice.git/analysis/readiness"
+import "sluice.internal/sluice.git/observation/readiness"
 
 // RegisterUse registers the metric that breaks a bucket's use down, as its history does.
 func (b *BucketMetrics) RegisterUse(use func() readiness.Demand) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/report"
-	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // maxAskedLimit is the most connections that SQL Server accepts.

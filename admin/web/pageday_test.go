@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/history"
 	"sluice.internal/sluice.git/sandbox"
 )
 

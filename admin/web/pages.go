@@ -16,9 +16,9 @@ import (
 	"sluice.internal/sluice.git/admin/report"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/admin/telemetry"
-	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/auth/throttle"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // Pages serves a node's HTTP routes.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/internal/retry"
 )
@@ -69,7 +69,7 @@ func (in *Inspector) recordBlockersResult(err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if err == nil {
-		in.blockersGate = retry.Gate{}
+		in.blockersGate = retry.Pacer{}
 		return
 	}
 	in.blockersGate.Failed(err, time.Now(), maxBackoff)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 )

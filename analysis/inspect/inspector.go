@@ -55,9 +55,9 @@ type Inspector struct {
 	running        bool
 	selfTestWanted bool // AskBlockers needs a round
 	pace           pace
-	blockersGate   retry.Gate // paces AskBlockers while its query fails
-	problem        error      // the error of the last round
-	reportedReason Reason     // the last Reason that was passed to OnStatus
+	blockersGate   retry.Pacer // paces AskBlockers while its query fails
+	problem        error       // the error of the last round
+	reportedReason Reason      // the last Reason that was passed to OnStatus
 	emptyCount     uint64
 	notEmptyCount  uint64
 	recent         recentAnswers

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 

@@ -23,15 +23,15 @@ type bucketLogin struct {
 	attemptSem chan struct{} // serializes login attempts until the server has accepted one
 
 	mu             sync.Mutex
-	accepted       bool                   // the server accepted the last attempt
-	isServerLogin  bool                   // the server has accepted a login that named no database, which a contained user must
-	lockout        retry.Lockout          // of all logins, because the credentials were rejected in a named database
-	defaultLockout retry.Lockout          // of logins that name no database, as for a contained user
-	refusals       map[string]*retry.Gate // the pauses after other refusals, by database; "" is the default
+	accepted       bool                    // the server accepted the last attempt
+	isServerLogin  bool                    // the server has accepted a login that named no database, which a contained user must
+	lockout        retry.Lockout           // of all logins, because the credentials were rejected in a named database
+	defaultLockout retry.Lockout           // of logins that name no database, as for a contained user
+	refusals       map[string]*retry.Pacer // the pauses after other refusals, by database; "" is the default
 }
 
 func newBucketLogin(l Login) *bucketLogin {
-	return &bucketLogin{Login: l, attemptSem: make(chan struct{}, 1), refusals: map[string]*retry.Gate{}}
+	return &bucketLogin{Login: l, attemptSem: make(chan struct{}, 1), refusals: map[string]*retry.Pacer{}}
 }
 
 // allows reports whether the credentials may be tried in a database.
@@ -120,12 +120,12 @@ func (b *bucketLogin) recordSuccess(database string) {
 }
 
 // gateFor returns the entry of refusals for a database, and adds it if necessary. mu is held.
-func (b *bucketLogin) gateFor(database string) *retry.Gate {
+func (b *bucketLogin) gateFor(database string) *retry.Pacer {
 	if b.refusals[database] == nil {
 		if len(b.refusals) >= maxRefusedDatabases {
 			clear(b.refusals)
 		}
-		b.refusals[database] = new(retry.Gate)
+		b.refusals[database] = new(retry.Pacer)
 	}
 	return b.refusals[database]
 }

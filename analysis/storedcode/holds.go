@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 // holders tracks the clients that keep a connection until some code is read. It also tracks the
@@ -26,10 +26,10 @@ type holders struct {
 // holder is a client that keeps its connection until some code is read. holders.mu guards it.
 type holder struct {
 	view        *View
-	calls       []Call         // never modified, because workers read it without the lock
-	databases   []string       // the databases that contain the called code
-	unread      bool           // the client has an unread-code pin
-	mark        *coderisk.Mark // shows the unread-code pin to the governor; may be nil
+	calls       []Call              // never modified, because workers read it without the lock
+	databases   []string            // the databases that contain the called code
+	unread      bool                // the client has an unread-code pin
+	mark        *coderisk.LeaseRisk // shows the unread-code pin to the governor; may be nil
 	since       time.Time
 	attemptDone <-chan struct{} // closed when the attempt to read the code ends
 	wake        func()          // wakes the client; nil until its request has run

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
@@ -153,7 +153,7 @@ func TestHolderWithoutPermissionWaitsForTheBucketsLogin(t *testing.T) {
 
 func TestHoldsShowOnTheLease(t *testing.T) {
 	simulate(t, func(r *rig) {
-		var mark coderisk.Mark
+		var mark coderisk.LeaseRisk
 		unread := func() []int {
 			var load coderisk.Load
 			load.AddLease(&mark, false)

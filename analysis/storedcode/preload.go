@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 // A transaction may call any code of its database. While it has a pool's last connection, no lookup can

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 // awaitLastConnection acts like a transaction that waits for the last connection of a stalled pool. It

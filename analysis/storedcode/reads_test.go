@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/coderisk"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )

@@ -3,8 +3,8 @@ package storedcode
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/coderisk"
 )
 
 // Risk tells the bucket's governor how likely a request is to keep its connection until code is read.
@@ -77,7 +77,7 @@ func (k *Client) CallsCurable() bool {
 
 // Show records in m, the mark of the client's lease, whether the client has an unread-code pin. If the
 // client is waiting for code, m is kept up to date until Unfollow.
-func (k *Client) Show(m *coderisk.Mark) {
+func (k *Client) Show(m *coderisk.LeaseRisk) {
 	if k.holder == nil {
 		m.Hold(false, "")
 		return

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/coderisk"
+	"sluice.internal/sluice.git/internal/coderisk"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/cluster/fleet"
 )
 

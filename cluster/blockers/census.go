@@ -9,7 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 )
 
 // CensusTopic is the call for a process's connections and waiting clients. It includes the format's version.
@@ -21,7 +21,7 @@ type censusRequest struct {
 }
 
 // takeCensus asks all processes, this one included. An answer may be nil.
-func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.Answer) map[string]blocking.Census {
+func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.Answer) map[string]blocking.Occupancy {
 	requests := map[string]censusRequest{}
 	for id, a := range answers {
 		requests[id] = censusRequest{}
@@ -29,9 +29,9 @@ func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.A
 			requests[id] = censusRequest{a.Scope, a.Named()}
 		}
 	}
-	totals := map[string]blocking.Census{}
+	totals := map[string]blocking.Occupancy{}
 	for _, r := range m.call(ctx, CensusTopic, requests) {
-		var parts map[string]blocking.Census
+		var parts map[string]blocking.Occupancy
 		if r.Err != nil || json.Unmarshal(r.Reply, &parts) != nil {
 			parts = nil
 		}
@@ -58,7 +58,7 @@ func (m *Monitor) ServeCensus(ctx context.Context, _ string, payload []byte) ([]
 	if err := json.Unmarshal(payload, &requests); err != nil {
 		return nil, fmt.Errorf("invalid request for lock owners: %w", err)
 	}
-	parts := map[string]blocking.Census{}
+	parts := map[string]blocking.Occupancy{}
 	for _, b := range m.Buckets() {
 		r, asked := requests[b.ID]
 		reply := make(chan bucket.Listing, 1)
@@ -76,8 +76,8 @@ func (m *Monitor) ServeCensus(ctx context.Context, _ string, payload []byte) ([]
 	return json.Marshal(parts)
 }
 
-func (m *Monitor) censusOf(l bucket.Listing, r censusRequest) blocking.Census {
-	c := blocking.Census{Waiting: l.Waiting, AtOwnLimit: l.AtOwnLimit}
+func (m *Monitor) censusOf(l bucket.Listing, r censusRequest) blocking.Occupancy {
+	c := blocking.Occupancy{Waiting: l.Waiting, AtOwnLimit: l.AtOwnLimit}
 	for _, listed := range l.Connections {
 		info, found := m.Sessions.Look(listed.Session)
 		conn := blocking.Connection{SPID: blocking.SPID(listed.SPID), InUse: found && info.BackendPID == listed.SPID, Held: listed.Held}

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 )
 
 // logAfter is how long a cause must last to be logged. That also limits the rate of lines.

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/internal/refusal"
 )

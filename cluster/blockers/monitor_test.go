@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/analysis/blocking"
 	"sluice.internal/sluice.git/analysis/inspect"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/internal/testing/testleak"
 	"sluice.internal/sluice.git/internal/testing/testwait"

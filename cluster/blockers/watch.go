@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
 	"sluice.internal/sluice.git/analysis/inspect"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 )
 
 // pauseFactor is the pause after a slow query, as a multiple of its duration.
@@ -55,7 +55,7 @@ func (w *Watch) Report() *blocking.Report {
 }
 
 // newReport returns nil if nobody waits.
-func (w *Watch) newReport(a *blocking.Answer, c blocking.Census) *blocking.Report {
+func (w *Watch) newReport(a *blocking.Answer, c blocking.Occupancy) *blocking.Report {
 	if c.Waiting == 0 {
 		return nil
 	}

@@ -37,7 +37,7 @@ type request struct {
 }
 
 type reply struct {
-	routing.Census
+	routing.AffectedClients
 	// Pages is set instead of the groups if the request has too few pages for them.
 	Pages int `json:"pages,omitempty"`
 }
@@ -73,8 +73,8 @@ func loginOf(n resident.Names) configs.Login {
 }
 
 // local returns the clients of this process.
-func (c *Counter) local(scope routing.Scope) routing.Census {
-	census := routing.Census{ByBucket: map[string]int{}}
+func (c *Counter) local(scope routing.Scope) routing.AffectedClients {
+	census := routing.AffectedClients{ByBucket: map[string]int{}}
 	groups := map[routing.ClientGroup]int{}
 	clients := c.Sessions.ResidentsWith(func(n resident.Names) bool { return !scope.OnlyGroups || scope.Covers(loginOf(n)) })
 	if scope.Unpaused {
@@ -132,7 +132,7 @@ func (c *Counter) Serve(_ context.Context, _ string, payload []byte) ([]byte, er
 	return json.Marshal(page(c.local(r.Scope), r))
 }
 
-func page(all routing.Census, r request) reply {
+func page(all routing.AffectedClients, r request) reply {
 	pages := max(r.Pages, 1)
 	if needed := (len(all.Groups) + pageSize - 1) / pageSize; needed > 1 && pages == 1 {
 		return reply{Pages: needed}
@@ -146,12 +146,12 @@ func page(all routing.Census, r request) reply {
 		all.ByBucket = nil
 		all.Unpaused = nil
 	}
-	return reply{Census: all}
+	return reply{AffectedClients: all}
 }
 
 // Census implements routing.Clients. A node that does not respond is left out, so that its failure blocks no change.
 // That node still checks its own clients.
-func (c *Counter) Census(ctx context.Context, scope routing.Scope, everywhere bool) routing.Census {
+func (c *Counter) Census(ctx context.Context, scope routing.Scope, everywhere bool) routing.AffectedClients {
 	if !everywhere {
 		census := c.local(scope)
 		census.OneNode = !c.Alone
@@ -182,8 +182,8 @@ func (c *Counter) Census(ctx context.Context, scope routing.Scope, everywhere bo
 }
 
 // gather asks all processes for each page. needed is the number of pages that some process requires instead, or 0.
-func (c *Counter) gather(ctx context.Context, scope routing.Scope, pages int) (census routing.Census, needed int, failures string) {
-	census = routing.Census{ByBucket: map[string]int{}, Unpaused: map[string]int{}}
+func (c *Counter) gather(ctx context.Context, scope routing.Scope, pages int) (census routing.AffectedClients, needed int, failures string) {
+	census = routing.AffectedClients{ByBucket: map[string]int{}, Unpaused: map[string]int{}}
 	for page := range pages {
 		payload, _ := json.Marshal(request{scope, page, pages}) // encoding plain values cannot fail
 		calling, cancel := context.WithTimeout(ctx, callTimeout)

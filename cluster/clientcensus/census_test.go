@@ -25,7 +25,7 @@ func TestCensusCountsEachClientOnceInBoundedReplies(t *testing.T) {
 		}
 		results := []fleet.Result{{Node: "down", Err: errors.New("no response")}}
 		for node, size := range sizes {
-			all := routing.Census{ByBucket: map[string]int{"b1": size}}
+			all := routing.AffectedClients{ByBucket: map[string]int{"b1": size}}
 			for i := range size {
 				all.Groups = append(all.Groups, routing.ClientGroup{Login: configs.Login{Database: fmt.Sprint(node, "-", i)}, Bucket: "b1", Clients: 1})
 			}

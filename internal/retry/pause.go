@@ -13,7 +13,7 @@ const (
 	MaxRefusalPause = 15 * time.Minute
 	// backoffFraction is the ratio of a fault's length to the next pause.
 	backoffFraction = 60
-	// freeFailures is how many consecutive failures a Gate allows without a pause.
+	// freeFailures is how many consecutive failures a Pacer allows without a pause.
 	freeFailures = 20
 )
 
@@ -30,9 +30,9 @@ func (b *Backoff) Next(limit time.Duration) time.Duration {
 	return pause
 }
 
-// Gate paces attempts whose callers already have a short pause of their own. It holds none back until a fault
+// Pacer paces attempts whose callers already have a short pause of their own. It holds none back until a fault
 // has lasted for several attempts, and then applies a Backoff. The zero value is open.
-type Gate struct {
+type Pacer struct {
 	failures int
 	backoff  Backoff
 	opensAt  time.Time
@@ -40,7 +40,7 @@ type Gate struct {
 }
 
 // Err returns the latest failure while the pause after it lasts, and nil if an attempt may start.
-func (g *Gate) Err(now time.Time) error {
+func (g *Pacer) Err(now time.Time) error {
 	if now.Before(g.opensAt) {
 		return g.err
 	}
@@ -48,7 +48,7 @@ func (g *Gate) Err(now time.Time) error {
 }
 
 // Failed records a failed attempt. limit is the longest pause.
-func (g *Gate) Failed(err error, now time.Time, limit time.Duration) {
+func (g *Pacer) Failed(err error, now time.Time, limit time.Duration) {
 	if g.failures < freeFailures {
 		g.failures++
 		return
@@ -58,4 +58,4 @@ func (g *Gate) Failed(err error, now time.Time, limit time.Duration) {
 }
 
 // EndPause allows an attempt now. If that fails, the next pause is as long as it would have been.
-func (g *Gate) EndPause() { g.opensAt = time.Time{} }
+func (g *Pacer) EndPause() { g.opensAt = time.Time{} }

@@ -28,7 +28,7 @@ func TestBackoffIsShortInBriefFaultsAndBoundsLongOnes(t *testing.T) {
 }
 
 func TestGate(t *testing.T) {
-	var g Gate
+	var g Pacer
 	now, failure := time.Unix(1e9, 0), errors.New("refused")
 	for i := range freeFailures + 1 {
 		if g.Err(now) != nil {

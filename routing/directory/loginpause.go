@@ -28,7 +28,7 @@ func markRefusal(err error) error {
 // A rejected password gets no longer pause than any other refusal, although further attempts can lock the account.
 // While the directory cannot be read, a new tenant goes to default_bucket, which may be the wrong server. So a brief
 // refusal must end with its cause.
-type loginPause struct{ refusals retry.Gate }
+type loginPause struct{ refusals retry.Pacer }
 
 // record notes the result of a read.
 func (p *loginPause) record(err error, now time.Time) {

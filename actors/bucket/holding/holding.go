@@ -86,8 +86,8 @@ func (s state) after(k Kind) state {
 
 func (s state) withPurpose(p Purpose) state { return s&^(0xf<<4) | state(p<<4) }
 
-// Mark is a lease's entry in Counts. Before Begin and after End, its methods have no effect.
-type Mark struct {
+// Entry is a lease's entry in Counts. Before Begin and after End, its methods have no effect.
+type Entry struct {
 	counts *Counts
 	meter  *Meter // may be nil
 	state  atomic.Uint32
@@ -95,16 +95,16 @@ type Mark struct {
 }
 
 // Begin adds the lease to counts as Running. It must precede any concurrent use of m.
-func (m *Mark) Begin(counts *Counts) { m.counts = counts }
+func (m *Entry) Begin(counts *Counts) { m.counts = counts }
 
 // Measure adds the lease to meter too. It must directly follow Begin.
-func (m *Mark) Measure(meter *Meter) {
+func (m *Entry) Measure(meter *Meter) {
 	m.meter = meter
 	meter.change(ended, Running)
 }
 
 // Set changes the lease's kind.
-func (m *Mark) Set(k Kind) {
+func (m *Entry) Set(k Kind) {
 	for m.counts != nil {
 		was := state(m.state.Load())
 		if was.kind() == k || was.kind() == ended {
@@ -120,7 +120,7 @@ func (m *Mark) Set(k Kind) {
 }
 
 // SetPurpose changes the lease's purpose, until the lease rests. A request ends the purposes of an idle client.
-func (m *Mark) SetPurpose(p Purpose) {
+func (m *Entry) SetPurpose(p Purpose) {
 	for m.counts != nil {
 		was := state(m.state.Load())
 		if was.purpose() == p || m.state.CompareAndSwap(uint32(was), uint32(was.withPurpose(p))) {
@@ -130,7 +130,7 @@ func (m *Mark) SetPurpose(p Purpose) {
 }
 
 // End removes the lease from the counts. A session may still call Set, because the bucket can revoke a lease.
-func (m *Mark) End() {
+func (m *Entry) End() {
 	m.Set(ended)
 	if m.counts != nil {
 		m.counts.roster.remove(m)
@@ -138,7 +138,7 @@ func (m *Mark) End() {
 }
 
 // CountRelease counts the release of the client's idle transaction.
-func (m *Mark) CountRelease() {
+func (m *Entry) CountRelease() {
 	if m.counts != nil {
 		m.counts.released.Add(1)
 	}

@@ -7,7 +7,7 @@ import (
 
 func TestLeaseCountsAsItsLatestKind(t *testing.T) {
 	var counts Counts
-	var m Mark
+	var m Entry
 	m.Set(Pin)
 	m.Begin(&counts)
 	m.Set(Other)
@@ -20,7 +20,7 @@ func TestLeaseCountsAsItsLatestKind(t *testing.T) {
 
 func TestRunningLeaseKeepsTheKindOfItsLastPause(t *testing.T) {
 	var counts Counts
-	var m Mark
+	var m Entry
 	m.Begin(&counts)
 	for i, step := range []struct {
 		kind           Kind
@@ -36,7 +36,7 @@ func TestRunningLeaseKeepsTheKindOfItsLastPause(t *testing.T) {
 func TestRevokedLeaseLeavesNoCount(t *testing.T) {
 	var counts Counts
 	for range 200 {
-		var m Mark
+		var m Entry
 		var session sync.WaitGroup
 		m.Begin(&counts)
 		session.Go(func() {
@@ -56,7 +56,7 @@ func TestRevokedLeaseLeavesNoCount(t *testing.T) {
 
 func TestTurnsChangeWhenTheConnectionWasAvailable(t *testing.T) {
 	var counts Counts
-	var first, second Mark
+	var first, second Entry
 	turns := func() map[uint32]uint32 {
 		all := map[uint32]uint32{}
 		counts.EachTurn(func(client, serial uint32) { all[client] = serial })

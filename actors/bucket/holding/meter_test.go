@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-func measured(m *Meter) *Mark {
-	k := new(Mark)
+func measured(m *Meter) *Entry {
+	k := new(Entry)
 	k.Begin(new(Counts))
 	k.Measure(m)
 	return k

@@ -5,7 +5,7 @@ import "testing"
 func TestOnlyAPinOutlastsARequest(t *testing.T) {
 	for idle, busy := range map[Purpose]Purpose{ForPin: ForPin, ForTransaction: ForRequest, ForNextRequest: ForRequest} {
 		var counts Counts
-		var m Mark
+		var m Entry
 		m.Begin(&counts)
 		m.List(1)
 		expect := func(p Purpose, n int) {

@@ -8,7 +8,7 @@ import "sync"
 // roster lists the marks that have not ended. Only the governor changes it.
 type roster struct {
 	mu     sync.Mutex
-	marks  []*Mark
+	marks  []*Entry
 	grants uint16
 }
 
@@ -20,7 +20,7 @@ type listing struct {
 }
 
 // List adds the lease to those that Counts.EachTurn visits. It must follow Begin, and End must follow it.
-func (m *Mark) List(client uint32) {
+func (m *Entry) List(client uint32) {
 	r := &m.counts.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -29,7 +29,7 @@ func (m *Mark) List(client uint32) {
 	m.listing = listing{client, int32(len(r.marks)), r.grants}
 }
 
-func (r *roster) remove(m *Mark) {
+func (r *roster) remove(m *Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if m.position == 0 {

@@ -12,7 +12,7 @@ import (
 // link is a pipe's state in the relay's watchdog.
 type link struct {
 	mu      sync.Mutex
-	mark    liveness.Mark
+	mark    liveness.WatchState
 	sending bool
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/fleetsummary"
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/refusal"

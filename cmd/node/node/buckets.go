@@ -13,11 +13,11 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/admin/telemetry"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/cluster/pause"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 type runningBucket struct {

@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/report"
-	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/cluster/lifecycle"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // The topics by which the processes of one node pass on its history.
 const (
-	historyLegacyTopic = "history-legacy/1" // takes a bucket's id, and returns a history.Legacy
-	historyOwnTopic    = "history-own/1"    // returns a history.Series for each bucket's id
+	historyInheritanceTopic = "history-legacy/1" // takes a bucket's id, and returns a history.Inheritance
+	historyOwnTopic         = "history-own/1"    // returns a history.Series for each bucket's id
 )
 
 const (
@@ -70,17 +70,17 @@ func (n *Node) historyChart(ctx context.Context, who, role, bucket string) (hist
 
 var errOtherNode = errors.New("only a process of the same node may ask for that")
 
-func (n *Node) serveHistoryLegacy(_ context.Context, from string, bucketID []byte) ([]byte, error) {
+func (n *Node) serveHistoryInheritance(_ context.Context, from string, bucketID []byte) ([]byte, error) {
 	if from != n.fleet.Self().Name() {
 		return nil, errOtherNode
 	}
-	var legacy history.Legacy
+	var inheritance history.Inheritance
 	for _, rb := range n.bucketList() {
 		if rb.ID == string(bucketID) {
-			legacy = rb.pool.day.Bequeath(string(n.fleet.Self()))
+			inheritance = rb.pool.day.Bequeath(string(n.fleet.Self()))
 		}
 	}
-	return json.Marshal(legacy)
+	return json.Marshal(inheritance)
 }
 
 func (n *Node) serveOwnHistory(_ context.Context, from string, _ []byte) ([]byte, error) {
@@ -103,10 +103,10 @@ func (n *Node) inheritHistory(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, inheritTimeout)
 	defer cancel()
 	for _, rb := range n.bucketList() {
-		var legacy history.Legacy
-		reply, err := n.fleet.CallPrevious(ctx, previous[len(previous)-1], historyLegacyTopic, []byte(rb.ID))
+		var inheritance history.Inheritance
+		reply, err := n.fleet.CallPrevious(ctx, previous[len(previous)-1], historyInheritanceTopic, []byte(rb.ID))
 		if err == nil {
-			err = json.Unmarshal(reply, &legacy)
+			err = json.Unmarshal(reply, &inheritance)
 		}
 		if errors.Is(err, fleet.ErrOlderVersion) {
 			return
@@ -115,7 +115,7 @@ func (n *Node) inheritHistory(ctx context.Context) {
 			n.log.Warn("the history of use was not taken over, so sluice report --limit needs a new measurement", "bucket", rb.ID, "err", err)
 			return
 		}
-		rb.pool.day.Inherit(legacy)
+		rb.pool.day.Inherit(inheritance)
 	}
 }
 

@@ -23,7 +23,6 @@ import (
 	"sluice.internal/sluice.git/admin/telemetry"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/auth/keytabs"
 	"sluice.internal/sluice.git/auth/throttle"
@@ -49,6 +48,7 @@ import (
 	"sluice.internal/sluice.git/internal/platform/crashes"
 	"sluice.internal/sluice.git/internal/platform/sockets"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/routing"
 )
 
@@ -277,7 +277,7 @@ func (n *Node) assemble(o Options) error {
 	n.status.Tables["help"], n.status.Pauses = console.Help, &n.pauses
 	console.ServeFleet(n, n.status, n.log.Audit())
 	n.fleet.Handle(reportTopic, n.serveReport)
-	n.fleet.Handle(historyLegacyTopic, n.serveHistoryLegacy)
+	n.fleet.Handle(historyInheritanceTopic, n.serveHistoryInheritance)
 	n.fleet.Handle(historyOwnTopic, n.serveOwnHistory)
 	n.fleet.Handle(pageTopic, n.servePage)
 	n.fleet.HandlePublic(conversionTopic, n.serveSurvey)

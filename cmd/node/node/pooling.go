@@ -7,15 +7,15 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/telemetry"
-	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/prepared"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/cluster/blockers"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/history"
+	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/tds"
 )

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/remedy"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

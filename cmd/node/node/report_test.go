@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/report"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/sandbox"
 )
 

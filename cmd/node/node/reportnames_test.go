@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )

@@ -8,9 +8,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket/holding"
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/history"
 	"sluice.internal/sluice.git/analysis/inspect"
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/observation/history"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // measureUse samples all buckets until ctx ends.

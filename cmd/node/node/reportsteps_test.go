@@ -9,9 +9,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"sluice.internal/sluice.git/admin/report"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/sandbox"
 )
 

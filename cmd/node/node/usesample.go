@@ -5,7 +5,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket/holding"
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/history"
+	"sluice.internal/sluice.git/observation/history"
 )
 
 // levels returns what the charts of the status page show of the bucket.

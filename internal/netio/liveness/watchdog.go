@@ -65,22 +65,22 @@ type Client interface {
 	Vanished()
 }
 
-// Mark is a Watchdog's state in a Client, which must guard it with a lock.
-type Mark uint8
+// WatchState is a Watchdog's state in a Client, which must guard it with a lock.
+type WatchState uint8
 
 const (
-	listed Mark = 1 << iota
-	heard       // the client has sent data since the last visit
+	listed WatchState = 1 << iota
+	heard             // the client has sent data since the last visit
 )
 
 // Heard watches a client that has just sent data, and so cannot time out soon.
-func (w *Watchdog) Heard(c Client, m *Mark) {
+func (w *Watchdog) Heard(c Client, m *WatchState) {
 	*m |= heard
 	w.Watch(c, m)
 }
 
 // Watch makes w visit a client until Visit.Check no longer returns Again.
-func (w *Watchdog) Watch(c Client, m *Mark) {
+func (w *Watchdog) Watch(c Client, m *WatchState) {
 	if w == nil || *m&listed != 0 {
 		return
 	}
@@ -157,7 +157,7 @@ type Visit struct {
 
 // Check examines the client's socket if that is due. The caller must hold the lock of m. need may be outdated
 // only by a call of Heard.
-func (v *Visit) Check(m *Mark, socket net.Conn, need Need) Verdict {
+func (v *Visit) Check(m *WatchState, socket net.Conn, need Need) Verdict {
 	verdict := Again
 	switch {
 	case *m&heard != 0:

@@ -16,7 +16,7 @@ const timeout = 40 * time.Second
 type peer struct {
 	*Watchdog
 	mu         sync.Mutex
-	mark       Mark
+	mark       WatchState
 	need       Need
 	calls      int // socket calls
 	vanishedAt time.Duration

@@ -5,9 +5,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/timeout"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -18,7 +18,7 @@ import (
 // ErrLeftQueue means that a client has disconnected while its login waited for admission. It wraps io.EOF.
 var ErrLeftQueue = fmt.Errorf("%w while the login waited for CPU time", io.EOF)
 
-// LoginGate implements login.Gate for one client.
+// LoginGate implements login.Admitter for one client.
 type LoginGate struct {
 	Conn        *Conn
 	Unencrypted bool // the login has had no TLS handshake

@@ -6,7 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/analysis/readonly"
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 func TestObstacleIsBlamedOnItsStatement(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/session/internal/waittimer"
 	"sluice.internal/sluice.git/actors/session/internal/watch"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/loglimit"
 	"sluice.internal/sluice.git/internal/netio/idle"
 	"sluice.internal/sluice.git/internal/netio/liveness"
@@ -32,6 +31,7 @@ import (
 	"sluice.internal/sluice.git/internal/stats/savedstats"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/stats/trace"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // Host holds the state that all connections of a node share. Its fields do not change once it has a

@@ -10,11 +10,11 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/stats/outcomes"
 	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/netio/idle"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 )
 

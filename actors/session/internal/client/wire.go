@@ -27,7 +27,7 @@ type Wire struct {
 	timeoutError atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
 	errorSent    bool                          // the timeout error was sent; only the response's reader uses this
 	served       bool                          // see Conn.Served; guarded by Conn.mu, and stored here because it fits the padding
-	link         liveness.Mark                 // the state in Host.Links; guarded and stored like served
+	link         liveness.WatchState           // the state in Host.Links; guarded and stored like served
 	writingAt    atomic.Uint32                 // when the current write began (see beginWrite); 0: no write is in progress
 }
 

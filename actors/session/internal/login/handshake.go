@@ -43,11 +43,11 @@ type Offer struct {
 	Balancers   []netip.Prefix // peers that may send a PROXY protocol header
 	// Handshaken is called after each TLS handshake with its version, "" if it failed.
 	Handshaken func(version string)
-	Gate       Gate
+	Gate       Admitter
 }
 
-// Gate keeps the node from spending CPU time on a login while it has none to spare, or after the client has left.
-type Gate interface {
+// Admitter keeps the node from spending CPU time on a login while it has none to spare, or after the client has left.
+type Admitter interface {
 	// Admit waits until the admission queue lets the client proceed.
 	Admit(k admission.Kind, socket net.Conn, deadline time.Time) error
 	// HungUp reports, without reading, whether the client has closed its connection.

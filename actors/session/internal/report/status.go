@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/pins"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/analysis/readonly"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/wait"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // blockedWriteThreshold is how long a write must block before the client is reported as not reading.

@@ -6,10 +6,10 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/pins"
 	"sluice.internal/sluice.git/analysis/readonly"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/stats/savedstats"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
 	"sluice.internal/sluice.git/internal/wait"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // Info describes a session.

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
-	"sluice.internal/sluice.git/actors/session/internal/txpool/idlepolicy"
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/actors/session/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // findings records the decisions of one client's txpool.Shadow for the readiness report and the metrics. It

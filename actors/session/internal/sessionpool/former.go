@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
@@ -29,7 +29,7 @@ func (p *Pool) confirmTransaction(m client.Message) (why *refusal.Error, ok bool
 	p.recordMessage(m)
 	p.mu.Unlock()
 	server := query.Prober{Server: (*queryRunner)(p), Format: p.format}
-	found, err := server.IdentifyTransaction(p.legacy.server)
+	found, err := server.IdentifyTransaction(p.tds71.server)
 	if err == nil && found.Failed {
 		err = requireTransaction(server)
 	}
@@ -44,7 +44,7 @@ func (p *Pool) confirmTransaction(m client.Message) (why *refusal.Error, ok bool
 		return nil, true
 	}
 	if found.Depth > 0 {
-		p.updateLegacy(func(t *legacyState) { t.nesting.Set(found.Depth) })
+		p.updateTDS71(func(t *tds71State) { t.nesting.Set(found.Depth) })
 	}
 	return p.conn.Pass.ConfirmTransaction(p.transactionID(nil), found.ID), true
 }
@@ -63,12 +63,12 @@ func requireTransaction(server query.Prober) error {
 // which the query clears.
 func (p *Pool) shouldQueryBefore(m client.Message) (ask, needsError bool) {
 	p.mu.Lock()
-	state := p.legacy
+	state := p.tds71
 	p.mu.Unlock()
 	if m.Header.Type == tds.PacketBulkLoad || !state.server.MayIdentifyTransactions() {
 		return false, false
 	}
-	r := readLegacyRequest(m.Header, m.Packet[tds.HeaderSize:m.Header.Length])
+	r := readTDS71Request(m.Header, m.Packet[tds.HeaderSize:m.Header.Length])
 	needsError = state.mayHaveError && r.mayNeedError()
 	return !needsError || r.executes || query.MustIdentifyBefore(&r.verdict), needsError
 }

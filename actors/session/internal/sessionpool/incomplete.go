@@ -34,10 +34,10 @@ func (p *Pool) sourceOf(m client.Message, r *pausedRequest) *unserved.Source {
 
 // unservedClient describes the client of a request that has not been sent.
 func (p *Pool) unservedClient() unserved.Client {
-	legacy, state := p.currentLegacy(), p.conn.Transaction()
+	tds71, state := p.currentTDS71(), p.conn.Transaction()
 	// Session pooling does not record what an open transaction has done.
-	c := p.conn.MarkedClient(p.conn.UnanalyzedRequest().Transaction, state == client.OpenTransaction || legacy.uncommitted.possible())
-	if c.Transaction == unserved.Autocommit && (legacy.implicit || p.implicit) { // the request would begin a transaction
+	c := p.conn.MarkedClient(p.conn.UnanalyzedRequest().Transaction, state == client.OpenTransaction || tds71.uncommitted.possible())
+	if c.Transaction == unserved.Autocommit && (tds71.implicit || p.implicit) { // the request would begin a transaction
 		c.Transaction = unserved.Implicit
 	}
 	return c
@@ -84,8 +84,8 @@ func (p *Pool) skipOf(s *unserved.Source, err error) *unserved.Skip {
 }
 
 func (p *Pool) currentNesting() int {
-	legacy := p.currentLegacy()
-	return int(legacy.nesting.Depth())
+	tds71 := p.currentTDS71()
+	return int(tds71.nesting.Depth())
 }
 
 // delayed reports whether the node has delayed the request, so that its cancel counts as a timeout.

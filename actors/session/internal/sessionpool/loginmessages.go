@@ -3,7 +3,7 @@ package sessionpool
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
+	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 )

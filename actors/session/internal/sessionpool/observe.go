@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/prepared"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // Observing records, in session pooling, what transaction pooling would do. Its functions may be

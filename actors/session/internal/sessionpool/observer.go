@@ -10,11 +10,11 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
-	"sluice.internal/sluice.git/actors/session/internal/txpool"
-	"sluice.internal/sluice.git/analysis/readiness"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/tds"
 )
 

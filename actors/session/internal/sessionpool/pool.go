@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
-	"sluice.internal/sluice.git/actors/session/internal/txpool/query"
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/refusal"
@@ -84,7 +84,7 @@ type Pool struct {
 	failed        bool  // at least one request has failed
 	opening       bool  // a relayed login holds a socket that Close cannot close; implies login != nil
 	closed        bool
-	legacy        legacyState // used only before TDS 7.2
+	tds71         tds71State // used only before TDS 7.2
 	prior         priorState
 	backend       *backend.Conn      // the lease's pooled connection, or a dedicated one opened in its slot
 	unanswered    packets.Unanswered // the messages that the server has not answered yet
@@ -126,7 +126,7 @@ func (p *Pool) Start(bucket.Grant) {
 		recovery = c.Answer.Features[i : i+1]
 	}
 	p.otherProcess = c.ProcessID != login.Login7.ClientPID && login.Match.ForSessionPooling().HostName
-	p.legacy.server = query.VersionOf(c.Answer)
+	p.tds71.server = query.VersionOf(c.Answer)
 	p.conn.Pass.SetHome(c.Answer.Database)
 	p.accept(login, c.Answer.Features, client.Acceptance{
 		Tokens: c.Answer.Append(nil, login.Login7, recovery...), SPID: c.SPID, Movable: len(recovery) > 0,

@@ -247,7 +247,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 			if m.Payload, err = withoutPartner(m.Payload, r.conn.Version()); err != nil {
 				return nil, r.relayFailed(err)
 			}
-			r.legacy.server = o.server
+			r.tds71.server = o.server
 			r.conn.Pass.SetHome(o.database)
 			r.completeLogin(conn, m, o.features)
 			return nil, nil

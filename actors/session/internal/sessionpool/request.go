@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/analysis/statement"
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -144,7 +144,7 @@ func (p *Pool) inspect(m client.Message) {
 		during, onlyBegins = transactionOf(h, payload, headers, v, c.Quirks().BeginsByText)
 		c.SetTransaction(during)
 	} else {
-		p.inspectLegacyRequest(h, payload, pipelined)
+		p.inspectTDS71Request(h, payload, pipelined)
 	}
 	p.recordStatement(c.Describe(h.Type, payload[headers.Size:]), m.At, onlyBegins)
 }

@@ -65,7 +65,7 @@ func (f *follower) Token(t tds.Token, body []byte, _ int) error {
 		}
 	}
 	if !format.Version.AtLeast(tds.V72) {
-		if err := f.pool.inspectLegacyToken(t, body); err != nil {
+		if err := f.pool.inspectTDS71Token(t, body); err != nil {
 			return err
 		}
 	}
@@ -133,8 +133,8 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	empty := f.began && p.onlyBegins && p.laterMessages == 0
 	prior, unchanged := p.prior, !f.changed && p.laterMessages == 0 && f.walker.Err() == nil
 	last, seen := p.unanswered.None(), p.laterMessages
-	p.legacy.mayHaveError = p.legacy.mayHaveError || f.summary.Failed || f.summary.Raised || f.walker.Err() != nil
-	tranCount, implicit := p.legacy.nesting.Depth(), p.legacy.implicit
+	p.tds71.mayHaveError = p.tds71.mayHaveError || f.summary.Failed || f.summary.Raised || f.walker.Err() != nil
+	tranCount, implicit := p.tds71.nesting.Depth(), p.tds71.implicit
 	p.mu.Unlock()
 	p.noteResponse(true, !f.summary.Failed && !cancelling)
 	if empty {

@@ -5,7 +5,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// uncommittedWork tracks whether a TDS 7.1 session may have writes that a commit would store. legacyState.nesting
+// uncommittedWork tracks whether a TDS 7.1 session may have writes that a commit would store. tds71State.nesting
 // cannot rule them out, because it misses a savepoint that stored code has set. Here, every request that does more than
 // read begins an implicit transaction, and no ROLLBACK with a name ends one.
 //

@@ -10,7 +10,7 @@ import (
 type implicitSession struct{ uncommittedWork }
 
 func (s *implicitSession) record(text string, pipelined bool) {
-	r := readLegacyRequest(tds.Header{Type: tds.PacketSQLBatch, Status: tds.StatusEOM}, tds.AppendUTF16(nil, text))
+	r := readTDS71Request(tds.Header{Type: tds.PacketSQLBatch, Status: tds.StatusEOM}, tds.AppendUTF16(nil, text))
 	s.recordRequest(r.work(true, true), pipelined)
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/analysis/prepared"
 	"sluice.internal/sluice.git/analysis/statement"
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 )
 

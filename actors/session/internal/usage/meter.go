@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/wait"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // Account receives a Meter's measurements. The Meter does not hold its lock while it adds them.

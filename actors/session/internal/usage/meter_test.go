@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // totals is an Account that adds everything up.

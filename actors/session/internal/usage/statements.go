@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/workload"
 	"sluice.internal/sluice.git/internal/stats/trace"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // Backend time is attributed to a statement from the start of its request until the client starts

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"sluice.internal/sluice.git/analysis/workload"
+	"sluice.internal/sluice.git/observation/workload"
 )
 
 // writeList has the first distinct statements of a transaction that may have written.

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/admin/fleetsummary"
 	"sluice.internal/sluice.git/admin/remedy"
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/analysis/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/cmd/node/cli/terminal"
 	"sluice.internal/sluice.git/internal/plural"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/blocking"
 	"sluice.internal/sluice.git/analysis/inspect"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
 )
 
 // headBlocker is the ID of the check on which idle_blocker_timeout depends.

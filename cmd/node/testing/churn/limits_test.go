@@ -3,11 +3,11 @@ package churn
 import (
 	"slices"
 
-	"sluice.internal/sluice.git/analysis/history"
-	"sluice.internal/sluice.git/analysis/readiness"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
+	"sluice.internal/sluice.git/observation/history"
+	"sluice.internal/sluice.git/observation/readiness"
 )
 
 // statedLimits has the largest permitted length of each field or metric that may outgrow the first round.
