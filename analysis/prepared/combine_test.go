@@ -69,6 +69,30 @@ func TestCombinedMessages(t *testing.T) {
 }
 
 // A client that keeps its connection does not pile up evicted handles there.
+func TestWhenASeparatePrepareGoesFirst(t *testing.T) {
+	s, one, _ := rig(t, Limits{})
+	c := newClient(t, s)
+	handleOf := func(text string) int32 { return oneHandle(t, c.do(one, prepare(text))) }
+	a, freed, long := handleOf("a"), handleOf("b"), handleOf(strings.Repeat("c", 3000))
+	c.combines = true
+	const valueSize = 9 // the bytes of one int parameter
+	nearlyTooMany := make([]int32, (maxCombinedBytes-1000)/valueSize)
+	for name, tc := range map[string]struct {
+		calls    []callSpec
+		messages int
+	}{
+		"an sp_unprepare among other calls":     {[]callSpec{execute(a, 1), unprepare(freed)}, 2},
+		"the handle is an output parameter":     {[]callSpec{{proc: tds.ProcExecute, handle: &a, status: tds.ParamByRef}}, 2},
+		"the text makes the request too long":   {[]callSpec{execute(long, nearlyTooMany...)}, 2},
+		"the same values fit with a short text": {[]callSpec{execute(a, nearlyTooMany...)}, 1},
+	} {
+		fresh := &backend{newServer(t), s.NewCache()}
+		if got := c.do(fresh, tc.calls...); len(got.errors) > 0 || len(fresh.trans) != tc.messages {
+			t.Errorf("%s: %d messages, want %d; errors %v", name, len(fresh.trans), tc.messages, got.errors)
+		}
+	}
+}
+
 func TestCombinedEviction(t *testing.T) {
 	s, one, _ := rig(t, Limits{Cached: 1})
 	c := newClient(t, s)

@@ -13,6 +13,7 @@ type callSpec struct {
 	name    string // procedure name; if set, it is sent instead of the procedure ID
 	options uint16
 	handle  *int32 // nil sends NULL; only for procedures that take a handle
+	status  byte   // of the handle of sp_execute or sp_unprepare
 	params  *string
 	stmt    string
 	values  []int32
@@ -63,7 +64,7 @@ func (c callSpec) append(dst []byte) []byte {
 	dst = h.Append(dst)
 	switch c.proc {
 	case tds.ProcExecute, tds.ProcUnprepare:
-		dst = appendInt(dst, 0, c.handle)
+		dst = appendInt(dst, c.status, c.handle)
 	case tds.ProcPrepare, tds.ProcPrepExec:
 		dst = appendInt(dst, tds.ParamByRef, c.handle)
 		dst = appendText(appendText(dst, c.params), &c.stmt)
