@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 
-// Product is the server to emulate. DESIGN.md lists the differences.
+// Product is the server to emulate. TestProducts lists the differences.
 type Product = tsql.Product
 
 // The products.

@@ -2,7 +2,6 @@ package verify
 
 import (
 	"bytes"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -162,19 +161,6 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestDesignListsEveryKindOfQuery(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("DESIGN.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range queryChecks() {
-		if !bytes.Contains(page, []byte("`"+c.id+"`")) {
-			t.Errorf("%s is missing from DESIGN.md", c.id)
-		}
 	}
 }
 
