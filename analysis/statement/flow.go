@@ -240,6 +240,7 @@ func (r *reader) afterBeginOrEnd(t *token) bool {
 		r.pop()
 		return false
 	}
+	cond := r.blockCond() || r.nextIsGuarded || r.mayHaveExited
 	switch t.kw {
 	case kwTransaction:
 		r.start(kwBegin)
@@ -253,14 +254,14 @@ func (r *reader) afterBeginOrEnd(t *token) bool {
 		return true
 	case kwTry: // an error inside TRY ends the block, and is not sent to the client
 		r.tries++
-		r.push(frame{cond: true, try: r.tries})
+		r.push(frame{cond: cond || !r.j.Completes, try: r.tries})
 		return true
 	case kwCatch:
 		r.beginBranch()
 		r.push(frame{cond: true, catch: true, catches: r.lastTry})
 		return true
 	}
-	r.push(frame{cond: r.blockCond() || r.nextIsGuarded || r.mayHaveExited})
+	r.push(frame{cond: cond})
 	return false
 }
 

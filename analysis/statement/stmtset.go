@@ -188,7 +188,11 @@ func (r *reader) setValue(o Option, toks []token) {
 		r.datesSet |= 1 << o
 	case Language:
 		r.expectEnvChange(Language)
-		next = next.Forget(r.datesSet & differingDateOptions(&r.v.Settings, &next))
+		if r.j.Completes && ok {
+			next.keepDates(&r.v.Settings, r.datesSet)
+		} else {
+			next = next.Forget(r.datesSet & differingDateOptions(&r.v.Settings, &next))
+		}
 	}
 	r.assign(&next, r.cond || r.noExecOptions() != 0)
 	if !ok && len(toks) == 1 {
@@ -212,6 +216,19 @@ func differingDateOptions(a, b *Settings) (differ Options) {
 		differ |= 1 << DateFormat
 	}
 	return differ | (a.unknown|b.unknown)&(1<<DateFirst|1<<DateFormat)
+}
+
+// keepDates gives s the values that some of the date options had before a SET LANGUAGE.
+func (s *Settings) keepDates(before *Settings, kept Options) {
+	first, format := before.dateValues()
+	if kept.Has(DateFirst) {
+		s.dateFirst = first
+	}
+	if kept.Has(DateFormat) {
+		s.dateFormat = format
+	}
+	s.normalizeDates()
+	*s = s.Forget(kept & before.unknown)
 }
 
 func (s *Settings) setWord(o Option, t *token) bool {

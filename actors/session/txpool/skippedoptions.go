@@ -14,7 +14,22 @@ func (r *request) appliesOptions() bool {
 	if r.msg.typ != tds.PacketSQLBatch || v.Harmless() || !r.msg.short() || !r.fullyAnalyzed() {
 		return false
 	}
-	return unserved.OptionChangeOf(r.msg.body(), v, c.login.Base, c.state.PinnedBy(statement.IdentityInsert)) == unserved.Applies
+	return unserved.OptionChangeOf(r.msg.body(), r.completedVerdict(), c.login.Base, c.state.PinnedBy(statement.IdentityInsert)) == unserved.Applies
+}
+
+// completedVerdict returns the verdict of a batch for the case that none of its statements fails.
+func (r *request) completedVerdict() *statement.Verdict {
+	v := &r.analysis.verdict
+	if r.msg.typ != tds.PacketSQLBatch || !r.client.login.ReleasesTransactions() {
+		return v
+	}
+	return unserved.Completed(r.source(v).Body, v, &r.analysis.want)
+}
+
+// acceptedSettings returns the settings after a batch that no server has run; see unserved.Accepted.
+func (r *request) acceptedSettings() (after statement.Settings, valid bool) {
+	l := r.client.login
+	return unserved.Accepted(r.completedVerdict(), &r.analysis.want, &l.Base, l.ReleasesTransactions())
 }
 
 // applyOptions gives the client, and any backend that it holds, the options of a request that was never sent, if it only
@@ -24,7 +39,7 @@ func (r *request) applyOptions() (applied bool, err error) {
 	if !r.appliesOptions() {
 		return false, nil
 	}
-	after, valid := unserved.Accepted(v, &r.analysis.want, &c.login.Base, c.login.ReleasesTransactions())
+	after, valid := r.acceptedSettings()
 	mayHaveAborted := c.machine.Open() && (r.run.rolledBack || r.run.queryCanceled && r.analysis.want.MayBe(statement.XactAbort, false))
 	if !valid || mayHaveAborted || r.msg.reset && !c.resetWithoutServer(r) {
 		return false, nil
@@ -107,8 +122,8 @@ func (r *request) completeOptions() (kept statement.Options) {
 
 // restorableOptions returns the options of a skipped request that can take effect without it.
 func (r *request) restorableOptions() statement.Options {
-	c, v := r.client, &r.analysis.verdict
-	after, valid := unserved.Accepted(v, &r.analysis.want, &c.login.Base, c.login.ReleasesTransactions())
+	v := &r.analysis.verdict
+	after, valid := r.acceptedSettings()
 	if r.msg.typ != tds.PacketSQLBatch || !valid {
 		return 0
 	}

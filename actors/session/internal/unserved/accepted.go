@@ -32,6 +32,19 @@ func officialLanguage(name string) string {
 	return ""
 }
 
+// Completed returns verdict v of a whole batch, with the options that are certain if none of its statements fails, such as
+// those in a TRY block. before holds the client's settings. The result holds only for SQL Server.
+func Completed(text []byte, v *statement.Verdict, before *statement.Settings) *statement.Verdict {
+	const setByProcedures = 1<<statement.ContextInfo | 1<<statement.SessionKeys
+	unknown := v.Changes() & v.Settings.Unknown() &^ setByProcedures
+	if unknown == 0 || text == nil {
+		return v
+	}
+	completed := *v
+	completed.Settings = v.Settings.Adopt(statement.Judge{Completes: true}.Batch(text, true, *before).Settings, unknown)
+	return &completed
+}
+
 // Accepted returns the settings after a batch with verdict v that no server has run. ok is false unless the server is known
 // to accept them. before holds the client's settings, and base those of a new login. sqlServer means that the server behaves
 // like SQL Server; others may lack its languages.
