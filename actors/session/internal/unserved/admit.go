@@ -131,7 +131,7 @@ func (m *Mark) AfterSuccess(a *Action) *Mark {
 	switch {
 	case m.owesSave():
 	case reads && m.paused() && !m.assumesAbort && (m.over || !m.has(lostWrite)):
-		ended = lostWork | lostIdentity
+		ended = lostWork
 	case a.Writes || a.inserts:
 		ended = lostIdentity
 	}

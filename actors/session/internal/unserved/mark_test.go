@@ -185,6 +185,8 @@ func TestMark(t *testing.T) {
 		"autocommit, commit":       {program{}, []string{"full: " + debit, "fails: IF @@TRANCOUNT > 0 COMMIT", "runs: " + credit}},
 		"identity, then value":     {program{}, []string{"full: " + note, "idle", "refused: " + lastID, "passed", "idle", "runs: " + browse, "refused: " + line, "refused: " + debit, "idle", "runs: " + browse, "runs: " + line}},
 		"identity of each row":     {program{}, []string{"full: " + note, "refused: " + lastID, "idle", "refused: " + line, "refused: " + lastID, "idle", "runs: " + note, "runs: " + lastID}},
+		"identity after a read":    {program{}, []string{"full: " + note, "idle", "runs: " + browse, "passed", "refused: " + lastID, "refused: " + line, "idle", "runs: " + note, "runs: " + lastID}},
+		"insert after a read":      {program{}, []string{"full: " + note, "idle", "runs: " + browse, "runs: " + note, "runs: " + lastID}},
 		"identity after a retry":   {program{}, []string{"full: " + note, "runs: " + note, "runs: SELECT SCOPE_IDENTITY()"}},
 		"identity after an update": {program{}, []string{"full: " + debit, "runs: " + lastID}},
 		"identity of a #table":     {program{}, []string{"full: " + note, "runs: INSERT #t VALUES (1)", "runs: " + lastID}},
