@@ -133,6 +133,7 @@ type result struct {
 	waited   time.Duration // at least as long as the request has waited
 
 	reachedServer bool // set only after a cancel
+	hadDescriptor bool // the driver knew of an open transaction, which the response may have ended
 	// discardedRefusal means that the cancel has crossed an error of the node, which the program has not seen.
 	discardedRefusal bool
 }

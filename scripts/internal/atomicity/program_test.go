@@ -145,8 +145,9 @@ func (p *program) send(q request) result {
 	}
 	start := time.Now()
 	earlierFailures := len(p.relay.unresolvedFailures())
+	hadDescriptor := p.client.Transaction != 0
 	r := p.exchange(q)
-	r.waited = time.Since(start)
+	r.waited, r.hadDescriptor = time.Since(start), hadDescriptor
 	number := errorNumber(r.Response)
 	p.disconnected = endsConnection(r.err)
 	if r.err != nil {

@@ -226,16 +226,16 @@ func (p *program) noteResult(q request, r result, sent time.Time) {
 		if r.refusedForMark() && e != reads {
 			h.refusals++
 		}
-		p.noteSkip(skip{key: q.key, effect: e, cause: cause, sent: sent, certain: r.skipped()}, r.canceled)
+		p.noteSkip(skip{key: q.key, effect: e, cause: cause, sent: sent, certain: r.skipped()}, r)
 	default:
 		h.ran(q, e, r.succeeded(), retried)
 	}
 	h.mayHaveState = h.mayHaveState || e == changesState && !r.skipped()
 }
 
-func (p *program) noteSkip(s skip, canceled bool) {
+func (p *program) noteSkip(s skip, r result) {
 	h := &p.history
-	inTransaction := p.transfer.begun || p.autocommitOff || p.client.Transaction != 0
+	inTransaction := p.transfer.begun || p.autocommitOff || r.hadDescriptor
 	if s.effect == setsOptions {
 		return
 	}
@@ -248,7 +248,7 @@ func (p *program) noteSkip(s skip, canceled bool) {
 		s.certain = false
 	}
 	h.add(s)
-	if canceled && p.xactAbort && inTransaction && s.effect != writesAlone {
+	if r.canceled && p.xactAbort && inTransaction && s.effect != writesAlone {
 		h.ended = !p.mode.implicit
 		h.lostWrite = h.lostWrite || h.mayHaveWritten
 	}

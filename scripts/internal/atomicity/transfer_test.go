@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/testing/queryfault"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 )
@@ -151,7 +152,7 @@ func (p *program) step(q request) result {
 		t.failed = true // a pause and a read begin new work, so the program must not continue this transfer
 	}
 	if r.timeout != "" && p.policy == ignoresTimeouts {
-		p.ignoreTimeout()
+		p.ignoreTimeout(q)
 	}
 	if q.writes && r.succeeded() {
 		t.wrote = true
@@ -168,14 +169,19 @@ func (p *program) step(q request) result {
 	return r
 }
 
-// ignoreTimeout continues the transfer as if its last statement had succeeded.
-func (p *program) ignoreTimeout() {
+// ignoreTimeout continues the transfer as if its last statement q had succeeded. After a read, the user may also take a
+// break and read again, which lets the transfer commit.
+func (p *program) ignoreTimeout(q request) {
 	p.transfer.failed = false
 	p.transfer.aborted = p.xactAbort
 	p.uses("an ignored timeout")
 	if p.faults.IntN(12) == 0 {
 		p.upgrade()
 		p.seen.add("an upgrade after an ignored timeout")
+	}
+	if (skip{effect: p.effectOf(q)}).onlyRead() && !p.xactAbort && p.faults.IntN(4) > 0 {
+		testwait.Pause(p.t.Context(), newWorkPause+reactionTime)
+		p.step(batch("SELECT id FROM rates"))
 	}
 }
 
