@@ -16,6 +16,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
+// EmptyHostName stands for a client's empty host name in a Request, where "" means the name of a shared connection.
+const EmptyHostName = "\x00"
+
 func (g *governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 	if m.dial.checksServer {
 		g.finishServerCheck(c, m, now)
@@ -102,7 +105,7 @@ func (g *governor) dial(d *dial) {
 		login, id = r.Login, r.loginID()
 		if login == nil {
 			if login = g.state.logins.Load(id); login != nil {
-				login.HostName, login.Database = cmp.Or(r.HostName, login.HostName), r.Key.Database
+				login.HostName, login.Database = strings.TrimPrefix(cmp.Or(r.HostName, login.HostName), EmptyHostName), r.Key.Database
 				login.ClientPID = r.Key.ProcessID
 			}
 		} else if r.checksLogon() {

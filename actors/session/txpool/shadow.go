@@ -71,7 +71,7 @@ func NewShadow(conn *client.Conn, settings *Settings, hello *tds.Login7, match *
 	s.server.client = c
 	s.code = shadowCode{Client: &c.code, shadow: s}
 	s.lease.Conn = &backend.Conn{Key: login.Key, Answer: answer}
-	s.lease.Conn.Key.HostName = hello.HostName // so that the client never needs another backend
+	s.lease.Conn.Key.HostName = login.Own.HostKey() // so that the client never needs another backend
 	s.lease.Conn.Key.ProcessID = hello.ClientPID
 	s.session().Assumed = &s.server
 	c.state = clientstate.New(&login.Login, &c.machine, &s.code)

@@ -154,14 +154,16 @@ func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) 
 	var why *refusal.Error
 	switch v {
 	case lostHostName:
-		c.state.UsedLoginValues(r.requiredValues(verdict))
+		required := r.requiredValues(verdict)
 		why = c.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name or pool.match_app_name")
+		why.Fatal = c.state.LacksForever(required) && !r.onlyReads(verdict) // otherwise the user would lose every such save, unaware
+		c.state.UsedLoginValues(required)
 	case lostLoginDatabase:
 		c.sharesFrom = neverShares
 		why = c.conn.Error(refusal.ValueLost, nil, "ORIGINAL_DB_NAME() would return the wrong database on a connection that several databases share; retry after the transaction ends, or set pool.share_databases to false")
 	default:
 		why = c.conn.Error(refusal.ValueLost, nil, string(v)+" of an earlier batch cannot be restored; read "+string(v)+" in the batch that sets it, raise pool.identity_hold, or use session pooling")
+		why.Fatal = v == lastvalues.LostError
 	}
-	why.Fatal = v == lastvalues.LostError
 	return why
 }

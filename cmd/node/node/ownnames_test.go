@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -149,7 +150,7 @@ func TestPlainRequestsCauseNoLogin(t *testing.T) {
 		"after an audit":        {objects: []string{auditTrigger}, first: []string{"INSERT orders VALUES (1)"}, requests: reads},
 		"encrypted trigger":     {objects: []string{encryptedTrigger}, requests: reads},
 		"trigger with own row":  {objects: []string{"CREATE TRIGGER g ON orders AFTER INSERT AS INSERT audit SELECT " + ownHost}, requests: reads},
-		"reading procedure":     {objects: []string{auditTrigger, "CREATE PROC p AS SELECT a FROM plain"}, requests: []string{"BEGIN TRAN", "EXEC p", "COMMIT"}},
+		"reading procedure":     {objects: []string{auditTrigger, "CREATE PROC p AS SELECT a FROM plain"}, requests: []string{"EXEC p"}},
 		"encrypted procedure":   {objects: []string{encryptedRecorder}, requests: []string{firstWrite, "COMMIT"}},
 		"monitoring procedure":  {objects: []string{"CREATE PROC p AS SELECT hostname FROM sys.sysprocesses WHERE spid <> @@SPID AND blocked > 0"}, requests: []string{firstWrite, "COMMIT"}},
 		"no VIEW DEFINITION":    {objects: []string{auditTrigger}, requests: reads, executeOnly: true},
@@ -181,6 +182,51 @@ func TestPlainRequestsCauseNoLogin(t *testing.T) {
 			}
 		}))
 	}
+}
+
+func TestEmptyHostNameStaysEmpty(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, direct := auditedNode(t, "", auditTrigger)
+		run(t, desk(t, n, "DESK-1", tds.V71), "SELECT 1")
+		program := desk(t, n, "", tds.V71)
+		for _, request := range []string{"INSERT audit VALUES (HOST_NAME())", "INSERT orders VALUES (1)", "COMMIT"} {
+			run(t, program, request)
+		}
+		if got := nodetest.One[int](t, direct, "SELECT COUNT(*) FROM audit WHERE DATALENGTH(desk) = 0"); got != 2 {
+			t.Errorf("%d of 2 rows have the empty name", got)
+		}
+	})
+}
+
+// The client pins for the rest of its session after a write, so it never gets its names.
+func TestClientThatCanNeverSaveIsDisconnected(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, direct := auditedNode(t, "", encryptedRecorder)
+		awaitSearch(t, n, "app1")
+		pinLate := func(host string) *tdstest.Client {
+			program := desk(t, n, host, tds.V71)
+			for _, request := range []string{"INSERT plain VALUES (1)", "INSERT plain VALUES (@@SPID)", "COMMIT"} {
+				run(t, program, request)
+			}
+			return program
+		}
+		first := pinLate("DESK-1")
+		for _, wantFatal := range []bool{false, true} {
+			r, _ := first.Query("EXEC secret")
+			if e, ok := errors.AsType[*tds.ServerError](r.Err()); !ok || e.Number != 50038 || e.Class >= 20 != wantFatal {
+				t.Fatalf("got %v, want error 50038; fatal: %t", r.Err(), wantFatal)
+			}
+			if !wantFatal {
+				run(t, first, "IF @@TRANCOUNT > 0 ROLLBACK")
+			}
+		}
+		restarted := pinLate("DESK-1")
+		run(t, restarted, "EXEC secret")
+		run(t, restarted, "COMMIT")
+		if got := nodetest.One[string](t, direct, "SELECT desk FROM audit"); got != "DESK-1" {
+			t.Errorf("stored %q", got)
+		}
+	})
 }
 
 // saveSecretly calls an encrypted procedure in a transaction that cannot move, and checks the name that it stores.

@@ -157,6 +157,11 @@ func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
 	return s.login.Own.Lacking(used, &s.login.Key, s.server.Key())
 }
 
+// LacksForever reports whether the client has needed one of the values before, and its pin keeps it from ever getting it.
+func (s *State) LacksForever(needed statement.LoginValues) bool {
+	return s.Lacks(needed)&s.own.used() != 0 && s.PinnedBy(statement.SPID) && !s.Silenced().Has(statement.SPID)
+}
+
 // UsedLoginValues records that the client has run or sent code that reads login values, such as HOST_NAME(). If the
 // current backend has a different value, that becomes a habit of the application, and a warning is logged.
 func (s *State) UsedLoginValues(used statement.LoginValues) {

@@ -4,6 +4,8 @@
 package loginvalues
 
 import (
+	"cmp"
+
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend"
@@ -25,7 +27,7 @@ func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 	if !m.HostName {
 		o.host, o.opensWithHostName = l.HostName, m.FirstHost
 	}
-	if m.DetectHost && o.host != "" {
+	if m.DetectHost && !m.HostName {
 		o.detect |= statement.LoginHostName
 	}
 	if m.DetectHost || m.HostName {
@@ -40,6 +42,9 @@ func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 // ProcessID returns the client's process id.
 func (o *Own) ProcessID() uint32 { return o.process }
 
+// HostKey returns the host name in the pool key of a backend with the client's own.
+func (o *Own) HostKey() string { return cmp.Or(o.host, bucket.EmptyHostName) }
+
 // Names returns the names that a shared backend may lack. key is the client's pool key.
 func (o *Own) Names(key *backend.Key) statement.OwnNames {
 	return statement.OwnNames{Host: o.host, App: key.AppName, Of: o.detect & statement.LoginNames}
@@ -53,7 +58,7 @@ func (o *Own) Detected(used statement.LoginValues) statement.LoginValues { retur
 func (o *Own) Request(r *bucket.Request, needs statement.LoginValues) {
 	switch {
 	case needs&statement.LoginHostName != 0:
-		r.HostName, r.Key.HostName = o.host, o.host
+		r.HostName, r.Key.HostName = o.HostKey(), o.HostKey()
 	case o.opensWithHostName:
 		r.HostName = o.host
 	}
@@ -69,7 +74,7 @@ func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) stateme
 	if used &= o.detect; used == 0 {
 		return 0
 	}
-	if has.HostName == o.host {
+	if has.HostName == o.HostKey() {
 		used &^= statement.LoginHostName
 	}
 	if has.AppName == key.AppName {
