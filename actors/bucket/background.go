@@ -16,7 +16,7 @@ const backgroundWait = 10 * time.Second
 // nextBackground returns the first background request that can be served, or nil.
 func (c *chooser) nextBackground() *Request {
 	for _, r := range c.queue.background {
-		if !c.atTenantLimit(r) && (c.idleForBackground(r) != nil || c.mayLogIn && c.mayOpen(r)) {
+		if !c.blockedBy(r).blocks() && (c.idleForBackground(r) != nil || c.mayLogIn && c.mayOpen(r)) {
 			return r
 		}
 	}
@@ -100,5 +100,9 @@ func (s *idleStack) forBackground() int {
 // for that request. With Settings.BackgroundSlot, any client that has a connection counts like a pinned
 // one.
 func (s *state) servedDuringPause(r *Request) bool {
-	return r.Background && (s.conns.countPinned() > 0 || s.backgroundSlots() > 0 && len(s.conns.leases) > s.conns.backgroundLeases)
+	if !r.Background || !s.paused {
+		return false
+	}
+	clientHasConnection := len(s.conns.leases) > s.conns.backgroundLeases
+	return s.conns.countPinned() > 0 || s.backgroundSlots() > 0 && clientHasConnection
 }

@@ -91,8 +91,9 @@ func (i *idleSet) takeSurplus() *backend.Conn {
 // about to get. In a full pool, r would otherwise replace a client's connection, and that client would then replace
 // r's. A query that hangs delays r for only longLeaseThreshold.
 func (s *state) awaitsCatalogConn(r *Request) bool {
-	if !r.Background || !r.Key.Catalog || s.backgroundSlots() == 0 || s.conns.open < s.limit() || s.now.Sub(r.arrived) >= longLeaseThreshold {
+	isCatalogQuery := r.Background && r.Key.Catalog
+	if !isCatalogQuery || s.backgroundSlots() == 0 || s.conns.open < s.limit() {
 		return false
 	}
-	return s.conns.hasAtLeast(1, r)
+	return s.now.Sub(r.arrived) < longLeaseThreshold && s.conns.hasAtLeast(1, r)
 }

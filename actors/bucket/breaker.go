@@ -188,12 +188,9 @@ func (s *reachability) mayDial(k *backend.Key, most int) bool {
 	return s.pendingLoginsTo[to] < most
 }
 
-// mayOpen reports whether a connection may be opened for r now, either by the
-// bucket or, for a dedicated lease, by r's session.
-func (s *state) mayOpen(r *Request) bool {
-	most := s.settings.MaxParallelLogins
-	mayDial := s.reach.mayDial(&r.Key, most) || !s.reach.atLoginLimit(most) && s.reach.bypassesBreaker(r)
-	return r.Dedicated || mayDial && s.reach.refused.mayDial(r, s.now) && s.maySendPassword(r) && !s.awaitsCatalogConn(r)
+// mayAttempt reports whether the circuit breakers allow a login for r. most is the limit on parallel logins.
+func (s *reachability) mayAttempt(r *Request, most int, now time.Time) bool {
+	return (s.mayDial(&r.Key, most) || s.bypassesBreaker(r)) && s.refused.mayDial(r, now)
 }
 
 // maxUnavailable limits the destinations that have their own breaker.

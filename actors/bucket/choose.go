@@ -14,7 +14,7 @@ func (s *state) next() *Request {
 	if s.room.waiting > 0 {
 		s.countCodeLoad()
 	}
-	if s.queue.waiting == 0 || s.room.blocksAll(s.queue.waiting, s.now) || s.closed || s.paused || s.conns.recovering() {
+	if s.queue.waiting == 0 || s.room.blocksAll(s.queue.waiting, s.now) || s.halted() {
 		return nil
 	}
 	c := &s.queue.chooser
@@ -57,24 +57,39 @@ func (c *chooser) init(s *state) {
 // hasAnythingToOffer updates c.mayLogIn and c.reusable, and reports whether any
 // waiter might be served.
 func (c *chooser) hasAnythingToOffer() bool {
-	open, limit := c.conns.open, c.limit()
-	c.mayLogIn = (open < limit || open == limit && c.conns.hasReplaceableSlot()) &&
-		!c.reach.atLoginLimit(c.settings.MaxParallelLogins) && !c.rateLimited()
+	c.mayLogIn = c.hasSlotForLogin() && !c.reach.atLoginLimit(c.settings.MaxParallelLogins) && !c.rateLimited()
 	c.reusable = c.queue.groups.match(&c.conns.idle)
 	return c.mayLogIn || c.reusable || len(c.queue.background) > 0
 }
 
+// hasSlotForLogin reports whether a slot is free, or can be freed by closing an idle connection or a spare.
+func (s *state) hasSlotForLogin() bool {
+	open, limit := s.conns.open, s.limit()
+	return open < limit || open == limit && s.conns.hasReplaceableSlot()
+}
+
+// fitsIdle reports whether an idle connection is suitable for the waiter r.
+func (c *chooser) fitsIdle(r *Request) bool {
+	return c.queue.groups.matched(r.group) && (c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
+}
+
 // canReuse reports whether r can have an idle connection now.
 func (c *chooser) canReuse(r *Request) bool {
-	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && !c.room.blocks(r) &&
-		(c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
+	return c.queue.groups.matched(r.group) && !c.blockedBy(r).blocks() && c.fitsIdle(r) // the cheapest test first
 }
 
 // canServe reports whether r could be served now, by replacing a connection if
-// necessary. A request whose server or database is unavailable, or whose tenant
-// is at its limit, does not block others.
+// necessary. A request that cannot be served does not block others.
 func (c *chooser) canServe(r *Request) bool {
-	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && !c.room.blocks(r) && c.mayOpen(r)
+	return !c.blockedBy(r).blocks() && (c.fitsIdle(r) || c.mayLogIn && c.mayOpen(r))
+}
+
+// needsReplacement reports whether a waiter that can be served needs the slot of another pool key's connection.
+func (c *chooser) needsReplacement(r *Request) bool {
+	if c.conns.open < c.limit() || c.fitsIdle(r) {
+		return false
+	}
+	return c.cachedLoginResponse(r, c.now) == nil && !c.checksInPlace(r)
 }
 
 func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
@@ -85,7 +100,7 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if r := c.urgentLogin(first); r != nil {
 		return r
 	}
-	if !ok || c.conns.open < c.limit() || c.canReuse(first) || c.cachedLoginResponse(first, c.now) != nil || c.checksInPlace(first) {
+	if !ok || !c.needsReplacement(first) {
 		return first
 	}
 	var rival *Request

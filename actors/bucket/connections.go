@@ -124,7 +124,8 @@ func (cs *connections) takeDialingRequest(k *backend.Key) *Request {
 	var from *dial
 	for _, d := range cs.dials {
 		r := d.req
-		if d.unclaimed() || d.canceled || r.finished || !r.isVerifiedSession() || r.Key != *k {
+		awaited := !d.unclaimed() && !d.canceled && !r.finished
+		if !awaited || !r.isVerifiedSession() || r.Key != *k {
 			continue
 		}
 		if from == nil || r.order < from.req.order {

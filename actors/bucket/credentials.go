@@ -111,7 +111,7 @@ func (s *state) loginPermission(r *Request) (logins.Permission, Digest) {
 // lockout, some passwords are tried by one login at a time. A slow login does not count for that
 // rule, because its database may be the cause of the delay.
 func (s *state) maySendPassword(r *Request) bool {
-	if s.awaitsOpenConnection(r) || s.sharesPasswordCheck(r) {
+	if s.sharesPasswordCheck(r) {
 		return false
 	}
 	p, digest := s.loginPermission(r)

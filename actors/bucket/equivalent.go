@@ -113,7 +113,8 @@ func (cs *connections) families() families {
 
 // idleEquivalent returns idle connections that are equivalent to those of r's key, or nil.
 func (s *state) idleEquivalent(r *Request, now time.Time) *idleStack {
-	if !r.takesOtherApp() && r.Negotiated == "" || r.Dedicated || s.conns.idle.len() == 0 || !s.hasVerifiedLogin(r, now) {
+	needsOwnKey := !r.takesOtherApp() && r.Negotiated == ""
+	if needsOwnKey || r.Dedicated || s.conns.idle.len() == 0 || !s.hasVerifiedLogin(r, now) {
 		return nil
 	}
 	var best *idleStack

@@ -146,7 +146,8 @@ func (s *reachability) mayBeRecovering(err error, now time.Time) bool {
 // Only logins for connected clients run that query.
 func (s *reachability) stillRecovering(d *dial, err error) bool {
 	b := s.unavailable[d.to]
-	return b != nil && errors.Is(b.lastErr, backend.ErrRecovering) && err != nil && (d.req == nil || !d.req.Trusted)
+	queriedState := d.req != nil && d.req.Trusted
+	return b != nil && errors.Is(b.lastErr, backend.ErrRecovering) && err != nil && !queriedState
 }
 
 // isFailingOver reports whether a login failed because its database has no primary during a failover.

@@ -86,7 +86,8 @@ func (s *idleStack) bestFor(r *Request) choice {
 // takePrepared takes the idle connection that is set up for r, whichever driver has opened it. It returns nil if there is none.
 func (s *state) takePrepared(r *Request, now time.Time) *backend.Conn {
 	idle := &s.conns.idle
-	if !r.Trusted || r.Background || r.Dedicated || r.Negotiated == "" || len(idle.byKey) < 2 || len(idle.byKey) > maxFitCandidates {
+	takesEquivalent := r.Trusted && !r.Background && !r.Dedicated && r.Negotiated != ""
+	if !takesEquivalent || len(idle.byKey) < 2 || len(idle.byKey) > maxFitCandidates {
 		return nil
 	}
 	var best choice

@@ -360,19 +360,17 @@ func (g *governor) queueError(r *Request, why queue.Reason) error {
 		err.Cause, err.Waited = refusal.QueueFull, 0
 		m.QueueFull.Inc()
 	case queue.TimedOut:
+		m.QueueWait.Update(err.Waited.Seconds())
 		if r.lostSlot {
-			m.QueueWait.Update(now.Sub(r.arrived).Seconds())
-			r.waited = now.Sub(r.arrived)
+			r.waited = err.Waited
 			return errSlotLost
 		}
 		if away := g.state.reach.outageFor(r); away != nil && !g.state.paused {
-			m.QueueWait.Update(now.Sub(r.arrived).Seconds())
-			r.waited = now.Sub(r.arrived)
+			r.waited = err.Waited
 			return away
 		}
 		err = g.timeoutError(r)
 		m.QueueTimeout.Inc()
-		m.QueueWait.Update(now.Sub(r.arrived).Seconds())
 	default:
 		err.Cause = refusal.Internal
 	}

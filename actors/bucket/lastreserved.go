@@ -10,7 +10,8 @@ import "slices"
 // retains it, or once a process has needed it in this stall.
 func (s *state) keepsLastReserved() bool {
 	size := s.reserveSize()
-	return size > 1 || size == 1 && s.settings.Reserve > 1 && (s.entitlement.retainsReserve || s.stall.active && s.stall.servedAgain)
+	needed := s.entitlement.retainsReserve || s.stall.active && s.stall.servedAgain
+	return size > 1 || size == 1 && s.settings.Reserve > 1 && needed
 }
 
 // clientConns returns how many connections clients hold, or are about to get.

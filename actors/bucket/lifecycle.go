@@ -197,9 +197,9 @@ func (s *state) handleCloseResult(then *Request) []effect {
 	if !then.Dedicated {
 		s.reach.removePendingLogin(destinationOf(&then.Key)) // avoids counting the login twice: useSlot adds it again
 	}
-	warm := then.isVerifiedSession() && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
-	may := s.mayOpen(then)                                          // check again: another login may have failed during the close
-	if !then.finished && !s.closed && !s.paused && s.conns.open <= s.limit() && !warm && may {
+	warm := then.isVerifiedSession() && s.conns.idle.has(&then.Key)         // a connection may have become idle during the close
+	mayLogIn := !s.halted() && s.conns.open <= s.limit() && s.mayOpen(then) // another login may have failed meanwhile
+	if !then.finished && !warm && mayLogIn {
 		return s.useSlot(then)
 	}
 	s.conns.freeSlot()

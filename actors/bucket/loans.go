@@ -53,11 +53,7 @@ type AllHeld struct {
 func (AllHeld) bucketMsg() {}
 
 func (m AllHeld) evaluate(s *state) bool {
-	held := s.loans.allHeld(s)
-	return held || m.OrKept && s.room.load.Kept >= s.room.load.Pool
-}
-
-func (*lender) allHeld(s *state) bool {
 	s.countCodeLoad()
-	return s.room.load.Holds >= max(s.room.load.Pool, 1)
+	load := &s.room.load
+	return load.Holds >= max(load.Pool, 1) || m.OrKept && load.Kept >= load.Pool
 }

@@ -31,7 +31,8 @@ func (q *QueueSettings) setDeadlines(r *Request) {
 // dials continue, and the connections go to later requests.
 func (s *state) refuseOverdueLogins(now time.Time) (out []effect) {
 	for _, d := range s.conns.dials {
-		if r := d.req; r != nil && !r.finished && !d.detached && !r.loginDeadline.IsZero() && !r.loginDeadline.After(now) {
+		r := d.req
+		if !d.unclaimed() && !r.finished && !r.loginDeadline.IsZero() && !r.loginDeadline.After(now) {
 			out = append(out, s.refuse(r, errSlowServer)...)
 		}
 	}

@@ -116,12 +116,9 @@ func (g *governor) Inspect() any {
 		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.minIdleKey()),
 		NewestFirst: s.queue.overloadedWaiters(s.now), WaitingBackground: len(s.queue.background),
 		ResetCheck: g.cfg.Metrics.Gauges.Reset().Text,
-		Leases:     s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, s.reservedConn(), time.Now()),
+		Leases:     s.conns.oldestLeases(), Waiters: g.waiterInfos(time.Now()), Pools: s.conns.pools(resting, s.reservedConn(), time.Now()),
 	}
 	why := g.explainQueue()
-	if !slices.ContainsFunc(info.Waiters, func(w WaiterInfo) bool { return w.Reason == "" }) && len(info.Waiters) > 0 {
-		why = wait.Explanation{Reason: info.Waiters[0].Reason, Text: info.Waiters[0].Why}
-	}
 	info.Reason = why.Reason
 	info.Why = why.Text
 	return info
@@ -170,17 +167,24 @@ func (s *reachability) outages() []string {
 	return out
 }
 
-func (s *state) firstWaiters(now time.Time) []WaiterInfo {
-	var out []WaiterInfo
+// firstWaiters returns the longest-waiting requests, at most maxWaiterInfos.
+func (s *state) firstWaiters() (first []*Request) {
 	s.queue.ask(func(q *queue.State[*Request]) {
 		for r := range q.All() {
-			if len(out) == maxWaiterInfos {
+			if len(first) == maxWaiterInfos {
 				break
 			}
-			why := s.explainWaiter(r)
-			out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.expiry().Sub(now), why.Text, why.Reason, r.Background})
+			first = append(first, r)
 		}
 	})
+	return first
+}
+
+func (g *governor) waiterInfos(now time.Time) (out []WaiterInfo) {
+	for _, r := range g.state.firstWaiters() {
+		why := g.explain(g.state.ownObstacle(r), r)
+		out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.expiry().Sub(now), why.Text, why.Reason, r.Background})
+	}
 	return out
 }
 

@@ -73,12 +73,10 @@ func (m *lookupRoom) count(cs *connections, pool int, now time.Time) {
 	}
 }
 
-// blocks reports whether r must wait, as of the last count.
-func (m *lookupRoom) blocks(r *Request) bool { return m.load.Blocks(&r.Code) != "" }
-
 // blocksAll reports whether all n waiters are known to be blocked, so that the queue need not be searched.
 func (m *lookupRoom) blocksAll(n int, now time.Time) bool {
-	return m.unprepared == n && m.load.AtLast() || m.overShare == n && m.load.Holds >= m.holdsThen && now.Before(m.reviewAt)
+	shareStillUsed := m.load.Holds >= m.holdsThen && now.Before(m.reviewAt)
+	return m.unprepared == n && m.load.AtLast() || m.overShare == n && shareStillUsed
 }
 
 // track counts r when it joins the queue (1) or leaves it (-1).
@@ -105,6 +103,19 @@ func (m *lookupRoom) blockingRule(r *Request, free bool) wait.Reason {
 		return why
 	}
 	return ""
+}
+
+// heldReason returns the coderisk rule that alone keeps the waiter r from being served, or "". In an outage, such a
+// rule can keep r from trying the server again.
+func (s *state) heldReason(r *Request) wait.Reason {
+	if r.Code.Level == coderisk.None {
+		return ""
+	}
+	rule := s.room.blockingRule(r, s.headroom() > 0)
+	if rule != s.blockedBy(r).reason || s.reach.outageFor(r) != nil && !s.mayOpen(r) {
+		return ""
+	}
+	return rule
 }
 
 // review records why each waiter is blocked, if that is due. It notifies the sessions that can end

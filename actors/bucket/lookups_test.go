@@ -42,7 +42,7 @@ func TestWhoGetsTheLastConnection(t *testing.T) {
 		x.wantLeases(time.Second, 3)
 		r := x.risky(level, holdForever)
 		x.wantLeases(codeStallAfter/2, want[0])
-		if waits := want[0] == 3; waits != (r.WaitReason() != "") || waits && x.st.firstWaiters(x.now)[0].Why != r.WaitReason() {
+		if waits := want[0] == 3; waits != (r.WaitReason() != "") || waits && (&governor{state: x.st}).waiterInfos(x.now)[0].Why != r.WaitReason() {
 			t.Errorf("level %d: the reason is %q", level, r.WaitReason())
 		}
 		x.wantLeases(codeStallAfter, want[1])
@@ -127,7 +127,7 @@ func TestLookupIsStarvedAtOnceIfAllConnectionsAreHeld(t *testing.T) {
 	x := pinTraffic(t, 1)
 	x.risky(coderisk.Unread, holdForever)
 	x.run(time.Second)
-	if _, starved := x.lookup(); !*starved || !x.st.loans.allHeld(x.st) {
+	if _, starved := x.lookup(); !*starved || !(AllHeld{}).evaluate(x.st) {
 		t.Error("the lookup waits for the client that waits for it")
 	}
 }
@@ -152,7 +152,7 @@ func TestLookupFirstWaitsForABusyConnection(t *testing.T) {
 	x.run(time.Second)
 	first, starved := x.lookup()
 	x.run(starvedAfter - time.Millisecond)
-	if *starved || x.st.loans.allHeld(x.st) {
+	if *starved || (AllHeld{}).evaluate(x.st) {
 		t.Error("the lookup is starved early")
 	}
 	x.run(2 * time.Millisecond)

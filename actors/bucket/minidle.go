@@ -44,12 +44,16 @@ func (m *minIdle) backOff(err error, now time.Time) {
 // fillMinIdle opens connections up to MinIdle.
 func (s *state) fillMinIdle(now time.Time) []effect {
 	m := &s.minIdle
-	if m.key == nil || now.Before(m.retryAt) || s.closed || s.paused || s.conns.recovering() || s.queue.waiting > 0 || s.vacancies.blocksMinIdle(m.key, now) {
+	if m.key == nil || now.Before(m.retryAt) || !s.undisturbed() || s.vacancies.blocksMinIdle(m.key, now) {
 		return nil
 	}
 	var out []effect
-	for s.conns.idle.len()+len(s.conns.cleanings)+s.conns.unclaimedDials < s.settings.MinIdle && s.conns.open < s.limit() &&
-		s.reach.mayDial(m.key, s.settings.MaxParallelLogins) && !s.rateLimited() && (m.accepted || s.conns.unclaimedDials == 0) {
+	for s.conns.idle.len()+len(s.conns.cleanings)+s.conns.unclaimedDials < s.settings.MinIdle {
+		mayLogIn := s.conns.open < s.limit() && s.reach.mayDial(m.key, s.settings.MaxParallelLogins) && !s.rateLimited()
+		awaitsFirstLogin := !m.accepted && s.conns.unclaimedDials > 0
+		if !mayLogIn || awaitsFirstLogin {
+			break
+		}
 		s.conns.takeSlot()
 		s.rate.Take(s.now)
 		out = append(out, s.dial(nil, m.key))

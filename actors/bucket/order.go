@@ -27,8 +27,11 @@ func (r *Request) patienceWait() patience.Wait {
 // work depends on them. Nor can a request that the pin margin or the replacement rate limit delays on purpose: it is
 // served only if it is still first after that delay.
 func (r *Request) mayYield() bool {
-	return r.Trusted && !r.Dedicated && !r.Background && !r.Pins && !r.hadTurn
+	return r.isOrdinary() && !r.Dedicated && !r.hadTurn
 }
+
+// isOrdinary reports whether r comes from a connected client, and will not pin.
+func (r *Request) isOrdinary() bool { return r.Trusted && !r.Background && !r.Pins }
 
 // mustYield reports whether r must yield.
 func (l *waitList) mustYield(r *Request, now time.Time) bool {
@@ -38,7 +41,10 @@ func (l *waitList) mustYield(r *Request, now time.Time) bool {
 // orderMatters reports whether r's wait depends on the order of the queue, and not on a pause, an outage or a rule that
 // delays r on purpose. Only then does losing r show that the queue is overloaded.
 func (s *state) orderMatters(r *Request) bool {
-	return s.queue.waiting > 0 && r.Trusted && !r.Background && !r.Pins && r.heldReason != wait.CodeShare && !s.paused && s.limit() > 0 && s.reach.outageFor(r) == nil
+	if s.queue.waiting == 0 || !r.isOrdinary() || r.heldReason == wait.CodeShare {
+		return false
+	}
+	return !s.paused && s.limit() > 0 && s.reach.outageFor(r) == nil
 }
 
 // recordUnserved notes that r has expired in the queue, or that its client has given up there.

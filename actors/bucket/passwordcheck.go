@@ -72,13 +72,12 @@ func (s *state) answerLogin(r *Request) []effect {
 
 // startPasswordCheck begins the bucket's own login for c, if a client could log in now without delaying another.
 func (s *state) startPasswordCheck(c *passwordCheck, login *Request) (out []effect) {
-	if s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || s.reach.degraded() || !s.mayOpen(login) || s.rateLimited() {
+	if !s.undisturbed() || s.reach.degraded() || !s.mayOpen(login) || s.rateLimited() {
 		return nil
 	}
 	s.updateCatalogProtection(nil)
 	out = s.recallAll(s.now) // as for any login
-	open, limit := s.conns.open, s.limit()
-	if open > limit || open == limit && !s.conns.hasReplaceableSlot() || s.onlyReserveLeft() || s.onlyBackgroundSlotLeft() {
+	if !s.hasSlotForLogin() || s.onlyReserveLeft() || s.onlyBackgroundSlotLeft() {
 		return out
 	}
 	login.check = c
@@ -86,7 +85,7 @@ func (s *state) startPasswordCheck(c *passwordCheck, login *Request) (out []effe
 	c.began = s.now
 	c.running = true
 	c.overdue = false
-	c.replaces = open == limit
+	c.replaces = s.conns.open == s.limit()
 	s.recordLoginStart(login, s.now)
 	return append(out, s.openFor(login)...)
 }

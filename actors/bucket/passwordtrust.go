@@ -169,7 +169,11 @@ func (s *state) sharesPasswordCheck(r *Request) bool {
 		return false
 	}
 	checks := func(o *Request) bool {
-		return o != nil && !o.Dedicated && (o.passwordID() == r.passwordID() || r.isUnchecked() && (o.unchecked == r.unchecked || o.check == r.unchecked))
+		if o == nil || o.Dedicated {
+			return false
+		}
+		runsOwedCheck := r.isUnchecked() && (o.unchecked == r.unchecked || o.check == r.unchecked)
+		return runsOwedCheck || o.passwordID() == r.passwordID()
 	}
 	return slices.ContainsFunc(s.conns.slotRecipients, checks) || slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return !d.slow() && checks(d.req) })
 }

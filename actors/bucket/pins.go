@@ -197,9 +197,3 @@ func (s *state) reviewPins(arriving *Request) {
 func (s *state) currentPinLoad() pinLoad {
 	return pinLoad{usable: s.clientLimit() - s.reserveSize(), pinned: s.conns.countPinned(), waiting: len(s.queue.pinning)}
 }
-
-// blockedByPinMargin reports whether r must wait because it will pin, and the remaining
-// connections are kept for other requests.
-func (s *state) blockedByPinMargin(r *Request) bool {
-	return r.Pins && (s.pins.full || s.onlyReserveLeft())
-}

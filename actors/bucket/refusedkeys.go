@@ -86,7 +86,8 @@ func (k *refusedKeys) recordRefusal(r *Request, err error, now time.Time) {
 
 // recordDecision ends the wait of r's key, because the server has accepted a login or given another reason.
 func (k *refusedKeys) recordDecision(r *Request, err error, now time.Time) {
-	if len(k.byKey) == 0 || r == nil || r.Background || err != nil && !r.Trusted {
+	fromClient := r != nil && !r.Background
+	if len(k.byKey) == 0 || !fromClient || err != nil && !r.Trusted {
 		return
 	}
 	if err == nil {
@@ -126,7 +127,8 @@ func (s *state) endHopelessWaits(r *Request) (out []effect) {
 		return nil
 	}
 	for _, w := range s.pending {
-		if s.reach.refused.of(w) != e || w.deadline.After(s.now) || w != r && !w.queued || s.conns.hasAtLeast(1, w) {
+		inExtendedWait := (w == r || w.queued) && !w.deadline.After(s.now)
+		if !inExtendedWait || s.reach.refused.of(w) != e || s.conns.hasAtLeast(1, w) {
 			continue
 		}
 		w.Extension.End()

@@ -44,7 +44,8 @@ var errWouldTimeOut = errors.New("bucket: the estimated wait exceeds the queue t
 // Waiters that are too late to finish are not ahead of r. While the queue skips them, a request for which
 // mayYield is false is served in time, however long the queue is.
 func (s *state) wouldTimeOut(r *Request) bool {
-	if !s.settings.RefuseEarly || r.Background || r.Extension.Active() || s.queue.throughput.rate < 1 || s.reach.degraded() {
+	hasEstimate := s.queue.throughput.rate >= 1 && !s.reach.degraded()
+	if !s.settings.RefuseEarly || !hasEstimate || r.Background || r.Extension.Active() {
 		return false
 	}
 	if s.queue.patience.Active() && !r.mayYield() {

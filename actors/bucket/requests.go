@@ -13,9 +13,7 @@ import (
 // request would hide the first and leak its slot.
 var errDuplicateRequest = errors.New("bucket: the session already has a request or a connection")
 
-// acquire serves, queues or refuses a new request. Requests that already wait normally come first.
-// But r may take a matching idle connection while a slot is free. That costs the waiters nothing:
-// they cannot use that connection, and they do not need its slot.
+// acquire serves, queues or refuses a new request.
 func (s *state) acquire(r *Request, now time.Time) []effect {
 	s.now = now
 	switch {
@@ -54,15 +52,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return s.serveIfIdle(r, now)
 	}
 	back := s.recallFor(r, now)
-	// If all waiters would pin, r may pass them and use the connections kept for non-pinning requests.
-	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning)
-	// r may also pass waiters that are blocked because callers of unread code have used up their share of the pool.
-	yielded = yielded || r.Code.Level != coderisk.Unread && s.queue.waiting == s.room.overShare
-	// A background request may pass waiting clients to use the background slot, which they cannot use.
-	yielded = yielded || s.mayUseBackgroundSlot(r) && len(s.queue.background) == 0
-	// A login may pass connected clients if they all wait for a misconfigured server.
-	yielded = yielded || s.reach.bypassesBreaker(r) && !s.queue.anyWaiter(func(w *Request) bool { return s.reach.outageFor(w) == nil })
-	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.hasConnectionLimit() && r.tenant.queued > 0) || s.paused && s.servedDuringPause(r) {
+	if s.skipsQueue(r, now) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
 		}
@@ -86,9 +76,30 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	return append(out, s.serveNext()...)
 }
 
+// skipsQueue reports whether a new request may be served without joining the queue, because that takes nothing from
+// the waiters. It need not know every reason to wait: a request that joins the queue passes blocked waiters there.
+func (s *state) skipsQueue(r *Request, now time.Time) bool {
+	switch waiting := s.queue.waiting; {
+	case waiting == 0:
+	case !r.Pins && s.pins.full && waiting == len(s.queue.pinning): // the margin is kept for requests like r
+	case r.Code.Level != coderisk.Unread && waiting == s.room.overShare: // all waiters are over the share of unread code
+	case s.mayUseBackgroundSlot(r) && len(s.queue.background) == 0: // clients cannot use that slot
+	case s.servedDuringPause(r):
+	case s.reach.bypassesBreaker(r) && !s.queue.anyWaiter(func(w *Request) bool { return s.reach.outageFor(w) == nil }):
+		// All waiters are connected clients of a misconfigured server.
+	default: // the waiters cannot use r's idle connection, and do not need its slot while one is free
+		behindOwnTenant := r.hasConnectionLimit() && r.tenant.queued > 0
+		return s.conns.open < s.limit() && s.hasIdleFor(r, now) && !behindOwnTenant
+	}
+	return true
+}
+
 func (s *state) hasIdleFor(r *Request, now time.Time) bool {
+	if r.Dedicated || r.Background {
+		return false
+	}
 	in := s.conns.idle.stack(&r.Key)
-	return !r.Dedicated && !r.Background && in != nil && len(in.conns) > 0 && !s.blockedByReservation(in, r) && s.hasVerifiedLogin(r, now)
+	return in != nil && len(in.conns) > 0 && !s.blockedByReservation(in, r) && s.hasVerifiedLogin(r, now)
 }
 
 // blockedByReservation reports whether r must wait because the idle connections with its
@@ -111,8 +122,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if r.Code.Level != coderisk.None && !chosen {
 		s.countCodeLoad()
 	}
-	if s.paused && !s.servedDuringPause(r) || s.conns.recovering() || s.atTenantLimit(r) || s.blockedByPinMargin(r) || s.room.blocks(r) ||
-		s.blockedByReserve(r) || s.blockedByBackgroundSlot(r) {
+	if s.blockedBy(r).blocks() {
 		return nil, false
 	}
 	if out := s.replyFromCache(r, now); out != nil { // the same login may have succeeded while r waited
@@ -142,7 +152,8 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if s.conns.open <= s.limit() && s.checksInPlace(r) {
 		return s.replaceOwnIdle(r), true
 	}
-	if s.conns.open < s.limit() || s.conns.open == s.limit() && s.conns.hasReplaceableSlot() && (chosen || r.Background || s.mayReplace(r, nil)) {
+	ignoresPace := chosen || r.Background
+	if s.conns.open < s.limit() || s.hasSlotForLogin() && (ignoresPace || s.mayReplace(r, nil)) {
 		s.recordLoginStart(r, now)
 		s.accounts.chargeInAdvance(r, now)
 		return s.openFor(r), true
@@ -195,6 +206,9 @@ func (s *state) regrant(r *Request, l *Lease, why string, now time.Time) []effec
 	s.accounts.settleCharge(&l.charge, now)
 	out := []effect{s.close(l.Conn, why)}
 	s.pending[r.Session] = r
+	if s.closed {
+		return append(out, s.refuse(r, errClosed)...)
+	}
 	if s.queue.waiting == 0 || s.hasIdleFor(r, now) { // otherwise r must queue: a free slot goes to the first waiter
 		if more, ok := s.serve(r, now, false); ok {
 			return append(out, more...)

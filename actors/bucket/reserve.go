@@ -89,7 +89,9 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	oldest := s.oldestLeases()
 	for _, r := range s.queuedRequests() {
 		id := oldest[r.Process]
-		if id != 0 && (first == nil || id < oldest[first.Process] || r.Process == first.Process && first.Begins && !r.Begins) && servable(r) {
+		betterInProcess := first != nil && r.Process == first.Process && first.Begins && !r.Begins
+		better := first == nil || id < oldest[first.Process] || betterInProcess
+		if id != 0 && better && servable(r) {
 			first = r
 		}
 	}

@@ -224,7 +224,10 @@ func (s *state) recallFor(r *Request, now time.Time) []effect {
 	}
 	var longest *Lease
 	for _, l := range s.conns.leases {
-		if !r.Dedicated && l.phase.Load() == resting && (longest == nil || l.restsSince.Load() < longest.restsSince.Load()) && l.Conn.Key == r.Key {
+		if r.Dedicated || l.phase.Load() != resting {
+			continue
+		}
+		if (longest == nil || l.restsSince.Load() < longest.restsSince.Load()) && l.Conn.Key == r.Key {
 			longest = l
 		}
 	}
@@ -254,8 +257,8 @@ func (s *state) recallAll(now time.Time) []effect {
 // Lease.Rest. When connections become needed, for example because a request waits, it takes back
 // all resting leases. It also publishes the state that Lease.Claim reads.
 func (s *state) updateResting(now time.Time) []effect {
-	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.slotRecipients) > 0 ||
-		len(s.conns.dials) > 0 || s.owesSlot()
+	opening := len(s.conns.slotRecipients) > 0 || len(s.conns.dials) > 0
+	wanted := !s.undisturbed() || opening || len(s.vacancies.vacant) > 0 || s.owesSlot()
 	s.conns.rests.publish(wanted, s.paused || s.closed, s.retireBefore, s.settings.MaxLifetime)
 	s.publishCrowding(0)
 	s.publishContention()

@@ -123,7 +123,7 @@ func (s *state) planSpares(r *Request) (out []effect) {
 }
 
 func (s *state) mayOpenSpare() bool {
-	return !s.paused && !s.closed && !s.reach.degraded() && s.conns.exempt.all == 0
+	return !s.halted() && !s.reach.degraded() && s.conns.exempt.all == 0
 }
 
 func (s *state) openSpare(p *spare) effect {

@@ -216,11 +216,10 @@ func (a *accounts) dropInactive() {
 	}
 }
 
-// atTenantLimit reports whether r's tenant or user has reached its connection
-// limit.
-func (s *state) atTenantLimit(r *Request) bool {
-	return r.tenant != nil && (r.tenant.Most > 0 && r.tenant.busy >= s.share(r.tenant) || r.user != nil && r.user.Most > 0 && r.user.busy >= s.share(r.user))
-}
+// atShare reports whether a tenant or user, which may be nil, has reached its connection limit.
+func (s *state) atShare(n *tenant) bool { return n != nil && n.Most > 0 && n.busy >= s.share(n) }
+
+func (s *state) atTenantLimit(r *Request) bool { return s.atShare(r.tenant) || s.atShare(r.user) }
 
 // share returns how many connections a tenant or user may use on this node.
 func (s *state) share(n *tenant) int { return s.entitlement.share(n.Most, s.settings.Limit) }

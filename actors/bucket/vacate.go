@@ -192,7 +192,8 @@ func (s *state) endVacancies(now time.Time) (out []effect) {
 // applies to its database or login.
 func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 	for which, v := range s.vacant {
-		if which.has(c) && (c.Born.Before(v.openedBefore) || !which.all() && now.Before(v.releasedBefore) || s.forbidsReuse(which)) {
+		releasedTooSoon := !which.all() && now.Before(v.releasedBefore)
+		if which.has(c) && (c.Born.Before(v.openedBefore) || releasedTooSoon || s.forbidsReuse(which)) {
 			return true
 		}
 	}
@@ -208,7 +209,9 @@ func (s *vacancies) markClosing(c *backend.Conn) { s.closing[c] = struct{}{} }
 func (s *vacancies) countToClose(cs *connections) (n int) {
 	for _, l := range cs.leases {
 		for which, v := range s.vacant {
-			if c := l.Conn; c != nil && c.Born.Before(v.openedBefore) && which.has(c) || c == nil && which.all() && l.Granted.Before(v.openedBefore) {
+			closesPooled := l.Conn != nil && l.Conn.Born.Before(v.openedBefore) && which.has(l.Conn)
+			closesDedicated := l.Conn == nil && which.all() && l.Granted.Before(v.openedBefore)
+			if closesPooled || closesDedicated {
 				n++
 				break
 			}

@@ -162,12 +162,17 @@ func (l *Load) Blocks(u *Use) wait.Reason {
 	if u.Level == None {
 		return ""
 	}
+	return l.blocksAtRisk(u) // a separate function, so that the usual case is inlined
+}
+
+func (l *Load) blocksAtRisk(u *Use) wait.Reason {
 	own, backlog := l.byDatabase[u.Database], 0
 	if u.Backlog != nil {
 		backlog = int(u.Backlog.Load())
 	}
+	share := max(l.Pool-max(l.Pool/4, 1), 1)
 	switch {
-	case u.Level == Unread && l.Holds+own+backlog >= max(l.Pool-max(l.Pool/4, 1), 1), u.Transaction && own > l.Pool/2:
+	case u.Level == Unread && l.Holds+own+backlog >= share, u.Transaction && own > l.Pool/2:
 		return wait.CodeShare
 	case l.Pool == 1 && u.Level == Unprepared && !u.Lends:
 		return wait.LastForCalls

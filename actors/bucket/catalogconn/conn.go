@@ -29,7 +29,8 @@ type conn struct {
 // Serves implements storedcode.Conn. With failover hosts, each database may have its own server.
 func (c *conn) Serves(l storedcode.Login, database string) bool {
 	login, ok := l.(Login)
-	return ok && !c.broken && c.backend.Key.Server == "" && !c.backend.Retired() && login.Key(database).Login() == c.key.Login()
+	usable := !c.broken && !c.backend.Retired()
+	return ok && usable && c.backend.Key.Server == "" && login.Key(database).Login() == c.key.Login()
 }
 
 // ServerAddress implements inspect.ServerConn.

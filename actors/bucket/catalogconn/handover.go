@@ -8,13 +8,15 @@ import (
 // resetSuffices reports whether a connection passes between its users with only a reset bit, as it does
 // in transaction pooling on SQL Server. Other connections need backend.Conn.Clean.
 func resetSuffices(c *backend.Conn) bool {
-	return c.Key.Transaction && !c.Answer.Traits.Leaves() && !c.VerifiesResets() && !c.SingleClient() && !c.Kept
+	resetIsComplete := !c.Answer.Traits.Leaves() && !c.VerifiesResets() && !c.SingleClient()
+	return c.Key.Transaction && resetIsComplete && !c.Kept
 }
 
 // queryCanReset reports whether a catalog query can carry the reset of a connection that a client has
 // used. The server must acknowledge resets, and nothing may be left for Clean to read, end or verify.
 func queryCanReset(c *backend.Conn) bool {
-	return resetSuffices(c) && c.Version.AtLeast(tds.V72) && !c.Keys && !c.Session.Unread && c.Session.Transaction == 0
+	leftForClean := c.Keys || c.Session.Unread || c.Session.Transaction != 0
+	return resetSuffices(c) && c.Version.AtLeast(tds.V72) && !leftForClean
 }
 
 // takeOver records that a catalog query is about to run, and returns the status bits for its message.

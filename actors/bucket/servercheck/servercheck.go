@@ -99,9 +99,11 @@ func (m *Monitor) Review(p Pool, now time.Time) (d Decision) {
 		return m.reviewFailure(p, now)
 	}
 	silence := m.silence(p, now)
-	d.Check = m.changed || m.lost && p.Established == 0 || silence > 0 && silence >= m.patience
+	lostAll := m.lost && p.Established == 0
+	d.Check = m.changed || lostAll || silence > 0 && silence >= m.patience
 	ignored := m.ownWorkIgnored(p, now)
-	isFull := !p.MayCheck && !p.Connecting && (p.Queued > 0 || silence > 0 && p.stallsPeer())
+	othersWait := p.Queued > 0 || silence > 0 && p.stallsPeer()
+	isFull := !p.MayCheck && !p.Connecting && othersWait
 	if !isFull || silence == 0 || m.uncheckedSince.Before(m.quietSince) {
 		m.uncheckedSince = now
 	}
