@@ -131,8 +131,10 @@ const (
 //   - a mirrored database, because it can move to a partner that the bucket does not list.
 func (c *Conn) mayShare() bool {
 	k, a := &c.Key, c.Answer
-	return k.Transaction && a.Partner == "" && k.Database != "" && k.TypeFlags&tds.LoginReadOnlyIntent == 0 &&
-		a.Database != "" && !strings.EqualFold(a.Database, NeutralDatabase) && !a.Traits.Leaves() && !c.SingleClient()
+	reusable := k.Transaction && !a.Traits.Leaves() && !c.SingleClient()
+	ownDatabase := k.Database != "" && a.Database != "" && !strings.EqualFold(a.Database, NeutralDatabase)
+	mayMove := a.Partner != "" || k.TypeFlags&tds.LoginReadOnlyIntent != 0
+	return reusable && ownDatabase && !mayMove
 }
 
 // probeSharing sets Answer.Shareable for a connection that has just logged in, without changing its

@@ -115,8 +115,10 @@ func partnerAddress(name string) string {
 		port = "1433"
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(port), 10, 16)
+	badName := host == "" || named && instance == "" || strings.ContainsFunc(server, func(r rune) bool { return r <= ' ' })
+	badPort := err != nil || n == 0
 	switch {
-	case host == "" || named && instance == "" || err != nil || n == 0 || strings.ContainsFunc(server, func(r rune) bool { return r <= ' ' }):
+	case badName || badPort:
 		return ""
 	case named && !hasPort:
 		return server

@@ -137,7 +137,8 @@ type origin struct {
 // server is no longer primary or has stopped responding, or if its credential is about to expire.
 func (c *Conn) Retired() bool {
 	o := &c.origin
-	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired() || c.closer != nil && c.closer.entry.Silent() || c.expiresSoon()
+	replaced := o.database.isRetired() || o.server.isRetired() || o.ip.isRetired()
+	return replaced || c.closer != nil && c.closer.entry.Silent() || c.expiresSoon()
 }
 
 // instance identifies a server by the address at which it was reached and the name that it reported.

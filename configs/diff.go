@@ -86,6 +86,11 @@ func (c *Config) byID() map[string]EffectiveBucket {
 }
 
 func bucketChange(was, b EffectiveBucket) BucketChange {
+	idleChanged := was.MinIdle != b.MinIdle || was.MaxIdleTime != b.MaxIdleTime || was.MaxLifetime != b.MaxLifetime
+	waitsChanged := was.ConnectionTimeout != b.ConnectionTimeout || was.QueueTimeout != b.QueueTimeout || was.LoginWait != b.LoginWait
+	capacityChanged := was.MaxQueueSize != b.MaxQueueSize || was.LoginRate != b.LoginRate || was.ReserveConnections != b.ReserveConnections
+	clientsChanged := was.Timeouts != b.Timeouts || was.IgnoresErrors != b.IgnoresErrors ||
+		was.InspectTransactions != b.InspectTransactions || was.IdleBlockerTimeout != b.IdleBlockerTimeout
 	return BucketChange{
 		Old: was, New: b,
 		Address:   was.Addr() != b.Addr() || !slices.Equal(was.FailoverHosts, b.FailoverHosts),
@@ -94,10 +99,7 @@ func bucketChange(was, b EffectiveBucket) BucketChange {
 		Databases: !slices.Equal(was.Databases, b.Databases),
 		Limit:     was.MaxConnections != b.MaxConnections,
 		Pooling:   was.Pooling != b.Pooling || !reflect.DeepEqual(was.Pins, b.Pins),
-		Timing: was.MinIdle != b.MinIdle || was.MaxIdleTime != b.MaxIdleTime || was.MaxLifetime != b.MaxLifetime ||
-			was.ConnectionTimeout != b.ConnectionTimeout || was.QueueTimeout != b.QueueTimeout || was.LoginWait != b.LoginWait || was.MaxQueueSize != b.MaxQueueSize || was.LoginRate != b.LoginRate ||
-			was.ReserveConnections != b.ReserveConnections || was.Timeouts != b.Timeouts || was.IgnoresErrors != b.IgnoresErrors ||
-			was.InspectTransactions != b.InspectTransactions || was.IdleBlockerTimeout != b.IdleBlockerTimeout,
+		Timing:    idleChanged || waitsChanged || capacityChanged || clientsChanged,
 	}
 }
 

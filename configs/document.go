@@ -120,7 +120,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		list := make([]any, len(n.Content))
 		for i, item := range n.Content {
 			// In a long list, skip the origins of valid names: they would take more memory than the list.
-			if i >= maxShownEntries && item.Kind == yaml.ScalarNode && item.Tag == "!!str" && strings.TrimSpace(item.Value) != "" && describePastedText(item.Value) == "" && !b.hasEscape(item) {
+			if i >= maxShownEntries && b.isValidName(item) {
 				list[i] = item.Value
 				continue
 			}
@@ -315,3 +315,9 @@ func joinPath(path, name string) string {
 }
 
 func indexPath(path string, i int) string { return fmt.Sprintf("%s[%d]", path, i) }
+
+// isValidName reports whether n is a string that causes no error or warning, so that its origin is not needed.
+func (b *builder) isValidName(n *yaml.Node) bool {
+	isText := n.Kind == yaml.ScalarNode && n.Tag == "!!str" && strings.TrimSpace(n.Value) != ""
+	return isText && describePastedText(n.Value) == "" && !b.hasEscape(n)
+}

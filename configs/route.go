@@ -57,11 +57,13 @@ func (c *Config) Follow(old *Config) {
 
 // Matches reports whether l meets every condition of r.
 func (r Route) Matches(l Login) bool {
-	return matchOrUnset(r.ServerName, l.ServerName) &&
-		matchOrUnset(r.Database, l.Database) &&
-		(matchOrUnset(r.User, l.User) || AppliesToAlias(r.User, l.UserAlias) && matchOrUnset(r.User, l.UserAlias)) &&
-		matchOrUnset(r.AppName, l.AppName) &&
-		(r.ReadOnly == nil || *r.ReadOnly == l.ReadOnly)
+	intentMatches := r.ReadOnly == nil || *r.ReadOnly == l.ReadOnly
+	return intentMatches && matchOrUnset(r.ServerName, l.ServerName) && matchOrUnset(r.Database, l.Database) &&
+		r.matchesUser(l) && matchOrUnset(r.AppName, l.AppName)
+}
+
+func (r Route) matchesUser(l Login) bool {
+	return matchOrUnset(r.User, l.User) || AppliesToAlias(r.User, l.UserAlias) && matchOrUnset(r.User, l.UserAlias)
 }
 
 // AppliesTo reports whether the options of r can apply to clients of a bucket.

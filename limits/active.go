@@ -37,8 +37,10 @@ func (a *activeBuckets) dropResting() {
 // would stay the same in further updates. equalShare is its limit divided among the sessions: only
 // slots above that can become surplus.
 func (b *bucketState) atRest(equalShare int) bool {
-	return b.use.Waiting == 0 && !b.urgent && b.recalled == 0 && b.surplus == 0 && b.disputed == 0 &&
-		b.surplusSince == 0 && b.owned <= equalShare && b.loans.none() && !b.demandOutdated()
+	wantsNothing := b.use.Waiting == 0 && !b.urgent
+	owesNothing := b.recalled == 0 && b.disputed == 0
+	noSurplus := b.surplus == 0 && b.surplusSince == 0 && b.owned <= equalShare
+	return wantsNothing && owesNothing && noSurplus && b.loans.none() && !b.demandOutdated()
 }
 
 // Active returns the buckets that the last Step may have changed, and all that have loans. For any

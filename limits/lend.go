@@ -122,7 +122,9 @@ func (l *loans) handleReturn(m Return) {
 // since the loan began, and the borrower must reach the ledger too.
 func (l *loans) transferable(lastReplyAt, now time.Duration) (ids []string) {
 	for id, x := range l.lent {
-		if x.state == lentOut && x.session != "" && x.n > 0 && now < x.until && lastReplyAt >= x.began && !x.noLedger {
+		running := x.state == lentOut && x.n > 0 && now < x.until
+		bothReachLedger := lastReplyAt >= x.began && x.session != "" && !x.noLedger
+		if running && bothReachLedger {
 			ids = append(ids, id)
 		}
 	}

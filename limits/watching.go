@@ -161,7 +161,9 @@ func (w *failureDetector) askWitnesses(ask func(Msg), at sessionState) {
 		}
 		ask(AskConsent{s})
 	}
-	if c := w.closing; c != nil && c.listed && c.epoch == at.epoch && w.mayClose(c.missing, at) && (c.asked == 0 || at.now-c.asked > w.p.Heartbeat) {
+	c := w.closing
+	closable := c != nil && c.listed && c.epoch == at.epoch && w.mayClose(c.missing, at)
+	if closable && (c.asked == 0 || at.now-c.asked > w.p.Heartbeat) {
 		c.asked = at.now
 		ask(AskReport{c.epoch, c.missing})
 	}

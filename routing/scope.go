@@ -68,12 +68,12 @@ func addRemappedNames(names map[string]bool, m, other *directory.Mapping) (fits 
 func sameRules(old, next *Table) bool {
 	a, b := old.Router.Config(), next.Router.Config()
 	sameFlag := func(x, y *bool) bool { return x == y || x != nil && y != nil && *x == *y }
-	return a.DefaultBucket == b.DefaultBucket && sameFlag(a.CombineRoutes, b.CombineRoutes) && maps.Equal(old.kept, next.kept) &&
-		a.Directory.Key == b.Directory.Key && (old.Directory == nil) == (next.Directory == nil) &&
-		slices.EqualFunc(a.Routes, b.Routes, func(x, y configs.Route) bool {
-			return sampleLogin(x) == sampleLogin(y) && sameFlag(x.ReadOnly, y.ReadOnly) && x.Bucket == y.Bucket
-		}) &&
-		slices.EqualFunc(a.EffectiveBuckets(), b.EffectiveBuckets(), func(x, y configs.EffectiveBucket) bool {
-			return x.ID == y.ID && slices.Equal(x.Databases, y.Databases)
-		})
+	sameRoute := func(x, y configs.Route) bool {
+		return sampleLogin(x) == sampleLogin(y) && sameFlag(x.ReadOnly, y.ReadOnly) && x.Bucket == y.Bucket
+	}
+	sameBucket := func(x, y configs.EffectiveBucket) bool { return x.ID == y.ID && slices.Equal(x.Databases, y.Databases) }
+	sameDefaults := a.DefaultBucket == b.DefaultBucket && sameFlag(a.CombineRoutes, b.CombineRoutes)
+	sameLookup := a.Directory.Key == b.Directory.Key && (old.Directory == nil) == (next.Directory == nil)
+	return sameDefaults && sameLookup && maps.Equal(old.kept, next.kept) &&
+		slices.EqualFunc(a.Routes, b.Routes, sameRoute) && slices.EqualFunc(a.EffectiveBuckets(), b.EffectiveBuckets(), sameBucket)
 }

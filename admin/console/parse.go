@@ -197,5 +197,7 @@ func quotedText(s string) (text string, n int, closed bool) {
 // isWordByte reports whether c can be part of a word. That includes the dots and dashes of bucket
 // names, and the @ of server variables.
 func isWordByte(c byte) bool {
-	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c >= 0x80 || strings.IndexByte("_.-@#$*", c) >= 0
+	letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= 0x80
+	digit := c >= '0' && c <= '9'
+	return letter || digit || strings.IndexByte("_.-@#$*", c) >= 0
 }

@@ -44,6 +44,8 @@ func (o *operator) runSelect(args []token) session.ConsoleResult {
 	return r
 }
 
+func isSelectModifier(t token) bool { return t.is("TOP") || t.is("DISTINCT") || t.is("ALL") }
+
 // selectItems splits a list at commas outside of parentheses, up to FROM.
 func selectItems(args []token) (items [][]token) {
 	depth := 0
@@ -59,7 +61,7 @@ func selectItems(args []token) (items [][]token) {
 			continue
 		case depth == 0 && t.is("FROM"):
 			return append(items, cur)
-		case depth == 0 && len(items) == 0 && len(cur) == 0 && (t.is("TOP") || t.is("DISTINCT") || t.is("ALL")):
+		case depth == 0 && len(items) == 0 && len(cur) == 0 && isSelectModifier(t):
 			continue
 		}
 		cur = append(cur, t)

@@ -97,8 +97,12 @@ func (d Diagnosis) Remedy() string { return remedies[d] }
 
 // IsIndependent reports whether the advice for d applies even if the bucket has a likely blocker.
 func (d Diagnosis) IsIndependent() bool {
-	return d == idleSessions || d == bucketLoginRejected || d == bucketLoginDenied || d == bucketLoginShared || d == inspectionInactive || d == unconverted || d == limitLowered ||
-		d == hostNameLogins || d == slowInspection || d == oldAddresses || d == tablesNotSaved
+	switch d {
+	case idleSessions, bucketLoginRejected, bucketLoginDenied, bucketLoginShared, inspectionInactive, unconverted,
+		limitLowered, hostNameLogins, slowInspection, oldAddresses, tablesNotSaved:
+		return true
+	}
+	return false
 }
 
 // IsIdleHolders reports whether d says that clients keep a node's connections without using them.

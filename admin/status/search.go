@@ -90,7 +90,8 @@ func (s Search) matchers() (whole, part func(session.Info) bool) {
 		return slices.ContainsFunc(filters, func(f Filter) bool { return f.MatchesClient(c) })
 	}
 	part = func(c session.Info) bool {
-		return in("database", c.Database) || in("user", c.User) || in("app", c.App) || in("host", c.Host) || partOfAddress && in("address", c.Client)
+		inLogin := in("database", c.Database) || in("user", c.User) || in("app", c.App) || in("host", c.Host)
+		return inLogin || partOfAddress && in("address", c.Client)
 	}
 	return whole, part
 }

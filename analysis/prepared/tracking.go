@@ -146,10 +146,12 @@ func (c *trackedCall) recordOutput(rv tds.ReturnValue, v tds.Version) {
 	if !ok || n <= 0 {
 		return
 	}
-	switch ordinal := rv.Ordinal; {
-	case isPrepare(c.proc) && ordinal == 0:
+	awaitsCursor := c.opensCursor() && !c.ranWithoutCursor && c.cursorHandle == 0
+	isCursorParam := rv.Ordinal == 1 || c.proc == tds.ProcCursorOpen && rv.Ordinal == 0
+	switch {
+	case isPrepare(c.proc) && rv.Ordinal == 0:
 		c.preparedHandle = n
-	case c.opensCursor() && !c.ranWithoutCursor && c.cursorHandle == 0 && (ordinal == 1 || c.proc == tds.ProcCursorOpen && ordinal == 0):
+	case awaitsCursor && isCursorParam:
 		c.cursorHandle = n
 	}
 }

@@ -87,7 +87,9 @@ func decodeClaims(raw []byte) (c claims) {
 }
 
 func isTokenCharacter(b byte) bool {
-	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || b == '-' || b == '_' || b == '.'
+	letter := 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z'
+	digit := '0' <= b && b <= '9'
+	return letter || digit || b == '-' || b == '_' || b == '.'
 }
 
 // text returns "" unless the claim is a string.

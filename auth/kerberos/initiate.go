@@ -111,9 +111,10 @@ func (p *serverProof) verify(token []byte) error {
 	}
 	var rep messages.APRep
 	var part messages.EncAPRepPart
-	if !ok || id != idAPRep || decode(rep.Unmarshal, message) != nil ||
-		decrypt(rep.EncPart, p.sessionKey, keyusage.AP_REP_ENCPART, part.Unmarshal) != nil ||
-		part.CTime.Unix() != p.stamp.Unix() || part.Cusec != p.stamp.Nanosecond()/1000 {
+	isReply := ok && id == idAPRep && decode(rep.Unmarshal, message) == nil
+	decrypted := isReply && decrypt(rep.EncPart, p.sessionKey, keyusage.AP_REP_ENCPART, part.Unmarshal) == nil
+	echoesStamp := part.CTime.Unix() == p.stamp.Unix() && part.Cusec == p.stamp.Nanosecond()/1000
+	if !decrypted || !echoesStamp {
 		return p.unprovenError()
 	}
 	return nil

@@ -177,7 +177,8 @@ func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 		return false
 	}
 	for e := range c.entries {
-		if e.server == s && !e.loggedIn && !e.atStuckIP() && (!e.closed() || silent && now.Sub(e.admittedAt) < silentProbeInterval) {
+		isProbe := e.server == s && !e.loggedIn && !e.atStuckIP()
+		if isProbe && (!e.closed() || silent && now.Sub(e.admittedAt) < silentProbeInterval) {
 			return true
 		}
 	}

@@ -55,11 +55,19 @@ func roughHash(text []byte) (h uint64, ok bool) {
 			h, name = (h^comment)*prime, false
 			continue
 		default:
-			name = c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' || c == '_' || c == '@' || c == '#' || c == '$' || c >= 0x80
+			name = isNameUnit(c)
 		}
 		h = (h ^ uint64(c)) * prime
 	}
 	return h, true
+}
+
+// isNameUnit reports whether a UTF-16 code unit can be part of a bare name.
+func isNameUnit(c uint16) bool {
+	letter := c|0x20 >= 'a' && c|0x20 <= 'z' || c >= 0x80
+	digit := c >= '0' && c <= '9'
+	symbol := c == '_' || c == '@' || c == '#' || c == '$'
+	return letter || digit || symbol
 }
 
 // utf16At returns the UTF-16 code unit at byte offset i, or 0 past the end.

@@ -160,8 +160,11 @@ func (p *csvParser) addRow(at position, cells []string) error {
 
 // isFiller reports whether a row is blank, a comment, a repeated header or decoration.
 func (p *csvParser) isFiller(cells []string) bool {
-	return len(cells) == 0 || strings.HasPrefix(cells[0], "#") || dashes.MatchString(cells[0]) ||
-		len(cells) == 1 && trailer.MatchString(cells[0]) || slices.Equal(cells, p.header)
+	if len(cells) == 0 || strings.HasPrefix(cells[0], "#") {
+		return true
+	}
+	isDecoration := dashes.MatchString(cells[0]) || len(cells) == 1 && trailer.MatchString(cells[0])
+	return isDecoration || slices.Equal(cells, p.header)
 }
 
 // checkLastLine checks a file that does not end with a line break. It returns an error if the last

@@ -31,7 +31,9 @@ func configuredFiles(cfg *configs.Config) (all, secrets []string) {
 			all = append(all, v.String())
 			is := func(suffix string) bool { return strings.HasSuffix(key, suffix) }
 			// Without a key file, the certificate is a .pfx file, which contains the key.
-			if key != "file" && !is("ca_file") && !is("crl_file") && !is("keytab_file") && (key != "cert_file" || cfg.TLS.KeyFile == "") {
+			onlyCertificate := key == "cert_file" && cfg.TLS.KeyFile != ""
+			exempt := key == "file" || is("ca_file") || is("crl_file") || is("keytab_file")
+			if !exempt && !onlyCertificate {
 				secrets = append(secrets, v.String())
 			}
 		}

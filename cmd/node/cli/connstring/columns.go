@@ -36,7 +36,8 @@ func (t table) hasColumn(keyword string) bool {
 // reads reports whether the column at index i is used.
 func (t table) reads(i int) bool {
 	keyword := t.keywords[i]
-	return i == t.column || t.titles[i].isAliasTitle() || t.byKeyword && keyword != "" && keyword != "server" && keyword != ignoredKeyword
+	isSetting := keyword != "" && keyword != "server" && keyword != ignoredKeyword
+	return i == t.column || t.titles[i].isAliasTitle() || t.byKeyword && isSetting
 }
 
 // notes names the ignored columns, and the titles that they may have been meant to have.

@@ -118,8 +118,15 @@ func (t *table) findStrings() bool {
 	if first := cells[t.column]; t.separator == "\t" && !strings.Contains(first.text, ";") && len(first.assignedKeywords()) > 0 && t.isSplit(cells[t.column:]) {
 		return true // cells that were pasted from a spreadsheet
 	}
-	return t.titles != nil || cells[t.column].quoted || slices.ContainsFunc(before, func(c cell) bool { return c.text != "" }) ||
-		t.separator == "\t" && t.column == 0 && !strings.ContainsAny(cells[1].text, "=#") && cells[1].text != "" && candidate.MatchString(cells[0].text)
+	followsText := slices.ContainsFunc(before, func(c cell) bool { return c.text != "" })
+	if t.titles != nil || cells[t.column].quoted || followsText {
+		return true
+	}
+	if t.separator != "\t" || t.column != 0 {
+		return false
+	}
+	secondIsPlainText := cells[1].text != "" && !strings.ContainsAny(cells[1].text, "=#")
+	return secondIsPlainText && candidate.MatchString(cells[0].text)
 }
 
 // findHeader tests whether the first row is a header with a column of servers or connection strings.
