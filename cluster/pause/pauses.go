@@ -261,7 +261,7 @@ func (p *Pauses) holdsClients() bool {
 
 // finishCatchUp decides whether a poll has obtained all pauses and moves. If so, it marks the node as
 // up to date, and lets requests run. The store may have lost data, so the other nodes' answers count
-// too; DESIGN.md lists the cases.
+// too; DESIGN.md explains the rule.
 //
 // doubts is p.unverifiedCount from before the poll. If the count has changed since, the poll may have
 // missed a pause, and finishCatchUp does nothing.
