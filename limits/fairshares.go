@@ -20,20 +20,6 @@ func (sh *share) needs() int { return sh.demand - sh.spare }
 // base returns the fixed slots that the session keeps.
 func (sh *share) base() int { return min(sh.fixed, sh.needs()) }
 
-// isOlder reports whether release 0.19.0 sent or relayed the session's last Item.
-func (sh *share) isOlder() bool { return sh.patience == 0 }
-
-// olderCompetes reports whether an older session asks for more than its fixed slots. Its scripts must then arrive at
-// the same shares, or slots would move back and forth, or stay unused.
-func (p *pool) olderCompetes() bool {
-	for _, sh := range p.shares {
-		if sh.isOlder() && sh.needs() > sh.base() {
-			return true
-		}
-	}
-	return false
-}
-
 // remainderOrder ranks two bids that want more than level, the equal share, for the remainder of a division.
 type remainderOrder func(x, y bid, level int) int
 
@@ -76,14 +62,13 @@ func (a *allotment) divide(shared int, bids []bid, order remainderOrder) int {
 func (a *allotment) divideShares(p *pool) {
 	limit := max(a.limit, 0)
 	bids := make([]bid, 0, len(p.shares))
-	shared, wanting := limit, 0
+	shared := limit
 	for s, sh := range p.shares {
 		b := bid{s, sh, sh.base(), sh.needs()}
 		bids = append(bids, b)
 		shared -= b.from
-		wanting += min(b.wants(), 1)
 	}
-	if shared < 0 || shared < wanting && p.olderCompetes() {
+	if shared < 0 {
 		for i := range bids {
 			bids[i].from = 0
 		}

@@ -27,7 +27,7 @@ func (g *gov) inspectionSlots() int {
 }
 
 func (g *gov) needsInspectionSlot() bool {
-	return !g.p.h.older && g.inUse > 0 && (g.inspection != editing || g.inUse > g.kept())
+	return g.inUse > 0 && (g.inspection != editing || g.inUse > g.kept())
 }
 
 func (g *gov) trimRetained() {
@@ -103,28 +103,6 @@ func TestWhoGetsAnInspectionSlot(t *testing.T) {
 			})
 		})
 	}
-}
-
-// An older node does not know that a slot is retained, and gets the next released one.
-func TestInspectionSlotInAMixedFleet(t *testing.T) {
-	inEachStoreState(t, 3, 9, func(w *world) {
-		w.hosts[0].older = true
-		for i := range w.hosts {
-			w.governor(i).inspection = running
-			w.load(i, 1+i, 0)
-		}
-	}, func(t *testing.T, w *world) {
-		w.load(0, 9, 0)
-		w.run(w.now + 15*time.Second)
-		if w.governor(1).inspectionSlots()+w.governor(2).inspectionSlots() != 2 {
-			t.Errorf("an inspection slot was lent: %s", w.slots())
-		}
-		w.load(2, 2, 0)
-		w.run(w.now + 15*time.Second)
-		if w.governor(0).inUse != 2 || w.governor(2).inspectionSlots() != 1 {
-			t.Errorf("the released slot did not move instead: %s", w.slots())
-		}
-	})
 }
 
 // TestSimulationProgressWithInspection takes the flags of TestSimulationProgress.

@@ -67,15 +67,6 @@ func (p *pool) of(s Session) *share {
 	return p.shares[s]
 }
 
-// isTight reports whether the demands exceed the limit.
-func (p *pool) isTight() bool {
-	wanted := 0
-	for _, sh := range p.shares {
-		wanted += sh.demand
-	}
-	return wanted > max(p.limit.Max, 0)
-}
-
 func (p *pool) heldBy(s Session) int {
 	if p == nil || p.shares[s] == nil {
 		return 0
@@ -274,9 +265,6 @@ func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 	}
 	if i.Overtakes {
 		p.endTurnsBefore(s)
-	}
-	if p.isTight() && p.olderCompetes() { // its scripts would take spare slots for needed ones
-		mine.demand, mine.spare = mine.needs(), 0
 	}
 	al := p.allot()
 	if granted := al.grant(s, i.Ahead); granted > 0 && l.open && l.mayOwnSlots(a) && mine.declared >= 0 {

@@ -146,13 +146,13 @@ func checkOnePool(t *testing.T, delay time.Duration, setUp func(*world)) {
 	t.Logf("%d schedules with %d requests and %d logins; a process waited at most %s longer than in a single pool", seeds, calls, logins, longest)
 }
 
-// The same check fails if the nodes report what those of 0.19.0 do.
+// The same check fails if the nodes report nothing that could give them a turn.
 func TestOnePoolNeedsTurns(t *testing.T) {
 	first, seeds := progressSeeds()
 	seeds = max(seeds, 5)
 	failed := 0
 	for seed := first; seed < first+uint64(seeds); seed++ {
-		if p := simulateOnePool(seed, maxTurn, func(w *world) { w.allReleased = true }); len(p.violations) > 0 {
+		if p := simulateOnePool(seed, maxTurn, func(w *world) { w.lacksTurns = true }); len(p.violations) > 0 {
 			failed++
 		}
 	}

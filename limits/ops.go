@@ -27,11 +27,8 @@ type Sync struct {
 	Items   []Item            `json:"items"`
 	// Forgets tells the ledger that it may remove unused buckets. The node promises that, in a
 	// recovery, it will restore a bucket's limit only if it serves the bucket or owns slots in it.
-	// Nodes of the first release restore the other limits too.
+	// It is always set, because the scripts of 0.20.0 remove no bucket without it.
 	Forgets bool `json:"forgets"`
-	// ReportsFixed is always set. The scripts of 0.19.0, which run if that release relays the call, need it to
-	// read Item.Fixed.
-	ReportsFixed bool `json:"reports_fixed,omitempty"`
 }
 
 // Item is the part of a Sync for one bucket. All numbers but Return are absolute values that
@@ -46,9 +43,6 @@ type Item struct {
 	// Fixed is the part of Demand that does not turn over: slots that have been leased for longer than Patience, and
 	// reserved or lent ones. It includes reserved slots that the session still lacks.
 	Fixed int `json:"fixed,omitempty"`
-
-	// Release 0.19.0 omits the remaining fields, also when it relays the call.
-
 	// Spare is the part of Demand that no request needs yet; see headroom.go.
 	Spare int `json:"spare,omitempty"`
 	// Unserved is how long the session has lacked a slot without serving any waiting request, in milliseconds.

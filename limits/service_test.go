@@ -265,26 +265,6 @@ func TestSteadyWaveWithoutGossipMovesNoSlot(t *testing.T) {
 	}
 }
 
-// No slot stays unused or moves back and forth beside nodes of 0.19.0.
-func TestServiceInAMixedFleet(t *testing.T) {
-	for older := range 3 {
-		w := newWave(1, 3, 48)
-		w.hosts[older].released = true
-		w.hold(16, 11, 7)
-		w.disturbGossip(1, 0)
-		for i := range 3 {
-			w.governor(i).keys = 1
-			w.start(i, 12, 400*time.Millisecond)
-		}
-		w.run(w.now + 10*time.Second)
-		logins := w.logins
-		w.wantEqualService(t, 3)
-		if inUse := w.governor(0).inUse + w.governor(1).inUse + w.governor(2).inUse; inUse != 48 || w.logins > logins {
-			t.Errorf("with an older n%d, %d slots are in use after %d logins", older, inUse, w.logins-logins)
-		}
-	}
-}
-
 // With fewer slots than nodes, the nodes take turns by their own claims, which leave out the slots of a lost machine.
 func TestTurnsBesideALostMachine(t *testing.T) {
 	w := newWave(1, 4, 30)

@@ -193,7 +193,7 @@ func (g *gov) fixed(u Usage) int {
 	switch h := g.p.h; {
 	case h.w.wrongFixed && !h.w.calm:
 		return h.w.rnd.IntN(3*h.w.size) - h.w.size
-	case !h.lacksTurns():
+	case !h.w.lacksTurns:
 		return kept + g.queriesOlderThan(g.patience())
 	case g.inspection == running: // the kept connections run blocked requests
 		return kept - g.kept()

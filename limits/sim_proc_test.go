@@ -86,24 +86,9 @@ func (p *proc) hintFor(h *host) Hint {
 		if v.Spare > 0 {
 			hint.Spare[name] = v.Spare
 		}
-		if p.h.older || h.older {
-			v.Kept, v.Stalled, v.Reserve = 0, 0, ReserveNone
-		}
 		hint.Needs[name] = Need{Slots: v.InUse + v.Waiting, Kept: v.Kept, Owned: v.Owned, Usable: v.Entitled, Keys: v.Keys, Waited: v.Oldest, Stalled: v.Stalled, Reserve: v.Reserve}
 	}
 	return hint
-}
-
-func withoutNewFields(m Msg) Msg {
-	switch m := m.(type) {
-	case Borrow:
-		m.Due, m.NoLedger = 0, false
-		return m
-	case Lend:
-		m.Recall, m.Ask = false, ""
-		return m
-	}
-	return m
 }
 
 func (p *proc) do(x Effect) {
@@ -154,9 +139,6 @@ func (p *proc) send(o *host, m Msg) {
 	w := p.h.w
 	to := o.proc
 	p.sent++
-	if p.h.older || o.older {
-		m = withoutNewFields(m)
-	}
 	deliver := func() {
 		if w.cut[[2]int{p.h.index, o.index}] {
 			return

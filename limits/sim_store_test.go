@@ -65,7 +65,7 @@ func (p *proc) callLedger(c CallLedger) {
 	if by == nil {
 		return
 	}
-	if p.h.lacksTurns() || by.lacksTurns() {
+	if w.lacksTurns {
 		c.Op = withoutTurns(c.Op)
 	}
 	attempt := func(reply bool) {
@@ -92,10 +92,7 @@ func (p *proc) callLedger(c CallLedger) {
 	}
 }
 
-// lacksTurns reports whether the host runs a release that knows neither turns nor headroom.
-func (h *host) lacksTurns() bool { return h.older || h.released || h.w.allReleased }
-
-// withoutTurns returns an op as 0.19.0 sends it.
+// withoutTurns returns an op without the numbers that turns and headroom need.
 func withoutTurns(op Op) Op {
 	s, isSync := op.(Sync)
 	if !isSync {

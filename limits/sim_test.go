@@ -45,7 +45,6 @@ func setupOf(seed uint64) simSetup {
 	case 7: // slow keepers, so that events form batches and overtake each other
 		setup.buckets, setup.limit, setup.cpu = 2, 6, 0.005
 	}
-	setup.mixed = seed/8%3 == 1
 	setup.p = simParams(setup.witnesses)
 	return setup
 }

@@ -66,7 +66,7 @@ type world struct {
 	logins          int
 	calm            bool
 	noReports       bool    // gossip delivers no reports of spare slots
-	allReleased     bool    // every host behaves like 0.19.0
+	lacksTurns      bool    // hosts report no unserved time, and count no running request as fixed
 	wrongFixed      bool    // until the fleet is calm, governors report arbitrary fixed slots and waits
 	cpu             float64 // the share of a core that each keeper gets; 0 means unlimited
 	stopAtViolation bool    // stop at the first violation
@@ -103,17 +103,15 @@ type host struct {
 	unseen    map[*host]bool // peers that gossip omits on this host, and that it cannot send to
 	outdated  map[*host]bool // peers whose reports no longer reach this host
 	successor *host          // if set, this host stands for a previous process of that one
-	released  bool           // the process behaves like 0.19.0
 	busy      int            // the kept connections of b0 whose clients keep running requests
 	longShare float64        // the probability that a request is a long report or transaction
 	queryTime time.Duration  // typical length of a request, in a world that calls runQueries
 
-	proc  *proc
-	want  map[string]int // demand by bucket
-	kept  map[string]int // the part of want that keeps its connections
-	older bool           // the process neither sends nor reads the fields that older releases lack
-	conf  map[string]int // max_connections in the host's configuration
-	lost  time.Duration  // time that passed while the host's clock was stopped
+	proc *proc
+	want map[string]int // demand by bucket
+	kept map[string]int // the part of want that keeps its connections
+	conf map[string]int // max_connections in the host's configuration
+	lost time.Duration  // time that passed while the host's clock was stopped
 }
 
 // proc is one process of a node.
@@ -144,7 +142,6 @@ type simSetup struct {
 	pace                  time.Duration // maximum time between two faults
 	kinds                 []int         // the kinds of faults to inject (see injectFaults); empty means all
 	cpu                   float64       // see world.cpu
-	mixed                 bool          // every other host is older
 	p                     Params
 }
 
@@ -171,7 +168,7 @@ func newWorld(seed uint64, s simSetup, off ruleSet) *world {
 	}
 	w.store = &store{up: true, replid: w.tag(), ledger: w.emptyLedger()}
 	for i := range s.hosts {
-		h := &host{w: w, index: i, name: hostName(i), rate: 1 + (w.rnd.Float64()-0.5)*0.004, base: time.Duration(w.rnd.Int64N(int64(time.Hour))), want: map[string]int{}, kept: map[string]int{}, older: s.mixed && i%2 == 1, conf: maps.Clone(w.limit)}
+		h := &host{w: w, index: i, name: hostName(i), rate: 1 + (w.rnd.Float64()-0.5)*0.004, base: time.Duration(w.rnd.Int64N(int64(time.Hour))), want: map[string]int{}, kept: map[string]int{}, conf: maps.Clone(w.limit)}
 		w.hosts = append(w.hosts, h)
 	}
 	for _, h := range w.hosts {

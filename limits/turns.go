@@ -26,12 +26,8 @@ func (a *allotment) findTurns(p *pool) {
 		}
 	}
 	for s, sh := range p.shares {
-		unserved := sh.unserved
-		if sh.isOlder() && sh.held <= sh.base() && sh.held < a.fair[s] {
-			unserved = sh.age
-		}
-		if sh.age >= least && unserved >= max(min(sh.patience, quickest), least) {
-			a.turns[s] = unserved
+		if sh.age >= least && sh.unserved >= max(min(sh.patience, quickest), least) {
+			a.turns[s] = sh.unserved
 		}
 	}
 }

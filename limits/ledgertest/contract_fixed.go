@@ -11,7 +11,6 @@ type use struct {
 	held, fixed, demand, spare int
 	age, unserved, patience    int64
 	overtakes                  bool
-	older                      bool // the session reports only what 0.19.0 does
 }
 
 // uses describes the sessions a, b and c.
@@ -23,12 +22,8 @@ var users = [...]limits.Session{a, b, c}
 func (s *scene) report(m limits.Session, u use, returned int) limits.Share {
 	s.Helper()
 	i := limits.Item{Bucket: db, Return: returned, Demand: u.demand, Fixed: u.fixed, Age: max(u.age, u.unserved)}
-	if !u.older {
-		i.Spare, i.Unserved, i.Patience, i.Overtakes = u.spare, u.unserved, cmp.Or(u.patience, 1000), u.overtakes
-	}
-	op := s.newSync(m, i)
-	op.ReportsFixed = true
-	return s.doTwice(op, limits.OK).Buckets[db]
+	i.Spare, i.Unserved, i.Patience, i.Overtakes = u.spare, u.unserved, cmp.Or(u.patience, 1000), u.overtakes
+	return s.doTwice(s.newSync(m, i), limits.OK).Buckets[db]
 }
 
 // beginFull creates a ledger without free slots, in which each session has reported its use.
@@ -70,8 +65,6 @@ func (all uses) with(i int, change func(*use)) uses {
 	return all
 }
 
-func older(u *use) { u.older = true }
-
 var fixedScenarios = []scenario{
 	{"fixed slots are no share", converges(tight, 21, 16, 13)},
 	{"a small demand beyond fixed slots is met", converges(tight.with(0, func(u *use) { u.demand = 19 }), 19, 17, 14)},
@@ -85,24 +78,12 @@ var fixedScenarios = []scenario{
 	{"with fewer, the slots stay with their holders", converges(uses{
 		{held: 8, fixed: 8, demand: 9}, {held: 2, fixed: 1, demand: 9}, {held: 2, fixed: 1, demand: 9},
 	}, 8, 2, 2)},
-	{"but beside an older session, fixed slots are divided too", func(s *scene) {
-		all := uses{{held: 8, fixed: 8, demand: 9, older: true}, {held: 2, fixed: 1, demand: 9}, {held: 2, fixed: 1, demand: 9}}
-		s.beginFull(all)
-		if got := s.report(a, all[0], 0); got.Owe != 4 {
-			s.Errorf("%+v", got)
-		}
-	}},
-	{"an older session gets its share", converges(tight.with(0, older), 21, 16, 13)},
-	{"and gives up the rest", converges(tight.with(2, older), 21, 16, 13)},
 	{"spare slots are divided equally", converges(uses{
 		{held: 5, fixed: 4, demand: 13, spare: 8}, {held: 10, fixed: 1, demand: 10, spare: 8}, {held: 2, fixed: 0, demand: 9, spare: 8},
 	}, 8, 5, 4)},
 	{"but requests go first", converges(uses{
 		{held: 5, demand: 12}, {held: 5, demand: 5, spare: 4}, {held: 5, demand: 5, spare: 4},
 	}, 12, 2, 1)},
-	{"also those of an older session", converges(uses{
-		{held: 5, demand: 13, older: true}, {held: 5, demand: 5, spare: 4}, {held: 5, demand: 5, spare: 4},
-	}, 13, 1, 1)},
 	{"a reserved slot counts before the session has it", converges(tight.with(0, func(u *use) { u.fixed = 20 }), 23, 15, 12)},
 	{"an absurd number is ignored", converges(tight.with(2, func(u *use) { u.fixed, u.demand = 1000, 1000 }), 17, 17, 16)},
 	{"a number ends with its session", func(s *scene) {
@@ -185,10 +166,5 @@ var turnScenarios = []scenario{
 		s.report(b, all[1], 0)
 		s.wantHeld(map[limits.Session]int{a: 4, b: 2, c: 3})
 		s.wantOwed("after that", b, scarce[1], 0)
-	}},
-	{"an older session gets a turn by its age", func(s *scene) {
-		all := uses{{held: 12, demand: 12}, {held: 4, demand: 12}, {held: 14, fixed: 14, demand: 26, age: 1000, older: true}}
-		s.beginFull(all)
-		s.wantOwed("after a long wait", b, all[1], 1)
 	}},
 }

@@ -242,12 +242,12 @@ func (w *walk) pins() map[string]string {
 
 func (w *walk) sync(s *walker) limits.Op {
 	s.seq++
-	op := limits.Sync{Epoch: s.epoch, Session: s.name, Seq: s.seq, Ack: s.version, Pins: w.pins(), Forgets: w.chance(0.95), ReportsFixed: true}
+	op := limits.Sync{Epoch: s.epoch, Session: s.name, Seq: s.seq, Ack: s.version, Pins: w.pins(), Forgets: w.chance(0.95)}
 	for range w.rnd.IntN(5) {
 		b := w.bucket()
 		i := limits.Item{Bucket: b, Demand: w.amount(), Age: 400 * int64(w.rnd.IntN(5)), Ahead: w.rnd.IntN(6) - 1}
 		i.Fixed = []int{0, s.own[b], s.own[b] / 2, w.amount()}[w.rnd.IntN(4)]
-		if w.chance(0.85) { // the others come from 0.19.0
+		if w.chance(0.85) { // the ledger must also accept items without these numbers
 			i.Spare = []int{0, 0, i.Demand / 2, w.amount()}[w.rnd.IntN(4)]
 			i.Unserved, i.Patience = 700*int64(w.rnd.IntN(6)-1), 1000*int64(1+w.rnd.IntN(3))
 			i.Overtakes = w.chance(0.1)

@@ -22,7 +22,7 @@ func fleet(b testing.TB, s *store, sessions, buckets int) limits.Epoch {
 	version := s.Do(b, limits.Hello{}).Version
 	for round := range 3 {
 		for i := range sessions {
-			op := limits.Sync{Epoch: e, Session: sessionName(i), Seq: uint64(round) + 1, Ack: version, Pins: benchPins, ReportsFixed: true}
+			op := limits.Sync{Epoch: e, Session: sessionName(i), Seq: uint64(round) + 1, Ack: version, Pins: benchPins}
 			if round == 2 {
 				op.Items = items(buckets, 3)
 			}
@@ -89,7 +89,7 @@ func benchmark(b *testing.B, carried, buckets int) {
 				}
 				for n := 0; b.Loop(); n++ {
 					st.Do(b, limits.Sync{
-						Epoch: e, Session: sessionName(n % sessions), Seq: uint64(4 + n/sessions), Ack: version, Pins: benchPins, ReportsFixed: true, Items: items(carried, demand+n%3),
+						Epoch: e, Session: sessionName(n % sessions), Seq: uint64(4 + n/sessions), Ack: version, Pins: benchPins, Items: items(carried, demand+n%3),
 					})
 				}
 				reportRedisTime(b, st)

@@ -297,11 +297,11 @@ func TestDamagedFixedSlots(t *testing.T) {
 				t.Fatal(err)
 			}
 			st.Do(t, limits.Join{Epoch: e, Session: "b", Declared: limits.Counts{"db": 5}})
-			r := st.Do(t, limits.Sync{Epoch: e, Session: "b", Seq: 1, ReportsFixed: true, Items: []limits.Item{{Bucket: "db", Demand: 9}}})
+			r := st.Do(t, limits.Sync{Epoch: e, Session: "b", Seq: 1, Items: []limits.Item{{Bucket: "db", Demand: 9}}})
 			if got := r.Buckets["db"]; r.Status != limits.OK || got.Held != 0 || got.Unmet < 2 {
 				t.Errorf("%s: %+v", text, r)
 			}
-			if r := st.Do(t, limits.Sync{Epoch: e, Session: "a", Seq: 2, ReportsFixed: true}); r.Status != limits.OK {
+			if r := st.Do(t, limits.Sync{Epoch: e, Session: "a", Seq: 2}); r.Status != limits.OK {
 				t.Errorf("%s: %+v", text, r)
 			}
 		}

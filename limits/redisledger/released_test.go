@@ -99,7 +99,7 @@ func (r *rollout) sync(t *testing.T, i int, item limits.Item) {
 	}
 	r.seq[i]++
 	item.Bucket, item.Return = "db", r.shares[i].Owe
-	reply := scripts.Do(t, limits.Sync{Epoch: r.epoch, Session: sessionName(i), Seq: r.seq[i], Ack: r.version, ReportsFixed: true, Items: []limits.Item{item}})
+	reply := scripts.Do(t, limits.Sync{Epoch: r.epoch, Session: sessionName(i), Seq: r.seq[i], Ack: r.version, Items: []limits.Item{item}})
 	r.shares[i] = reply.Buckets["db"]
 	if held := r.held(); reply.Status != limits.OK || held[0]+held[1]+held[2]+r.shares[i].Free != rolloutLimit || r.shares[i].Free < 0 {
 		t.Fatalf("the sessions own %v slots after %+v", held, reply)

@@ -16,7 +16,7 @@ local function ceil(a, b) return quotient(a + b - 1, b) end
 
 -- The numbers of the sessions, by their places in the pool. All buckets of a call
 -- use the same tables, because building them costs more than the division. So only
--- the result of the latest allot is valid. A patience of 0 marks a session of 0.19.0.
+-- the result of the latest allot is valid.
 local fair, base, needs, unserved, patience = {}, {}, {}, {}, {}
 local short, ranks, lines = {}, {}, {}
 local NO_TURNS = {}
@@ -83,7 +83,7 @@ end
 local function readUsage(p, text)
   local t, u = p.t, cjson.decode(text)
   for i = 2, #u, USAGE_WIDTH do lines[u[i]] = i end
-  local bases, wanting, spare, olderCompetes = 0, 0, 0, false
+  local bases, spare = 0, 0
   for o = FIRST, #t, WIDTH do
     local s, need, age = t[o], t[o + DEMAND], t[o + AGE]
     local fixed, waited, limit = 0, 0, 0
@@ -99,16 +99,11 @@ local function readUsage(p, text)
       end
     end
     if fixed < 0 then fixed = 0 end
-    if fixed < need then
-      wanting = wanting + 1
-      if limit == 0 then olderCompetes = true end
-    else
-      fixed = need
-    end
+    if fixed > need then fixed = need end
     bases = bases + fixed
     base[o], needs[o], unserved[o], patience[o] = fixed, need, waited, limit
   end
-  return {bases = bases, wanting = wanting, spare = spare, olderCompetes = olderCompetes}
+  return {bases = bases, spare = spare}
 end
 
 local function usage(p)
@@ -122,7 +117,7 @@ end
 local function divideShares(t, a, u)
   local limit = max(a.limit, 0)
   local shared = limit - u.bases
-  if shared < 0 or shared < u.wanting and u.olderCompetes then
+  if shared < 0 then
     local zero = {}
     for o = FIRST, #t, WIDTH do zero[o] = 0 end
     fill(t, limit, zero, needs, false)
@@ -147,8 +142,7 @@ local function findTurns(t, free)
   end
   for o = FIRST, #t, WIDTH do
     if t[o + AGE] >= MIN_PATIENCE then
-      local waited, held = unserved[o], t[o + HELD]
-      if patience[o] == 0 and held <= base[o] and held < fair[o] then waited = t[o + AGE] end
+      local waited = unserved[o]
       if waited >= MIN_PATIENCE and (waited >= patience[o] or waited >= quickest) then turns[o] = waited end
     end
   end
@@ -181,9 +175,10 @@ local function allot(p, known)
     if t[o + AGE] >= MIN_PATIENCE then waitsLong = true end
     if declared > 0 and declared ~= limit then conflict = true end
   end
-  local a = {limit = limit, free = free, conflict = conflict, sessions = sessions, turns = NO_TURNS, tight = wanted > max(limit, 0), usage = false, unmet = 0, excess = 0}
-  if a.tight or waitsLong then a.usage = known or usage(p) end
-  if a.tight then divideShares(t, a, a.usage) end
+  local a = {limit = limit, free = free, conflict = conflict, sessions = sessions, turns = NO_TURNS, usage = false, unmet = 0, excess = 0}
+  local tight = wanted > max(limit, 0)
+  if tight or waitsLong then a.usage = known or usage(p) end
+  if tight then divideShares(t, a, a.usage) end
   if waitsLong then a.turns = findTurns(t, free) end
   tally(t, a)
   return a

@@ -184,13 +184,13 @@ local function withLine(text, s, line)
   return text:sub(1, from - 1) .. line .. text:sub(to)
 end
 
--- Usage: the other numbers of each session's last Item, in a field of their own
--- because 0.19.0 accepts no further numbers in a pool. It has the same layout:
+-- Usage: the other numbers of each session's last Item, in a field of their own,
+-- which most calls need not decode. It has the same layout as a pool:
 --   [0
 --   ,"session",age,fixed,spare,unserved,patience
 --   ]
--- The scripts of 0.19.0 leave it alone, so a line counts only while its age is
--- that in the pool. It affects only fairness, and is replaced if it is damaged.
+-- A line counts only while its age is that in the pool. The field affects only
+-- fairness, and is replaced if it is damaged.
 local USAGE_WIDTH = 6
 local FIXED, SPARE, UNSERVED, PATIENCE = 2, 3, 4, 5 -- after the place of a session
 

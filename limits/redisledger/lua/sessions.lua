@@ -19,8 +19,8 @@ local function account(s)
   return a or nil
 end
 
--- fixedInAccount returns a session's fixed slots in a bucket from the place where
--- the scripts of 0.19.0 keep them.
+-- fixedInAccount returns a session's fixed slots in a bucket from its account. A
+-- ledger that was stored before the field of usage has them there.
 local function fixedInAccount(s, bucket)
   local a = account(s)
   local n = a and a.fixed and a.fixed[bucket]

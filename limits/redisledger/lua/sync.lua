@@ -60,16 +60,6 @@ local function item(p, s, a, i)
   end
   if i.overtakes == true then endTurnsBefore(p, o) end
   local al = allot(p)
-  -- The scripts of 0.19.0 read fixed slots from the account, and would take spare
-  -- slots for needed ones.
-  local besideOlder = al.tight and al.usage.olderCompetes
-  a.fixed[p.name] = besideOlder and fixed > 0 and fixed or nil
-  if besideOlder and spare > 0 then
-    set(p, o, DEMAND, demand - spare)
-    spare = 0
-    setUsage(p, s, age, fixed, spare, unserved, patience)
-    al = allot(p)
-  end
   local granted = l.open and a.clear and p.t[o + DECLARED] >= 0 and grant(p, al, o, i.ahead or 0) or 0
   if granted > 0 then
     set(p, o, HELD, p.t[o + HELD] + granted)
@@ -99,7 +89,6 @@ return main(function(op)
     return last or '{"status":""}'
   end
   a.seq, a.pins, a.forgets = op.seq, some(op.pins), op.forgets == true
-  a.fixed = a.fixed or {}
   a.ack = max(a.ack, min(op.ack, l.version))
   settle(a)
   local said, names = {}, {}
