@@ -24,8 +24,7 @@ const (
 
 // Call sends a request to a peer and returns the reply of its LinkConfig.Answer. It
 // has a connection to itself, so it never delays a message. After an error, the peer
-// may still have executed the request. The peer's version must support calls: an older
-// one would treat the connection as a persistent message link.
+// may still have executed the request.
 func (l *Links) Call(ctx context.Context, to string, request []byte) ([]byte, error) {
 	if len(request) > MaxRequest {
 		return nil, fmt.Errorf("request of %d bytes, limit %d: %w", len(request), MaxRequest, errTooLarge)

@@ -103,11 +103,8 @@ func decodeMeta(b []byte, protocol int) (meta, error) {
 	if m.protocol != protocol {
 		return m, nil
 	}
-	for _, s := range []*string{&m.info.PeerAddr, &m.info.Version, &m.info.Witnesses, &m.info.Config} {
+	for _, s := range []*string{&m.info.PeerAddr, &m.info.Version, &m.info.Witnesses, &m.info.Config, &m.info.Settings} {
 		*s = string(r.field(maxMeta))
-	}
-	if len(r.b) > 0 {
-		m.info.Settings = string(r.field(maxMeta))
 	}
 	if r.bad {
 		return meta{}, fmt.Errorf("%w member metadata", errMalformed)

@@ -22,10 +22,9 @@ func TestMeta(t *testing.T) {
 	if got, err := decodeMeta(b[:2+7], 4); err != nil || got.protocol != 3 || got.name != "node-1" {
 		t.Errorf("%+v %v", got, err)
 	}
-	older := len(b) - len("\x01s") // length of the metadata that an older version sends
 	for i := range b {
 		got, err := decodeMeta(b[:i], 3)
-		if (err == nil) != (i == older) {
+		if err == nil {
 			t.Errorf("%d bytes: %+v, %v", i, got, err)
 		}
 	}

@@ -23,20 +23,7 @@ type keptFile struct {
 
 const keptVersion = 1
 
-// markerSuffix names a second file beside the mirror. If only the mirror is gone, release 0.19.0 has deleted it after
-// a confirmation. If both are gone, the system has emptied the temporary directory.
-const markerSuffix = "-mirrored"
-
 func keptLocation(c *configs.Config) statedir.File { return statedir.Shared(c, ".removals") }
-
-// keptPath returns the file to read, which may not exist.
-func keptPath(c *configs.Config) string {
-	f := keptLocation(c)
-	if f.Mirror != "" && statedir.Trusted(f.Mirror+markerSuffix) && !statedir.Trusted(f.Mirror) {
-		return f.Mirror
-	}
-	return f.Newest()
-}
 
 func saveKept(t *Table) error {
 	var content any
@@ -44,15 +31,16 @@ func saveKept(t *Table) error {
 		content = keptFile{keptVersion, t.kept}
 	}
 	f := keptLocation(t.Router.Config())
-	if f.Mirror != "" && (saveJSON(f.Mirror+markerSuffix, content) != nil || saveJSON(f.Mirror, content) != nil) {
-		_ = os.Remove(f.Mirror + markerSuffix) // only a rollback needs the mirror
+	err := saveJSON(f.Path, content)
+	if err == nil {
+		f.RemoveMirror()
 	}
-	return saveJSON(f.Path, content)
+	return err
 }
 
 func loadKept(c *configs.Config) (map[string]string, error) {
 	var saved keptFile
-	if found, err := loadJSON(keptPath(c), &saved); !found {
+	if found, err := loadJSON(keptLocation(c).Newest(), &saved); !found {
 		return nil, err
 	}
 	if saved.Version != keptVersion {

@@ -70,7 +70,7 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	}
 	kept, keptErr := loadKept(c)
 	if keptErr != nil {
-		o.Log.Warn("saved removals cannot be used; databases that were removed from buckets[].databases may go to another server", "file", keptPath(c), "err", keptErr)
+		o.Log.Warn("saved removals cannot be used; databases that were removed from buckets[].databases may go to another server", "file", keptLocation(c).Newest(), "err", keptErr)
 	}
 	t := NewTable(c, state).keeping(maps.Clone(kept))
 	l := &Live{
@@ -88,7 +88,7 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	l.commitKept(kept, t)
 	_ = l.mergeUnlisted(ctx, l.unlistedFile()) // Run tries again, and logs an error
 	if keptErr == nil && keptLocation(c).Mirror != "" {
-		_ = saveKept(t) // one of the two files may be missing or outdated, but the other one is valid
+		_ = saveKept(t) // this replaces any mirror, which stays valid after a failure
 	}
 	return l, nil
 }

@@ -28,8 +28,7 @@ type Status struct {
 	StalledMS int `json:"stalled_ms,omitempty"`
 	Reserve   int `json:"reserve,omitempty"`
 
-	// Paused counts the clients that wait for the end of a pause. They need no slot, so Waiting omits them. Version
-	// 0.19.0 does not send it.
+	// Paused counts the clients that wait for the end of a pause. They need no slot, so Waiting omits them.
 	Paused int `json:"paused,omitempty"`
 }
 
@@ -72,7 +71,6 @@ func DecodeStatus(b []byte) (Status, error) {
 	if !opened || !closed {
 		return Status{}, fmt.Errorf("%w: not an array", errStatus)
 	}
-	const required = 13
 	var n [14]int
 	count := 0
 	for text := range bytes.SplitSeq(list, []byte(",")) {
@@ -85,7 +83,7 @@ func DecodeStatus(b []byte) (Status, error) {
 		}
 		count++
 	}
-	if count < required {
+	if count < len(n) {
 		return Status{}, fmt.Errorf("%w: %d numbers", errStatus, count)
 	}
 	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9], n[10], n[11], n[12], n[13]}, nil

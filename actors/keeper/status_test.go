@@ -13,9 +13,6 @@ func TestStatus(t *testing.T) {
 	if want := (Status{7, 5, 4, 3, 1500, 2, 1, 6, 8, 9, 3, 1000, 1, 0}); s != want {
 		t.Errorf("got %+v, want %+v", s, want)
 	}
-	if got, err := DecodeStatus([]byte("[7,5,4,3,1500,2,1,6,8,9,3,1000,1]")); err != nil || got != s {
-		t.Errorf("of version 0.19.0: %+v, %v", got, err)
-	}
 	s.Paused = 2
 	if got, err := DecodeStatus(s.Encode()); err != nil || got != s {
 		t.Errorf("decoded %+v, %v", got, err)
@@ -27,7 +24,7 @@ func TestStatus(t *testing.T) {
 		t.Errorf("the need is %+v, want %+v", got, want)
 	}
 	for _, bad := range []string{
-		"", "[]", "{}", "null", "[1,2,3,4,5,6,7,8,9,10,11,12]", "[1,2,3,4,5,6,7,8,9,10,11,12,-1]", "[1,2,3,4,5,6,7,8,9,10,11,12,1.5]", `["1",2,3,4,5,6,7,8,9,10,11,12,1]`,
+		"", "[]", "{}", "null", "[1,2,3,4,5,6,7,8,9,10,11,12,13]", "[1,2,3,4,5,6,7,8,9,10,11,12,13,-1]", "[1,2,3,4,5,6,7,8,9,10,11,12,13,1.5]", `["1",2,3,4,5,6,7,8,9,10,11,12,13,1]`,
 	} {
 		if _, err := DecodeStatus([]byte(bad)); !errors.Is(err, errStatus) {
 			t.Errorf("%s: %v", bad, err)

@@ -113,7 +113,7 @@ func (s *Server) noteUnconverted(c *client.Conn) {
 
 // exportUnconverted returns an unconverted client's raised pin reasons, or nil if the next process can derive
 // them from the configuration. It omits session pooling: a client that is not yet pinned for that reason is
-// converted again by the next process. It also omits temp_table, which version 0.19.0 would decline.
+// converted again by the next process. It also omits temp_table, which version 0.20.0 would decline.
 func (s *Server) exportUnconverted(c *client.Conn, service *txpool.Client) *passed.Unconverted {
 	raised := service.Raised() &^ sessionPooling
 	if s.Routing.Load().missingPinReasons(c, raised) == 0 {

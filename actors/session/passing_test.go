@@ -3,7 +3,6 @@ package session
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -352,15 +351,12 @@ func TestStateOfVersion1(t *testing.T) {
 	}
 }
 
-func TestFatalStyleOfODBCPassesAndAllowsARollback(t *testing.T) {
+func TestFatalStyleOfODBCPasses(t *testing.T) {
 	t.Parallel()
 	p, cfg := startProcesses(t), credentials()
 	cfg.Login.CltIntName = "ODBC"
 	c := p.from.connect(cfg)
-	var older struct{ Connection struct{ FatalStyle uint8 } } // as 0.13.0 reads it
-	if err := json.Unmarshal(p.pass(), &older); err != nil || older.Connection.FatalStyle != 0 {
-		t.Errorf("an older release gets style %d, %v", older.Connection.FatalStyle, err)
-	}
+	p.pass()
 	mustSucceed(t, c.Send(tds.PacketBulkLoad, 0, []byte{0})) // a protocol error
 	r, err := c.Read()
 	if d, _ := r.Done(); err != nil || len(r.Errors()) == 0 || d.Status != tds.DoneError {

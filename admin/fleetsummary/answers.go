@@ -65,24 +65,16 @@ func (a *Responses) Add(from status.NodeAnswer) {
 	a.Lists = append(a.Lists, status.Row{"node": from.Node, "list": "clients", "items": string(fields["clients"])})
 }
 
-// AddBackends appends one node's status.BucketBackends, and reports whether it has all rows. Version 0.19.0 answers with
-// its summary instead, in which two shortened lists overlap.
+// AddBackends appends one node's status.BucketBackends, and reports whether it has all rows.
 func (a *Responses) AddBackends(from status.NodeAnswer) (whole bool) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(from.Data, &fields) != nil {
 		return false
 	}
-	seen := map[[3]string]bool{}
-	for _, name := range []string{"backends", "holders"} {
-		t, _ := status.Result{Rows: fields[name]}.Table() // a missing table has no rows
-		for _, r := range status.Rows(t) {
-			key := [3]string{r["bucket"], r["client"], r["spid"]}
-			if name == "backends" || !seen[key] {
-				seen[key] = true
-				r["node"] = from.Node
-				a.Backends = append(a.Backends, r)
-			}
-		}
+	t, _ := status.Result{Rows: fields["backends"]}.Table() // a missing table has no rows
+	for _, r := range status.Rows(t) {
+		r["node"] = from.Node
+		a.Backends = append(a.Backends, r)
 	}
 	return string(fields["whole"]) == "true"
 }

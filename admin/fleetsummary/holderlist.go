@@ -100,7 +100,7 @@ func TotalsByReason(all []Connection) (totals []ReasonTotal) {
 func connectionOf(r status.Row) Connection {
 	return Connection{
 		Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), Host: r["host"], User: r["user"], App: r["app"], Database: r["database"],
-		Address: r["address"], Reason: status.ReasonOf(r), Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Statement: r["statement"],
+		Address: r["address"], Reason: r["reason"], Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Statement: r["statement"],
 		InUse: r["state"] == "in use", HeldMS: r.Int("held_ms"), IdleMS: r.Int("idle_ms"), WhyNotSaved: r["why_not_saved"],
 	}
 }

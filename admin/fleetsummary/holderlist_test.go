@@ -24,14 +24,13 @@ func TestFullBucketsComeFirst(t *testing.T) {
 	}
 }
 
-// Version 0.19.0 answers with its summary, whose rows have no reason.
-func TestHoldersOnAnEarlierVersion(t *testing.T) {
+func TestHoldersOfAShortenedAnswer(t *testing.T) {
 	const (
-		pinned = `{"bucket":"b","state":"in use","client":1,"address":"a","phase":"idle","pins":"cursor c, app_lock ?","held_ms":5}`
-		edit   = `{"bucket":"b","state":"in use","client":2,"address":"a","phase":"idle","pins":"transaction","held_ms":9}`
+		pinned = `{"bucket":"b","state":"in use","client":1,"address":"a","phase":"idle","pins":"cursor c, app_lock ?","reason":"pinned: cursor","held_ms":5}`
+		edit   = `{"bucket":"b","state":"in use","client":2,"address":"a","phase":"idle","pins":"transaction","reason":"idle in a transaction","held_ms":9}`
 	)
 	a := Responses{Buckets: []row{{"node": "n", "bucket": "b", "status": "ok"}}}
-	whole := a.AddBackends(status.NodeAnswer{Node: "n", Data: []byte(`{"backends":[` + pinned + `],"holders":[` + pinned + "," + edit + `]}`)})
+	whole := a.AddBackends(status.NodeAnswer{Node: "n", Data: []byte(`{"backends":[` + pinned + "," + edit + `]}`)})
 	l := Summarize(a, time.Time{}).HolderLists(a.Backends)[0]
 	l.Shorten(1)
 	if whole || fmt.Sprint(l.Totals) != "[{idle in a transaction 1} {pinned: cursor 1}]" || l.Connections[0].Client != 2 || l.LeftOut != 1 {

@@ -51,12 +51,11 @@ func TestLockoutIsAProblem(t *testing.T) {
 		rows      []row
 		lockedOut bool
 	}{
-		"all, on two nodes":       {[]row{pooling("n1", "4", "4"), pooling("n2", "6", "6")}, true},
-		"all but a reserved one":  {[]row{pooling("n1", "9", "9"), pooling("n1", "0", "1")}, true},
-		"all but three reserved":  {[]row{pooling("n1", "7", "7"), pooling("n1", "0", "1"), pooling("n2", "0", "1"), pooling("n3", "0", "1")}, true},
-		"all but one":             {[]row{pooling("n1", "9", "9")}, false},
-		"all, but one gives way":  {[]row{pooling("n1", "10", "9")}, false},
-		"all, on an earlier node": {[]row{pooling("n1", "10", "")}, false},
+		"all, on two nodes":      {[]row{pooling("n1", "4", "4"), pooling("n2", "6", "6")}, true},
+		"all but a reserved one": {[]row{pooling("n1", "9", "9"), pooling("n1", "0", "1")}, true},
+		"all but three reserved": {[]row{pooling("n1", "7", "7"), pooling("n1", "0", "1"), pooling("n2", "0", "1"), pooling("n3", "0", "1")}, true},
+		"all but one":            {[]row{pooling("n1", "9", "9")}, false},
+		"all, but one gives way": {[]row{pooling("n1", "10", "9")}, false},
 	} {
 		s := Summarize(Responses{Pooling: tc.rows, Buckets: []row{{"node": "n1", "bucket": "b", "status": "ok", "limit": "10"}}}, time.Time{})
 		if len(s.Advice) != 1 || s.OK() == tc.lockedOut || tc.lockedOut && (len(s.Problems) != 1 || s.Problems[0].Kind != "idle_holders") {

@@ -14,9 +14,9 @@ func TestPausedClientsAreCountedOnce(t *testing.T) {
 	s := Summarize(Responses{
 		Buckets: []row{
 			{"node": "new", "bucket": "b", "status": "ok", "waiting": "2", "paused_waiting": "2", "oldest_wait_ms": "9000"},
-			{"node": "released", "bucket": "b", "status": "ok", "waiting": "0"}, // 0.19.0 counts paused clients only in SHOW PAUSES
+			{"node": "routeless", "bucket": "b", "status": "ok", "waiting": "0"}, // logins without a route count only in SHOW PAUSES
 		},
-		Pauses: []row{pause("new", "2"), pause("released", "3")},
+		Pauses: []row{pause("new", "2"), pause("routeless", "3")},
 	}, time.Time{})
 	if s.Waiting != 5 || s.Nodes[0].Waiting != 2 || s.Nodes[1].Waiting != 3 || len(s.Problems) != 1 {
 		t.Errorf("%d clients wait on %+v, with the problems %q", s.Waiting, s.Nodes, s.ProblemTexts())
@@ -25,7 +25,7 @@ func TestPausedClientsAreCountedOnce(t *testing.T) {
 
 func TestPauseWithoutClientsSaysSo(t *testing.T) {
 	t.Parallel()
-	for clients, want := range map[string]bool{"0": true, "1": false, "": false} { // 0.19.0 has no such column
+	for clients, want := range map[string]bool{"0": true, "1": false} {
 		s := Summarize(Responses{Pauses: []row{
 			{"node": "a", "kind": "user", "name": "ap", "clients": "0"}, {"node": "b", "kind": "user", "name": "ap", "clients": clients},
 		}}, time.Time{})

@@ -318,7 +318,7 @@ func (s *summary) addPauses(rows []status.Row) {
 		p := &s.Pauses[at[key(r)]]
 		p.Active, p.Waiting = p.Active+r.Int("active"), p.Waiting+r.Int("waiting")
 		mayHaveClients[key(r)] = mayHaveClients[key(r)] || r["clients"] != "0" || s.incomplete
-		// The buckets of release 0.19.0 do not count paused clients, and none counts a login that has no route.
+		// No bucket counts a paused login that has no route.
 		counted := min(r.Int("waiting"), s.paused[r["node"]])
 		s.paused[r["node"]] -= counted
 		s.Waiting += r.Int("waiting") - counted

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/observation/history"
 )
 
-// NodeHistory is the history in a Part. Release 0.19.0 sends none.
+// NodeHistory is the history in a Part.
 type NodeHistory struct {
 	// IsStandby means that another process of the node serves, and answers for this one.
 	IsStandby bool            `json:"standby,omitempty"`
@@ -46,7 +46,7 @@ func collectDays(parts []Part) fleetDays {
 		case p.Error != "":
 			f.missing = append(f.missing, Missing{Node: p.Node, Error: p.Error})
 		case p.History == nil:
-			f.missing = append(f.missing, Missing{Node: p.Node, Error: "its version keeps no history"})
+			f.missing = append(f.missing, Missing{Node: p.Node, Error: "it has sent no history"})
 		case p.History.IsStandby || slices.Contains(f.nodes, p.Node): // for a moment in an upgrade, two processes serve
 		default:
 			f.nodes = append(f.nodes, p.Node)

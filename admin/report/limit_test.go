@@ -82,7 +82,7 @@ func TestAnswersForALimit(t *testing.T) {
 		"restarted":  {fleetOf(day, day, short), 150, Incomplete, []string{"is incomplete", "until 2026-03-02 11:00:00 UTC"}},
 		"left":       {fleetOf(day, day), 150, Incomplete, []string{"is incomplete"}},
 		"silent":     {withThird(Part{Node: "node-3", Error: "unreachable"}), 150, Incomplete, []string{"node-3 (unreachable)"}},
-		"old":        {withThird(Part{Version: PartVersion, Node: "node-3"}), 150, Incomplete, []string{"node-3 (its version keeps no history)"}},
+		"no history": {withThird(Part{Version: PartVersion, Node: "node-3"}), 150, Incomplete, []string{"node-3 (it has sent no history)"}},
 		"starting":   {withThird(Part{Node: "node-3", History: &NodeHistory{IsStandby: true}}), 150, Incomplete, []string{"node-3 (it is starting)"}},
 		"upgraded":   {append(thrice(day), Part{Node: "node-3", History: &NodeHistory{IsStandby: true}}, fleetOf(day)[0]), 48, Enough, nil},
 		"only local": {[]Part{{Node: "node-1", OmitsFleet: true, History: fleetOf(day)[0].History}}, 150, Incomplete, []string{"the other nodes"}},

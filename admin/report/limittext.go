@@ -110,7 +110,7 @@ func (f *fleetDays) whyIncomplete(b *LimitBucket) string {
 		}
 		return "It does not include " + strings.Join(nodes, ", ") + "."
 	}
-	return fmt.Sprintf("A node's share is missing for %v until %s, because the node has restarted, has left or ran an older version. "+
+	return fmt.Sprintf("A node's share is missing for %v until %s, because the node has restarted or left. "+
 		"Ask again a day after that time, or run sluice report --reset and measure again.", b.coverage.Incomplete, timestamp(b.coverage.IncompleteUntil))
 }
 

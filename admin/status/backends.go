@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
@@ -126,34 +125,12 @@ func holdingReason(d session.Doing) string {
 	return why.text
 }
 
-// ReasonOf returns the column "reason" of a row of SHOW BACKENDS. Version 0.19.0 lacks the column, so its rows get what
-// their other columns imply.
-func ReasonOf(r Row) string {
-	pin, _, _ := strings.Cut(strings.ReplaceAll(r["pins"], ",", ""), " ")
-	inTransaction := r["in_transaction"] == "true" || pin == remedy.TransactionPin
-	switch {
-	case r["reason"] != "":
-		return r["reason"]
-	case r["state"] != "in use":
-		return reasonIdle
-	case r["address"] == "":
-		return reasonOwnQuery
-	case pin != "" && pin != remedy.TransactionPin:
-		return headings[pinnedClient] + pin
-	case r["phase"] != "idle":
-		return reasonRunning
-	case inTransaction:
-		return headings[idleInTransaction]
-	}
-	return "idle client"
-}
-
 // maxPageBackends limits the rows that a node sends to the status page for one bucket, beyond its governor's snapshot.
 const maxPageBackends = 2000
 
 // BucketBackends is one node's answer to a PageQuery with Buckets.
 type BucketBackends struct {
-	Backends Table `json:"backends"` // as in SHOW BACKENDS; a Summary has the same key
+	Backends Table `json:"backends"` // as in SHOW BACKENDS
 	Whole    bool  `json:"whole"`    // no row is left out
 }
 

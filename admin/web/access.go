@@ -90,7 +90,7 @@ func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin
 }
 
 // maySeeHealth reports whether the sender of r gets more than the status from /health. A local caller needs no
-// credentials, because the commands of version 0.19.0 send none when they watch an upgrade.
+// credentials, so that scripts on the node can watch it.
 func (p *Pages) maySeeHealth(r *http.Request) bool {
 	return p.FromThisMachine(r) || p.authenticate(r, credentialsOf(r), p.Admin()).has(roleMetrics)
 }

@@ -91,8 +91,8 @@ func (p *Pages) responsesOf(summaries []status.NodeAnswer) fleetsummary.Response
 	return rows
 }
 
-// stateOf combines the nodes' answers. It uses only the backends of the needed buckets, because an earlier answer, or
-// one of version 0.19.0, has a part of the others.
+// stateOf combines the nodes' answers. It uses only the backends of the needed buckets, because an earlier answer has
+// a part of the others.
 func (p *Pages) stateOf(summaries, backends []status.NodeAnswer, needed []string) fleetState {
 	rows := p.responsesOf(summaries)
 	partial := []string{}

@@ -23,7 +23,7 @@ import (
 // and the payload. A reply consists of one of the status bytes below, then the payload or an error
 // text. If a payload's format changes incompatibly, rename its topic.
 const (
-	callFeature = "call.v1=on" // gossiped with a node's settings, to show that it supports calls
+	callFeature = "call.v1=on" // gossiped with a node's settings, because 0.20.0 calls no node without it
 
 	replyOK           byte = 0
 	replyFailed       byte = 1

@@ -2,11 +2,9 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/gossip"
@@ -61,10 +59,8 @@ func (r roster) callees() []Result {
 			// Skip this process: gossip says that it is gone, and the ledger has just confirmed that.
 			// A cached list would not be proof, because a process can borrow slots while the ledger is
 			// unreachable.
-		case slices.Contains(strings.Fields(m.Info.Settings), callFeature):
-			all[p] = nil
 		default:
-			all[p] = fmt.Errorf("%w (%s)", ErrOlderVersion, m.Info.Version)
+			all[p] = nil
 		}
 	}
 	all[r.self] = nil
@@ -74,7 +70,7 @@ func (r roster) callees() []Result {
 	var results []Result
 	for p, err := range all {
 		result := Result{Node: p.Name(), Process: p, Self: p == r.self, Err: err}
-		if via := r.portOwner(p); via != "" && result.Node != r.self.Name() && (err == nil || errors.Is(err, unseen)) {
+		if via := r.portOwner(p); via != "" && result.Node != r.self.Name() {
 			result.via, result.Err = via, nil
 		}
 		results = append(results, result)
@@ -92,7 +88,7 @@ func (r roster) callees() []Result {
 func (r roster) portOwner(p limits.Process) limits.Process {
 	for _, m := range r.members {
 		if m.Name == p.Name() && m.State == gossip.Alive && !r.replaced(m) {
-			if m.ID == string(p) || !slices.Contains(strings.Fields(m.Info.Settings), callFeature) {
+			if m.ID == string(p) {
 				break
 			}
 			return limits.Process(m.ID)
@@ -110,7 +106,7 @@ func (r roster) replaced(m gossip.Member) bool {
 	})
 }
 
-// Peers returns the processes of other nodes that support calls, including those that gossip has
+// Peers returns the processes of other nodes, including those that gossip has
 // recently marked as failed. siblings are this node's other processes.
 func (f *Fleet) Peers() (others, siblings []limits.Process) {
 	siblings = f.overlap.processes()
@@ -119,7 +115,7 @@ func (f *Fleet) Peers() (others, siblings []limits.Process) {
 		return nil, siblings
 	}
 	for _, m := range g.Members() {
-		if m.Name != f.self.Name() && m.State != gossip.Left && slices.Contains(strings.Fields(m.Info.Settings), callFeature) {
+		if m.Name != f.self.Name() && m.State != gossip.Left {
 			others = append(others, limits.Process(m.ID))
 		}
 	}

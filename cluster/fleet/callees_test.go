@@ -11,18 +11,18 @@ import (
 )
 
 func TestCallees(t *testing.T) {
-	member := func(id string, s gossip.State, features string, joined int64) gossip.Member {
+	member := func(id string, s gossip.State, joined int64) gossip.Member {
 		name := limits.Process(id).Name()
-		return gossip.Member{ID: id, Name: name, Addr: name, State: s, Info: gossip.Info{Settings: features}, Joined: time.Unix(joined, 0)}
+		return gossip.Member{ID: id, Name: name, Addr: name, State: s, Joined: time.Unix(joined, 0)}
 	}
 	r := roster{self: "a#1", sessions: []limits.Session{"a#1/1", "cut-off#1/1", "unseen#1/1", "unseen#1/2", "closing#1/1", "restarted#2/1"}, members: []gossip.Member{
-		member("new#1", gossip.Alive, "x "+callFeature, 0), member("old#1", gossip.Alive, "", 0),
-		member("cut-off#1", gossip.Failed, callFeature, 0), member("dead#1", gossip.Failed, callFeature, 0),
-		member("left#1", gossip.Left, callFeature, 0), member("closing#1", gossip.Left, callFeature, 0),
-		member("restarted#1", gossip.Alive, callFeature, 0), member("restarted#2", gossip.Alive, callFeature, 1),
+		member("new#1", gossip.Alive, 0),
+		member("cut-off#1", gossip.Failed, 0), member("dead#1", gossip.Failed, 0),
+		member("left#1", gossip.Left, 0), member("closing#1", gossip.Left, 0),
+		member("restarted#1", gossip.Alive, 0), member("restarted#2", gossip.Alive, 1),
 	}}
 	want := map[limits.Process]error{
-		"a#1": nil, "new#1": nil, "old#1": ErrOlderVersion, "cut-off#1": nil, "unseen#1": ErrUnreachable, "closing#1": ErrUnreachable, "restarted#2": nil,
+		"a#1": nil, "new#1": nil, "cut-off#1": nil, "unseen#1": ErrUnreachable, "closing#1": ErrUnreachable, "restarted#2": nil,
 	}
 	check := func(when string) {
 		t.Helper()
@@ -64,7 +64,7 @@ func TestCallsNeedAKeyOrLoopback(t *testing.T) {
 func TestProcessWithoutPortsIsCalledThroughItsSibling(t *testing.T) {
 	member := func(id string, s gossip.State, joined int64) gossip.Member {
 		name := limits.Process(id).Name()
-		return gossip.Member{ID: id, Name: name, Addr: name, State: s, Info: gossip.Info{Settings: callFeature}, Joined: time.Unix(joined, 0)}
+		return gossip.Member{ID: id, Name: name, Addr: name, State: s, Joined: time.Unix(joined, 0)}
 	}
 	r := roster{
 		self: "a#2", siblings: []limits.Process{"a#1"}, current: true,

@@ -84,7 +84,7 @@ func (r stateRecord) inThisBoot(now time.Duration, p limits.Params) stateRecord 
 var ErrNameTaken = errors.New("the node name is already in use")
 
 // statePath returns the path of the node's state file. Without limits.state_dir, it is in the temporary directory, where
-// release 0.19.0 locks it too. The file need not outlast the machine's boot.
+// release 0.20.0 locks it too. The file need not outlast the machine's boot.
 func statePath(cfg *configs.Config) string {
 	dir := cfg.Limits.StateDir
 	if dir == "" {

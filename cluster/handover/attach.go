@@ -55,9 +55,6 @@ var ErrNoAttach = errors.New("the attach socket is closed")
 // Accept waits until the new process of a later upgrade attaches to this one. After an error other than
 // ErrNoAttach, it may be called again.
 func (s *Successor) Accept() (later *Successor, name string, err error) {
-	if s.attachConn == nil {
-		return nil, "", ErrNoAttach
-	}
 	r, err := readRecord(s.attachConn)
 	if err != nil {
 		return nil, "", errors.Join(ErrNoAttach, err)

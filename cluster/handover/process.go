@@ -111,12 +111,8 @@ func (s *Successor) handshake(conn *net.UnixConn, listening *sockets.Sockets, ma
 	reply := record{Event: eventSockets, fds: []int{lifeline}}.withSockets(listening)
 	borrowed := len(reply.fds)
 	defer func() { descriptors.Close(reply.fds[borrowed:]...) }()
-	if hello.Attach > 0 {
-		if err := s.addAttachSockets(&reply, earlier); err != nil {
-			return err
-		}
-	} else if len(earlier) > 0 {
-		return errors.New("it supports only one previous process")
+	if err := s.addAttachSockets(&reply, earlier); err != nil {
+		return err
 	}
 	if slices.Contains(hello.Passing, passing.Version) {
 		near, far, err := descriptors.Pair()

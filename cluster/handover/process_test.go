@@ -59,9 +59,10 @@ func TestOtherVersionsGetNoSocketForClients(t *testing.T) {
 		if err := next.handshake(near, &sockets.Sockets{}, &Lifeline{lifeline}); err != nil {
 			t.Fatal(err)
 		}
+		next.StopAccepting()
 		reply, err := readRecord(far)
 		reply.closeDescriptors()
-		if err != nil || len(reply.fds) != 1 || reply.Passing != nil || next.Clients != nil {
+		if err != nil || len(reply.fds) != 1+reply.Attach || reply.Passing != nil || next.Clients != nil {
 			t.Errorf("versions %v: got %+v, %v", supported, reply, err)
 		}
 	}
@@ -112,16 +113,4 @@ func TestLaterProcessAttachesToAnEarlierOne(t *testing.T) {
 	}
 	<-refused.Done()
 	refused.Close()
-}
-
-// A version that cannot attach would leave the earlier process out of reloads and pauses.
-func TestVersionThatCannotAttachIsRefusedBesideAnEarlierProcess(t *testing.T) {
-	_, second := greeted(t)
-	near, far := connectedPair(t)
-	if err := (record{Event: eventHello, Version: Version, PID: os.Getpid()}).write(far); err != nil {
-		t.Fatal(err)
-	}
-	if new(Successor).handshake(near, &sockets.Sockets{}, &Lifeline{far}, second.AttachSocket) == nil {
-		t.Error("the greeting has succeeded")
-	}
 }

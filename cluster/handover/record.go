@@ -21,7 +21,7 @@ type record struct {
 	// Passing lists versions of the protocol that passes clients. A hello has all that the new process supports.
 	// The reply has the chosen version, if any, and its last descriptor is then the socket for passing clients.
 	Passing []int `json:"passing,omitempty"`
-	// Attach is 1 in the hello of a process that supports AttachSocket. In the reply, it is the number of such
+	// Attach is 1 in a hello, because 0.20.0 sends no AttachSocket otherwise. In the reply, it is the number of such
 	// sockets. They follow the listening sockets, and the old process's own is the last.
 	Attach int `json:"attach,omitempty"`
 	// Name identifies a process that attaches.

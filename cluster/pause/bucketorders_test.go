@@ -3,7 +3,6 @@ package pause
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -44,19 +43,6 @@ func TestStoredBucketOrders(t *testing.T) {
 		if _, err := decodeBucketOrders([]byte(bad)); err == nil {
 			t.Errorf("%s was accepted", bad)
 		}
-	}
-}
-
-func TestBucketPausesFromAnOlderProcess(t *testing.T) {
-	p := &Pauses{o: Options{Buckets: BucketOptions{Node: "a"}, Log: slog.New(slog.DiscardHandler)}}
-	outdated, missed, paused := BucketName{ID: "outdated"}, BucketName{ID: "missed"}, BucketName{ID: "paused"}
-	reported := map[BucketName]bool{outdated: false, missed: false, paused: true}
-	p.mergeBuckets(bucketOrders{{Bucket: "outdated", Paused: true, Serial: 1}}) // saved before a rollback
-	p.InheritBuckets(reported)
-	p.mergeBuckets(bucketOrders{{Bucket: "missed", Paused: true, Serial: 2}}) // read from Redis
-	p.InheritBuckets(reported)
-	if p.BucketPaused(outdated) || !p.BucketPaused(missed) || !p.BucketPaused(paused) {
-		t.Errorf("the orders are %+v", p.bucketSnapshot())
 	}
 }
 

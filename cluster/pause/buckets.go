@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// This file keeps the pauses of buckets. They are stored apart from the record, because release 0.19.0 would list
-// them as pauses of clients, and could not end them.
+// This file keeps the pauses of buckets. They are stored apart from the record, which has the pauses of clients.
 
 // BucketOptions connects the pauses of buckets to a node. The zero value keeps them only in memory, and enforces none.
 type BucketOptions struct {
@@ -27,10 +26,9 @@ type BucketOptions struct {
 type bucketPauses struct {
 	file, shared orderStore
 
-	mu        sync.Mutex // held while the orders are enforced, so that governors get them in order
-	orders    atomic.Pointer[bucketOrders]
-	inherited map[BucketName]bool    // the last argument of InheritBuckets
-	failure   atomic.Pointer[string] // the error of the last attempt to save
+	mu      sync.Mutex // held while the orders are enforced, so that governors get them in order
+	orders  atomic.Pointer[bucketOrders]
+	failure atomic.Pointer[string] // the error of the last attempt to save
 }
 
 // orderStore is a Store of bucketOrders. An unchanged value is not decoded again.
@@ -156,8 +154,6 @@ const bucketShareTimeout = time.Second
 
 // OrderBuckets puts a command in force, and stores it. It needs neither Redis nor the disk, so the command is in force
 // even after an error, which says why it may not survive a restart.
-//
-// Every node that receives a command for the fleet stores it, because its sender may be too old to do so.
 func (p *Pauses) OrderBuckets(ctx context.Context, c BucketCommand) error {
 	// A node that the fleet has dropped, as after a freeze, may find a RESUME that is older than the last PAUSE.
 	c.Fleet = c.Fleet && !p.o.Fleet.Alone() && (c.Pause || p.isCurrent() && ctx.Err() == nil)
@@ -213,21 +209,4 @@ func (p *Pauses) ImportBuckets(b []byte) error {
 	orders, err := decodeBucketOrders(b)
 	p.mergeBuckets(orders)
 	return err
-}
-
-// InheritBuckets is ImportBuckets for an old process of release 0.19.0, which reports only whether each bucket is
-// paused. The first call overrides what the node has saved, because that is from before a rollback. A later call
-// applies only what has changed since, so that it does not undo a pause of the fleet that the old process has missed.
-func (p *Pauses) InheritBuckets(paused map[BucketName]bool) {
-	b, node := &p.buckets, p.o.Buckets.Node
-	p.changeBuckets(func(own bucketOrders) bucketOrders {
-		for name, now := range paused {
-			if before, known := b.inherited[name]; (!known || before != now) && own.latest(name, node).Paused != now {
-				own = own.merge(BucketCommand{Buckets: []BucketName{name}, Pause: now, By: "upgrade"}.orders(own, node))
-			}
-		}
-		b.inherited = paused
-		return own
-	})
-	_ = p.saveBuckets(context.Background()) // it logs a failure, and Run retries
 }

@@ -149,7 +149,6 @@ func (p *Pauses) findSources(ctx context.Context, c Command, b batch) {
 	case session.PauseDatabase, session.PauseServerName:
 		a, find := p.exchange(ctx, replyTimeout, b.pauses()), p.o.FindDatabase
 		if b[0].Kind == session.PauseServerName {
-			a.requireServerNames()
 			find = p.o.FindServerName
 		}
 		s := survey{unresponsive: fleet.Failures(a.results)}

@@ -56,7 +56,7 @@ type exchangeRequest struct {
 	About  session.Pause `json:"about,omitzero"`
 	// Page limits the moves in the reply.
 	Page *pageRequest `json:"page,omitempty"`
-	// Buckets has the orders about buckets. Release 0.19.0 omits and ignores it.
+	// Buckets has the orders about buckets.
 	Buckets bucketOrders `json:"buckets,omitempty"`
 }
 
@@ -81,7 +81,7 @@ type exchangeReply struct {
 	// Why the node quarantines the tenant in exchangeRequest.About, if that tenant is not paused.
 	Held    string       `json:"held,omitempty"`
 	Buckets bucketOrders `json:"buckets,omitempty"` // as in exchangeRequest
-	// ServerNames means that the node enforces pauses of server names. Release 0.19.0 would only store them.
+	// ServerNames is always true, because 0.20.0 pauses no server name without it.
 	ServerNames bool `json:"server_names,omitempty"`
 }
 
@@ -169,15 +169,6 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 		results[i].Err = err
 	}
 	return a
-}
-
-// requireServerNames counts each node that cannot pause a server name as failed.
-func (a exchangeResults) requireServerNames() {
-	for i, r := range a.results {
-		if r.Err == nil && !a.replies[i].ServerNames {
-			a.results[i].Err = fleet.ErrOlderVersion
-		}
-	}
 }
 
 // peerCounts counts the other nodes by their result in an exchange.

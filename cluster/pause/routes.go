@@ -38,9 +38,6 @@ func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]by
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, err
 	}
-	if len(r.Logins) == 0 { // version 0.19.0 sends this only to a fleet with an unsupported node
-		return nil, fleet.ErrOlderVersion
-	}
 	var reply routesReply
 	for _, who := range r.Logins {
 		reply.Buckets = append(reply.Buckets, p.o.Sessions.BucketOf(who))

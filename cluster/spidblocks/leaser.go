@@ -5,7 +5,6 @@ package spidblocks
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -127,8 +126,8 @@ func (l *Leaser) round(ctx context.Context) (unknown string) {
 			continue
 		}
 		r.Err = l.receive(r)
-		_, inStore := stored[r.Process]
-		if older := l.others.listed(r.Process, errors.Is(r.Err, fleet.ErrOlderVersion), time.Now()); r.Err != nil && !older && !inStore {
+		l.others.listed(r.Process, time.Now())
+		if _, inStore := stored[r.Process]; r.Err != nil && !inStore {
 			silent = append(silent, r)
 		}
 	}

@@ -32,7 +32,7 @@ type member struct {
 	Leaser
 	bucket           *spidalias.Bucket
 	aliases          []*spidalias.Alias
-	silent, older    bool
+	silent           bool
 	inRound, removed bool
 }
 
@@ -105,8 +105,6 @@ func (f *testFleet) start(node string) *member {
 				continue
 			case to.silent || m.silent:
 				r.Err = fleet.ErrUnreachable
-			case to.older:
-				r.Err = fleet.ErrOlderVersion
 			default:
 				r.Reply, r.Err = to.Serve(ctx, m.Self.Name(), payload)
 			}
@@ -205,7 +203,6 @@ func TestLeaseNeedsEveryProcess(t *testing.T) {
 		"Redis is down":          {func(f *testFleet, _ *member) { f.redisDown = true }, true},
 		"Redis is empty":         {func(f *testFleet, _ *member) { f.emptyRedis() }, true},
 		"the node is silent":     {func(_ *testFleet, m *member) { m.silent = true }, true},
-		"the node is older":      {func(f *testFleet, m *member) { f.emptyRedis(); m.older, m.aliases = true, nil }, true},
 		"silent, Redis is empty": {func(f *testFleet, m *member) { f.emptyRedis(); m.silent = true }, false},
 		"silent, Redis is down":  {func(f *testFleet, m *member) { f.redisDown, m.silent = true, true }, false},
 	} {

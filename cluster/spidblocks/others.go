@@ -32,7 +32,6 @@ type other struct {
 	holdings spidalias.Holdings
 	seen     time.Time // when the fleet last listed the process, or its holdings changed
 	absent   bool      // the fleet did not list it in the last complete round
-	older    bool      // its version has no aliases
 }
 
 func (o *other) departed(now time.Time) bool { return now.Sub(o.seen) > quarantine }
@@ -59,17 +58,13 @@ func (o *others) record(p limits.Process, h spidalias.Holdings, now time.Time) (
 	return changed, e != nil
 }
 
-// listed records that a process belongs to the fleet, and whether it has refused the call as unknown. It reports
-// whether the process has ever done so.
-func (o *others) listed(p limits.Process, refused bool, now time.Time) (older bool) {
+// listed records that a process belongs to the fleet.
+func (o *others) listed(p limits.Process, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	e := o.entry(p, now)
-	if e == nil {
-		return refused
+	if e := o.entry(p, now); e != nil {
+		e.seen = now
 	}
-	e.seen, e.older = now, e.older || refused
-	return e.older
 }
 
 // seenBy returns what the other processes leave to self. It inherits the blocks of its node's retired processes, unless

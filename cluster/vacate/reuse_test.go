@@ -12,7 +12,6 @@ type noRecipients struct{ Network }
 
 func (noRecipients) Recipients() []fleet.Recipient { return nil }
 
-// A node before 0.10.0 omits the field, and expects that no connection is reused.
 func TestOnlyTheAnnouncerAllowsReuse(t *testing.T) {
 	for field, want := range map[string]bool{``: false, `,"reuse":true`: true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -44,7 +44,7 @@ type Connection struct {
 	PacketSize                                   int32
 	Security                                     uint8 // a resident.Security: the TLS version and how the client authenticated
 	ReadOnly, BeginsByText                       bool
-	// NewerFatalStyle repeats FatalStyle for the newer styles. Version 0.19.0 sends it, so it must be accepted.
+	// NewerFatalStyle is where version 0.20.0 sends the styles above driver.FatalTruncated.
 	NewerFatalStyle        uint8 `json:"fatalStyle,omitzero"`
 	FatalStyle, DrainStyle uint8
 
@@ -208,11 +208,10 @@ type Transaction struct {
 // That transaction may not have begun, or may have ended already.
 type Incomplete struct {
 	Cause int32 // the number of the request's error, or 0 after a cancel
-	// KeepsConnection means that a commit can fail without closing the connection. Version 0.19.0 ignores the case of names,
-	// so it reads this field as Restartable, and then overwrites it with the next. The order must therefore stay.
+	// KeepsConnection means that a commit can fail without closing the connection.
 	KeepsConnection         bool `json:"restartable,omitzero"`
 	Restartable, Savepoints bool
-	// Only version 0.19.0 sets Restartable, UnsentWrite and NothingToStore. The last implies that no session state was lost.
+	// No supported version sets Restartable, UnsentWrite or NothingToStore. The last implies that no session state was lost.
 	UnsentWrite, NothingToStore bool     `json:",omitzero"`
 	Details                     *Skipped `json:",omitzero"`
 }

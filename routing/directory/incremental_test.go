@@ -129,15 +129,15 @@ func TestSignUpsAreAppendedToTheSavedCopy(t *testing.T) {
 	s := advance(t, nil, c, tenants(100, "b1"))
 	step := func(text string, appended bool) {
 		t.Helper()
-		before, _ := os.Open(s.savedCopyPath) // an open file keeps its identity from being reused
+		before, _ := os.Open(s.location.Path) // an open file keeps its identity from being reused
 		old, _ := before.Stat()
 		if runtime.GOOS == "windows" { // it could not be replaced
 			before.Close()
 		}
 		defer before.Close()
 		s = advance(t, s, c, text)
-		now, _ := os.Stat(s.savedCopyPath)
-		saved, _, err := loadSaved(s.savedCopyPath, s.id, false)
+		now, _ := os.Stat(s.location.Path)
+		saved, _, err := loadSaved(s.location.Path, s.id, false)
 		if err != nil || !maps.Equal(contents(saved), contents(s.Mapping)) || os.SameFile(old, now) != appended {
 			t.Fatalf("appended: %v, want %v; %v", os.SameFile(old, now), appended, err)
 		}
@@ -148,12 +148,12 @@ func TestSignUpsAreAppendedToTheSavedCopy(t *testing.T) {
 	step(tenants(104, "b1"), false)
 
 	// A crash has interrupted an append, or another process has written the file.
-	good, err := os.ReadFile(s.savedCopyPath)
+	good, err := os.ReadFile(s.location.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	write(t, s.savedCopyPath, string(good)+"1\tt104\n1\tt1")
-	if saved, _, err := loadSaved(s.savedCopyPath, s.id, false); err != nil || saved.Len() != 104 {
+	write(t, s.location.Path, string(good)+"1\tt104\n1\tt1")
+	if saved, _, err := loadSaved(s.location.Path, s.id, false); err != nil || saved.Len() != 104 {
 		t.Errorf("after an interrupted append: %v", err)
 	}
 	step(tenants(105, "b1"), false)
@@ -168,7 +168,7 @@ func TestChangesInALargeFile(t *testing.T) {
 	if s.changes != (Changes{Moved: 1, Removed: 1}) || s.latest.parsed != 2 {
 		t.Errorf("%+v after parsing %d rows; %v", s.changes, s.latest.parsed, s.Err)
 	}
-	if saved, _, err := loadSaved(s.savedCopyPath, s.id, false); err != nil || !maps.Equal(contents(saved), contents(s.Mapping)) {
+	if saved, _, err := loadSaved(s.location.Path, s.id, false); err != nil || !maps.Equal(contents(saved), contents(s.Mapping)) {
 		t.Errorf("the saved copy differs; %v", err)
 	}
 	s = advance(t, s, c, text+"t25000,b2\n")

@@ -93,7 +93,7 @@ func TestMissingNamesLastUntilTheyReturnOrAreConfirmed(t *testing.T) {
 		next.Commit(s, slog.New(slog.DiscardHandler))
 		s = next
 		expectMissing(t, advance(t, nil, c, tenants(3, "b2")).Mapping, step.left...)
-		if saved, err := os.ReadFile(s.savedCopyPath); err != nil || !bytes.HasPrefix(saved, []byte(`{"version":`+step.version)) {
+		if saved, err := os.ReadFile(s.location.Path); err != nil || !bytes.HasPrefix(saved, []byte(`{"version":`+step.version)) {
 			t.Errorf("saved copy: %s, %v", saved, err)
 		}
 	}
@@ -122,7 +122,7 @@ func TestPreviewRejectsWhatAReloadRejects(t *testing.T) {
 	if _, err := Preview(t.Context(), c); err == nil || !strings.Contains(err.Error(), "50 of 100 names are missing") {
 		t.Error(err)
 	}
-	write(t, s.savedCopyPath, "damaged")
+	write(t, s.location.Path, "damaged")
 	if m, err := Preview(t.Context(), c); err != nil || len(m.Warnings) != 1 || !strings.Contains(m.Warnings[0], "were not checked") {
 		t.Errorf("%+v, %v", m, err)
 	}

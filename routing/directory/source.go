@@ -36,19 +36,14 @@ func CheckSettings(d configs.Directory) (err error) {
 	return err
 }
 
-// CheckStart reports whether a node could start with c, from the source or from its saved copy. It also fails for
-// a file in an encoding that only an earlier release reads, because an upgrade would stop all updates of the directory.
+// CheckStart reports whether a node could start with c, from the source or from its saved copy.
 func CheckStart(ctx context.Context, c *configs.Config) error {
-	err := c.Directory.CheckEncoding()
-	if err != nil {
-		return sourceError(c.Directory, err)
-	}
 	if s := newState(c); c.Directory.Enabled() {
-		if _, _, err := loadSaved(s.savedCopyPath, s.id, false); err == nil {
+		if _, _, err := loadSaved(s.location.Path, s.id, false); err == nil {
 			return nil // the node would start from the saved copy, even if the source is invalid
 		}
 	}
-	_, err = (*State)(nil).Next(ctx, c)
+	_, err := (*State)(nil).Next(ctx, c)
 	return err
 }
 

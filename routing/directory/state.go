@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/platform/statedir"
 	"sluice.internal/sluice.git/routing/rules"
 )
 
@@ -29,13 +30,12 @@ type State struct {
 	Source            string    // name of the source, for messages
 	changes           Changes   // changes made by the latest read
 	key               configs.DirectoryKey
-	id, savedCopyPath string      // fingerprint of the source, and path of the copy
-	file              os.FileInfo // the source file's state before the latest read; nil without a file
-	savedCopyErr      error       // why the saved copy was unusable at startup; nil if it was usable or absent
-	latest            *Mapping    // the result of the last read without a parse error, even if accept rejected it
+	id                string        // fingerprint of the source
+	location          statedir.File // of the saved copy
+	file              os.FileInfo   // the source file's state before the latest read; nil without a file
+	savedCopyErr      error         // why the saved copy was unusable at startup; nil if it was usable or absent
+	latest            *Mapping      // the result of the last read without a parse error, even if accept rejected it
 	saved             savedCopy
-	mirrorPath        string // see statedir.File
-	mirror            savedCopy
 	pause             loginPause
 	unsaved           bool
 	noPreviousMapping bool // no earlier mapping was known at the latest read
@@ -43,8 +43,7 @@ type State struct {
 
 func newState(c *configs.Config) State {
 	id := fingerprint(c.Directory)
-	file := savedFile(c, id)
-	return State{Source: Describe(c.Directory), key: c.Directory.Key, id: id, savedCopyPath: file.Path, mirrorPath: file.Mirror}
+	return State{Source: Describe(c.Directory), key: c.Directory.Key, id: id, location: savedFile(c, id)}
 }
 
 // Next reads the source that c configures, and returns a new State to replace s.
@@ -63,7 +62,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 		next.changes = Changes{}
 	} else if s == nil {
 		next.Mapping, next.Read, next.savedCopyErr = loadSaved(savedPath(c, next.id), next.id, false)
-		next.unsaved = next.Mapping != nil && next.mirrorPath != "" // one of the two files may be missing or outdated
+		next.unsaved = next.Mapping != nil && next.location.Mirror != "" // saving replaces any mirror
 		if errors.Is(next.savedCopyErr, fs.ErrNotExist) {
 			next.savedCopyErr = nil
 		}
@@ -85,7 +84,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	case next.Mapping != nil:
 		return &next, nil
 	case next.savedCopyErr != nil:
-		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.savedCopyPath, next.savedCopyErr)
+		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.location.Path, next.savedCopyErr)
 	}
 	return nil, err
 }
@@ -134,9 +133,9 @@ func (s *State) Rejecting(read *State, err error) *State {
 // Commit saves the mapping and logs what changed since the previous state. Call it before the
 // mapping is used, so that a restart never falls back to an older one.
 func (s *State) Commit(previous *State, log *slog.Logger) {
-	if previous != nil && (s == nil || s.savedCopyPath != previous.savedCopyPath) {
-		_ = os.Remove(previous.savedCopyPath) // the old saved copy would no longer be updated
-		_ = os.Remove(previous.mirrorPath)
+	if previous != nil && (s == nil || s.location.Path != previous.location.Path) {
+		_ = os.Remove(previous.location.Path) // the old saved copy would no longer be updated
+		previous.location.RemoveMirror()
 	}
 	if s == nil {
 		return
@@ -144,15 +143,15 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 	if previous == nil {
 		previous = &State{}
 		if s.savedCopyErr != nil {
-			log.Warn("saved directory cannot be used; names that were removed since the last run are not detected", "file", s.savedCopyPath, "err", s.savedCopyErr)
+			log.Warn("saved directory cannot be used; names that were removed since the last run are not detected", "file", s.location.Path, "err", s.savedCopyErr)
 		}
 	}
 	if s.unsaved {
-		s.updateMirror()
-		s.saved, s.SaveErr = s.saved.update(s.savedCopyPath, s.id, s.Mapping, s.Read)
+		s.saved, s.SaveErr = s.saved.update(s.location.Path, s.id, s.Mapping, s.Read)
+		s.location.RemoveMirror()
 		s.unsaved = s.SaveErr != nil
 		if s.unsaved {
-			_ = os.Remove(s.savedCopyPath) // the saved copy is outdated
+			_ = os.Remove(s.location.Path) // the saved copy is outdated
 			if previous.SaveErr == nil {
 				log.Error("failed to save directory in limits.state_dir; the next start requires the source", "err", s.SaveErr)
 			}
@@ -169,17 +168,6 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 		if n := s.Mapping.Missing(); n > 0 {
 			log.Error("names are missing from the directory; keeping their last bucket until CONFIRM REMOVALS", "source", s.Source, "missing", n, "examples", QuoteExamples(maps.Keys(s.Mapping.missing)))
 		}
-	}
-}
-
-// updateMirror saves the mapping where release 0.19.0 looks for it. Only a rollback depends on that.
-func (s *State) updateMirror() {
-	if s.mirrorPath == "" {
-		return
-	}
-	var err error
-	if s.mirror, err = s.mirror.update(s.mirrorPath, s.id, s.Mapping, s.Read); err != nil {
-		_ = os.Remove(s.mirrorPath) // it is outdated
 	}
 }
 

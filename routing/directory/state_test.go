@@ -85,13 +85,11 @@ func TestLastGoodMappingStays(t *testing.T) {
 	expect(t, advance(t, s, c, tenants(1, "b2")), 1, "b2", "")
 }
 
-// A node that restarts must not depend on the file, but an upgrade would leave it without updates.
-func TestFileInAnotherEncodingStopsOnlyAnUpgrade(t *testing.T) {
+func TestFileInAnotherEncodingStopsNoStart(t *testing.T) {
 	c := fileConfig(t)
 	advance(t, nil, c, tenants(2, "b1"))
 	expect(t, advance(t, nil, c, tenants(2, "b1")+"m\xfcller,b1\n"), 2, "b1", "save the file as UTF-8")
-	err := CheckStart(t.Context(), c)
-	if !errors.Is(err, configs.ErrEncoding) || !strings.Contains(err.Error(), c.Directory.File+": line 3 ") {
+	if err := CheckStart(t.Context(), c); err != nil {
 		t.Errorf("got %v", err)
 	}
 }
@@ -142,7 +140,7 @@ func TestSavedCopyIsForOneSource(t *testing.T) {
 func TestUnusableSavedCopy(t *testing.T) {
 	c := fileConfig(t)
 	s := advance(t, nil, c, tenants(3, "b1"))
-	good, err := os.ReadFile(s.savedCopyPath)
+	good, err := os.ReadFile(s.location.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +154,7 @@ func TestUnusableSavedCopy(t *testing.T) {
 		{bytes.Replace(good, []byte(`"version":1`), []byte(`"version":3`), 1), "format version is 3"},
 		{bytes.Replace(good, []byte(s.id), []byte("x"), 1), "another source"},
 	} {
-		write(t, s.savedCopyPath, string(tt.data))
+		write(t, s.location.Path, string(tt.data))
 		write(t, c.Directory.File, "")
 		if err := CheckStart(t.Context(), c); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%q: %v", tt.data, err)
@@ -215,7 +213,7 @@ func BenchmarkLoad(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		s = advance(b, nil, c, text.String())
-		_ = os.Remove(s.savedCopyPath)
+		_ = os.Remove(s.location.Path)
 	}
 	var with, without runtime.MemStats
 	runtime.GC()

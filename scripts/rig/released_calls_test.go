@@ -103,8 +103,7 @@ func callsBetweenVersions(t *testing.T, p programs) {
 }
 
 // pausesBetweenVersions runs PAUSE and RESUME from every combination of the two versions, while a
-// client waits for the paused database. RESUME sends that client's login to both nodes. Since
-// 0.6.0, the login includes the field UserAlias.
+// client waits for the paused database. RESUME sends that client's login to both nodes.
 func pausesBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p)
 	for i := range 4 {
@@ -131,7 +130,7 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 
 // closeIdleBetweenVersions checks the two requests by which a node asks its peers to close idle
 // connections. RECONNECT covers a whole bucket, and must work in both directions. ALTER LOGIN
-// covers one login. A release before 0.6.0 must acknowledge the second request, but close nothing.
+// covers one login.
 func closeIdleBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p, func(o *Options) { o.Limit, o.Set = 40, nil })
 	old, now := c.Nodes[0], c.Nodes[1]

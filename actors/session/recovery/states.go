@@ -24,7 +24,7 @@ type Layout struct {
 	partLen int
 }
 
-// Update is the layout for SESSIONSTATE tokens. Version 0.19.0 uses it for the login response too, and reads no other.
+// Update is the layout for SESSIONSTATE tokens. A client that logged in before 0.20.0 has its login response in it too.
 func Update() Layout { return Layout{firstID: 0xD1, partLen: 128} }
 
 // Initial is the layout for the login response, where mssql-jdbc 10.2 and 11.2 read a value's length as a signed byte.

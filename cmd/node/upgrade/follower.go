@@ -81,8 +81,6 @@ func (c *Coordinator) reloadReplaced(consent routing.Consent) (warnings []string
 type reloadOutcome struct {
 	Failure  string   `json:"failure,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// ReloadsRedisTLS is always true. Without it, version 0.19.0 warns that this process has kept its old settings.
-	ReloadsRedisTLS bool `json:"reloads_redis_tls,omitempty"`
 }
 
 // reload reloads the configuration files. Unless it returns an error, no client can afterwards reach a server other
@@ -91,7 +89,7 @@ func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, er
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	warnings, err := f.reloadFiles(routing.Consent{Fallbacks: fallbacks, Redirect: func(r routing.Redirect) bool { return f.servingHasApplied(ctx, r) }})
-	outcome := reloadOutcome{Warnings: warnings, ReloadsRedisTLS: true}
+	outcome := reloadOutcome{Warnings: warnings}
 	if err != nil {
 		outcome.Failure = strings.Join(strings.Fields(err.Error()), " ")
 	}

@@ -17,24 +17,20 @@ type Layout struct {
 	Version    int               `json:"version"` // version of the handover protocol
 	Accounting fleet.Accounting  `json:"accounting"`
 	Listen     map[string]string `json:"listen"` // listening host, by port
-	// KeepsClients, Attaches and HoldsCalls are always true. Version 0.19.0 drains clients unless they are sent, and
-	// a binary that omits one is too old to take over.
-	KeepsClients bool `json:"keeps_clients,omitempty"`
-	Attaches     bool `json:"attaches,omitempty"`
-	HoldsCalls   bool `json:"holds_calls,omitempty"`
-	// FollowsServerTLS is always true. Without it, a rollback to 0.20.0 would test the clients' encryption again.
+	// HoldsCalls and FollowsServerTLS are always true, because 0.20.0 needs both. No earlier version sends the second.
+	HoldsCalls       bool `json:"holds_calls,omitempty"`
 	FollowsServerTLS bool `json:"follows_server_tls,omitempty"`
 }
 
 // LayoutOf returns the layout of a process that starts with cfg.
 func LayoutOf(cfg *configs.Config) Layout {
-	return Layout{handover.Version, fleet.AccountingOf(cfg), listenHosts(cfg), true, true, true, true}
+	return Layout{handover.Version, fleet.AccountingOf(cfg), listenHosts(cfg), true, true}
 }
 
 // Layout returns the layout of the running node.
 func (c *Coordinator) Layout() Layout {
 	cfg := c.config()
-	return Layout{handover.Version, c.fleet.Accounting(cfg), listenHosts(cfg), true, true, true, true}
+	return Layout{handover.Version, c.fleet.Accounting(cfg), listenHosts(cfg), true, true}
 }
 
 func listenHosts(cfg *configs.Config) map[string]string {

@@ -34,7 +34,7 @@ var errPreviousStillRunning = errors.New("the process of the previous upgrade ha
 // Call it only once the new binary has passed its checks.
 func (a *Attempt) Prepare(ctx context.Context, next Layout) error {
 	c := a.coordinator
-	if next.Version <= handover.Version && !next.HoldsCalls {
+	if next.Version <= handover.Version && !next.FollowsServerTLS {
 		return errTooOld
 	}
 	if err := a.checkRedirects(ctx); err != nil {

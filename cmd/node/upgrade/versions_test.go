@@ -29,7 +29,7 @@ func TestNoTakeOverFromUnsupportedVersions(t *testing.T) {
 }
 
 func TestNoRollbackToAVersionThatCannotTakeOver(t *testing.T) {
-	err := new(Attempt).Prepare(t.Context(), Layout{Version: handover.Version, KeepsClients: true, Attaches: true})
+	err := new(Attempt).Prepare(t.Context(), Layout{Version: handover.Version, HoldsCalls: true})
 	if !errors.Is(err, errTooOld) {
 		t.Error(err)
 	}

@@ -1,7 +1,7 @@
 // Package statedir locates the files that a node keeps across restarts.
 //
-// If limits.state_dir is not set, they are in a private directory of the node's account. Release 0.19.0 keeps some
-// of them in the temporary directory instead. Those files get a mirror there, so that both releases find them.
+// If limits.state_dir is not set, they are in a private directory of the node's account. Release 0.20.0 also
+// mirrors some of them in the temporary directory; see File.
 package statedir
 
 import (
@@ -84,10 +84,11 @@ func Find(c *configs.Config) {
 	}
 }
 
-// File is a file that both this release and 0.19.0 use.
+// File is a file in the state directory. An earlier release may have left a mirror of it, which is read until the file
+// is next saved.
 type File struct {
 	Path   string
-	Mirror string // where 0.19.0 expects the file; "" if that is Path
+	Mirror string // in the temporary directory; "" if the file can have none
 }
 
 // Shared returns the node's file that has the given suffix.
@@ -100,8 +101,7 @@ func Shared(c *configs.Config, suffix string) File {
 	return f
 }
 
-// Newest returns the path to read. A writer must write the mirror first, so that the mirror is newer only if 0.19.0
-// has changed it. The reader must still check the file's owner.
+// Newest returns the path to read. The reader must still check the file's owner.
 func (f File) Newest() string {
 	mirror, err := os.Lstat(f.Mirror)
 	if err != nil {
@@ -112,6 +112,16 @@ func (f File) Newest() string {
 		return f.Mirror
 	}
 	return f.Path
+}
+
+// RemoveMirror must follow every save and removal of the file, because a previous process may have written the mirror
+// again. After a rollback, 0.20.0 would take a stale mirror for a file that was removed. It would take the mirror's
+// marker alone as a sign that the file is obsolete, so the marker goes first.
+func (f File) RemoveMirror() {
+	if f.Mirror != "" {
+		_ = os.Remove(f.Mirror + "-mirrored") // these fail for a file that is absent, or of another account
+		_ = os.Remove(f.Mirror)
+	}
 }
 
 // Trusted reports whether path is a regular file of this account. Any account can create files in the temporary

@@ -45,7 +45,7 @@ func TestNewestCopyIsRead(t *testing.T) {
 	c := configs.Defaults()
 	c.DefaultStateDir = t.TempDir()
 	f, now := Shared(c, ".x"), time.Now()
-	for i, path := range []string{f.Mirror, f.Path, f.Mirror} { // an upgrade, a save, and a rollback
+	for i, path := range []string{f.Mirror, f.Path, f.Mirror} {
 		at := now.Add(time.Duration(i) * time.Minute)
 		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, at, at)); err != nil {
 			t.Fatal(err)

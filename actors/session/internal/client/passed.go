@@ -26,10 +26,6 @@ func (c *Conn) Export() passed.Connection {
 		Requests: c.Wire.requests.Load(), BytesIn: c.Wire.stream.Taken(), BytesOut: c.Wire.bytesOut.Load(),
 		Places: c.Pass.export(),
 	}
-	if h.quirks.Fatal > driver.FatalTruncated { // a rollback must not leave these clients behind
-		p.NewerFatalStyle = p.FatalStyle
-		p.FatalStyle = uint8(driver.FatalPlain)
-	}
 	if t := c.Terms(); t != nil {
 		p.CertificateRule = t.Certificate
 	}

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The cursor values pass to another process in bits that version 0.19.0 discards.
+// The cursor values pass to another process in the upper half of the number of requests.
 func TestCursorValuesArePassed(t *testing.T) {
 	for name, tt := range map[string]struct {
 		saved    query.Lasting

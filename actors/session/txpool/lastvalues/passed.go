@@ -54,8 +54,7 @@ func (c *Client) Import(p *passed.Values) error {
 	return nil
 }
 
-// The cursor values pass in the upper half of passed.Values.Requests. Version 0.19.0 discards those bits, whereas a new
-// field would make it decline the client.
+// The cursor values pass in the upper half of passed.Values.Requests.
 const (
 	fetchStatusShift        = 32 // four bits hold the negated @@FETCH_STATUS
 	fetchStatusLost  uint64 = 1 << 36

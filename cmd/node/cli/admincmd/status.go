@@ -3,8 +3,6 @@ package admincmd
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"strings"
 	"sync"
 	"time"
 
@@ -30,7 +28,7 @@ func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error)
 	})
 	for _, command := range []string{"SHOW VERSION", "FLEET SHOW VERSION", "FLEET SHOW BUCKETS", "FLEET SHOW LISTS", "FLEET SHOW QUEUE LIMIT 2000", "FLEET SHOW PAUSES", "FLEET SHOW TIMEOUTS"} {
 		if err := failed[command]; err != nil {
-			return Snapshot{}, explain(err)
+			return Snapshot{}, err
 		}
 	}
 	if len(local) > 0 {
@@ -74,13 +72,6 @@ func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]ad
 	}
 	running.Wait()
 	return failed
-}
-
-func explain(err error) error {
-	if e, ok := errors.AsType[*adminclient.CommandError](err); ok && strings.Contains(e.Text, "unknown command") {
-		return errors.New("the node's version is too old for sluice status: " + e.Text)
-	}
-	return err
 }
 
 func hasResponse(rows []adminclient.Row, node string) bool {

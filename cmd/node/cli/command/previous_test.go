@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"regexp"
 	"slices"
@@ -209,14 +207,4 @@ func (p *program) readNewerConfig() string {
 	write(p.t, newer, text)
 	p.installBinary(fmt.Appendf(nil, "#!/bin/sh\nexec %s.good \"$1\" --config %s\n", p.binary, newer))
 	return newer
-}
-
-// An older node would ignore an unknown parameter, and drain its clients.
-func TestKeepClientsDoesNotUpgradeAnOlderNode(t *testing.T) {
-	routes := http.NewServeMux()
-	routes.HandleFunc("POST /debug/upgrade", func(http.ResponseWriter, *http.Request) { t.Error("the node was upgraded") })
-	old := httptest.NewServer(routes)
-	defer old.Close()
-	err := run(t.Context(), []string{"upgrade", "--keep-clients", "--address", old.Listener.Addr().String()}, io.Discard, io.Discard)
-	wantMatch(t, err, "nothing was upgraded")
 }

@@ -20,8 +20,8 @@ import (
 // runningHealthTimeout limits the request for the running node's health.
 const runningHealthTimeout = 10 * time.Second
 
-// tryWorkingServers fails if this binary cannot connect to a server that works for the running node. That node may be
-// too old to test its files, and cannot know how another version treats them. Its /health says which servers work.
+// tryWorkingServers fails if this binary cannot connect to a server that works for the running node. That node
+// cannot know how another version treats its files. Its /health says which servers work.
 // If it does not respond there, as after a change of that port, nothing is tested.
 func tryWorkingServers(ctx context.Context, src configs.Sources, cfg *configs.Config) error {
 	servers, err := workingServers(runningHealth(ctx, src), src.Files, cfg)

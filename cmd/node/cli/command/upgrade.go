@@ -80,11 +80,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, f upgradeFl
 	if why, ok := adminclient.HasStatus(err, http.StatusConflict); ok {
 		return fmt.Errorf("upgrade failed; the running version keeps serving: %s", why)
 	}
-	switch _, missing := adminclient.HasStatus(err, http.StatusNotFound); {
-	case missing && f.keepClients:
-		return fmt.Errorf("nothing was upgraded, because %s does not support --keep-clients: use the address of admin.debug_addr; a node whose version is too old must be restarted instead", client.Address())
-	case missing:
-		return fmt.Errorf("%s has no /debug/upgrade: use the address of admin.debug_addr; a node whose version cannot upgrade in place must be restarted instead", client.Address())
+	switch {
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return fmt.Errorf("upgrade cancelled: the new version was not ready within %v (--timeout)", timeout)
 	case err != nil:

@@ -257,12 +257,11 @@ func TestUpgradeHasTheToken(t *testing.T) {
 	}
 }
 
-// A node of the first release does not support the upgrade request.
-func TestUpgradeOfTheFirstRelease(t *testing.T) {
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
-	err := run(t.Context(), []string{"upgrade", "--address", old.Listener.Addr().String()}, io.Discard, io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "restarted instead") {
+func TestUpgradeAtAPortWithoutDebugPages(t *testing.T) {
+	health := httptest.NewServer(http.NotFoundHandler())
+	defer health.Close()
+	err := run(t.Context(), []string{"upgrade", "--address", health.Listener.Addr().String()}, io.Discard, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "admin.debug_addr") {
 		t.Errorf("%v, which does not say what to do", err)
 	}
 }

@@ -25,7 +25,7 @@ var errNodeEnded = errors.New("the new version has ended, and the node's clients
 
 // nodeSample is the part of /health that shows the progress of an upgrade.
 type nodeSample struct {
-	Started string          `json:"started"` // empty for Sluice's first version
+	Started string          `json:"started"` // empty if the caller may see only the status
 	Passed  uint64          `json:"passed_clients"`
 	Crashes []crashes.Crash `json:"crashes"`
 
