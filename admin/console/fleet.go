@@ -120,11 +120,8 @@ func outcomes(results []fleet.Result) []outcome {
 	all := make([]outcome, len(results))
 	for i, r := range results {
 		all[i].node = r.Node
-		if r.Err == nil {
-			r.Err = json.Unmarshal(r.Reply, &all[i].reply)
-		}
-		if r.Err != nil {
-			all[i].reply, all[i].unresponsive = reply{Cause: refusal.BadCommand, Detail: r.Err.Error()}, true
+		if err := r.Decode(&all[i].reply); err != nil {
+			all[i].reply, all[i].unresponsive = reply{Cause: refusal.BadCommand, Detail: err.Error()}, true
 		}
 	}
 	return all

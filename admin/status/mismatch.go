@@ -3,22 +3,11 @@ package status
 import (
 	"fmt"
 
-	"sluice.internal/sluice.git/actors/session/conversion"
+	"sluice.internal/sluice.git/cluster/conversionreview"
 )
 
-// Mismatch is a conflict between a bucket's configuration and the fleet's connected clients.
-type Mismatch struct {
-	conversion.Verdict
-	Missing     string // the processes that have not reported their clients, and why
-	Unconverted bool   // connected clients keep their old pooling settings, although a reload has made them stricter
-	Exceeded    bool   // clients hold more connections than a lowered limit
-}
-
-// MayEndSoon reports whether the mismatch may end by itself: another process has yet to reload, or the bucket has
-// inspection, which may yet release idle transactions.
-func (m Mismatch) MayEndSoon(inspects bool) bool {
-	return !m.Settled || m.Exceeded && inspects
-}
+// Mismatch adds the explanations to a conflict that a review has found.
+type Mismatch conversionreview.Mismatch
 
 // causes returns the findings with their remedies. The remedies contain no counts, so that they are equal on all
 // nodes and sluice status lists each only once.
@@ -64,8 +53,8 @@ func (m Mismatch) Warnings(bucket string) (all []string) {
 }
 
 func (n *Node) mismatchOf(bucket string) Mismatch {
-	if all := n.Mismatches.Load(); all != nil {
-		return (*all)[bucket]
+	if n.Conversions != nil {
+		return Mismatch(n.Conversions.Mismatches()[bucket])
 	}
 	return Mismatch{}
 }

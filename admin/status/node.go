@@ -19,6 +19,7 @@ import (
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/cluster/agreement"
 	"sluice.internal/sluice.git/cluster/blockers"
+	"sluice.internal/sluice.git/cluster/conversionreview"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/cluster/lifecycle"
 	"sluice.internal/sluice.git/cluster/pause"
@@ -70,8 +71,8 @@ type Node struct {
 	ReloadRefused atomic.Bool
 	// ReloadUnconfirmed means that the last reload lacked only the confirmation of a redirect.
 	ReloadUnconfirmed atomic.Bool
-	// Mismatches has the buckets whose configuration conflicts with their connected clients; it may be nil.
-	Mismatches atomic.Pointer[map[string]Mismatch]
+	// Conversions has the conflicts between the configuration and the connected clients. It may be nil.
+	Conversions *conversionreview.Reviewer
 	// SharedLogins finds clients that use the login of a bucket that inspects transactions.
 	SharedLogins SharedLogins
 	// FailedUpgrade is nil unless the last upgrade has failed.

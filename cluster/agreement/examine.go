@@ -99,7 +99,7 @@ func (m *Monitor) fetchDetails(ctx context.Context, request detailRequest, nodes
 		}
 		var d Digest
 		switch {
-		case r.Err != nil || json.Unmarshal(r.Reply, &d) != nil:
+		case r.Decode(&d) != nil:
 			return nil
 		case d.Settings == nil: // the process has called Withdraw since it sent its digest
 			want--

@@ -121,7 +121,7 @@ func (m *Monitor) fetch(ctx context.Context, request []byte, last map[limits.Pro
 	defer cancel()
 	for _, r := range m.CallAll(ctx, Topic, request) {
 		var d Digest
-		if r.Err != nil || json.Unmarshal(r.Reply, &d) != nil {
+		if r.Decode(&d) != nil {
 			d = last[r.Process]
 		}
 		members = append(members, member{r.Node, r.Process, d})

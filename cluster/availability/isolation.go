@@ -140,7 +140,7 @@ func (i *Isolation) ask(ctx context.Context, failing []string) (peer, id string)
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for r := range i.fleet.CallEach(ctx, topicReach, question) {
-		if r.Err == nil && !r.Self && json.Unmarshal(r.Reply, &id) == nil && slices.Contains(ids, id) {
+		if !r.Self && r.Decode(&id) == nil && slices.Contains(ids, id) {
 			return r.Node, id
 		}
 	}

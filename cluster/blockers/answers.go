@@ -50,7 +50,7 @@ func (m *Monitor) adoptPeerAnswers(ctx context.Context, due []Bucket) {
 	}
 	for _, r := range m.call(ctx, AnswersTopic, requests) {
 		var answers map[string]agedAnswer
-		if r.Self || r.Err != nil || json.Unmarshal(r.Reply, &answers) != nil {
+		if r.Self || r.Decode(&answers) != nil {
 			continue
 		}
 		for _, b := range due {

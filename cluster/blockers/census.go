@@ -32,7 +32,7 @@ func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.A
 	totals := map[string]blocking.Occupancy{}
 	for _, r := range m.call(ctx, CensusTopic, requests) {
 		var parts map[string]blocking.Occupancy
-		if r.Err != nil || json.Unmarshal(r.Reply, &parts) != nil {
+		if r.Decode(&parts) != nil {
 			parts = nil
 		}
 		for id := range answers {

@@ -191,9 +191,7 @@ func (c *Counter) gather(ctx context.Context, scope routing.Scope, pages int) (c
 		cancel()
 		for i, result := range results {
 			var r reply
-			if result.Err == nil {
-				results[i].Err = json.Unmarshal(result.Reply, &r)
-			}
+			results[i].Err = result.Decode(&r)
 			needed = max(needed, r.Pages)
 			census.Groups = append(census.Groups, r.Groups...)
 			for id, count := range r.ByBucket {

@@ -73,7 +73,7 @@ func Fetch(ctx context.Context, f Fleet, own directory.Offer) (*directory.Copy, 
 	}
 	var sources []source
 	for _, r := range askForOffers(ctx, f) {
-		if s := (source{Result: r}); r.Err == nil && json.Unmarshal(r.Reply, &s.offer) == nil && s.offer.Key == own.Key {
+		if s := (source{Result: r}); r.Decode(&s.offer) == nil && s.offer.Key == own.Key {
 			sources = append(sources, s)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -59,6 +60,9 @@ const UnknownNodes = "(other nodes)"
 // gives up. Handlers run concurrently.
 type Handler func(ctx context.Context, from string, payload []byte) ([]byte, error)
 
+// CallFunc is the type of CallAll.
+type CallFunc = func(ctx context.Context, topic string, payload []byte) []Result
+
 // Result is one node's result of a CallAll.
 type Result struct {
 	Node    string         // proxy.instance_id
@@ -68,6 +72,14 @@ type Result struct {
 	Err     error // one of the errors above, or the handler's (from another node, only its text)
 
 	via limits.Process // if set, another process of the callee's node, which forwards the call
+}
+
+// Decode parses the reply as JSON, or returns the error of the call.
+func (r Result) Decode(into any) error {
+	if r.Err != nil {
+		return r.Err
+	}
+	return json.Unmarshal(r.Reply, into)
 }
 
 // compareResults orders results by name, with the placeholder for UnknownNodes last.

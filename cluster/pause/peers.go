@@ -30,16 +30,9 @@ func (p *Pauses) call(ctx context.Context, within time.Duration, topic string, p
 	return p.o.Fleet.CallAll(ctx, topic, payload)
 }
 
-func decodeReply(r fleet.Result, into any) error {
-	if r.Err != nil {
-		return r.Err
-	}
-	return json.Unmarshal(r.Reply, into)
-}
-
 // decodeList decodes a reply that has n items. On an error, it returns n zero values.
 func decodeList[T any](r fleet.Result, n int) (items []T, err error) {
-	if err = decodeReply(r, &items); err == nil && len(items) != n {
+	if err = r.Decode(&items); err == nil && len(items) != n {
 		err = errIncompleteReply
 	}
 	if err != nil {
@@ -158,7 +151,7 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 	results := p.call(ctx, within, topicExchange, request)
 	a := exchangeResults{about, results, make([]exchangeReply, len(results))}
 	for i, r := range results {
-		err := decodeReply(r, &a.replies[i])
+		err := r.Decode(&a.replies[i])
 		if err == nil {
 			var theirs record
 			if theirs, err = a.replies[i].Record.decode(); err == nil {

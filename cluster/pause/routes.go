@@ -93,7 +93,7 @@ func (p *Pauses) routes(ctx context.Context, logins []session.Client) (routes ma
 		results := p.call(ctx, replyTimeout, topicRoutes, request)
 		for i, r := range results {
 			var reply routesReply
-			switch results[i].Err = decodeReply(r, &reply); {
+			switch results[i].Err = r.Decode(&reply); {
 			case results[i].Err != nil:
 			case len(reply.Buckets) != len(part):
 				results[i].Err = errIncompleteReply

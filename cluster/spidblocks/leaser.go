@@ -167,11 +167,8 @@ func (l *Leaser) Leave(ctx context.Context) {
 
 // receive records the reply of a process.
 func (l *Leaser) receive(r fleet.Result) error {
-	if r.Err != nil {
-		return r.Err
-	}
 	var theirs announcement
-	if err := json.Unmarshal(r.Reply, &theirs); err != nil {
+	if err := r.Decode(&theirs); err != nil {
 		return err
 	}
 	if !l.record(r.Process, theirs.Holdings) {

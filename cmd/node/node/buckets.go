@@ -60,7 +60,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
 		Target: t, Warm: n.minIdleLogin(b), Metrics: m.Governor, Log: n.log.Logger, Panics: n.metrics.Sessions.Panics, FileCeiling: n.fileCeiling,
-		Revoked: func(r bucket.Revoked) { n.announceRevoked(revocation{r, p.bucketID()}) },
+		Revoked: func(r bucket.Revoked) { n.revocations.Announce(p.bucketID(), r) },
 	}
 	rb := &runningBucket{metrics: m, target: t, pool: p, Bucket: session.Bucket{
 		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Holder: n.keytabs.Bucket(b), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),

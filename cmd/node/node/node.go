@@ -31,11 +31,15 @@ import (
 	"sluice.internal/sluice.git/cluster/blockers"
 	"sluice.internal/sluice.git/cluster/clientcensus"
 	"sluice.internal/sluice.git/cluster/codeevents"
+	"sluice.internal/sluice.git/cluster/conversionreview"
 	"sluice.internal/sluice.git/cluster/directorycopy"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/cluster/habitsync"
+	"sluice.internal/sluice.git/cluster/historysync"
 	"sluice.internal/sluice.git/cluster/lifecycle"
 	"sluice.internal/sluice.git/cluster/pause"
+	"sluice.internal/sluice.git/cluster/reportcall"
+	"sluice.internal/sluice.git/cluster/revocations"
 	"sluice.internal/sluice.git/cluster/spidblocks"
 	"sluice.internal/sluice.git/cluster/vacate"
 	"sluice.internal/sluice.git/cmd/node/node/entraoffer"
@@ -76,21 +80,22 @@ type Node struct {
 	habits    *habitsync.Sync // which applications take their own names in advance
 	workers   sync.WaitGroup  // goroutines of the governors, the slot keeper and their tasks
 
-	conversions    conversionState
+	conversions    *conversionreview.Reviewer
+	history        historysync.Sync
+	revocations    revocations.Relay
 	changedServers *availability.ChangedServers
 
-	routing             *routing.Live // the routing state, whose lock also serializes reloads
-	read                func() (*configs.Config, error)
-	mu                  sync.Mutex // guards the fields that a reload changes
-	cfg                 *configs.Config
-	buckets             map[string]*runningBucket
-	sortedBuckets       []*runningBucket                 // the cache of bucketList; nil after a change
-	gauges              atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
-	keytabs             *keytabs.Set                     // written only with both the routing lock and mu held
-	forcedTLS           *forcedtls.Survey
-	entraOffer          entraoffer.Survey
-	ledgerRecoveryTime  time.Duration // how long the ledger of a new fleet may take to recover
-	revocationsInFlight atomic.Int32  // number of refused-password warnings that are being sent to other nodes
+	routing            *routing.Live // the routing state, whose lock also serializes reloads
+	read               func() (*configs.Config, error)
+	mu                 sync.Mutex // guards the fields that a reload changes
+	cfg                *configs.Config
+	buckets            map[string]*runningBucket
+	sortedBuckets      []*runningBucket                 // the cache of bucketList; nil after a change
+	gauges             atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
+	keytabs            *keytabs.Set                     // written only with both the routing lock and mu held
+	forcedTLS          *forcedtls.Survey
+	entraOffer         entraoffer.Survey
+	ledgerRecoveryTime time.Duration // how long the ledger of a new fleet may take to recover
 
 	port          *clientPort
 	files         fileBudget
@@ -113,9 +118,6 @@ type Node struct {
 	takesOver     bool // this is the new process of an upgrade
 	// closedAtServers is set by Close if the servers confirmed the end of all connections.
 	closedAtServers bool
-
-	// lacksPreviousUse means that a previous process still serves clients, and is too old to report their use.
-	lacksPreviousUse atomic.Bool
 }
 
 // Options are a node's inputs other than its configuration.
@@ -165,7 +167,6 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	n.files.limit = fileLimit()
 	n.memory = o.Memory
 	n.crashes = cmp.Or(o.Crashes, crashes.New("", o.Log.Logger))
-	n.conversions = conversionState{reviewedConfig: cfg, loweredLimits: map[string]bool{}}
 	if n.sockets == nil {
 		n.sockets = &sockets.Sockets{}
 	}
@@ -264,10 +265,13 @@ func (n *Node) assemble(o Options) error {
 	n.fleet.HandlePublic(agreement.DetailTopic, n.agreement.ServeDetail)
 	n.fleet.Handle(routing.RefusalTopic, n.routing.ServeRefusal)
 	n.fleet.Handle(directorycopy.Topic, directorycopy.Handler(n.routing.Offered))
+	n.conversions = conversionreview.New(n.sessions, n.config, n.fleet.CallAll, n.log.Logger)
+	n.history = historysync.Sync{Fleet: n.fleet, Days: n.days}
+	n.revocations = revocations.Relay{Sessions: n.sessions, CallAll: n.fleet.CallAll, Workers: &n.workers, Log: n.log.Logger}
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: o.Version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
 		Condition: n.condition, Unready: n.notReadyReason, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
-		Life: &n.life, Crashes: n.crashes, AliasShortage: n.aliases.Shortage,
+		Life: &n.life, Crashes: n.crashes, AliasShortage: n.aliases.Shortage, Conversions: n.conversions,
 		Kerberos: func() []string {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -276,13 +280,13 @@ func (n *Node) assemble(o Options) error {
 	}
 	n.status.Tables["help"], n.status.Pauses = console.Help, &n.pauses
 	console.ServeFleet(n, n.status, n.log.Audit())
-	n.fleet.Handle(reportTopic, n.serveReport)
-	n.fleet.Handle(historyInheritanceTopic, n.serveHistoryInheritance)
-	n.fleet.Handle(historyOwnTopic, n.serveOwnHistory)
+	n.fleet.Handle(reportcall.Topic, reportcall.Handler(n.answerReport))
+	n.fleet.Handle(historysync.InheritanceTopic, n.history.ServeInheritance)
+	n.fleet.Handle(historysync.OwnTopic, n.history.ServeOwn)
 	n.fleet.Handle(pageTopic, n.servePage)
-	n.fleet.HandlePublic(conversionTopic, n.serveSurvey)
-	n.fleet.Handle(topicRevoked, n.handleRevoked)
-	n.fleet.Handle(topicRevokedV2, n.handleRevoked)
+	n.fleet.HandlePublic(conversionreview.Topic, n.conversions.Serve)
+	n.fleet.Handle(revocations.RefusedTopic, n.revocations.Serve)
+	n.fleet.Handle(revocations.ConfirmedTopic, n.revocations.Serve)
 	attachUpgrades(n, o.Next)
 	n.metrics.Watch(n.status)
 	for _, b := range n.cfg.EffectiveBuckets() {
@@ -349,8 +353,8 @@ func (n *Node) activate() {
 	n.background.Go(func() { n.habits.Run(n.runCtx) })
 	n.background.Go(func() { n.status.Record(n.runCtx) })
 	n.background.Go(func() { n.measureUse(n.runCtx) })
-	n.background.Go(func() { n.absorbHistory(n.runCtx) })
-	n.background.Go(func() { n.runConversionReviews(n.runCtx) })
+	n.background.Go(func() { n.history.Absorb(n.runCtx, &n.life) })
+	n.background.Go(func() { n.conversions.Run(n.runCtx) })
 	n.background.Go(func() { n.status.Audit(n.runCtx, n.log.Logger) })
 	n.http.serve(n.sessions.Trusts, n.log.Logger)
 	n.logStart()

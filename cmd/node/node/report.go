@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -10,17 +9,9 @@ import (
 	"sluice.internal/sluice.git/admin/remedy"
 	"sluice.internal/sluice.git/admin/report"
 	"sluice.internal/sluice.git/admin/status"
+	"sluice.internal/sluice.git/cluster/reportcall"
 	"sluice.internal/sluice.git/configs"
 )
-
-// reportTopic is the topic of the calls between nodes for the readiness report. The reply has its
-// own version, report.PartVersion.
-const reportTopic = "report/1"
-
-type reportRequest struct {
-	Caller console.Caller `json:"caller"`
-	Query  report.Query   `json:"query"`
-}
 
 // report collects the readiness report from this node or from all nodes.
 func (n *Node) report(ctx context.Context, who, role string, q report.Query) report.Report {
@@ -32,35 +23,27 @@ func (n *Node) reportParts(ctx context.Context, who, role string, q report.Query
 	if q.Local {
 		return []report.Part{n.observations(q)}
 	}
-	payload, _ := json.Marshal(reportRequest{console.NewCaller(n.config().Admin, who, role), q}) // encoding plain values cannot fail
 	var parts []report.Part
-	for _, r := range n.fleet.CallAll(ctx, reportTopic, payload) {
-		var part report.Part
-		if r.Err == nil {
-			r.Err = json.Unmarshal(r.Reply, &part)
+	reportcall.Gather(ctx, n.fleet.CallAll, console.NewCaller(n.config().Admin, who, role), q, func(node string, part report.Part, err error) {
+		if err != nil {
+			part = report.Part{Error: err.Error()}
 		}
-		if r.Err != nil {
-			part = report.Part{Error: r.Err.Error()}
-		}
-		part.Node = r.Node
+		part.Node = node
 		parts = append(parts, part)
-	}
+	})
 	return parts
 }
 
-func (n *Node) serveReport(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var r reportRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, fmt.Errorf("invalid report request: %w", err)
-	}
+// answerReport returns this node's part to another node.
+func (n *Node) answerReport(caller console.Caller, q report.Query) (report.Part, error) {
 	role := configs.RoleStats
-	if r.Query.Reset {
+	if q.Reset {
 		role = configs.RoleOperator
 	}
-	if !r.Caller.Has(n.config().Admin, role) {
-		return nil, fmt.Errorf("permission denied: the user or token does not have the role %s on this node", role)
+	if !caller.Has(n.config().Admin, role) {
+		return report.Part{}, fmt.Errorf("permission denied: the user or token does not have the role %s on this node", role)
 	}
-	return json.Marshal(n.observations(r.Query))
+	return n.observations(q), nil
 }
 
 // observations returns this node's part of the report.

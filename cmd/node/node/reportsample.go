@@ -29,9 +29,6 @@ func (n *Node) measureUse(ctx context.Context) {
 			n.mu.Unlock()
 			now := time.Now() // after a stall, the tick has the time at which it was due
 			members := n.fleet.Members()
-			if n.lacksPreviousUse.Load() {
-				members++ // like a node without a history
-			}
 			var total status.Levels
 			for _, rb := range buckets {
 				rb.sampleUse(now)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"sluice.internal/sluice.git/cluster/directorycopy"
+	"sluice.internal/sluice.git/cluster/refusals"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/routing/directory"
@@ -13,7 +14,9 @@ import (
 func (n *Node) startRouting() error {
 	var others routing.Fleet
 	if !n.fleet.Alone() {
-		others.Ask = n.askForRefusals
+		guarded := routing.GuardingKey(n.cfg, n.cfg) != ""
+		survey := refusals.Survey{Self: n.cfg.Proxy.InstanceID, CallAll: n.fleet.CallAll, Live: n.fleet.LiveNodes, Guarded: guarded, Log: n.log.Logger}
+		others.Ask = survey.Ask
 		others.Fetch = func(ctx context.Context, own directory.Offer) (*directory.Copy, error) {
 			return directorycopy.Fetch(ctx, n.fleet, own)
 		}

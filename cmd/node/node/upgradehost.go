@@ -90,7 +90,7 @@ func (s startup) AwaitReady(ctx context.Context) error {
 		}
 	}
 	n.habits.Fetch(ctx)
-	n.inheritHistory(ctx)
+	n.history.Inherit(ctx, n.log.Logger)
 	return nil
 }
 

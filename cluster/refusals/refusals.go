@@ -1,9 +1,11 @@
-package node
+// Package refusals lets a starting node ask the other nodes what their reloads have refused (routing.RefusalTopic).
+package refusals
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -23,23 +25,24 @@ const (
 	refusalRetry   = 100 * time.Millisecond
 )
 
-// refusalSurvey asks the other nodes what their reloads have refused.
-type refusalSurvey struct {
-	self    string
-	callAll func(ctx context.Context, topic string, payload []byte) []fleet.Result
-	live    func() []string // the nodes that gossip considers alive
-	// guarded means that redirects need a confirmation. Otherwise the node waits only for discoveryTime.
-	guarded bool
+// Survey is one node's question to the others.
+type Survey struct {
+	Self    string
+	CallAll fleet.CallFunc
+	Live    func() []string // the nodes that gossip considers alive
+	// Guarded means that redirects need a confirmation. Otherwise the node waits only for discoveryTime.
+	Guarded bool
+	Log     *slog.Logger
 
 	replies  map[limits.Process][]byte
 	answered map[string]bool // the other nodes that have replied, or never will
 }
 
-func (n *Node) askForRefusals(ctx context.Context, request []byte) ([][]byte, error) {
-	s := refusalSurvey{self: n.cfg.Proxy.InstanceID, callAll: n.fleet.CallAll, live: n.fleet.LiveNodes, guarded: routing.GuardingKey(n.cfg, n.cfg) != ""}
+// Ask implements routing.Fleet.Ask.
+func (s *Survey) Ask(ctx context.Context, request []byte) ([][]byte, error) {
 	silent, err := s.run(ctx, request)
-	if len(silent) > 0 && err == nil && s.guarded {
-		n.log.Warn("starting without the refusals of nodes that do not respond", "nodes", strings.Join(silent, ", "))
+	if len(silent) > 0 && err == nil && s.Guarded {
+		s.Log.Warn("starting without the refusals of nodes that do not respond", "nodes", strings.Join(silent, ", "))
 	}
 	var replies [][]byte
 	for _, process := range slices.Sorted(maps.Keys(s.replies)) {
@@ -50,14 +53,14 @@ func (n *Node) askForRefusals(ctx context.Context, request []byte) ([][]byte, er
 
 // run returns the nodes that it has given up on. It fails if one of them is alive, and no node has answered. A node that
 // only the ledger lists cannot stop the start, because this node may be the only one left to declare it dead.
-func (s *refusalSurvey) run(ctx context.Context, request []byte) (silent []string, _ error) {
+func (s *Survey) run(ctx context.Context, request []byte) (silent []string, _ error) {
 	s.replies, s.answered = map[limits.Process][]byte{}, map[string]bool{}
 	began, limit := time.Now(), discoveryTime
-	if s.guarded {
+	if s.Guarded {
 		limit = refusalTimeout
 	}
 	for {
-		silent, unknown := s.ask(ctx, request)
+		silent, unknown := s.callOnce(ctx, request)
 		if len(silent) == 0 && (!unknown || time.Since(began) >= discoveryTime) {
 			return nil, nil
 		}
@@ -72,34 +75,34 @@ func (s *refusalSurvey) run(ctx context.Context, request []byte) (silent []strin
 	}
 }
 
-// ask calls all nodes once, and returns those that are worth waiting for. unknown means that no node has answered, and
+// callOnce calls all nodes once, and returns those that are worth waiting for. unknown means that no node has answered, and
 // that the list of nodes may be incomplete.
-func (s *refusalSurvey) ask(ctx context.Context, request []byte) (silent []string, unknown bool) {
+func (s *Survey) callOnce(ctx context.Context, request []byte) (silent []string, unknown bool) {
 	ctx, cancel := context.WithTimeout(ctx, discoveryTime)
 	defer cancel()
-	for _, r := range s.callAll(ctx, routing.RefusalTopic, request) {
+	for _, r := range s.CallAll(ctx, routing.RefusalTopic, request) {
 		if r.Err == nil && !r.Self {
 			s.replies[r.Process] = r.Reply
 		}
 		switch {
 		case r.Node == fleet.UnknownNodes:
 			unknown = true
-		case r.Node == s.self:
+		case r.Node == s.Self:
 		case r.Err == nil, errors.Is(r.Err, fleet.ErrOlderVersion), errors.Is(r.Err, fleet.ErrUntrusted):
 			s.answered[r.Node] = true
 		default:
 			silent = append(silent, r.Node)
 		}
 	}
-	live := s.live()
+	live := s.Live()
 	silent = slices.DeleteFunc(silent, func(node string) bool { return s.answered[node] || len(s.answered) > 0 && !slices.Contains(live, node) })
 	return slices.Compact(silent), unknown && len(s.answered) == 0
 }
 
-func (s *refusalSurvey) giveUp(silent []string) error {
-	live := s.live()
+func (s *Survey) giveUp(silent []string) error {
+	live := s.Live()
 	i := slices.IndexFunc(silent, func(node string) bool { return slices.Contains(live, node) })
-	if !s.guarded || len(s.answered) > 0 || i < 0 {
+	if !s.Guarded || len(s.answered) > 0 || i < 0 {
 		return nil
 	}
 	return fmt.Errorf("node %s is running but has not responded for %s, so this node cannot learn whether a reload has refused its files. "+

@@ -1,4 +1,4 @@
-package node
+package refusals
 
 import (
 	"context"
@@ -29,7 +29,7 @@ func TestStartingNodeWaitsForRefusals(t *testing.T) {
 		"alone":                    {},
 		"its own previous process": {peers: []peer{{"self", false, never, nil}}},
 		"Redis is down":            {peers: []peer{{fleet.UnknownNodes, false, never, nil}}, took: discoveryTime},
-		"release 0.19.0":           {peers: []peer{{"a", true, 0, fleet.ErrOlderVersion}}},
+		"unknown topic":            {peers: []peer{{"a", true, 0, fleet.ErrOlderVersion}}},
 		"a frozen node":            {peers: []peer{{"a", false, 9 * time.Second, nil}}, took: 9 * time.Second, replies: 1},
 		"one of two is slow":       {peers: []peer{{"a", true, 0, nil}, {"b", true, 9 * time.Second, nil}}, took: 9 * time.Second, replies: 2},
 		"one of two is dead":       {peers: []peer{{"a", true, 0, nil}, {"b", false, never, nil}}, replies: 1},
@@ -41,8 +41,8 @@ func TestStartingNodeWaitsForRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				s := refusalSurvey{self: "self", guarded: !tc.unguarded}
-				s.callAll = func(context.Context, string, []byte) []fleet.Result {
+				s := Survey{Self: "self", Guarded: !tc.unguarded}
+				s.CallAll = func(context.Context, string, []byte) []fleet.Result {
 					all := []fleet.Result{{Node: "self", Self: true}}
 					for _, p := range tc.peers {
 						r := fleet.Result{Node: p.name, Process: limits.Process(p.name), Reply: []byte("{}"), Err: p.err}
@@ -53,7 +53,7 @@ func TestStartingNodeWaitsForRefusals(t *testing.T) {
 					}
 					return all
 				}
-				s.live = func() (names []string) {
+				s.Live = func() (names []string) {
 					for _, p := range tc.peers {
 						if p.live {
 							names = append(names, p.name)
