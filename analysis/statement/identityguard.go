@@ -26,7 +26,7 @@ func guardIdentity(text []byte, level int) (out []byte) {
 		switch k := toks.kw(i); {
 		case k == kwCreate, k == kwAlter:
 			return nil
-		case toks.startsStatement(i), k == kwThrow:
+		case toks[i].isStarter(), toks[i].is(';'):
 			inExpression = slices.Contains(takesExpressions, k)
 		case toks.isExecutedLiteral(i) && level < maxLevels:
 			if inner := guardIdentity(replaceUnits(toks[i].text, `''`, `'`), level+1); inner != nil {

@@ -29,6 +29,7 @@ type token struct {
 	unicode    bool // N'...'
 	incomplete bool // the text field holds only a part of the token, or nothing
 	origin     origin
+	starts     boundary // set by syntax
 	text       []byte
 }
 

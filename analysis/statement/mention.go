@@ -28,15 +28,15 @@ type mentions struct {
 	database databaseDDL
 	position tablePosition
 	objects  objectPosition
-	name     dottedName
+	name     copiedName
 	span     targetSpan
 
 	redefined redefinitions
 }
 
-// dottedName is the multi-part name that is being read. It copies its parts,
+// copiedName is the multi-part name that is being read. It copies its parts,
 // because the next token may come from another buffer.
-type dottedName struct {
+type copiedName struct {
 	parts int  // parts so far, including omitted ones; 0 between names
 	dot   bool // the last token was a dot
 	table bool // the name appears where the grammar allows a table
@@ -44,14 +44,14 @@ type dottedName struct {
 	text  [3][2 * maxSysname]byte
 }
 
-func (n *dottedName) part(i int) []byte {
+func (n *copiedName) part(i int) []byte {
 	if i < 0 || i >= len(n.text) {
 		return nil
 	}
 	return n.text[i][:n.size[i]]
 }
 
-func (n *dottedName) add(text []byte) {
+func (n *copiedName) add(text []byte) {
 	if n.parts < len(n.text) {
 		n.size[n.parts] = uint16(copy(n.text[n.parts][:], text))
 	}
@@ -136,10 +136,6 @@ func (r *reader) noteObject(schema, name []byte) {
 func (r *reader) continuesName(t *token) bool {
 	_, joined, ok := placeholderAt(t.text)
 	return ok && joined && r.tracer != nil && t.kind == tokWord
-}
-
-func startsWrite(k keyword) bool {
-	return k == kwInsert || k == kwUpdate || k == kwDelete || k == kwMerge
 }
 
 // noteWriteOrDefinition looks for keywords that modify rows or change stored code.

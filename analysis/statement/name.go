@@ -23,6 +23,41 @@ func (t *token) isText() bool { return t.kind == tokString || t.kind == tokDoubl
 
 func (t *token) is(punct byte) bool { return t.kind == tokPunct && t.punct == punct }
 
+// isWord reports whether a token is one of the bare words, in any case.
+func (t *token) isWord(words ...string) bool { return t.kind == tokWord && isAmong(t.text, words...) }
+
+// isAmong reports whether UTF-16LE text equals one of the ASCII words, in any case.
+func isAmong(text []byte, words ...string) bool {
+	for _, w := range words {
+		if len(text) == 2*len(w) && equalsWord(text, w) {
+			return true
+		}
+	}
+	return false
+}
+
+// isStarter reports whether a token is a keyword that can start a statement. Its field starts says whether it does.
+func (t *token) isStarter() bool { return t.kw > noKeyword && t.kw < lastStarter }
+
+// isUnreservedStarter reports whether a starter can also be a name.
+func (t *token) isUnreservedStarter() bool {
+	return t.kw == kwThrow || (t.kw == kwBackup || t.kw == kwRestore) && t.isWord("DUMP", "LOAD")
+}
+
+// isJoinedPlaceholder reports whether a token of dynamic SQL is a placeholder that continues the preceding word.
+func (t *token) isJoinedPlaceholder() bool {
+	_, joined, ok := placeholderAt(t.text)
+	return ok && joined && t.kind == tokWord
+}
+
+// unescaped is like value, in UTF-16LE. The result may alias the input.
+func (t *token) unescaped() []byte {
+	if t.doubled {
+		return toUTF16(t.value())
+	}
+	return t.text
+}
+
 // value returns the unescaped name or string, or "" if the text was not kept.
 func (t *token) value() string {
 	s := tds.DecodeUTF16(t.text)

@@ -1,7 +1,5 @@
 package statement
 
-import "slices"
-
 // Names describes only the database in which a text starts. So a function or a view of another database is
 // looked up by name, like an unsearched one.
 
@@ -39,8 +37,4 @@ func (n ObjectName) isSystemObject() bool {
 // isMethod reports whether a name before a parenthesis is a method of an XML column, as in t.doc.value(...).
 func (n ObjectName) isMethod() bool {
 	return !equalsWord(n.Schema, "DBO") && isAmong(n.Name, "VALUE", "QUERY", "EXIST", "NODES", "MODIFY")
-}
-
-func isAmong(name []byte, words ...string) bool {
-	return slices.ContainsFunc(words, func(w string) bool { return equalsWord(name, w) })
 }

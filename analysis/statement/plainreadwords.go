@@ -14,7 +14,7 @@ type readScan struct {
 	statements statementFilter
 	clauses    clauseFilter
 	position   tablePosition
-	name       dottedName
+	name       copiedName
 
 	scratch       scratchFilter
 	impersonation impersonationFilter

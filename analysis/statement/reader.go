@@ -309,17 +309,6 @@ func (r *reader) handleFirstToken(t *token) {
 	}
 }
 
-// canStartStatement reports whether k is one of the keywords, such as WITH and RECEIVE, that start a
-// statement only in some positions. It does not cover the usual statement keywords, such as SELECT,
-// which are declared before lastStarter.
-func canStartStatement(k keyword) bool {
-	switch k {
-	case kwWith, kwAdd, kwDisable, kwEnable, kwGet, kwMove, kwReceive, kwSend:
-		return true
-	}
-	return false
-}
-
 func (r *reader) handlePunct(t *token) {
 	if r.beforeFirstStatement && t.punct != ';' {
 		r.handleFirstToken(t)

@@ -41,52 +41,6 @@ func ReadRestart(utf16 []byte) (r Restart) {
 	return r
 }
 
-// tokenList is all the tokens of a text.
-type tokenList []token
-
-// maxListedTokens bounds the memory of a tokenList. No text of up to 64 KiB has more tokens.
-const maxListedTokens = 32 << 10
-
-// allTokens returns a text's tokens and the offsets of their ends, or none if the text is malformed or ambiguous, or has
-// more than maxListedTokens.
-func allTokens(utf16 []byte) (toks tokenList, ends []int) {
-	l := lexer{b: utf16[:len(utf16)&^1], final: true}
-	var t token
-	for l.next(&t); t.kind > tokCut; l.next(&t) {
-		if len(toks) == maxListedTokens {
-			return nil, nil
-		}
-		toks = append(toks, t)
-		ends = append(ends, l.pos)
-	}
-	if l.unterminated || l.ambiguous {
-		return nil, nil
-	}
-	return toks, ends
-}
-
-// kw returns the keyword at index i, which may be past the end.
-func (toks tokenList) kw(i int) keyword {
-	if i >= len(toks) {
-		return noKeyword
-	}
-	return toks[i].kw
-}
-
-// startsStatement reports whether the statement before index i certainly ends there. THROW does not
-// count, because it can be a name.
-func (toks tokenList) startsStatement(i int) bool {
-	k := toks.kw(i)
-	return i >= len(toks) || toks[i].is(';') || k > noKeyword && k < lastStarter && k != kwThrow
-}
-
-func (toks tokenList) skipSemicolons(i int) int {
-	for i < len(toks) && toks[i].is(';') {
-		i++
-	}
-	return i
-}
-
 // skipSetOptions returns the index of the first statement that does more than set an option. An option that
 // stops execution counts as more.
 func skipSetOptions(toks tokenList) int {

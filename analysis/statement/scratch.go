@@ -51,8 +51,6 @@ const (
 
 var indexKinds = []string{"UNIQUE", "CLUSTERED", "NONCLUSTERED", "COLUMNSTORE"}
 
-func (t *token) isWord(upper string) bool { return t.kind == tokWord && equalsWord(t.text, upper) }
-
 // isLocalTempTable reports whether a token is a name such as #t. A heading such as [# of rows] is not.
 func (t *token) isLocalTempTable() bool {
 	return t.isName() && t.hasPrefix("#") && len(t.text) > 2 && !t.hasPrefix("##") && !t.hasPrefix("# ")

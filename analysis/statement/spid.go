@@ -32,20 +32,12 @@ type spidUse struct {
 	fetch *SPIDFetch // collects the places where @@SPID is fetched; usually nil
 }
 
-type queryClause uint8
-
-const (
-	selectList queryClause = iota
-	fromClause
-	laterClause
-)
-
 // spidQuery is one SELECT, without its subqueries.
 type spidQuery struct {
 	depth    int32
 	cases    int32 // open CASE expressions in the select list
 	tests    int32 // the depth of the outermost CASE whose condition is being read, or 0
-	clause   queryClause
+	clause   clause
 	stored   bool // the result goes to a table, a variable or another query
 	variable bool // the select list has a variable
 	idColumn bool // the select list has session_id or spid
@@ -166,7 +158,7 @@ func (u *spidUse) step(t *token, stored bool) {
 			u.tooDeep = true
 			return
 		}
-		u.queries[u.n] = spidQuery{depth: int32(u.depth), stored: stored || u.depth > 0 || u.unionStored, derived: derived, isCTE: isCTE}
+		u.queries[u.n] = spidQuery{clause: selectList, depth: int32(u.depth), stored: stored || u.depth > 0 || u.unionStored, derived: derived, isCTE: isCTE}
 		u.n++
 		u.itemStart = true
 		u.wantTable = false
@@ -232,7 +224,7 @@ func (u *spidUse) trackClause(q *spidQuery, t *token, top bool) {
 	case t.kw == kwFrom:
 		q.clause, u.wantTable = fromClause, true
 	case equalsWord(t.text, "WHERE"), equalsWord(t.text, "GROUP"), equalsWord(t.text, "HAVING"), equalsWord(t.text, "ORDER"):
-		q.clause = laterClause
+		q.clause = filterClause
 	case equalsWord(t.text, "UNION"), equalsWord(t.text, "EXCEPT"), equalsWord(t.text, "INTERSECT"):
 		u.unionStored = q.stored
 	}

@@ -63,9 +63,6 @@ var notableNames = func() (lengths [1 << 10]uint32) {
 	return lengths
 }()
 
-// initials is the same for the upper and the lower case of ASCII letters.
-func initials(a, b byte) int { return int(a&31)<<5 | int(b&31) }
-
 // isNotable is false only if name, in UTF-16LE, means nothing to tempdbScan.
 func isNotable(name []byte) bool {
 	return len(name) > 0 && name[0] == '#' || len(name) >= 4 && notableNames[initials(name[0], name[2])]>>min(len(name)/2, 31)&1 != 0

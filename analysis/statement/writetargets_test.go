@@ -16,7 +16,7 @@ func writeTargets(text []byte) (variables, others int) {
 		toks = append(toks, s.tok)
 	}
 	is := func(i int, words ...string) bool {
-		return i >= 0 && i < len(toks) && slices.ContainsFunc(words, toks[i].isWord)
+		return i >= 0 && i < len(toks) && toks[i].isWord(words...)
 	}
 	for i, t := range toks {
 		switch {
@@ -46,7 +46,7 @@ func isExecuted(before []token) bool {
 
 // targetsVariable reports whether the tokens after a write's first word name a table variable, or its alias.
 func targetsVariable(toks []token) bool {
-	for len(toks) > 0 && slices.ContainsFunc([]string{"TOP", "PERCENT", "INTO", "FROM"}, toks[0].isWord) {
+	for len(toks) > 0 && toks[0].isWord("TOP", "PERCENT", "INTO", "FROM") {
 		last := 0
 		if toks[0].isWord("TOP") {
 			last = max(slices.IndexFunc(toks, func(t token) bool { return t.is(')') }), 0)

@@ -1,0 +1,44 @@
+package statement
+
+// tokenList is all the tokens of a text.
+type tokenList []token
+
+// maxListedTokens bounds the memory of a tokenList. No text of up to 64 KiB has more tokens.
+const maxListedTokens = 32 << 10
+
+// allTokens returns a text's tokens and the offsets of their ends, or none if the text is malformed or ambiguous, or has
+// more than maxListedTokens.
+func allTokens(utf16 []byte) (toks tokenList, ends []int) {
+	s := newSyntax(utf16)
+	for s.next() {
+		if len(toks) == maxListedTokens {
+			return nil, nil
+		}
+		toks = append(toks, s.tok)
+		ends = append(ends, s.lex.pos)
+	}
+	if s.lex.unterminated || s.lex.ambiguous {
+		return nil, nil
+	}
+	return toks, ends
+}
+
+// kw returns the keyword at index i, which may be past the end.
+func (toks tokenList) kw(i int) keyword {
+	if i >= len(toks) {
+		return noKeyword
+	}
+	return toks[i].kw
+}
+
+// startsStatement reports whether the statement before index i certainly ends there.
+func (toks tokenList) startsStatement(i int) bool {
+	return i >= len(toks) || toks[i].starts == startsYes
+}
+
+func (toks tokenList) skipSemicolons(i int) int {
+	for i < len(toks) && toks[i].is(';') {
+		i++
+	}
+	return i
+}
