@@ -17,35 +17,22 @@ import (
 	"sluice.internal/sluice.git/internal/wait"
 )
 
-// acquire gets a backend for the request. First it waits for any pause to end, and for
-// the request's stored code to be read. Then it tries to take back the client's previous backend. If
-// that one is no longer available, it asks the bucket and waits.
-func (r *request) acquire() txstate.Decision {
+// checkout is the step that gets a backend for a request.
+type checkout struct{ *request }
+
+// acquire first waits for any pause to end, and for the request's stored code to be read. Then it tries to take back the
+// client's previous backend. If that one is no longer available, it asks the bucket and waits.
+func (r checkout) acquire() txstate.Decision {
 	c := r.client
 	c.admissionUnused = false
-	r.run.expiredInOutage = false
-	r.err = r.awaitNextSetup()
-	if r.err == nil {
-		r.err = r.finishAdmission()
-	}
+	r.err = runSteps(r, checkout.awaitNextSetup, checkout.finishAdmission, checkout.passGate, checkout.awaitSPIDUsers, checkout.awaitCode)
 	if r.err != nil {
 		return r.handleFailedWait()
 	}
-	r.err = r.passGate()
-	if r.err != nil {
-		return r.handleFailedWait()
-	}
-	if r.err = r.awaitSPIDUsers(); r.err != nil {
-		return r.handleFailedWait()
-	}
-	assumed := r.run.assumed
-	var risk coderisk.Use
-	if risk, r.err = r.awaitCode(); r.err != nil {
-		return r.handleFailedWait()
-	}
-	r.run.risk.grantedLevel = risk.Level
+	risk := r.attempt.risk
+	r.waits.risk.grantedLevel = risk.Level
 	now := r.msg.start
-	if r.msg.packets != 1 || r.run.lookedUp || r.run.queuedForCPU { // the start time may be stale, for example after a slow send
+	if r.msg.packets != 1 || r.waits.reason != "" { // the start time may be stale, for example after a slow send
 		now = c.conn.Now()
 	}
 	g := bucket.Grant{Lease: c.conn.Lane().AtHand()}
@@ -65,10 +52,10 @@ func (r *request) acquire() txstate.Decision {
 			req.AtOnce = c.conn.Host().Admission.Full(c.memoryOwner())
 			req.Since = r.msg.start
 			req.Begins = c.machine.Deferred() || r.effects()&(statement.Begins|statement.Implicit) != 0
-			if declared := &r.run.risk; declared.lastBucket == c.conn.Bucket() && (declared.changedBackend || declared.requeued || r.run.extension.Active()) {
+			if declared := &r.waits.risk; declared.lastBucket == c.conn.Bucket() && (declared.changedBackend || declared.requeued || r.waits.extension.Active()) {
 				req.Replaces = declared.lastRequest
 			}
-			g = c.requestBackend(r, req, r.run.assumed|c.state.SessionValues())
+			g = c.requestBackend(r.request, req, r.waits.assumed|r.attempt.assumed|c.state.SessionValues())
 			again = g.Err != nil && c.stopSharingIfRefused(req, g.Err)
 		}
 		now = c.conn.Now()
@@ -76,9 +63,10 @@ func (r *request) acquire() txstate.Decision {
 		r.decideNeeds() // during the wait, other clients may have shown that login values must match
 	}
 	if errors.Is(g.Err, coderisk.ErrChanged) {
-		r.run.assumed, r.run.risk.requeued = assumed, true
+		r.waits.risk.requeued = true
 		return txstate.Decision{Act: txstate.ActAcquire}
 	}
+	r.waits.assumed |= r.attempt.assumed
 	r.watchClient(now)
 	if g.Lease == nil {
 		r.err = g.Err
@@ -91,7 +79,7 @@ func (r *request) acquire() txstate.Decision {
 }
 
 // mayResume reports whether the request may use its client's previous lease without asking the bucket.
-func (r *request) mayResume(l *bucket.Lease, risk coderisk.Use, now time.Time) bool {
+func (r checkout) mayResume(l *bucket.Lease, risk coderisk.Use, now time.Time) bool {
 	return l.Claim(now) != bucket.Revoking && !risk.Asks && l.TryKeep(risk) && (!r.willPin() || l.TryPin())
 }
 
@@ -140,11 +128,11 @@ func (c *Client) askBucket(r *request, req *bucket.Request) bucket.Grant {
 	refused, g := c.control.endWait(), a.grant
 	a.free()
 	if r != nil && err == nil {
-		r.run.risk.lastRequest, r.run.risk.lastBucket = req, c.conn.Bucket()
-		r.run.extension = req.Extension
-		r.run.expiredInOutage = req.ExpiredInOutage()
+		r.waits.risk.lastRequest, r.waits.risk.lastBucket = req, c.conn.Bucket()
+		r.waits.extension = req.Extension
+		r.attempt.expiredInOutage = req.ExpiredInOutage()
 		if why := req.WaitReason(); why != "" && (g.Lease == nil || g.Lease.Waited > 0) {
-			r.trace.wait = why
+			r.waits.reason = why
 		}
 	}
 	switch {
@@ -217,7 +205,7 @@ func (r *request) watchClient(since time.Time) {
 
 // attach assigns a granted lease to the client, and claims its server session. If the request was
 // cancelled meanwhile, attach returns the lease to the bucket.
-func (r *request) attach(l *bucket.Lease) txstate.Decision {
+func (r checkout) attach(l *bucket.Lease) txstate.Decision {
 	c := r.client
 	c.control.setBackend(l)
 	d := c.stepKind(txstate.EvGranted)
@@ -262,10 +250,6 @@ func getAcquisition(pool *sync.Pool) *acquisition {
 	if a, ok := pool.Get().(*acquisition); ok {
 		return a
 	}
-	return newAcquisition(pool)
-}
-
-func newAcquisition(pool *sync.Pool) *acquisition {
 	a := &acquisition{signal: newSignal(), pool: pool}
 	a.watch = func(g *actor.Context[bucket.Msg], wrap func(actor.Down) bucket.Msg) func() {
 		return a.owner.Watch(g, wrap)

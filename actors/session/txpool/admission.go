@@ -3,14 +3,12 @@ package txpool
 import (
 	"cmp"
 	"errors"
-	"io"
 	"time"
 
 	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/queue/patience"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/txpool/txstate"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )
@@ -18,9 +16,6 @@ import (
 // minAdmissionWait is how long a request may wait for CPU time even if queue_timeout is shorter. That setting
 // limits waits for a busy server. A short value must not fail a burst of requests that only the node delays.
 const minAdmissionWait = 10 * time.Second
-
-// errMemoryFull refuses a request that would have to wait while the node is near its memory limit.
-var errMemoryFull = wait.Memory.Explain().Refusal(0)
 
 // admissionGracePeriod is how long a client stays admitted after a request that needed no server. The first
 // statement of a transaction then follows its BEGIN without a second wait.
@@ -30,72 +25,59 @@ const admissionGracePeriod = 2 * time.Second
 // its error only when it needs a backend. The result is admission.ErrWithdrawn after an attention, or a read error.
 //
 // The wait precedes the analysis, so that a request which is never served costs little.
-func (r *request) awaitAdmission() error {
-	c := r.client
-	queue := c.conn.Host().Admission
-	if c.machine.Held() || c.conn.Lane().IsBranch() || c.admissionUnused && r.msg.idleBefore < admissionGracePeriod || r.msg.abandoned || r.msg.ignored {
+func (r arrival) awaitAdmission() error {
+	c, host := r.client, r.client.conn.Host()
+	stillAdmitted := c.admissionUnused && r.msg.idleBefore < admissionGracePeriod
+	if stillAdmitted || c.machine.Held() || c.conn.Lane().IsBranch() || r.msg.givenUp() {
 		c.admissionUnused = false
 		return nil
 	}
 	c.control.admissionWait.Store(nil)
-	c.admissionUnused = queue.Enter(admission.Request)
+	c.admissionUnused = host.Admission.Enter(admission.Request)
 	if c.admissionUnused || r.endsEmptyTransaction() {
 		return nil
 	}
-	if queue.Full(c.memoryOwner()) {
-		r.run.admissionErr = errMemoryFull
-		return nil
+	begun, key := c.conn.Now(), &c.login.Key
+	deadline := begun.Add(max(c.settings.QueueTimeout, minAdmissionWait))
+	err := r.wait(delay{reason: wait.CPU, until: deadline, block: func(until time.Time, _ <-chan struct{}) error {
+		waiter := &admission.Waiter{Kind: admission.Request, Source: patience.Source{User: key.User, Database: key.Database}, Since: r.msg.start, Deadline: until}
+		c.control.admissionWait.Store(waiter)
+		if !r.msg.received() { // do not read: an attention could arrive only after the rest of the request
+			return host.Admission.Wait(waiter, nil)
+		}
+		return host.AdmitRequest(c.conn, waiter)
+	}})
+	c.admissionUnused = err == nil
+	switch {
+	case errors.Is(err, admission.ErrTimeout), errors.Is(err, errExpired):
+		r.waits.admissionErr = client.ShortOfCPU(c.conn.Now().Sub(begun))
+	case errors.Is(err, errMemoryFull):
+		r.waits.admissionErr = err
+	default:
+		return err
 	}
-	begun := c.conn.Now()
-	err := r.waitForCPU(begun.Add(max(c.settings.QueueTimeout, minAdmissionWait)))
-	c.admissionUnused, r.run.queuedForCPU = err == nil, true
-	if errors.Is(err, admission.ErrTimeout) {
-		r.run.admissionErr = client.ShortOfCPU(c.conn.Now().Sub(begun))
-		return nil
-	}
-	return err
-}
-
-func (r *request) waitForCPU(deadline time.Time) error {
-	c := r.client
-	conn, host := c.conn, c.conn.Host()
-	r.trace.wait = wait.CPU.Text()
-	conn.Usage.BeginWaitFor(wait.CPU)
-	place := host.Admission.TakePlace(c.memoryOwner())
-	defer func() {
-		host.Admission.FreePlace(place)
-		conn.Usage.EndWaitFor()
-	}()
-	key := &c.login.Key
-	waiter := &admission.Waiter{Kind: admission.Request, Source: patience.Source{User: key.User, Database: key.Database}, Since: r.msg.start, Deadline: deadline}
-	c.control.admissionWait.Store(waiter)
-	if !r.msg.received() { // do not read: an attention could arrive only after the rest of the request
-		return host.Admission.Wait(waiter, nil)
-	}
-	return host.AdmitRequest(conn, waiter)
+	return nil
 }
 
 // finishAdmission returns why the analyzed request may not get a backend, or nil. A request whose wait is extended
 // beyond the timeout of awaitAdmission returns to its place in the admission queue.
-func (r *request) finishAdmission() error {
+func (r checkout) finishAdmission() error {
 	c := r.client
-	if r.run.admissionErr == nil || !r.keepsWaitingAfter(r.run.admissionErr) {
-		return r.run.admissionErr
+	if r.waits.admissionErr == nil || !r.keepsWaitingAfter(r.waits.admissionErr) {
+		return r.waits.admissionErr
 	}
 	waiter := c.control.admissionWait.Load()
 	if waiter == nil { // an attention has ended the wait
 		return bucket.ErrWithdrawn
 	}
-	waiter.Deadline = r.extension().Deadline(time.Now(), 0)
-	interrupted := r.await(func(stop <-chan struct{}) {
-		defer c.conn.CountExtendedWait()()
-		c.conn.Usage.BeginWaitFor(wait.CPU)
-		defer c.conn.Usage.EndWaitFor()
+	err := r.wait(delay{reason: wait.CPU, until: r.msg.start, extends: true, block: func(until time.Time, stop <-chan struct{}) error {
+		waiter.Deadline = until
 		if c.conn.Host().Admission.Wait(waiter, stop) == nil {
-			r.run.admissionErr = nil
+			r.waits.admissionErr = nil
 		}
-	})
-	return cmp.Or(interrupted, r.run.admissionErr)
+		return nil
+	}})
+	return cmp.Or(unlessExpired(err), r.waits.admissionErr)
 }
 
 // notifyQueuesOfResponse tells the queues in which the request has waited that the server is responding.
@@ -117,58 +99,14 @@ func (c *Client) memoryOwner() admission.Owner {
 
 // endsEmptyTransaction reports whether the request ends a transaction in which nothing has run. Such a
 // request needs no server, and drivers send it to clean up after a request that has timed out.
-func (r *request) endsEmptyTransaction() bool {
+func (r arrival) endsEmptyTransaction() bool {
 	c := r.client
 	if !c.machine.Deferred() {
 		return false
 	}
 	if r.msg.typ == tds.PacketTransMgr {
-		r.manager, _ = tds.DecodeTransMgr(r.msg.payload(), c.conn.Version()) // the analysis handles an error
+		r.analyze()
 	}
 	m, ok := r.transactionRequest()
 	return ok && (m.Type == tds.TMCommit || m.Type == tds.TMRollback)
-}
-
-// answerWithdrawn answers a request whose wait has ended with an attention or a read error. It returns false if
-// the session has ended.
-func (r *request) answerWithdrawn(err error) bool {
-	c := r.client
-	if !errors.Is(err, admission.ErrWithdrawn) {
-		if errors.Is(err, io.EOF) {
-			err = nil // a normal disconnect
-		}
-		c.conn.Close(bucket.Used, client.ClientLost(err))
-		return false
-	}
-	if r.delayedByNode(c.conn.Now()) {
-		r.analyzeWithoutAnswer()
-	}
-	return r.answerCanceled()
-}
-
-// await calls wait, and signals its stop channel if the client sends an attention or disconnects. A
-// request without a backend fails instead if the node has no memory for another waiter.
-func (r *request) await(wait func(stop <-chan struct{})) error {
-	c := r.client
-	queue := c.conn.Host().Admission
-	if !c.machine.Held() && queue.Full(c.memoryOwner()) {
-		return errMemoryFull
-	}
-	a := &acquisition{request: new(bucket.Request), signal: newSignal()}
-	if c.control.beginWait(a) {
-		r.watchClient(c.conn.Now())
-		place := queue.TakePlace(c.memoryOwner())
-		wait(a.signal)
-		queue.FreePlace(place)
-		if refused := c.control.endWait(); refused != nil {
-			return refused
-		}
-		if !a.mustWithdraw.Load() {
-			return nil
-		}
-	}
-	if m := c.control.current(); m.Wanted() { // no other goroutine has recorded the disconnect
-		c.stepKind(txstate.EvLeft)
-	}
-	return bucket.ErrWithdrawn
 }

@@ -1,26 +1,64 @@
 package txpool
 
 import (
+	"errors"
+	"io"
+
+	"sluice.internal/sluice.git/actors/admission"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/txstate"
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/wait"
 )
 
-// This file finds out what a new request needs from the backend that its client has kept. Each need is an
-// idlepolicy.Cause that starts a review of whether the client keeps that backend (review.go).
+// arrival is the step before a request is accepted. It finds out what the request needs from the backend that its client
+// has kept. Each need is an idlepolicy.Cause that starts a review of whether the client keeps that backend (review.go).
+// This precedes the node's own answers, such as that to a BEGIN, because they depend on the transaction too.
+type arrival struct{ *request }
 
-// dependsOnTransaction reports whether to query @@TRANCOUNT before the request is analyzed. If not, the
-// request runs on the client's backend, as if the transaction were still open.
-func (r *request) dependsOnTransaction() bool {
+// errEnded means that the session has ended.
+var errEnded = errors.New("session: the session has ended")
+
+// await returns when the request may be served. After an error, call answerWithdrawn.
+func (r arrival) await() error {
+	if r.dependsOnTransaction() && !r.client.survivesReview(idlepolicy.Dependent) {
+		return errEnded
+	}
+	return runSteps(r, arrival.awaitTranCount, arrival.releaseForTables, arrival.releaseForNames, arrival.awaitAdmission)
+}
+
+// answerWithdrawn answers a request whose wait has ended with err. It returns false if the session has ended.
+func (r arrival) answerWithdrawn(err error) bool {
 	c := r.client
 	switch {
-	case !c.state.InDoubt(), r.msg.ignored || r.msg.abandoned:
+	case errors.Is(err, admission.ErrWithdrawn):
+		if r.delayedByNode(c.conn.Now()) {
+			r.analyze()
+		}
+		return r.answerCanceled()
+	case errors.Is(err, io.EOF): // a normal disconnect
+		c.conn.Close(bucket.Used, client.ClientLost(nil))
+	case !errors.Is(err, errEnded):
+		c.conn.Close(bucket.Used, client.ClientLost(err))
+	}
+	return false
+}
+
+// dependsOnTransaction reports whether to query @@TRANCOUNT before the request is accepted. If not, the
+// request runs on the client's backend, as if the transaction were still open.
+func (r arrival) dependsOnTransaction() bool {
+	c := r.client
+	switch {
+	case !c.state.InDoubt(), r.msg.givenUp():
 		return false
 	case r.msg.reset, c.state.BlocksRequests():
 		return true
 	case !c.state.Values().SurvivesQuery():
-		return !r.mayReadUnsavedValue() || r.mayWriteOnFormerServer()
+		return r.mayLoseUnsavedValue()
 	case c.conn.Mark() != nil: // whether a BEGIN or ROLLBACK clears the mark depends on the transaction
 		return true
 	}
@@ -28,16 +66,37 @@ func (r *request) dependsOnTransaction() bool {
 	return m.BeginNext || c.demand(idlepolicy.Request, false) == idlepolicy.Urgent
 }
 
-// mayReadUnsavedValue reports whether a query would destroy a value that the request may read, such as
-// @@ERROR. It discards its analysis, which would be invalid if the transaction turned out to have ended.
-func (r *request) mayReadUnsavedValue() bool {
+// mayLoseUnsavedValue reports whether the request may lose a value such as @@ERROR to the query. It may if it does not read
+// that value, or if it could write on a former server, where only the query shows which transaction is open.
+func (r arrival) mayLoseUnsavedValue() bool {
+	former := r.client.conn.Pass.OnFormerServer()
 	if !r.msg.complete {
-		return true
+		return former
 	}
-	r.analyzeWithoutAnswer()
-	interferes := r.queryWouldInterfere()
-	r.analysis = analysis{}
-	return interferes
+	r.analyze()
+	return !r.queryWouldInterfere() || former && query.MustIdentifyBefore(r.verdictSoFar())
+}
+
+// releaseTransaction releases the open transaction, unless it has a lasting obstacle.
+func (r arrival) releaseTransaction() error {
+	c := r.client
+	named, reviews := c.machine.Transaction() != 0 && r.msg.headers.Transaction != 0, 2 // a changed view needs a second one
+	err := r.wait(delay{reason: wait.Lookup, until: r.queueDeadline(), poll: askAgainAfter, over: func(bool) (bool, error) {
+		for ; ; reviews-- {
+			d, alive := c.review(idlepolicy.NeedsTables)
+			if !alive {
+				return true, errEnded
+			}
+			over := !c.machine.Open() || !d.Obstacle.Temporary() && d.Obstacle != readonly.Failed
+			if over || reviews == 1 {
+				return over, nil
+			}
+		}
+	}})
+	if err == nil && named && !c.machine.Open() {
+		r.restoreDescriptor()
+	}
+	return unlessExpired(err)
 }
 
 // needsOtherBackend reports whether the analyzed request should ask the bucket for a backend, although

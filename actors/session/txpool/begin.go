@@ -73,7 +73,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 	if !ok {
 		return nil
 	}
-	r.analysis.commitsInHold = m.Type == tds.TMCommit && c.machine.AwaitsNext()
+	r.commitsInHold = m.Type == tds.TMCommit && c.machine.AwaitsNext()
 	action := c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded)
 	switch action {
 	case deferred.Forward:
@@ -145,8 +145,8 @@ func (c *Client) translateDescriptor(r *request) {
 		c.resets.setRolledBack(ours)
 		c.tran = deferred.Transaction{}
 	}
-	r.response.needsPrefix = c.resets.rolledBack() != 0
-	if r.response.needsPrefix && r.msg.headers.Transaction == c.resets.rolledBack() {
+	r.needsPrefix = c.resets.rolledBack() != 0
+	if r.needsPrefix && r.msg.headers.Transaction == c.resets.rolledBack() {
 		r.msg.setTransaction(0)
 	}
 	ours, servers := c.tran.Descriptors()
@@ -212,6 +212,8 @@ func (w preparation) beginsDeferred() bool {
 func (w preparation) beginDeferred() (err error) {
 	c, r, s, v := w.c, w.r, w.s, w.c.conn.Version()
 	switch {
+	case !c.machine.Deferred():
+		return nil
 	case !w.beginsDeferred():
 		r.msg.setTransaction(0)
 		return nil
@@ -233,7 +235,7 @@ func (w preparation) beginDeferred() (err error) {
 	s.SetSettings(c.tran.ApplyIsolation(s.Settings(), v))
 	_, descriptor := c.tran.Descriptors()
 	c.step(txstate.Event{Kind: txstate.EvBegan, Transaction: descriptor, Unannounced: descriptor == 0})
-	r.run.beganDeferred = true
+	r.attempt.beganDeferred = true
 	if r.msg.hasNodeDescriptor {
 		r.msg.setTransaction(descriptor)
 	}

@@ -21,7 +21,7 @@ const changesData = statement.Writes | statement.Identity | statement.Inserts | 
 func (r *request) allowsBranches() bool {
 	const unclear = statement.Transactions | statement.Unseen | statement.Bulk | statement.Resets
 	j, c := &r.analysis, r.client
-	if !j.hasVerdict || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.run.outsideDatabase {
+	if !j.hasVerdict || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.attempt.outsideDatabase {
 		return false
 	}
 	return !c.state.KeepsSession() && c.conn.Mark() == nil && (c.state.Stateless() || r.msg.resetsTransaction() && !c.state.OutlivesReset())
@@ -78,7 +78,7 @@ func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 	b.state.Adopt(statement.State{Settings: shared.session})
 	r := newRequest(b, conn.Now())
 	defer r.free()
-	if !r.msg.bufferWhole(message, conn.Version()) || b.analyze(r) != nil || !r.fitsBranch(conn.Lane().Writes()) || c.mentionsAlias(r) {
+	if !r.msg.bufferWhole(message, conn.Version()) || r.accept() != nil || !r.fitsBranch(conn.Lane().Writes()) || c.mentionsAlias(r) {
 		b.handles.Close()
 		b.code.Close()
 		return nil

@@ -47,13 +47,13 @@ func aboutToSend(t *testing.T) (c *Client, r *request, clientEnd, serverEnd net.
 	if !r.msg.bufferWhole(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, tds.SQLBatch{Text: "SELECT 2"}.Append(nil, tds.V74)), tds.V74) {
 		t.Fatal("the request was not taken")
 	}
-	c.analyze(r)
+	r.accept()
 	c.stepKind(txstate.EvRequest)
-	(&request{client: c}).attach(&bucket.Lease{Conn: &backend.Conn{Net: toServer, Answer: &backend.Answer{PacketSize: tds.DefaultPacketSize}}})
+	checkout{&request{requestState: requestState{client: c}}}.attach(&bucket.Lease{Conn: &backend.Conn{Net: toServer, Answer: &backend.Answer{PacketSize: tds.DefaultPacketSize}}})
 	if d := c.stepKind(txstate.EvReady); d.Act != txstate.ActSend {
 		t.Fatal(d)
 	}
-	r.run.fresh = true
+	r.attempt.fresh = true
 	return c, r, clientEnd, serverEnd
 }
 

@@ -1,16 +1,12 @@
 package txpool
 
 import (
-	"cmp"
 	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
-	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
-	"sluice.internal/sluice.git/internal/coderisk"
-	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )
@@ -59,20 +55,13 @@ func (c *Client) openCodeView(library *storedcode.Library, at storedcode.Place) 
 	return &c.code
 }
 
-// analyzeAgain repeats the analysis with the definitions of stored code that are known now. Set
-// afterLookup if the request has just waited for those definitions. They then count as current,
-// even if a code change was announced during the wait.
-func (r *request) analyzeAgain(afterLookup bool) {
-	c := r.client
-	event := c.code.Event()
-	j := c.analyzer(&r.analysis.want)
-	if afterLookup {
-		c.code.Rewind(event)
+// lastKnownAnalyzer returns an analyzer that uses cached definitions even if they may be outdated.
+func (r *request) lastKnownAnalyzer() statement.Judge {
+	j := r.client.analyzer(&r.analysis.want)
+	if code, ok := j.Code.(*storedcode.Client); ok {
+		j.Code = storedcode.LastKnown{Client: code}
 	}
-	if r.analysis.streamed || r.analysis.hasVerdict {
-		r.analyzeBuffered(j)
-	}
-	r.decideNeeds()
+	return j
 }
 
 func (r *request) mayRunCode() bool {
@@ -83,7 +72,7 @@ func (r *request) mayRunCode() bool {
 // example for a transaction or a pin. Later statements must then run on the same backend, and
 // verdict v says nothing about them.
 func (r *request) mayTieToBackend(v *statement.Verdict) bool {
-	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins() || r.run.needsTables
+	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins() || r.analysis.needsTables
 }
 
 // lookUp starts to read the stored code that the request needs. It returns nil if no lookup is in
@@ -120,7 +109,7 @@ func (r *request) analysisGapsInRest(v *statement.Verdict) storedcode.Doubt {
 	}
 	if d := c.code.Doubt(v, true); d.Unread && c.state.AwaitsLookup(d) {
 		if lookup := c.code.Request(v, true); lookup != nil {
-			lookup.Wait(time.Now().Add(storedcode.MaxWait), nil)
+			_ = r.wait(lookupDelay(lookup, time.Now().Add(storedcode.MaxWait))) // the result shows what is still unread
 		}
 	}
 	return c.code.Doubt(v, true)
@@ -129,46 +118,48 @@ func (r *request) analysisGapsInRest(v *statement.Verdict) storedcode.Doubt {
 // maxLookups is how many lookups a request waits for. The first definitions may reveal more references.
 const maxLookups = 2
 
-// awaitLookup waits until the request's stored code has been read, or until the deadline.
-func (r *request) awaitLookup(deadline time.Time) error {
+// awaitOwnCode waits until the request's stored code has been read, or until the deadline.
+func (r *request) awaitOwnCode(deadline time.Time) error {
 	for range maxLookups {
 		lookup := r.lookUp()
-		if lookup == nil {
-			break
-		}
-		if err := r.awaitCodeWith(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
+		if err := r.awaitLookup(lookup, deadline); lookup == nil || err != nil {
 			return err
 		}
-		r.analyzeAgain(true)
 	}
 	return nil
 }
 
+// awaitLookup waits for a lookup, which may be nil, and updates the analysis. The request is not in the bucket's queue
+// meanwhile, because getting a connection would not end the wait.
+func (r *request) awaitLookup(lookup *storedcode.Lookup, deadline time.Time) error {
+	if lookup == nil {
+		return nil
+	}
+	err := unlessExpired(r.wait(lookupDelay(lookup, deadline)))
+	if err == nil {
+		r.noteLookup()
+	}
+	return err
+}
+
+func lookupDelay(lookup *storedcode.Lookup, deadline time.Time) delay {
+	return delay{reason: wait.Lookup, until: deadline, block: func(until time.Time, stop <-chan struct{}) error {
+		lookup.Wait(until, stop)
+		return nil
+	}}
+}
+
+// noteLookup updates the analysis after a wait for stored code.
+func (r *request) noteLookup() {
+	r.waits.lookups++
+	r.analyze()
+	if r.client.lease != nil {
+		r.attempt.analysisGaps = r.analysisGaps()
+	}
+}
+
 // lookupRetryInterval is how often a waiting request asks for its code again, because lookups pause after a failure.
 const lookupRetryInterval = 250 * time.Millisecond
-
-// awaitCodeWith calls block, which waits for a lookup. As in request.await, an attention or a disconnect
-// interrupts the wait. If the request has no backend, the queue metrics and the console show the wait. The
-// request is not in the bucket's queue, because getting a connection would not end the wait.
-func (r *request) awaitCodeWith(block func(stop <-chan struct{})) error {
-	r.run.lookedUp = true
-	r.trace.wait = cmp.Or(r.trace.wait, wait.Lookup.Text())
-	if r.client.lease != nil {
-		return r.await(block)
-	}
-	return r.await(func(stop <-chan struct{}) {
-		conn := r.client.conn
-		metrics, begun := conn.Bucket().Metrics, conn.Now()
-		conn.Usage.BeginWaitFor(wait.Lookup)
-		metrics.AwaitingCode.Add(1)
-		block(stop)
-		metrics.AwaitingCode.Add(-1)
-		conn.Usage.EndWaitFor()
-		if metrics.CodeWait != nil {
-			metrics.CodeWait.Update(conn.Now().Sub(begun).Seconds())
-		}
-	})
-}
 
 // mayAwaitCode reports whether the request may wait for stored code without a backend. It may not if
 // it reads @@ERROR or @@ROWCOUNT, because a lookup could reset the backend that has those values.
@@ -176,31 +167,21 @@ func (r *request) mayAwaitCode() bool {
 	return !r.client.conn.Lane().IsBranch() && r.mayRunCode() && r.effects()&(statement.NeedsError|statement.NeedsRowCount) == 0
 }
 
-// awaitCode waits briefly, without a backend, for the request's stored code to be read. It returns
-// the remaining risk of running unread code.
-func (r *request) awaitCode() (coderisk.Use, error) {
+// awaitCode waits briefly, without a backend, for the request's stored code to be read. It records what is still unknown.
+func (r checkout) awaitCode() error {
 	c := r.client
 	if !r.mayAwaitCode() {
-		return coderisk.Use{}, nil
-	}
-	if err := r.awaitLookup(c.conn.Now().Add(storedcode.MaxWait)); err != nil {
-		return coderisk.Use{}, err
-	}
-	if err := r.awaitTableLookup(); err != nil {
-		return coderisk.Use{}, err
-	}
-	r.run.assumed |= clientstate.Assumed(r.analysisGaps()) | r.verdictSoFar().SessionColumns()
-	return r.codeRisk(), nil
-}
-
-// codeTimeout returns the error for a request that has waited too long for code to be read, or nil.
-func (r *request) codeTimeout(since time.Time) *refusal.Error {
-	if time.Since(since) < max(r.client.settings.QueueTimeout, storedcode.MaxWait) {
 		return nil
 	}
-	e := r.client.conn.Error(wait.Lookup.Describe().Error, nil, "")
-	e.Waited = time.Since(since)
-	return e
+	err := r.awaitOwnCode(c.conn.Now().Add(storedcode.MaxWait))
+	if err == nil && c.state.SavedTables() != nil { // unread names may be the only reason for a restore
+		err = r.awaitLookup(r.analysis.tableLookup, time.Now().Add(tableLookupWait))
+	}
+	if err == nil {
+		r.attempt.assumed = clientstate.Assumed(r.analysisGaps()) | r.verdictSoFar().SessionColumns()
+		r.attempt.risk = r.codeRisk()
+	}
+	return err
 }
 
 // lookupWaitWithBackend is how long a request that holds a backend waits for a lookup before it moves to
@@ -213,60 +194,71 @@ const lookupWaitWithBackend = 250 * time.Millisecond
 func (w preparation) updateAnalysis() error {
 	c, r := w.c, w.r
 	c.noteLogonChecked()
-	if c.settings.StoredCode != nil && (c.code.Stale() || len(r.verdictSoFar().Unread()) > 0) {
+	changed := r.codeMayHaveChanged()
+	if changed {
 		c.state.CodeRead(c.conn.Now())
-		r.analyzeAgain(r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
+	}
+	r.analyze()
+	if changed {
 		r.lookUp() // start now, so that the code is likely to be known when the response ends
 	}
-	r.run.analysisGaps = r.analysisGaps()
-	if r.run.assumed != 0 || !c.machine.Free() || !c.state.AwaitsLookup(r.run.analysisGaps) {
+	r.attempt.analysisGaps = r.analysisGaps()
+	if r.waits.assumed != 0 || !c.machine.Free() || !c.state.AwaitsLookup(r.attempt.analysisGaps) {
 		return nil
 	}
-	if r.awaitLookup(time.Now().Add(lookupWaitWithBackend)) != nil {
-		return query.ErrCancelled
-	}
-	r.run.analysisGaps = r.analysisGaps()
-	return nil
+	return r.awaitOwnCode(time.Now().Add(lookupWaitWithBackend))
 }
 
-// readBeforeRunning waits for the request's stored code to be read. It applies when a transaction
-// or pin ties the client to its backend, and the code might use a login value that is wrong there,
-// such as HOST_NAME(). It also applies in an incomplete transaction, in which the code must only read.
+// readBeforeRunning waits for the request's stored code to be read, if that code must not run unread.
+func (w preparation) readBeforeRunning() error {
+	if !w.mustKnowCode() {
+		return nil
+	}
+	return w.lendBackendWhile(func(wake func()) (bool, error) {
+		return w.mustKnowCode() && w.c.code.Precede(w.r.verdictSoFar().Unread(), wake), nil
+	})
+}
+
+// mustKnowCode reports whether the request has unread code that must not run. That is so if a transaction or pin ties the
+// client to its backend, and the code might use a login value that is wrong there, such as HOST_NAME(). It is also so if
+// the code must only read, or must not use @@SPID.
+func (w preparation) mustKnowCode() bool {
+	c, r := w.c, w.r
+	if !r.attempt.analysisGaps.Unread || !r.analysis.want.Executes() {
+		return false
+	}
+	mayBeWrong := !c.machine.Free() && c.state.AwaitsLookup(r.attempt.analysisGaps)
+	return mayBeWrong || r.codeInDoubt || r.awaitsCodeForAlias()
+}
+
+// lendBackendWhile waits for lookups without which the request cannot run. pending reports whether one is in progress,
+// and arranges a call of wake at its end.
 //
 // Requests that wait here could hold every connection of the pool. So each of them also runs
 // catalog queries that can get no other connection.
-func (w preparation) readBeforeRunning() error {
-	c, r := w.c, w.r
-	begun := time.Now()
-	awaits := func() bool {
-		mayBeWrong := !c.machine.Free() && c.state.AwaitsLookup(r.run.analysisGaps)
-		return (mayBeWrong || r.run.analysisGaps.Unread && (r.mustOnlyRead() || r.awaitsCodeForAlias())) && r.analysis.want.Executes()
-	}
-	if !awaits() {
-		return nil
-	}
+func (w preparation) lendBackendWhile(pending func(wake func()) (bool, error)) error {
+	c, r, woken, begun := w.c, w.r, newSignal(), time.Now()
+	defer r.noteLookup()
 	defer c.code.Unfollow()
-	woken := newSignal()
-	var uncount func()
-	for late := true; late && awaits(); r.run.analysisGaps = r.analysisGaps() {
-		switch e := r.codeTimeout(begun); {
-		case e == nil:
-		case !r.mayKeepWaiting():
-			return refusedError{e}
-		case uncount == nil:
-			uncount = c.conn.CountExtendedWait()
-			defer uncount()
+	over := func(paused bool) (bool, error) {
+		if paused {
+			r.noteLookup()
 		}
-		if late = c.code.Precede(r.verdictSoFar().Unread(), woken.notify); late {
-			c.code.Show(&c.lease.Code)
-			if err := c.runLookup(r, c.machine.Open()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
-				return err
-			}
-			if r.awaitCodeWith(func(stop <-chan struct{}) { woken.await(lookupRetryInterval, stop) }) != nil {
-				return query.ErrCancelled
-			}
+		if waits, err := pending(woken.notify); !waits {
+			return true, err
 		}
-		r.analyzeAgain(true)
+		c.code.Show(&c.lease.Code)
+		if err := c.runLookup(r, c.machine.Open()); stopsSetup(err) {
+			return true, err
+		}
+		return false, nil
 	}
-	return nil
+	until := begun.Add(max(c.settings.QueueTimeout, storedcode.MaxWait))
+	err := r.wait(delay{reason: wait.Lookup, until: until, extends: true, poll: lookupRetryInterval, wake: woken, over: over})
+	if !errors.Is(err, errExpired) {
+		return err
+	}
+	e := c.conn.Error(wait.Lookup.Describe().Error, nil, "")
+	e.Waited = time.Since(begun)
+	return refusedError{e}
 }

@@ -35,14 +35,14 @@ func (r *request) codeRisk() coderisk.Use {
 	if u.Level == coderisk.Curable {
 		u.Clients = c.conn.NodeClients()
 	}
-	return c.code.RiskAfterWait(u, r.run.risk.preloadWaitStart)
+	return c.code.RiskAfterWait(u, r.waits.risk.preloadWaitStart)
 }
 
 // enforceCodeRisk marks the lease with the request's risk. If the risk has risen since the request
 // got the backend, and the pool has no room for that risk, the result is errPostponed and the bucket decides again.
 // That happens only once, so that frequent DDL cannot starve the request.
 func (w preparation) enforceCodeRisk() error {
-	c, r, declared := w.c, w.r, &w.r.run.risk
+	c, r, declared := w.c, w.r, &w.r.waits.risk
 	if !c.machine.Free() {
 		if len(r.verdictSoFar().Unread()) > 0 || c.code.CallsCurable() {
 			c.lease.Code.SetCurable()
@@ -109,8 +109,8 @@ func (w *codeReader) wait(why wait.Reason, signal <-chan struct{}) (changed bool
 	if w.started && !w.awaitProgress(why, signal) {
 		return false
 	}
-	w.started, r.run.lookedUp = true, true
-	r.analyzeAgain(true)
+	w.started = true
+	r.noteLookup()
 	u := r.codeRisk()
 	return u.Level != w.queued.Level || u.Lends != w.queued.Lends
 }
@@ -126,8 +126,8 @@ func (w *codeReader) awaitProgress(why wait.Reason, signal <-chan struct{}) bool
 	case coderisk.Unread:
 		read = r.lookUp().Done()
 	case coderisk.Unprepared:
-		if r.run.risk.preloadWaitStart.IsZero() {
-			r.run.risk.preloadWaitStart = now
+		if r.waits.risk.preloadWaitStart.IsZero() {
+			r.waits.risk.preloadWaitStart = now
 		}
 		if checked == nil && w.preloaded == nil && !now.Before(w.preloadAt) {
 			w.preloaded, w.preloadAt = c.code.Preload(), now.Add(lookupRetryInterval)

@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -33,9 +34,9 @@ func (r *request) newConclusion() conclusion {
 	rejected := r.discardIfRejected()
 	return conclusion{c: c, r: r, Conclusion: clientstate.Conclusion{
 		Outcome: r.valuesOutcome(), Verdict: &a.verdict, Payload: r.msg.payload(), Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
-		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.run.resetsFirst, Dropped: r.resetWasDiscarded(),
-		OutsideDatabase: r.run.outsideDatabase, Commits: a.commitsInHold, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
-		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil || r.run.marked.HasRollback(),
+		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.attempt.resetsFirst, Dropped: r.resetWasDiscarded(),
+		OutsideDatabase: r.attempt.outsideDatabase, Commits: r.commitsInHold, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
+		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil || r.marked.HasRollback(),
 		Rejected: rejected,
 	}}
 }
@@ -47,7 +48,7 @@ func (r *request) newConclusion() conclusion {
 func (r *request) levelBeforeReset() uint8 {
 	a := &r.analysis
 	if !r.msg.reset || a.want.Level() == 0 || !r.client.login.Policy.TestsLevel() ||
-		!a.hasVerdict || r.run.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {
+		!a.hasVerdict || r.attempt.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {
 		return 0
 	}
 	if r.msg.typ == tds.PacketSQLBatch {
@@ -62,7 +63,7 @@ func (r *request) levelBeforeReset() uint8 {
 // conclude records the session state after the response, and returns what to do with the backend.
 func (w *conclusion) conclude() txstate.Decision {
 	c, r := w.c, w.r
-	if r.run.needsTables && c.state.SavedTables() != nil {
+	if r.analysis.needsTables && c.state.SavedTables() != nil {
 		c.state.TablesUsed(w.Now)
 	}
 	wasOpen := c.machine.Open() && (!w.Reset || w.KeepsTransaction || w.Dropped)
@@ -80,7 +81,7 @@ func (w *conclusion) conclude() txstate.Decision {
 		r.markUnsent(nil)
 	case timedOut:
 		sent = r.describeSent()
-	case r.run.wrongValue != nil:
+	case r.attempt.wrongValue != nil:
 		r.markWrongValue()
 	}
 	missed := w.missedSavepoint() // before the response changes the transaction
@@ -96,7 +97,7 @@ func (w *conclusion) conclude() txstate.Decision {
 		}
 		w.Now = c.conn.Now()
 	}
-	if !timedOut && r.run.wrongValue == nil { // otherwise a statement after the ROLLBACK may be missing
+	if !timedOut && r.attempt.wrongValue == nil { // otherwise a statement after the ROLLBACK may be missing
 		w.reviseMark(certainlyOpen)
 	}
 	if missed != nil {
@@ -129,7 +130,7 @@ func (w *conclusion) conclude() txstate.Decision {
 func (w *conclusion) timedOut() bool {
 	r := w.r
 	canceled := w.Response.Cancelled || r.msg.ignored && r.err == nil
-	return r.run.delayed && canceled && !w.c.machine.Left()
+	return r.attempt.delayed && canceled && !w.c.machine.Left()
 }
 
 // missedSavepoint describes the request if a ROLLBACK in it has missed a savepoint that a release may have discarded, and
@@ -156,21 +157,20 @@ func (w *conclusion) awaitTransactionNames() {
 		return
 	}
 	defer c.code.Unfollow()
-	woken, deadline := newSignal(), time.Now().Add(storedcode.MaxWait)
-	for time.Now().Before(deadline) && !c.conn.Closed() && c.code.Precede(unread, woken.notify) {
-		woken.await(min(lookupRetryInterval, time.Until(deadline)), nil)
-	}
+	woken, until := newSignal(), time.Now().Add(storedcode.MaxWait)
+	over := func(bool) (bool, error) { return c.conn.Closed() || !c.code.Precede(unread, woken.notify), nil }
+	_ = w.r.wait(delay{reason: wait.Lookup, until: until, poll: lookupRetryInterval, wake: woken, over: over}) // unread code counts as a risk
 	w.Now = c.conn.Now()
 }
 
 // assessBackend records the backend's response time, and in the event any reason not to reuse it.
 func (w *conclusion) assessBackend() {
 	c, r, found, e := w.c, w.r, w.Response, &w.Event
-	c.lease.Conn.Session.Measured(w.Now.Sub(r.run.sent))
+	c.lease.Conn.Session.Measured(w.Now.Sub(r.attempt.sent))
 	if found.RoleError != 0 {
 		c.reportRoleError(c.session(), found.RoleError)
 	}
-	unacknowledged := (r.msg.reset || r.run.resetsFirst) && !found.Reset && !r.response.unparsable && !w.Dropped
+	unacknowledged := (r.msg.reset || r.attempt.resetsFirst) && !found.Reset && !r.response.unparsable && !w.Dropped
 	stranded := found.RoleError != 0 && c.state.Pinned() && c.lease.Conn.Stranded() // the pinned client would never reach the primary
 	e.OutOfSync = unacknowledged || stranded || found.Fatal || r.response.hasTrailingData
 	// A query fails without an error token if its session was killed; the server disconnects soon after.

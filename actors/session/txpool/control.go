@@ -270,13 +270,6 @@ func (c *control) endWait() (refused *refusal.Error) {
 	return refused
 }
 
-// withdraw marks the wait in progress as interrupted.
-func (c *control) withdraw() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waiting.wake()
-}
-
 // stopWaiting refuses the request if it waits for other clients to release a backend.
 func (c *control) stopWaiting(why *refusal.Error) {
 	c.mu.Lock()

@@ -125,12 +125,12 @@ func (w preparation) prepareForeign() (err error) {
 	switch {
 	case r.effects()&statement.Resets != 0 && (r.rpc.Len() != 1 || !r.msg.complete):
 		err = errResetAndCalls
-	case r.run.fresh:
+	case r.attempt.fresh:
 		err = w.restoreSettings()
 	default:
 		return w.returnToDatabase()
 	}
-	if err != nil && r.run.fresh {
+	if err != nil && r.attempt.fresh {
 		if w.s.Neutral() {
 			return w.leaveNeutral(err)
 		}
@@ -142,13 +142,18 @@ func (w preparation) prepareForeign() (err error) {
 	return err
 }
 
-// inDatabase reports whether the request would run in the client's database if it were sent now.
-func (w preparation) inDatabase() bool { return !w.r.msg.reset && w.s.InDatabase(&w.r.analysis.want) }
+// checkDatabase verifies that a foreign backend would run the request in the client's database if it were sent now.
+func (w preparation) checkDatabase() error {
+	if w.s.Foreign() && (w.r.msg.reset || !w.s.InDatabase(&w.r.analysis.want)) {
+		return serversession.ErrNotEntered
+	}
+	return nil
+}
 
 // returnToDatabase sends the client's reset, if any, to a foreign backend that the client has kept. It
 // then switches the backend back to the client's database.
 func (w preparation) returnToDatabase() error {
-	if w.inDatabase() {
+	if w.checkDatabase() == nil {
 		return nil
 	}
 	m := &w.r.msg
@@ -173,6 +178,6 @@ func (w preparation) finishReset() {
 	c.state.Reset(r.msg.keepsTransaction(), c.conn.Now())
 	w.s.SetUser(c.resets.count)
 	r.msg.reset = false
-	r.run.resetAhead = true
-	r.response.needsPrefix = true
+	r.resetAhead = true
+	r.needsPrefix = true
 }

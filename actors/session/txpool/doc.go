@@ -1,66 +1,55 @@
 // Package txpool serves a client in transaction pooling. The client has a backend (a server
 // connection, leased from the bucket) only during a request or a transaction, while a pin keeps its
 // session state there, or during the identity hold after a request (review.go). "The node" is Sluice
-// itself.
+// itself. The DESIGN.md of package session has the invariants.
 //
 // # Steps of a request
 //
-// Receive (serve.go) reads a request, waits for CPU time on a saturated node (admission.go), and
-// analyzes the request. Then carryOut runs the other steps. Each step reports an event to package
-// txstate and gets the next action, because an attention (a cancel), a disconnect or a dead backend can
-// interrupt any step.
+// Receive (serve.go) reads a request, and takes it through these steps. From step 3 on, each reports
+// an event to package txstate and gets the next action, because an attention (a cancel), a disconnect
+// or a dead backend can interrupt any of them.
 //
-//  1. Analyze (analyze.go) predicts what the request does to its session. The node answers some
-//     requests itself, such as BEGIN (begin.go). For the others, clientstate decides which optional
-//     mechanisms apply.
-//  2. Acquire (ActAcquire, acquire.go) waits for pauses (gate.go) and for
-//     definitions of stored code (code.go). It then resumes the client's last backend, or asks the
-//     bucket for one. A client that still has a backend skips this step.
-//  3. Prepare (ActPrepare, type preparation, prepare.go) restores what the request needs: settings,
-//     saved #tables (tablerestore.go), transaction, prepared statements, and values of earlier requests such as @@IDENTITY.
-//  4. Relay (ActSend, relay.go) sends the request, and forwards the response except for its last
-//     packets. If the client stalls while others wait, the rest is buffered (backlog.go).
-//  5. Conclude (ActConclude, type conclusion, conclude.go) records the resulting session state, and
-//     queries the server where that is uncertain. txstate.Machine.Fate then decides
-//     whether the client keeps the backend.
-//  6. Release (release.go) returns the backend unless the client keeps it. Only then does finish
-//     (serve.go) send the client the last packets, unless they have preceded a query for @@TRANCOUNT.
+//  1. Arrive (type arrival) reviews any backend that the client has kept, and waits for CPU time.
+//  2. Accept (analyze.go) predicts what the request does to its session. The node answers some
+//     requests itself, such as BEGIN (begin.go).
+//  3. Acquire (type checkout) waits for pauses and for definitions of stored code. It then resumes the
+//     client's last backend, or asks the bucket. A client that still has a backend skips this step.
+//  4. Prepare (type preparation) restores what the request needs: settings, saved #tables,
+//     transaction, prepared statements, and values of earlier requests such as @@IDENTITY.
+//  5. Relay (relay.go) sends the request, and forwards the response except for its last packets.
+//  6. Conclude (type conclusion) records the resulting session state, and queries the server where
+//     that is uncertain. txstate.Machine.Fate then decides whether the client keeps the backend.
+//  7. Release (release.go) returns the backend. Only then does the client get the last packets.
+//
+// Steps 3 to 7 are one attempt, and a request that has not run may need several. To add to a step:
+//
+//   - Keep what describes a backend in type attempt, which starts empty each time.
+//   - Call request.analyze after anything that may have changed the text, the settings or stored code.
+//   - Block only in request.wait.
 //
 // # Examples
 //
-// SELECT 1 on a backend that another client has used: in step 2, serversession.Session.Claim marks
-// the session for a reset. The next message carries the reset bit. That message is the setup batch
-// of step 3 if settings must be restored, and otherwise the request itself. In the latter case,
-// checkReset (resetcheck.go) forwards no result until the server has acknowledged the reset. The previous
-// client may also have sent the reset in advance (serversession.Link.SendAhead).
+// SELECT 1 on a backend that another client has used: step 3 marks the server's session for a reset,
+// which the next message carries. That is the setup batch of step 4 if settings must be restored, and
+// otherwise the request itself. checkReset then forwards no result until the reset is acknowledged.
 //
-// INSERT with autocommit off: answerTransaction (begin.go) has answered the driver's BEGIN with a
-// descriptor that the node issued, and without a backend. In step 3 of the INSERT, beginDeferred
-// begins the transaction on the server, or adopts the one that the setup batch has begun. The two
-// descriptors are translated from then on. The client keeps the backend until COMMIT or ROLLBACK,
-// and after a COMMIT for the identity hold, in case it reads the identity value.
+// INSERT with autocommit off: answerTransaction has answered the driver's BEGIN without a backend,
+// with a descriptor that the node issued. In step 4 of the INSERT, beginDeferred begins the transaction
+// on the server. The two descriptors are translated from then on. The client keeps the backend until
+// its COMMIT, and then for the identity hold, in case it reads the identity value.
 //
-// A cancelled request: while a request waits, a second goroutine reads the client
-// (client.Conn.Watch). It passes the attention through Receive to handleAttention (cancel.go) and
-// control.interrupt. In step 2 the request leaves the queue, and in step 3 the node cancels its own
-// query, except a BEGIN. In both cases the node answers the client (ActDropped, dropped.go). In step 4 the attention is
-// forwarded, and the relay reads up to the server's acknowledgement. After that, the node
-// acknowledges the attention itself, following the response (ActAck).
+// A cancelled request: while a request waits, a second goroutine reads the client, and passes the
+// attention to control.interrupt. In step 3 the request leaves the queue, and in step 4 the node cancels
+// its own query. In both cases the node answers the client (dropped.go). In step 5 the attention is
+// forwarded. After that, the node acknowledges the attention itself, following the response.
 //
 // # State
 //
-// A Client is the state that lasts between requests, and a request is the state of one request.
-// Each step's own state exists only during that step. The server's session is a
+// A Client lasts between requests, a request through all of its attempts. The server's session is a
 // serversession.Session, and the state that the client has left in it is a clientstate.State.
 //
 // A Client's fields belong to one goroutine at a time (owner.go), which therefore takes no lock.
-// Attentions, disconnects and timeouts reach a running request through control.go.
-//
 // Observe mode runs a Client without sockets (shadow.go).
 //
-// # Tests
-//
-// Most tests of this package are in actors/session, in the files transaction_*_test.go. They drive a
-// Client through a session.Server, as a real client does. The few tests in this directory cover single
-// types, and most subpackages have tests of their own.
+// Most tests of this package are in actors/session, in the files transaction_*_test.go.
 package txpool

@@ -51,11 +51,11 @@ func (r *request) answerCanceled() bool {
 // packet, its response came from the server, so the acknowledgement reports the effect of the cancel.
 func (r *request) answerAttention() {
 	c := r.client
-	if !r.run.canceledAtEnd || c.state.PinnedBy(statement.BulkLoad) {
+	if !r.attempt.canceledAtEnd || c.state.PinnedBy(statement.BulkLoad) {
 		c.answerAttention()
 		return
 	}
-	r.run.canceledAtEnd = false
+	r.attempt.canceledAtEnd = false
 	c.respond(r, append(r.applyCancel(), attentionAcknowledgement(c.conn.Version())...))
 }
 
@@ -70,7 +70,7 @@ func (r *request) applyCancel() (tokens []byte) {
 	switch {
 	case c.machine.Deferred() && aborts:
 		tokens = c.endDeferred(tokens, tds.EnvRollbackTransaction)
-	case c.machine.Open() && !c.state.PinnedBy(statement.BulkLoad, statement.DTC) && (aborts || r.run.rolledBack):
+	case c.machine.Open() && !c.state.PinnedBy(statement.BulkLoad, statement.DTC) && (aborts || r.attempt.rolledBack):
 		tokens = r.abortTransaction(tokens)
 	default:
 		c.state.DoubtTransaction()
@@ -85,7 +85,7 @@ func (r *request) abortTransaction(tokens []byte) []byte {
 	link := c.untimedLink()
 	defer link.close()
 	var err error
-	if !r.run.rolledBack { // otherwise a query of the node has already ended the transaction
+	if !r.attempt.rolledBack { // otherwise a query of the node has already ended the transaction
 		err = link.RollBack(c.machine.Transaction())
 	}
 	switch {

@@ -4,7 +4,6 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
-	"sluice.internal/sluice.git/actors/session/txpool/txstate"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
 )
@@ -17,7 +16,7 @@ func (c *Client) refuseMarked(r *request, denied *denial) bool {
 	if denied.result != unserved.FailsCommit {
 		return c.refuse(r, c.conn.IncompleteError(mark, denied.result))
 	}
-	commit, named := r.run.marked.Commit, c.machine.Transaction() != 0
+	commit, named := r.marked.Commit, c.machine.Transaction() != 0
 	if !r.endsKnownTransaction(commit) || c.machine.Open() && !c.rollBackOutermost() {
 		return c.refuse(r, c.conn.IncompleteError(mark, unserved.Disconnects))
 	}
@@ -66,10 +65,9 @@ func (r *request) defersChainedBegin() bool {
 // false if the session has ended.
 func (c *Client) rollBackAtServer(r *request, commit *tds.TransMgr, mark *unserved.Mark) bool {
 	r.msg.replaceText(unserved.RollbackFor(r.msg.typ, *commit, c.conn.Version()))
-	r.analysis = analysis{}
-	c.analyze(r) // only requests about prepared statements get an answer
-	r.run.marked = r.action()
-	r.run.marked.ReplacesCommit = true
+	r.analyze()
+	r.marked = r.action()
+	r.marked.ReplacesCommit = true
 	// Keep the mark until the rollback has run. Otherwise the client could cancel it, and then commit with success.
 	c.conn.UpdateMark(func(*unserved.Mark) *unserved.Mark { return mark })
 	r.next.failedCommit = mark
@@ -83,9 +81,7 @@ func (c *Client) rollBackOutermost() bool {
 	defer link.close()
 	ended, err := link.prober.EndIncomplete(c.machine.Transaction())
 	if ended {
-		c.tran.Release(c.machine.Transaction())
-		c.stepKind(txstate.EvDeferredAgain)
-		c.state.TransactionEnded(true)
+		c.deferAgain(true)
 		err = c.state.SettleEnded(&link.prober, c.conn.Now())
 	}
 	if !query.Answered(err) {

@@ -2,10 +2,8 @@ package txpool
 
 import (
 	"errors"
-	"io"
 	"time"
 
-	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
@@ -34,81 +32,51 @@ func (c *Client) noteQueryResult(kind roundtrip.Kind, result *query.Result) {
 	}
 }
 
-// waitWhileBlocked delays a new request while a failed query blocks it. It precedes the analysis, because the node may
-// answer the request itself, and that answer depends on the transaction too. If proceeds is false, the request is over,
-// and alive says whether the session continues.
-func (r *request) waitWhileBlocked() (proceeds, alive bool) {
+// awaitTranCount delays a new request while a failed query blocks it.
+func (r arrival) awaitTranCount() error {
 	c := r.client
-	if !c.state.BlocksRequests() || r.msg.ignored || r.msg.abandoned {
-		return true, true
+	if !c.state.BlocksRequests() || r.msg.givenUp() {
+		return nil
 	}
-	defer r.showSetupWait()()
-	for c.state.BlocksRequests() {
-		pause := r.untilNextTranCount()
-		if pause <= 0 {
-			c.closeWithError(r, bucket.Broken, c.transactionLost(errNoTranCount))
-			return false, false
+	err := r.wait(delay{reason: wait.ServerError, until: r.queueDeadline(), poll: askAgainAfter, over: func(paused bool) (bool, error) {
+		if paused && !c.survivesReview(idlepolicy.Dependent) {
+			return true, errEnded
 		}
-		if proceeds, alive = r.pauseUnanalyzed(pause); !proceeds {
-			return false, alive
-		}
-		if !c.survivesReview(idlepolicy.Dependent) {
-			return false, false
-		}
+		return !c.state.BlocksRequests(), nil
+	}})
+	if errors.Is(err, errExpired) {
+		c.closeWithError(r.request, bucket.Broken, c.transactionLost(errNoTranCount))
+		return errEnded
 	}
-	return true, true
+	return err
 }
 
-// pauseUnanalyzed delays a request that is not analyzed yet, and answers it if its client has given up meanwhile. The results
-// are those of waitWhileBlocked.
-func (r *request) pauseUnanalyzed(pause time.Duration) (proceeds, alive bool) {
-	time.Sleep(pause)
-	switch conn := r.client.conn; {
-	case conn.Closed() || conn.Left():
-		return false, r.answerWithdrawn(io.EOF)
-	case r.msg.received() && conn.HasCanceled():
-		return false, r.answerWithdrawn(admission.ErrWithdrawn)
-	}
-	return true, true
-}
-
-// untilNextTranCount returns how long to pause before the next query. It is not positive once the wait has expired.
-func (r *request) untilNextTranCount() time.Duration {
-	r.trace.wait = wait.ServerError.Text()
-	return min(askAgainAfter, r.client.settings.QueueTimeout-time.Since(r.msg.start))
-}
-
-// awaitTranCount waits for @@TRANCOUNT after a query that has failed since request.waitWhileBlocked. It asks the server
+// awaitTranCount waits for @@TRANCOUNT after a query that has failed since the request's arrival. It asks the server
 // itself, because a review runs only before the request has started.
 func (w preparation) awaitTranCount() error {
 	c, r := w.c, w.r
-	for c.machine.Open() && c.state.MayBeAborted() {
-		_, err := c.state.AskTransaction(r.prober())
-		switch {
-		case errors.Is(err, query.ErrCancelled), !query.Answered(err):
-			return err
-		case c.state.MayBeAborted():
-			if err := w.pauseForTranCount(); err != nil {
-				return err
-			}
-		}
+	var err error
+	if c.machine.Open() && c.state.MayBeAborted() {
+		err = r.wait(delay{reason: wait.ServerError, until: r.queueDeadline(), poll: askAgainAfter, over: w.askTranCount})
 	}
-	if c.state.Aborted() {
+	switch {
+	case errors.Is(err, errExpired):
+		return errNoTranCount
+	case err == nil && c.state.Aborted():
 		return errAborted
 	}
-	return nil
+	return err
 }
 
-func (w preparation) pauseForTranCount() error {
-	pause := w.r.untilNextTranCount()
-	if pause <= 0 || w.canBeginAgain() {
-		return errNoTranCount
+// askTranCount reports whether the server has shown the state of the transaction.
+func (w preparation) askTranCount(bool) (known bool, err error) {
+	switch _, err := w.c.state.AskTransaction(w.r.prober()); {
+	case stopsSetup(err):
+		return false, err
+	case w.c.state.MayBeAborted() && w.canBeginAgain():
+		return false, errNoTranCount
 	}
-	defer w.r.showSetupWait()()
-	if w.r.pause(pause, false) != nil {
-		return query.ErrCancelled
-	}
-	return nil
+	return !w.c.state.MayBeAborted(), nil
 }
 
 // canBeginAgain reports whether the client would lose nothing if its transaction began again on another backend.
@@ -125,7 +93,6 @@ func (w preparation) canBeginAgain() bool {
 // abandonTransaction closes a backend whose transaction is or may be aborted. The request gets another if it can.
 func (w preparation) abandonTransaction(cause error) txstate.Decision {
 	c, r := w.c, w.r
-	r.plan.NotRun()
 	if !w.canBeginAgain() {
 		c.closeWithError(r, bucket.Broken, c.transactionLost(cause))
 		return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}

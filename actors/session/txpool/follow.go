@@ -71,7 +71,7 @@ func (o moveError) Error() string { return string(o) }
 
 // followMapping moves the client to the bucket that the mapping names. After an error the client is
 // still at its old bucket.
-func (r *request) followMapping(v *client.Verdict) error {
+func (r checkout) followMapping(v *client.Verdict) error {
 	c := r.client
 	err := r.moveToBucket(v.To)
 	if _, refused := errors.AsType[*backend.LoginError](err); refused { // logIn has recorded it as a failed setup
@@ -87,7 +87,7 @@ func (r *request) followMapping(v *client.Verdict) error {
 	return nil
 }
 
-func (r *request) moveToBucket(id string) error {
+func (r checkout) moveToBucket(id string) error {
 	c := r.client
 	router, ok := c.conn.Host().Gate.(Router)
 	switch {
@@ -130,13 +130,13 @@ func (r *request) moveToBucket(id string) error {
 	c.state.Moved(&login.Login)
 	c.setRaised(to.Settings.Raised)
 	c.recovery.Rekey(to.Recovery)
-	r.analyzeAgain(false)
+	r.analyze()
 	router.Moved(c.conn)
 	return nil
 }
 
 // logIn asks the new bucket to verify the login. It also returns the server's name.
-func (r *request) logIn(to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
+func (r checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
 	c := r.client
 	login, hello := *c.login, *stored
 	login.governor, login.Key.Holder = to.Bucket.Governor, to.Holder
@@ -144,14 +144,14 @@ func (r *request) logIn(to *Destination, stored *tds.Login7) (*backendLogin, str
 	login.digest = to.Digest
 	hello.Password = ""
 	c.conn.Usage.BeginWait(nil)
-	g := c.askBucket(r, &bucket.Request{Session: c.conn.Owner().ID(), Key: login.Key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
+	g := c.askBucket(r.request, &bucket.Request{Session: c.conn.Owner().ID(), Key: login.Key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
 	c.conn.Usage.EndWait(g, c.conn.Now())
 	switch refused, isRefusal := errors.AsType[*backend.LoginError](g.Err); {
 	case isRefusal && refused.IsFinal():
 		return nil, "", moveError("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
 	case isRefusal:
-		r.run.queryFailure = roundtrip.Failure{Purpose: roundtrip.Setup, Database: login.Key.Database, User: login.Key.User, Err: refused}
-		to.Bucket.Metrics.Failures.Report(r.run.queryFailure)
+		r.attempt.queryFailure = roundtrip.Failure{Purpose: roundtrip.Setup, Database: login.Key.Database, User: login.Key.User, Err: refused}
+		to.Bucket.Metrics.Failures.Report(r.attempt.queryFailure)
 		r.recordFailedSetup(refused)
 		return nil, "", g.Err
 	case errors.Is(g.Err, backend.ErrEnclaves):

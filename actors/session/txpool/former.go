@@ -19,21 +19,6 @@ func (r *request) nestingBefore() response.Nesting {
 	return r.client.state.NestingBefore(v, &r.analysis.want, r.client.machine.Open() && !r.msg.resetsTransaction())
 }
 
-// mayWriteOnFormerServer reports whether a request that is not yet analyzed must wait for the server's word on its
-// transaction, even at the cost of @@ERROR. Like mayReadUnsavedValue, it discards its analysis.
-func (r *request) mayWriteOnFormerServer() bool {
-	if !r.client.conn.Pass.OnFormerServer() {
-		return false
-	}
-	if !r.msg.complete {
-		return true
-	}
-	r.analyzeWithoutAnswer()
-	writes := query.MustIdentifyBefore(r.verdictSoFar())
-	r.analysis = analysis{}
-	return writes
-}
-
 // confirmTransaction asks a former server which transaction is open, and refuses the request if that has changed.
 func (w preparation) confirmTransaction() error {
 	c, r := w.c, w.r

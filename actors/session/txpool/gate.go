@@ -6,7 +6,6 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/txstate"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/refusal"
@@ -31,10 +30,10 @@ func (c *Client) Requeue() {
 // handleFailedWait returns the next action after a wait for a backend has failed with r.err. After
 // errRequeue, or a refusal during an extended wait, the request starts the acquire step again. Any other
 // error is reported to the state machine as a refusal.
-func (r *request) handleFailedWait() txstate.Decision {
+func (r checkout) handleFailedWait() txstate.Decision {
 	c := r.client
 	if r.keepsWaitingAfter(r.err) {
-		r.err = r.pause(retryInterval, true)
+		r.err = unlessExpired(r.wait(delay{until: r.msg.start, extends: true, poll: retryInterval}))
 	}
 	if r.err == nil || errors.Is(r.err, errRequeue) {
 		r.err = nil
@@ -46,7 +45,7 @@ func (r *request) handleFailedWait() txstate.Decision {
 
 // withTotalWait returns err with the time since the request's arrival, if the request has waited.
 func (r *request) withTotalWait(err error) error {
-	return wait.Total(err, time.Since(r.msg.start), r.trace.wait != "")
+	return wait.Total(err, time.Since(r.msg.start), r.waits.reason != "")
 }
 
 // maxUsedDatabases is how many USE statements a batch may have for those beyond maxBuffered to count. The work
@@ -67,7 +66,7 @@ func (r *request) usedDatabases() []string {
 
 // passGate waits for the end of a pause and changes buckets if the database has moved. The client
 // has no backend.
-func (r *request) passGate() error {
+func (r checkout) passGate() error {
 	c := r.client
 	if c.conn.Lane().IsBranch() {
 		return nil
@@ -90,18 +89,13 @@ func (r *request) passGate() error {
 	return nil
 }
 
-// awaitResume waits for the end of a pause. An attention or a disconnect interrupts the wait.
+// awaitResume waits for the end of a pause. The deadline and its extension are those of session pooling too, so
+// package client applies them.
 func (r *request) awaitResume(v *client.Verdict) (next *client.Verdict, err error) {
-	c := r.client
-	r.trace.wait = wait.ClientPaused.Text()
-	interrupted := r.await(func(stop <-chan struct{}) {
-		if next, err = c.conn.AwaitResume(v, r.msg.start, r.extension, stop); errors.Is(err, client.ErrWoken) {
-			c.control.withdraw() // AwaitResume also notices a disconnect by itself
-		}
-	})
-	if interrupted != nil {
-		return nil, interrupted
-	}
+	err = r.wait(delay{reason: wait.ClientPaused, block: func(_ time.Time, stop <-chan struct{}) (err error) {
+		next, err = r.client.conn.AwaitResume(v, r.msg.start, r.extension, stop)
+		return err
+	}})
 	return next, err
 }
 
@@ -145,7 +139,7 @@ func (w preparation) recheckGate() error {
 		if v, err = r.awaitResume(v); errors.As(err, &e) {
 			return refusedError{e}
 		} else if err != nil {
-			return query.ErrCancelled
+			return err
 		}
 	}
 	if v != nil {

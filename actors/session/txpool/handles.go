@@ -1,7 +1,6 @@
 package txpool
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"strconv"
@@ -25,46 +24,52 @@ func (w preparation) freeHandles() error {
 	return err
 }
 
-// prepareStatements prepares the request's statements on the backend, and translates their handles. If
-// answer is not nil, it is the complete response to the request.
-func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err error) {
-	r := w.r
-	if !r.analysis.needsHandlePlan {
-		return nil, false, w.rewriteText()
+// earlyAnswer is the server's error for a statement that the node has prepared. It is the whole response to the request.
+type earlyAnswer struct {
+	tokens     []byte
+	rolledBack bool // the client's transaction has ended with it
+}
+
+func (*earlyAnswer) Error() string { return "session: the server refused to prepare a statement" }
+
+// prepareStatements prepares the request's statements on the backend, and translates their handles.
+func (w preparation) prepareStatements() error {
+	switch r := w.r; {
+	case r.analysis.needsHandlePlan:
+		w.planHandles()
+		return w.prepareMissing(r.msg.payload(), &r.rpc)
+	case r.analysis.handlesInText && !r.msg.reset: // a reset frees all handles
+		return w.rewriteText()
 	}
-	w.planHandles()
-	return w.prepareMissing(r.msg.payload(), &r.rpc)
+	return nil
 }
 
 // prepareMissing prepares the statements of a planned RPC that need a separate request, and writes their
-// handles into its payload. The results are those of prepareStatements.
-func (w preparation) prepareMissing(payload []byte, rpc *prepared.Request) (answer []byte, rolledBack bool, err error) {
+// handles into its payload. The error may be an earlyAnswer.
+func (w preparation) prepareMissing(payload []byte, rpc *prepared.Request) error {
 	r := w.r
 	b := r.plan.Before()
 	if b == nil {
-		return nil, false, nil
+		return nil
 	}
 	if r.msg.reset { // the reset would free the statements that are prepared now
-		return nil, false, errResetOfHandles
+		return errResetOfHandles
 	}
 	result, err := w.link.Run(query.Request{Kind: roundtrip.PrepareStatements, Type: tds.PacketRPC, Body: b, Token: r.plan.BeforeToken})
 	if err != nil {
-		return nil, false, err
+		return err
 	}
-	answer, err = r.plan.BeforeEnd(payload, rpc)
-	return answer, result.Transaction.RolledBack, err
+	answer, err := r.plan.BeforeEnd(payload, rpc)
+	if err == nil && answer != nil {
+		return &earlyAnswer{answer, result.Transaction.RolledBack}
+	}
+	return err
 }
 
 // rewriteText replaces the client's handles in the text of a batch with the backend's.
 func (w preparation) rewriteText() error {
 	r := w.r
-	if r.msg.reset { // the reset frees all handles
-		return nil
-	}
-	if r.run.clientText == nil {
-		r.run.clientText = bytes.Clone(r.msg.body())
-	}
-	text := r.run.clientText
+	text := r.msg.body()
 	var out []byte
 	done := 0
 	for _, h := range prepared.TextHandles(text) {
@@ -79,7 +84,8 @@ func (w preparation) rewriteText() error {
 		out = tds.AppendUTF16(out, strconv.Itoa(int(real)))
 		done = h.To
 	}
-	r.msg.replaceText(append(out, text[done:]...))
+	r.attempt.handleText = append(out, text[done:]...)
+	r.sendInstead(r.attempt.handleText)
 	return nil
 }
 
@@ -101,12 +107,12 @@ func (w preparation) serverHandle(number int32) (real int32, ok bool, err error)
 	}
 	defer r.plan.End()
 	r.plan.Prepare(b, &rpc, &c.handles, s.Prepared, r.scope(), c.machine.Transaction())
-	switch answer, rolledBack, err := w.prepareMissing(b, &rpc); {
-	case err != nil:
-		return 0, false, err
-	case answer != nil: // the client does not get this error
-		c.state.QueryFailed(rolledBack)
+	err = w.prepareMissing(b, &rpc)
+	if answer, refused := errors.AsType[*earlyAnswer](err); refused { // the client does not get this error
+		c.state.QueryFailed(answer.rolledBack)
 		return 0, false, w.resourceError()
+	} else if err != nil {
+		return 0, false, err
 	}
 	return int32(binary.LittleEndian.Uint32(b[rpc.First.Handle.At:])), true, nil
 }

@@ -1,8 +1,6 @@
 package txpool
 
 import (
-	"errors"
-
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/serversession"
 	"sluice.internal/sluice.git/analysis/statement"
@@ -36,7 +34,7 @@ func (w preparation) checkHiddenDefaults() error {
 	if r.msg.reset && c.resets.rare != nil {
 		c.resets.rare.inserts = hiddenInserts{}
 	}
-	if !r.run.analysisGaps.Hidden || !r.analysis.want.Executes() || c.state.Silenced().Has(statement.SPID) {
+	if !r.attempt.analysisGaps.Hidden || !r.analysis.want.Executes() || c.state.Silenced().Has(statement.SPID) {
 		return nil
 	}
 	v := r.verdictSoFar()
@@ -72,7 +70,7 @@ func (w preparation) checkComparison(v *statement.Verdict) error {
 		if query.IsServerError(err) { // the failure says nothing about the column, so the request waits and asks again
 			return repeatable{err}
 		}
-		if !hidden || !query.Answered(err) || errors.Is(err, query.ErrCancelled) {
+		if !hidden || stopsSetup(err) {
 			return err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
-	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
@@ -22,8 +21,8 @@ func (r *request) admit() *denial {
 	if c.conn.Mark() == nil || r.msg.ignored {
 		return nil
 	}
-	r.run.marked = r.action()
-	result, mark := c.conn.Admit(r.run.marked, unserved.Situation{Client: r.unservedClient(), Open: c.mayBeInTransaction()})
+	r.marked = r.action()
+	result, mark := c.conn.Admit(r.marked, unserved.Situation{Client: r.unservedClient(), Open: c.mayBeInTransaction()})
 	if result == unserved.Runs {
 		return nil
 	}
@@ -34,25 +33,22 @@ func (r *request) admit() *denial {
 // proceeds, and preparation.checkMarkedCode decides.
 func (r *request) passMark() *denial {
 	denied := r.admit()
-	if denied != nil && r.run.marked.Writes && r.fullyAnalyzed() && r.analysis.verdict.ReadsOrLocks() {
-		r.run.codeInDoubt = true
+	if denied != nil && r.marked.Writes && r.fullyAnalyzed() && r.analysis.verdict.ReadsOrLocks() {
+		r.codeInDoubt = true
 		return nil
 	}
 	return denied
 }
 
-// mustOnlyRead reports whether the mark admits the request only if its procedures do not write.
-func (r *request) mustOnlyRead() bool { return r.run.codeInDoubt }
-
-// checkMarkedCode refuses such a request, unless its procedures are known to only read. It first waits briefly for their
-// footprints.
+// checkMarkedCode refuses a request that the mark admits only if its procedures only read, unless that is known. It first
+// waits briefly for their footprints.
 func (w preparation) checkMarkedCode() error {
 	r := w.r
-	if r.admit() == nil {
+	if !r.codeInDoubt || r.admit() == nil {
 		return nil
 	}
-	if r.awaitLookup(time.Now().Add(storedcode.MaxWait)) != nil {
-		return query.ErrCancelled
+	if err := r.awaitOwnCode(time.Now().Add(storedcode.MaxWait)); err != nil {
+		return err
 	}
 	if denied := r.admit(); denied != nil {
 		return refusedError{w.c.conn.IncompleteError(denied.mark, denied.result)}
@@ -67,7 +63,7 @@ func (w *conclusion) reviseMark(certainlyOpen bool) {
 		errorNoTransaction = 3903 // a ROLLBACK has run without a transaction
 		errorNoSavepoint   = 6401
 	)
-	a, found := w.r.run.marked, w.Response
+	a, found := w.r.marked, w.Response
 	if a == nil || w.r.msg.ignored {
 		return
 	}

@@ -33,26 +33,29 @@ func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serverse
 
 // link returns the link on which the node runs its own queries for this request.
 func (r *request) link() *serversession.Link {
-	r.client.openLink(&r.queries, &r.response.walker, (*requestSupervisor)(r))
-	r.queries.Awaited = r.response.writtenAt.IsZero()
-	return &r.queries
+	r.client.openLink(&r.attempt.queries, &r.response.walker, (*requestSupervisor)(r))
+	r.attempt.queries.Awaited = r.response.writtenAt.IsZero()
+	return &r.attempt.queries
 }
 
 // prober returns the Prober of the request's link, without an allocation.
 func (r *request) prober() *query.Prober {
-	r.run.prober = r.link().Prober()
-	return &r.run.prober
+	r.attempt.prober = r.link().Prober()
+	return &r.attempt.prober
 }
 
 // checkAlive verifies, at most once, that a newly acquired backend is still connected.
 func (r *request) checkAlive() error {
-	unchecked := r.run.needsLivenessCheck
-	r.run.needsLivenessCheck = false
+	unchecked := r.attempt.needsLivenessCheck
+	r.attempt.needsLivenessCheck = false
 	if unchecked && !r.client.lease.Conn.Alive() {
 		return packets.ErrNotSilent
 	}
 	return nil
 }
+
+// stopsSetup reports whether the error of a query ends the setup: the request is canceled, or its backend is unusable.
+func stopsSetup(err error) bool { return errors.Is(err, query.ErrCancelled) || !query.Answered(err) }
 
 // requestSupervisor cancels the node's query when the client stops waiting for its request.
 type requestSupervisor request
@@ -100,19 +103,19 @@ func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 func (s *requestSupervisor) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	s.client.control.endQuery()
 	if kind == roundtrip.RestoreError && result.Error != nil && result.Error.Class < resourceClass && !result.Transaction.RolledBack {
-		s.run.raisedError, result = true, new(query.Result) // the error is intended
+		s.attempt.raisedError, result = true, new(query.Result) // the error is intended
 	}
 	s.client.noteQueryResult(kind, result)
 	if result.Transaction.RolledBack && s.client.machine.Open() {
-		s.run.rolledBack = true
+		s.attempt.rolledBack = true
 	}
-	s.run.queryCanceled = s.run.queryCanceled || errors.Is(err, query.ErrCancelled)
+	s.attempt.queryCanceled = s.attempt.queryCanceled || errors.Is(err, query.ErrCancelled)
 	(*request)(s).traceBatch(kind.String())
 	if kind.Sender() == roundtrip.ByTables { // the text of an error can quote a row
 		return
 	}
 	if result.Error != nil {
-		s.run.queryFailure = roundtrip.Failure{Purpose: kind.Purpose(), Err: result.Error}
+		s.attempt.queryFailure = roundtrip.Failure{Purpose: kind.Purpose(), Err: result.Error}
 	}
 	s.client.reportQuery(kind.Purpose(), result, resets, err)
 }

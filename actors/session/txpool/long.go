@@ -13,7 +13,7 @@ import (
 func (r *request) transmitLong(st tds.Status, stalled bool) (clientErr, serverErr error) {
 	c := r.client
 	out := longRequest{r: r, status: st}
-	if stalled || r.trace.wait != "" || r.run.sent.Sub(r.msg.start) > watch.After {
+	if stalled || r.waits.reason != "" || r.attempt.sent.Sub(r.msg.start) > watch.After {
 		r.msg.rest.CheckForCancel()
 	}
 	changes := r.analysis.needsHandlePlan && r.plan.Long()
@@ -43,7 +43,7 @@ func (r *request) transmitLong(st tds.Status, stalled bool) (clientErr, serverEr
 		switch {
 		case changes:
 			serverErr = r.rewriteRest(payload, last, out.send)
-		case len(out.rest) > 0, len(packet) > c.lease.Conn.Answer.PacketSize, r.run.refusal != nil, r.run.fatal:
+		case len(out.rest) > 0, len(packet) > c.lease.Conn.Answer.PacketSize, r.attempt.refusal != nil, r.attempt.fatal:
 			serverErr = out.send(payload, last)
 		default:
 			serverErr = c.serverWire().Send(packet)
@@ -69,24 +69,18 @@ func (r *request) recordCancelAtEnd() {
 		r.markUnsent(nil)
 	}
 	r.markDiscarded()
-	r.run.delayed = false
-	r.run.canceledAtEnd = true
+	r.attempt.delayed = false
+	r.attempt.canceledAtEnd = true
 	c.stepKind(txstate.EvDiscarded)
 }
 
-// readRest analyzes a part of the request that was not buffered, and replaces the handles
-// in it.
+// readRest analyzes a part of the request that was not buffered, and replaces the handles in it.
 func (r *request) readRest(payload []byte, last bool) {
 	switch {
-	case r.msg.typ == tds.PacketRPC:
-		for r.calls.Feed(payload, last); r.calls.Next(); {
-			if r.analysis.needsHandlePlan {
-				r.plan.Take(&r.calls)
-			}
-			r.scan.Take(&r.calls) // after the plan, which has read the handle that Runs needs
-		}
+	case r.analysis.needsHandlePlan:
+		r.scanRest(payload, last, &r.plan)
 	case r.analysis.streamed:
-		r.scan.Add(payload)
+		r.scanRest(payload, last, nil)
 	}
 	r.searchRestForAlias(payload, last)
 	if last && r.analysis.streamed && !r.msg.ignored {
@@ -98,7 +92,7 @@ func (r *request) readRest(payload []byte, last bool) {
 // has not been sent yet, so setting its IGNORE bit makes the server discard the request (MS-TDS 2.2.1.7).
 func (r *request) checkRest() {
 	c, v := r.client, r.scan.End()
-	r.run.analysisGaps = r.analysisGapsInRest(&v)
+	r.attempt.analysisGaps = r.analysisGapsInRest(&v)
 	if lost := r.lostValueInRemainder(&v); lost != "" {
 		r.refuseRest(r.lostValueError(lost, &v), &v)
 	} else if why := r.aliasError(&v); why != nil {

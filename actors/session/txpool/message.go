@@ -58,6 +58,7 @@ type envelope struct {
 	headers           tds.AllHeaders
 	packets           int           // number of buffered packets
 	n                 int           // bytes of payload in the buffer
+	edits             int           // how often the body was replaced
 	complete          bool          // the last packet is in the buffer, or has been forwarded or skipped
 	ignored           bool          // the last packet has the IGNORE bit
 	abandoned         bool          // an attention arrived before the end of the message
@@ -101,6 +102,7 @@ func (m *message) setPayload(at int, b []byte) {
 func (m *message) replaceText(utf16 []byte) {
 	m.setPayload(m.headers.Size, utf16)
 	m.packets = min(m.packets, 1)
+	m.edits++
 }
 
 // setTransaction writes a transaction descriptor into the request.

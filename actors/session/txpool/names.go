@@ -46,7 +46,7 @@ func (r *request) planned() clientstate.Request {
 	a := &r.analysis
 	return clientstate.Request{
 		Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.hasVerdict && !a.streamed, Complete: r.msg.complete, Reset: r.msg.reset,
-		Pins: r.run.needsTables || a.pin != "", OnlyEnds: r.onlyEndsTransaction(),
+		Pins: r.analysis.needsTables || a.pin != "", OnlyEnds: r.onlyEndsTransaction(),
 	}
 }
 
@@ -61,24 +61,15 @@ func (r *request) onlyEndsTransaction() bool {
 }
 
 // releaseForNames releases a transaction that has only read, if a new request needs a backend with its client's names.
-// It precedes the analysis, which a release can invalidate. The results are those of waitWhileBlocked.
-func (r *request) releaseForNames() (proceeds, alive bool) {
+func (r arrival) releaseForNames() error {
 	c := r.client
-	if !c.machine.Open() || r.msg.ignored || r.msg.abandoned || !c.state.MayChangeBackend() || !c.state.LacksForeseenValues() {
-		return true, true
+	if !c.machine.Open() || r.msg.givenUp() || !c.state.MayChangeBackend() || !c.state.LacksForeseenValues() {
+		return nil
 	}
-	if r.msg.complete && !r.lacksNamesUnanalyzed() {
-		return true, true
+	if r.analyze(); r.msg.complete && !c.state.LacksValuesFor(r.planned()) {
+		return nil
 	}
 	return r.releaseTransaction()
-}
-
-// lacksNamesUnanalyzed discards its analysis.
-func (r *request) lacksNamesUnanalyzed() bool {
-	r.analyzeWithoutAnswer()
-	lacks := r.client.state.LacksValuesFor(r.planned())
-	r.analysis = analysis{}
-	return lacks
 }
 
 // followNames simulates the choice of a backend for the request's login values. The observed session has all of them,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/session/txpool/deferred"
@@ -26,9 +25,6 @@ type nextTransaction struct {
 	tokens []byte // tokens that announce the transaction to the client
 	// failedCommit is set if a rollback replaces the commit of a transaction with this mark. The server gets the BEGIN too then.
 	failedCommit *unserved.Mark
-
-	response []byte // tokens collected so far
-	done     int    // offset of the last DONE in response
 }
 
 // splitOffBegin removes the BEGIN from a request that ends a transaction and begins the next.
@@ -36,7 +32,7 @@ func (r *request) splitOffBegin(m *statement.TransactionText) {
 	r.next.wanted, r.next.tran = true, deferred.Requested(&m.TransMgr)
 	if r.msg.typ == tds.PacketSQLBatch {
 		r.msg.replaceText(endText(r.msg.body(), m))
-		r.analyzeAgain(false) // the old verdict includes the BEGIN, and so implies that a transaction stays open
+		r.analyze() // the old verdict includes the BEGIN, and so implies that a transaction stays open
 		return
 	}
 	flags := r.msg.headers.Size + 2 // the flags follow the request type and the transaction name
@@ -98,32 +94,29 @@ func (c *Client) nest(link *serversession.Link, b serversession.ChainedBegin) er
 // collects reports whether the response is buffered, because the node changes it.
 func (n *nextTransaction) collects() bool { return n.wanted || n.failedCommit != nil }
 
-// convertRollback makes the collected response that of the commit which the rollback has replaced.
-func (n *nextTransaction) convertRollback(conn *client.Conn) {
-	n.response = conn.FailedCommitResponse(n.response, n.failedCommit)
-	n.failedCommit = nil
+// collectedResponse is a response that the node changes.
+type collectedResponse struct {
+	tokens []byte
+	done   int // offset of the last DONE in tokens
 }
 
-// collect adds a token to the response.
-func (n *nextTransaction) collect(t tds.Token, body []byte) error {
+func (n *collectedResponse) add(t tds.Token, body []byte) error {
 	switch t {
 	case tds.TokenDone, tds.TokenDoneProc, tds.TokenDoneInProc:
-		n.done = len(n.response)
-		n.response = append(n.response, byte(t))
+		n.done = len(n.tokens)
+		n.tokens = append(n.tokens, byte(t))
 	case tds.TokenEnvChange, tds.TokenError, tds.TokenInfo:
-		n.response = binary.LittleEndian.AppendUint16(append(n.response, byte(t)), uint16(len(body)))
+		n.tokens = binary.LittleEndian.AppendUint16(append(n.tokens, byte(t)), uint16(len(body)))
 	default:
 		return fmt.Errorf("%w: unexpected %v at the end of a transaction", packets.ErrMalformed, t)
 	}
-	n.response = append(n.response, body...)
+	n.tokens = append(n.tokens, body...)
 	return nil
 }
 
-// appendMessage appends the collected tokens, with the announcement before the last DONE.
-func (n *nextTransaction) appendMessage(dst []byte) []byte {
-	dst = append(append(append(dst, n.response[:n.done]...), n.tokens...), n.response[n.done:]...)
-	n.response = nil
-	n.done = 0
-	n.tokens = nil
+// take appends the collected tokens to dst, with the announcement before the last DONE, and starts the next message.
+func (n *collectedResponse) take(dst, announcement []byte) []byte {
+	dst = slices.Concat(dst, n.tokens[:n.done], announcement, n.tokens[n.done:])
+	*n = collectedResponse{}
 	return dst
 }

@@ -14,7 +14,6 @@ import (
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/refusal"
-	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -22,22 +21,19 @@ import (
 // deferred transaction, and restores the prepared statements and earlier values that the request
 // needs. If a reset is due and no query here has carried it, the request carries it (resetsFirst).
 func (c *Client) prepare(r *request) txstate.Decision {
-	r.run.fresh = !c.machine.Kept()
-	r.run.needsLivenessCheck = r.run.fresh
-	r.run.queryFailure = roundtrip.Failure{}
+	r.attempt.fresh = !c.machine.Kept()
+	r.attempt.needsLivenessCheck = r.attempt.fresh
 	w := preparation{c, r, c.session(), r.link()}
-	answer, rolledBack, err := w.makeReady()
-	if err == nil && answer == nil {
-		err = w.awaitTranCount()
-	}
+	err := w.makeReady()
 	switch {
 	case c.state.Aborted():
 		return w.abandonTransaction(errAborted)
 	case errors.Is(err, errNoTranCount):
 		return w.abandonTransaction(err)
 	}
-	if err == nil && answer == nil && w.s.Foreign() && !w.inDatabase() {
-		err = serversession.ErrNotEntered
+	if answer, ok := errors.AsType[*earlyAnswer](err); ok {
+		c.state.Values().Failed()
+		return w.answerEarly(answer.tokens, answer.rolledBack)
 	}
 	if stopped, ok := errors.AsType[refusedError](err); ok {
 		return w.refuse(stopped.why)
@@ -57,11 +53,8 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		return w.repeatHere(err)
 	case err != nil:
 		return w.abandonBackend(err)
-	case answer != nil:
-		c.state.Values().Failed()
-		return w.answerEarly(answer, rolledBack)
 	}
-	r.run.resetsFirst = w.s.NeedsReset()
+	r.attempt.resetsFirst = w.s.NeedsReset()
 	if r.carriesNodeReset() {
 		client.Inc(c.conn.Bucket().Metrics.Resets)
 	}
@@ -90,7 +83,7 @@ func (w preparation) abandonBackend(err error) txstate.Decision {
 
 // logAbandoned logs the first backend that a request abandons.
 func (w preparation) logAbandoned(err error) {
-	if c := w.c; w.r.run.failed == nil {
+	if c := w.c; w.r.waits.failed == nil {
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", w.r.describeFailure(err))
 	}
 }
@@ -101,7 +94,7 @@ const resourceClass = 17
 // resourceError returns the server's error if a query has failed for a lack of resources, and the setup can be
 // repeated without a loss. Restoring a value needs features that some servers lack, so other errors are final there.
 func (w preparation) resourceError() error {
-	e, ok := errors.AsType[*tds.ServerError](w.r.run.queryFailure.Err)
+	e, ok := errors.AsType[*tds.ServerError](w.r.attempt.queryFailure.Err)
 	if !ok || e.Class < resourceClass || w.c.machine.Kept() && !w.keepsStateAfter(repeatable{e}) {
 		return nil
 	}
@@ -119,76 +112,47 @@ type preparation struct {
 	link *serversession.Link
 }
 
-// makeReady runs the preparation steps. If answer is not nil, it is the whole response to the request,
-// and rolledBack means that the client's transaction has ended with it.
-func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
-	r := w.r
-	r.run.substituted, r.run.savedIfMarked, r.run.otherPayload = 0, false, nil
-	if err = w.awaitTranCount(); err == nil {
-		err = w.updateAnalysis()
-	}
-	if err == nil {
-		err = w.restoreSession()
-	}
-	if err == nil && r.dependsOnSkippedCalls() {
-		err = w.awaitSkippedCalls()
-	}
-	if err == nil && r.run.analysisGaps.Unread {
-		err = w.readBeforeRunning()
-	}
-	if err == nil && r.mustOnlyRead() {
-		err = w.checkMarkedCode()
-	}
-	if err == nil {
-		err = w.refuseUserCount()
-	}
-	if err == nil && (r.needs.Any(clientstate.NeedsLoginValues) || r.run.seesOnlyItself || r.run.analysisGaps != storedcode.Doubt{}) {
-		err = w.requireLoginValues()
-	}
-	if err == nil {
-		err = w.checkAlias()
-	}
-	if err == nil {
-		err = w.enforcePinMargin()
-	}
-	if err == nil {
-		err = w.enforceCodeRisk()
-	}
-	if err == nil {
-		err = w.provideTables() // after every step that may change backends
-	}
-	if err == nil && w.c.machine.Deferred() {
-		err = w.beginDeferred()
-	}
-	if r.msg.reset {
+// makeReady runs the preparation steps. Each does nothing unless the request needs it.
+func (w preparation) makeReady() error {
+	err := runSteps(w,
+		preparation.awaitTranCount,
+		preparation.updateAnalysis,
+		preparation.restoreSession,
+		preparation.awaitSkippedCalls,
+		preparation.readBeforeRunning,
+		preparation.checkMarkedCode,
+		preparation.refuseUserCount,
+		preparation.requireLoginValues,
+		preparation.checkAlias,
+		preparation.enforcePinMargin,
+		preparation.enforceCodeRisk,
+		preparation.provideTables, // after every step that may change backends
+		preparation.beginDeferred,
+	)
+	if w.r.msg.reset {
 		w.s.Prepared.Forget()
 	}
-	if err != nil {
-		return nil, false, err
-	}
-	err = w.link.DropSpare()
-	if err == nil && r.needs.Any(clientstate.NeedsEarlierValues) {
-		err = w.restoreIdentity()
-	}
 	if err == nil {
-		err = w.awaitTranCount() // before a prepare can begin another implicit transaction
+		err = w.link.DropSpare()
 	}
-	if err == nil && r.needs.Any(clientstate.NeedsHandles) {
-		answer, rolledBack, err = w.prepareStatements()
+	if err != nil {
+		return err
 	}
-	if err == nil && answer == nil && r.needs.Any(clientstate.NeedsEarlierValues) {
-		if r.msg.typ == tds.PacketSQLBatch {
-			r.substituteBatch()
-		}
-		err = w.restoreRowCount() // last, because the steps above may change @@ROWCOUNT
-	}
-	return answer, rolledBack, err
+	return runSteps(w,
+		preparation.restoreIdentity,
+		preparation.awaitTranCount, // before a prepare can begin another implicit transaction
+		preparation.prepareStatements,
+		preparation.restoreRowCount, // after the steps that may change @@ROWCOUNT
+		preparation.awaitTranCount,
+		preparation.checkDatabase,
+	)
 }
 
 // restoreSession gives the backend the client's database and settings, unless the pause gate stops the request.
 func (w preparation) restoreSession() error {
 	r := w.r
-	if r.run.fresh && !serversession.ProtocolOf(w.c.lease.Conn.Answer).Serves(w.c.login.answer.Value().protocol) {
+	r.attempt.settingsFixed = true
+	if r.attempt.fresh && !serversession.ProtocolOf(w.c.lease.Conn.Answer).Serves(w.c.login.answer.Value().protocol) {
 		why := w.c.conn.Error(refusal.BackendLost, nil, "the server's TDS version, packet size or features have changed since this client logged in; reconnect")
 		why.Fatal = true
 		return refusedError{why}
@@ -211,7 +175,7 @@ func (w preparation) restoreSession() error {
 		return err
 	case w.s.Foreign():
 		return w.prepareForeign()
-	case r.run.fresh:
+	case r.attempt.fresh:
 		return w.refuseIfDatabaseUnavailable(w.restoreSettings())
 	}
 	return nil
@@ -270,8 +234,8 @@ func (w preparation) refuseIfDatabaseUnavailable(err error) error {
 	if err := w.link.ApplyAfterReset(want); err != nil {
 		return err
 	}
-	r.run.outsideDatabase = r.msg.typ == tds.PacketSQLBatch && r.msg.complete && statement.OnlyUses(r.msg.body())
-	if r.run.outsideDatabase {
+	r.attempt.outsideDatabase = r.msg.typ == tds.PacketSQLBatch && r.msg.complete && statement.OnlyUses(r.msg.body())
+	if r.attempt.outsideDatabase {
 		return nil
 	}
 	return refusedError{why}
@@ -287,7 +251,8 @@ func (w preparation) refuseIfDatabaseUnavailable(err error) error {
 //   - The server may refuse the reset, and its response would not prove that; see doubtsReset.
 func (w preparation) needsSeparateReset() bool {
 	r := w.r
-	return !r.msg.complete || w.s.Foreign() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0) || w.doubtsReset()
+	ownResetNeedsBatch := !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
+	return !r.msg.complete || w.s.Foreign() || ownResetNeedsBatch || w.doubtsReset()
 }
 
 // requireLoginValues checks that functions such as HOST_NAME() and ORIGINAL_DB_NAME() would return
@@ -295,16 +260,21 @@ func (w preparation) needsSeparateReset() bool {
 // requires another backend. The result is then errPostponed, or a lastvalues.Lost if the client
 // cannot change backends.
 func (w preparation) requireLoginValues() error {
-	c, run, v := w.c, &w.r.run, w.r.verdictSoFar()
+	c, r := w.c, w.r
+	if !r.needs.Any(clientstate.NeedsLoginValues) && !r.attempt.seesOnlyItself && r.attempt.analysisGaps == (storedcode.Doubt{}) {
+		return nil
+	}
+	v := r.verdictSoFar()
 	needsDatabase := w.s.Neutral() && v.UsesLoginDatabase()
-	assumed := clientstate.Assumed(run.analysisGaps) | v.SessionColumns() | w.r.listedColumns(v) | c.state.SessionValues()
+	assumed := clientstate.Assumed(r.attempt.analysisGaps) | v.SessionColumns() | r.listedColumns(v) | c.state.SessionValues()
+	mayNeedDatabase := w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0
 	switch {
 	case needsDatabase && !c.machine.Free():
 		return lostLoginDatabase
 	case needsDatabase:
 		c.sharesFrom = neverShares
-	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayChangeBackend():
-		run.assumed |= assumed
+	case (c.state.Lacks(assumed) != 0 || mayNeedDatabase) && w.mayChangeBackend():
+		r.waits.assumed |= assumed
 	case c.state.Lacks(c.state.NeededValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
 	case c.state.Lacks(w.r.requiredValues(v)) != 0 && w.r.analysis.want.Executes():
 		return lostHostName

@@ -15,7 +15,7 @@ import (
 )
 
 // Every request that gets an error instead of running passes through this file, which asks unserved.AfterWait whether
-// the client stays connected, and then marks it. extension.go uses the same rule to decide whether a request keeps waiting.
+// the client stays connected, and then marks it. wait.go uses the same rule to decide whether a request keeps waiting.
 
 // unservedRequest describes a request with verdict v for package unserved.
 func (r *request) unservedRequest(v *statement.Verdict) unserved.Request {
@@ -26,7 +26,7 @@ func (r *request) unservedRequest(v *statement.Verdict) unserved.Request {
 		Transaction:    r.transactionKind(v),
 		IgnoresErrors:  c.conn.IgnoresErrors(),
 		XactAbort:      a.want.MayBe(statement.XactAbort, false) || v.Settings.MayBe(statement.XactAbort, false),
-		Extended:       r.run.extension.Active() || c.inheritsExtension,
+		Extended:       r.waits.extension.Active() || c.inheritsExtension,
 		ChangesSession: unknown || v.Effects&statement.Saves != 0 || v.TransactionControl()&statement.Begins != 0 || v.ChangesSession(),
 		ReadsError:     v.Effects&statement.NeedsError != 0,
 		AfterFailure:   r.followsFailure(),
@@ -57,12 +57,12 @@ func (r *request) followsFailure() bool {
 // outcome decides what happens to a request that can wait no longer. It never returns unserved.Wait. It may read the rest
 // of a long request.
 func (r *request) outcome(cause unserved.Cause) unserved.Outcome {
-	switch {
-	case cause == unserved.Fatal:
-	case cause == unserved.Outage, cause == unserved.Busy && r.run.extension.Active():
-		r.analyzeWithLastKnownCode()
-	case !r.msg.complete && r.analysis.streamed && r.msg.typ == tds.PacketSQLBatch:
-		r.analyzeAndDiscard(r.client.analyzer(&r.analysis.want)) // the rest may check @@ERROR, or change state
+	// A request that has expired in an outage has not run, and its client may have no state on a server. The client
+	// can then stay connected, which matters to applications that never reconnect.
+	inOutage := cause == unserved.Outage || cause == unserved.Busy && r.waits.extension.Active()
+	unreadText := !r.msg.complete && r.msg.typ == tds.PacketSQLBatch // the rest may check @@ERROR, or change state
+	if cause != unserved.Fatal && (inOutage || unreadText) {
+		r.analyzeSkipped()
 	}
 	return unserved.AfterWait(cause, r.unservedRequest(r.verdictSoFar()))
 }
@@ -71,13 +71,13 @@ func (r *request) outcome(cause unserved.Cause) unserved.Outcome {
 // client.Conn.WaitFailed. A drain does not do that to a client whose wait is extended.
 func (r *request) leavesInOutage() bool {
 	conn := r.client.conn
-	return conn.Draining() && (!r.run.extension.Active() || conn.Releasing() != nil)
+	return conn.Draining() && (!r.waits.extension.Active() || conn.Releasing() != nil)
 }
 
 // skip returns the response to a request that gets err instead of running, and marks its client. If the session cannot
 // continue, skip ends it with the error and returns nil.
 func (r *request) skip(err error) (response []byte) {
-	cause := unserved.CauseOf(err, r.run.expiredInOutage && !r.leavesInOutage())
+	cause := unserved.CauseOf(err, r.attempt.expiredInOutage && !r.leavesInOutage())
 	if cause == unserved.Busy || cause == unserved.Outage {
 		response, failure := r.answerOptions()
 		if response != nil {
@@ -135,14 +135,14 @@ func (w preparation) refuse(err error) txstate.Decision {
 // sends the error.
 func (r *request) refuseRest(err error, v *statement.Verdict) {
 	r.err = err
-	r.run.fatal = unserved.AfterWait(unserved.CauseOf(err, false), r.unservedRequest(v)) == unserved.Close
-	if r.run.fatal {
+	r.attempt.fatal = unserved.AfterWait(unserved.CauseOf(err, false), r.unservedRequest(v)) == unserved.Close
+	if r.attempt.fatal {
 		r.err = unserved.Closing(err)
 		return
 	}
 	skip := r.describeSkip(r.source(v).Describe(), err)
 	skip.LosesState, skip.Unread = r.losesState(v, 0), r.unreadCalls(v)
-	r.run.refusal, _ = r.client.conn.Wire.ReportError(r.client.conn.RecordSkip(skip).Marking(err))
+	r.attempt.refusal, _ = r.client.conn.Wire.ReportError(r.client.conn.RecordSkip(skip).Marking(err))
 }
 
 // errorResponse returns the response for an error that leaves the client connected.

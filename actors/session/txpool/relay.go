@@ -20,13 +20,12 @@ import (
 // do next, unless the session has ended.
 func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
-	r.run.sent = c.conn.Now()
-	r.run.delayed = r.waitedInNode(r.run.sent)
-	f.start = r.run.sent
-	f.forwardedBytes = 0
+	r.attempt.sent = c.conn.Now()
+	r.attempt.delayed = r.waitedInNode(r.attempt.sent)
+	f.start = r.attempt.sent
 	f.refill = relay.NewRefill(c.lease.Conn.Answer.PacketSize, c.conn.PacketSize())
 	f.unparsable = c.state.OutOfStep()
-	r.run.long = !r.msg.complete
+	r.attempt.long = !r.msg.complete
 	f.translator = c.tran.Translator(c.machine.Transaction())
 	c.session().SetUser(c.resets.count) // a pinned client may have asked for a reset
 	c.offerBranches(r)
@@ -35,9 +34,9 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	case clientErr != nil: // the server has received an incomplete request
 		c.conn.Close(bucket.Broken, client.ClientLost(clientErr))
 		return next, true
-	case r.run.fatal:
+	case r.attempt.fatal:
 		return next, !c.refuse(r, r.err)
-	case serverErr != nil && !r.run.long:
+	case serverErr != nil && !r.attempt.long:
 		return c.handleNotRun(r, serverErr), false
 	case serverErr != nil:
 		c.skipRest(r)
@@ -62,7 +61,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	if m.ignored && m.complete {
 		return nil, r.sendBuffered(withIgnore(tds.AppendMessage(nil, m.typ, status&^tds.StatusIgnore, m.spid, size, r.msg.payload())))
 	}
-	if b := r.run.otherPayload; b != nil {
+	if b := r.attempt.otherPayload; b != nil {
 		return nil, r.sendBuffered(tds.AppendMessage(nil, m.typ, status, m.spid, size, b))
 	}
 	if b := r.plan.Combined(); b != nil {
@@ -77,14 +76,14 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	}
 	stalled := r.delayedByStall()
 	clientErr, serverErr = r.transmitLong(status, stalled)
-	if stalled && r.msg.ignored && !r.run.canceledAtEnd { // the client has given up before its last packet
-		r.run.delayed = true
+	if stalled && r.msg.ignored && !r.attempt.canceledAtEnd { // the client has given up before its last packet
+		r.attempt.delayed = true
 	}
 	if r.analysis.streamed && m.complete {
 		r.finishCallScan()
 	}
 	if clientErr == nil && serverErr == nil {
-		r.run.sent = r.client.conn.Now()
+		r.attempt.sent = r.client.conn.Now()
 		r.Sent()
 	}
 	return clientErr, serverErr
@@ -98,19 +97,19 @@ func (r *request) sendBuffered(b []byte) error {
 			return err
 		}
 	}
-	return server.Ask(b, r.run.needsLivenessCheck, r)
+	return server.Ask(b, r.attempt.needsLivenessCheck, r)
 }
 
 // Sent implements packets.Asker. It is called when the server has all of the request.
 func (r *request) Sent() {
 	c := r.client
 	attention := c.control.requestSent(false) // do this first, so that a request shown as running can be cancelled
-	c.conn.Usage.RequestSent(r.run.sent)
+	c.conn.Usage.RequestSent(r.attempt.sent)
 	if attention {
 		c.sendAttention(c.lease.Conn)
 	}
-	if r.run.long || !r.run.fresh { // otherwise acquire has already started watching the client
-		c.conn.Watch(r.run.sent)
+	if r.attempt.long || !r.attempt.fresh { // otherwise acquire has already started watching the client
+		c.conn.Watch(r.attempt.sent)
 	}
 }
 
@@ -122,47 +121,49 @@ var errNotRun = errors.New("session: the server did not run the request")
 func (c *Client) handleNotRun(r *request, err error) (d txstate.Decision) {
 	c.stopBranches()
 	r.err = c.conn.Loss(c.lease, err)
-	r.plan.NotRun()
 	if e := r.response.summary.Error; e != nil {
-		r.run.queryFailure = roundtrip.Failure{Err: e}
+		r.attempt.queryFailure = roundtrip.Failure{Err: e}
 	}
 	if !r.backendIsStale() {
 		r.recordFailedSetup(err)
 	}
-	r.response.summary = response.Summary{}
-	r.response.held.take()
-	r.response.omitted = omissions{}
-	r.run.resetsFirst = false
-	r.response.unparsable = false
-	r.next.response = nil
+	r.newAttempt()
 	d, c.machine = c.control.recordNotRun()
 	return d
 }
 
 // relayedResponse is the relay.Follower of a request.
 type relayedResponse struct {
-	r               *request
+	responseState
+	r       *request
+	walker  tds.Walker
+	message relay.Message
+}
+
+// responseState is the state of the response to one attempt.
+type responseState struct {
 	summary         response.Summary
-	walker          tds.Walker
-	message         relay.Message
 	omitted         omissions
 	refill          relay.Refill
 	tail            relay.Tail
 	translator      deferred.Translator
 	held            heldPackets
+	collected       collectedResponse
 	start           time.Time        // when the request was sent
 	last            packets.Held     // the last packets of the response, withheld until sendLast
 	writtenAt       time.Time        // when the end of the response was written to the client
 	forwardedBytes  int              // bytes passed to the client
-	needsPrefix     bool             // the response must start by reporting that a reset ended a transaction
 	unparsable      bool             // the tokens cannot be parsed any more
 	hasTrailingData bool             // the server has sent data after the end of the response
 	nextDecision    txstate.Decision // the action to take when the relay has stopped
 }
 
+// clear forgets the response. It keeps the storage for omissions, which most responses need.
+func (s *responseState) clear() { *s = responseState{omitted: omissions{cuts: s.omitted.cuts[:0]}} }
+
 // Follow implements relay.Follower. It parses the packet, and removes tokens hidden from the client.
 func (f *relayedResponse) Follow(b []byte, from, at int, h tds.Header) (moved int, hold bool) {
-	f.r.run.identityDoubt.Scan(b[at+tds.HeaderSize : at+h.Length])
+	f.r.attempt.identityDoubt.Scan(b[at+tds.HeaderSize : at+h.Length])
 	hold = f.walk(b[at+tds.HeaderSize : at+h.Length])
 	moved = f.omitted.strip(b, from, at, h)
 	f.refill.Note(h, moved)
@@ -226,7 +227,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 		f.translator.EnvChange(body, at, f.held)
 	}
 	if r.next.collects() && !hidden {
-		return r.next.collect(t, body)
+		return f.collected.add(t, body)
 	}
 	if r.analysis.needsHandlePlan && !f.unparsable {
 		return f.planToken(t, body, at)
@@ -242,7 +243,7 @@ func (f *relayedResponse) resetAcknowledged() (hidden bool) {
 	if !r.msg.keepsTransaction() && !r.carriesNodeReset() {
 		f.summary.Transaction.End()
 	}
-	if !r.carriesNodeReset() && !f.needsPrefix {
+	if !r.carriesNodeReset() && !r.needsPrefix {
 		r.client.recovery.Reset() // the driver discards its recovery data at this token
 		return false
 	}
@@ -255,7 +256,7 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	c := f.r.client
 	c.notifyQueuesOfResponse()
 	undecided, err := f.checkReset(chunk.EOM)
-	if err == nil && f.r.run.identityDoubt != 0 {
+	if err == nil && f.r.attempt.identityDoubt != 0 {
 		err = f.checkIdentityDoubt()
 	}
 	if err != nil {
@@ -307,15 +308,15 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	if c.lease != nil && c.lease.Waited > 0 {
 		c.control.responseBegan()
 	}
-	if r.run.delayed && !c.control.cancelling() { // the response has arrived in time
-		r.run.delayed = false
+	if r.attempt.delayed && !c.control.cancelling() { // the response has arrived in time
+		r.attempt.delayed = false
 	}
 	var prefix []byte
-	if f.needsPrefix && (eom || !r.next.collects()) {
+	if r.needsPrefix && (eom || !r.next.collects()) {
 		prefix = c.resets.responsePrefix(r)
 	}
-	if r.run.refusal != nil {
-		prefix, r.run.refusal = append(prefix, r.run.refusal...), nil
+	if r.attempt.refusal != nil {
+		prefix, r.attempt.refusal = append(prefix, r.attempt.refusal...), nil
 	}
 	if r.next.collects() {
 		f.held.take()
@@ -323,9 +324,12 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 			return nil
 		}
 		if r.next.failedCommit != nil {
-			r.next.convertRollback(conn)
+			f.collected.tokens = conn.FailedCommitResponse(f.collected.tokens, r.next.failedCommit)
+			r.next.failedCommit = nil
 		}
-		return f.forward(conn.Wire.Packets(c.withRecoveryState(r, r.next.appendMessage(prefix))), true)
+		message := f.collected.take(prefix, r.next.tokens)
+		r.next.tokens = nil
+		return f.forward(conn.Wire.Packets(c.withRecoveryState(r, message)), true)
 	}
 	if len(f.held) > 0 {
 		packets = append(f.held.take(), packets...)

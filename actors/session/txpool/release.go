@@ -28,7 +28,7 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 // queues that waiter behind this goroutine, so a scarce backend would be idle during the write to this
 // client. Reading the client can wait too, because its next request would only join the queue.
 func (r *request) yieldAfterHandoff() {
-	if r.run.handedOver {
+	if r.attempt.handedOver {
 		runtime.Gosched()
 	}
 }

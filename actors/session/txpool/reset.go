@@ -95,8 +95,8 @@ func (s *resets) appendRollback(dst []byte) []byte {
 // acknowledgement. The second reports that a reset rolled back a transaction, which this response
 // would not mention. Either may be absent.
 func (s *resets) responsePrefix(r *request) (b []byte) {
-	r.response.needsPrefix = false
-	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
+	r.needsPrefix = false
+	if r.msg.reset || r.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
 		b = r.client.acknowledgeReset()
 	}
 	return s.appendRollback(b)

@@ -16,7 +16,7 @@ const maxUndecidedChunks = 16
 // acknowledgement is missing, so the request may have seen another client's state.
 func (f *relayedResponse) checkReset(eom bool) (undecided bool, err error) {
 	r, summary := f.r, &f.summary
-	carriesReset := r.run.resetsFirst || r.msg.reset
+	carriesReset := r.attempt.resetsFirst || r.msg.reset
 	if !carriesReset || summary.Reset {
 		return false, nil
 	}
@@ -41,7 +41,7 @@ func (f *relayedResponse) checkReset(eom bool) (undecided bool, err error) {
 // canSendAgain reports whether another backend could serve the request: all of it is buffered, the client had no
 // state on this backend, and the client has received none of the response.
 func (f *relayedResponse) canSendAgain() bool {
-	return !f.r.run.long && f.r.run.fresh && f.forwardedBytes == 0
+	return !f.r.attempt.long && f.r.attempt.fresh && f.forwardedBytes == 0
 }
 
 // mayRunTwice reports whether a second run of the request would do no harm. In TDS 7.1, a request that fails to log in to a
@@ -68,7 +68,7 @@ func (f *relayedResponse) canWithholdMore() bool {
 // if the response cannot reveal another client's state.
 func (f *relayedResponse) missingResetError() error {
 	switch {
-	case !f.r.run.resetsFirst:
+	case !f.r.attempt.resetsFirst:
 		return nil // only the client wanted the reset, so any remaining state is its own
 	case f.summary.Killed():
 		return nil // the client gets nothing but the server's error, and the backend is closed

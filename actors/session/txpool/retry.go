@@ -29,10 +29,10 @@ type failedSetups struct {
 
 // recordFailedSetup makes the request call awaitNextSetup before its next attempt.
 func (r *request) recordFailedSetup(err error) {
-	if r.run.failed == nil {
-		r.run.failed = new(failedSetups)
+	if r.waits.failed == nil {
+		r.waits.failed = new(failedSetups)
 	}
-	f, m, now := r.run.failed, r.client.conn.Bucket().Metrics, time.Now()
+	f, m, now := r.waits.failed, r.client.conn.Bucket().Metrics, time.Now()
 	f.count++
 	f.cause = err
 	f.summary = r.describeFailure(err)
@@ -63,22 +63,22 @@ func rejectsSettings(err error) bool {
 
 // describeFailure returns the server's error that has caused err, if there is one, without client data.
 func (r *request) describeFailure(err error) string {
-	if r.run.queryFailure.Err != nil {
-		return r.run.queryFailure.Describe()
+	if r.attempt.queryFailure.Err != nil {
+		return r.attempt.queryFailure.Describe()
 	}
 	return roundtrip.Failure{Err: err}.Describe()
 }
 
 // recordSetupSuccess tells waiting requests that the server works. Call it after the response.
 func (r *request) recordSetupSuccess(now time.Time) {
-	if r.run.fresh && !r.response.summary.Failed {
-		r.client.conn.Bucket().Metrics.Setups.Succeeded(r.run.failed != nil, now)
+	if r.attempt.fresh && !r.response.summary.Failed {
+		r.client.conn.Bucket().Metrics.Setups.Succeeded(r.waits.failed != nil, now)
 	}
 }
 
 // awaitNextSetup waits until the request may try again after a failed setup. The first retry is immediate.
 func (r *request) awaitNextSetup() error {
-	c, f := r.client, r.run.failed
+	c, f := r.client, r.waits.failed
 	if f == nil || f.cause == nil {
 		return nil
 	}
@@ -86,60 +86,32 @@ func (r *request) awaitNextSetup() error {
 		f.cause = nil
 		return nil
 	}
-	r.trace.wait = wait.ServerError.Text()
 	r.extension().NoteOutage()
-	defer r.showSetupWait()()
-	for {
-		pause, left := f.Pause(time.Now()), c.settings.QueueTimeout-time.Since(f.Began())
-		pause -= rand.N(pause / 4)
-		switch {
-		case r.mayKeepWaiting():
-		case left > 0 && (!f.own || !f.Hopeless()):
-			pause = min(pause, left)
-		default:
-			r.run.expiredInOutage = true
-			return f.refusal(c)
-		}
-		if err := r.pause(pause, left <= 0); err != nil {
-			return err
-		}
-		if c.conn.Bucket().Metrics.Setups.TakeTurn(time.Now()) {
-			f.cause = nil
+	until := f.Began().Add(c.settings.QueueTimeout)
+	if f.own && f.Hopeless() {
+		until = f.Began()
+	}
+	err := r.wait(delay{
+		reason: wait.ServerError, until: until, extends: true,
+		over: func(paused bool) (bool, error) {
+			return paused && c.conn.Bucket().Metrics.Setups.TakeTurn(time.Now()), nil
+		},
+		block: func(until time.Time, stop <-chan struct{}) error {
+			pause := f.Pause(time.Now())
+			signal(nil).await(min(pause-rand.N(pause/4), time.Until(until)), stop)
 			return nil
-		}
-	}
-}
-
-// showSetupWait shows the request as waiting in the queue metrics and the console.
-func (r *request) showSetupWait() (end func()) {
-	conn := r.client.conn
-	metrics := conn.Bucket().Metrics
-	conn.Usage.BeginWaitFor(wait.ServerError)
-	metrics.AwaitingSetup.Add(1)
-	return func() {
-		metrics.AwaitingSetup.Add(-1)
-		conn.Usage.EndWaitFor()
-	}
-}
-
-func (f *failedSetups) refusal(c *Client) error {
-	e := c.conn.Error(refusal.BackendUnavailable, f.cause, "failed to set up a connection for this client: "+f.summary)
-	e.Remedy = "Retry later. If other clients work, open a new connection."
-	return e
-}
-
-// pause waits for d. An attention or a disconnect interrupts it.
-func (r *request) pause(d time.Duration, extended bool) error {
-	c := r.client
-	return r.await(func(stop <-chan struct{}) {
-		if extended {
-			defer c.conn.CountExtendedWait()()
-		}
-		signal(nil).await(d, stop)
-		if !r.msg.received() && c.conn.Left() { // no goroutine reads this client
-			c.ClientLost(nil, true)
-		}
+		},
 	})
+	switch {
+	case err == nil:
+		f.cause = nil
+	case errors.Is(err, errExpired):
+		r.attempt.expiredInOutage = true
+		e := c.conn.Error(refusal.BackendUnavailable, f.cause, "failed to set up a connection for this client: "+f.summary)
+		e.Remedy = "Retry later. If other clients work, open a new connection."
+		return e
+	}
+	return err
 }
 
 // repeatable wraps an error of the setup after which the backend is in sync, and the step can be repeated.
@@ -151,7 +123,7 @@ func (e repeatable) Unwrap() error { return e.error }
 // must not have ended a transaction. If the server would not announce that, the next attempt asks first.
 func (w preparation) keepsStateAfter(err error) bool {
 	_, inSync := errors.AsType[repeatable](err)
-	return inSync && w.c.machine.Kept() && !w.r.run.rolledBack
+	return inSync && w.c.machine.Kept() && !w.r.attempt.rolledBack
 }
 
 // repeatHere waits on the client's backend, and then repeats the setup.

@@ -153,7 +153,7 @@ func (v *review) perform(d idlepolicy.Decision) {
 	case idlepolicy.EndTransaction:
 		v.err = c.endTransaction(v.condition)
 	case idlepolicy.DropTransaction:
-		c.deferAgain()
+		c.deferAgain(false)
 		c.stepKind(txstate.EvUnpinned)
 		c.saveAndRelease(bucket.Broken)
 	case idlepolicy.ReadBack:
@@ -218,17 +218,18 @@ func (c *Client) endTransaction(condition string) error {
 	}
 	c.lease.Holding.CountRelease()
 	mayLoseSavepoint := c.state.MayHideSavepoint()
-	c.deferAgain()
+	c.deferAgain(false)
 	if mayLoseSavepoint {
 		c.tran.DoubtSavepoints()
 	}
 	return c.state.SettleEnded(&link.prober, c.conn.Now())
 }
 
-func (c *Client) deferAgain() {
+// deferAgain records that the transaction has ended on the server, but stays open for the client.
+func (c *Client) deferAgain(rolledBack bool) {
 	c.tran.Release(c.machine.Transaction())
 	c.stepKind(txstate.EvDeferredAgain)
-	c.state.TransactionEnded(false)
+	c.state.TransactionEnded(rolledBack)
 }
 
 func (c *Client) queryWhileIdle(run func(*query.Prober) error) error {

@@ -42,22 +42,21 @@ func (c *Client) Receive(m client.Message) (again bool) {
 		c.conn.Close(bucket.Used, client.ClientLost(err))
 		return false
 	}
-	if r.dependsOnTransaction() && !c.survivesReview(idlepolicy.Dependent) {
-		return false
-	}
-	if proceeds, alive := r.waitWhileBlocked(); !proceeds {
-		return alive && c.endRequest(r)
-	}
-	if proceeds, alive := r.releaseForTables(); !proceeds {
-		return alive && c.endRequest(r)
-	}
-	if proceeds, alive := r.releaseForNames(); !proceeds {
-		return alive && c.endRequest(r)
-	}
-	if err := r.awaitAdmission(); err != nil {
-		return r.answerWithdrawn(err) && c.endRequest(r)
+	step := arrival{r}
+	if err := step.await(); err != nil {
+		return step.answerWithdrawn(err) && c.endRequest(r)
 	}
 	return c.serve(r) && c.endRequest(r)
+}
+
+// runSteps calls the steps in order, until one fails.
+func runSteps[T any](state T, steps ...func(T) error) error {
+	for _, step := range steps {
+		if err := step(state); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // serve analyzes a request, and either answers it without a server or passes it to carryOut. It
@@ -92,7 +91,10 @@ func (c *Client) serve(r *request) bool {
 
 // serveOnBackend passes an analyzed request to carryOut. It returns false if the session has ended.
 func (c *Client) serveOnBackend(r *request) bool {
-	r.forgetDefaultsBeforeUse()
+	// Options that the node has only read back in this database must not override the defaults of the next one.
+	if c.lease == nil && r.analysis.verdict.Changes().Has(statement.Database) && c.state.ForgetDatabaseDefaults() != 0 {
+		r.analyze()
+	}
 	r.decideNeeds()
 	if r.needsOtherBackend() && !r.releaseForOtherBackend() {
 		return false
@@ -111,7 +113,7 @@ func (c *Client) serveOnBackend(r *request) bool {
 // answerLocally analyzes a request. It returns the complete response if no server is needed, and a denial if the client's
 // mark does not admit the request.
 func (c *Client) answerLocally(r *request) ([]byte, *denial) {
-	answer := c.analyze(r)
+	answer := r.accept()
 	denied := r.passMark() // even a prepare that the node answers can be a retry
 	if answer != nil {
 		return answer, nil
@@ -123,7 +125,7 @@ func (c *Client) answerLocally(r *request) ([]byte, *denial) {
 		return nil, nil
 	}
 	c.state.Values().Answered()
-	if r.run.marked.HasRollback() { // the node answers only the rollback of a whole transaction
+	if r.marked.HasRollback() { // the node answers only the rollback of a whole transaction
 		c.conn.UpdateMark((*unserved.Mark).AfterRollback)
 	}
 	return answer, nil
@@ -133,12 +135,15 @@ func (c *Client) answerLocally(r *request) ([]byte, *denial) {
 // the session has ended.
 func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 	for {
+		if d.Act == txstate.ActAcquire || d.Act == txstate.ActPrepare {
+			r.newAttempt()
+		}
 		if d.Release && d.Act != txstate.ActCut { // ActCut still needs the lease to report the cause
 			c.release(d.How, c.conn.Now())
 		}
 		switch d.Act {
 		case txstate.ActAcquire:
-			d = r.acquire()
+			d = checkout{r}.acquire()
 		case txstate.ActPrepare:
 			d = c.prepare(r)
 		case txstate.ActSend:
@@ -199,7 +204,7 @@ func (c *Client) finish(r *request) txstate.Decision {
 		c.conn.SetCause(&client.LostError{Side: "backend", Err: cmp.Or(step.probeErr, client.ErrOutOfSync)})
 	}
 	if d.Release && d.Act == txstate.ActNone {
-		r.run.handedOver = c.lease != nil && c.lease.InDemand()
+		r.attempt.handedOver = c.lease != nil && c.lease.InDemand()
 		c.release(d.How, step.Now)
 		r.yieldAfterHandoff()
 	}
@@ -273,7 +278,7 @@ func (c *Client) beginRequest(r *request, m client.Message) {
 
 // readHeaders decodes a buffered request's ALL_HEADERS, and translates its transaction descriptor.
 func (c *Client) readHeaders(r *request) error {
-	if r.msg.typ == tds.PacketBulkLoad || r.msg.ignored || r.msg.abandoned { // these messages may be empty
+	if r.msg.typ == tds.PacketBulkLoad || r.msg.givenUp() { // these messages may be empty
 		return nil
 	}
 	var err error

@@ -1,15 +1,15 @@
 package txpool
 
 import (
-	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
-	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/wait"
 )
 
 // The rows of sysprocesses and similar views describe backends. A client's own row is right on a backend
@@ -21,7 +21,7 @@ func (c *Client) isTool() bool { return driver.IsTool(c.conn.Client().App) }
 // requiredValues returns the login values without which a request with verdict v must not run. A tool that only
 // displays its own row may see those of a shared backend.
 func (r *request) requiredValues(v *statement.Verdict) statement.LoginValues {
-	gaps := &r.run.analysisGaps
+	gaps := &r.attempt.analysisGaps
 	columns := v.SessionColumns() | gaps.Columns | r.listedColumns(v)
 	if columns != 0 && v.Effects&statement.Writes == 0 && r.client.isTool() {
 		columns = 0
@@ -44,13 +44,13 @@ func (c *Client) countsUsers(v *statement.Verdict, how statement.OtherSessions) 
 }
 
 func (r *request) countsUsers(v *statement.Verdict) bool {
-	how := v.OtherSessions() | r.run.analysisGaps.Sessions
-	return how != 0 && !r.run.seesOnlyItself && r.analysis.want.Executes() && r.client.countsUsers(v, how)
+	how := v.OtherSessions() | r.attempt.analysisGaps.Sessions
+	return how != 0 && !r.attempt.seesOnlyItself && r.analysis.want.Executes() && r.client.countsUsers(v, how)
 }
 
 // listedColumns returns the login values that the request reads from a list of sessions that has only its own row.
 func (r *request) listedColumns(v *statement.Verdict) statement.LoginValues {
-	if !r.run.seesOnlyItself {
+	if !r.attempt.seesOnlyItself {
 		return 0
 	}
 	return v.ListedColumns()
@@ -69,24 +69,27 @@ func (r *request) columnsInList(v *statement.Verdict) statement.LoginValues {
 // any time, and such requests are rare, so the server's answer is not cached.
 func (w preparation) refuseUserCount() error {
 	c, r, v := w.c, w.r, w.r.verdictSoFar()
-	r.run.seesOnlyItself = false
 	if !r.countsUsers(v) {
 		return nil
 	}
-	if (v.OtherSessions()|r.run.analysisGaps.Sessions)&statement.ListsAsOwner == 0 && !r.queryWouldInterfere() {
+	if (v.OtherSessions()|r.attempt.analysisGaps.Sessions)&statement.ListsAsOwner == 0 && !r.queryWouldInterfere() {
 		sees, err := r.prober().SeesOtherSessions(c.machine.Transaction())
-		if !query.Answered(err) || errors.Is(err, query.ErrCancelled) {
+		if stopsSetup(err) {
 			return err
 		}
-		r.run.seesOnlyItself = !sees
+		r.attempt.seesOnlyItself = !sees
 	}
-	if alone := c.conn.Host().OneClient; !r.run.seesOnlyItself && alone != nil && alone() {
-		r.run.seesOnlyItself = c.state.Lacks(v.ListedColumns()) != 0 // then the request moves, and returns here
-		if !r.run.seesOnlyItself && r.await(func(stop <-chan struct{}) { r.run.seesOnlyItself = c.closeOtherBackends(stop) && alone() }) != nil {
-			return query.ErrCancelled
+	if alone := c.conn.Host().OneClient; !r.attempt.seesOnlyItself && alone != nil && alone() {
+		r.attempt.seesOnlyItself = c.state.Lacks(v.ListedColumns()) != 0 // then the request moves, and returns here
+		if !r.attempt.seesOnlyItself {
+			closed, err := w.closeOtherBackends()
+			if err != nil {
+				return err
+			}
+			r.attempt.seesOnlyItself = closed && alone()
 		}
 	}
-	if !r.run.seesOnlyItself {
+	if !r.attempt.seesOnlyItself {
 		return refusedError{c.conn.Error(refusal.SessionList, nil, "")}
 	}
 	return nil
@@ -96,18 +99,16 @@ func (w preparation) refuseUserCount() error {
 const maxClosingTime = 2 * time.Second
 
 // closeOtherBackends closes the bucket's idle backends, which would count as users. It reports whether they are gone.
-func (c *Client) closeOtherBackends(stop <-chan struct{}) bool {
-	closed := make(chan struct{}, 1)
-	if c.login.governor.Tell(bucket.Vacate{Done: func() { closed <- struct{}{} }}) != nil {
-		return false
+func (w preparation) closeOtherBackends() (bool, error) {
+	var closed atomic.Bool
+	woken := newSignal()
+	done := func() {
+		closed.Store(true)
+		woken.notify()
 	}
-	limit := time.NewTimer(maxClosingTime)
-	defer limit.Stop()
-	select {
-	case <-closed:
-		return true
-	case <-limit.C:
-	case <-stop:
+	if w.c.login.governor.Tell(bucket.Vacate{Done: done}) != nil {
+		return false, nil
 	}
-	return false
+	err := w.r.wait(delay{reason: wait.Preparing, until: time.Now().Add(maxClosingTime), poll: maxClosingTime, wake: woken})
+	return closed.Load(), unlessExpired(err)
 }

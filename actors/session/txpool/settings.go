@@ -28,7 +28,7 @@ type Settings struct {
 	// QueueTimeout is how long a request waits after a failed setup, and for the definitions of stored code that must be
 	// analyzed before it runs.
 	QueueTimeout time.Duration
-	// ExtensionLimit is the longest wait of a request that may wait beyond queue_timeout (see extension.go);
+	// ExtensionLimit is the longest wait of a request that may wait beyond queue_timeout (see wait.go);
 	// 0 means five minutes. It does not apply to clients with ignores_errors.
 	ExtensionLimit time.Duration
 	// IdentityHold is how long a client keeps its backend after an INSERT, in case its next request

@@ -41,7 +41,7 @@ func (f *Refusals) confusesAlias(r *request) bool {
 	if a == nil {
 		return false
 	}
-	r.run.aliasSearch = r.searchAlias(f.SPID)
+	r.attempt.aliasSearch = r.searchAlias(f.SPID)
 	use := r.aliasUse(a, &r.analysis.verdict)
 	use.Lost = false // an observed client's alias has no lease
 	return a.history.Admit(use) != ""

@@ -16,7 +16,6 @@ import (
 type shadowRequest struct {
 	*request // nil between requests
 	stage    shadowStage
-	lookups  int    // the lookups that the request has waited for
 	digest   string // the request's first statement, without literals
 	cost     readiness.Cost
 
@@ -49,11 +48,11 @@ func (s *Shadow) Request(h tds.Header, packet []byte) *storedcode.Lookup {
 		x.stage = s.analyze()
 	}
 	if x.stage == shadowAnalyzed {
-		if x.lookups > 0 {
-			x.analyzeAgain(true)
+		if x.waits.lookups > 0 {
+			x.analyze()
 		}
-		if lookup := s.code.lookUp(x.request); lookup != nil && x.lookups < maxLookups {
-			x.lookups++
+		if lookup := s.code.lookUp(x.request); lookup != nil && x.waits.lookups < maxLookups {
+			x.waits.lookups++
 			return lookup
 		}
 		x.stage = s.start()
@@ -118,11 +117,9 @@ func (s *Shadow) start() shadowStage {
 		s.attach(&r.analysis.want)
 	}
 	w := preparation{c, r, c.session(), r.link()}
-	r.run.analysisGaps = r.analysisGaps()
+	r.attempt.analysisGaps = r.analysisGaps()
 	s.followNames(r)
-	if c.machine.Deferred() {
-		_ = w.beginDeferred() // an assumed BEGIN does not fail
-	}
+	_ = w.beginDeferred() // an assumed BEGIN does not fail
 	if r.msg.reset {
 		w.s.Prepared.Forget()
 	}
@@ -137,8 +134,8 @@ func (s *Shadow) start() shadowStage {
 		r.sendableBytes(false)
 	}
 	c.stepKind(txstate.EvReady)
-	r.run.hasRowCount = true
-	r.run.long = !r.msg.complete
+	r.attempt.hasRowCount = true
+	r.attempt.long = !r.msg.complete
 	r.response.unparsable = c.state.OutOfStep()
 	c.login.Format.Begin(&r.response.walker, &r.response)
 	return shadowRunning

@@ -46,7 +46,7 @@ func (s *Shadow) restoreTables() {
 
 // noteTableFeatures runs after each request that has run. Only a batch can create a lasting #table.
 func (s *Shadow) noteTableFeatures(r *request) {
-	if r.msg.typ == tds.PacketSQLBatch && !r.run.long && s.client.state.PinnedBy(statement.TempTable) {
+	if r.msg.typ == tds.PacketSQLBatch && !r.attempt.long && s.client.state.PinnedBy(statement.TempTable) {
 		s.client.state.AssumeTableFeatures(r.msg.body())
 	}
 }

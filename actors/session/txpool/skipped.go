@@ -24,13 +24,11 @@ func (r *request) action() *unserved.Action {
 func (r *request) source(v *statement.Verdict) *unserved.Source {
 	c, m := r.client, &r.msg
 	s := &unserved.Source{Type: m.typ, Verdict: v, Inert: !r.analysis.want.Executes(), Analyze: r.verdictOf, OnlyReads: r.onlyReads}
-	if !m.complete || m.ignored || m.rest != nil && m.n <= maxBuffered { // the buffer has only a part
+	if !m.buffered() || m.ignored {
 		return s
 	}
 	s.Payload, s.Body = m.payload(), m.body()
 	switch {
-	case r.run.clientText != nil:
-		s.Body = r.run.clientText
 	case m.typ == tds.PacketTransMgr && r.analysis.pin == "":
 		s.Manager = &r.manager
 	case m.typ == tds.PacketRPC && r.rpc.Err() == nil:
@@ -96,7 +94,7 @@ func (r *request) delayedByStall() bool { return r.client.conn.DelayedByStall(r.
 
 // markIfGivenUpInStall marks the client if it may have given up sending the request because the node had stalled.
 func (r *request) markIfGivenUpInStall() {
-	if (r.msg.abandoned || r.msg.ignored) && r.msg.typ != tds.PacketBulkLoad && r.delayedByStall() {
+	if r.msg.givenUp() && r.msg.typ != tds.PacketBulkLoad && r.delayedByStall() {
 		r.analysis.want = *r.client.state.Settings()
 		r.markUnsent(nil)
 	}
@@ -107,7 +105,7 @@ func (r *request) markIfGivenUpInStall() {
 func (r *request) markUnsent(err error) *unserved.Mark {
 	s := r.describeSkip(r.action(), err)
 	if r.fullyAnalyzed() {
-		r.analyzeWithLastKnownCode()
+		r.analyzeSkipped()
 		s.Unread = r.unreadCalls(&r.analysis.verdict)
 		s.LosesState = r.losesState(&r.analysis.verdict, r.keepOptions(err))
 		s.XactAbort = s.XactAbort || r.client.state.Settings().MayBe(statement.XactAbort, false) && !r.msg.reset
@@ -142,7 +140,7 @@ func (r *request) describeSkip(a *unserved.Action, err error) unserved.Skip {
 	return unserved.Skip{
 		Nested: c.machine.Open() && nesting.Depth() > 1, // a cancel under XACT_ABORT would erase the evidence
 		Action: a, Client: r.unservedClient(), Err: err, XactAbort: r.analysis.want.MayBe(statement.XactAbort, false),
-		Savepoints: c.machine.Open() && !r.run.beganDeferred && !c.machine.Free() || c.tran.MayLackSavepoint(),
+		Savepoints: c.machine.Open() && !r.attempt.beganDeferred && !c.machine.Free() || c.tran.MayLackSavepoint(),
 	}
 }
 

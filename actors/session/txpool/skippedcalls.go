@@ -2,11 +2,9 @@ package txpool
 
 import (
 	"cmp"
-	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
-	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/tds"
@@ -38,39 +36,23 @@ func (r *request) judgeSkippedCalls() (unread []statement.Reference, lostState b
 	return unread, lostState
 }
 
-// dependsOnSkippedCalls reports whether the request is a write that must wait for the lookups of skipped calls.
-func (r *request) dependsOnSkippedCalls() bool {
-	return r.run.marked != nil && r.run.marked.Writes && r.client.conn.Mark().UnreadCalls() != nil
-}
-
-// awaitSkippedCalls waits for those lookups, and refuses the write if its client has lost session state. As in
-// readBeforeRunning, the request lends its backend to a lookup that can get no other.
+// awaitSkippedCalls makes a write wait for the lookups of skipped calls, and refuses it if its client has lost session state.
 func (w preparation) awaitSkippedCalls() error {
 	c, r := w.c, w.r
-	defer func() {
-		c.code.Unfollow()
-		r.analyzeAgain(true)
-		r.run.analysisGaps = r.analysisGaps()
-	}()
-	for woken, begun := newSignal(), time.Now(); ; {
-		unread, lostState := r.judgeSkippedCalls()
-		switch timeout := r.codeTimeout(begun); {
-		case lostState:
-			return refusedError{c.conn.IncompleteError(c.conn.Mark(), unserved.Refused)}
-		case unread == nil:
-			return nil
-		case !c.code.Precede(unread, woken.notify) && time.Since(begun) >= storedcode.MaxWait:
-			c.conn.UpdateMark((*unserved.Mark).AfterFailedLookups)
-			return nil
-		case timeout != nil && !r.mayKeepWaiting():
-			return refusedError{timeout}
-		}
-		c.code.Show(&c.lease.Code)
-		if err := c.runLookup(r, c.machine.Open()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
-			return err
-		}
-		if r.awaitCodeWith(func(stop <-chan struct{}) { woken.await(lookupRetryInterval, stop) }) != nil {
-			return query.ErrCancelled
-		}
+	if r.marked == nil || !r.marked.Writes || c.conn.Mark().UnreadCalls() == nil {
+		return nil
 	}
+	begun := time.Now()
+	return w.lendBackendWhile(func(wake func()) (bool, error) {
+		switch unread, lostState := r.judgeSkippedCalls(); {
+		case lostState:
+			return false, refusedError{c.conn.IncompleteError(c.conn.Mark(), unserved.Refused)}
+		case unread == nil:
+			return false, nil
+		case !c.code.Precede(unread, wake) && time.Since(begun) >= storedcode.MaxWait:
+			c.conn.UpdateMark((*unserved.Mark).AfterFailedLookups)
+			return false, nil
+		}
+		return true, nil
+	})
 }

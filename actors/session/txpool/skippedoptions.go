@@ -40,7 +40,7 @@ func (r *request) applyOptions() (applied bool, err error) {
 		return false, nil
 	}
 	after, valid := r.acceptedSettings()
-	mayHaveAborted := c.machine.Open() && (r.run.rolledBack || r.run.queryCanceled && r.analysis.want.MayBe(statement.XactAbort, false))
+	mayHaveAborted := c.machine.Open() && (r.attempt.rolledBack || r.attempt.queryCanceled && r.analysis.want.MayBe(statement.XactAbort, false))
 	if !valid || mayHaveAborted || r.msg.reset && !c.resetWithoutServer(r) {
 		return false, nil
 	}
@@ -66,7 +66,7 @@ func (r *request) applyOptions() (applied bool, err error) {
 // driver would assume that the options are unchanged. The response is nil for other requests.
 func (r *request) answerOptions() (response []byte, err error) {
 	c, resets := r.client, r.msg.reset
-	if c.machine.Held() && (resets || r.run.fresh) { // the backend does not have the client's session yet
+	if c.machine.Held() && (resets || r.attempt.fresh) { // the backend does not have the client's session yet
 		return nil, nil
 	}
 	if applied, err := r.applyOptions(); !applied {
@@ -98,7 +98,7 @@ func (r *request) keepOptions(err error) (kept statement.Options) {
 	if o == 0 || r.msg.reset && (c.machine.Held() || !c.resetWithoutServer(r)) {
 		return kept
 	}
-	if c.machine.Held() && (!r.run.fresh || c.machine.Open()) {
+	if c.machine.Held() && (!r.attempt.fresh || c.machine.Open()) {
 		serverMayAwaitRest := !r.msg.short() || r.msg.abandoned
 		if serverMayAwaitRest || !r.setOptionsOnBackend(o) {
 			return kept

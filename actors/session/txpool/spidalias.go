@@ -6,7 +6,6 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/driver"
 	"sluice.internal/sluice.git/actors/session/spidalias"
-	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/txpool/spidrules"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
@@ -91,7 +90,7 @@ func (r *request) fetcher() spidrules.Fetcher {
 }
 
 // awaitSPIDUsers waits briefly for the search of the database's code, if its result decides the answer to a fetch.
-func (r *request) awaitSPIDUsers() error {
+func (r checkout) awaitSPIDUsers() error {
 	c := r.client
 	if !r.analysis.aliased || !r.mayAwaitCode() || c.state.Silenced().Has(statement.SPID) {
 		return nil
@@ -99,16 +98,7 @@ func (r *request) awaitSPIDUsers() error {
 	if c.alias.Load().history.FetchedByProgram || r.fetcher() != spidrules.Program {
 		return nil
 	}
-	lookup := c.code.Request(&r.analysis.verdict, true)
-	if lookup == nil {
-		return nil
-	}
-	deadline := c.conn.Now().Add(storedcode.MaxWait)
-	err := r.awaitCodeWith(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) })
-	if err == nil {
-		r.analyzeAgain(true)
-	}
-	return err
+	return r.awaitLookup(c.code.Request(&r.analysis.verdict, true), c.conn.Now().Add(storedcode.MaxWait))
 }
 
 // noteFetch records that the request returns the alias.
@@ -147,14 +137,6 @@ func (r *request) withAlias(text []byte) []byte {
 	return statement.ReadSPIDFetch(text).Substitute(r.client.SPIDAlias())
 }
 
-// aliasNeeds returns the steps that put the alias in the request.
-func (r *request) aliasNeeds() clientstate.Needs {
-	if r.analysis.aliased {
-		return clientstate.NeedsEarlierValues
-	}
-	return 0
-}
-
 // checkAlias refuses a request that would confuse an alias with a session ID. It runs when the request's stored
 // code has been read. A long request is checked again before its last packet.
 func (w preparation) checkAlias() error {
@@ -169,7 +151,7 @@ func (w preparation) checkAlias() error {
 	}
 	v := r.verdictSoFar()
 	if a != nil && (!r.msg.complete || a.history.Searches(r.aliasUse(a, v))) {
-		r.run.aliasSearch = r.searchAlias(a.Number())
+		r.attempt.aliasSearch = r.searchAlias(a.Number())
 	}
 	if why := r.aliasError(v); why != nil {
 		return refusedError{why}
@@ -191,7 +173,7 @@ func (r *request) searchAlias(number uint16) spidalias.Search {
 
 // searchRestForAlias searches a part of a long request that was not buffered.
 func (r *request) searchRestForAlias(payload []byte, last bool) {
-	if s := &r.run.aliasSearch; s.Number != 0 {
+	if s := &r.attempt.aliasSearch; s.Number != 0 {
 		s.Add(payload, last)
 	}
 }
@@ -200,7 +182,7 @@ func (r *request) searchRestForAlias(payload []byte, last bool) {
 func (r *request) aliasUse(a *clientAlias, v *statement.Verdict) spidrules.Request {
 	checksViews := !r.client.state.Silenced().Has(statement.SessionList)
 	return spidrules.Request{
-		Lost: a.Lost(), Fetches: r.analysis.aliased, HasAlias: r.run.aliasSearch.Found,
+		Lost: a.Lost(), Fetches: r.analysis.aliased, HasAlias: r.attempt.aliasSearch.Found,
 		UsesServerID:   v.UsesServerSPID() && r.usesServerSPID(v),
 		CodeFetches:    v.CodeFetchesSPID() && r.usesServerSPID(v),
 		HasServerID:    r.usesServerSPID(v),

@@ -13,7 +13,9 @@ import (
 // replaceableText returns the text of a request that consists of one, if another can be sent in its place.
 func (r *request) replaceableText() []byte {
 	switch {
-	case !r.fullyAnalyzed() || r.run.long || r.client.state.OutOfStep():
+	case !r.fullyAnalyzed() || r.attempt.long || r.client.state.OutOfStep():
+	case r.attempt.handleText != nil:
+		return r.attempt.handleText
 	case r.msg.typ == tds.PacketSQLBatch:
 		return r.msg.body()
 	case r.analysis.needsHandlePlan:
@@ -57,7 +59,7 @@ func (r *request) substitutedText() []byte {
 // withIdentityGuard makes the reads in the request's text fail if they get the placeholder for a lost identity value.
 // Both the argument and the result are nil for the text as the client has sent it.
 func (r *request) withIdentityGuard(text []byte) []byte {
-	if !r.run.identityDoubt.HasPlaceholder() {
+	if !r.attempt.identityDoubt.HasPlaceholder() {
 		return text
 	}
 	unguarded := text
@@ -78,20 +80,20 @@ func (r *request) withSavedValue() []byte {
 		return nil
 	}
 	if first := r.firstStatement(); first.Substitutable() {
-		r.run.substituted = which
+		r.attempt.substituted = which
 		return first.Substitute(which, number)
 	}
 	if which != statement.NeedsError || r.effects()&statement.CodeReadsLast != 0 {
 		return nil
 	}
 	text := statement.ReplaceMarker(r.replaceableText(), number)
-	r.run.savedIfMarked = text != nil
+	r.attempt.savedIfMarked = text != nil
 	return text
 }
 
-// substituteBatch sets the payload to send instead of a batch that reads a saved value.
-func (r *request) substituteBatch() {
-	if text := r.substitutedText(); text != nil {
-		r.run.otherPayload = slices.Concat(r.msg.payload()[:r.msg.headers.Size], text)
+// sendInstead makes the attempt send another text in place of the batch, unless text is nil.
+func (r *request) sendInstead(text []byte) {
+	if text != nil {
+		r.attempt.otherPayload = slices.Concat(r.msg.payload()[:r.msg.headers.Size], text)
 	}
 }

@@ -1,7 +1,7 @@
 package txpool
 
 import (
-	"time"
+	"errors"
 
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
+	"sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -37,25 +38,21 @@ func (c *Client) checkFallback() error {
 	return c.state.CheckFallback(&link.prober)
 }
 
-// awaitFallbackCheck precedes a request that needs its client's tables. The results are those of waitWhileBlocked.
-func (r *request) awaitFallbackCheck() (proceeds, alive bool) {
+// awaitFallbackCheck precedes a request that needs its client's tables.
+func (r arrival) awaitFallbackCheck() error {
 	c := r.client
-	for {
+	err := r.wait(delay{reason: wait.ServerError, until: r.queueDeadline(), poll: askAgainAfter, over: func(bool) (bool, error) {
 		err := c.checkFallback()
-		switch {
-		case !query.Answered(err):
-			_, alive = (&review{c: c, cause: idlepolicy.Lost, err: err}).run()
-			return alive, alive
-		case err == nil:
-			return true, true
-		case time.Since(r.msg.start) >= c.settings.QueueTimeout:
-			r.run.tablesInDoubt = true
-			return true, true
+		if query.Answered(err) {
+			return err == nil, nil
 		}
-		if proceeds, alive = r.pauseUnanalyzed(askAgainAfter); !proceeds {
-			return false, alive
+		if _, alive := (&review{c: c, cause: idlepolicy.Lost, err: err}).run(); !alive {
+			return true, errEnded
 		}
-	}
+		return true, nil
+	}})
+	r.tablesInDoubt = errors.Is(err, errExpired)
+	return unlessExpired(err)
 }
 
 // refuseIfTablesMayVanish refuses a request for which a fallback is no substitute for tables that a rollback keeps.
@@ -64,7 +61,7 @@ func (w preparation) refuseIfTablesMayVanish() error {
 	if r.restoresTables() {
 		saved = c.state.SavedTables()
 	}
-	if saved == nil || !r.run.needsTables || !r.run.tablesInDoubt && !(c.machine.Open() && r.outlastsRollback(saved.Copy)) {
+	if saved == nil || !r.analysis.needsTables || !r.tablesInDoubt && !(c.machine.Open() && r.outlastsRollback(saved.Copy)) {
 		return nil
 	}
 	why := c.conn.Error(refusal.ValueLost, nil, "the transaction could not be released before they were restored")

@@ -7,12 +7,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/tablestore"
-	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/txpool/deferred"
-	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/serversession"
-	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/internal/sqlquote"
@@ -43,89 +40,32 @@ func (r *request) mayNeedTables() bool {
 		return true
 	}
 	needs, lookup := c.code.NeedsTables(v)
-	r.run.tableLookup = lookup
+	r.analysis.tableLookup = lookup
 	return needs
 }
 
 // tableLookupWait is how long a read waits for the lookup that may spare it a restore, and the server another save.
 const tableLookupWait = 50 * time.Millisecond
 
-// awaitTableLookup waits briefly, without a backend, if only unread names make the request need its saved tables.
-func (r *request) awaitTableLookup() error {
-	lookup := r.run.tableLookup
-	if lookup == nil || r.client.state.SavedTables() == nil {
-		return nil
-	}
-	deadline := time.Now().Add(tableLookupWait)
-	if err := r.awaitCodeWith(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
-		return err
-	}
-	r.analyzeAgain(true)
-	return nil
-}
-
-// planTables records whether the request needs its client's #tables, and returns what that adds to its other needs.
-func (r *request) planTables() clientstate.Needs {
-	r.run.tableLookup = nil
-	r.run.needsTables = r.client.state.Tables() != nil && r.mayNeedTables()
-	if r.run.needsTables {
-		return clientstate.NeedsStateUpdate
-	}
-	return 0
-}
-
 // restoresTables reports whether the request needs saved tables that its backend does not have.
-func (r *request) restoresTables() bool { return r.run.needsTables && r.client.state.LacksTables() }
+func (r *request) restoresTables() bool {
+	return r.analysis.needsTables && r.client.state.LacksTables()
+}
 
-// releaseForTables releases a transaction that keeps a new request from getting its client's tables. It precedes the
-// analysis, which a release can invalidate. The results are those of waitWhileBlocked.
-func (r *request) releaseForTables() (proceeds, alive bool) {
+// releaseForTables releases a transaction that keeps a new request from getting its client's tables.
+func (r arrival) releaseForTables() error {
 	c := r.client
 	blocked := func() bool { return c.machine.Open() && c.state.LacksTables() }
-	if c.state.Tables() == nil || !blocked() && !c.state.CanCheckFallback() || r.msg.abandoned || !r.needsTablesUnanalyzed() {
-		return true, true
+	if c.state.Tables() == nil || r.msg.givenUp() || !blocked() && !c.state.CanCheckFallback() {
+		return nil
 	}
-	if proceeds, alive = r.awaitFallbackCheck(); !proceeds || !blocked() {
-		return proceeds, alive
+	if r.analyze(); !r.mayNeedTables() {
+		return nil
+	}
+	if err := r.awaitFallbackCheck(); err != nil || !blocked() {
+		return err
 	}
 	return r.releaseTransaction()
-}
-
-// releaseTransaction releases the open transaction before a request is analyzed, unless it has a lasting obstacle. The
-// results are those of waitWhileBlocked.
-func (r *request) releaseTransaction() (proceeds, alive bool) {
-	c := r.client
-	named := c.machine.Transaction() != 0
-	for attempt := 0; ; attempt++ {
-		d, alive := c.review(idlepolicy.NeedsTables)
-		switch {
-		case !alive:
-			return false, false
-		case !c.machine.Open():
-			if named && r.msg.headers.Transaction != 0 {
-				r.restoreDescriptor()
-			}
-			return true, true
-		case !d.Obstacle.Temporary() && d.Obstacle != readonly.Failed, time.Since(r.msg.start) >= c.settings.QueueTimeout:
-			return true, true
-		case attempt == 0: // a release may need a second review, for example after a view has changed
-		default:
-			if proceeds, alive := r.pauseUnanalyzed(askAgainAfter); !proceeds {
-				return false, alive
-			}
-		}
-	}
-}
-
-// needsTablesUnanalyzed is mayNeedTables for a request that is not analyzed yet. It discards its analysis.
-func (r *request) needsTablesUnanalyzed() bool {
-	if !r.msg.complete || r.msg.ignored {
-		return !r.msg.reset && !r.msg.ignored
-	}
-	r.analyzeWithoutAnswer()
-	needs := r.mayNeedTables()
-	r.analysis = analysis{}
-	return needs
 }
 
 // provideTables restores the client's saved tables if the request needs them. It also completes the cleanup of an earlier
@@ -231,8 +171,8 @@ func (w preparation) retryAfter(err error) error {
 	default:
 		return err
 	}
-	w.r.run.queryFailure = roundtrip.Failure{Purpose: roundtrip.TablesRestore, Database: w.c.login.Key.Database, User: w.c.login.Key.User, Err: failure}
-	w.c.conn.Bucket().Metrics.Failures.Report(w.r.run.queryFailure)
+	w.r.attempt.queryFailure = roundtrip.Failure{Purpose: roundtrip.TablesRestore, Database: w.c.login.Key.Database, User: w.c.login.Key.User, Err: failure}
+	w.c.conn.Bucket().Metrics.Failures.Report(w.r.attempt.queryFailure)
 	if !w.c.machine.Free() {
 		return repeatable{failure}
 	}

@@ -131,7 +131,7 @@ func (c *Client) publishTables() {
 // trackTables updates the record of the client's #tables at the end of a request.
 func (c *Client) trackTables(r *request, at time.Time) {
 	if c.state.Tables() != nil || c.state.Pinned() {
-		c.state.TrackTables(at.Sub(c.conn.Born()), r.msg.idleBefore, r.run.needsTables)
+		c.state.TrackTables(at.Sub(c.conn.Born()), r.msg.idleBefore, r.analysis.needsTables)
 		c.publishTables()
 	}
 }

@@ -19,7 +19,6 @@ const maxTracedBatches = 16
 type requestTrace struct {
 	batches   []string
 	fate      string
-	wait      string // why the request last waited
 	statement string
 }
 
@@ -30,7 +29,7 @@ func (r *request) addTraceDetails(result *client.Result) {
 	result.Statement = r.trace.statement
 	result.Batches = strings.Join(r.trace.batches, ", ")
 	result.Error = r.response.summary.Number()
-	result.WaitReason = r.trace.wait
+	result.WaitReason = r.waits.reason
 	if e, ok := errors.AsType[*refusal.Error](r.err); ok && e != nil {
 		result.Error = int32(e.Cause)
 	}

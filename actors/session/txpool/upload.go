@@ -99,6 +99,12 @@ func (m *message) hasOneCall(v tds.Version) bool {
 // received reports whether the client has sent all of the request, so that another goroutine may read the client.
 func (m *envelope) received() bool { return m.complete || m.rest.Whole() }
 
+// givenUp reports whether the client has withdrawn the request before its end.
+func (m *envelope) givenUp() bool { return m.ignored || m.abandoned }
+
+// buffered reports whether the buffer has all of the request.
+func (m *envelope) buffered() bool { return m.complete && (m.rest == nil || m.n > maxBuffered) }
+
 // short reports whether the whole request has at most maxBuffered bytes. Only then may it be passed to a parser that
 // keeps all tokens, or be rewritten in its buffer.
 func (m *envelope) short() bool { return m.complete && m.n <= maxBuffered }

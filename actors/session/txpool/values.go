@@ -1,11 +1,9 @@
 package txpool
 
 import (
-	"errors"
-
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/txpool/lastvalues"
-	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
@@ -24,13 +22,13 @@ const (
 func (r *request) valuesRequest(v *statement.Verdict) lastvalues.Request {
 	c := r.client
 	silenced := c.settings.Silenced.Has(statement.UnseenCode)
-	effects := v.Effects &^ r.run.substituted
+	effects := v.Effects &^ r.attempt.substituted
 	if len(v.Unread()) > 0 { // a trigger, view or function that has not been read
 		effects |= statement.MayNeedIdentity
 	}
 	return lastvalues.Request{
 		Settings: &r.analysis.want, Transaction: c.machine.Transaction(), Effects: effects, LeavesCursor: v.LeavesCursor(),
-		Marked:     r.run.savedIfMarked,
+		Marked:     r.attempt.savedIfMarked,
 		Blind:      r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
 		Unknown:    !r.msg.complete || !silenced && v.RunsUnknownCode(),
 		Unreadable: !silenced && v.RunsUnreadableCode(),
@@ -59,7 +57,7 @@ func (r *request) valuesOutcome() lastvalues.Outcome {
 // runsNoStatement reports whether the request only declares variables, or prepares or frees statements.
 func (r *request) runsNoStatement() bool {
 	if r.msg.typ == tds.PacketSQLBatch {
-		return r.fullyAnalyzed() && !r.run.long && statement.RunsNothing(r.msg.body())
+		return r.fullyAnalyzed() && !r.attempt.long && statement.RunsNothing(r.msg.body())
 	}
 	return r.executesNothing()
 }
@@ -71,11 +69,14 @@ func (r *request) queryWouldInterfere() bool {
 }
 
 func (w preparation) restoreIdentity() error {
+	if !w.r.needs.Any(clientstate.NeedsEarlierValues) {
+		return nil
+	}
 	reads := w.r.valuesRequest(w.r.verdictSoFar())
 	values := w.c.state.Values()
 	err := values.RestoreLasting(&w.s.Values, &reads, w.r.prober())
-	w.r.run.identityDoubt = values.PlaceholderWatch(&w.s.Values, &reads)
-	if habits := w.r.run.identityDoubt.Precautions(&reads); habits != 0 {
+	w.r.attempt.identityDoubt = values.PlaceholderWatch(&w.s.Values, &reads)
+	if habits := w.r.attempt.identityDoubt.Precautions(&reads); habits != 0 {
 		w.c.state.ExpectReads(habits)
 	}
 	return err
@@ -85,34 +86,41 @@ func (w preparation) restoreIdentity() error {
 // value. The error precedes the response. If that has begun, it is too late, and the result is an error that ends the session.
 func (f *relayedResponse) checkIdentityDoubt() error {
 	r, c := f.r, f.r.client
-	habits := r.run.identityDoubt.Confirmed(&f.summary)
+	habits := r.attempt.identityDoubt.Confirmed(&f.summary)
 	if habits == 0 {
 		return nil
 	}
 	c.state.ExpectReads(habits)
 	why := c.conn.Error(refusal.ValueLost, nil, "the request has run, but has read an identity value that it did not generate and that cannot be restored; check what the request has stored")
-	r.run.identityDoubt, r.run.wrongValue = 0, why
+	r.attempt.identityDoubt, r.attempt.wrongValue = 0, why
 	if f.forwardedBytes > 0 {
 		c.conn.SetCause(why)
 		return why
 	}
 	failed := client.FailedDone(r.msg.typ)
 	failed.Status |= tds.DoneMore
-	r.run.refusal = failed.Append(c.conn.Wire.ReportSurvivableError(why), c.conn.Version())
+	r.attempt.refusal = failed.Append(c.conn.Wire.ReportSurvivableError(why), c.conn.Version())
 	return nil
 }
 
 // markWrongValue marks the client of a request that has read a wrong identity value, as if a part of it had been skipped.
 func (r *request) markWrongValue() {
-	s := r.describeSkip(r.action(), r.run.wrongValue)
+	s := r.describeSkip(r.action(), r.attempt.wrongValue)
 	s.RanInPart = s.Writes
 	r.client.conn.RecordSkip(s)
 }
 
+// restoreRowCount puts saved values in the text of a batch, and restores those that it still reads on the server.
 func (w preparation) restoreRowCount() (err error) {
+	if !w.r.needs.Any(clientstate.NeedsEarlierValues) {
+		return nil
+	}
+	if w.r.msg.typ == tds.PacketSQLBatch {
+		w.r.sendInstead(w.r.substitutedText())
+	}
 	reads := w.r.valuesRequest(w.r.verdictSoFar())
-	w.r.run.hasRowCount, err = w.c.state.Values().RestoreRowCount(&w.s.Values, &reads, w.r.prober())
-	if err != nil && w.r.run.raisedError { // the server has not shown that the transaction has survived
+	w.r.attempt.hasRowCount, err = w.c.state.Values().RestoreRowCount(&w.s.Values, &reads, w.r.prober())
+	if err != nil && w.r.attempt.raisedError { // the server has not shown that the transaction has survived
 		w.c.state.QueryFailed(false)
 	}
 	return err
@@ -122,7 +130,7 @@ func (w preparation) restoreRowCount() (err error) {
 func (w preparation) moveToOtherBackend() error {
 	c := w.c
 	if !w.r.msg.reset && !w.s.NeedsReset() && c.state.ShouldSave() {
-		if err := c.state.Values().Save(&w.s.Values, w.r.prober(), c.machine.Transaction()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+		if err := c.state.Values().Save(&w.s.Values, w.r.prober(), c.machine.Transaction()); stopsSetup(err) {
 			return err
 		}
 	}
@@ -143,7 +151,7 @@ func (r *request) lostValueInRemainder(v *statement.Verdict) lastvalues.Lost {
 		return lostLoginDatabase
 	}
 	reads := r.valuesRequest(v)
-	return c.state.Values().Missing(&s.Values, &reads, r.run.hasRowCount)
+	return c.state.Values().Missing(&s.Values, &reads, r.attempt.hasRowCount)
 }
 
 // lostValueError returns the error for a request that reads a lost value. It also records the read, so

@@ -169,10 +169,8 @@ type BucketMetrics struct {
 	// Replays counts batches that restored a client's settings. Resets counts the
 	// resets that the node requested.
 	Replays, Resets Counter
-	// AwaitingCode counts the requests that wait for a lookup of stored code before they ask for a
-	// backend. CodeWait gets the duration of each such wait, in seconds.
-	AwaitingCode atomic.Int64
-	CodeWait     bucket.Summary
+	// CodeWait gets the duration, in seconds, of each wait for a lookup of stored code without a backend.
+	CodeWait bucket.Summary
 	// RoundTrips counts the node's own requests.
 	RoundTrips *roundtrip.Counters
 	// Failures counts and logs the node's own requests that fail.
@@ -185,14 +183,13 @@ type BucketMetrics struct {
 	Errors        func(kind string) Counter
 	// Setups paces the requests that try again after the setup of a backend has failed.
 	Setups retry.Group
-	// AwaitingSetup counts the requests that wait for such an attempt.
-	AwaitingSetup atomic.Int64
 	// SavedTables counts the saves and restores of #tables.
 	SavedTables savedstats.Bucket
 	// Pool is the state of the bucket's governor.
 	Pool *bucket.Gauges
 
 	paused        pausedWaits
+	delayed       atomic.Int64 // see BeginDelay
 	extendedWaits atomic.Int64 // requests that wait beyond queue_timeout outside the bucket's queue
 }
 

@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"sync"
 	"time"
+
+	"sluice.internal/sluice.git/internal/wait"
 )
 
 // pausedWaits lists the requests and logins of a bucket that wait for the end of a pause, outside its queue.
@@ -32,10 +34,26 @@ func (m *BucketMetrics) PausedWaits() int64 {
 	return int64(m.paused.since.Len())
 }
 
-// WaitingOutsideQueue returns the number of waiting requests that the bucket's governor does not count.
-func (m *BucketMetrics) WaitingOutsideQueue() int64 {
-	return m.AwaitingCode.Load() + m.AwaitingSetup.Load() + m.PausedWaits()
+// BeginDelay counts a request that waits outside the bucket's queue, and reports whether EndDelay must follow. Waits for CPU
+// time and for a pause have their own counts. A request that has its backend counts only while the server fails it.
+func (m *BucketMetrics) BeginDelay(why wait.Reason, hasBackend bool) bool {
+	if why == wait.CPU || why == wait.ClientPaused || hasBackend && why != wait.ServerError {
+		return false
+	}
+	m.delayed.Add(1)
+	return true
 }
+
+// EndDelay ends a wait that BeginDelay has counted.
+func (m *BucketMetrics) EndDelay(why wait.Reason, begun time.Time) {
+	m.delayed.Add(-1)
+	if why == wait.Lookup && m.CodeWait != nil {
+		m.CodeWait.Update(time.Since(begun).Seconds())
+	}
+}
+
+// WaitingOutsideQueue returns the number of waiting requests that the bucket's governor does not count.
+func (m *BucketMetrics) WaitingOutsideQueue() int64 { return m.delayed.Load() + m.PausedWaits() }
 
 // Waiting returns the number of the bucket's waiting clients. Pool must be set.
 func (m *BucketMetrics) Waiting() int64 { return m.Pool.Waiting.Load() + m.WaitingOutsideQueue() }

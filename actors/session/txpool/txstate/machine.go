@@ -44,6 +44,9 @@ func (m *Machine) Open() bool { return m.tran != 0 || m.unannounced }
 // Deferred reports whether the client has a transaction that no server has begun.
 func (m *Machine) Deferred() bool { return m.deferred }
 
+// Begun reports whether the deferred transaction was begun for the current request.
+func (m *Machine) Begun() bool { return m.begun }
+
 // Pinned reports whether the backend holds state of the client, apart from a transaction.
 func (m *Machine) Pinned() bool { return m.pinned }
 
