@@ -37,3 +37,30 @@ func TestDelayOfTheQuestionAfterAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestDelayOfTheQuestionForEachDoubt(t *testing.T) {
+	const open, second, minute = inDoubt | probablyOpen, time.Second, time.Minute
+	for name, tt := range map[string]struct {
+		doubt           doubt
+		obstacle        readonly.Obstacle
+		failed          bool
+		inDemand, quiet time.Duration
+	}{
+		"constraint in a writer": {open | constraintViolated, readonly.Writes, true, time.Hour, time.Hour},
+		"error in a writer":      {open, readonly.Writes, true, 5 * second, minute},
+		"error in a reader":      {open, readonly.None, true, 20 * time.Millisecond, minute},
+		"error in autocommit":    {inDoubt, readonly.None, true, 0, 2 * second},
+		"write":                  {open, readonly.Writes, false, 20 * time.Millisecond, second},
+		"read":                   {inDoubt, readonly.None, false, 0, 0},
+	} {
+		s := newShell()
+		s.server = new(serversession.Session)
+		s.doubt, s.obstacle = tt.doubt, tt.obstacle
+		if tt.failed {
+			s.values.Failed()
+		}
+		if got := s.tranCountDelay(); got.InDemand != tt.inDemand || got.Quiet != tt.quiet {
+			t.Errorf("%s: %+v, want %v on demand, and otherwise %v", name, got, tt.inDemand, tt.quiet)
+		}
+	}
+}
