@@ -5,6 +5,7 @@ import (
 	"time"
 	"weak"
 
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/directory"
 )
 
@@ -32,10 +33,8 @@ func (l *Live) shareNames(ctx context.Context) {
 			}
 			failing = err != nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, s.ShareInterval()) {
 			return
-		case <-time.After(s.ShareInterval()):
 		}
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"time"
 
 	"sluice.internal/sluice.git/internal/platform/atomicfile"
 	"sluice.internal/sluice.git/internal/platform/fileaccess"
 	"sluice.internal/sluice.git/internal/platform/statedir"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/directory"
 )
 
@@ -25,10 +25,7 @@ func (l *Live) keepUnlisted(ctx context.Context) {
 			l.o.Log.Warn("failed to store the names that use a fallback; other nodes and the next start refuse them while the directory cannot be read", "err", err)
 		}
 		failing = err != nil
-		select {
-		case <-ctx.Done():
-		case <-time.After(directory.StoreInterval(l.unlisted.Len())):
-		}
+		sleep.For(ctx, directory.StoreInterval(l.unlisted.Len()))
 	}
 	_ = l.mergeUnlisted(ctx, l.unlistedFile()) // the loop has logged any lasting error
 }

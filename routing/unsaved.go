@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // A refusal or a confirmation takes effect even if the disk is full. Its save is then repeated, and reported until it
@@ -53,10 +55,7 @@ func (l *Live) saveRemovals(t *Table) error {
 // retrySaves repeats the failed saves until ctx ends, and once more after that.
 func (l *Live) retrySaves(ctx context.Context) {
 	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-time.After(saveRetry):
-		}
+		sleep.For(ctx, saveRetry)
 		if len(l.Unsaved()) == 0 {
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/panics"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -137,10 +138,7 @@ func (g *governor) dial(d *dial) {
 		}
 		if cfg.Admit != nil && !cfg.Admit() {
 			if r != nil { // a MinIdle dial needs no delay: it is retried only at the next tick
-				select {
-				case <-ctx.Done():
-				case <-time.After(admitRetryDelay):
-				}
+				sleep.For(ctx, admitRetryDelay)
 			}
 			return dialed{d, id, nil, errSlotLost}
 		}

@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 	"sluice.internal/sluice.git/actors/session/internal/report"
 	"sluice.internal/sluice.git/actors/session/txpool"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 type (
@@ -148,10 +149,8 @@ const inactivePoll = 5 * time.Millisecond
 func awaitInactive(ctx context.Context, active []member) {
 	for len(active) > 0 {
 		// Many active clients are checked less often, so that the wait takes a bounded share of the CPU.
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, inactivePoll*time.Duration(1+len(active)/1000)) {
 			return
-		case <-time.After(inactivePoll * time.Duration(1+len(active)/1000)):
 		}
 		active = slices.DeleteFunc(active, func(m member) bool {
 			if m.conn.Closed() || !m.conn.Status(m.conn.Now()).Activity().Active {

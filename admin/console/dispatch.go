@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cluster/pause"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/internal/startupkey"
 )
 
@@ -177,10 +178,8 @@ func waitUntil(ctx context.Context, most time.Duration, f func() bool) {
 	tick := time.NewTicker(pausePoll)
 	defer tick.Stop()
 	for !f() {
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // An audit checks that a node's counts of slots, connections and sessions agree. A difference that
@@ -115,12 +116,7 @@ func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(auditInterval)
 	defer tick.Stop()
 	var a audit
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for sleep.Until(ctx, tick.C) {
 		governors := map[string]bucket.Ref{}
 		now := auditSnapshots{known: func(id actor.ID) bool { _, ok := n.Sessions.Look(id); return ok }}
 		for _, b := range n.Buckets() {

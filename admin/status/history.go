@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/observation/workload"
 )
 
@@ -90,10 +91,8 @@ func (n *Node) Record(ctx context.Context) {
 			h.records = append(h.records[:0], h.records[1:]...)
 		}
 		h.mu.Unlock()
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -47,17 +48,8 @@ type Monitor struct {
 // Run runs rounds until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.queries.Wait()
-	for sleep(ctx, interval) {
+	for sleep.For(ctx, interval) {
 		m.runRound(ctx)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) (completed bool) {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // pauseFactor is the pause after a slow query, as a multiple of its duration.
@@ -119,7 +120,7 @@ func (w *Watch) beginQuery(now time.Time) bool {
 func (b Bucket) query(ctx context.Context) {
 	began := time.Now()
 	a, err := b.Ask(ctx)
-	if errors.Is(err, inspect.ErrNotAsked) && sleep(ctx, queryWait/2) {
+	if errors.Is(err, inspect.ErrNotAsked) && sleep.For(ctx, queryWait/2) {
 		a, err = b.Ask(ctx)
 	}
 	b.mu.Lock()

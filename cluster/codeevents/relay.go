@@ -16,6 +16,7 @@ import (
 
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -212,10 +213,7 @@ func (r *Relay) startSend(ctx context.Context, sending *sync.WaitGroup, p limits
 		if failures == warnAfterFailures {
 			r.log.Warn("failed to tell a node about changed stored code; retrying", "peer", p.Name(), "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep.For(ctx, pause)
 		r.mu.Lock()
 		to.busy = false
 		r.mu.Unlock()

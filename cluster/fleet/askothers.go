@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // AskOthers makes an attempt last at most askTimeout, and repeats it after askRetry.
@@ -27,9 +29,7 @@ func AskOthers(ctx context.Context, callAll func(context.Context, string, []byte
 		if slices.ContainsFunc(results, responded) || !slices.ContainsFunc(results, func(r Result) bool { return r.Err != nil }) {
 			return results
 		}
-		select {
-		case <-time.After(askRetry):
-		case <-ctx.Done():
+		if !sleep.For(ctx, askRetry) {
 			return nil
 		}
 	}

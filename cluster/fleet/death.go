@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/keeper"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -97,12 +98,8 @@ func (d deathReporter) watchFor(ctx context.Context, wait time.Duration, w *sess
 		if w.hasSilent() && (left <= 0 || left > deathReportRetryDelay) {
 			pause = deathReportRetryDelay
 		}
-		t := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			t.Stop()
+		if !sleep.For(ctx, pause) {
 			return nil, ctx.Err()
-		case <-t.C:
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/cluster/handover"
 	"sluice.internal/sluice.git/gossip"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -108,7 +109,7 @@ func (f *Fleet) UseGateway(p limits.Process) {
 		return
 	}
 	f.background.Go(func() {
-		for running := true; running && f.overlap.gateway.Load() == s; running = f.sleep(gatewayInterval) {
+		for running := true; running && f.overlap.gateway.Load() == s; running = sleep.For(f.ctx, gatewayInterval) {
 			var theirs gossipState
 			if s.Link.Call(f.ctx, kindGossip, f.ownGossipState(), &theirs) == nil {
 				f.receiveGossipState(s, &theirs)

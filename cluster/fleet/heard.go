@@ -9,6 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/gossip"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -62,10 +63,8 @@ func (f *Fleet) listen(ctx context.Context) {
 		before := alive
 		alive = f.livePeers()
 		f.readGossip(alive, !slices.Equal(alive, before))
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, gossipReadInterval) {
 			return
-		case <-time.After(gossipReadInterval):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/platform/filelock"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // Each process of a node records its ledger sessions in a state file of its own. A node starts with the first file,
@@ -75,7 +76,7 @@ const lockRetry = 20 * time.Millisecond
 // the file. It gives up if the Fleet is closed.
 func (f *Fleet) releaseStateFileSlots(path string) {
 	file, r, err := lockState(path)
-	for errors.Is(err, ErrNameTaken) && f.sleep(lockRetry) {
+	for errors.Is(err, ErrNameTaken) && sleep.For(f.ctx, lockRetry) {
 		file, r, err = lockState(path)
 	}
 	if err != nil {
@@ -90,17 +91,5 @@ func (f *Fleet) releaseStateFileSlots(path string) {
 	r.Started = 0
 	if len(r.Sessions) > 0 && f.reportDeath(f.ctx, r) == nil {
 		_, _ = file.WriteAt([]byte("{}\n"), 0) // if this fails, the sessions are reported again
-	}
-}
-
-// sleep waits for d, and returns false if the fleet is closed first.
-func (f *Fleet) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-f.ctx.Done():
-		return false
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/cluster/handover"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -117,7 +118,7 @@ const reclaimPoll = 10 * time.Millisecond
 // Redis that has lost its data, and grants nothing until each session has reported its slots or is removed.
 func (f *Fleet) reclaimSlots(ended limits.Process, r stateRecord, closedAtServers bool) {
 	f.redeclareLimits() // makes the keeper call the ledger, and so notice if it is empty
-	for ok := true; ok; ok = f.sleep(reclaimPoll) {
+	for ok := true; ok; ok = sleep.For(f.ctx, reclaimPoll) {
 		list, err := f.ledger.Do(f.ctx, limits.List{})
 		if f.life.Phase().Retired() { // the list may have newer processes that this one does not know
 			return

@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/cluster/handover"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/gossip"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -142,10 +143,8 @@ func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
 			}
 			_ = f.slots.Deliver(keeper.Received{From: f.self, Bytes: msg})
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return false
-		case <-time.After(pause):
 		}
 	}
 }
@@ -196,10 +195,8 @@ func (f *Fleet) TakePeers(ctx context.Context, c configs.Gossip, seeds []string)
 		if pause > time.Second { // do not log the first failures: a killed process takes a moment to release its ports
 			f.log.Error("failed to open the ports for other nodes; retrying", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

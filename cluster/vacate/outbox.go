@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -122,12 +123,10 @@ func (o *outbox) run(key laneKey) {
 			backoff = firstBackoff
 			continue
 		}
-		select {
-		case <-o.tasks.ctx.Done():
+		if !sleep.For(o.tasks.ctx, backoff) {
 			return
-		case <-time.After(backoff):
-			backoff = min(2*backoff, maxBackoff)
 		}
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -84,12 +85,10 @@ func parseIfChanged(f io.ReaderAt, size int64, key configs.DirectoryKey, bucketI
 
 // waitUntilSettled waits until the file's modification time is at least settleTime in the past.
 func waitUntilSettled(ctx context.Context, file os.FileInfo) error {
-	select {
-	case <-time.After(min(settleTime, settleTime-time.Since(file.ModTime()))):
-		return nil
-	case <-ctx.Done():
+	if !sleep.For(ctx, min(settleTime, settleTime-time.Since(file.ModTime()))) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // sameVersion reports whether a file is unchanged. nil stands for one that does not exist.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -38,10 +39,8 @@ func (n *Node) resolveHosts(change *backend.AddressChange) bool {
 		if done {
 			return true
 		}
-		select {
-		case <-n.runCtx.Done():
+		if !sleep.For(n.runCtx, hostLookupRetry) {
 			return false
-		case <-time.After(hostLookupRetry):
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/platform/filelock"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -121,12 +122,10 @@ func (r *Record) Add(c Crash) {
 // Watch looks for crashes until ctx ends.
 func (r *Record) Watch(ctx context.Context) {
 	for r.dir != "" {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, scanInterval) {
 			return
-		case <-time.After(scanInterval):
-			r.scan(time.Now())
 		}
+		r.scan(time.Now())
 	}
 }
 

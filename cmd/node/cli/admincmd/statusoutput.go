@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/cli/tableview"
 	"sluice.internal/sluice.git/cmd/node/cli/terminal"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // StatusOutput prints snapshots.
@@ -49,10 +50,8 @@ func (o StatusOutput) Watch(ctx context.Context, interval time.Duration, collect
 				return err
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, interval) {
 			return nil
-		case <-time.After(interval):
 		}
 	}
 }

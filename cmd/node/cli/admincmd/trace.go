@@ -16,6 +16,7 @@ import (
 
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
@@ -49,9 +50,7 @@ func (t *Trace) Follow(ctx context.Context) error {
 			}
 			return err
 		}
-		select {
-		case <-time.After(tracePollInterval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, tracePollInterval) {
 			return t.fetch(ctx, command+" STOP"+where)
 		}
 	}

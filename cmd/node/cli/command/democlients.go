@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -80,7 +81,7 @@ func (d *demoClients) run(ctx context.Context, count int, server *sandbox.Server
 	for id := range count {
 		first := start.Add(demoThinkTime * time.Duration(id) / time.Duration(count))
 		all.Go(func() {
-			for delay := time.Until(first); pauseFor(ctx, delay); delay = demoThinkTime {
+			for delay := time.Until(first); sleep.For(ctx, delay); delay = demoThinkTime {
 				if err := d.session(ctx, id, first); err != nil && ctx.Err() == nil {
 					d.failed.Add(1)
 				}
@@ -92,7 +93,7 @@ func (d *demoClients) run(ctx context.Context, count int, server *sandbox.Server
 		layout = "%-79s\r"
 		defer fmt.Fprintln(out)
 	}
-	for since := time.Now(); pauseFor(ctx, time.Second); since = time.Now() {
+	for since := time.Now(); sleep.For(ctx, time.Second); since = time.Now() {
 		fmt.Fprintf(out, layout, fmt.Sprintf("clients %d   server connections %d   requests/s %.0f   errors %d",
 			d.connected.Load(), server.Sessions(), float64(d.served.Swap(0))/time.Since(since).Seconds(), d.failed.Load()))
 	}
@@ -120,7 +121,7 @@ func (d *demoClients) session(ctx context.Context, id int, first time.Time) erro
 			return err
 		}
 		d.served.Add(1)
-		pauseFor(ctx, untilNextTurn(time.Since(first)))
+		sleep.For(ctx, untilNextTurn(time.Since(first)))
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"sluice.internal/sluice.git/admin/telemetry"
 	"sluice.internal/sluice.git/cmd/node/node"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
@@ -120,7 +121,7 @@ func (d *demoFleet) client(ctx context.Context) {
 			d.served.Add(1)
 		default:
 			d.failed.Add(1)
-			pauseFor(ctx, 200*time.Millisecond)
+			sleep.For(ctx, 200*time.Millisecond)
 		}
 	}
 }
@@ -137,17 +138,6 @@ func (d *demoFleet) useOnce(ctx context.Context) error {
 	}
 	_, err = db.ExecContext(ctx, "WAITFOR DELAY '00:00:00.250'")
 	return errors.Join(err, db.Close())
-}
-
-func pauseFor(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }
 
 // runScenario runs the demo's scenario until ctx ends: all clients use one node, Redis stops and restarts
@@ -178,7 +168,7 @@ func (d *demoFleet) runScenario(ctx context.Context, clients int, step time.Dura
 	for i := 0; ; i++ {
 		acts[i%len(acts)]()
 		for end := time.Now().Add(step); time.Now().Before(end); {
-			if !pauseFor(ctx, 2*time.Second) {
+			if !sleep.For(ctx, 2*time.Second) {
 				if away {
 					_ = d.redis.Restart(false) // restart Redis first, because nodes shut down more slowly without the ledger
 				}

@@ -12,6 +12,7 @@ import (
 
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
@@ -65,9 +66,7 @@ func transientMessage(e *tds.ServerError) bool {
 // retry calls attempt until it returns false, at most 1+maxRetries times, with growing pauses.
 func (o Options) retry(ctx context.Context, attempt func() (again bool)) (retries int) {
 	for ; attempt() && retries < maxRetries && ctx.Err() == nil; retries++ {
-		select {
-		case <-time.After(o.RetryPause << (2 * retries)):
-		case <-ctx.Done():
+		if !sleep.For(ctx, o.RetryPause<<(2*retries)) {
 			return retries
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -69,13 +71,8 @@ func tuneHeap(ctx context.Context, shortOfCPU func() bool) {
 	tick := time.NewTicker(tuneInterval)
 	defer tick.Stop()
 	var h heapTuner
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			h.step(shortOfCPU())
-		}
+	for sleep.Until(ctx, tick.C) {
+		h.step(shortOfCPU())
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/internal/netio/sendbudget"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -106,10 +107,8 @@ func (m *Monitor) watchCgroup(ctx context.Context) {
 			m.log.Warn("memory is low, so clients that read slowly keep their server connections",
 				"limit_bytes", m.group.limit, "process_bytes", r.processes, "kernel_bytes", r.kernel)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
 }
