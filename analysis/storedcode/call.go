@@ -22,7 +22,10 @@ type Call struct {
 
 // Repeats reports whether two calls have run the same code.
 func (c Call) Repeats(o Call) bool {
-	return c.Ref == o.Ref && c.view == o.view && c.fires == o.fires && (c.Hidden == nil) == (o.Hidden == nil) && (c.Hidden == nil || c.Hidden.Same(o.Hidden))
+	if c.Ref != o.Ref || c.view != o.view || c.fires != o.fires {
+		return false
+	}
+	return c.Hidden == o.Hidden || c.Hidden != nil && o.Hidden != nil && c.Hidden.Same(o.Hidden)
 }
 
 func (c Call) request(how priority) progress {

@@ -80,10 +80,21 @@ func (d *database) same(o *database) bool { return d.sameModules(o) && d.default
 
 // sameModules is like same, but ignores column defaults.
 func (d *database) sameModules(o *database) bool {
-	if o == nil || d.logonTriggers != o.logonTriggers || d.signatures != o.signatures {
+	if !d.sameContext(o) {
 		return false
 	}
-	return d.hasDDLTriggers == o.hasDDLTriggers && d.ddlTriggers == o.ddlTriggers && o.hasReliableStamp() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables
+	sameCode := o.hasReliableStamp() && d.stamp == o.stamp && d.logonTriggers == o.logonTriggers
+	return sameCode && d.singleUser == o.singleUser
+}
+
+// sameContext reports whether two checks agree on what every summary depends on, apart from its definitions. o may be nil.
+func (d *database) sameContext(o *database) bool {
+	if o == nil {
+		return false
+	}
+	sameAccess := d.status == o.status && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables
+	sameDDLTriggers := d.hasDDLTriggers == o.hasDDLTriggers && d.ddlTriggers == o.ddlTriggers
+	return sameAccess && sameDDLTriggers && d.signatures == o.signatures
 }
 
 // outdatedCopy returns a copy of d that the next check treats as changed.

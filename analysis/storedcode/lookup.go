@@ -67,6 +67,12 @@ func newLookup(ref statement.Reference, home string) lookup {
 	return l
 }
 
+// sharesQueryWith reports whether one query can fetch the definitions for both lookups.
+func (l *lookup) sharesQueryWith(o *lookup) bool {
+	const batchableKinds = callSummary | writeSummary
+	return l.database == o.database && l.systemScope() == o.systemScope() && (l.kind == o.kind || l.kind|o.kind == batchableKinds)
+}
+
 // appendKey appends the lookup's cache key, up to the end of the schema.
 func (l *lookup) appendKey(b []byte) []byte {
 	b = append(append(b, byte(l.kind), byte(l.scope)), l.database...)
@@ -138,5 +144,8 @@ func (l *lookup) systemScope() scope {
 // The lookup must be for an object of the catalog's own database, and the name must be ASCII. For
 // other names, only the server knows which spellings its collation treats as equal.
 func (l *lookup) inManifest() bool {
-	return l.kind != querySummary && !l.isDDL() && l.database == "" && l.systemScope() == 0 && printableASCII(l.schema+l.name)
+	return l.isCallOrWrite() && l.database == "" && l.systemScope() == 0 && printableASCII(l.schema+l.name)
 }
+
+// isCallOrWrite reports whether the lookup is for the code of a call or of a write to a table, and not of a query or DDL.
+func (l *lookup) isCallOrWrite() bool { return l.kind != querySummary && !l.isDDL() }

@@ -82,7 +82,8 @@ func (m *manifest) content(l lookup) (sum uint64) {
 	schema, dbo := nameHash(l.schema), nameHash("dbo")
 	for _, o := range objects {
 		inScope := l.scope == inAnySchema || o.schema == schema || l.scope == inDefault && o.schema == dbo
-		if inScope && (l.indirect() && o.written || !l.indirect() && o.called) {
+		runs := l.indirect() && o.written || !l.indirect() && o.called
+		if inScope && runs {
 			sum += o.content
 		}
 	}

@@ -122,9 +122,7 @@ func (c *catalog) hasSharedCode() bool {
 // sameAnalysisInputs reports whether an unchanged definition has the same summary and cache key in the
 // states d and o. o may be nil.
 func (d *database) sameAnalysisInputs(o *database) bool {
-	return o != nil && d.status == o.status && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables &&
-		d.severalSchemas == o.severalSchemas && d.unlistedCascades == o.unlistedCascades && d.hasDDLTriggers == o.hasDDLTriggers &&
-		d.ddlTriggers == o.ddlTriggers && d.signatures == o.signatures && d.defaults.sameExpressions(o.defaults)
+	return d.sameContext(o) && d.severalSchemas == o.severalSchemas && d.unlistedCascades == o.unlistedCascades && d.defaults.sameExpressions(o.defaults)
 }
 
 // changedTextQuery asks for the definitions of up to maxBatch objects. A row is rowProcedure for code that

@@ -97,8 +97,8 @@ func (s source) preloadIfDue(changed bool) error {
 	c := s.catalog
 	size, _ := c.lib.pool()
 	unlock := c.lib.lock()
-	view, asked := c.readers.lastView, c.preload.due
-	due := (asked || size == 1 && changed) && view != nil && view.login != nil
+	view, wanted := c.readers.lastView, c.preload.due || size == 1 && changed
+	due := wanted && view != nil && view.login != nil
 	c.preload.due = false
 	unlock()
 	if !due {

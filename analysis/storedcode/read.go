@@ -125,7 +125,8 @@ func (g *graphRead) run(needed, optional []lookup) error {
 	defer c.lib.lock()()
 	for _, n := range roots[:len(needed)] {
 		c.failures.record(n.lookup, n.knowledge, cmp.Or(g.source.worker.problem, c.problem), time.Now())
-		if n.exists && !n.provisional && !g.overBudget() && !n.matchesAnyTable() && n.kind != querySummary && !n.isDDL() {
+		wasRead := n.exists && !n.provisional && !g.overBudget()
+		if wasRead && n.isCallOrWrite() && !n.matchesAnyTable() {
 			c.lib.addPopular(n.lookup)
 		}
 	}
@@ -159,11 +160,10 @@ func (g *graphRead) node(l lookup) *node {
 // nextBatch dequeues the oldest pending node, and any others that can be fetched in the
 // same query.
 func (g *graphRead) nextBatch() (batch []*node) {
-	const batchableKinds = callSummary | writeSummary
 	first := g.pending[0]
 	g.pending = slices.DeleteFunc(g.pending, func(n *node) bool {
-		fits := n == first || len(batch) < maxBatch && !n.needsOwnQuery && !first.needsOwnQuery &&
-			n.database == first.database && (n.kind == first.kind || n.kind|first.kind == batchableKinds) && n.systemScope() == first.systemScope()
+		alone := n.needsOwnQuery || first.needsOwnQuery
+		fits := n == first || len(batch) < maxBatch && !alone && n.sharesQueryWith(&first.lookup)
 		if fits {
 			batch = append(batch, n)
 		}
@@ -291,6 +291,7 @@ func (g *graphRead) retry(batch []*node, err error) {
 		c.prefetch = prefetchOff
 		unlock()
 	}
+	rejected := err != nil && !transient(err) && !isDatabaseUnavailable(err) && !errors.Is(err, ErrNoResult)
 	for _, n := range batch {
 		switch {
 		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // master is out of reach, so its procedures cannot be called either
@@ -299,7 +300,7 @@ func (g *graphRead) retry(batch []*node, err error) {
 			n.complete(g.unreadableSummary(n, "", "is not visible"+remedies), codeHidden)
 		case len(batch) > 1 && !n.optional:
 			n.needsOwnQuery, g.pending = true, append(g.pending, n)
-		case err != nil && !transient(err) && !isDatabaseUnavailable(err) && !errors.Is(err, ErrNoResult) && !n.optional:
+		case rejected && !n.optional:
 			g.reject(n, err)
 		default:
 			n.failed = true

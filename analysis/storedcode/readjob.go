@@ -17,7 +17,8 @@ func (c *catalog) runRead(ctx context.Context, w *worker) error {
 	wanted, checkDue := c.wanted, c.takeCheckDue()
 	c.wanted = nil
 	preloads := c.preload.due
-	idle := c.evicted || c.readers.lastView == nil || len(wanted) == 0 && !checkDue && !preloads && c.validAt(c.lib.events.Load())
+	hasWork := len(wanted) > 0 || checkDue || preloads
+	idle := c.evicted || c.readers.lastView == nil || !hasWork && c.validAt(c.lib.events.Load())
 	unlock()
 	if idle {
 		return nil
@@ -135,7 +136,8 @@ func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (sear
 	case !c.searchFails():
 		c.problem = nil
 	}
-	return !c.evicted && (c.searchDue.Load() && (err == nil || c.searchAwaited.Load()) || c.othersUnsearched.Load() && err == nil)
+	searchesOwn := c.searchDue.Load() && (err == nil || c.searchAwaited.Load())
+	return !c.evicted && (searchesOwn || c.othersUnsearched.Load() && err == nil)
 }
 
 // searchFails reports whether the last attempt of a search that is due has failed.
@@ -250,7 +252,8 @@ func (s source) refresh(needed bool) error {
 		if errors.Is(err, ErrPermission) && !changed {
 			return err
 		}
-		changed = changed || err == nil && d != before[name] || err != nil && announced
+		mayDiffer := err == nil && d != before[name] || err != nil && announced
+		changed = changed || mayDiffer
 		diff.exact = diff.exact && d == before[name]
 		if err == nil && d.gone() {
 			after[name] = d

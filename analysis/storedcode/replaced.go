@@ -41,7 +41,8 @@ func (r *Replacements) Add(v *statement.Verdict) {
 // removeTriggers reports whether c has written to a table whose triggers may be gone with it.
 func (r *Replacements) removeTriggers(c Call) bool {
 	table := dependencies{newObjectKey(c.Ref.Schema, c.Ref.Name)}
-	return c.fires && (r.tables.affect(table, math.MaxUint64) || (r.anyTable || r.tables.events != nil) && !c.hasTriggers())
+	removesTables := r.anyTable || r.tables.events != nil
+	return c.fires && (r.tables.affect(table, math.MaxUint64) || removesTables && !c.hasTriggers())
 }
 
 // Affect reports whether c may have run other code than its current summary m describes.

@@ -43,7 +43,10 @@ func (k *Client) Risk(v *statement.Verdict, transaction, queries bool) (u coderi
 // NeedsOtherConnection reports whether, after a request, its transaction would keep its connection
 // until the bucket's login has run a lookup.
 func (k *Client) NeedsOtherConnection(v *statement.Verdict) bool {
-	return k.view != nil && !k.readsAlone() && (len(v.Unread()) > 0 || k.CallsCurable() || k.lacksFootprints(v))
+	if k.view == nil || k.readsAlone() {
+		return false
+	}
+	return len(v.Unread()) > 0 || k.CallsCurable() || k.lacksFootprints(v)
 }
 
 // lacksFootprints reports whether a request uses code whose footprint is missing, and can be looked up

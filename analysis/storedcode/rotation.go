@@ -223,7 +223,8 @@ func (l *Library) takeTurn(now time.Time, rate float64) bool {
 func (l *Library) runCatalogTurn(c *catalog, now time.Time) bool {
 	t := &c.turn
 	t.list.MoveToBack(t.element)
-	if now.Before(t.notBefore) || c.read.done != nil || c.side.pending() || c.search.running() && !c.used.Load() || l.paused(c.key.Database) {
+	busy := c.read.done != nil || c.side.pending() || c.search.running() && !c.used.Load()
+	if busy || now.Before(t.notBefore) || l.paused(c.key.Database) {
 		return false
 	}
 	if !c.used.Swap(false) {

@@ -47,8 +47,8 @@ type findings struct {
 
 // sameValues reports whether two findings give transactions the same login values, for the same reasons.
 func (f findings) sameValues(o findings) bool {
-	return f.spidUser == o.spidUser &&
-		f.loginValues == o.loginValues && f.partial == o.partial && maps.Equal(f.callers, o.callers) && slices.Equal(f.unreadable, o.unreadable)
+	sameCallers := f.loginValues == o.loginValues && maps.Equal(f.callers, o.callers) && f.spidUser == o.spidUser
+	return sameCallers && f.partial == o.partial && slices.Equal(f.unreadable, o.unreadable)
 }
 
 func (f findings) addTo(names *statement.Names) *statement.Names {

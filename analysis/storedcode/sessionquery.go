@@ -123,7 +123,8 @@ func (k *Client) TakeSessionQuery() *SessionQuery {
 	queued := k.holder.attemptDone != nil && len(h.posted) >= maxWorkers(size) && !slices.ContainsFunc(h.posted, own)
 	inTheWay := func(q *SessionQuery) bool {
 		another := slices.ContainsFunc(h.all, q.runnableBy) // another pinned client can run the query; give it time
-		return h.available(q) && !another && (own(q) && !q.noFallback || queued && !slices.ContainsFunc(h.all, q.awaitedBy))
+		delaysOwnLookup := own(q) && !q.noFallback || queued && !slices.ContainsFunc(h.all, q.awaitedBy)
+		return h.available(q) && !another && delaysOwnLookup
 	}
 	if q := h.take(inTheWay); q != nil {
 		q.Return(nil, connectError{errStarved})

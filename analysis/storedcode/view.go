@@ -328,7 +328,8 @@ func (v *View) readSchema(ctx context.Context, w *worker) error {
 		return nil
 	}
 	rows, err := v.ask(ctx, w, schemaQuery(v.place.Database))
-	if err != nil && !errors.Is(err, errNoLogin) && (transient(err) || isDatabaseUnavailable(err) && v.opensDatabase() || v.schema.Load() != nil) {
+	mayPass := transient(err) || isDatabaseUnavailable(err) && v.opensDatabase()
+	if err != nil && !errors.Is(err, errNoLogin) && (mayPass || v.schema.Load() != nil) {
 		return err
 	}
 	schema, _ := findTaggedRow(rows, rowSchema) // without a default schema, names are looked up in every schema
