@@ -3,13 +3,14 @@ package limits
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 )
 
 // Msg is a message between nodes. Any message may be lost, delayed, reordered or
 // duplicated.
-type Msg interface{ msg() }
+type Msg interface {
+	kind() string // its name on the wire
+}
 
 // Heartbeat tells a witness that a session is alive, and which slots it owns.
 type Heartbeat struct {
@@ -118,16 +119,16 @@ type Nudge struct {
 	Buckets []string `json:"buckets"`
 }
 
-func (Heartbeat) msg()    {}
-func (HeartbeatAck) msg() {}
-func (AskConsent) msg()   {}
-func (GiveConsent) msg()  {}
-func (AskReport) msg()    {}
-func (Report) msg()       {}
-func (Borrow) msg()       {}
-func (Lend) msg()         {}
-func (Return) msg()       {}
-func (Nudge) msg()        {}
+func (Heartbeat) kind() string    { return "beat" }
+func (HeartbeatAck) kind() string { return "beat-ack" }
+func (AskConsent) kind() string   { return "ask-consent" }
+func (GiveConsent) kind() string  { return "give-consent" }
+func (AskReport) kind() string    { return "ask-report" }
+func (Report) kind() string       { return "report" }
+func (Borrow) kind() string       { return "borrow" }
+func (Lend) kind() string         { return "lend" }
+func (Return) kind() string       { return "return" }
+func (Nudge) kind() string        { return "nudge" }
 
 // errMessage means that bytes from another node are not a message.
 var errMessage = errors.New("limits: invalid slot protocol message")
@@ -145,58 +146,8 @@ func decodeAs[M Msg](b []byte) (Msg, error) {
 	return m, err
 }
 
-func kindOf(m Msg) string {
-	switch m.(type) {
-	case Heartbeat:
-		return "beat"
-	case HeartbeatAck:
-		return "beat-ack"
-	case AskConsent:
-		return "ask-consent"
-	case GiveConsent:
-		return "give-consent"
-	case AskReport:
-		return "ask-report"
-	case Report:
-		return "report"
-	case Borrow:
-		return "borrow"
-	case Lend:
-		return "lend"
-	case Return:
-		return "return"
-	default:
-		return "nudge"
-	}
-}
-
-type envelope struct {
-	Kind string          `json:"k"`
-	Body json.RawMessage `json:"m"`
-}
-
 // EncodeMsg serializes m.
-func EncodeMsg(m Msg) ([]byte, error) {
-	body, err := json.Marshal(m)
-	if err != nil {
-		return nil, fmt.Errorf("encode %s: %w", kindOf(m), err)
-	}
-	return json.Marshal(envelope{kindOf(m), body})
-}
+func EncodeMsg(m Msg) ([]byte, error) { return encode(m.kind(), m) }
 
 // DecodeMsg parses the output of EncodeMsg. The error wraps [errMessage].
-func DecodeMsg(b []byte) (Msg, error) {
-	var e envelope
-	if err := json.Unmarshal(b, &e); err != nil {
-		return nil, fmt.Errorf("%w: %w", errMessage, err)
-	}
-	decode := msgKinds[e.Kind]
-	if decode == nil {
-		return nil, fmt.Errorf("%w: unknown kind %q", errMessage, e.Kind)
-	}
-	m, err := decode(e.Body)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", errMessage, e.Kind, err)
-	}
-	return m, nil
-}
+func DecodeMsg(b []byte) (Msg, error) { return decode(b, msgKinds, errMessage) }

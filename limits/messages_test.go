@@ -31,7 +31,7 @@ func TestMessagesComeBack(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("%+v comes back as %+v, %v", m, got, err)
 		}
-		kinds[kindOf(m)] = true
+		kinds[m.kind()] = true
 	}
 	if len(kinds) != len(msgKinds) {
 		t.Errorf("only %d of %d kinds of messages were tried", len(kinds), len(msgKinds))

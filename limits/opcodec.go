@@ -47,27 +47,38 @@ func opAs[O Op](b []byte) (Op, error) {
 }
 
 // EncodeOp serializes op for a relayed call.
-func EncodeOp(op Op) ([]byte, error) {
-	body, err := json.Marshal(op)
-	if err != nil {
-		return nil, fmt.Errorf("encode %s: %w", OpName(op), err)
-	}
-	return json.Marshal(envelope{OpName(op), body})
-}
+func EncodeOp(op Op) ([]byte, error) { return encode(OpName(op), op) }
 
 // DecodeOp parses the output of EncodeOp. The error wraps [errOp].
-func DecodeOp(b []byte) (Op, error) {
+func DecodeOp(b []byte) (Op, error) { return decode(b, opKinds, errOp) }
+
+// envelope is the wire format of a Msg or an Op.
+type envelope struct {
+	Kind string          `json:"k"`
+	Body json.RawMessage `json:"m"`
+}
+
+func encode(kind string, value any) ([]byte, error) {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", kind, err)
+	}
+	return json.Marshal(envelope{kind, body})
+}
+
+// decode parses an envelope with the decoder for its kind. Its error wraps invalid.
+func decode[T any](b []byte, kinds map[string]func([]byte) (T, error), invalid error) (none T, err error) {
 	var e envelope
 	if err := json.Unmarshal(b, &e); err != nil {
-		return nil, fmt.Errorf("%w: %w", errOp, err)
+		return none, fmt.Errorf("%w: %w", invalid, err)
 	}
-	decode := opKinds[e.Kind]
-	if decode == nil {
-		return nil, fmt.Errorf("%w: unknown op %q", errOp, e.Kind)
+	decodeBody := kinds[e.Kind]
+	if decodeBody == nil {
+		return none, fmt.Errorf("%w: unknown kind %q", invalid, e.Kind)
 	}
-	op, err := decode(e.Body)
+	value, err := decodeBody(e.Body)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", errOp, e.Kind, err)
+		return none, fmt.Errorf("%w: %s: %w", invalid, e.Kind, err)
 	}
-	return op, nil
+	return value, nil
 }
