@@ -57,7 +57,7 @@ func (v *checker) serverTrust() {
 	v.require(len(ids) == 0, "backend_tls.mode", mode, fmt.Sprintf("would send passwords to any machine that takes a server's address (%s); "+
 		"remove this key to validate the servers' certificates, and set backend_tls.ca_file if they have a private CA; "+
 		"or skip the validation with this line in each such bucket: backend_tls: {mode: %s}; "+
-		"then run sluice check --connect, which names the servers that need either", describeBuckets(ids), mode))
+		"then run sluice check --connect, which names the servers that need either", DescribeBuckets(ids), mode))
 }
 
 // trustWarnings returns a warning for each bucket that does not use its ca_file. The top-level file may be meant for
@@ -74,8 +74,8 @@ func (c *Config) trustWarnings() (w []string) {
 	return w
 }
 
-// describeBuckets names the first few buckets, and counts the others.
-func describeBuckets(ids []string) string {
+// DescribeBuckets names the first few buckets, and counts the others.
+func DescribeBuckets(ids []string) string {
 	const maxNamed = 3
 	switch {
 	case len(ids) == 1:

@@ -75,7 +75,7 @@ func (g *governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	login := *r.Login
 	g.cfg.Warm = &Warm{Login: &login, Key: r.Key, Digest: w.Digest}
 	if r.Key != w.Key {
-		g.run(c, g.state.closeIdleOf(w.Key, "fits no client"))
+		g.run(c, g.state.closeIdleIf("fits no client", func(idle *backend.Conn) bool { return idle.Key == w.Key }))
 	}
 }
 

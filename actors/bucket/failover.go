@@ -66,14 +66,7 @@ func (g *governor) publishOldAddresses() {
 // closeRetired closes the retired connections that are not in use. The others are closed when they are
 // released. All spare connections are closed, because they may lead to the old server.
 func (s *state) closeRetired(now time.Time) []effect {
-	out := append(s.closeSpares(), s.recallAll(now)...)
-	for _, c := range s.conns.idle.oldestFirst() {
-		if c.Retired() {
-			s.conns.idle.remove(c)
-			out = append(out, s.close(c, "retired"))
-		}
-	}
-	return out
+	return slices.Concat(s.closeSpares(), s.recallAll(now), s.closeIdleIf("retired", (*backend.Conn).Retired))
 }
 
 // detectStuckIPs makes the census look for unresponsive IP addresses that DNS has removed from the host

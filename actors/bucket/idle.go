@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"maps"
 	"slices"
 
 	"sluice.internal/sluice.git/backend"
@@ -66,11 +67,6 @@ func (i *idleSet) put(c *backend.Conn) {
 	}
 }
 
-func (i *idleSet) take(k *backend.Key) *backend.Conn {
-	s := i.stack(k)
-	return i.takeAt(s, len(s.conns)-1)
-}
-
 func (i *idleSet) takeAt(s *idleStack, at int) *backend.Conn {
 	c := s.conns[at]
 	s.conns = slices.Delete(s.conns, at, at+1)
@@ -130,11 +126,7 @@ func (i *idleSet) contains(c *backend.Conn) bool {
 // purge drops the stacks that are empty.
 func (i *idleSet) purge() {
 	i.last = nil
-	for k, s := range i.byKey {
-		if len(s.conns) == 0 {
-			delete(i.byKey, k)
-		}
-	}
+	maps.DeleteFunc(i.byKey, func(_ backend.Key, s *idleStack) bool { return len(s.conns) == 0 })
 }
 
 func (i *idleSet) oldestFirst() []*backend.Conn {

@@ -2,8 +2,8 @@ package bucket
 
 import (
 	"cmp"
-	"container/heap"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -188,42 +188,17 @@ func (g *governor) waiterInfos(now time.Time) (out []WaiterInfo) {
 	return out
 }
 
-// oldestLeases lists the oldest leases in use. Its memory is bounded by
-// maxLeaseInfos.
-func (cs *connections) oldestLeases() []LeaseInfo {
-	h := make(leaseHeap, 0, min(len(cs.leases), maxLeaseInfos))
-	for _, l := range cs.leases {
-		switch {
-		case l.phase.Load() == resting:
-		case len(h) < maxLeaseInfos:
-			heap.Push(&h, l)
-		case l.ID < h[0].ID:
-			h[0] = l
-			heap.Fix(&h, 0)
-		}
-	}
-	out := make([]LeaseInfo, len(h))
-	for i := len(h) - 1; i >= 0; i-- {
-		l := heap.Pop(&h).(*Lease)
+// oldestLeases lists the oldest leases in use, at most maxLeaseInfos.
+func (cs *connections) oldestLeases() (out []LeaseInfo) {
+	inUse := slices.DeleteFunc(slices.Collect(maps.Values(cs.leases)), func(l *Lease) bool { return l.phase.Load() == resting })
+	slices.SortFunc(inUse, func(a, b *Lease) int { return cmp.Compare(a.ID, b.ID) })
+	for _, l := range inUse[:min(len(inUse), maxLeaseInfos)] {
 		since, _ := l.Held()
-		out[i] = LeaseInfo{Session: l.session, Held: time.Since(since)}
+		info := LeaseInfo{Session: l.session, Held: time.Since(since)}
 		if l.Conn != nil {
-			out[i].SPID = l.Conn.SPID
+			info.SPID = l.Conn.SPID
 		}
+		out = append(out, info)
 	}
 	return out
-}
-
-// leaseHeap is a heap with the newest lease on top.
-type leaseHeap []*Lease
-
-func (h leaseHeap) Len() int           { return len(h) }
-func (h leaseHeap) Less(i, j int) bool { return cmp.Compare(h[i].ID, h[j].ID) > 0 }
-func (h leaseHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *leaseHeap) Push(x any)        { *h = append(*h, x.(*Lease)) }
-func (h *leaseHeap) Pop() any {
-	old := *h
-	l := old[len(old)-1]
-	*h = old[:len(old)-1]
-	return l
 }

@@ -112,19 +112,18 @@ func (s *state) shut() []effect {
 	return out
 }
 
+// closeIdle closes all idle connections and spares.
 func (s *state) closeIdle(why string) []effect {
-	out := s.closeSpares()
-	for s.conns.idle.len() > 0 {
-		out = append(out, s.close(s.conns.idle.takeOldest(), why))
-	}
-	return out
+	return append(s.closeSpares(), s.closeIdleIf(why, func(*backend.Conn) bool { return true })...)
 }
 
-// closeIdleOf closes the idle connections of one key.
-func (s *state) closeIdleOf(key backend.Key, why string) []effect {
-	var out []effect
-	for s.conns.idle.has(&key) {
-		out = append(out, s.close(s.conns.idle.take(&key), why))
+// closeIdleIf closes the idle connections for which due is true, longest idle first.
+func (s *state) closeIdleIf(why string, due func(*backend.Conn) bool) (out []effect) {
+	for _, c := range s.conns.idle.oldestFirst() {
+		if due(c) {
+			s.conns.idle.remove(c)
+			out = append(out, s.close(c, why))
+		}
 	}
 	return out
 }

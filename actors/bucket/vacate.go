@@ -150,18 +150,12 @@ func (s *state) retireScope(which scope, now time.Time) []effect {
 }
 
 // closeIdleIn closes the idle connections of a scope for which due is true.
-func (s *state) closeIdleIn(which scope, due func(*backend.Conn) bool) (out []effect) {
+func (s *state) closeIdleIn(which scope, due func(*backend.Conn) bool) []effect {
 	why := "database released"
 	if which.login != "" {
 		why = "login changed"
 	}
-	for _, c := range s.conns.idle.oldestFirst() {
-		if due(c) && which.has(c) {
-			s.conns.idle.remove(c)
-			out = append(out, s.close(c, why))
-		}
-	}
-	return out
+	return s.closeIdleIf(why, func(c *backend.Conn) bool { return due(c) && which.has(c) })
 }
 
 func (s scope) forgetLogins(cache *logins.Cache) {

@@ -243,3 +243,13 @@ func TestPeekFindsTheFirstInTurn(t *testing.T) {
 		}
 	}
 }
+
+// Next removes and returns the request that Peek finds.
+func (s *State[R]) Next(fits func(R) bool, now time.Time) (r R, ok bool) {
+	p := s.find(0, nil, fits, now)
+	if p == nil {
+		return r, false
+	}
+	s.remove(p)
+	return p.Request, true
+}

@@ -14,18 +14,8 @@ func (s *State[R]) Pay(tenant string, paid float64) {
 	}
 }
 
-// Next removes and returns the first request, in service order, that satisfies the
-// predicate. It skips requests whose deadline has passed.
-func (s *State[R]) Next(fits func(R) bool, now time.Time) (r R, ok bool) {
-	p := s.find(0, nil, fits, now)
-	if p == nil {
-		return r, false
-	}
-	s.remove(p)
-	return p.Request, true
-}
-
-// Peek returns the request that Next would take, and leaves it in the queue.
+// Peek returns the first request, in service order, that satisfies the predicate, and leaves it in
+// the queue. It skips requests whose deadline has passed.
 func (s *State[R]) Peek(fits func(R) bool, now time.Time) (r R, ok bool) {
 	p := s.find(0, nil, fits, now)
 	if p == nil {

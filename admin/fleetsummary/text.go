@@ -3,20 +3,20 @@ package fleetsummary
 import (
 	"fmt"
 	"strings"
+
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // ProblemTexts returns each problem with its bucket and nodes.
 func (s Snapshot) ProblemTexts() []string {
 	texts := []string{}
 	for _, p := range s.Problems {
-		where := strings.Join(p.Nodes, ", ")
+		where := plural.List(p.Nodes, 3)
 		switch {
 		case len(s.Nodes) == 1 && p.Bucket != "":
 			where = ""
 		case len(p.Nodes) > 1 && len(p.Nodes) == len(s.Nodes):
 			where = "all nodes"
-		case len(p.Nodes) > 3:
-			where = fmt.Sprintf("%s and %d more", strings.Join(p.Nodes[:3], ", "), len(p.Nodes)-3)
 		}
 		if p.Bucket != "" {
 			where = strings.TrimSuffix(p.Bucket+" on "+where, " on ")

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/observation/readiness"
 )
 
@@ -55,8 +55,5 @@ func (b *Bucket) formatAppsWith(reason string) string {
 			names = append(names, appName(a))
 		}
 	}
-	if more := len(names) - listedApps; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:listedApps], ", "), more)
-	}
-	return strings.Join(names, ", ")
+	return plural.List(names, listedApps)
 }

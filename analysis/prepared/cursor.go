@@ -81,11 +81,3 @@ func (p *Plan) expectColumns() {
 		p.walker.Expect(kept.cursors.byHandle[c.inputHandle].Columns)
 	}
 }
-
-// onlyCall returns the tracked call of a single-call request, or the zero value.
-func (p *Plan) onlyCall() (c trackedCall) {
-	if p.isSingleCall && len(p.tracked) == 1 {
-		return p.tracked[0]
-	}
-	return c
-}

@@ -181,3 +181,11 @@ func (p *Plan) Cursor() (handle int32, ok bool) {
 	c := p.onlyCall()
 	return c.cursorHandle, c.opensCursor()
 }
+
+// onlyCall returns the tracked call of a single-call request, or the zero value.
+func (p *Plan) onlyCall() (c trackedCall) {
+	if p.isSingleCall && len(p.tracked) == 1 {
+		return p.tracked[0]
+	}
+	return c
+}

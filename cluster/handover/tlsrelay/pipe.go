@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/internal/netio/liveness"
 	"sluice.internal/sluice.git/internal/platform/descriptors"
 )
 
@@ -157,7 +158,7 @@ func (p *pipe) close() {
 
 // resetOnClose makes the close of socket a TCP reset, unless that would discard a response.
 func resetOnClose(socket net.Conn) {
-	if tcp, ok := socket.(*net.TCPConn); ok && !hasUnackedData(tcp) {
+	if tcp, ok := socket.(*net.TCPConn); ok && !liveness.HasUnackedData(tcp) {
 		_ = tcp.SetLinger(0) // if this fails, the client sees an ordinary close
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/netio/idle"
+	"sluice.internal/sluice.git/internal/netio/liveness"
 	"sluice.internal/sluice.git/internal/platform/descriptors"
 	"sluice.internal/sluice.git/internal/testing/testleak"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -183,7 +184,7 @@ func TestLastResponseIsDeliveredWithoutCloseNotify(t *testing.T) {
 func TestSessionCanResetTheConnection(t *testing.T) {
 	withAndWithoutPoller(t, func(t *testing.T, r *rig) {
 		r.start()
-		testwait.Until(t, "the handshake is acknowledged", func() bool { return !hasUnackedData(r.socket) })
+		testwait.Until(t, "the handshake is acknowledged", func() bool { return !liveness.HasUnackedData(r.socket) })
 		must(t, r.session.SetLinger(0))
 		if _, err := r.wire.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("the client got %v", err)

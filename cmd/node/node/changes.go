@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"sluice.internal/sluice.git/configs"
 )
@@ -39,7 +38,7 @@ func describeChanges(old, now *configs.Config, d configs.Diff) (lines []string) 
 		}
 	}
 	for _, change := range order {
-		lines = append(lines, bucketList(buckets[change])+": "+change)
+		lines = append(lines, configs.DescribeBuckets(buckets[change])+": "+change)
 	}
 	return lines
 }
@@ -103,15 +102,4 @@ func bucketChanges(ch configs.BucketChange) (changes []string) {
 	}
 	slices.Sort(changes)
 	return changes
-}
-
-func bucketList(ids []string) string {
-	const named = 3
-	switch {
-	case len(ids) == 1:
-		return "bucket " + ids[0]
-	case len(ids) <= named:
-		return "buckets " + strings.Join(ids, ", ")
-	}
-	return fmt.Sprintf("buckets %s and %d more", strings.Join(ids[:named], ", "), len(ids)-named)
 }

@@ -2,6 +2,7 @@ package liveness
 
 import (
 	"net"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -46,6 +47,21 @@ func Info(c net.Conn) (info *unix.TCPInfo) {
 		return nil
 	}
 	return info
+}
+
+// HasUnackedData reports whether c is an open socket whose peer has yet to acknowledge written data.
+func HasUnackedData(c net.Conn) (queued bool) {
+	socket, ok := c.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			n, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+			queued = err == nil && n > 0
+		})
+	}
+	return queued
 }
 
 func control(c net.Conn, f func(fd int)) bool {

@@ -5,6 +5,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"sluice.internal/sluice.git/internal/netio/liveness"
 )
 
 // hungUp reports, without reading, whether the peer has closed the connection, even if unread
@@ -21,19 +23,7 @@ func hasSent(conn net.Conn) bool {
 }
 
 // isUndelivered reports whether the peer has yet to acknowledge sent data.
-func isUndelivered(conn net.Conn) (queued bool) {
-	socket, ok := conn.(syscall.Conn)
-	if !ok {
-		return false
-	}
-	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			n, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
-			queued = err == nil && n > 0
-		})
-	}
-	return queued
-}
+func isUndelivered(conn net.Conn) bool { return liveness.HasUnackedData(conn) }
 
 // poll reports whether a socket has one of the events now. known is false if the node has closed the socket.
 func poll(conn net.Conn, events int16) (seen, known bool) {

@@ -24,9 +24,9 @@ func forcedEncryptionWarnings(t configs.TLS, buckets []configs.EffectiveBucket, 
 	if len(servers) == 0 {
 		return nil
 	}
-	names := strings.Join(servers, ", ")
-	if more := len(servers) - maxNamedBuckets; more > 0 && !verbose {
-		names = fmt.Sprintf("%s and %d more", strings.Join(servers[:maxNamedBuckets], ", "), more)
+	names := plural.List(servers, maxNamedBuckets)
+	if verbose {
+		names = strings.Join(servers, ", ")
 	}
 	text := fmt.Sprintf("SQL Server forces encryption for %s (%s)", plural.Count(len(servers), "bucket"), names)
 	if t.Mode == configs.TLSOff {

@@ -253,5 +253,5 @@ func formatIDs(ids []string) string {
 	if len(ids) <= maxListed {
 		return strings.Join(ids, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(ids[:maxListed-1], ", "), len(ids)-maxListed+1)
+	return plural.List(ids, maxListed-1)
 }
