@@ -341,17 +341,19 @@ func TestPace(t *testing.T) {
 		claim replacementRequest
 		after time.Duration // time since the last replacement, in a pool of 20
 	}{
-		"contested":            {replacementRequest{Request: patient, contested: true}, 500 * ms},
-		"a new queue":          {replacementRequest{Request: patient, contested: true, shortageSince: epoch.Add(100 * ms)}, 100*ms + unusedAfter},
-		"overdue":              {replacementRequest{Request: overdue, contested: true}, 125 * ms},
-		"at the bound":         {replacementRequest{Request: waiter(time.Minute, maxOvertakenTime), contested: true, rivalHasPriority: true}, 0},
-		"stranded":             {replacementRequest{Request: patient, stranded: true, contested: true}, 125 * ms},
-		"stranded and overdue": {replacementRequest{Request: overdue, stranded: true, contested: true}, 0},
-		"unavoidable":          {replacementRequest{Request: patient, stranded: true, idleSince: epoch}, 0},
-		"just released":        {replacementRequest{Request: patient, idleSince: epoch.Add(-100 * ms)}, unusedAfter - 100*ms},
-		"long idle":            {replacementRequest{Request: patient, idleSince: epoch.Add(-time.Second)}, 0},
-		"short timeout":        {replacementRequest{Request: waiter(100*ms, 0), idleSince: epoch}, 50 * ms},
-		"no queue":             {replacementRequest{Request: waiter(0, 0), idleSince: epoch}, 0},
+		"contested":                {replacementRequest{Request: patient, contested: true}, 500 * ms},
+		"a new queue":              {replacementRequest{Request: patient, contested: true, shortageSince: epoch.Add(100 * ms)}, 100*ms + unusedAfter},
+		"overdue":                  {replacementRequest{Request: overdue, contested: true}, 125 * ms},
+		"at the bound":             {replacementRequest{Request: waiter(time.Minute, maxOvertakenTime), contested: true, rivalHasPriority: true}, 0},
+		"stranded":                 {replacementRequest{Request: patient, stranded: true, contested: true}, 125 * ms},
+		"stranded and overdue":     {replacementRequest{Request: overdue, stranded: true, contested: true}, 0},
+		"unavoidable":              {replacementRequest{Request: patient, stranded: true, idleSince: epoch}, 0},
+		"just released":            {replacementRequest{Request: patient, idleSince: epoch.Add(-100 * ms)}, unusedAfter - 100*ms},
+		"long idle":                {replacementRequest{Request: patient, idleSince: epoch.Add(-time.Second)}, 0},
+		"short timeout":            {replacementRequest{Request: waiter(100*ms, 0), idleSince: epoch}, 50 * ms},
+		"own key just became busy": {replacementRequest{Request: patient, idleSince: epoch.Add(-time.Second), busySince: epoch}, unusedAfter},
+		"unneeded connection":      {replacementRequest{Request: patient, idleSince: epoch.Add(-unneededAfter), busySince: epoch, idleConnUnneeded: true}, 0},
+		"no queue":                 {replacementRequest{Request: waiter(0, 0), idleSince: epoch}, 0},
 	} {
 		p, due := pace{last: epoch}, epoch.Add(tt.after)
 		if tt.after > 0 && (p.admit(tt.claim, 20, grantsPerReplacement, epoch) || !p.next.Equal(due)) {
@@ -364,6 +366,14 @@ func TestPace(t *testing.T) {
 	p := pace{last: epoch}
 	if p.admit(replacementRequest{Request: patient, contested: true}, 20, grantsPerReplacement-1, epoch) || !p.next.Equal(epoch.Add(maxReplacementInterval)) {
 		t.Errorf("after few calls, the next look is after %v", p.next.Sub(epoch))
+	}
+	if p.admit(replacementRequest{Request: patient, contested: true, rivalHasPriority: true}, 20, grantsPerReplacement, epoch.Add(time.Second)) {
+		t.Error("a connection was taken from a waiter with priority")
+	}
+	p = pace{last: epoch, meanLoginTime: 50 * ms}
+	soon := replacementRequest{Request: patient, idleSince: epoch, busySince: epoch, idleConnNeededSoon: true}
+	if p.admit(soon, 20, grantsPerReplacement, epoch) || !p.next.Equal(epoch.Add(200*ms)) {
+		t.Errorf("a connection that is needed soon is replaced after %v, want four logins", p.next.Sub(epoch))
 	}
 }
 

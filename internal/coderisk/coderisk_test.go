@@ -70,6 +70,20 @@ func TestBlocks(t *testing.T) {
 	}
 }
 
+func TestPoolOfOneWaitsOnlyForUnpreparedCode(t *testing.T) {
+	load := Load{Pool: 1}
+	for use, want := range map[Use]wait.Reason{
+		{Level: Unprepared}:              wait.LastForCalls,
+		{Level: Unprepared, Lends: true}: "",
+		{Level: Partial}:                 "",
+		{Level: Unread}:                  "",
+	} {
+		if got := load.Blocks(&use); got != want {
+			t.Errorf("%+v: %q, want %q", use, got, want)
+		}
+	}
+}
+
 func TestCurableCallWaitsOnlyIfSuchPinsWouldShutClientsOut(t *testing.T) {
 	for _, c := range []struct {
 		other   Level // of the pinned client in a pool of two
