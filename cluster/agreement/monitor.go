@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/routing"
 )
@@ -139,13 +140,8 @@ func digestsOf(members []member) map[limits.Process]Digest {
 
 // Run polls until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pollInterval):
-			m.Poll(ctx, time.Now())
-		}
+	for sleep.For(ctx, pollInterval) {
+		m.Poll(ctx, time.Now())
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/bucket/prelogin"
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -71,7 +72,7 @@ func (i *Isolation) Reason() string {
 
 // Run checks the node until ctx ends.
 func (i *Isolation) Run(ctx context.Context) {
-	for was := ""; pause(ctx, roundInterval); {
+	for was := ""; sleep.For(ctx, roundInterval); {
 		i.check(ctx)
 		why := i.Reason()
 		switch {
@@ -194,14 +195,4 @@ func (i *Isolation) probe(ctx context.Context, selected func(server) bool) (id s
 	default:
 	}
 	return id
-}
-
-// pause waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

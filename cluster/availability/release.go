@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // topicReady asks a node whether it is ready, which /health/ready also tells anyone. The reply is
@@ -74,7 +75,7 @@ func (r *Release) Run(ctx context.Context) {
 		} else if why := r.outage(); why != nil && time.Since(doubted) >= settleTime {
 			r.sessions.MoveIdleClients(why.Cause)
 		}
-		if !pause(ctx, releaseInterval) {
+		if !sleep.For(ctx, releaseInterval) {
 			return
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/conversion"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // Topic is the topic of the call that returns a process's client counts, by bucket id in lower case.
@@ -202,12 +203,7 @@ func (c *Reviewer) AfterReload(ctx context.Context) (converting bool) {
 // Run repeats the review until ctx ends. It thus converts clients once max_connections allows it, and
 // cancels a pending conversion if new clients need those connections first.
 func (c *Reviewer) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(reviewPoll):
-		}
+	for sleep.For(ctx, reviewPoll) {
 		c.mu.Lock()
 		remains := c.converting || len(c.Mismatches()) > 0
 		if c.sessions.TakeUnconverted() || c.config() != c.reviewedConfig || remains && time.Since(c.reviewedAt) >= reviewInterval {

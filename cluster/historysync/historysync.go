@@ -10,6 +10,7 @@ import (
 
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/cluster/lifecycle"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/observation/history"
 )
@@ -83,10 +84,8 @@ func (s Sync) Absorb(ctx context.Context, life *lifecycle.Process) {
 	defer tick.Stop()
 	for len(s.Fleet.Previous()) > 0 && !life.Phase().Retired() {
 		s.absorbOnce(ctx)
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
 }

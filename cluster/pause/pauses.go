@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/rules"
 )
 
@@ -196,10 +197,8 @@ func (p *Pauses) Run(ctx context.Context) {
 		if !p.current.Load() {
 			wait = catchUpPollInterval
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/routing"
 )
@@ -67,10 +68,8 @@ func (s *Survey) run(ctx context.Context, request []byte) (silent []string, _ er
 		if time.Since(began) >= limit {
 			return silent, s.giveUp(silent)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, refusalRetry) {
 			return nil, context.Cause(ctx)
-		case <-time.After(refusalRetry):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/holding"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/analysis/inspect"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/observation/history"
 	"sluice.internal/sluice.git/observation/readiness"
 )
@@ -19,26 +20,21 @@ func (n *Node) measureUse(ctx context.Context) {
 	defer tick.Stop()
 	var buckets []*runningBucket // reused; bucketList would copy and maybe sort, which costs more than sampling
 	var sample history.Sample    // reused for its slice of turns
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			n.mu.Lock()
-			buckets = slices.AppendSeq(buckets[:0], maps.Values(n.buckets))
-			n.mu.Unlock()
-			now := time.Now() // after a stall, the tick has the time at which it was due
-			members := n.fleet.Members()
-			var total status.Levels
-			for _, rb := range buckets {
-				rb.sampleUse(now)
-				levels := rb.levels(now)
-				total.Add(levels)
-				sample = history.Sample{At: now, Members: members, LongestWait: levels.LongestWait, Turns: sample.Turns[:0]}
-				rb.recordHistory(&sample)
-			}
-			n.status.NotePeaks(total)
+	for sleep.Until(ctx, tick.C) {
+		n.mu.Lock()
+		buckets = slices.AppendSeq(buckets[:0], maps.Values(n.buckets))
+		n.mu.Unlock()
+		now := time.Now() // after a stall, the tick has the time at which it was due
+		members := n.fleet.Members()
+		var total status.Levels
+		for _, rb := range buckets {
+			rb.sampleUse(now)
+			levels := rb.levels(now)
+			total.Add(levels)
+			sample = history.Sample{At: now, Members: members, LongestWait: levels.LongestWait, Turns: sample.Turns[:0]}
+			rb.recordHistory(&sample)
 		}
+		n.status.NotePeaks(total)
 	}
 }
 

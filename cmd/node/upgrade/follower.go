@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cluster/handover"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing"
 )
 
@@ -122,12 +123,7 @@ func (f *follower) servingHasApplied(ctx context.Context, r routing.Redirect) bo
 // run reviews the clients periodically until ctx ends. One review is not enough, because logins may still be in
 // progress, and drains have deadlines.
 func (f *follower) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(reviewInterval):
-		}
+	for sleep.For(ctx, reviewInterval) {
 		f.mu.Lock()
 		_ = f.review(ctx) // fails only if the serving process or ctx has ended
 		f.mu.Unlock()

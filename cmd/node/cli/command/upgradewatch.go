@@ -12,6 +12,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/internal/platform/crashes"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -109,10 +110,7 @@ func (w *upgradeWatch) run(ctx context.Context, client *adminclient.Client, time
 		if ctx.Err() == nil {
 			problem = cmp.Or(unready, s.err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(readyPoll):
-		}
+		sleep.For(ctx, readyPoll)
 	}
 	switch {
 	case !w.isReady():
