@@ -37,12 +37,13 @@ func ReadAccess(utf16 []byte) Access {
 	if first := toks.skipSemicolons(0); !toks.startsStatement(first) && toks.kw(first) != kwWith && !toks[first].is('(') {
 		r.readCall(first) // the first statement of a batch needs no EXEC
 	}
-	var position tablePosition
+	s := newSyntax(utf16)
 	for i := range toks {
+		s.next()
 		if i > 0 && toks[i-1].is('.') {
 			continue
 		}
-		if name, _ := toks.objectName(i); position.step(&toks[i]) && name != "" {
+		if name, _ := toks.objectName(i); s.atTable() && name != "" {
 			r.Named = append(r.Named, name)
 		}
 		r.readKeyword(i)
@@ -80,7 +81,7 @@ func (r *accessReader) readKeyword(i int) {
 	case kwCreate, kwDrop, kwTruncate:
 		r.readDefinition(i)
 	case noKeyword:
-		r.Opaque = r.Opaque || toks[i].isOneOf([]string{"OPENQUERY", "OPENROWSET"}) || toks[i].isWord("NEXT") && toks.kw(i+2) == kwFor
+		r.Opaque = r.Opaque || isAmong(toks[i].text, "OPENQUERY", "OPENROWSET") || toks[i].isWord("NEXT") && toks.kw(i+2) == kwFor
 	case kwBegin:
 		r.Opaque = r.Opaque || slices.Contains([]keyword{kwDialog, kwConversation, kwDistributed}, toks.kw(i+1))
 	case kwAlter, kwBackup, kwBulk, kwCheckpoint, kwDBCC, kwDeny, kwGrant, kwKill, kwReconfigure, kwRestore, kwRevoke, kwSave, kwShutdown,

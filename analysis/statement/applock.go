@@ -32,39 +32,39 @@ func ownerOf(a *argument, ok bool) lockOwner {
 }
 
 // getAppLock analyzes sp_getapplock.
-func (r *reader) getAppLock(args []argument, ok bool) {
+func (p *lockStatus) getAppLock(sc *scope, args []argument, ok bool) {
 	owner := ownerOf(findArgument(args, "@LockOwner", 2), ok)
 	if owner == ownerTransaction {
 		return
 	}
-	name, exact := r.lockName(findArgument(args, "@Resource", 0))
+	name, exact := lockName(sc, findArgument(args, "@Resource", 0))
 	// The probe query sees only the locks of the current database and of the principal "public".
 	principal := findArgument(args, "@DbPrincipal", 4)
 	role, _ := principal.text()
-	visible := ok && exact && r.runsInSessionDatabase(r.callee) && (principal == nil || role == "public")
-	r.addEvent(event{kind: pinWithStatus, reason: AppLock, name: name, cond: owner == ownerUnknown, inCurrentDB: visible})
-	r.noteLockStatusStored()
+	visible := ok && exact && sc.runsInSessionDatabase(sc.callee) && (principal == nil || role == "public")
+	sc.addEvent(event{kind: pinWithStatus, reason: AppLock, name: name, cond: owner == ownerUnknown, inCurrentDB: visible})
+	p.noteLockStatusStored(sc)
 }
 
 // releaseAppLock analyzes sp_releaseapplock, which must run as often as sp_getapplock did.
-func (r *reader) releaseAppLock(args []argument, ok bool) {
+func releaseAppLock(sc *scope, args []argument, ok bool) {
 	resource := findArgument(args, "@Resource", 0)
-	name, _ := r.lockName(resource)
+	name, _ := lockName(sc, resource)
 	e := event{kind: pinMayHaveEnded, reason: AppLock, name: name, exact: true}
 	switch owner := ownerOf(findArgument(args, "@LockOwner", 1), ok); {
 	case owner == ownerUnknown:
-		r.addEvent(e)
+		sc.addEvent(e)
 	case owner == ownerSession && resource != nil:
-		r.notePinEnded(e)
+		sc.notePinEnded(e)
 	}
 }
 
 // lockName returns the pin name for the argument @Resource. "" stands for an unknown lock; see
 // State.pinEndedBy. exact means that the name, as a Unicode literal, identifies the lock on the server,
 // which compares names as binary values.
-func (r *reader) lockName(a *argument) (name string, exact bool) {
+func lockName(sc *scope, a *argument) (name string, exact bool) {
 	if a != nil && a.value.kind == tokVar {
-		return r.lockParameterNamed(&a.value)
+		return lockParameterNamed(sc, &a.value)
 	}
 	name, ok := a.text()
 	if !ok || isLockParameter(name) {
@@ -96,11 +96,11 @@ func (k stateKey) hasLockParameter() bool { return k.reason == AppLock && isLock
 
 // lockParameterNamed is lockName for a variable. The name is unknown unless the variable is a
 // parameter of the module that r analyzes, and keeps its value.
-func (r *reader) lockParameterNamed(variable *token) (name string, exact bool) {
-	if !r.isModule || r.level > 0 {
+func lockParameterNamed(sc *scope, variable *token) (name string, exact bool) {
+	if !sc.isModule || sc.level > 0 {
 		return "", false
 	}
-	u, ok := r.params.use(variable, r.lex.b)
+	u, ok := sc.params.use(variable, sc.lex.b)
 	base, length, _ := strings.Cut(strings.TrimSuffix(u.typ, ")"), "(")
 	size, err := strconv.ParseUint(strings.Replace(length, "max", "8000", 1), 10, 16)
 	if !ok || err != nil || base != "varchar" && base != "nvarchar" || u.assignedAt != neverAssigned || u.position > 0xFF {
@@ -110,11 +110,11 @@ func (r *reader) lockParameterNamed(variable *token) (name string, exact bool) {
 }
 
 // bindLock replaces the lockParameter in an event of a called procedure by the call's argument.
-func (r *reader) bindLock(e *event, args []argument) {
+func bindLock(sc *scope, e *event, args []argument) {
 	p := parseLockParameter(e.name)
 	a := findArgument(args, p.name, int(p.position))
-	r.bind(a)
-	name, exact := r.lockName(a)
+	sc.bind(a)
+	name, exact := lockName(sc, a)
 	switch {
 	case isLockParameter(name): // the caller passes on a parameter of its own
 		own := parseLockParameter(name)
@@ -129,33 +129,33 @@ func (r *reader) bindLock(e *event, args []argument) {
 
 // bindCalleeLock is bindLock for the current call. The arguments of an RPC have not arrived yet, so
 // there the event is left to bindPendingArguments.
-func (r *reader) bindCalleeLock(e *event) {
-	if r.stmt != kwExec {
-		r.argumentsPending = true
+func bindCalleeLock(sc *scope, e *event) {
+	if sc.stmt != kwExec {
+		sc.argumentsPending = true
 		return
 	}
-	r.bindLock(e, r.calleeArguments())
+	bindLock(sc, e, sc.calleeArguments())
 }
 
 // calleeArguments returns the complete arguments of the current EXEC.
-func (r *reader) calleeArguments() []argument {
-	args, ok := parseArguments(nil, r.toks[r.firstArgToken:r.n])
-	if (!ok || r.truncated) && len(args) > 0 {
+func (sc *scope) calleeArguments() []argument {
+	args, ok := parseArguments(nil, sc.toks[sc.firstArgToken:sc.n])
+	if (!ok || sc.truncated) && len(args) > 0 {
 		args = args[:len(args)-1] // the last argument may be incomplete
 	}
 	return args
 }
 
 // bindPendingArguments completes the events and assignments that depend on an RPC's arguments.
-func (r *reader) bindPendingArguments(args []argument) {
-	if !r.argumentsPending {
+func bindPendingArguments(sc *scope, args []argument) {
+	if !sc.argumentsPending {
 		return
 	}
-	r.argumentsPending = false
-	r.bindPendingAssignments(args)
-	for i := range r.v.events {
-		if e := &r.v.events[i]; (stateKey{e.reason, e.name}).hasLockParameter() {
-			r.bindLock(e, args)
+	sc.argumentsPending = false
+	bindPendingAssignments(sc, args)
+	for i := range sc.v.events {
+		if e := &sc.v.events[i]; (stateKey{e.reason, e.name}).hasLockParameter() {
+			bindLock(sc, e, args)
 		}
 	}
 }

@@ -45,13 +45,13 @@ func (v *Verdict) assignmentsOf(t target) (all []assignment) {
 
 // currentValues returns the values that t may have before the current statement takes effect. There are several
 // if earlier branches have assigned different ones.
-func (r *reader) currentValues(t target) []assignment {
+func (sc *scope) currentValues(t target) []assignment {
 	// An option's entries are outdated once a later SET has made its value known.
-	listApplies := t.option == SessionKeys || r.v.Settings.unknown.Has(t.option)
-	if listed := r.v.assignmentsOf(t); listApplies && listed != nil {
+	listApplies := t.option == SessionKeys || sc.v.Settings.unknown.Has(t.option)
+	if listed := sc.v.assignmentsOf(t); listApplies && listed != nil {
 		return listed
 	}
-	return []assignment{r.v.valueInSettings(t)}
+	return []assignment{sc.v.valueInSettings(t)}
 }
 
 // valueInSettings returns the one value that the verdict's Settings have for t.
@@ -71,54 +71,54 @@ func (v *Verdict) valueInSettings(t target) assignment {
 
 // noteAssignment records that the current statement gives one of the values to their common target. It copies the
 // list, which other verdicts may share.
-func (r *reader) noteAssignment(values ...assignment) {
+func (sc *scope) noteAssignment(values ...assignment) {
 	t := values[0].target
-	list := slices.DeleteFunc(slices.Clone(r.v.assignments), func(a assignment) bool { return a.target == t })
+	list := slices.DeleteFunc(slices.Clone(sc.v.assignments), func(a assignment) bool { return a.target == t })
 	others := len(list)
-	if r.branch > 0 {
-		list = append(list, slices.DeleteFunc(r.currentValues(t), func(a assignment) bool { return a.branch >= r.branch })...)
+	if sc.branch > 0 {
+		list = append(list, slices.DeleteFunc(sc.currentValues(t), func(a assignment) bool { return a.branch >= sc.branch })...)
 	}
 	for _, a := range values {
-		a.branch = r.branch
+		a.branch = sc.branch
 		list = append(list, a)
 	}
 	if len(list) > maxAssignments {
 		list = list[:others]
 	}
-	r.v.assignments = list
+	sc.v.assignments = list
 }
 
 // noteOptionValues records the values in next of options that are about to become unknown.
-func (r *reader) noteOptionValues(options Options, next *Settings) {
+func (sc *scope) noteOptionValues(options Options, next *Settings) {
 	for o := range optionCount {
 		if options.Has(o) && o != SessionKeys {
-			r.noteAssignment(assignment{target: target{option: o}, value: Settings{}.Adopt(*next, 1<<o)})
+			sc.noteAssignment(assignment{target: target{option: o}, value: Settings{}.Adopt(*next, 1<<o)})
 		}
 	}
 }
 
 // noteUnknownValue records what is known about the value t of a SET that has made option o unknown.
-func (r *reader) noteUnknownValue(o Option, t *token) {
+func (p *optionStatements) noteUnknownValue(sc *scope, o Option, t *token) {
 	a := assignment{target: target{option: o}, value: Settings{}.Forget(1 << o)}
-	expression := r.variableValue(o, t)
+	expression := p.variableValue(sc, o, t)
 	a.restores = expression != "" && expression == optionFunctions[o]
 	switch {
 	case o == ContextInfo && t.isZero():
 		a.value = Settings{}
 	case o == ContextInfo:
-		a.parameter = r.moduleParameter(t)
+		a.parameter = sc.moduleParameter(t)
 		if a.parameter.typ == "" {
-			a.parameter, a.intSize = r.castParameter(expression)
+			a.parameter, a.intSize = castParameter(sc, expression)
 		}
 	case o == Language && a.restores:
-		r.noteAssignment(assignment{target: target{option: DateFirst}, restores: true})
-		r.noteAssignment(assignment{target: target{option: DateFormat}, restores: true})
+		sc.noteAssignment(assignment{target: target{option: DateFirst}, restores: true})
+		sc.noteAssignment(assignment{target: target{option: DateFormat}, restores: true})
 	}
-	r.noteAssignment(a)
+	sc.noteAssignment(a)
 }
 
 // noteKeyValue records an assignment of a session context key.
-func (r *reader) noteKeyValue(key, value *argument, mode keyMode) {
+func noteKeyValue(sc *scope, key, value *argument, mode keyMode) {
 	name, named := key.contextKey()
 	if !named {
 		return
@@ -126,15 +126,15 @@ func (r *reader) noteKeyValue(key, value *argument, mode keyMode) {
 	a := assignment{target: target{SessionKeys, name}, readOnly: mode == keyReadOnly}
 	if mode != keyModeUnknown {
 		a.literal, _ = value.literal()
-		a.parameter = r.moduleParameter(&value.value)
+		a.parameter = sc.moduleParameter(&value.value)
 	}
-	r.noteAssignment(a)
+	sc.noteAssignment(a)
 }
 
 // moduleParameter returns the parameter that t names, if r analyzes a module that never assigns it.
-func (r *reader) moduleParameter(t *token) usedVariable {
-	if t.kind == tokVar && r.isModule && r.level == 0 {
-		if u, ok := r.params.use(t, r.lex.b); ok && u.assignedAt == neverAssigned {
+func (sc *scope) moduleParameter(t *token) usedVariable {
+	if t.kind == tokVar && sc.isModule && sc.level == 0 {
+		if u, ok := sc.params.use(t, sc.lex.b); ok && u.assignedAt == neverAssigned {
 			return u
 		}
 	}
@@ -142,10 +142,10 @@ func (r *reader) moduleParameter(t *token) usedVariable {
 }
 
 // lastingAssignments returns the assignments of the module that r has read.
-func (r *reader) lastingAssignments() []assignment {
-	list := slices.DeleteFunc(slices.Clone(r.v.assignments), func(a assignment) bool { return a.option != SessionKeys })
-	if r.v.varied.Has(ContextInfo) {
-		list = append(list, r.currentValues(target{option: ContextInfo})...)
+func lastingAssignments(sc *scope) []assignment {
+	list := slices.DeleteFunc(slices.Clone(sc.v.assignments), func(a assignment) bool { return a.option != SessionKeys })
+	if sc.v.varied.Has(ContextInfo) {
+		list = append(list, sc.currentValues(target{option: ContextInfo})...)
 	}
 	return list
 }
@@ -173,7 +173,7 @@ func (a *assignment) sortKey() string {
 }
 
 // calleeValues returns the values that the current call of m may leave, in one group for each target.
-func (r *reader) calleeValues(m *Module) (groups [][]assignment) {
+func calleeValues(sc *scope, m *Module) (groups [][]assignment) {
 	for i, a := range m.assignments {
 		if i == 0 || a.target != m.assignments[i-1].target {
 			groups = append(groups, nil)
@@ -181,12 +181,12 @@ func (r *reader) calleeValues(m *Module) (groups [][]assignment) {
 		values := []assignment{a}
 		switch {
 		case a.restores:
-			values = r.currentValues(a.target)
+			values = sc.currentValues(a.target)
 		case a.parameter.typ == "":
-		case r.stmt == kwExec:
-			r.bindAssignment(&values[0], r.calleeArguments())
+		case sc.stmt == kwExec:
+			bindAssignment(sc, &values[0], sc.calleeArguments())
 		default: // the arguments of an RPC have not arrived yet
-			r.argumentsPending = true
+			sc.argumentsPending = true
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], values...)
 	}
@@ -194,25 +194,25 @@ func (r *reader) calleeValues(m *Module) (groups [][]assignment) {
 }
 
 // bindPendingAssignments completes the assignments that calleeValues has left.
-func (r *reader) bindPendingAssignments(args []argument) {
-	r.v.assignments = slices.Clone(r.v.assignments)
-	for i := range r.v.assignments {
-		if a := &r.v.assignments[i]; a.parameter.typ != "" {
-			r.bindAssignment(a, args)
+func bindPendingAssignments(sc *scope, args []argument) {
+	sc.v.assignments = slices.Clone(sc.v.assignments)
+	for i := range sc.v.assignments {
+		if a := &sc.v.assignments[i]; a.parameter.typ != "" {
+			bindAssignment(sc, a, args)
 		}
 	}
 }
 
 // bindAssignment replaces the parameter of a called procedure by the call's argument, if that arrives unchanged.
-func (r *reader) bindAssignment(a *assignment, args []argument) {
+func bindAssignment(sc *scope, a *assignment, args []argument) {
 	p := a.parameter
 	a.parameter = usedVariable{}
 	passed := findArgument(args, p.name, p.position)
 	if passed == nil {
 		return
 	}
-	r.bind(passed)
-	if own := r.moduleParameter(&passed.value); own.typ == p.typ {
+	sc.bind(passed)
+	if own := sc.moduleParameter(&passed.value); own.typ == p.typ {
 		a.parameter = own
 		return
 	}

@@ -39,7 +39,7 @@ func (j Judge) Run(ref Reference, m *Module, s Settings) Verdict {
 	var r reader
 	r.begin(j, s, false, 0)
 	r.applyModule(m, ObjectName{Database: tds.AppendUTF16(nil, ref.Database), Name: tds.AppendUTF16(nil, ref.Name)}, ref.Triggers)
-	r.maySetRowCount, r.didSetRowCount = true, true
+	r.values.maySetRowCount, r.values.didSetRowCount = true, true
 	r.end()
 	r.v.Digest = truncateDigest("EXEC " + ref.Name)
 	if ref.Queried {

@@ -60,15 +60,15 @@ var loginUses = [...]struct {
 func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 	var r reader
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, definition), true
-	var t token
-	var objects objectNames
-	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
-		if name := objects.step(&t); name != nil {
-			use |= n.backendUse(name)
+	for t := &r.tok; r.nextInDefinition(); {
+		if name := r.called(); name != nil {
+			use |= n.backendUse(name.last())
 		}
-		use |= r.identityUse(&t)
-		r.spid.step(&t, true)
-		r.followLoginValues(&t)
+		if r.tables.objects.step(&r.syntax) && t.isName() {
+			use |= n.backendUse(t.unescaped())
+		}
+		use |= r.values.identityUse(t)
+		r.spid.step(&r.syntax, t, true)
 	}
 	if o := &r.spid.outsideQueries; o.afterView && !o.list.afterFrom { // a synonym's definition is only a name
 		use |= byUserList
@@ -110,39 +110,23 @@ func (n *Names) WithBackendUses(uses map[string]BackendUse) *Names {
 
 func (n *Names) hasBackendUses() bool { return n != nil && len(n.backendUses) > 0 }
 
-func (n *Names) backendUse(t *token) BackendUse {
-	switch {
-	case !n.hasBackendUses() || !t.isName():
+func (n *Names) backendUse(name []byte) BackendUse {
+	if !n.hasBackendUses() {
 		return 0
-	case t.doubled:
-		return n.backendUses[n.backendUseKey(tds.AppendUTF16(nil, t.value()))]
 	}
-	return n.backendUses[n.backendUseKey(t.text)]
+	return n.backendUses[n.backendUseKey(name)]
 }
 
 // NamesObjects reports whether the request may name a view or a function. It
 // requires Judge.Code.
 func (v *Verdict) NamesObjects() bool { return v.namesObjects }
 
-// mentionBackendUse checks whether the named object reads @@SPID or a login value such as
-// HOST_NAME(). If so, the text counts as reading that value itself, except in a DROP or GRANT.
-func (r *reader) mentionBackendUse(name []byte, names *Names) {
-	if !names.hasBackendUses() {
-		return
-	}
-	use := names.backendUses[names.backendUseKey(name)]
+// noteBackendUse records what the text reads by naming an object.
+func (r *reader) noteBackendUse(use BackendUse) {
 	if use == 0 {
 		return
 	}
-	r.mentions.namesIndirectCode = true
-	if r.stmt == kwDrop || r.stmt == kwGrant {
-		return
-	}
-	r.noteBackendUse(use)
-}
-
-func (r *reader) noteBackendUse(use BackendUse) {
-	r.noteIdentityUse(use)
+	r.values.noteIdentityUse(&r.scope, use, r.tables.writes)
 	r.spid.dependsOnSPID = r.spid.dependsOnSPID || use&BySPID != 0
 	r.spid.loginTime = r.spid.loginTime || use&byLoginTime != 0
 	if use&bySessionIDs != 0 {

@@ -54,15 +54,15 @@ func (p *parameters) use(variable *token, text []byte) (u usedVariable, ok bool)
 
 // bind replaces an argument that is a parameter of the text by the parameter's value. The argument
 // stays a variable unless that value is certain at the current statement.
-func (r *reader) bind(a *argument) {
+func (sc *scope) bind(a *argument) {
 	if a == nil || a.value.kind != tokVar {
 		return
 	}
-	u, ok := r.params.use(&a.value, r.lex.b)
-	if !ok || u.assignedAt <= r.lex.pos {
+	u, ok := sc.params.use(&a.value, sc.lex.b)
+	if !ok || u.assignedAt <= sc.lex.pos {
 		return
 	}
-	if passed := findArgument(r.params.values, u.name, u.position); passed != nil {
+	if passed := findArgument(sc.params.values, u.name, u.position); passed != nil {
 		if value := passed.exactValue().convertTo(u.typ); value.kind != tokEnd {
 			a.value, a.length = value, passed.lengthAs(u.typ)
 		}
@@ -143,5 +143,5 @@ func mayAssign(before *token, rest lexer, inCall bool) bool {
 // beginsCondition reports whether "@v =" after t is certainly a comparison.
 func beginsCondition(t *token) bool {
 	return t.is('(') || t.kw == kwIf || t.kw == kwWhile || t.kw == kwOr || t.kw == kwNot ||
-		t.kind == tokWord && (equalsWord(t.text, "WHERE") || equalsWord(t.text, "AND") || equalsWord(t.text, "WHEN"))
+		t.isWord("WHERE", "AND", "WHEN")
 }

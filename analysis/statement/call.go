@@ -5,29 +5,29 @@ import "strings"
 // analyzeCall analyzes a procedure call. ok says whether all arguments were parsed. If it is false,
 // the call may have arguments that args lacks.
 func (r *reader) analyzeCall(name string, args []argument, ok bool) {
-	p := r.classifyCallee(name)
+	p := classifyCallee(&r.scope, name)
 	ok = nameByPosition(args, p.parameters()) && ok
 	if p == procText || p.parameters() != nil {
 		for i := range args {
 			r.bind(&args[i])
 		}
 	}
-	r.noteDatabaseCall(name)
-	r.noteSystemCall(p, name, args)
+	noteDatabaseCall(&r.scope, name)
+	noteSystemCall(&r.scope, p, name, args)
 	switch p {
 	case procUser:
 		if !r.callStored(r.callee) {
 			r.noteUnseenCode(truncateName(name))
 		}
 	case procHarmless:
-		r.noteSessionProcedure(name, args)
+		noteSessionProcedure(&r.scope, name, args)
 	case procCursorUse:
 	case procCatalog:
-		r.noteCalleeCatalogChange()
+		r.catalog.noteCalleeCatalogChange(&r.scope)
 	case procText:
 		r.executeSQLCall(args, ok)
 	case procCursorWrite:
-		r.noteCursorWrite(findArgument(args, "@optype", 1))
+		noteCursorWrite(&r.scope, findArgument(args, "@optype", 1))
 	case procPrepare:
 		r.noteHandleCreated(Prepared, name, args, ok)
 	case procHandle:
@@ -35,41 +35,41 @@ func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 	case procCursorOpen:
 		r.noteHandleCreated(Cursor, name, args, ok)
 	case procMetadataCursor:
-		r.noteMetadataCursor(args, ok)
+		r.handles.noteMetadataCursor(&r.scope, args, ok)
 	case procCursorClose:
-		r.noteHandleFreed(Cursor, args, ok)
+		r.handles.noteHandleFreed(&r.scope, Cursor, args, ok)
 	case procCursorUnprepare:
-		r.noteHandleFreed(Prepared, args, ok)
+		r.handles.noteHandleFreed(&r.scope, Prepared, args, ok)
 	case procSetAppRole:
 		r.impersonations++
 		r.addEvent(event{kind: pinMade, reason: AppRole})
 	case procUnsetAppRole:
-		r.revert(event{reason: AppRole})
+		revert(&r.scope, event{reason: AppRole})
 	case procSessionContext:
-		r.setSessionContext(args, ok)
+		setSessionContext(&r.scope, args, ok)
 	case procGetAppLock:
-		r.getAppLock(args, ok)
+		r.locks.getAppLock(&r.scope, args, ok)
 	case procReleaseAppLock:
-		r.releaseAppLock(args, ok)
+		releaseAppLock(&r.scope, args, ok)
 	case procXMLPrepare:
 		r.addEvent(event{kind: pinMade, reason: XMLDocument})
 	case procXMLRemove:
 		r.notePinEnded(event{reason: XMLDocument})
 	case procReset:
-		r.resetConnectionCall(false)
+		resetConnectionCall(&r.scope, false)
 	case procBind:
 		r.addEvent(event{kind: pinMade, reason: DTC, name: name})
 	case procConfigure:
-		r.notePostgresSetting(name)
+		notePostgresSetting(&r.scope, name)
 	case procRename:
-		r.noteRename(args)
-		r.noteCalleeCatalogChange()
+		r.redefined.noteRename(&r.scope, args)
+		r.catalog.noteCalleeCatalogChange(&r.scope)
 		r.v.defines = r.v.defines || r.j.Code != nil
 		if a := findArgument(args, "@objtype", 2); a != nil && equalFold(a.value.value(), "DATABASE") {
 			r.noteDatabaseReplaced(AnyName)
 		}
 		// A renamed #table can no longer be tracked by name. sp_rename works only in the current database.
-		if a := findArgument(args, "@objname", 0); a != nil && (strings.Contains(a.value.value(), "#") || a.value.kind == tokVar && r.mayCallInTempdb()) || !ok {
+		if a := findArgument(args, "@objname", 0); a != nil && (strings.Contains(a.value.value(), "#") || a.value.kind == tokVar && mayCallInTempdb(&r.scope)) || !ok {
 			r.addEvent(event{kind: pinMade, reason: TempTable})
 		}
 	}
@@ -98,19 +98,19 @@ func (r *reader) executeSQLCall(args []argument, ok bool) {
 // resetConnectionCall analyzes a call of sp_reset_connection. The call counts as a reset only if it is
 // the first call of an RPC message. Any other form pins the client. In a batch, SQL Server fails the
 // call with error 208. Its behavior in the remaining forms is unknown.
-func (r *reader) resetConnectionCall(firstRPC bool) {
-	if !firstRPC || r.noExecOptions() != 0 {
-		r.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "sp_reset_connection"})
+func resetConnectionCall(sc *scope, firstRPC bool) {
+	if !firstRPC || sc.noExecOptions() != 0 {
+		sc.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "sp_reset_connection"})
 		return
 	}
-	r.v.Effects |= Resets
-	next := r.v.Settings.AfterReset()
-	r.assign(&next, false)
+	sc.v.Effects |= Resets
+	next := sc.v.Settings.AfterReset()
+	sc.assign(&next, false)
 }
 
 // classifyMsdbProcedure classifies a procedure that is a system procedure only in msdb.
-func (r *reader) classifyMsdbProcedure() procedure {
-	n, ok := r.qualifyName(r.callee)
+func classifyMsdbProcedure(sc *scope) procedure {
+	n, ok := sc.qualifyName(sc.callee)
 	if ok && equalsWord(n.Database, "MSDB") {
 		return procHarmless
 	}

@@ -32,28 +32,28 @@ func (v *Verdict) addChanged(database string) {
 
 // noteChange adds a database to Verdict.ChangedDatabases. An empty name means the database in which
 // the request started. If known is false, it adds AnyName instead. Any of its objects may change.
-func (r *reader) noteChange(database []byte, known bool) {
-	r.v.unnamedChange = true
-	r.noteNamedChange(database, known)
+func (sc *scope) noteChange(database []byte, known bool) {
+	sc.v.unnamedChange = true
+	sc.noteNamedChange(database, known)
 }
 
 // noteNamedChange is like noteChange, for a statement whose changed objects followObjectDDL records.
-func (r *reader) noteNamedChange(database []byte, known bool) {
+func (sc *scope) noteNamedChange(database []byte, known bool) {
 	if !known {
-		r.v.addChanged(AnyName)
+		sc.v.addChanged(AnyName)
 		return
 	}
-	r.v.addChanged(tds.DecodeUTF16(database))
+	sc.v.addChanged(tds.DecodeUTF16(database))
 }
 
 // noteCalleeCatalogChange records that the system procedure being called changes a catalog, which may
 // fire DDL triggers. For example, EXEC db..sp_rename changes the catalog of db. A call without a
 // database changes the current one.
-func (r *reader) noteCalleeCatalogChange() {
-	if r.j.Code != nil {
-		at := r.calleeDatabase()
-		r.noteDDLEvent(at.name, !at.unknown)
-		r.noteChange(at.name, !at.unknown)
+func (p *catalogChanges) noteCalleeCatalogChange(sc *scope) {
+	if sc.j.Code != nil {
+		at := sc.calleeDatabase()
+		p.noteDDLEvent(sc, at.name, !at.unknown)
+		sc.noteChange(at.name, !at.unknown)
 	}
 }
 
@@ -68,21 +68,21 @@ const (
 
 // noteDatabaseDDL records the databases that a CREATE, ALTER, DROP or RESTORE names. All of their
 // stored code may change.
-func (r *reader) noteDatabaseDDL(t *token) {
-	switch at := &r.mentions.database; {
-	case t.kw == kwDatabase && isDefiningKeyword(r.prev) && !r.inPermissionList,
-		r.prev == kwRestore && (t.kw == kwDatabase || equalsWord(t.text, "LOG")):
+func (p *catalogChanges) noteDatabaseDDL(sc *scope, t *token) {
+	switch at := &p.databaseDDL; {
+	case t.kw == kwDatabase && isDefiningKeyword(sc.prev) && !sc.listsPermissions(),
+		sc.prev == kwRestore && (t.kw == kwDatabase || equalsWord(t.text, "LOG")):
 		*at = beforeDatabaseName
 	case *at == outsideDatabaseDDL, *at == beforeDatabaseName && (t.kw == kwIf || t.kw == kwExists):
 	case *at == beforeDatabaseName:
 		*at = afterDatabaseName
-		if !t.isName() || r.placeholderIn(t.text) {
-			r.noteDatabaseReplaced(AnyName)
+		if !t.isName() || sc.placeholderIn(t.text) {
+			sc.noteDatabaseReplaced(AnyName)
 		} else if t.kind != tokWord || !isPartOfDatabase(t) && !equalsWord(t.text, CurrentDatabase) {
-			r.noteDatabaseReplaced(t.value())
+			sc.noteDatabaseReplaced(t.value())
 		}
-	case r.continuesName(t):
-		r.noteDatabaseReplaced(AnyName)
+	case sc.link == linkSuffix:
+		sc.noteDatabaseReplaced(AnyName)
 	case t.is(','), t.is('='):
 		*at = beforeDatabaseName
 	case !equalsWord(t.text, "MODIFY") && !equalsWord(t.text, "NAME"):
@@ -91,19 +91,19 @@ func (r *reader) noteDatabaseDDL(t *token) {
 }
 
 // noteDatabaseCall records a call of a system procedure that renames, attaches or detaches a database.
-func (r *reader) noteDatabaseCall(name string) {
+func noteDatabaseCall(sc *scope, name string) {
 	for _, p := range [...]string{"sp_renamedb", "sp_attach_db", "sp_attach_single_file_db", "sp_detach_db"} {
 		if equalFold(name, p) {
-			r.noteDatabaseReplaced(AnyName)
+			sc.noteDatabaseReplaced(AnyName)
 		}
 	}
 }
 
-func (r *reader) noteDatabaseReplaced(name string) {
-	if r.j.Code != nil {
-		r.v.Effects |= Private
-		r.v.replacesDatabase = true
-		r.v.unnamedChange = true
-		r.v.addChanged(name)
+func (sc *scope) noteDatabaseReplaced(name string) {
+	if sc.j.Code != nil {
+		sc.v.Effects |= Private
+		sc.v.replacesDatabase = true
+		sc.v.unnamedChange = true
+		sc.v.addChanged(name)
 	}
 }

@@ -69,30 +69,23 @@ type objectDDL struct {
 	stage      ddlStage
 	verb       keyword
 	objectType keyword // noKeyword stands for SYNONYM
-	depth      int     // nesting of parentheses
 
 	object, referenced ddlName
-	afterDot           bool
-	afterQualifiedName bool        // the last token followed a dot, so it ended a qualified name
-	dots               int         // the dots in the current multi-part name
-	hasComputed        bool        // a table's definition has a computed column
-	beforeFKAction     bool        // the last tokens were ON DELETE or ON UPDATE
-	loginFunction      LoginValues // the value that the last token names, if it is a function such as HOST_NAME
+	hasComputed        bool // a table's definition has a computed column
+	beforeFKAction     bool // the last tokens were ON DELETE or ON UPDATE
 }
 
-type ddlName struct {
-	schema, name string
-	complete     bool // only a dot can continue the name
-}
+type ddlName struct{ schema, name string }
 
-// step reports whether t is part of the name.
-func (n *ddlName) step(t *token) bool {
+// step reports whether the current token is a part of the name.
+func (n *ddlName) step(at *syntax) bool {
 	switch {
-	case t.is('.'):
-		*n = ddlName{schema: n.name}
-	case t.isName() && !n.complete:
-		n.name = t.value()
-		n.complete = true
+	case at.link == linkDot:
+	case at.link == linkPart, *n == ddlName{} && at.tok.isName():
+		if n.name != "" {
+			n.schema = tds.DecodeUTF16(at.qualifier())
+		}
+		n.name = at.tok.value()
 	default:
 		return false
 	}
@@ -101,77 +94,74 @@ func (n *ddlName) step(t *token) bool {
 
 func (n *ddlName) temporary() bool { return strings.HasPrefix(n.name, "#") }
 
-// followObjectDDL finds the objects for Verdict.ChangedObjects. It gets every token, also of a module's body.
-func (r *reader) followObjectDDL(t *token) {
-	if d := &r.mentions.ddl; d.stage != outsideDDL {
-		r.stepObjectDDL(d, t)
-	} else {
-		d.begin(t)
-	}
-}
-
 func (d *objectDDL) begin(t *token) {
 	if t.kw == kwCreate || t.kw == kwAlter || t.kw == kwDrop {
 		*d = objectDDL{stage: inObjectType, verb: t.kw}
 	}
 }
 
-func (r *reader) stepObjectDDL(d *objectDDL, t *token) {
-	if t.incomplete || r.placeholderIn(t.text) {
-		r.v.unnamedChange = true
+// followObjectDDL finds the objects for Verdict.ChangedObjects. It gets every token, also of a module's body. It
+// reports whether the token adds a cascading foreign key to the table d.object.
+func (d *objectDDL) followObjectDDL(sc *scope, t *token) (cascades bool) {
+	if d.stage == outsideDDL {
+		d.begin(t)
+		return false
+	}
+	if t.incomplete || sc.placeholderIn(t.text) {
+		sc.v.unnamedChange = true
 	}
 	switch d.stage {
 	case inObjectType:
-		r.readObjectType(d, t)
+		d.readObjectType(sc, t)
 	case inTriggerName:
 		if t.kw == kwOn {
 			d.stage = inObjectName
 		}
 	case inObjectName:
-		r.readObjectName(d, t)
+		d.readObjectName(sc, t)
 	case inReferencedName:
-		if !d.referenced.step(t) {
-			d.stage = inDefinition
-			r.readDefinition(d, t)
+		if d.referenced.step(&sc.syntax) {
+			break
+		}
+		if d.stage = inDefinition; !t.is('(') { // the referenced columns are no call
+			d.readDefinition(sc, t)
 		}
 	default:
-		r.readDefinition(d, t)
+		cascades = d.addsCascade(t)
+		d.readDefinition(sc, t)
 	}
+	return cascades
 }
 
-func isAnyWord(t *token, words ...string) bool {
-	return t.kind == tokWord && slices.ContainsFunc(words, func(w string) bool { return equalsWord(t.text, w) })
-}
-
-func (r *reader) readObjectType(d *objectDDL, t *token) {
+func (d *objectDDL) readObjectType(sc *scope, t *token) {
 	d.objectType = t.kw
 	switch {
-	case isAnyWord(t, "OR", "ALTER", "UNIQUE", "CLUSTERED", "NONCLUSTERED", "COLUMNSTORE"):
-	case isAnyWord(t, "INDEX", "STATISTICS"):
+	case t.isWord("OR", "ALTER", "UNIQUE", "CLUSTERED", "NONCLUSTERED", "COLUMNSTORE"):
+	case t.isWord("INDEX", "STATISTICS"):
 		d.stage = outsideDDL
-	case isAnyWord(t, "TABLE", "PROC", "PROCEDURE", "FUNCTION", "VIEW", "SYNONYM"):
+	case t.isWord("TABLE", "PROC", "PROCEDURE", "FUNCTION", "VIEW", "SYNONYM"):
 		d.stage = inObjectName
 	case t.kw == kwTrigger && d.verb != kwDrop: // DROP does not name the table
 		d.stage = inTriggerName
 	default:
 		d.stage = outsideDDL
-		r.v.unnamedChange = true
+		sc.v.unnamedChange = true
 	}
 }
 
-func (r *reader) readObjectName(d *objectDDL, t *token) {
+func (d *objectDDL) readObjectName(sc *scope, t *token) {
 	if d.object == (ddlName{}) && (t.kw == kwIf || t.kw == kwExists) {
 		return
 	}
-	if d.objectType == kwTrigger && isAnyWord(t, "DATABASE", "ALL") {
-		r.v.unnamedChange = true
+	if d.objectType == kwTrigger && t.isWord("DATABASE", "ALL") {
+		sc.v.unnamedChange = true
 	}
-	if d.object.step(t) {
+	if d.object.step(&sc.syntax) {
 		return
 	}
 	table := d.objectType == kwTable
 	if !table || d.verb == kwDrop || t.kw == kwDrop {
-		r.noteChangedObject(d.object, table)
+		noteChangedObject(sc, d.object, table)
 	}
 	switch {
 	case d.verb == kwDrop && t.is(','):
@@ -179,91 +169,61 @@ func (r *reader) readObjectName(d *objectDDL, t *token) {
 	case d.verb == kwDrop:
 		d.stage = outsideDDL
 		d.begin(t)
-	case table && (t.kw == kwDrop || t.kw == kwAlter): // a clause of ALTER TABLE
+	case t.is('('), table && (t.kw == kwDrop || t.kw == kwAlter): // no call, or a clause of ALTER TABLE
 		d.stage = inDefinition
 	default:
 		d.stage = inDefinition
-		r.readDefinition(d, t)
+		d.readDefinition(sc, t)
 	}
 }
 
-func (r *reader) noteChangedObject(n ddlName, removes bool) {
+func noteChangedObject(sc *scope, n ddlName, removes bool) {
 	if n.name == "" || len(n.schema)+len(n.name) > 6*maxSysname {
-		r.v.unnamedChange = true
+		sc.v.unnamedChange = true
 	} else if !n.temporary() {
-		r.v.addChangedObject(ObjectChange{n.schema, n.name, removes})
+		sc.v.addChangedObject(ObjectChange{n.schema, n.name, removes})
 	}
 }
 
-func (r *reader) readDefinition(d *objectDDL, t *token) {
-	if d.endsAt(t, r.prev) {
+func (d *objectDDL) readDefinition(sc *scope, t *token) {
+	// A module extends to the end of its text. Otherwise the next DDL may begin wherever a reserved verb does.
+	if isModule := d.objectType != kwTable && d.objectType != noKeyword; !isModule && (t.is(';') || sc.isVerb && !t.isUnreservedStarter()) {
 		d.stage = outsideDDL
 		d.begin(t)
 		return
 	}
 	if !d.object.temporary() {
-		r.noteBackendUsesInDDL(d, t)
+		d.noteBackendUsesInDDL(sc, t)
 		if d.objectType == kwTable {
-			r.noteTableCode(d, t)
+			d.noteTableCode(sc, t)
 		}
 	}
-	if t.is('(') {
-		d.depth++
-	} else if t.is(')') {
-		d.depth--
-	}
-	if t.is('.') {
-		d.dots++
-	} else if !d.afterDot {
-		d.dots = 0
-	}
-	d.afterQualifiedName = d.afterDot
-	d.afterDot = t.is('.')
-	d.beforeFKAction = r.prev == kwOn && (t.kw == kwDelete || t.kw == kwUpdate)
+	d.beforeFKAction = sc.prev == kwOn && (t.kw == kwDelete || t.kw == kwUpdate)
 }
 
-// endsAt reports whether t begins another statement. A module extends to the end of its text.
-func (d *objectDDL) endsAt(t *token, prev keyword) bool {
-	switch {
-	case d.objectType != kwTable && d.objectType != noKeyword, d.depth > 0, d.beforeFKAction:
-		return false
-	case t.kw == kwDelete, t.kw == kwUpdate:
-		return prev != kwOn
-	case isAnyWord(t, "ELSE", "END", "THROW", "DUMP", "LOAD"): // no end: may be part of a CASE, or a column name
-		return false
-	}
-	return t.is(';') || t.kw > noKeyword && t.kw < lastStarter
+func (d *objectDDL) addsCascade(t *token) bool {
+	return d.beforeFKAction && d.objectType == kwTable && !d.object.temporary() && !t.isWord("NO")
 }
 
 // noteTableCode looks for cascades, computed columns and calls of user-defined functions.
-func (r *reader) noteTableCode(d *objectDDL, t *token) {
+func (d *objectDDL) noteTableCode(sc *scope, t *token) {
 	switch {
-	case isAnyWord(t, "REFERENCES"):
+	case t.isWord("REFERENCES"):
 		d.stage = inReferencedName
 		d.referenced = ddlName{}
-	case d.beforeFKAction && !isAnyWord(t, "NO"):
-		r.noteChangedObject(d.referenced, false)
-		r.noteCascade(d.object)
-	case t.kw == kwAs, t.is('(') && d.afterQualifiedName:
+	case d.addsCascade(t):
+		noteChangedObject(sc, d.referenced, false)
+	case t.kw == kwAs, sc.called() != nil && sc.name.qualified:
 		d.hasComputed = d.hasComputed || t.kw == kwAs
-		r.noteChangedObject(d.object, false)
+		noteChangedObject(sc, d.object, false)
 	}
 }
 
 // noteBackendUsesInDDL looks for @@SPID, login values and other dependencies on the backend in a definition.
-func (r *reader) noteBackendUsesInDDL(d *objectDDL, t *token) {
-	names := r.j.Code.Names()
-	var values LoginValues
-	if t.is('(') {
-		values = d.loginFunction
-	}
-	d.loginFunction = 0
-	for _, f := range loginFunctions {
-		if isAnyWord(t, f.name) {
-			d.loginFunction = f.value
-		}
-	}
-	if t.kind == tokString || t.kind == tokDouble { // perhaps dynamic SQL
+func (d *objectDDL) noteBackendUsesInDDL(sc *scope, t *token) {
+	names := sc.j.Code.Names()
+	values := calledLoginValue(&sc.syntax)
+	if t.isText() { // perhaps dynamic SQL
 		text := strings.ToLower(tds.DecodeUTF16(t.text))
 		for _, call := range LoginValueCalls {
 			if strings.Contains(text, call) {
@@ -271,46 +231,31 @@ func (r *reader) noteBackendUsesInDDL(d *objectDDL, t *token) {
 			}
 		}
 	}
-	direct := values != 0 || t.kind == tokVar && strings.EqualFold(tds.DecodeUTF16(t.text), "@@SPID") ||
-		sessionWordOf(t)&(wordSessionView|wordConnectionView) != 0
+	direct := values != 0 || isSPID(t) || sessionWordOf(t)&(wordSessionView|wordConnectionView) != 0
 	affectsOtherRequests := values&^names.LoginValues() != 0
-	hidesText := isAnyWord(t, "ENCRYPTION", "EXTERNAL")
+	namesDependent := t.isName() && names.backendUse(t.unescaped()) != 0
+	hidesText := t.isWord("ENCRYPTION", "EXTERNAL")
 	switch d.objectType {
 	case kwProcedure, kwTrigger:
 		affectsOtherRequests = affectsOtherRequests || hidesText && LoginNames&^names.LoginValues() != 0
 	case kwTable:
-		affectsOtherRequests = affectsOtherRequests || direct && d.hasComputed || d.afterDot && names.backendUse(t) != 0
+		affectsOtherRequests = affectsOtherRequests || direct && d.hasComputed || sc.link == linkPart && namesDependent
 	default:
-		affectsOtherRequests = direct || hidesText || d.dots > 1 || names.backendUse(t) != 0
+		inOtherDatabase := sc.link == linkPart && sc.name.parts > 1
+		affectsOtherRequests = direct || hidesText || inOtherDatabase || namesDependent
 	}
 	if affectsOtherRequests {
-		r.v.unnamedChange = true
+		sc.v.unnamedChange = true
 	} else if direct {
-		r.noteChangedObject(d.object, false)
-	}
-}
-
-// followModuleBody passes the rest of a module's body, which the reader skips, to followObjectDDL.
-func (r *reader) followModuleBody() {
-	lex := r.lex
-	var t token
-	for r.j.Code != nil && lex.final && !r.v.unnamedChange {
-		lex.next(&t)
-		if t.kind <= tokCut {
-			break
-		}
-		r.followObjectDDL(&t)
-	}
-	if !lex.final || lex.ambiguous {
-		r.v.unnamedChange = true
+		noteChangedObject(sc, d.object, false)
 	}
 }
 
 // endObjectDDL is called at the end of the text.
-func (r *reader) endObjectDDL() {
-	d := &r.mentions.ddl
-	if d.stage == inObjectType || d.stage == inTriggerName || r.lex.ambiguous || r.fragment && len(r.v.changedDatabases) > 0 {
-		r.v.unnamedChange = true
+func (d *objectDDL) endObjectDDL(sc *scope) {
+	if d.stage == inObjectType || d.stage == inTriggerName || sc.lex.ambiguous || sc.fragment && len(sc.v.changedDatabases) > 0 {
+		sc.v.unnamedChange = true
 	}
-	r.followObjectDDL(&token{kind: tokPunct, punct: ';'})
+	sc.tok = token{kind: tokPunct, punct: ';'}
+	d.followObjectDDL(sc, &sc.tok)
 }

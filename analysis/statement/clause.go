@@ -62,7 +62,7 @@ func (s *syntax) roleOf(t *token) role {
 		return roleClose
 	case t.is(';'):
 		return noRole
-	case t.kind == tokPunct:
+	case t.kind == tokPunct && t.punct != '?':
 		return roleBeforeValue
 	case t.kind != tokWord:
 		return roleOperand
@@ -97,7 +97,7 @@ func (s *syntax) roleOfWord(text []byte) role {
 
 // followsOffset reports whether ROWS is neither a column nor an alias here.
 func (s *syntax) followsOffset() bool {
-	return s.clause == orderClause && (s.last == roleOperand || s.last == roleClose)
+	return s.clause == orderClause && !s.last.takesSubquery()
 }
 
 // clause is a part of a statement. Parentheses have their own.
@@ -127,6 +127,9 @@ const (
 
 // mayBeWritten reports whether the statement may write a table at this position.
 func (p tablePlace) mayBeWritten() bool { return p >= asSource }
+
+// isRead reports whether a query reads a table at this position.
+func (p tablePlace) isRead() bool { return p == asSource || p == asApplied }
 
 // clauses is the part of syntax that follows the clauses of a statement.
 type clauses struct {
@@ -166,6 +169,8 @@ func (s *syntax) placeInClause(t *token) {
 	s.followCondition(t)
 	s.position, s.nextPosition = s.nextPosition, elsewhere
 	switch {
+	case s.link == linkSuffix:
+		s.position, s.nextPosition = s.name.position, s.position
 	case s.link != outsideName:
 		s.position = s.name.position
 	case t.kind == tokPunct:

@@ -69,7 +69,7 @@ func (j Judge) Module(definition string) *Module {
 	r.run()
 	r.end()
 	m := r.module()
-	if r.balancesTransactions() {
+	if r.transactions.balancesTransactions(&r.scope) {
 		m.tranControl = r.v.tranControl.inner
 	}
 	m.dropTriggerLoginTimePin(r.params.declaration)
@@ -99,18 +99,26 @@ func (j Judge) Call(name string) *Module {
 func (j Judge) MayWrite(text string) *Module {
 	var r reader
 	r.beginStored(j)
-	r.mentions.writes, r.mentions.onlyDefinition = true, true
+	r.tables.writes = true
+	r.nextPosition = asTarget // the text may consist of only a table's name
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, text), true
-	var t token
-	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
-		r.noteMention(&t)
-		r.noteIdentityUse(r.identityUse(&t).inDefinition(text))
-		r.spid.step(&t, true)
-		r.followLoginValues(&t)
+	for t := &r.tok; r.nextInDefinition(); {
+		r.noteBackendUse(r.tables.step(&r.scope, t))
+		r.values.noteIdentityUse(&r.scope, r.values.identityUse(t).inDefinition(text), true)
+		r.spid.step(&r.syntax, t, true)
 	}
-	r.pinForSPID()
+	r.spid.pinForSPID(&r.scope)
 	r.analyzeIndirect()
 	return r.module()
+}
+
+// nextInDefinition reads a token of a definition that is not divided into statements, such as that of a view.
+func (r *reader) nextInDefinition() bool {
+	more := r.next()
+	if r.nameEnded {
+		r.endName()
+	}
+	return more
 }
 
 // beginStored prepares r to analyze a module. The module's caller may have any CONTEXT_INFO. So r
@@ -123,27 +131,20 @@ func (r *reader) beginStored(j Judge) {
 // skipModuleHeader advances the lexer to the body of a module. The body starts after the first AS, not
 // counting "@p AS int" and EXECUTE AS. A function may omit the AS, and its body then starts at BEGIN.
 func (r *reader) skipModuleHeader() {
-	var t, before token
-	depth := 0
-	for {
-		from := r.lex.pos
-		r.lex.next(&t)
-		switch {
-		case t.kind <= tokCut:
-			return
-		case t.is('('):
-			depth++
-		case t.is(')'):
-			depth--
-		case depth > 0:
-		case t.kw == kwAs && before.kind != tokVar && before.kw != kwExec:
-			return
-		case t.kw == kwBegin:
-			r.lex.pos = from
-			return
+	s := syntax{lex: r.lex}
+	afterVariable := false
+	for s.next() {
+		t := &s.tok
+		if s.depth == 0 && t.kw == kwBegin {
+			s.lex.pos -= len(t.text)
+			break
 		}
-		before = t
+		if s.depth == 0 && t.kw == kwAs && !afterVariable && s.prev != kwExec {
+			break
+		}
+		afterVariable = t.kind == tokVar
 	}
+	r.lex = s.lex
 }
 
 // callStored analyzes a call of a user procedure. It returns false if there is
@@ -157,10 +158,10 @@ func (r *reader) callStored(n ObjectName) bool {
 	r.v.Effects |= Unseen
 	r.tran, r.tranMayHaveEnded = tranUnclear, true
 	r.noteImplicitBegin(kwExec)
-	r.noteStoredCall()
+	r.redefined.noteStoredCall(&r.scope)
 	if n, ok := r.qualifyName(n); ok {
 		m := r.j.Code.Procedure(n)
-		r.noteUserCall(n, m)
+		noteUserCall(&r.scope, n, m)
 		r.applyModule(m, n, false)
 		r.passToModule(m, n)
 	} else {
@@ -180,10 +181,7 @@ func (n *name) objectName() (o ObjectName) {
 		if i < 0 || n.parts[i] == nil {
 			return nil
 		}
-		if t := n.parts[i]; t.doubled {
-			return tds.AppendUTF16(nil, t.value())
-		}
-		return n.parts[i].text
+		return n.parts[i].unescaped()
 	}
 	return ObjectName{Database: part(n.n - 3), Schema: part(n.n - 2), Name: part(n.n - 1)}
 }

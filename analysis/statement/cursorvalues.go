@@ -8,44 +8,31 @@ type cursorStatements struct {
 	fetchDepth   int
 	fetched      bool // a FETCH may have run
 	openedCursor bool // an OPEN may have run
-	afterRows    bool // the last token is ROW or ROWS
-	limitsRows   bool // the last FETCH is the clause that follows OFFSET n ROWS
-}
-
-// followPaging notes whether a FETCH is a part of a query. The reader takes it for a new statement.
-func (r *reader) followPaging(t *token) {
-	if t.kw == kwFetch {
-		r.limitsRows = r.afterRows
-	}
-	r.afterRows = r.stmt != kwFetch && r.stmt != kwOpen && t.kind == tokWord && (t.isWord("ROWS") || t.isWord("ROW"))
 }
 
 // noteFetch records a completed FETCH.
-func (r *reader) noteFetch() {
-	if r.limitsRows {
-		return
+func (p *lastValues) noteFetch(sc *scope) {
+	p.fetched = true
+	sc.v.Effects |= Remembered
+	if !sc.cond {
+		sc.v.Effects |= ReplacesFetchStatus
 	}
-	r.fetched = true
-	r.v.Effects |= Remembered
-	if !r.cond {
-		r.v.Effects |= ReplacesFetchStatus
-	}
-	if !r.guarded && r.overflowFrames == 0 && r.fetchDepth == 0 {
-		r.fetchDepth = r.frameCount + 1
+	if !sc.guarded && sc.overflowFrames == 0 && p.fetchDepth == 0 {
+		p.fetchDepth = sc.frameCount + 1
 	}
 }
 
 // noteCursorReads records reads of the values in e, unless the text has certainly set them itself.
-func (r *reader) noteCursorReads(e Effects) {
-	if e&NeedsCursorRows != 0 && !r.openedCursor {
-		r.v.Effects |= NeedsCursorRows | ReadsRemembered
+func (p *lastValues) noteCursorReads(sc *scope, e Effects) {
+	if e&NeedsCursorRows != 0 && !p.openedCursor {
+		sc.v.Effects |= NeedsCursorRows | ReadsRemembered
 	}
 	switch {
-	case e&(NeedsFetchStatus|MayNeedFetchStatus) == 0, r.fetchDepth > 0:
-	case e&NeedsFetchStatus == 0, r.fetched && r.openedCursor:
-		r.v.Effects |= MayNeedFetchStatus | ReadsRemembered
+	case e&(NeedsFetchStatus|MayNeedFetchStatus) == 0, p.fetchDepth > 0:
+	case e&NeedsFetchStatus == 0, p.fetched && p.openedCursor:
+		sc.v.Effects |= MayNeedFetchStatus | ReadsRemembered
 	default:
-		r.v.Effects |= NeedsFetchStatus | ReadsRemembered
+		sc.v.Effects |= NeedsFetchStatus | ReadsRemembered
 	}
 }
 

@@ -47,16 +47,16 @@ func (r *reader) lookUpCursorTriggers(query []byte) {
 }
 
 // noteCursorWrite analyzes sp_cursor, whose second argument selects the operation.
-func (r *reader) noteCursorWrite(optype *argument) {
+func noteCursorWrite(sc *scope, optype *argument) {
 	const update, remove, insert = 1, 2, 4
 	if optype != nil && !optype.minus {
 		if n, ok := optype.value.integer(); ok && n&(update|remove|insert) == 0 {
 			return // the operation only refreshes, locks or positions
 		}
 	}
-	r.v.Effects |= Writes
-	r.noteInsert()
-	r.v.cursor.writes = r.j.Code != nil
+	sc.v.Effects |= Writes
+	sc.noteInsert()
+	sc.v.cursor.writes = sc.j.Code != nil
 }
 
 // useCursors remembers the triggers of the API cursors that the request opens. If the request writes

@@ -3,12 +3,13 @@ package statement
 // dottedName is a multi-part name. It copies its parts, because the next token may come from another buffer. Keywords
 // count as names too, because few are reserved.
 type dottedName struct {
-	parts    int  // the parts so far, including omitted ones; 0 between names
-	dot      bool // the last token was a dot
-	bare     bool // the last part has no delimiters
-	position tablePlace
-	size     [maxNameParts]uint16
-	text     [maxNameParts][2 * maxSysname]byte
+	parts     int  // the parts so far, including omitted ones; 0 between names
+	dot       bool // the last token was a dot
+	qualified bool // the name has a dot, perhaps before its first part
+	bare      bool // the last part has no delimiters
+	position  tablePlace
+	size      [maxNameParts]uint16
+	text      [maxNameParts][2 * maxSysname]byte
 }
 
 // maxNameParts are a server, a database, a schema and an object. Any further part replaces the last one.
@@ -55,10 +56,11 @@ const (
 
 // nameState is the part of syntax that assembles names.
 type nameState struct {
-	name      dottedName // the name up to the previous token
-	link      nameLink
-	nameEnded bool // name is complete, and the current token follows it
-	reserved  bool // the token is a word of the grammar, which names no table
+	name          dottedName // the name up to the previous token
+	link          nameLink
+	nameEnded     bool // name is complete, and the current token follows it
+	reserved      bool // the token is a word of the grammar, which names no table
+	afterReserved bool
 
 	hasPlaceholders bool // the text was expanded from variables
 }
@@ -95,7 +97,7 @@ func (s *syntax) placeInName(t *token) {
 		}
 	case n.dot && t.isName() && !startsWrite(t.kw):
 		s.link = linkPart
-	case s.hasPlaceholders && n.parts > 0 && !n.dot && t.isJoinedPlaceholder():
+	case s.hasPlaceholders && (n.parts > 0 || s.afterReserved) && !n.dot && t.isJoinedPlaceholder():
 		s.link = linkSuffix
 	default:
 		s.nameEnded = n.parts > 0
@@ -105,23 +107,24 @@ func (s *syntax) placeInName(t *token) {
 // extendName adds the current token to the name, or begins the next one.
 func (s *syntax) extendName() {
 	t, n, link := &s.tok, &s.name, s.link
-	reserved := s.reserved
+	s.afterReserved = s.reserved
 	s.link, s.nameEnded, s.reserved = outsideName, false, false
 	switch link {
 	case linkDot:
 		if n.dot && n.parts > 0 { // an omitted part; like parseName, drop leading ones
 			n.add(nil)
 		}
-		n.dot = true
+		n.dot, n.qualified = true, true
 		return
 	case linkSuffix:
 		if n.isTemporary() { // whatever the rest of the name is
 			return
 		}
-		n.parts-- // the placeholder replaces the whole part
+		n.parts = max(n.parts-1, 0) // the placeholder replaces the whole part
 	case outsideName:
-		n.parts, n.dot, n.position = 0, false, elsewhere
-		if reserved || !t.isName() {
+		n.parts, n.position = 0, elsewhere
+		n.dot, n.qualified = false, false
+		if s.afterReserved || !t.isName() {
 			return
 		}
 		n.position = s.position

@@ -32,17 +32,17 @@ type dynamicSites struct {
 
 // noteCursorsAtSite records which cursor values dynamic SQL at the current statement may get from an earlier request.
 func (r *reader) noteCursorsAtSite() {
-	r.siteBeforeFetch = r.siteBeforeFetch || r.fetchDepth == 0
-	r.siteBeforeOpen = r.siteBeforeOpen || !r.openedCursor
+	r.siteBeforeFetch = r.siteBeforeFetch || r.values.fetchDepth == 0
+	r.siteBeforeOpen = r.siteBeforeOpen || !r.values.openedCursor
 }
 
 // forgetValuesSetAfterSites keeps later statements from hiding that the dynamic SQL reads values of an earlier request.
 func (r *reader) forgetValuesSetAfterSites() {
-	r.insertDepth = 0
+	r.values.insertDepth = 0
 	if r.siteBeforeFetch {
-		r.fetchDepth = 0
+		r.values.fetchDepth = 0
 	}
-	r.openedCursor = r.openedCursor && !r.siteBeforeOpen
+	r.values.openedCursor = r.values.openedCursor && !r.siteBeforeOpen
 }
 
 // noteOpaqueCode handles a call whose code is not a literal in the text. For EXEC (...) and
@@ -57,7 +57,7 @@ func (r *reader) noteOpaqueCode(what string) {
 	in.unknown = in.unknown || r.sites > 0 && (r.siteDatabase.unknown || !bytes.Equal(in.name, r.siteDatabase.name))
 	r.siteDatabase = in
 	r.siteInTry, r.siteImpersonates = r.siteInTry || r.inTry(), r.siteImpersonates || r.impersonations > 0
-	r.siteIsFirst = r.siteIsFirst || r.sites == 0 && !r.maySetRowCount
+	r.siteIsFirst = r.siteIsFirst || r.sites == 0 && !r.values.maySetRowCount
 	r.noteCursorsAtSite()
 	r.sites++
 	r.runsDynamic = true
@@ -130,13 +130,13 @@ func (r *reader) analyzeDynamicSQL() {
 		t.enqueue(variableUse{id, atStart, site})
 	}
 	var n *reader
-	maySetRowCount := r.maySetRowCount
-	defer func() { r.maySetRowCount = maySetRowCount }()
+	maySetRowCount := r.values.maySetRowCount
+	defer func() { r.values.maySetRowCount = maySetRowCount }()
 	for i := 0; i < len(t.queue); i++ {
 		u := t.queue[i]
 		v := &t.variables[u.variable]
 		t.site, r.inEndedTry = u.insertion, u.inTry
-		r.maySetRowCount = maySetRowCount && (i > 0 || !r.siteIsFirst)
+		r.values.maySetRowCount = maySetRowCount && (i > 0 || !r.siteIsFirst)
 		if !r.traceOrigin(v, u) {
 			continue
 		}
@@ -224,7 +224,7 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, site fragmen
 	n.mayHaveExited = true
 	n.textMayRepeat = true
 	n.beforeFirstStatement = site.at == atStart
-	n.mentions.objects.unknown = site.at == atMiddle
+	n.tables.objects.unknown = site.at == atMiddle
 	n.databaseOverride = site.databaseRef()
 	if site.impersonates {
 		n.impersonations = 1

@@ -58,7 +58,7 @@ func (r *reader) noteContexts(t *token) {
 		c = inString
 	case t.kind == tokBracket:
 		c = inBrackets
-		if s := &r.mentions; s.position.next || s.name.table && s.name.dot {
+		if r.nextPosition.mayBeWritten() || r.name.dot && r.name.position.mayBeWritten() {
 			r.tracer.noteSeen(t, asTable)
 		}
 	case t.kind == tokDouble:

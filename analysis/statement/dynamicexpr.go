@@ -287,7 +287,7 @@ func skipToColumn(toks []token) []token {
 // toks starts after the word CASE.
 func caseResults(toks []token) (results [][]token) {
 	for i := 0; i < len(toks); i += skipGroup(toks[i:]) {
-		if t := &toks[i]; t.kw == kwElse || t.kind == tokWord && equalsWord(t.text, "THEN") {
+		if t := &toks[i]; t.kw == kwElse || t.isWord("THEN") {
 			results = append(results, toks[i+1:])
 		}
 	}

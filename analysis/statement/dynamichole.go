@@ -44,8 +44,8 @@ type tracing struct {
 }
 
 // placeholderIn reports whether any of the names contains a placeholder, and so is partly unknown.
-func (r *reader) placeholderIn(names ...[]byte) bool {
-	return r.tracer != nil && slices.ContainsFunc(names, func(name []byte) bool {
+func (sc *scope) placeholderIn(names ...[]byte) bool {
+	return sc.tracer != nil && slices.ContainsFunc(names, func(name []byte) bool {
 		for i := 0; i < len(name); i += 2 {
 			if _, _, ok := placeholderAt(name[i:]); ok {
 				return true
@@ -67,16 +67,16 @@ func (r *reader) handleTracedToken(t *token) bool {
 	if !ok || t.kind != tokWord || id >= len(r.tracer.variables) {
 		switch t.kw {
 		case kwExec, kwOpen, kwDeclare, kwCreate, kwDBCC, kwUse:
-			r.paren = 0 // a placeholder may have closed the open parentheses
+			r.depth = 0 // a placeholder may have closed the open parentheses
 		}
 		r.midStatement = !t.is(';') && t.kw != kwBegin && t.kw != kwTry && t.kw != kwCatch
 		return false
 	}
 	r.restOptional = r.restOptional || id == gapMarker
-	r.mentions.objects.unknown = r.mentions.objects.unknown || !r.tracer.variables[id].inert
+	r.tables.objects.unknown = r.tables.objects.unknown || !r.tracer.variables[id].inert
 	switch {
-	case joined && r.into == 2:
-		r.target.text = slices.Concat(r.target.text, t.text)
+	case joined && r.objects.into && r.name.parts > 0 && !r.name.dot:
+		r.objects.intoSuffix = append(r.objects.intoSuffix, t.text...)
 		return true
 	case joined && r.collect && r.n > 0 && !r.truncated && r.toks[r.n-1].kind == tokWord && r.toks[r.n-1].kw == noKeyword:
 		last := &r.toks[r.n-1]
@@ -92,7 +92,7 @@ func (r *reader) handleTracedToken(t *token) bool {
 	case r.stmt == kwCreate && r.n == 0, r.stmt == kwSet && r.n == 0 && r.prev == kwSet && !r.tracer.variables[id].inert,
 		r.stmt == kwExec && r.isBareCall && id == gapMarker,
 		r.stmt == kwOpen && r.n == 0 && !r.tracer.variables[id].isName(),
-		r.stmt == kwOpen && r.n == 1 && (equalsWord(r.toks[0].text, "SYMMETRIC") || equalsWord(r.toks[0].text, "MASTER")):
+		r.stmt == kwOpen && r.n == 1 && isAmong(r.toks[0].text, "SYMMETRIC", "MASTER"):
 		r.pinForUnknownCode(dynamicSQL) // the placeholder hides the words that determine what the statement does
 	}
 	return false

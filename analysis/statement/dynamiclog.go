@@ -74,7 +74,7 @@ func (l *variableLog) add(t *token) {
 	case t.is(';') && (len(l.toks) == s.from || !equalsWord(l.toks[len(l.toks)-1].text, "SP_EXECUTESQL")): // the semicolon in sp_executesql;1 does not end the statement
 		l.begin(noKeyword)
 		return
-	case t.kind == tokWord && t.kw > noKeyword && t.kw < lastStarter:
+	case t.isStarter():
 		l.begin(t.kw)
 		return
 	case t.is(':'):
@@ -85,7 +85,7 @@ func (l *variableLog) add(t *token) {
 		l.keeping = true
 	}
 	l.compares = t.kw == kwOn || t.kw == kwOr || t.kw == kwNot || t.kind == tokPunct && !t.is(',') && !t.is(')') ||
-		t.kind == tokWord && (equalsWord(t.text, "WHERE") || equalsWord(t.text, "AND"))
+		t.isWord("WHERE", "AND")
 	if l.keeping {
 		l.keep(*t)
 	}
@@ -149,7 +149,7 @@ func (l *variableLog) keep(t token) {
 }
 
 func isOutput(t *token) bool {
-	return t.kind == tokWord && (equalsWord(t.text, "OUTPUT") || equalsWord(t.text, "OUT"))
+	return t.isWord("OUTPUT", "OUT")
 }
 
 // assignmentPrefixLen returns the number of tokens of "@v =" or "@v +=" at the start of toks, or 0.

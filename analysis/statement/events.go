@@ -12,33 +12,33 @@ const (
 )
 
 // addEvent records an event of the statement that is being analyzed.
-func (r *reader) addEvent(e event) {
-	r.noteAnalysisGap(&e)
-	e.tran = r.tran
-	e.cond = e.cond || r.cond || r.noExecOptions() != 0
-	e.optional = e.optional || e.kind == pinMade && namedObjects.Has(e.reason) && r.isOptional()
-	e.uncounted = e.uncounted || r.statementMayRepeat
-	if e.reason.counted() && r.statementMayRepeat && r.guarded {
+func (sc *scope) addEvent(e event) {
+	sc.noteAnalysisGap(&e)
+	e.tran = sc.tran
+	e.cond = e.cond || sc.mayNotRun()
+	e.optional = e.optional || e.kind == pinMade && namedObjects.Has(e.reason) && sc.isOptional()
+	e.uncounted = e.uncounted || sc.statementMayRepeat
+	if e.reason.counted() && sc.statementMayRepeat && sc.guarded {
 		// As the single statement of a WHILE, this may acquire the state many times. One later release
 		// cannot cancel that.
 		e.loose = true
 	}
-	if e.kind == pinTransient && r.inTry() {
+	if e.kind == pinTransient && sc.inTry() {
 		e.kind = pinMade
 		e.cond = true
-		e.endedInTry = r.innerTry() // TRY hides the error from the response
-		e.loose = e.endedInTry == 0 || r.overflowFrames > 0
+		e.endedInTry = sc.innerTry() // TRY hides the error from the response
+		e.loose = e.endedInTry == 0 || sc.overflowFrames > 0
 	}
-	r.record(e)
+	sc.record(e)
 }
 
-func (r *reader) record(e event) {
-	if e.reason == UnseenCode && r.inTry() { // the errors matter if the code becomes readable while its pin lasts
-		r.v.hidesErrors = true
+func (sc *scope) record(e event) {
+	if e.reason == UnseenCode && sc.inTry() { // the errors matter if the code becomes readable while its pin lasts
+		sc.v.hidesErrors = true
 	}
-	n := len(r.v.events)
+	n := len(sc.v.events)
 	if n > 0 && (e.kind == pinTransient || e.kind == pinMade && e.reason == UnseenCode) {
-		last, merged := &r.v.events[n-1], e
+		last, merged := &sc.v.events[n-1], e
 		merged.uncounted = e.uncounted || e.reason.counted() // an error may leave the state of both events
 		if *last == e || *last == merged {
 			*last = merged
@@ -46,58 +46,58 @@ func (r *reader) record(e event) {
 		}
 	}
 	if n >= maxEvents {
-		r.compact()
+		sc.compact()
 	}
-	r.v.events = append(r.v.events, e)
+	sc.v.events = append(sc.v.events, e)
 }
 
 // compact replaces the older events by their net effect.
-func (r *reader) compact() {
-	old := len(r.v.events) - recentEvents
+func (sc *scope) compact() {
+	old := len(sc.v.events) - recentEvents
 	events := make([]event, 0, maxEvents)
-	expand(limitChanges(summarize(r.v.events[:old], r.v.Effects), maxSummarizedNames, NotUnderstood), func(e event) {
+	expand(limitChanges(summarize(sc.v.events[:old], sc.v.Effects), maxSummarizedNames, NotUnderstood), func(e event) {
 		e.loose = true
 		events = append(events, e)
 	})
 	moved := func(at int) int { return max(at-old, 0) + len(events) }
-	r.undoableFrom = moved(r.undoableFrom)
-	for i := range r.frames[:r.frameCount] {
-		f := &r.frames[i]
+	sc.undoableFrom = moved(sc.undoableFrom)
+	for i := range sc.frames[:sc.frameCount] {
+		f := &sc.frames[i]
 		f.events, f.undoableFrom = moved(f.events), moved(f.undoableFrom)
 	}
-	r.v.events, r.v.compacted = append(events, r.v.events[old:]...), true
+	sc.v.events, sc.v.compacted = append(events, sc.v.events[old:]...), true
 }
 
 // pinForUnknownCode pins the client because code ran whose effect is not known.
-func (r *reader) pinForUnknownCode(name string) {
-	r.v.tranNames.unknownCode = true
-	r.addEvent(event{kind: pinMade, reason: UnseenCode, name: name})
+func (sc *scope) pinForUnknownCode(name string) {
+	sc.v.tranNames.unknownCode = true
+	sc.addEvent(event{kind: pinMade, reason: UnseenCode, name: name})
 }
 
 // noteUnreadCall records a call of stored code that Judge.Code does not know yet.
-func (r *reader) noteUnreadCall(n ObjectName, triggers bool) {
+func (sc *scope) noteUnreadCall(n ObjectName, triggers bool) {
 	if !n.Queried {
-		r.v.Effects |= Identity | Writes | Remembered
+		sc.v.Effects |= Identity | Writes | Remembered
 	}
 	if max(len(n.Database), len(n.Schema), len(n.Name)) > 2*maxSysname {
-		r.pinForUnknownCode("a name that is too long")
+		sc.pinForUnknownCode("a name that is too long")
 		return
 	}
-	r.addUnread(Reference{triggers, tds.DecodeUTF16(n.Database), tds.DecodeUTF16(n.Schema), tds.DecodeUTF16(n.Name), n.Queried})
+	sc.addUnread(Reference{triggers, tds.DecodeUTF16(n.Database), tds.DecodeUTF16(n.Schema), tds.DecodeUTF16(n.Name), n.Queried})
 }
 
-func (r *reader) addUnread(ref Reference) {
-	r.v.hidesErrors = r.v.hidesErrors || r.inTry()
+func (sc *scope) addUnread(ref Reference) {
+	sc.v.hidesErrors = sc.v.hidesErrors || sc.inTry()
 	switch {
-	case len(r.v.unread) > 0 && r.v.unread[0] == ref, r.moreUnread[ref]:
+	case len(sc.v.unread) > 0 && sc.v.unread[0] == ref, sc.moreUnread[ref]:
 		return
-	case len(r.v.unread) == maxUnread:
-		r.pinForUnknownCode("more calls than are tracked")
+	case len(sc.v.unread) == maxUnread:
+		sc.pinForUnknownCode("more calls than are tracked")
 		return
-	case len(r.v.unread) == 1:
-		r.moreUnread = map[Reference]bool{ref: true}
-	case len(r.v.unread) > 1:
-		r.moreUnread[ref] = true
+	case len(sc.v.unread) == 1:
+		sc.moreUnread = map[Reference]bool{ref: true}
+	case len(sc.v.unread) > 1:
+		sc.moreUnread[ref] = true
 	}
-	r.v.unread = append(r.v.unread, ref)
+	sc.v.unread = append(sc.v.unread, ref)
 }

@@ -129,12 +129,12 @@ func (d *databases) scanText(text []byte, whole bool) {
 func (d *changedNames) scanStatement(toks []token, i int) {
 	verb, t := toks[i-1].kw, &toks[i]
 	if t.kw == kwDatabase && (verb == kwAlter || verb == kwDrop || verb == kwRestore) ||
-		verb == kwRestore && t.kind == tokWord && equalsWord(t.text, "LOG") {
+		verb == kwRestore && t.isWord("LOG") {
 		d.exclusive.addList(toks[i+1:])
 	} else if t.kw == kwDatabase && verb == kwCreate && !isPermission(toks[:i-1], toks[i+1:]) {
 		d.created.addList(toks[i+1:])
 	}
-	if (verb == kwAlter || verb == kwDrop) && t.kind == tokWord && equalsWord(t.text, "LOGIN") {
+	if (verb == kwAlter || verb == kwDrop) && t.isWord("LOGIN") {
 		d.logins.scanStatement(verb == kwDrop, toks[i+1:])
 	}
 }
@@ -143,11 +143,11 @@ func (d *changedNames) scanStatement(toks []token, i int) {
 // DATABASE TO u. The arguments are the tokens on either side of those words.
 func isPermission(before, after []token) bool {
 	if len(before) > 0 {
-		if t := &before[len(before)-1]; t.is(',') || t.kind == tokWord && (equalsWord(t.text, "GRANT") || equalsWord(t.text, "DENY") || equalsWord(t.text, "REVOKE")) {
+		if t := &before[len(before)-1]; t.is(',') || t.isWord("GRANT", "DENY", "REVOKE") {
 			return true
 		}
 	}
-	return len(after) > 0 && after[0].kind == tokWord && (equalsWord(after[0].text, "TO") || equalsWord(after[0].text, "FROM"))
+	return len(after) > 0 && after[0].isWord("TO", "FROM")
 }
 
 // addList reads a list of names after an optional IF EXISTS.
@@ -168,7 +168,7 @@ func (d *databaseNames) addList(toks []token) {
 // starts another kind of object, as in ALTER DATABASE SCOPED CONFIGURATION,
 // DROP DATABASE AUDIT SPECIFICATION and ALTER DATABASE ENCRYPTION KEY.
 func isPartOfDatabase(t *token) bool {
-	return equalsWord(t.text, "SCOPED") || equalsWord(t.text, "AUDIT") || equalsWord(t.text, "ENCRYPTION")
+	return isAmong(t.text, "SCOPED", "AUDIT", "ENCRYPTION")
 }
 
 // scanCall reads the arguments of a procedure.

@@ -25,6 +25,9 @@ type textHandle struct {
 	statementText token
 }
 
+// textHandles tracks the variables that hold handles which a text has created.
+type textHandles struct{ held []textHandle }
+
 // CreatesHandles reports whether the analysis has seen SQL text create a statement or an API cursor.
 // The verdict then pins unless the text also frees it.
 func (v *Verdict) CreatesHandles() bool {
@@ -40,7 +43,7 @@ func (r *reader) noteHandleCreated(reason Reason, proc string, args []argument, 
 		pin = textCursorPin
 	}
 	r.addEvent(event{kind: pinMade, reason: reason, name: pin})
-	r.takeTextHandle(args) // the variable's previous handle can no longer be freed through it
+	r.handles.takeTextHandle(args) // the variable's previous handle can no longer be freed through it
 	proc = strings.ToLower(proc)
 	text := statementOf(proc, args)
 	simple := proc == "sp_prepare" || proc == "sp_prepexec" || proc == "sp_cursoropen"
@@ -58,24 +61,24 @@ func (r *reader) noteHandleCreated(reason Reason, proc string, args []argument, 
 	if reason == Cursor {
 		r.noteCursorOpen(nil)
 	}
-	r.trackHandle(&args[0], textHandle{reason: reason, pinName: pin, statementText: text.value})
+	r.handles.trackHandle(&r.scope, &args[0], textHandle{reason: reason, pinName: pin, statementText: text.value})
 }
 
 // noteMetadataCursor analyzes sp_ddopen in SQL text.
-func (r *reader) noteMetadataCursor(args []argument, ok bool) {
-	r.addEvent(event{kind: pinMade, reason: Cursor, name: textCursorPin})
-	r.takeTextHandle(args)
+func (p *textHandles) noteMetadataCursor(sc *scope, args []argument, ok bool) {
+	sc.addEvent(event{kind: pinMade, reason: Cursor, name: textCursorPin})
+	p.takeTextHandle(args)
 	if ok && len(args) > 0 {
-		r.trackHandle(&args[0], textHandle{reason: Cursor, pinName: textCursorPin})
+		p.trackHandle(sc, &args[0], textHandle{reason: Cursor, pinName: textCursorPin})
 	}
 }
 
 // trackHandle remembers the variable that receives a handle.
-func (r *reader) trackHandle(receiver *argument, h textHandle) {
-	if receiver.value.kind == tokVar && !r.statementMayRepeat && len(r.textHandles) < maxTextHandles {
+func (p *textHandles) trackHandle(sc *scope, receiver *argument, h textHandle) {
+	if receiver.value.kind == tokVar && !sc.statementMayRepeat && len(p.held) < maxTextHandles {
 		h.variable = receiver.value.value()
 		h.statementText.text = bytes.Clone(h.statementText.text)
-		r.textHandles = append(r.textHandles, h)
+		p.held = append(p.held, h)
 	}
 }
 
@@ -89,19 +92,19 @@ func (r *reader) analyzeConditionalText(text *token) {
 }
 
 // findTextHandle returns the index of the handle that a call's first argument holds, or -1.
-func (r *reader) findTextHandle(args []argument) int {
+func (p *textHandles) findTextHandle(args []argument) int {
 	if len(args) == 0 || args[0].value.kind != tokVar {
 		return -1
 	}
 	name := args[0].value.value()
-	return slices.IndexFunc(r.textHandles, func(h textHandle) bool { return equalFold(h.variable, name) })
+	return slices.IndexFunc(p.held, func(h textHandle) bool { return equalFold(h.variable, name) })
 }
 
 // takeTextHandle stops tracking the variable in a call's first argument.
-func (r *reader) takeTextHandle(args []argument) (h textHandle) {
-	if i := r.findTextHandle(args); i >= 0 {
-		h = r.textHandles[i]
-		r.textHandles = slices.Delete(r.textHandles, i, i+1)
+func (p *textHandles) takeTextHandle(args []argument) (h textHandle) {
+	if i := p.findTextHandle(args); i >= 0 {
+		h = p.held[i]
+		p.held = slices.Delete(p.held, i, i+1)
 	}
 	return h
 }
@@ -109,31 +112,31 @@ func (r *reader) takeTextHandle(args []argument) (h textHandle) {
 // noteHandleUsed analyzes sp_execute or sp_unprepare in SQL text.
 func (r *reader) noteHandleUsed(proc string, args []argument, ok bool) {
 	r.v.Effects |= Handles
-	switch i := r.findTextHandle(args); {
+	switch i := r.handles.findTextHandle(args); {
 	case strings.EqualFold(proc, "sp_unprepare"):
-		r.noteHandleFreed(Prepared, args, ok)
+		r.handles.noteHandleFreed(&r.scope, Prepared, args, ok)
 	case i >= 0:
-		r.analyzeConditionalText(&r.textHandles[i].statementText)
+		r.analyzeConditionalText(&r.handles.held[i].statementText)
 	default:
 		r.noteUnseenCode(proc)
 	}
 }
 
 // noteHandleFreed analyzes a call that frees a statement or closes a cursor. Its only argument is the handle.
-func (r *reader) noteHandleFreed(reason Reason, args []argument, ok bool) {
+func (p *textHandles) noteHandleFreed(sc *scope, reason Reason, args []argument, ok bool) {
 	if !ok || len(args) != 1 {
 		return
 	}
-	if h := r.takeTextHandle(args); h.reason == reason && r.noExecOptions() == 0 {
-		r.undo(event{reason: reason, name: h.pinName})
+	if h := p.takeTextHandle(args); h.reason == reason && sc.noExecOptions() == 0 {
+		sc.undo(event{reason: reason, name: h.pinName})
 		return
 	}
 	n, isInt := args[0].value.integer()
-	if !isInt || n == 0 || n >= 1<<31 || args[0].minus && r.isModule { // a summary loses the order of calls, which -1 (all) needs
+	if !isInt || n == 0 || n >= 1<<31 || args[0].minus && sc.isModule { // a summary loses the order of calls, which -1 (all) needs
 		return
 	}
 	if args[0].minus {
 		n = -n
 	}
-	r.notePinEnded(event{reason: reason, name: handleName(reason, int32(n)), exact: true})
+	sc.notePinEnded(event{reason: reason, name: handleName(reason, int32(n)), exact: true})
 }

@@ -6,14 +6,13 @@ import "strings"
 
 // identityUse returns the use that a definition's next token makes. After an INSERT or a FETCH, a function reads its
 // own value.
-func (r *reader) identityUse(t *token) BackendUse {
-	r.inserted = r.inserted || t.kw == kwInsert
-	r.followPaging(t)
-	r.fetched = r.fetched || t.kw == kwFetch && !r.limitsRows
+func (p *lastValues) identityUse(t *token) BackendUse {
+	p.inserted = p.inserted || t.kw == kwInsert
+	p.fetched = p.fetched || t.kw == kwFetch && t.starts != startsNo
 	switch {
-	case t.kw == kwLastFetch && !r.fetched:
+	case t.kw == kwLastFetch && !p.fetched:
 		return byFetchStatus
-	case r.inserted:
+	case p.inserted:
 	case t.kw == kwLastIdentity:
 		return byIdentity
 	case t.kw == kwScopeIdentity:
@@ -32,22 +31,22 @@ func (use BackendUse) inDefinition(definition string) BackendUse {
 }
 
 // noteIdentityUse records the values of earlier statements that a text reads by naming an object.
-func (r *reader) noteIdentityUse(use BackendUse) {
+func (p *lastValues) noteIdentityUse(sc *scope, use BackendUse, writes bool) {
 	if use&byFetchStatus != 0 {
-		r.noteLastValueRead(kwLastFetch)
+		p.noteLastValueRead(sc, kwLastFetch)
 	}
 	if use&byIdentity != 0 {
-		r.noteLastValueRead(kwLastIdentity)
+		p.noteLastValueRead(sc, kwLastIdentity)
 	}
 	switch {
 	case use&byScopeIdentity == 0:
-	case r.isModule: // this may be the summary of a view, which shares the scope of the text that names it
-		r.noteIdentityRead(NeedsScopeIdentity, true)
+	case sc.isModule: // this may be the summary of a view, which shares the scope of the text that names it
+		p.noteIdentityRead(sc, NeedsScopeIdentity, true)
 	default:
-		r.noteLastValueRead(kwScopeIdentity)
+		p.noteLastValueRead(sc, kwScopeIdentity)
 	}
-	if use&byIdentityDefault != 0 && r.mentions.writes {
-		r.noteIdentityRead(NeedsIdentity, true)
-		r.v.Effects |= readsIdentityFirst
+	if use&byIdentityDefault != 0 && writes {
+		p.noteIdentityRead(sc, NeedsIdentity, true)
+		sc.v.Effects |= readsIdentityFirst
 	}
 }

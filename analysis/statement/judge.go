@@ -79,11 +79,11 @@ func (j Judge) Procedure(name string, s Settings) Verdict {
 	var r reader
 	r.begin(j, s, false, 0)
 	if last := lastPart(name); procedureNamed(last) == procReset {
-		r.resetConnectionCall(true)
+		resetConnectionCall(&r.scope, true)
 	} else {
 		r.analyzeCall(last, nil, false)
 	}
-	r.maySetRowCount, r.didSetRowCount = true, true
+	r.values.maySetRowCount, r.values.didSetRowCount = true, true
 	r.end()
 	if r.v.Pins() || r.v.varied != 0 {
 		r.v.Digest = truncateDigest(name)

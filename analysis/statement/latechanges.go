@@ -14,17 +14,13 @@ func LateChanges(typ tds.PacketType, payload []byte, whole bool, v tds.Version) 
 	return sorted(late.exclusive), late.logins.outdated()
 }
 
-func (t *token) spellsAny(words ...string) bool {
-	return t.kind == tokWord && t.isOneOf(words)
-}
-
 // firstSlowToken returns the index of the first token that starts work of unknown duration. The result is
 // len(toks) if there is none, and -1 if the statements may run in another order.
 func firstSlowToken(toks []token) int {
-	if slices.ContainsFunc(toks, func(t token) bool { return t.spellsAny("GOTO") }) {
+	if slices.ContainsFunc(toks, func(t token) bool { return t.isWord("GOTO") }) {
 		return -1
 	}
-	if len(toks) > 0 && toks[0].isName() && !toks[0].spellsAny("USE", "SET", "DECLARE", "PRINT", "IF", "BEGIN", "SELECT", "CREATE", "ALTER", "DROP") {
+	if len(toks) > 0 && toks[0].isName() && !toks[0].isWord("USE", "SET", "DECLARE", "PRINT", "IF", "BEGIN", "SELECT", "CREATE", "ALTER", "DROP") {
 		return 0 // possibly a procedure call without EXEC
 	}
 	for i := range toks {
@@ -38,7 +34,7 @@ func firstSlowToken(toks []token) int {
 // mayTakeLong reports whether toks starts with work of unknown duration. The usual preamble of a script counts as fast:
 // setting options, reading the catalog and changing principals.
 func mayTakeLong(toks []token) bool {
-	is := func(i int, words ...string) bool { return i < len(toks) && toks[i].spellsAny(words...) }
+	is := func(i int, words ...string) bool { return i < len(toks) && toks[i].isWord(words...) }
 	switch {
 	case is(0, "FROM", "JOIN"):
 		return !is(1, "SYS") && !is(3, "SYS")
@@ -55,14 +51,14 @@ func mayTakeLong(toks []token) bool {
 
 // hasNoWaitClause reports whether an ALTER DATABASE has the clause NO_WAIT. toks starts at the name.
 func hasNoWaitClause(toks []token) bool {
-	end := slices.IndexFunc(toks, func(t token) bool { return t.is(';') || t.spellsAny("NO_WAIT", "ALTER") })
-	return end >= 0 && toks[end].spellsAny("NO_WAIT")
+	end := slices.IndexFunc(toks, func(t token) bool { return t.is(';') || t.isWord("NO_WAIT", "ALTER") })
+	return end >= 0 && toks[end].isWord("NO_WAIT")
 }
 
 // toleratesSessions reports whether an ALTER DATABASE waits for other sessions, disconnects them, or
 // needs no exclusive access. toks starts at the name.
 func toleratesSessions(toks []token) bool {
-	return len(toks) > 2 && (toks[1].spellsAny("SET") && !hasNoWaitClause(toks) || toks[2].spellsAny("FILE", "LOG"))
+	return len(toks) > 2 && (toks[1].isWord("SET") && !hasNoWaitClause(toks) || toks[2].isWord("FILE", "LOG"))
 }
 
 // startsWithDynamicSQL reports whether toks starts with EXEC (...) or EXEC sp_executesql.
@@ -71,7 +67,7 @@ func startsWithDynamicSQL(toks []token) bool {
 		return false
 	}
 	name := parseName(toks[1:])
-	return toks[1].is('(') || name.last() != nil && name.last().spellsAny("SP_EXECUTESQL")
+	return toks[1].is('(') || name.last() != nil && name.last().isWord("SP_EXECUTESQL")
 }
 
 // callStart returns the index of the token that starts the call whose arguments follow toks.

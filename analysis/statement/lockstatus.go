@@ -27,32 +27,31 @@ func (t statusTest) refused(e *event) bool {
 type lockStatus struct {
 	statusVariable string
 	statusLock     int
-	nextTest       statusTest // condition of the next statement or block
-	test           statusTest // condition of the current statement
-	lastTest       statusTest // condition of the previous statement or block; used by ELSE
 }
 
 // noteLockStatusStored remembers the variable in EXEC @status = sp_getapplock. It also numbers the
 // call's event, so that a following IF can refer to the lock. That event must be the last one in
 // r.v.events.
-func (r *reader) noteLockStatusStored() {
-	if r.stmt == kwExec && assignmentPrefixLen(r.toks[:r.n]) == 2 && !r.guarded {
-		r.statusVariable, r.statusLock = r.toks[0].value(), r.statements+1
-		r.v.events[len(r.v.events)-1].lock = r.statusLock
+func (p *lockStatus) noteLockStatusStored(sc *scope) {
+	if sc.stmt == kwExec && assignmentPrefixLen(sc.toks[:sc.n]) == 2 && !sc.guarded {
+		p.statusVariable, p.statusLock = sc.toks[0].value(), sc.statements+1
+		sc.v.events[len(sc.v.events)-1].lock = p.statusLock
 	}
 }
 
 // followsLock reports whether the statement comes right after EXEC @status = sp_getapplock.
-func (r *reader) followsLock() bool { return r.statusLock != 0 && r.statusLock == r.statements }
+func (p *lockStatus) followsLock(sc *scope) bool {
+	return p.statusLock != 0 && p.statusLock == sc.statements
+}
 
 // readLockStatusTest sets r.nextTest if the current IF tests the status of the preceding
 // sp_getapplock, as in IF @status < 0.
-func (r *reader) readLockStatusTest() {
-	toks := r.toks[:r.n]
+func (p *lockStatus) readLockStatusTest(sc *scope) {
+	toks := sc.toks[:sc.n]
 	if len(toks) > 2 && toks[0].is('(') && skipGroup(toks) == len(toks) {
 		toks = parenContents(toks)
 	}
-	if !r.followsLock() || r.truncated || len(toks) < 3 || !equalFold(toks[0].value(), r.statusVariable) {
+	if !p.followsLock(sc) || sc.truncated || len(toks) < 3 || !equalFold(toks[0].value(), p.statusVariable) {
 		return
 	}
 	var condition strings.Builder
@@ -65,8 +64,8 @@ func (r *reader) readLockStatusTest() {
 	}
 	switch condition.String() {
 	case "<0", "<=-1", "NOTIN(0,1)":
-		r.nextTest = statusTest{lock: r.statusLock}
+		sc.nextTest = statusTest{lock: p.statusLock}
 	case ">=0", ">-1", "IN(0,1)":
-		r.nextTest = statusTest{lock: r.statusLock, impliesGranted: true}
+		sc.nextTest = statusTest{lock: p.statusLock, impliesGranted: true}
 	}
 }

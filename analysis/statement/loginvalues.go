@@ -103,26 +103,27 @@ func (n *Names) Foreseen() Foreseen {
 	return Foreseen{n.foreseen.ForTransaction | n.loginValues, n.foreseen.ForPin | n.loginValues}
 }
 
-// followLoginValues looks for calls of loginFunctions. Without parentheses,
-// such a name is a column.
-func (r *reader) followLoginValues(t *token) {
-	if r.loginFunction != 0 && t.is('(') {
-		r.useLoginValues(r.loginFunction)
-	}
-	r.loginFunction = 0
-	if t.kind != tokWord {
-		return
-	}
+func loginValueNamed(function []byte) LoginValues {
 	for i := range loginFunctions {
-		if f := &loginFunctions[i]; len(t.text) == 2*len(f.name) && equalsWord(t.text, f.name) {
-			r.loginFunction = f.value
+		if f := &loginFunctions[i]; equalsWord(function, f.name) {
+			return f.value
 		}
 	}
+	return 0
 }
 
-func (r *reader) useLoginValues(used LoginValues) {
-	r.v.sessionInfo |= sessionInfoReads(used)
+// calledLoginValue returns the value of the function that the current token calls, if it is among loginFunctions.
+// Without parentheses, such a name is a column.
+func calledLoginValue(at *syntax) LoginValues {
+	if n := at.called(); n != nil && n.bare {
+		return loginValueNamed(n.last())
+	}
+	return 0
+}
+
+func (sc *scope) useLoginValues(used LoginValues) {
+	sc.v.sessionInfo |= sessionInfoReads(used)
 	if used&^LoginDatabase != 0 {
-		r.v.Effects |= UsesHostName
+		sc.v.Effects |= UsesHostName
 	}
 }

@@ -72,6 +72,6 @@ func (r *reader) applyLongLiteral() {
 		r.addEvent(event{kind: pinMade, reason: TooLong})
 		return
 	}
-	r.mayKeepRowCount = !l.inner.didSetRowCount
+	r.values.mayKeepRowCount = !l.inner.values.didSetRowCount
 	r.applyInnerScope(l.inner, r.j.LastingInside)
 }

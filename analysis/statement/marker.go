@@ -27,22 +27,23 @@ func ReplaceMarker(utf16 []byte, n int64) []byte {
 type markerScan struct {
 	text, expression, out []byte
 	toks                  tokenList
+	syntax                syntax // at the token that take has
 	ends                  []int
 	level                 int
 	copied                int  // the length of the text that is in out
 	runs                  bool // a statement has begun that certainly sets @@ERROR
 	hasCursor             bool // a query may be a part of a declaration
-	hasInsert             bool // an EXEC may be a part of it
+	comparesRows          bool // the text has DISTINCT or a set operator
 	inArguments           bool
 }
 
 func replaceMarker(text, expression []byte, level int) (out []byte, ok bool) {
-	s := markerScan{text: text, expression: expression, level: level}
+	s := markerScan{text: text, syntax: newSyntax(text), expression: expression, level: level}
 	s.toks, s.ends = allTokens(text)
 	if s.toks == nil || level == maxLevels || s.toks.startsWithBareCall() && !s.call(0) {
 		return nil, false
 	}
-	for i := 0; i < len(s.toks) && !(s.runs && s.certainlyStarts(i)); i++ {
+	for i := 0; i < len(s.toks) && !(s.runs && s.toks.startsStatement(i)); i++ {
 		if !s.take(i) {
 			return nil, false
 		}
@@ -53,14 +54,12 @@ func replaceMarker(text, expression []byte, level int) (out []byte, ok bool) {
 // mayBeClauses can begin a statement, or be a part of one.
 var mayBeClauses = []keyword{kwSelect, kwInsert, kwUpdate, kwDelete, kwMerge, kwSet, kwFetch, kwElse, kwEnd}
 
-func (s *markerScan) certainlyStarts(at int) bool {
-	k := s.toks.kw(at)
-	return s.toks.startsStatement(at) && !slices.Contains(mayBeClauses, k) && (k != kwExec || !s.hasInsert)
-}
-
 // take reports whether the token at the given index leaves no read of the marker behind.
 func (s *markerScan) take(at int) bool {
-	starts := s.toks.startsStatement(at)
+	s.syntax.next()
+	t := &s.toks[at]
+	starts := s.syntax.isVerb || t.is(';')
+	s.comparesRows = s.comparesRows || s.syntax.role == roleSetOperator || t.isWord("DISTINCT")
 	s.inArguments = s.inArguments && !starts
 	switch k := s.toks.kw(at); k {
 	case kwLastError:
@@ -75,7 +74,6 @@ func (s *markerScan) take(at int) bool {
 		s.runs = true
 	case kwSelect, kwInsert, kwUpdate, kwDelete, kwSet:
 		s.runs = s.runs || !s.hasCursor
-		s.hasInsert = s.hasInsert || k == kwInsert
 	default:
 		return !starts || k == noKeyword || k == kwDeclare || k == kwBegin || slices.Contains(mayBeClauses, k)
 	}
@@ -95,9 +93,9 @@ func (s *markerScan) replaceRead(at int) bool {
 	case before.isWord("BY") && !s.toks.hasOperatorAt(at+1):
 		// The value is the same for all rows, and only the server knows whether it allows this. Under DISTINCT or UNION,
 		// the read must also match the select list.
-		return !slices.ContainsFunc(s.toks[:at], func(t token) bool { return t.isWord("DISTINCT") || t.isOneOf(setOperators) })
-	case before.kind == tokPunct, before.kw == kwWhile, before.isOneOf(beforeSubquery), before.isWord("OFFSET"):
-	case before.isOneOf([]string{"NEXT", "FIRST"}) && at+1 < len(s.toks) && s.toks[at+1].isOneOf([]string{"ROW", "ROWS"}):
+		return !s.comparesRows
+	case before.kind == tokPunct, s.syntax.last.takesSubquery(), before.isWord("OFFSET"):
+	case isAmong(before.text, "NEXT", "FIRST") && at+1 < len(s.toks) && isAmong(s.toks[at+1].text, "ROW", "ROWS"):
 	default:
 		return false
 	}

@@ -70,7 +70,7 @@ func (c *quoteCheck) accepts(t *token, adjacent bool) bool {
 	switch {
 	case c.last.kind == tokString:
 		isAlias := c.inSelectList && t.isName()
-		startsStatement := t.kw > noKeyword && t.kw < lastStarter
+		startsStatement := t.isStarter()
 		return (isAlias || startsStatement) && !adjacent || t.isPunctOrWord(",);}+|=<>!", wordsAfterString)
 	case t.kind == tokString:
 		return !c.hasString || c.inEscape || c.call == afterName || c.last.isPunctOrWord(",(+|=<>", wordsBeforeString)
@@ -89,5 +89,5 @@ func (c *quoteCheck) step(t *token, first bool) {
 }
 
 func (t *token) isPunctOrWord(marks string, words []string) bool {
-	return t.kind == tokPunct && strings.IndexByte(marks, t.punct) >= 0 || t.kind == tokWord && t.isOneOf(words)
+	return t.kind == tokPunct && strings.IndexByte(marks, t.punct) >= 0 || t.isWord(words...)
 }

@@ -201,7 +201,7 @@ func (r *reader) module() *Module {
 	m.tranNames = r.v.tranNames
 	m.lastingWrites = m.effects&Writes != 0 && r.v.reads.Obstacle != readonly.None
 	m.changes = summarize(r.v.events, r.v.Effects)
-	m.assignments, m.textParameters = r.lastingAssignments(), textParameters
+	m.assignments, m.textParameters = lastingAssignments(&r.scope), textParameters
 	m.setsContextInfo = r.v.varied.Has(ContextInfo)
 	if m.setsContextInfo {
 		m.context.contextInfo = r.v.Settings.contextInfo
@@ -224,7 +224,7 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 	if m.replacesDatabase {
 		r.noteDatabaseReplaced(AnyName)
 	}
-	r.noteModuleReads(m.effects, n, triggers)
+	r.values.noteModuleReads(&r.scope, m.effects, n, triggers)
 	r.noteSessionInfoReads(m.sessionInfo)
 	r.v.Effects |= m.effects &^ (NeedsEarlier | dependsOnOrder)
 	r.v.tranControl.inner |= m.tranControl
@@ -235,11 +235,11 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		r.pinForUnknownCode(truncateName(m.unread[i].Name))
 	}
 	expand(m.changes, func(e event) {
-		if !triggers && r.onlyLogsSPID(m, &e) {
+		if !triggers && onlyLogsSPID(&r.scope, m, &e) {
 			return
 		}
 		if (stateKey{e.reason, e.name}).hasLockParameter() {
-			r.bindCalleeLock(&e)
+			bindCalleeLock(&r.scope, &e)
 		}
 		if e.kind == pinEnded || e.kind == pinsAllEnded {
 			if !triggers {
@@ -253,20 +253,20 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		r.addEvent(e)
 	})
 	if m.setsContextInfo || len(m.assignments) > 0 {
-		r.applyContext(m)
+		applyContext(&r.scope, m)
 	}
 }
 
 // applyContext applies the context values of stored code at its call site.
-func (r *reader) applyContext(m *Module) {
-	groups := r.calleeValues(m)
+func applyContext(sc *scope, m *Module) {
+	groups := calleeValues(sc, m)
 	if m.setsContextInfo {
-		next := r.v.Settings
+		next := sc.v.Settings
 		next.contextInfo = m.context.contextInfo
 		next.unknown = next.unknown&^(1<<ContextInfo) | m.context.unknown
-		r.assign(&next, r.cond || r.noExecOptions() != 0)
+		sc.assign(&next, sc.mayNotRun())
 	}
 	for _, values := range groups {
-		r.noteAssignment(values...)
+		sc.noteAssignment(values...)
 	}
 }

@@ -159,6 +159,11 @@ func parseName(toks []token) (n name) {
 // lexInto fills toks with the first tokens of a text, and returns their number.
 func lexInto(toks []token, text []byte) int {
 	l := lexer{b: text, final: true}
+	return l.fill(toks)
+}
+
+// fill is lexInto for the rest of a whole text.
+func (l *lexer) fill(toks []token) int {
 	for n := range toks {
 		l.next(&toks[n])
 		if toks[n].kind == tokEnd {

@@ -16,7 +16,7 @@ func OnlySetsOptions(utf16 []byte) bool {
 			found, inStatement = true, true
 		case t.is(';'):
 			inStatement = false
-		case !inStatement, t.kind == tokVar, t.kw > noKeyword && t.kw < lastStarter:
+		case !inStatement, t.kind == tokVar, t.isStarter():
 			return false
 		case t.kind == tokPunct && !t.is(',') && !t.is('-') && !t.is('.'):
 			return false

@@ -80,12 +80,13 @@ func (c nameCalls) replace(text []byte, level int) (out []byte) {
 		return nil
 	}
 	var definition definitionFilter
-	var position tablePosition
+	s := newSyntax(text)
 	copied := 0
 	for i := range toks {
+		s.next()
 		t := &toks[i]
 		from, to, with := ends[i]-len(t.text), 0, []byte(nil)
-		isTable, inDefinition := position.step(t), definition.step(toks, i)
+		isTable, inDefinition := s.atTable(), definition.step(toks, i)
 		switch value := toks.calledName(i) & c.of; {
 		case inDefinition:
 		case value != 0 && !isTable:
@@ -112,12 +113,10 @@ func (toks tokenList) calledName(i int) LoginValues {
 	if i == 0 || i+2 >= len(toks) || toks[i-1].is('.') || !toks[i+1].is('(') || !toks[i+2].is(')') {
 		return 0
 	}
-	for _, f := range loginFunctions {
-		if toks[i].isWord(f.name) {
-			return f.value & LoginNames
-		}
+	if toks[i].kind != tokWord {
+		return 0
 	}
-	return 0
+	return loginValueNamed(toks[i].text) & LoginNames
 }
 
 // isExecutedLiteral reports whether the token at index i is the whole text of EXEC (...) or sp_executesql.
@@ -153,7 +152,7 @@ func (toks tokenList) definesModule() bool {
 	if toks.kw(at) != kwCreate && toks.kw(at) != kwAlter || at+1 == len(toks) {
 		return false
 	}
-	return !toks[at+1].isOneOf([]string{"TABLE", "INDEX", "UNIQUE", "CLUSTERED", "NONCLUSTERED"})
+	return !isAmong(toks[at+1].text, "TABLE", "INDEX", "UNIQUE", "CLUSTERED", "NONCLUSTERED")
 }
 
 // definitionFilter finds the statements whose expressions the server stores, as for a column default.
@@ -166,12 +165,8 @@ func (f *definitionFilter) step(toks tokenList, i int) bool {
 		f.inside = true
 	case kwTable: // a table variable has a list of columns
 		f.inside = f.inside || i+1 < len(toks) && toks[i+1].is('(')
-	case kwSelect, kwIf, kwWhile, kwDeclare, kwExec, kwPrint:
-		f.inside = false
-	case kwInsert, kwUpdate, kwDelete: // a foreign key has ON UPDATE, and a security policy AFTER UPDATE
-		f.inside = f.inside && toks[i-1].isOneOf([]string{"ON", "AFTER", "BEFORE"})
 	default:
-		f.inside = f.inside && !t.is(';')
+		f.inside = f.inside && t.starts != startsYes && t.kw != kwSelect
 	}
 	return f.inside
 }

@@ -85,7 +85,6 @@ type sessionFilter struct {
 	negated        bool // a NOT applies to the current comparison
 	ended          bool
 	cases          uint8  // open CASE expressions, whose conditions select no rows
-	depth          uint8  // open parentheses
 	conditionDepth uint8  // how many parentheses enclose the comparison with @@SPID
 	orDepths       uint16 // the open parentheses that have an OR, as one bit per depth
 }
@@ -104,17 +103,17 @@ const (
 func (f *sessionFilter) onlyOwnSession() bool { return f.hasCondition && !f.admitsOthers }
 
 func isSessionColumn(t *token) bool {
-	return t.isName() && (equalsWord(t.text, "SESSION_ID") || equalsWord(t.text, "SPID") || equalsWord(t.text, "MOST_RECENT_SESSION_ID"))
+	return t.isName() && isAmong(t.text, "SESSION_ID", "SPID", "MOST_RECENT_SESSION_ID")
 }
 
 // wrapsValue reports whether t may precede the value in CONVERT(int, @@SPID) or (SELECT @@SPID).
 func wrapsValue(t *token) bool {
-	return t.is(',') || t.kw == kwSelect || isBareWord(t, "CAST") || isBareWord(t, "CONVERT") || isBareWord(t, "INT") || isBareWord(t, "SMALLINT")
+	return t.is(',') || t.kw == kwSelect || t.isWord("CAST", "CONVERT", "INT", "SMALLINT")
 }
 
-func isBareWord(t *token, upper string) bool { return t.kind == tokWord && equalsWord(t.text, upper) }
-
-func (f *sessionFilter) step(t *token) {
+// step consumes a token that is inside the given number of the query's own parentheses.
+func (f *sessionFilter) step(t *token, parentheses int) {
+	depth := uint8(parentheses)
 	switch {
 	case f.ended:
 	case t.kw == kwCase:
@@ -124,34 +123,32 @@ func (f *sessionFilter) step(t *token) {
 			f.cases--
 		}
 	case t.is('('):
-		f.depth++
 	case t.is(')'):
-		f.orDepths &^= 1 << f.depth
-		f.depth--
-		f.conditionDepth = min(f.conditionDepth, f.depth)
-		f.keys.depth = min(f.keys.depth, f.depth)
-	case t.kw == kwIf, isBareWord(t, "ORDER"): // needed in a function's definition, which is not split into statements
+		f.orDepths &^= 1 << (depth + 1)
+		f.conditionDepth = min(f.conditionDepth, depth)
+		f.keys.depth = min(f.keys.depth, depth)
+	case t.kw == kwIf, t.isWord("ORDER"): // needed in a function's definition, which is not split into statements
 		f.ended = true
-	case isBareWord(t, "OR"):
-		f.orDepths |= 1 << f.depth
-		f.admitsOthers = f.admitsOthers || f.hasCondition && !f.settled && f.depth == f.conditionDepth
-		if f.depth <= f.keys.depth {
+	case t.isWord("OR"):
+		f.orDepths |= 1 << depth
+		f.admitsOthers = f.admitsOthers || f.hasCondition && !f.settled && depth == f.conditionDepth
+		if depth <= f.keys.depth {
 			f.keys.open = 0
 		}
 		f.beginCondition()
-	case isBareWord(t, "AND"):
+	case t.isWord("AND"):
 		f.beginCondition()
-	case isBareWord(t, "WHERE"), isBareWord(t, "JOIN"):
+	case t.isWord("WHERE"), t.isWord("JOIN"):
 		f.orDepths = 0
 		f.settled = f.onlyOwnSession()
 		f.keys = sessionIDTests{settled: f.keys.count()}
 		f.beginCondition()
-	case isBareWord(t, "NOT"):
+	case t.isWord("NOT"):
 		f.negated = true
 	case !f.negated:
-		f.stepComparison(t)
+		f.stepComparison(t, depth)
 		if f.keys.step(t) && f.orDepths == 0 {
-			f.keys.add(f.depth)
+			f.keys.add(depth)
 		}
 	}
 }
@@ -161,19 +158,19 @@ func (f *sessionFilter) beginCondition() {
 	f.negated = false
 }
 
-func (f *sessionFilter) stepComparison(t *token) {
+func (f *sessionFilter) stepComparison(t *token, depth uint8) {
 	before := f.seen
 	f.seen = noOperand
 	switch {
 	case before == afterColumnEquals && isSPID(t), before == afterSPIDEquals && isSessionColumn(t):
 		f.hasCondition = true
 		f.admitsOthers = f.orDepths != 0 && !f.settled
-		f.conditionDepth = f.depth
+		f.conditionDepth = depth
 	case before == afterColumnEquals && t.kind == tokVar:
 		f.byVariable = true
 	case before == afterColumnEquals && wrapsValue(t), before == afterSPIDEquals && t.startsName(): // a name is the column's qualifier
 		f.seen = before
-	case before == afterColumn && (t.is('=') || isBareWord(t, "IN")):
+	case before == afterColumn && (t.is('=') || t.isWord("IN")):
 		f.seen = afterColumnEquals
 	case before == afterSPID && t.is('='):
 		f.seen = afterSPIDEquals

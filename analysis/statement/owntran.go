@@ -25,45 +25,53 @@ type transactionBalance struct {
 	depth      int // branchDepth at the BEGIN
 }
 
-// branchDepth returns how many of the open blocks run only under a condition.
-func (r *reader) branchDepth() (depth int) {
-	for i := range r.frameCount {
-		if r.frames[i].guarded || r.frames[i].catch {
-			depth++
-		}
-	}
-	return depth + r.overflowFrames
+// ownTransactions analyzes the transaction statements of a text.
+type ownTransactions struct {
+	tranBalance    transactionBalance
+	begunVariables []string // variables that still hold the name of a BEGIN TRANSACTION
 }
 
 // noteTransactionControl runs at the start of each statement.
-func (r *reader) noteTransactionControl(k keyword) {
-	t := &r.tranBalance
+func (p *ownTransactions) noteTransactionControl(sc *scope, k keyword) {
+	noteOpenTransaction(sc, k)
+	t := &p.tranBalance
 	switch k {
 	case kwBegin:
-		r.v.tranControl.own |= Begins
-		r.v.lacksCommit = true
-		*t = transactionBalance{open: true, depth: r.branchDepth(), unbalanced: t.unbalanced || t.open || r.guarded || r.statementMayRepeat}
+		sc.tran = tranUnclear
+		if !sc.mayNotRun() && !sc.tranMayHaveEnded {
+			sc.tran = tranInside
+		}
+		sc.v.Effects |= Begins
+		sc.v.tranControl.own |= Begins
+		sc.v.lacksCommit = true
+		*t = transactionBalance{open: true, depth: sc.branchDepth(), unbalanced: t.unbalanced || t.open || sc.guarded || sc.statementMayRepeat}
 	case kwCommit:
-		r.v.tranControl.own |= Commits
-		r.v.lacksCommit = false
-		t.unbalanced = t.unbalanced || !t.open || r.guarded || r.branchDepth() != t.depth
+		sc.tran, sc.tranMayHaveEnded = tranUnclear, true
+		sc.v.Effects |= Commits
+		sc.v.tranControl.own |= Commits
+		sc.v.lacksCommit = false
+		t.unbalanced = t.unbalanced || !t.open || sc.guarded || sc.branchDepth() != t.depth
 		t.open = false
 	case kwRollback:
-		r.v.tranControl.own |= RollsBack
-		t.rolledBack = t.rolledBack || !r.guarded
+		sc.v.Effects |= RollsBack
+		sc.v.tranControl.own |= RollsBack
+		t.rolledBack = t.rolledBack || !sc.guarded
+	case kwSave:
+		sc.v.Effects |= Saves
+		sc.v.tranNames.savepoint = true
 	case kwReturn, kwGoto:
 		t.unbalanced = t.unbalanced || t.open && !t.rolledBack
 	}
 }
 
 // noteBlockEnd runs after the END of each block.
-func (r *reader) noteBlockEnd() {
-	t := &r.tranBalance
+func (p *ownTransactions) noteBlockEnd(sc *scope) {
+	t := &p.tranBalance
 	t.rolledBack = false
-	t.unbalanced = t.unbalanced || t.open && r.branchDepth() < t.depth
+	t.unbalanced = t.unbalanced || t.open && sc.branchDepth() < t.depth
 }
 
 // balancesTransactions reports whether the text begins transactions, and ends them all.
-func (r *reader) balancesTransactions() bool {
-	return r.v.tranControl.own&Begins != 0 && !r.tranBalance.open && !r.tranBalance.unbalanced && !r.malformed
+func (p *ownTransactions) balancesTransactions(sc *scope) bool {
+	return sc.v.tranControl.own&Begins != 0 && !p.tranBalance.open && !p.tranBalance.unbalanced && !sc.malformed
 }

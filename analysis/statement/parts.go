@@ -49,7 +49,4 @@ func (r *reader) copyTokenTexts() {
 	for ; r.copiedTokens < r.n; r.copiedTokens++ {
 		r.toks[r.copiedTokens].text = bytes.Clone(r.toks[r.copiedTokens].text)
 	}
-	if r.into == 2 {
-		r.target.text = bytes.Clone(r.target.text)
-	}
 }

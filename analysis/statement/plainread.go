@@ -66,81 +66,77 @@ func FootprintOf(definition string, procedure bool) readonly.Footprint {
 		return r.v.reads.Footprint
 	}
 	r.v.reads.Impersonates = impersonates(r.lex.b)
-	var t token
-	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
+	for t := &r.tok; r.nextInDefinition(); {
 		if r.prev == kwExec && t.kw != kwAs { // a function may call an extended procedure
 			r.v.reads.Note(readonly.UnreadableCode)
 		}
-		r.followQuery(&t)
-		r.followTempdb(&t)
-		r.prev = t.kw
+		r.reads.followQuery(&r.scope, t)
+		r.tempdb.step(&r.scope, t)
 	}
-	r.endReads()
+	r.reads.endReads(&r.scope, true)
 	return r.v.reads.Footprint
 }
 
 // followReads checks a token for obstacles, after the reader has handled it.
-func (r *reader) followReads(t *token) {
-	if r.isModule && r.reads.impersonation.step(t, r.prev) {
-		r.v.reads.Impersonates = true
+func (p *readScan) followReads(sc *scope, t *token) {
+	if sc.isModule && p.impersonation.step(t, sc.prev) {
+		sc.v.reads.Impersonates = true
 	}
-	if r.v.reads.Settled() {
+	if sc.v.reads.Settled() {
 		return
 	}
-	if !r.v.reads.BeyondLocks && !r.followWrites(t) {
-		r.v.reads.Note(readonly.Writes)
+	if !sc.v.reads.BeyondLocks && !p.scratch.followWrites(sc, t) {
+		sc.v.reads.Note(readonly.Writes)
 	}
-	if r.stmt == kwExec && r.reads.clauses.lastPunct == ')' && equalsWord(t.text, "AT") {
-		r.noteRemoteCall()
+	if sc.stmt == kwExec && p.queries.lastPunct == ')' && equalsWord(t.text, "AT") {
+		noteRemoteCall(sc)
 	}
-	r.v.reads.Note(r.reads.statements.step(t, r.prev, r.stmt == kwExec))
-	r.followQuery(t)
+	sc.v.reads.Note(p.statements.step(t, sc.prev, sc.stmt == kwExec))
+	p.followQuery(sc, t)
 }
 
-func (r *reader) followQuery(t *token) {
-	if o := r.reads.clauses.step(t, r.prev); o == readonly.SessionID && r.isModule {
-		r.v.reads.Hazards |= readonly.ReadsSPID // clients with different settings share the footprint
+func (p *readScan) followQuery(sc *scope, t *token) {
+	if o := p.queries.step(t, sc.prev, sc.depth); o == readonly.SessionID && sc.isModule {
+		sc.v.reads.Hazards |= readonly.ReadsSPID // clients with different settings share the footprint
 	} else {
-		r.v.reads.Note(o)
+		sc.v.reads.Note(o)
 	}
-	r.followSources(t)
 }
 
-// endReads completes the analysis of a text.
-func (r *reader) endReads() {
-	if !r.endWrites() {
-		r.v.reads.Note(readonly.Writes)
+// endReads completes the analysis of a text. balanced means that it ends each transaction that it begins.
+func (p *readScan) endReads(sc *scope, balanced bool) {
+	if !p.scratch.endWrites(sc) {
+		sc.v.reads.Note(readonly.Writes)
 	}
-	r.endSource(false)
-	r.v.reads.Note(r.reads.statements.end())
-	r.v.reads.Hazards |= r.transactionHazards()
-	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous) { // a fragment of dynamic SQL already counts as unreadable code
-		r.v.reads.NoteGap(readonly.OtherStatement)
+	sc.v.reads.Note(p.statements.end())
+	sc.v.reads.Hazards |= p.transactionHazards(sc, balanced)
+	if !sc.fragment && (sc.malformed || sc.lex.unterminated || sc.lex.ambiguous) { // a fragment of dynamic SQL already counts as unreadable code
+		sc.v.reads.NoteGap(readonly.OtherStatement)
 	}
-	r.v.reads.finish(&r.j)
+	sc.v.reads.finish(&sc.j)
 }
 
 // transactionHazards returns the hazards of the text's own transaction statements.
-func (r *reader) transactionHazards() readonly.Hazards {
+func (p *readScan) transactionHazards(sc *scope, balanced bool) readonly.Hazards {
 	switch {
-	case r.v.tranControl.own == 0, r.balancesTransactions():
+	case sc.v.tranControl.own == 0, balanced:
 		return 0
-	case r.reads.statements.hasNamedBegin:
+	case p.statements.hasNamedBegin:
 		return readonly.Unbalanced | readonly.LeavesNamed
 	}
 	return readonly.Unbalanced
 }
 
 // noteAnalysisGap records an obstacle for any part of a request that was not analyzed.
-func (r *reader) noteAnalysisGap(e *event) {
+func (sc *scope) noteAnalysisGap(e *event) {
 	if e.reason == NotUnderstood || e.reason == TooLong {
-		r.v.reads.NoteGap(readonly.OtherStatement)
+		sc.v.reads.NoteGap(readonly.OtherStatement)
 	}
 }
 
-func (r *reader) noteUnreadableCall() {
-	r.v.reads.Note(readonly.UnreadableCode)
-	r.v.tranNames.unknownCode = true
+func (sc *scope) noteUnreadableCall() {
+	sc.v.reads.Note(readonly.UnreadableCode)
+	sc.v.tranNames.unknownCode = true
 }
 
 // noteDynamicSQL is noteUnseenCode for a text or procedure name that is computed at run time.
@@ -151,46 +147,46 @@ func (r *reader) noteDynamicSQL(name string) {
 
 // noteRemoteCall records a call on a linked server. Only Judge.FullFootprint reports readonly.Remote
 // instead of readonly.UnreadableCode.
-func (r *reader) noteRemoteCall() {
-	r.noteUnreadableCall()
-	r.v.reads.Note(readonly.Remote)
+func noteRemoteCall(sc *scope) {
+	sc.noteUnreadableCall()
+	sc.v.reads.Note(readonly.Remote)
 }
 
 // noteUserCall records the call of a user procedure. Its summary m may be nil. If m shows that the
 // procedure writes, no lookup is needed.
-func (r *reader) noteUserCall(n ObjectName, m *Module) {
+func noteUserCall(sc *scope, n ObjectName, m *Module) {
 	switch {
 	case m != nil && m.lastingWrites && m.effects&Unseen == 0 && m.Unseen() == "":
-		r.v.reads.Note(readonly.Writes)
-	case len(n.Schema) == 0 && r.isModule && r.level > 0: // the schema depends on the module's EXECUTE AS
-		r.v.reads.Note(readonly.UnreadableCode)
+		sc.v.reads.Note(readonly.Writes)
+	case len(n.Schema) == 0 && sc.isModule && sc.level > 0: // the schema depends on the module's EXECUTE AS
+		sc.v.reads.Note(readonly.UnreadableCode)
 		n.Schema = []byte(anyName)
 	}
-	r.addToFootprint(readonly.Calls, n)
+	addToFootprint(sc, readonly.Calls, n)
 }
 
 // addToFootprint records a name, unless dynamic SQL computes a part of it.
-func (r *reader) addToFootprint(a readonly.Access, n ObjectName) {
-	if !r.placeholderIn(n.Database, n.Schema, n.Name) {
-		r.v.reads.Add(a, n.Database, n.Schema, n.Name)
+func addToFootprint(sc *scope, a readonly.Access, n ObjectName) {
+	if !sc.placeholderIn(n.Database, n.Schema, n.Name) {
+		sc.v.reads.Add(a, n.Database, n.Schema, n.Name)
 	}
 }
 
 // noteSystemCall checks a call for obstacles. User procedures and SQL texts are checked where they
 // are analyzed.
-func (r *reader) noteSystemCall(p procedure, name string, args []argument) {
+func noteSystemCall(sc *scope, p procedure, name string, args []argument) {
 	const (
 		refreshOrPosition = 0x08 | 0x20 | 0x40 // operations of sp_cursor
 		setConcurrency    = 5                  // a code of sp_cursoroption
 	)
-	reads := &r.v.reads
+	reads := &sc.v.reads
 	allowed := true
 	switch p {
 	case procUser, procText, procSessionContext, procCursorUnprepare:
 	case procHandle:
 		allowed = strings.EqualFold(name, "sp_unprepare")
 	case procHarmless: // a list of users may be refused, and must then count as a skipped read
-		allowed = traitsOf(name, r.callee.Schema).onlyReads || r.sessionProcedureReads(name, args).otherSessions()&(ListsSessionIDs|ListsUsers) != 0
+		allowed = traitsOf(name, sc.callee.Schema).onlyReads || sessionProcedureReads(sc, name, args).otherSessions()&(ListsSessionIDs|ListsUsers) != 0
 	case procMetadataCursor: // the cursor reads a private copy of the result, so its options lock nothing else
 		source, _ := findArgument(args, "@procname", 1).text()
 		allowed = traitsOfQualifiedName(source).onlyReads
@@ -222,21 +218,21 @@ func (r *reader) noteSystemCall(p procedure, name string, args []argument) {
 }
 
 // noteRPCObstacles checks a call of an RPC request for obstacles, unless analyzeCall will.
-func (r *reader) noteRPCObstacles(q *rpcCall) {
+func noteRPCObstacles(sc *scope, q *rpcCall) {
 	switch q.proc {
 	case procCursorUse, procCursorClose, procCursorWrite:
 	case procPrepare, procCursorOpen:
 		if !q.textAnalyzed {
-			r.v.reads.Note(readonly.UnreadableCode)
+			sc.v.reads.Note(readonly.UnreadableCode)
 		}
 		if q.opensCursor() {
-			r.v.reads.Cursors.Opened++
-			r.v.reads.Note(q.concurrencyObstacle())
+			sc.v.reads.Cursors.Opened++
+			sc.v.reads.Note(q.concurrencyObstacle())
 		}
 	case procMetadataCursor:
-		r.noteSystemCall(q.proc, q.name, q.args[:min(q.n, maxArgs)])
+		noteSystemCall(sc, q.proc, q.name, q.args[:min(q.n, maxArgs)])
 	default:
-		r.noteSystemCall(q.proc, q.name, nil)
+		noteSystemCall(sc, q.proc, q.name, nil)
 	}
 }
 

@@ -10,7 +10,7 @@ type impersonationFilter struct {
 func (f *impersonationFilter) step(t *token, prev keyword) bool {
 	before := *f
 	f.afterExecuteAs = prev == kwExec && t.kw == kwAs
-	f.afterAsLogin = prev == kwAs && (equalsWord(t.text, "LOGIN") || equalsWord(t.text, "USER"))
+	f.afterAsLogin = prev == kwAs && isAmong(t.text, "LOGIN", "USER")
 	return t.kw == kwSetuser ||
 		before.afterExecuteAs && (t.kind != tokWord || !equalsWord(t.text, "CALLER")) ||
 		before.afterAsLogin && t.is('=') // as in EXEC (...) AS USER = 'u'

@@ -1,7 +1,6 @@
 package statement
 
 import (
-	"slices"
 	"strings"
 
 	"sluice.internal/sluice.git/analysis/readonly"
@@ -12,9 +11,7 @@ import (
 // depth, and does not depend on where the reader thinks that a statement ends.
 type readScan struct {
 	statements statementFilter
-	clauses    clauseFilter
-	position   tablePosition
-	name       copiedName
+	queries    clauseFilter
 
 	scratch       scratchFilter
 	impersonation impersonationFilter
@@ -39,7 +36,7 @@ func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obs
 	f.inStatement = !t.is(';') && (!t.is(':') || f.afterColon) // two colons are an operator
 	f.afterColon = t.is(':')
 	f.wantsColon = false
-	f.afterRows = f.hasOffset && (equalsWord(t.text, "ROWS") || equalsWord(t.text, "ROW"))
+	f.afterRows = f.hasOffset && isAmong(t.text, "ROWS", "ROW")
 	f.hasNamedBegin = f.hasNamedBegin || f.afterBegin && t.kind != tokPunct && (t.kw == noKeyword || t.kw > lastStarter)
 	f.afterBegin = t.kw == kwTransaction && prev == kwBegin
 	f.hasBegin = f.hasBegin || f.afterBegin
@@ -50,7 +47,7 @@ func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obs
 		return readonly.OtherStatement
 	case t.kw == kwFetch && afterRows:
 		f.hasOffset = false
-	case t.kw > noKeyword && t.kw < lastStarter:
+	case t.isStarter():
 		f.hasUse = f.hasUse || t.kw == kwUse
 		f.hasLoop = f.hasLoop || t.kw == kwWhile || t.kw == kwGoto
 		return obstacleOfStatement(t.kw)
@@ -58,7 +55,7 @@ func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obs
 		f.wantsColon = true
 	case t.kw != noKeyword:
 		return obstacleOfKeyword(t.kw, prev)
-	case t.kind == tokWord && equalsWord(t.text, "OFFSET"):
+	case t.isWord("OFFSET"):
 		f.hasOffset = true
 	}
 	return readonly.None
@@ -107,7 +104,6 @@ func obstacleOfKeyword(k, prev keyword) readonly.Obstacle {
 
 // clauseFilter finds the hints, functions and options that make a query more than a plain read.
 type clauseFilter struct {
-	depth     int  // nesting of parentheses
 	hintDepth int  // the depth of the open list of table hints, or 0
 	lastPunct byte // the last token, if it was a punctuation mark
 	phrase    phrase
@@ -133,11 +129,7 @@ INDEX FORCESEEK FORCESCAN NOEXPAND FASTFIRSTROW SPATIAL_WINDOW_MAX_CELLS`)
 // WITH looks like a function's argument.
 var lockingHints = strings.Fields("UPDLOCK XLOCK HOLDLOCK TABLOCK TABLOCKX SERIALIZABLE REPEATABLEREAD SNAPSHOT")
 
-func (t *token) isOneOf(words []string) bool {
-	return slices.ContainsFunc(words, func(w string) bool { return len(t.text) == 2*len(w) && equalsWord(t.text, w) })
-}
-
-func (f *clauseFilter) step(t *token, prev keyword) readonly.Obstacle {
+func (f *clauseFilter) step(t *token, prev keyword, depth int) readonly.Obstacle {
 	punct, before := f.lastPunct, f.phrase
 	f.lastPunct = t.punct
 	f.phrase = noPhrase
@@ -145,20 +137,18 @@ func (f *clauseFilter) step(t *token, prev keyword) readonly.Obstacle {
 	case before == afterIsolationLevel && !equalsWord(t.text, "READ"):
 		return readonly.Isolation
 	case t.is('('):
-		f.depth++
 		if before == afterTableWith {
-			f.hintDepth = f.depth
+			f.hintDepth = depth + 1
 		}
 	case t.is(')'):
-		if f.depth == f.hintDepth {
+		if depth+1 == f.hintDepth {
 			f.hintDepth = 0
 		}
-		f.depth = max(f.depth-1, 0)
 	case isSPID(t):
 		return readonly.SessionID
 	case !t.isName():
-	case f.depth > 0 && f.depth == f.hintDepth && punct != '=' && !t.isOneOf(plainHints),
-		f.depth > 0 && punct != '.' && t.isOneOf(lockingHints):
+	case depth > 0 && depth == f.hintDepth && punct != '=' && !isAmong(t.text, plainHints...),
+		depth > 0 && punct != '.' && isAmong(t.text, lockingHints...):
 		return readonly.LockHint
 	case t.kw == kwWith && punct != ')': // OPENJSON (...) WITH lists columns
 		f.phrase = afterTableWith
@@ -190,84 +180,48 @@ func obstacleOfName(t *token) readonly.Obstacle {
 		return readonly.LockHint
 	case equalsWord(t.text, "TEXTPTR"): // a pointer to text in a row is valid until the transaction ends
 		return readonly.OtherStatement
-	case t.isOneOf(remoteFunctions):
+	case isAmong(t.text, remoteFunctions...):
 		return readonly.Remote
-	case t.isOneOf(transactionNames), utf16word.HasPrefix(t.text, "dm_tran_"):
+	case isAmong(t.text, transactionNames...), utf16word.HasPrefix(t.text, "dm_tran_"):
 		return readonly.TransactionID
 	}
 	return readonly.None
 }
 
-// followSources records the names that may be tables, views or user-defined functions.
-func (r *reader) followSources(t *token) {
-	n, position := &r.reads.name, &r.reads.position
-	switch {
-	case t.is('.'):
-		if position.next && !n.table { // as in FROM ..t
-			n.parts = 0
-			n.table = true
-		}
-		if n.dot && n.parts > 0 {
-			n.add(nil)
-		}
-		n.dot = true
-		return
-	case n.dot && t.isName():
-		position.next = false
-	default:
-		r.endSource(t.is('('))
-		n.table = position.step(t)
-		position.next = position.next || t.kind == tokWord && equalsWord(t.text, "APPLY")
-		if !t.isName() || t.kw == kwSelect {
-			return
-		}
-	}
-	n.dot = false
-	if t.doubled {
-		n.add(toUTF16(t.value()))
-	} else {
-		n.add(t.text)
-	}
-}
-
 // typeMethods are common methods of built-in types. They tell alias.column.method() from database.schema.function().
 var typeMethods = strings.Fields("value query exist nodes ToString GetLevel GetAncestor IsDescendantOf STAsText STAsBinary STDistance STIntersects")
 
-// endSource ends the multi-part name that is being read. isCall means that a parenthesis follows it.
-func (r *reader) endSource(isCall bool) {
-	n := &r.reads.name
-	parts, table := n.parts, n.table
-	n.parts = 0
-	n.dot = false
-	n.table = false
-	if parts == 0 || !table && (!isCall || parts == 1) { // a user-defined scalar function is always called with its schema
+// noteSource records the name that has ended, if it may be a table, a view or a user-defined function.
+func noteSource(sc *scope) {
+	n := &sc.name
+	parts, isCall := n.parts, sc.called() != nil
+	if n.position == elsewhere && (!isCall || parts == 1) { // a user-defined scalar function is always called with its schema
 		return
 	}
-	o := ObjectName{Database: n.part(parts - 3), Schema: n.part(parts - 2), Name: n.part(parts - 1)}
-	last := token{text: o.Name}
+	o := n.object()
 	switch {
-	case parts > 3:
-		r.v.reads.Note(readonly.Remote)
-	case last.hasPrefix("#"), equalsWord(o.Schema, "SYS"), equalsWord(o.Schema, "INFORMATION_SCHEMA"):
-	case isCall && parts == 3 && !equalsWord(o.Schema, "DBO") && last.isOneOf(typeMethods):
+	case n.isRemote():
+		sc.v.reads.Note(readonly.Remote)
+	case n.isTemporary(), o.inSystemSchema():
+	case isCall && parts == 3 && !equalsWord(o.Schema, "DBO") && isAmong(o.Name, typeMethods...):
 	case isCall:
-		r.addSource(readonly.Applies, o)
+		addSource(sc, readonly.Applies, o)
 	default:
-		r.addSource(readonly.Selects, o)
+		addSource(sc, readonly.Selects, o)
 	}
 }
 
-func (r *reader) addSource(a readonly.Access, o ObjectName) {
+func addSource(sc *scope, a readonly.Access, o ObjectName) {
 	database, known := o.Database, true
 	if len(database) == 0 {
-		database, known = r.database()
+		database, known = sc.database()
 	}
 	if !known {
-		r.v.reads.Note(readonly.UnreadableCode)
+		sc.v.reads.Note(readonly.UnreadableCode)
 	}
-	if len(o.Schema) == 0 && r.defaultSchemaUnknown() {
+	if len(o.Schema) == 0 && sc.defaultSchemaUnknown() {
 		o.Schema = []byte(anyName)
 	}
 	o.Database = database
-	r.addToFootprint(a, o)
+	addToFootprint(sc, a, o)
 }

@@ -50,11 +50,11 @@ func traitsOfQualifiedName(text string) procedureTraits {
 
 // classifyCallee classifies the procedure of the current call. Unlike procedureNamed, it also
 // considers the call's database and schema, which can show that it is a user procedure.
-func (r *reader) classifyCallee(name string) procedure {
+func classifyCallee(sc *scope, name string) procedure {
 	switch p := procedureNamed(name); {
 	case p == procMsdb:
-		return r.classifyMsdbProcedure()
-	case p == procUser && traitsOf(name, r.callee.Schema).effect == procHarmless:
+		return classifyMsdbProcedure(sc)
+	case p == procUser && traitsOf(name, sc.callee.Schema).effect == procHarmless:
 		return procHarmless
 	default:
 		return p

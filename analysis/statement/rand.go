@@ -1,27 +1,25 @@
 package statement
 
-// randSeed tracks the argument of RAND. A seed determines what later calls of
+// randSeed finds the calls of RAND with a seed. A seed determines what later calls of
 // RAND() in the session return, unless the seed itself is random.
 type randSeed struct {
-	seedParen int  // parenthesis depth of RAND's argument; 0 outside a RAND call
-	seeded    bool // RAND has an argument
-	random    bool // the argument calls NEWID or CRYPT_GEN_RANDOM
+	inCall bool
+	depth  int  // the depth of the call's parentheses
+	seeded bool // RAND has an argument
+	random bool // the argument calls NEWID or CRYPT_GEN_RANDOM
 }
 
-// handleSeedToken handles a token that follows "RAND(". It is called before r.paren is updated
-// for that token.
-func (r *reader) handleSeedToken(t *token) {
-	if !t.is(')') || r.paren > r.seedParen {
-		r.seeded = true
-		r.random = r.random || t.kind == tokWord && (equalsWord(t.text, "NEWID") || equalsWord(t.text, "CRYPT_GEN_RANDOM"))
-		return
+func (p *randSeed) step(sc *scope, t *token) {
+	switch {
+	case !p.inCall:
+		p.inCall, p.depth = t.is('(') && sc.prev == kwRand, sc.depth
+	case !t.is(')') || sc.depth > p.depth:
+		p.seeded = true
+		p.random = p.random || t.isWord("NEWID", "CRYPT_GEN_RANDOM")
+	default:
+		if p.seeded && !p.random {
+			sc.addEvent(event{kind: pinMade, reason: RandSeed})
+		}
+		*p = randSeed{}
 	}
-	r.endSeed()
-}
-
-func (r *reader) endSeed() {
-	if r.seeded && !r.random {
-		r.addEvent(event{kind: pinMade, reason: RandSeed})
-	}
-	r.randSeed = randSeed{}
 }

@@ -53,43 +53,43 @@ func (s *redefinitions) add(d redefinition) {
 	}
 }
 
-func (s *redefinitions) merge(inner *mentions) {
-	s.calls, s.writes = s.calls || inner.redefined.calls, s.writes || inner.redefined.writes || inner.writes
-	for _, d := range inner.redefined.list {
+func (s *redefinitions) merge(inner *redefinitions, writes bool) {
+	s.calls, s.writes = s.calls || inner.calls, s.writes || inner.writes || writes
+	for _, d := range inner.list {
 		s.add(d)
 	}
 }
 
 // noteStoredCall precedes the effects of a user's procedure.
-func (r *reader) noteStoredCall() {
-	r.mentions.redefined.calls = true
-	if r.v.Effects&redirectsCalls != 0 {
-		r.pinForUnknownCode(changedAndCalled)
+func (s *redefinitions) noteStoredCall(sc *scope) {
+	s.calls = true
+	if sc.v.Effects&redirectsCalls != 0 {
+		sc.pinForUnknownCode(changedAndCalled)
 	}
 }
 
 const changedAndCalled = "code that is changed and run at once"
 
 // noteReplacement is called for the token after CREATE, ALTER or DROP.
-func (r *reader) noteReplacement(t *token) {
+func noteReplacement(sc *scope, t *token) {
 	switch {
-	case r.prev != kwAlter && r.prev != kwDrop:
+	case sc.prev != kwAlter && sc.prev != kwDrop:
 	case t.kw == kwView:
-		r.v.Effects |= replacesView
+		sc.v.Effects |= replacesView
 	case t.kw == kwTrigger:
-		r.v.Effects |= replacesTrigger
-	case t.kw == kwProcedure, isAnyWord(t, "SYNONYM"):
-		r.v.Effects |= replacesProcedure
+		sc.v.Effects |= replacesTrigger
+	case t.kw == kwProcedure, t.isWord("SYNONYM"):
+		sc.v.Effects |= replacesProcedure
 	}
 }
 
 // noteAliasStatement looks for CREATE SYNONYM and ALTER SCHEMA ... TRANSFER in a complete CREATE or ALTER statement.
-func (r *reader) noteAliasStatement() {
-	toks := r.toks[:r.n]
-	if r.j.Code == nil || len(toks) == 0 || !isAnyWord(&toks[0], "SYNONYM", "SCHEMA") {
+func (s *redefinitions) noteAliasStatement(sc *scope) {
+	toks := sc.toks[:sc.n]
+	if sc.j.Code == nil || len(toks) == 0 || !toks[0].isWord("SYNONYM", "SCHEMA") {
 		return
 	}
-	at := slices.IndexFunc(toks, func(t token) bool { return t.kw == kwFor || isAnyWord(&t, "TRANSFER") })
+	at := slices.IndexFunc(toks, func(t token) bool { return t.kw == kwFor || t.isWord("TRANSFER") })
 	if at < 0 {
 		return
 	}
@@ -97,130 +97,60 @@ func (r *reader) noteAliasStatement() {
 	if len(toks) > 3 && toks[1].is(':') { // OBJECT::name
 		toks = toks[3:]
 	}
-	r.noteAlias(noKeyword, toks)
+	s.noteAlias(sc, noKeyword, toks)
 }
 
 // noteRename records a call of sp_rename.
-func (r *reader) noteRename(args []argument) {
+func (s *redefinitions) noteRename(sc *scope, args []argument) {
 	kind, old := findArgument(args, "@objtype", 2), findArgument(args, "@objname", 0)
-	if r.j.Code == nil || kind != nil && kind.value.isText() && !equalFold(kind.value.value(), "OBJECT") {
+	if sc.j.Code == nil || kind != nil && kind.value.isText() && !equalFold(kind.value.value(), "OBJECT") {
 		return
 	}
-	r.v.Effects |= replacesProcedure
+	sc.v.Effects |= replacesProcedure
 	var toks []token
-	if old != nil && old.value.isText() && !old.value.incomplete && len(r.callee.Database) == 0 {
+	if old != nil && old.value.isText() && !old.value.incomplete && len(sc.callee.Database) == 0 {
 		l := lexer{b: tds.AppendUTF16(nil, old.value.value()), final: true}
 		var t token
 		for l.next(&t); t.kind > tokCut; l.next(&t) {
 			toks = append(toks, t)
 		}
 	}
-	r.noteAlias(noKeyword, toks)
+	s.noteAlias(sc, noKeyword, toks)
 }
 
 // noteAlias records that the object which toks name becomes reachable through another name.
-func (r *reader) noteAlias(kind keyword, toks []token) {
+func (s *redefinitions) noteAlias(sc *scope, kind keyword, toks []token) {
 	d := redefinition{kind: kind}
 	if n := parseName(toks); n.n > 0 && n.n <= 3 && n.size == len(toks) {
-		if object, known := r.qualifyName(n.objectName()); known {
+		if object, known := sc.qualifyName(n.objectName()); known {
 			d.object = object.clone()
 		}
 	}
-	r.mentions.redefined.add(d)
+	s.add(d)
 }
 
 // noteCascade records that writes to another table now reach the triggers of this one.
-func (r *reader) noteCascade(table ddlName) {
+func (s *redefinitions) noteCascade(sc *scope, table ddlName) {
 	var toks []token
 	for _, part := range []string{table.schema, table.name} {
 		if part != "" {
 			toks = append(toks, token{kind: tokPunct, punct: '.'}, token{kind: tokWord, text: tds.AppendUTF16(nil, part)})
 		}
 	}
-	r.noteAlias(kwTable, toks)
+	s.noteAlias(sc, kwTable, toks)
 }
 
 // noteDefinition records the module that a text in an inner scope defines. It must precede endObjectDDL.
-func (r *reader) noteDefinition() {
-	if !r.inModuleBody || !r.nested || r.mentions.ddl.object.temporary() {
+func (s *redefinitions) noteDefinition(sc *scope, ddl *objectDDL) {
+	if !sc.inModuleBody || !sc.nested || ddl.object.temporary() {
 		return
 	}
-	d := redefinition{kind: r.mentions.ddl.objectType}
-	if database, known := r.database(); known && len(database) == 0 && r.lex.final {
-		d.text = tds.DecodeUTF16(r.text)
+	d := redefinition{kind: ddl.objectType}
+	if database, known := sc.database(); known && len(database) == 0 && sc.lex.final {
+		d.text = tds.DecodeUTF16(sc.text)
 	}
-	if d.kind != kwView && d.kind != kwFunction && r.fragment && hasPlaceholder(d.text) {
+	if d.kind != kwView && d.kind != kwFunction && sc.fragment && hasPlaceholder(d.text) {
 		d.text = ""
 	}
-	r.mentions.redefined.add(d)
-}
-
-// applyRedefinitions adds the effects of the new code that the text may have run. A module's callers may run it later.
-func (r *reader) applyRedefinitions() {
-	s := &r.mentions.redefined
-	if _, never := r.j.Code.(Unread); never || len(s.list) == 0 {
-		return
-	}
-	writes, final := s.calls || s.writes || r.mentions.writes, r.isModule && r.level == 0
-	r.cond = true
-	s.list = slices.DeleteFunc(s.list, func(d redefinition) bool {
-		queried := d.kind == kwView || d.kind == kwFunction
-		switch {
-		case d.kind == noKeyword || d.kind == kwTable:
-			r.applyAlias(d, writes)
-			return s.calls
-		case d.text == "" && (writes || queried && r.v.namesObjects):
-			r.pinForUnknownCode(changedAndCalled)
-		case d.text == "":
-			r.v.Effects |= redirectsCalls
-			return false
-		case d.kind == kwView && (writes || final):
-			r.applyNewCode(r.j.MayWrite(d.text))
-		case queried && (writes || final || r.v.namesObjects):
-			r.applyNewCode(r.j.Queried(d.text))
-			return writes
-		case writes || final:
-			r.applyNewCode(r.j.Module(d.text))
-		default:
-			return false
-		}
-		return true
-	})
-}
-
-// applyAlias adds the effects of calling or writing an object that has got another name.
-func (r *reader) applyAlias(d redefinition, writes bool) {
-	calls, n := r.mentions.redefined.calls, d.object
-	final := r.isModule && r.level == 0
-	if len(n.Name) == 0 {
-		n = ObjectName{Schema: []byte(anyName), Name: []byte(anyName)}
-		writes = writes && r.v.Effects&Writes != 0
-	} else {
-		calls, writes = calls || final, writes || final
-	}
-	if names := r.j.Code.Names(); writes && (len(n.Database) > 0 || len(d.object.Name) == 0 || names == nil || names.Has(n.Name)) {
-		r.applyModule(r.j.Code.Triggers(n), n, true)
-	}
-	switch {
-	case d.kind == kwTable:
-	case len(d.object.Name) == 0 && calls:
-		r.pinForUnknownCode(changedAndCalled)
-	case len(d.object.Name) == 0:
-		r.v.Effects |= redirectsCalls
-	case calls:
-		if m := r.j.Code.Procedure(n); m == nil || !m.Same(Missing()) { // a table is missing as a procedure
-			r.applyModule(m, n, m != nil)
-		}
-	}
-}
-
-// applyNewCode adds the effects of code that may have run any number of times.
-func (r *reader) applyNewCode(m *Module) {
-	known := *m
-	known.unread, known.effects = nil, m.effects&^callsMissing
-	r.applyModule(&known, ObjectName{}, true)
-	for _, ref := range m.unread {
-		r.v.Effects |= Identity | Writes | Remembered
-		r.addUnread(ref)
-	}
+	s.add(d)
 }

@@ -17,14 +17,14 @@ func (v *Verdict) Rejected() (nothing Verdict, ok bool) {
 }
 
 // isInvalid reports whether a text that has been read completely cannot compile, unless it is ambiguous.
-func (r *reader) isInvalid() bool {
-	open := r.frameCount > 0 || r.overflowFrames > 0 || r.paren != 0
-	return r.malformed || r.lex.unterminated || open && !r.inModuleBody && r.v.Effects&Cut == 0
+func (sc *scope) isInvalid() bool {
+	open := sc.frameCount > 0 || sc.overflowFrames > 0 || sc.depth > 0 || sc.cases > 0
+	return sc.malformed || sc.lex.unterminated || open && !sc.inModuleBody && sc.v.Effects&Cut == 0
 }
 
 // mayCall reports whether the text may compile, and then run a procedure or dynamic SQL.
-func (r *reader) mayCall() bool {
-	return r.v.Effects&Cut != 0 || r.calls > 0 && !r.isInvalid()
+func (sc *scope) mayCall() bool {
+	return sc.v.Effects&Cut != 0 || sc.calls > 0 && !sc.isInvalid()
 }
 
 // mayCall is false only for a message that passes a single text to the server, if that text cannot call anything.

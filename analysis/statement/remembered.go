@@ -49,74 +49,104 @@ func (v *Verdict) LeavesValue() bool {
 	return v.Effects&Identity != 0 || v.Effects&writingCall == writingCall
 }
 
-// identityInserts tracks whether an INSERT ... VALUES has certainly run before the current token. If
-// so, a read of an identity value is taken to refer to that INSERT.
-type identityInserts struct {
-	values  bool // the current statement has a VALUES clause
-	merging bool // the INSERT may be a clause of a MERGE
-	// insertDepth is 1 + the block depth of that INSERT, or 0 if no such INSERT has certainly run.
+// lastValues finds which of those values a text sets, and which it reads as an earlier request left them.
+type lastValues struct {
+	maySetRowCount      bool // a statement may have set @@ROWCOUNT
+	didSetRowCount      bool // a statement has certainly set @@ROWCOUNT
+	hasJumped           bool // a GOTO or RETURN may have skipped the following statements
+	mayKeepRowCount     bool // the current EXEC runs a text that may leave @@ROWCOUNT unchanged
+	lastReportsRowCount bool // the last statement reports a row count, and certainly ran
+	hiddenCount         bool // the last row count may go unreported, as after a system procedure; see noteHiddenCount
+	hasCounted          bool // a statement may have reported a row count
+	testFollowsCount    bool // the test of an IF or WHILE may run after such a statement
+	hasEquals           bool // the current statement has = outside parentheses, as a DECLARE with a value does
+
+	inserted  bool // a statement may have set @@IDENTITY
+	hasValues bool // the current statement is an INSERT ... VALUES
+	// insertDepth is 1 + the block depth of an INSERT ... VALUES that has certainly run before the current token, or 0.
+	// A read of an identity value is taken to refer to that INSERT.
 	insertDepth int
+
+	cursorStatements
+}
+
+func (p *lastValues) beginStatement(k keyword) {
+	p.hiddenCount = p.hiddenCount && k == kwDeclare
+	p.hasEquals, p.hasValues, p.mayKeepRowCount = false, false, false
+}
+
+func (p *lastValues) step(sc *scope, t *token) {
+	switch {
+	case t.kw >= kwLastRowCount:
+		p.noteLastValueRead(sc, t.kw)
+	case t.kw == kwValues, t.kw == kwDefault:
+		p.hasValues = p.hasValues || sc.clause == valuesClause
+	case t.is('='):
+		p.hasEquals = p.hasEquals || sc.depth == 0
+	case t.is(':'): // a GOTO to this label may skip an earlier INSERT or FETCH
+		p.hasValues = false
+		p.forgetValuesSetBelow(-1)
+	}
+}
+
+func (p *lastValues) end(sc *scope) {
+	if sc.nested && !p.lastReportsRowCount || p.hiddenCount {
+		sc.v.Effects |= Uncounted
+	}
+	if !p.didSetRowCount {
+		sc.v.Effects |= LeavesLast
+	}
 }
 
 // noteLastValueRead records a read of a value that an earlier statement left.
-func (r *reader) noteLastValueRead(k keyword) {
-	certain := r.maySetRowCount
+func (p *lastValues) noteLastValueRead(sc *scope, k keyword) {
+	certain := p.maySetRowCount
 	switch k {
 	case kwLastRowCount:
-		r.noteNeedsEarlier(NeedsRowCount, r.maySetRowCount)
+		noteNeedsEarlier(sc, NeedsRowCount, p.maySetRowCount)
 	case kwLastError:
-		r.noteNeedsEarlier(NeedsError, r.maySetRowCount)
+		noteNeedsEarlier(sc, NeedsError, p.maySetRowCount)
 	case kwLastIdentity:
-		r.v.Effects |= ReadsRemembered
-		r.noteIdentityRead(NeedsIdentity, r.hasInserted(Identity))
-		certain = r.inserted
+		sc.v.Effects |= ReadsRemembered
+		p.noteIdentityRead(sc, NeedsIdentity, p.hasInserted(sc, Identity))
+		certain = p.inserted
 	case kwScopeIdentity:
-		if r.nested { // in an inner scope, SCOPE_IDENTITY() is NULL until that scope inserts
+		if sc.nested { // in an inner scope, SCOPE_IDENTITY() is NULL until that scope inserts
 			return
 		}
-		r.v.Effects |= ReadsScopeIdentity
-		r.noteIdentityRead(NeedsScopeIdentity, r.hasInserted(BatchIdentity))
-		certain = r.inserted
+		sc.v.Effects |= ReadsScopeIdentity
+		p.noteIdentityRead(sc, NeedsScopeIdentity, p.hasInserted(sc, BatchIdentity))
+		certain = p.inserted
 	case kwLastFetch:
-		r.noteCursorReads(NeedsFetchStatus)
+		p.noteCursorReads(sc, NeedsFetchStatus)
 		return
 	case kwLastCursor:
-		r.noteCursorReads(NeedsCursorRows)
+		p.noteCursorReads(sc, NeedsCursorRows)
 		return
 	}
 	if !certain {
-		r.v.Effects |= ReadsLast
+		sc.v.Effects |= ReadsLast
 	}
-}
-
-// continuingWords precede a SELECT, or an action of a MERGE, that the reader takes for a new statement.
-var continuingWords = []string{"UNION", "EXCEPT", "INTERSECT", "THEN"}
-
-// followContinuation notes whether the next keyword continues the statement. Such a part still sees the
-// @@ERROR and @@ROWCOUNT that the statement started with.
-func (r *reader) followContinuation(t *token) {
-	r.continues = t.kind == tokWord && (t.isOneOf(continuingWords) || r.continues && t.isWord("ALL"))
-	r.followPaging(t)
 }
 
 // noteNeedsEarlier records that the request reads a value, such as @@ROWCOUNT, that an earlier request
 // left. It does nothing if this request may have set the value itself.
-func (r *reader) noteNeedsEarlier(value Effects, set bool) {
+func noteNeedsEarlier(sc *scope, value Effects, set bool) {
 	if !set {
-		r.v.Effects |= value
+		sc.v.Effects |= value
 	}
 }
 
 // noteIdentityRead records a read of @@IDENTITY or SCOPE_IDENTITY(). If an INSERT ... VALUES has
 // certainly run, it adds no effect. If the request only may have inserted rows (maybeSet), it adds
 // MayNeedIdentity. Otherwise it adds the given effect.
-func (r *reader) noteIdentityRead(value Effects, maybeSet bool) {
+func (p *lastValues) noteIdentityRead(sc *scope, value Effects, maybeSet bool) {
 	switch {
-	case r.insertDepth > 0:
+	case p.insertDepth > 0:
 	case maybeSet:
-		r.v.Effects |= MayNeedIdentity
+		sc.v.Effects |= MayNeedIdentity
 	default:
-		r.v.Effects |= value
+		sc.v.Effects |= value
 	}
 }
 
@@ -128,18 +158,18 @@ const (
 )
 
 // noteInnerScope records the effects in dependsOnOrder of dynamic SQL or of an RPC's text.
-func (r *reader) noteInnerScope(e Effects) {
-	r.noteInnerReads(e)
-	if !r.cond {
-		r.v.Effects |= e & replacesValues
+func (p *lastValues) noteInnerScope(sc *scope, e Effects) {
+	p.noteInnerReads(sc, e)
+	if !sc.cond {
+		sc.v.Effects |= e & replacesValues
 	}
 }
 
 // noteInnerReads records an inner scope's reads of @@IDENTITY and of the cursor values. e holds that scope's effects.
-func (r *reader) noteInnerReads(e Effects) {
-	r.noteCursorReads(e)
+func (p *lastValues) noteInnerReads(sc *scope, e Effects) {
+	p.noteCursorReads(sc, e)
 	if e&readsIdentity != 0 {
-		r.noteIdentityRead(NeedsIdentity, e&NeedsIdentity == 0 || r.hasInserted(Identity))
+		p.noteIdentityRead(sc, NeedsIdentity, e&NeedsIdentity == 0 || p.hasInserted(sc, Identity))
 	}
 }
 
@@ -148,87 +178,89 @@ func (r *reader) noteInnerReads(e Effects) {
 //
 // A trigger sees the @@ROWCOUNT and @@ERROR of the statement that fired it. @@IDENTITY can be older, if
 // that statement inserted nothing.
-func (r *reader) noteModuleReads(e Effects, n ObjectName, trigger bool) {
+func (p *lastValues) noteModuleReads(sc *scope, e Effects, n ObjectName, trigger bool) {
 	if !trigger {
-		r.noteNeedsEarlier(e&(NeedsRowCount|NeedsError), r.maySetRowCount)
+		noteNeedsEarlier(sc, e&(NeedsRowCount|NeedsError), p.maySetRowCount)
 		if e&(NeedsRowCount|NeedsError) != 0 {
-			r.noteNeedsEarlier(CodeReadsLast, r.maySetRowCount)
+			noteNeedsEarlier(sc, CodeReadsLast, p.maySetRowCount)
 		}
-		r.noteInnerReads(e)
+		p.noteInnerReads(sc, e)
 		return
 	}
-	if e&readsIdentityFirst != 0 || e&readsIdentity != 0 && (n.Queried || r.v.Effects&Inserts == 0) {
-		r.v.Effects |= MayNeedIdentity | e&readsIdentityFirst
+	if e&readsIdentityFirst != 0 || e&readsIdentity != 0 && (n.Queried || sc.v.Effects&Inserts == 0) {
+		sc.v.Effects |= MayNeedIdentity | e&readsIdentityFirst
 	}
 	if e&ReadsCursorValues != 0 {
-		r.v.Effects |= MayNeedFetchStatus
+		sc.v.Effects |= MayNeedFetchStatus
 	}
 }
 
 // hasInserted reports whether a completed statement may have inserted rows. Pass Identity to count
 // inserts in any scope, or BatchIdentity for only the batch's scope.
-func (r *reader) hasInserted(scope Effects) bool { return r.inserted && r.v.Effects&scope != 0 }
+func (p *lastValues) hasInserted(sc *scope, scope Effects) bool {
+	return p.inserted && sc.v.Effects&scope != 0
+}
 
 // noteLastValuesSet records which values, such as @@ROWCOUNT and @@IDENTITY, the completed
 // statement sets. A conditional statement is no exception for @@ROWCOUNT and @@ERROR: if it is skipped, its IF or
 // WHILE has set them, or an earlier statement of a TRY block.
-func (r *reader) noteLastValuesSet() {
-	r.noteHiddenCount()
-	r.v.endsConditionally = r.cond && r.stmt != kwCommit && r.stmt != kwRollback && r.stmt != kwBegin
-	r.lastReportsRowCount = false
-	switch r.stmt {
+func (p *lastValues) noteLastValuesSet(sc *scope) {
+	p.noteHiddenCount(sc)
+	sc.v.endsConditionally = sc.cond && sc.stmt != kwCommit && sc.stmt != kwRollback && sc.stmt != kwBegin
+	p.lastReportsRowCount = false
+	switch sc.stmt {
 	case kwGoto, kwBreak, kwContinue, kwReturn:
-		r.hasJumped = true
+		p.hasJumped = true
 		return
 	case kwDeclare:
-		if !r.hasEquals {
+		if !p.hasEquals {
 			return
 		}
 	case kwSelect, kwUpdate, kwDelete:
-		r.lastReportsRowCount = !r.cond
+		p.lastReportsRowCount = !sc.cond
 	case kwExec:
-		r.inserted = true
-		if r.mayKeepRowCount {
+		p.inserted = true
+		if p.mayKeepRowCount {
 			return
 		}
 	case kwInsert, kwMerge:
-		r.inserted, r.lastReportsRowCount = true, !r.cond
-		if r.values && !r.merging {
-			r.noteInsertOfValues()
+		p.inserted, p.lastReportsRowCount = true, !sc.cond
+		if p.hasValues {
+			p.noteInsertOfValues(sc)
 		}
 	case kwFetch:
-		r.noteFetch()
+		p.noteFetch(sc)
 	case kwOpen:
-		r.openedCursor = true
-		r.v.Effects |= Remembered
+		p.openedCursor = true
+		sc.v.Effects |= Remembered
 	}
-	r.maySetRowCount = true
-	r.didSetRowCount = r.didSetRowCount || !r.hasJumped
+	p.maySetRowCount = true
+	p.didSetRowCount = p.didSetRowCount || !p.hasJumped
 }
 
 // noteInsertOfValues records a completed INSERT ... VALUES. It sets the identity values, to NULL if the table has no
 // identity column.
-func (r *reader) noteInsertOfValues() {
-	if !r.guarded && r.overflowFrames == 0 && r.insertDepth == 0 {
-		r.insertDepth = r.frameCount + 1
+func (p *lastValues) noteInsertOfValues(sc *scope) {
+	if !sc.guarded && sc.overflowFrames == 0 && p.insertDepth == 0 {
+		p.insertDepth = sc.frameCount + 1
 	}
 	switch {
-	case r.cond:
-	case r.nested:
-		r.v.Effects |= ReplacesIdentity
+	case sc.cond:
+	case sc.nested:
+		sc.v.Effects |= ReplacesIdentity
 	default:
-		r.v.Effects |= ReplacesIdentity | ReplacesScopeIdentity
+		sc.v.Effects |= ReplacesIdentity | ReplacesScopeIdentity
 	}
 }
 
 // forgetValuesSetBelow records that statements in blocks deeper than the given depth are no longer certain to have run.
 // A negative depth stands for all statements.
-func (r *reader) forgetValuesSetBelow(depth int) {
-	if r.insertDepth > depth+1 {
-		r.insertDepth = 0
+func (p *lastValues) forgetValuesSetBelow(depth int) {
+	if p.insertDepth > depth+1 {
+		p.insertDepth = 0
 	}
-	if r.fetchDepth > depth+1 {
-		r.fetchDepth = 0
+	if p.fetchDepth > depth+1 {
+		p.fetchDepth = 0
 	}
 }
 
@@ -237,22 +269,22 @@ func (v *Verdict) EndsConditionally() bool { return v.endsConditionally }
 
 // noteHiddenCount records whether a text that ends with the completed statement may set @@ROWCOUNT after its last DONE
 // token. Neither a DECLARE with a value nor the test of an IF or WHILE is certain to send one.
-func (r *reader) noteHiddenCount() {
-	switch r.stmt {
+func (p *lastValues) noteHiddenCount(sc *scope) {
+	switch sc.stmt {
 	case kwIf, kwWhile:
-		r.testFollowsCount = r.testFollowsCount || r.hasCounted || r.stmt == kwWhile
+		p.testFollowsCount = p.testFollowsCount || p.hasCounted || sc.stmt == kwWhile
 	case kwSelect, kwInsert, kwUpdate, kwDelete, kwMerge, kwFetch, kwExec:
-		r.hasCounted = true
+		p.hasCounted = true
 	case kwSet, kwDeclare:
-		r.hasCounted = r.hasCounted || r.hasEquals
+		p.hasCounted = p.hasCounted || p.hasEquals
 	}
-	r.hiddenCount = r.hiddenCount || r.cond && r.testFollowsCount || r.stmt == kwDeclare && r.hasEquals
+	p.hiddenCount = p.hiddenCount || sc.cond && p.testFollowsCount || sc.stmt == kwDeclare && p.hasEquals
 }
 
 // noteInsert records that rows may be inserted.
-func (r *reader) noteInsert() {
-	r.v.Effects |= Identity | Inserts
-	if !r.nested {
-		r.v.Effects |= BatchIdentity
+func (sc *scope) noteInsert() {
+	sc.v.Effects |= Identity | Inserts
+	if !sc.nested {
+		sc.v.Effects |= BatchIdentity
 	}
 }

@@ -25,11 +25,11 @@ type databaseRef struct {
 // database returns the database, in UTF-16LE, in which unqualified names resolve at
 // this point of the text. name is nil for the database that the request or module
 // began in. ok is false if the database is unknown, as after a conditional USE.
-func (r *reader) database() (name []byte, ok bool) {
-	now, first := &r.v.Settings, &r.v.initial
+func (sc *scope) database() (name []byte, ok bool) {
+	now, first := &sc.v.Settings, &sc.v.initial
 	switch {
-	case r.databaseOverride.set:
-		return r.databaseOverride.name, !r.databaseOverride.unknown
+	case sc.databaseOverride.set:
+		return sc.databaseOverride.name, !sc.databaseOverride.unknown
 	case now.unknown.Has(Database):
 		return nil, first.unknown.Has(Database)
 	case now.database == first.database:
@@ -39,50 +39,55 @@ func (r *reader) database() (name []byte, ok bool) {
 }
 
 // calleeDatabase returns the database in which the text of the current EXEC runs.
-func (r *reader) calleeDatabase() databaseRef {
-	name, ok := r.callee.Database, !r.placeholderIn(r.callee.Database)
+func (sc *scope) calleeDatabase() databaseRef {
+	name, ok := sc.callee.Database, !sc.placeholderIn(sc.callee.Database)
 	if len(name) == 0 {
-		name, ok = r.database()
+		name, ok = sc.database()
 	}
 	return databaseRef{set: true, unknown: !ok, name: bytes.Clone(name)}
 }
 
 // noteUse records a USE statement.
-func (r *reader) noteUse() {
-	r.databaseOverride.unknown = r.databaseOverride.set
-	if r.statementMayRepeat && r.calls > 0 && r.j.Code != nil {
-		r.pinForUnknownCode("USE in a loop") // earlier calls may run again in the new database
+func noteUse(sc *scope) {
+	sc.databaseOverride.unknown = sc.databaseOverride.set
+	if sc.statementMayRepeat && sc.calls > 0 && sc.j.Code != nil {
+		sc.pinForUnknownCode("USE in a loop") // earlier calls may run again in the new database
 	}
 }
 
 // qualifyName qualifies a procedure name with its database, if the text has switched
 // databases. ok is false if it is not known which procedure the name means.
-func (r *reader) qualifyName(n ObjectName) (_ ObjectName, ok bool) {
-	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0) && !r.isModule {
+func (sc *scope) qualifyName(n ObjectName) (_ ObjectName, ok bool) {
+	if len(n.Schema) == 0 && (sc.j.Impersonating || sc.impersonations > 0) && !sc.isModule {
 		n.Schema = []byte(anyName) // the name resolves in another user's default schema, which is unknown
 	}
-	if r.placeholderIn(n.Database, n.Schema, n.Name) {
+	if sc.placeholderIn(n.Database, n.Schema, n.Name) {
 		return ObjectName{Name: toUTF16(dynamicSQL)}, false
 	}
 	if len(n.Database) > 0 {
 		return n, true
 	}
-	n.Database, ok = r.database()
+	n.Database, ok = sc.database()
 	return n, ok
 }
 
 // runsInSessionDatabase reports whether the stored code n runs in the session's current database. It
 // is false if n names a database, or if the enclosing dynamic SQL has switched databases. A USE that
 // changes the session's own database is left to State.Apply.
-func (r *reader) runsInSessionDatabase(n ObjectName) bool {
-	return len(n.Database) == 0 && !r.databaseOverride.unknown && r.databaseOverride.name == nil && (!r.nested || diff(&r.v.initial, &r.v.Settings)&(1<<Database) == 0)
+func (sc *scope) runsInSessionDatabase(n ObjectName) bool {
+	return len(n.Database) == 0 && !sc.databaseOverride.unknown && sc.databaseOverride.name == nil && (!sc.nested || diff(&sc.v.initial, &sc.v.Settings)&(1<<Database) == 0)
 }
 
 // hasSystemPrefix reports whether a name begins with sp_, which may resolve in master.
 func hasSystemPrefix(name []byte) bool { return len(name) >= 6 && equalsWord(name[:6], "SP_") }
 
 // mayCallInTempdb reports whether the text may have directed the current call to tempdb.
-func (r *reader) mayCallInTempdb() bool {
-	in := r.calleeDatabase()
-	return in.unknown || equalsWord(in.name, "TEMPDB") || len(in.name) == 0 && equalFold(r.v.Settings.database, "tempdb")
+func mayCallInTempdb(sc *scope) bool {
+	in := sc.calleeDatabase()
+	return in.unknown || equalsWord(in.name, "TEMPDB") || len(in.name) == 0 && equalFold(sc.v.Settings.database, "tempdb")
+}
+
+// defaultSchemaUnknown is true under impersonation, and in the dynamic SQL of a module.
+func (sc *scope) defaultSchemaUnknown() bool {
+	return sc.j.Impersonating || sc.impersonations > 0 || sc.isModule && sc.level > 0
 }

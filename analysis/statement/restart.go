@@ -49,7 +49,7 @@ func skipSetOptions(toks tokenList) int {
 	for toks.kw(at) == kwSet {
 		next := at + 1
 		for ; !toks.startsStatement(next); next++ {
-			if t := &toks[next]; t.kind != tokWord && t.kind != tokNumber && !t.is(',') && !t.is('-') || t.isOneOf(stopping) {
+			if t := &toks[next]; t.kind != tokWord && t.kind != tokNumber && !t.is(',') && !t.is('-') || isAmong(t.text, stopping...) {
 				return at
 			}
 		}
@@ -63,7 +63,7 @@ func (toks tokenList) afterRollback(i int) (next int, named bool) {
 	switch next = i + 1; {
 	case toks.kw(next) == kwTransaction && !toks.startsStatement(next+1):
 		return next + 2, true
-	case toks.kw(next) == kwTransaction, next < len(toks) && toks[next].kind == tokWord && equalsWord(toks[next].text, "WORK"):
+	case toks.kw(next) == kwTransaction, next < len(toks) && toks[next].isWord("WORK"):
 		return next + 1, false
 	}
 	return next, false

@@ -26,7 +26,7 @@ func (c *rpc) keepText(b []byte) {
 // analysis, it first saves the verdict for bindText.
 func (c *rpc) applyText() {
 	if c.call.bindsText && len(c.inner.params.used) > 0 {
-		before := c.outer.readerState
+		before := savedReader{c.outer.scopeState, c.outer.controlFlow, c.outer.readerState}
 		before.moreUnread, before.callee = maps.Clone(before.moreUnread), ObjectName{Database: bytes.Clone(before.callee.Database)}
 		c.call.beforeText = &before
 	}
@@ -55,7 +55,8 @@ func (c *rpc) beginValue(h *tds.ParamScan) {
 func (c *rpc) bindText() {
 	q := &c.call
 	values := append([]argument(nil), q.args[:len(c.inner.params.used)]...)
-	c.outer.readerState, q.beforeText = *q.beforeText, nil
+	c.outer.scopeState, c.outer.controlFlow, c.outer.readerState = q.beforeText.scopeState, q.beforeText.controlFlow, q.beforeText.readerState
+	q.beforeText = nil
 	c.outer.initInnerReader(&c.inner)
 	c.inner.params = parameters{declaration: q.declaration, values: values}
 	c.inner.analyzeWhole(c.text)

@@ -18,7 +18,7 @@ type rpcCall struct {
 	declaration   []byte // the declaration of the text's parameters
 	// beforeText is the state of the outer reader before the text's effects were applied. It is nil unless the text
 	// must be analyzed again with its parameter values.
-	beforeText *readerState
+	beforeText *savedReader
 }
 
 // systemProc describes a system procedure.
@@ -81,14 +81,14 @@ func (c *rpc) resolveProcedure(text []byte) {
 	n := lexInto(toks[:], text)
 	parsed := parseName(toks[:n])
 	c.outer.callee = parsed.objectName()
-	c.outer.noteTempdbCall(c.outer.callee)
+	noteTempdbCall(&c.outer.scope, c.outer.callee)
 	switch t := parsed.last(); {
 	case t == nil:
 		c.outer.noteUnseenCode("RPC")
 	case parsed.n == 4:
-		c.outer.noteRemoteCall()
+		noteRemoteCall(&c.outer.scope)
 		c.outer.noteUnseenCode("linked server")
-	case c.outer.isNumberedProcedure(t, toks[parsed.size:n]):
+	case isNumberedProcedure(&c.outer.scope, t, toks[parsed.size:n]):
 		c.outer.noteUnseenCode("a numbered procedure")
 	case !t.isSystem():
 		c.outer.userProcedure(t)
@@ -99,7 +99,7 @@ func (c *rpc) resolveProcedure(text []byte) {
 
 func (c *rpc) setProcedure(s systemProc) {
 	if s.proc == procMsdb || s.proc == procUser {
-		s.proc = c.outer.classifyCallee(s.name)
+		s.proc = classifyCallee(&c.outer.scope, s.name)
 	}
 	c.call.systemProc = s
 	if s.proc == procUser && !c.outer.callStored(c.outer.callee) {
@@ -116,16 +116,16 @@ func (c *rpc) endCall() {
 	if len(r.awaitedText) > 0 {
 		c.passCollected()
 	}
-	r.bindPendingArguments(q.args[:min(q.n, maxArgs)])
-	r.didSetRowCount = r.didSetRowCount || !q.mayKeepRowCount(&c.inner)
-	r.noteDatabaseCall(q.name)
-	r.noteRPCObstacles(q)
+	bindPendingArguments(&r.scope, q.args[:min(q.n, maxArgs)])
+	r.values.didSetRowCount = r.values.didSetRowCount || !q.mayKeepRowCount(&c.inner)
+	noteDatabaseCall(&r.scope, q.name)
+	noteRPCObstacles(&r.scope, q)
 	switch q.proc {
 	case procUser:
 	case procHarmless:
-		r.noteSessionProcedure(q.name, q.args[:min(q.n, maxArgs)])
+		noteSessionProcedure(&r.scope, q.name, q.args[:min(q.n, maxArgs)])
 	case procCatalog:
-		r.noteCalleeCatalogChange()
+		r.catalog.noteCalleeCatalogChange(&r.scope)
 	case procText:
 		if !q.textAnalyzed {
 			r.noteUnseenCode(q.name)
@@ -152,7 +152,7 @@ func (c *rpc) endCall() {
 		r.v.Effects |= OpensCursor
 		r.addEvent(event{kind: pinMade, reason: Cursor, name: cursorName(0)})
 	case procReset:
-		r.resetConnectionCall(c.calls == 1 && q.firstArgIndex == 0)
+		resetConnectionCall(&r.scope, c.calls == 1 && q.firstArgIndex == 0)
 	default:
 		n := max(q.n-q.firstArgIndex, 0)
 		r.analyzeCall(q.name, q.args[:min(n, maxArgs)], !c.param.awaitsParts && !c.truncated && n <= maxArgs)
@@ -160,7 +160,7 @@ func (c *rpc) endCall() {
 	r.noteImplicitBegin(kwExec)
 	r.calls++
 	q.proc = procUser
-	r.maySetRowCount, r.inserted = r.didSetRowCount, true
+	r.values.maySetRowCount, r.values.inserted = r.values.didSetRowCount, true
 }
 
 // opensCursor reports whether the request opens an API cursor.
@@ -173,9 +173,9 @@ func (q *rpcCall) mayKeepRowCount(text *reader) bool {
 	case "sp_prepare", "sp_unprepare", "sp_cursorprepare", "sp_cursorunprepare":
 		return true
 	case "sp_prepexec":
-		return q.textAnalyzed && !text.didSetRowCount
+		return q.textAnalyzed && !text.values.didSetRowCount
 	}
-	return q.proc == procText && q.textAnalyzed && !text.didSetRowCount
+	return q.proc == procText && q.textAnalyzed && !text.values.didSetRowCount
 }
 
 // shortToken makes a token from a value that is not PLP-encoded, including any

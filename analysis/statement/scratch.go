@@ -57,16 +57,15 @@ func (t *token) isLocalTempTable() bool {
 }
 
 // followWrites consumes a token. It returns false if the text may write to anything but scratch tables.
-func (r *reader) followWrites(t *token) bool {
-	f := &r.reads.scratch
-	for len(f.ownTables) > 0 && f.ownTables[len(f.ownTables)-1].depth > r.frameCount {
+func (f *scratchFilter) followWrites(sc *scope, t *token) bool {
+	for len(f.ownTables) > 0 && f.ownTables[len(f.ownTables)-1].depth > sc.frameCount {
 		f.ownTables = f.ownTables[:len(f.ownTables)-1]
 	}
-	if len(f.ownTables) > 0 && r.stmt == kwCreate && t.isWord("CONSTRAINT") { // CREATE fails if another session uses the name
+	if len(f.ownTables) > 0 && sc.stmt == kwCreate && t.isWord("CONSTRAINT") { // CREATE fails if another session uses the name
 		f.ownTables = nil
 	}
-	ok := r.followAlias(t) && r.stepWrite(t)
-	f.shadowing.step(t, r.prev, f.expects == afterTarget, f.merging)
+	ok := f.followAlias(sc, t) && f.stepWrite(sc, t)
+	f.shadowing.step(t, sc.prev, f.expects == afterTarget, f.merging)
 	f.afterThen = f.merging && t.isWord("THEN")
 	f.merging = f.merging && !t.is(';')
 	f.hasTable = f.hasTable || t.kw == kwTable
@@ -74,19 +73,17 @@ func (r *reader) followWrites(t *token) bool {
 }
 
 // endWrites is like followWrites, for the end of the text.
-func (r *reader) endWrites() bool {
-	f := &r.reads.scratch
+func (f *scratchFilter) endWrites(sc *scope) bool {
 	return (f.expects == noWrite || f.expects == afterTarget) && f.alias.resolved() &&
-		(!f.writes || !f.shadowing.mayShadow()) && (!f.usesOwnTable || !r.hasGoto)
+		(!f.writes || !f.shadowing.mayShadow()) && (!f.usesOwnTable || !sc.hasGoto)
 }
 
-func (r *reader) stepWrite(t *token) bool {
-	f := &r.reads.scratch
+func (f *scratchFilter) stepWrite(sc *scope, t *token) bool {
 	switch f.expects {
 	case noWrite:
 		f.begin(t)
 	case rowTarget:
-		return r.readRowTarget(t)
+		return f.readRowTarget(sc, t)
 	case topCount:
 		if t.is(')') {
 			f.expects = rowTarget
@@ -101,9 +98,9 @@ func (r *reader) stepWrite(t *token) bool {
 		f.expects = existingTable
 		return t.kw == kwOn
 	case newTable:
-		return r.readNewTable(t)
+		return f.readNewTable(sc, t)
 	case existingTable:
-		return r.readExistingTable(t)
+		return f.readExistingTable(sc, t)
 	case afterTarget:
 		f.expects = noWrite
 		if f.verb == kwDrop && t.is(',') {
@@ -141,49 +138,46 @@ func (f *scratchFilter) readObjectKind(t *token) bool {
 	case f.verb == kwCreate && t.isWord("INDEX"):
 		f.expects = indexName
 	default:
-		return f.verb == kwCreate && t.kind == tokWord && t.isOneOf(indexKinds)
+		return f.verb == kwCreate && t.isWord(indexKinds...)
 	}
 	return true
 }
 
-func (r *reader) readRowTarget(t *token) bool {
-	f := &r.reads.scratch
+func (f *scratchFilter) readRowTarget(sc *scope, t *token) bool {
 	switch {
-	case r.prev == kwMerge && (t.isWord("JOIN") || t.isWord("UNION")): // a hint
+	case sc.prev == kwMerge && t.isWord("JOIN", "UNION"): // a hint
 		f.expects = noWrite
 	case t.isWord("TOP"):
 		f.expects = topCount
 	case t.isWord("PERCENT"), t.kw == kwFrom && f.verb == kwDelete, t.kw == kwInto && (f.verb == kwInsert || f.verb == kwMerge):
-	case f.verb == kwInto && r.stmt == kwSelect && r.paren == 0:
-		return r.readNewTable(t)
+	case f.verb == kwInto && sc.stmt == kwSelect && sc.depth == 0:
+		return f.readNewTable(sc, t)
 	default:
 		f.expects = afterTarget
 		f.writes = true
 		f.merging = f.merging || f.verb == kwMerge
-		return f.isScratch(t) || r.beginAlias(t)
+		return f.isScratch(t) || f.beginAlias(sc, t)
 	}
 	return true
 }
 
 // readNewTable reads the name after CREATE TABLE or SELECT INTO. The table counts as created until the end
 // of the enclosing block.
-func (r *reader) readNewTable(t *token) bool {
-	f := &r.reads.scratch
+func (f *scratchFilter) readNewTable(sc *scope, t *token) bool {
 	f.expects = afterTarget
 	f.hasTable = true
-	if !r.isModule || r.level > 0 || !t.isLocalTempTable() {
+	if !sc.isModule || sc.level > 0 || !t.isLocalTempTable() {
 		return false
 	}
-	if !r.guarded && r.overflowFrames == 0 && r.noExecOptions() == 0 && len(f.ownTables) < maxOwnTables {
-		f.ownTables = append(f.ownTables, ownTable{t.text, r.frameCount})
+	if !sc.guarded && sc.overflowFrames == 0 && sc.noExecOptions() == 0 && len(f.ownTables) < maxOwnTables {
+		f.ownTables = append(f.ownTables, ownTable{t.text, sc.frameCount})
 	}
 	return true
 }
 
 // readExistingTable reads the name of a table that the procedure must have created itself. After a DROP, the name may
 // mean a table of the caller. In a loop that also affects earlier statements, so a DROP there returns false.
-func (r *reader) readExistingTable(t *token) bool {
-	f := &r.reads.scratch
+func (f *scratchFilter) readExistingTable(sc *scope, t *token) bool {
 	if f.verb == kwDrop && (t.kw == kwIf || t.kw == kwExists) {
 		return true
 	}
@@ -193,7 +187,7 @@ func (r *reader) readExistingTable(t *token) bool {
 		return owned
 	}
 	f.ownTables = slices.DeleteFunc(f.ownTables, func(o ownTable) bool { return mayBeSameName(o.name, t.text) })
-	return owned && !r.statementMayRepeat
+	return owned && !sc.statementMayRepeat
 }
 
 // mayBeSameName reports whether a collation may find two names in UTF-16LE equal.

@@ -62,27 +62,26 @@ const (
 func (a *aliasTarget) resolved() bool { return a.name == nil || a.bound && a.last != afterQualifier }
 
 // beginAlias reports whether the target t may prove to be the alias of a scratch table.
-func (r *reader) beginAlias(t *token) bool {
-	f := &r.reads.scratch
+func (f *scratchFilter) beginAlias(sc *scope, t *token) bool {
 	switch {
 	case !f.hasTable, f.alias.name != nil, f.mayFollowCTE:
 		return false
-	case f.verb != kwUpdate && f.verb != kwDelete, r.stmt != f.verb, r.paren > 0:
+	case f.verb != kwUpdate && f.verb != kwDelete, sc.stmt != f.verb, sc.depth > 0:
 		return false
 	case !t.isName(), t.kw != noKeyword, t.incomplete, len(t.text) == 0, t.hasPrefix("#"):
 		return false
 	}
-	f.alias = aliasTarget{name: bytes.Clone(t.text), kind: t.kind, statementNumber: r.statements}
+	f.alias = aliasTarget{name: bytes.Clone(t.text), kind: t.kind, statementNumber: sc.statements}
 	return true
 }
 
 // followAlias consumes a token. It returns false if the write's target may not be the alias of a scratch table.
-func (r *reader) followAlias(t *token) bool {
-	a := &r.reads.scratch.alias
+func (f *scratchFilter) followAlias(sc *scope, t *token) bool {
+	a := &f.alias
 	if a.name == nil {
 		return true
 	}
-	if a.statementNumber != r.statements {
+	if a.statementNumber != sc.statements {
 		ok := a.resolved()
 		*a = aliasTarget{}
 		return ok
@@ -99,13 +98,13 @@ func (r *reader) followAlias(t *token) bool {
 		a.last = afterAlias
 	case a.inFrom && t.isName() && bytes.EqualFold(t.text, a.name):
 		a.last = afterQualifier
-	case r.paren > 0:
+	case sc.depth > 0:
 	case t.isWord("DISTINCT"):
 		a.last = afterDistinct
 	case t.kw == kwFrom && last != afterDistinct, a.inFrom && (t.is(',') || t.isWord("JOIN")):
 		a.inFrom = true
 		a.last = beforeSource
-	case last == beforeSource && r.reads.scratch.isScratch(t), last == afterScratch && t.kw == kwAs:
+	case last == beforeSource && f.isScratch(t), last == afterScratch && t.kw == kwAs:
 		a.last = afterScratch
 	}
 	return true

@@ -28,7 +28,7 @@ func ReadSessionIDs(utf16 []byte) (ids SessionIDs) {
 				ids.Highest = max(ids.Highest, int(n))
 			}
 			compared = false
-		case t.is('='), t.is(','), isBareWord(t, "IN"):
+		case t.is('='), t.is(','), t.isWord("IN"):
 			compared = expected && (!t.is(',') || ids.Highest > 0)
 		case !t.is('('):
 			ids.Others = ids.Others || compared && !isSPID(t)

@@ -31,26 +31,26 @@ func (i sessionInfoReads) causesPin(j *Judge) bool {
 }
 
 // noteSessionInfoReads records what the text, or stored code that it runs, reads.
-func (r *reader) noteSessionInfoReads(reads sessionInfoReads) {
-	if reads&fetchesSPID != 0 && r.inCatch() { // an error handler reports the number as a diagnostic
+func (sc *scope) noteSessionInfoReads(reads sessionInfoReads) {
+	if reads&fetchesSPID != 0 && sc.inCatch() { // an error handler reports the number as a diagnostic
 		reads &^= fetchesSPID
 	}
-	r.v.sessionInfo |= reads
-	if reads.causesPin(&r.j) {
-		r.pinForFetch(false)
+	sc.v.sessionInfo |= reads
+	if reads.causesPin(&sc.j) {
+		sc.pinForFetch(false)
 	}
 }
 
 // pinForFetch pins the client for a @@SPID that it gets. ownText means that the request's own text returns it.
-func (r *reader) pinForFetch(ownText bool) {
+func (sc *scope) pinForFetch(ownText bool) {
 	name := fetchInCodePin
 	switch {
-	case r.j.PinsFetchedSPID:
+	case sc.j.PinsFetchedSPID:
 		name = "pins.raise"
 	case ownText:
 		name = fetchPin
 	}
-	r.record(event{kind: pinMade, reason: SPID, name: name})
+	sc.record(event{kind: pinMade, reason: SPID, name: name})
 }
 
 // SessionColumns returns the login values that the request, or code that it runs, reads from its own

@@ -164,46 +164,46 @@ func (m keyMode) reason() Reason {
 // setSessionContext analyzes sp_set_session_context. Keys with literal values
 // are tracked. Other keys pin by name, so that a probe query can read their
 // values.
-func (r *reader) setSessionContext(args []argument, ok bool) {
+func setSessionContext(sc *scope, args []argument, ok bool) {
 	key, value := findArgument(args, "@key", 0), findArgument(args, "@value", 1)
 	if !ok || key == nil || value == nil {
-		r.addEvent(event{kind: pinMade, reason: SessionContext})
+		sc.addEvent(event{kind: pinMade, reason: SessionContext})
 		return
 	}
 	mode := modeOf(findArgument(args, "@read_only", 2))
-	if r.isModule { // the key's previous value is unknown here
-		r.pinKey(key, value, mode)
+	if sc.isModule { // the key's previous value is unknown here
+		pinKey(sc, key, value, mode)
 		return
 	}
-	r.assignKey(key, value, mode, r.cond || r.noExecOptions() != 0)
+	assignKey(sc, key, value, mode, sc.mayNotRun())
 }
 
 // assignKey sets a session context key, or pins if it cannot be tracked. cond
 // means that the statement may not run.
-func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
+func assignKey(sc *scope, key, value *argument, mode keyMode, cond bool) {
 	name, named := key.contextKey()
 	literal, isLiteral := value.literal()
-	r.assigned = true // even if the value is unchanged: for another client, the same text may change it
-	r.v.setsContextKey = true
-	if r.v.assignmentsOf(target{SessionKeys, name}) != nil {
-		r.noteKeyValue(key, value, mode)
+	sc.assigned = true // even if the value is unchanged: for another client, the same text may change it
+	sc.v.setsContextKey = true
+	if sc.v.assignmentsOf(target{SessionKeys, name}) != nil {
+		noteKeyValue(sc, key, value, mode)
 	}
-	next := r.v.Settings
+	next := sc.v.Settings
 	switch {
 	case !named || !isLiteral || mode == keyModeUnknown || !next.setKey(name, literal, mode == keyReadOnly):
-		r.pinKey(key, value, mode)
-	case next == r.v.Settings:
+		pinKey(sc, key, value, mode)
+	case next == sc.v.Settings:
 	case cond:
-		r.pinKey(key, value, mode)
+		pinKey(sc, key, value, mode)
 	default:
-		r.addEvent(event{kind: keySet, reason: mode.reason(), name: name})
-		r.assign(&next, false)
+		sc.addEvent(event{kind: keySet, reason: mode.reason(), name: name})
+		sc.assign(&next, false)
 	}
 }
 
 // pinKey pins the client for a session context key whose value or read-only mode is unknown.
-func (r *reader) pinKey(key, value *argument, mode keyMode) {
-	r.noteKeyValue(key, value, mode)
+func pinKey(sc *scope, key, value *argument, mode keyMode) {
+	noteKeyValue(sc, key, value, mode)
 	name, _ := key.contextKey()
-	r.addEvent(event{kind: pinMade, reason: mode.reason(), name: name})
+	sc.addEvent(event{kind: pinMade, reason: mode.reason(), name: name})
 }

@@ -74,7 +74,7 @@ func (l *sessionList) note(t *token, w sessionWord) {
 		l.kills = l.kills || utf16word.HasPrefix(t.text, "kill ")
 	case !l.afterFrom || l.afterConditions:
 		l.selected |= w
-	case l.views > 0 && (isBareWord(t, "GROUP") || isBareWord(t, "ORDER")):
+	case l.views > 0 && t.isWord("GROUP", "ORDER"):
 		l.afterConditions = true
 	default:
 		l.tested |= w
@@ -147,7 +147,7 @@ func (k *sessionIDTests) step(t *token) bool {
 	before := k.seen
 	k.seen = noID
 	switch {
-	case before == afterID && (t.is('=') || isBareWord(t, "IN")), before == afterOtherEquals && isSessionColumn(t):
+	case before == afterID && (t.is('=') || t.isWord("IN")), before == afterOtherEquals && isSessionColumn(t):
 		return true
 	case isSessionColumn(t):
 		k.seen = afterID
@@ -177,19 +177,19 @@ func columnsListedBy(procedure string) LoginValues {
 	return 0
 }
 
-func (r *reader) noteSessionProcedure(name string, args []argument) {
-	r.noteSessionInfoReads(r.sessionProcedureReads(name, args))
+func noteSessionProcedure(sc *scope, name string, args []argument) {
+	sc.noteSessionInfoReads(sessionProcedureReads(sc, name, args))
 }
 
 // sessionProcedureReads analyzes a call of sp_who or sp_who2, whose argument is a login, a session ID or ACTIVE.
 // It returns 0 for any other procedure.
-func (r *reader) sessionProcedureReads(name string, args []argument) sessionInfoReads {
+func sessionProcedureReads(sc *scope, name string, args []argument) sessionInfoReads {
 	columns := columnsListedBy(name)
 	if columns == 0 {
 		return 0
 	}
 	if a := findArgument(args, "@loginame", 0); a != nil {
-		r.bind(a)
+		sc.bind(a)
 		switch value := strings.TrimSpace(a.value.value()); {
 		case isSPID(&a.value):
 			return columnReads(columns)
@@ -211,7 +211,7 @@ func (m *Module) noteListAsOwner(header []byte) {
 	}
 	var previous [2]keyword
 	for s := NewScanner(header); s.Next(); previous = [2]keyword{previous[1], s.tok.kw} {
-		if previous == [2]keyword{kwExec, kwAs} && !isBareWord(&s.tok, "CALLER") {
+		if previous == [2]keyword{kwExec, kwAs} && !s.tok.isWord("CALLER") {
 			m.sessionInfo |= ListsAsOwner.reads(0)
 		}
 	}

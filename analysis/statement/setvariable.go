@@ -25,13 +25,13 @@ var binaryCast = regexp.MustCompile(`^(?:cast \( (@\S+) as|convert \() (varbinar
 
 // variableValue returns the expression that the text assigns to a variable, as lowercase tokens with spaces between
 // them. It returns "" unless that is the variable's only assignment, and precedes every SET of option o.
-func (r *reader) variableValue(o Option, variable *token) string {
-	if variable.kind != tokVar || r.level > 0 || r.valueSearches == maxValueSearches {
+func (p *optionStatements) variableValue(sc *scope, o Option, variable *token) string {
+	if variable.kind != tokVar || sc.level > 0 || p.valueSearches == maxValueSearches {
 		return ""
 	}
-	r.valueSearches++
-	name, text := variable.value(), r.lex.b[:r.lex.pos]
-	l := lexer{b: text, pos: r.params.textStart, final: true}
+	p.valueSearches++
+	name, text := variable.value(), sc.lex.b[:sc.lex.pos]
+	l := lexer{b: text, pos: sc.params.textStart, final: true}
 	var t, before, assigned token
 	for l.next(&t); t.kind > tokCut && (before.kw != kwSet || !equalsWord(t.text, optionNames[o])); l.next(&t) {
 		switch {
@@ -40,7 +40,7 @@ func (r *reader) variableValue(o Option, variable *token) string {
 				return ""
 			}
 			return readExpression(l)
-		case t.kind == tokVar, isStatementKeyword(&t):
+		case t.kind == tokVar, t.isStarter():
 			assigned = t
 		}
 		before = t
@@ -48,36 +48,29 @@ func (r *reader) variableValue(o Option, variable *token) string {
 	return ""
 }
 
-func isStatementKeyword(t *token) bool { return t.kw > noKeyword && t.kw < lastStarter }
-
 // readExpression returns the tokens up to the end of a statement or list item, or "" if they are too many.
 func readExpression(l lexer) string {
 	var words []string
-	var t token
-	for depth := 0; len(words) <= maxExpressionTokens; {
-		l.next(&t)
-		switch {
-		case t.kind <= tokCut, depth == 0 && (t.is(',') || t.is(';') || isStatementKeyword(&t)):
-			return strings.ToLower(strings.Join(words, " "))
-		case t.isText():
-			return ""
-		case t.is('('):
-			depth++
-		case t.is(')'):
-			depth--
+	for s := (syntax{lex: l}); s.next(); {
+		t := &s.tok
+		if s.depth == 0 && (t.is(',') || t.is(';') || s.isVerb) {
+			break
 		}
-		if t.kind == tokPunct {
+		switch {
+		case t.isText(), len(words) == maxExpressionTokens:
+			return ""
+		case t.kind == tokPunct:
 			words = append(words, string(rune(t.punct)))
-		} else {
+		default:
 			words = append(words, t.value())
 		}
 	}
-	return ""
+	return strings.ToLower(strings.Join(words, " "))
 }
 
 // castParameter returns the module's parameter that an expression casts to a binary type, and the size in bytes that
 // an int has afterwards.
-func (r *reader) castParameter(expression string) (p usedVariable, intSize int) {
+func castParameter(sc *scope, expression string) (p usedVariable, intSize int) {
 	m := binaryCast.FindStringSubmatch(expression)
 	if m == nil {
 		return p, 0
@@ -90,7 +83,7 @@ func (r *reader) castParameter(expression string) (p usedVariable, intSize int) 
 		}
 		intSize = int(size)
 	}
-	return r.moduleParameter(&token{kind: tokVar, text: toUTF16(m[1] + m[4])}), intSize
+	return sc.moduleParameter(&token{kind: tokVar, text: toUTF16(m[1] + m[4])}), intSize
 }
 
 // binaryLiteral returns a value after a cast to a binary type, or "" if it is not known. intSize is 0 without a cast.

@@ -81,7 +81,7 @@ func (a *callPart) value(t *token, first bool) bool {
 
 func (a *callPart) argument(t *token, first bool) bool {
 	word := t.kind == tokWord || t.kind == tokBracket
-	starts := t.kind == tokWord && t.kw > noKeyword && t.kw < lastStarter
+	starts := t.isStarter()
 	switch {
 	case t.kind == tokWord && t.kw == kwExec:
 		*a = expectsName

@@ -17,7 +17,6 @@ type spidUse struct {
 	cte            ownRow // the common table expressions that the next outermost query may read
 	opensCTE       bool   // the last tokens were AS and a parenthesis, outside any query
 
-	depth   int // nesting of parentheses
 	n       int // number of open queries
 	queries [maxQueryDepth]spidQuery
 	tooDeep bool
@@ -26,8 +25,6 @@ type spidUse struct {
 
 	itemStart bool // the next token begins an item of a select list
 	afterItem bool // the last token was @@SPID at the start of an item
-	wantTable bool
-	name      spidName
 
 	fetch *SPIDFetch // collects the places where @@SPID is fetched; usually nil
 }
@@ -58,68 +55,54 @@ type spidQuery struct {
 	allColumns bool // the select list has *
 }
 
-// spidName is the multi-part name that is being read.
-type spidName struct {
-	open, table bool
-	dot         bool // the last token was a dot
-	qualified   bool
-	sys         bool // the last part is "sys"
-	system      bool
-	catalog     bool // see isCatalogName
-}
-
 // followSPID checks a token for uses of @@SPID, after the reader has handled it.
-func (r *reader) followSPID(t *token) {
-	u := &r.spid
+func (u *spidUse) followSPID(sc *scope, t *token) {
 	switch spid := isSPID(t); {
-	case spid && r.insertsSPID():
-		u.inserted = u.inserted || !r.inCatch()
-		u.step(&token{kind: tokNumber}, true)
+	case spid && u.insertsSPID(sc):
+		u.inserted = u.inserted || !sc.inCatch()
+		u.step(&sc.syntax, &token{kind: tokNumber}, true)
 	case spid && u.n == 0:
-		u.dependsOnSPID = u.dependsOnSPID || !r.showsSPID()
-		u.outsideQueries.filter.step(t)
+		u.dependsOnSPID = u.dependsOnSPID || !showsSPID(sc)
+		u.outsideQueries.filter.step(t, sc.depth)
 	default:
 		if spid {
-			u.queries[u.n-1].inCatch = r.inCatch()
-		}
-		if u.fetch != nil {
-			u.fetch.at = r.lex.pos
+			u.queries[u.n-1].inCatch = sc.inCatch()
 		}
 		// A fragment of dynamic SQL may be part of any statement.
-		u.step(t, r.stmt != kwSelect || r.fragment)
+		u.step(&sc.syntax, t, sc.stmt != kwSelect || sc.fragment)
 	}
-	r.v.sessionInfo |= u.reads // publish early: a streamed request chooses its backend before its text ends
+	sc.v.sessionInfo |= u.reads // publish early: a streamed request chooses its backend before its text ends
 }
 
 // showsSPID reports whether the current statement uses @@SPID only to display it or to describe the
 // session. That is assumed for PRINT, RAISERROR, DBCC, sp_who, sp_who2 and sp_lock.
-func (r *reader) showsSPID() bool {
-	if r.stmt != kwExec {
-		return r.stmt == kwPrint || r.stmt == kwRaiserror || r.stmt == kwDBCC
+func showsSPID(sc *scope) bool {
+	if sc.stmt != kwExec {
+		return sc.stmt == kwPrint || sc.stmt == kwRaiserror || sc.stmt == kwDBCC
 	}
-	n := parseName(r.toks[:r.n])
+	n := parseName(sc.toks[:sc.n])
 	proc := n.last()
-	return proc != nil && (equalsWord(proc.text, "SP_WHO") || equalsWord(proc.text, "SP_WHO2") || equalsWord(proc.text, "SP_LOCK"))
+	return proc != nil && isAmong(proc.text, "SP_WHO", "SP_WHO2", "SP_LOCK")
 }
 
 // pinForSPID runs at the end of a text, and pins the client if the text depends on @@SPID.
-func (r *reader) pinForSPID() {
-	r.spid.endStatement()
-	if r.spid.dependsOnSPID {
-		r.spid.reads |= keysBySPID
+func (u *spidUse) pinForSPID(sc *scope) {
+	u.endStatement()
+	if u.dependsOnSPID {
+		u.reads |= keysBySPID
 	}
-	r.v.sessionInfo |= r.spid.reads
-	if r.isModule {
-		r.v.sessionInfo &^= readsUserTable
+	sc.v.sessionInfo |= u.reads
+	if sc.isModule {
+		sc.v.sessionInfo &^= readsUserTable
 	}
-	if r.spid.reads.causesPin(&r.j) {
-		r.pinForFetch(r.level == 0 && !r.isModule)
+	if u.reads.causesPin(&sc.j) {
+		sc.pinForFetch(sc.level == 0 && !sc.isModule)
 	}
-	if r.spid.loginTime {
-		r.record(event{kind: pinMade, reason: SPID, name: loginTimePin})
+	if u.loginTime {
+		sc.record(event{kind: pinMade, reason: SPID, name: loginTimePin})
 	}
-	if r.spid.dependsOnSPID || r.spid.inserted {
-		r.record(event{kind: pinMade, reason: SPID})
+	if u.dependsOnSPID || u.inserted {
+		sc.record(event{kind: pinMade, reason: SPID})
 	}
 }
 
@@ -127,11 +110,11 @@ func isSPID(t *token) bool { return t.kind == tokVar && equalsWord(t.text, "@@SP
 
 // step consumes the next token. stored is true if the statement does not return its rows
 // to the client.
-func (u *spidUse) step(t *token, stored bool) {
-	derived, isCTE := u.n > 0 && u.wantTable, u.opensCTE
-	u.opensCTE = u.n == 0 && u.outsideQueries.afterAs && t.is('(')
+func (u *spidUse) step(at *syntax, t *token, stored bool) {
+	derived, isCTE := u.n > 0 && at.position.isRead(), u.opensCTE
+	u.opensCTE = u.n == 0 && at.prev == kwAs && t.is('(')
 	if u.n > 0 {
-		u.stepInQuery(&u.queries[u.n-1], t)
+		u.stepInQuery(&u.queries[u.n-1], at, t)
 	} else {
 		u.dependsOnSPID = u.dependsOnSPID || isSPID(t)
 		if isSessionIDTaker(t) {
@@ -139,44 +122,38 @@ func (u *spidUse) step(t *token, stored bool) {
 		}
 		u.outsideQueries.noteName(t)
 		if u.outsideQueries.viewCount > 0 || u.outsideQueries.list.views > 0 {
-			u.outsideQueries.filter.step(t)
+			u.outsideQueries.filter.step(t, at.depth)
 		}
 	}
 	switch {
-	case t.is('('):
-		u.depth++
 	case t.is(')'):
 		open := u.n
-		u.closeFrom(u.depth)
-		if u.n > 0 && u.n < open { // pass it the closing parenthesis, because it has seen the opening one
-			u.queries[u.n-1].stepOwnRow(t)
+		u.closeFrom(at.depth + 1)
+		if u.n > 0 && u.n < open { // pass it the closing parenthesis too
+			u.queries[u.n-1].stepOwnRow(t, at.depth)
 		}
-		u.depth = max(u.depth-1, 0)
 	case t.kw == kwSelect:
-		u.closeFrom(u.depth)
+		u.closeFrom(at.depth)
 		if u.n == maxQueryDepth {
 			u.tooDeep = true
 			return
 		}
-		u.queries[u.n] = spidQuery{clause: selectList, depth: int32(u.depth), stored: stored || u.depth > 0 || u.unionStored, derived: derived, isCTE: isCTE}
+		u.queries[u.n] = spidQuery{clause: selectList, depth: int32(at.depth), stored: stored || at.depth > 0 || u.unionStored, derived: derived, isCTE: isCTE}
 		u.n++
 		u.itemStart = true
-		u.wantTable = false
 		u.unionStored = false
 	}
 }
 
 // stepInQuery consumes a token of the innermost query.
-func (u *spidUse) stepInQuery(q *spidQuery, t *token) {
-	itemStart, wantTable, top := u.itemStart, u.wantTable, int(q.depth) == u.depth
+func (u *spidUse) stepInQuery(q *spidQuery, at *syntax, t *token) {
+	itemStart, top := u.itemStart, int(q.depth) == at.depth
 	if u.afterItem && t.kind == tokPunct && !t.is(',') && !t.is(')') {
 		q.computed = true
 	}
 	u.itemStart = false
 	u.afterItem = false
-	u.wantTable = false
-	u.readName(q, t, wantTable)
-	q.stepOwnRow(t)
+	q.stepOwnRow(t, at.depth)
 	switch {
 	case isSPID(t):
 		u.dependsOnSPID = u.dependsOnSPID || u.tooDeep
@@ -189,44 +166,37 @@ func (u *spidUse) stepInQuery(q *spidQuery, t *token) {
 		u.afterItem = itemStart
 		q.returned = q.returned || q.tests == 0
 		if u.fetch != nil && u.n == 1 {
-			u.fetch.ends = append(u.fetch.ends, u.fetch.at)
+			u.fetch.ends = append(u.fetch.ends, at.lex.pos)
 		}
 	case t.is('*'):
 		q.allColumns = q.allColumns || q.clause == selectList
 	case t.kind == tokVar:
 		q.variable = true
-		q.user = q.user || wantTable
-	case t.is('('):
-		u.wantTable = wantTable
+		q.user = q.user || at.position.isRead()
 	case t.is(',') && top:
-		u.itemStart, u.wantTable = q.clause == selectList, q.clause == fromClause
+		u.itemStart = q.clause == selectList
 	case t.is('=') && top:
 		q.stored = q.stored || q.clause == selectList && q.variable && q.cases == 0
 	case t.isName():
 		q.sessions = q.sessions || isSessionIDTaker(t)
 		q.idColumn = q.idColumn || q.clause == selectList && isSessionColumn(t)
-		if t.kind == tokWord {
-			u.trackClause(q, t, top)
+		if top && t.kind == tokWord {
+			u.trackClause(q, at)
 		}
 	}
 }
 
-// trackClause tracks the clauses of a query. top means that t is outside any parentheses of q.
-func (u *spidUse) trackClause(q *spidQuery, t *token, top bool) {
-	switch {
-	case equalsWord(t.text, "JOIN"), equalsWord(t.text, "APPLY"):
-		u.wantTable, u.name = true, spidName{}
-	case !top:
-	case t.kw == kwCase, t.kw == kwEnd, t.kw == kwElse, t.isWord("WHEN"), t.isWord("THEN"):
+// trackClause consumes a word outside any parentheses of q.
+func (u *spidUse) trackClause(q *spidQuery, at *syntax) {
+	switch t := &at.tok; {
+	case t.kw == kwCase, t.kw == kwEnd, t.kw == kwElse, at.role == roleWhen, at.role == roleThen:
 		q.followCase(t)
 	case t.kw == kwInto:
 		q.stored = true
-	case t.kw == kwFrom:
-		q.clause, u.wantTable = fromClause, true
-	case equalsWord(t.text, "WHERE"), equalsWord(t.text, "GROUP"), equalsWord(t.text, "HAVING"), equalsWord(t.text, "ORDER"):
-		q.clause = filterClause
-	case equalsWord(t.text, "UNION"), equalsWord(t.text, "EXCEPT"), equalsWord(t.text, "INTERSECT"):
+	case at.role == roleSetOperator:
 		u.unionStored = q.stored
+	case at.clause > selectList:
+		q.clause = at.clause
 	}
 }
 
@@ -246,40 +216,23 @@ func (q *spidQuery) followCase(t *token) {
 	}
 }
 
-// readName records the tables and the schema-qualified functions of a query.
-func (u *spidUse) readName(q *spidQuery, t *token, wantTable bool) {
-	n := &u.name
-	if t.is('.') {
-		if wantTable { // a table name may begin with a dot, as in FROM ..t
-			u.endName(q)
-			n.open, n.table = true, true
-		}
-		n.dot = true
-		n.qualified = true
-		n.system = n.system || n.sys
+// endName records a table or a schema-qualified function of the innermost query.
+func (u *spidUse) endName(at *syntax) {
+	n := &at.name
+	if u.n == 0 || !n.position.isRead() && (!n.qualified || at.called() == nil) {
 		return
 	}
-	if !n.dot || !t.isName() {
-		n.table = n.table || n.qualified && t.is('(')
-		u.endName(q)
-		if !t.isName() || t.kw == kwSelect {
-			return
-		}
-		n.open, n.table = true, wantTable
+	var system, catalog bool
+	for i := range min(n.parts, maxNameParts) {
+		part := n.part(i)
+		system = system || i < n.parts-1 && equalsWord(part, "SYS") || isAmong(part, "SYSPROCESSES", "SYSLOCKINFO")
+		catalog = catalog || n.position.isRead() && isCatalogName(part)
 	}
-	n.dot, n.sys = false, equalsWord(t.text, "SYS")
-	n.catalog = n.catalog || n.table && isCatalogName(t)
-	n.system = n.system || equalsWord(t.text, "SYSPROCESSES") || equalsWord(t.text, "SYSLOCKINFO")
-}
-
-func (u *spidUse) endName(q *spidQuery) {
-	if n := u.name; n.open && n.table {
-		q.system, q.user = q.system || n.system, q.user || !n.system
-		if !n.system && !n.catalog {
-			u.reads |= readsUserTable
-		}
+	q := &u.queries[u.n-1]
+	q.system, q.user = q.system || system, q.user || !system
+	if !system && !catalog {
+		u.reads |= readsUserTable
 	}
-	u.name = spidName{}
 }
 
 // closeFrom ends the open queries at the given parenthesis depth or deeper.
@@ -287,11 +240,10 @@ func (u *spidUse) closeFrom(depth int) {
 	for u.n > 0 && int(u.queries[u.n-1].depth) >= depth {
 		u.n--
 		q := &u.queries[u.n]
-		u.endName(q)
 		u.dependsOnSPID = u.dependsOnSPID || q.dependsOnSPID()
 		u.closeOwnRow(q)
 		if q.clause == selectList && q.inSelectList {
-			u.enclosingFilter().step(&token{kind: tokVar, text: spidText})
+			u.stepEnclosingFilter(&token{kind: tokVar, text: spidText}, int(q.depth))
 		}
 		if u.n > 0 {
 			outer := &u.queries[u.n-1]
@@ -302,18 +254,20 @@ func (u *spidUse) closeFrom(depth int) {
 
 var spidText = toUTF16("@@SPID")
 
-// enclosingFilter returns the filter of the innermost open query, or else that of the statement.
-func (u *spidUse) enclosingFilter() *sessionFilter {
+// stepEnclosingFilter passes a token to the filter of the innermost open query, or else to that of the statement.
+func (u *spidUse) stepEnclosingFilter(t *token, depth int) {
 	if u.n == 0 {
-		return &u.outsideQueries.filter
+		u.outsideQueries.filter.step(t, depth)
+		return
 	}
-	return &u.queries[u.n-1].row.filter
+	q := &u.queries[u.n-1]
+	q.row.filter.step(t, depth-int(q.depth))
 }
 
-func (q *spidQuery) stepOwnRow(t *token) {
+func (q *spidQuery) stepOwnRow(t *token, depth int) {
 	q.row.noteName(t)
 	if q.clause != selectList {
-		q.row.filter.step(t)
+		q.row.filter.step(t, depth-int(q.depth))
 	}
 }
 
@@ -354,7 +308,6 @@ func (u *spidUse) endStatement() {
 	u.closeFrom(0)
 	u.reads |= columnReads(u.outsideQueries.ownColumns(u.dependsOnSPID)) | u.outsideQueries.listReads(true, nil)
 	u.outsideQueries = ownRow{}
-	u.depth = 0
 	u.tooDeep = false
 	u.afterItem = false
 }

@@ -28,29 +28,18 @@ func tableBit(name []byte) TableBits {
 
 // InsertTargets returns the tables into which a whole text may insert rows.
 func InsertTargets(utf16 []byte) (tables TableBits) {
-	var name []byte // the last part of the target so far
-	wantName := false
-	for s := NewScanner(utf16); s.Next(); {
-		switch t := &s.tok; {
-		case t.kw == kwExec, wantName && t.isWord("TOP"):
+	s := newSyntax(utf16)
+	for more, inserts := true, false; more; {
+		more = s.next()
+		if inserts && s.nameEnded && s.name.position == asTarget {
+			tables |= tableBit(s.name.last())
+		}
+		switch k := s.tok.kw; {
+		case k == kwExec, inserts && s.position == asTarget && s.role == roleTop:
 			return AnyTables
-		case t.isWord("INSERT"), t.isWord("MERGE"), t.isWord("INTO"), wantName && t.isWord("BULK"):
-			wantName = true
-		case t.is('.'):
-			wantName = wantName || name != nil
-			continue
-		case wantName && t.isName():
-			name, wantName = t.text, false
-			continue
-		default:
-			wantName = false
+		case startsWrite(k), k == kwInto:
+			inserts = k != kwUpdate && k != kwDelete
 		}
-		if name != nil {
-			tables, name = tables|tableBit(name), nil
-		}
-	}
-	if name != nil {
-		tables |= tableBit(name)
 	}
 	return tables
 }

@@ -64,7 +64,6 @@ type SPIDFetch struct {
 	// exact is false if the text also returns the server's ID in another way, or may compare @@SPID with it.
 	exact bool
 
-	at      int // the offset after the current token
 	settled int // the number of ends whose query has ended
 }
 
@@ -140,25 +139,19 @@ func isSessionIDTaker(t *token) bool {
 	}
 	switch string([]byte{t.text[0] | ' ', t.text[2] | ' '}) { // rejects most names without a comparison
 	case "sy", "sp", "dm", "in", "ou":
-		return t.isOneOf(sessionIDTakers)
+		return isAmong(t.text, sessionIDTakers...)
 	}
 	return false
 }
 
 // isCatalogName reports whether a part of a table's name shows that it is in the catalog, which drivers read after their login.
-func isCatalogName(t *token) bool {
-	return utf16word.HasPrefix(t.text, "sys") || utf16word.HasPrefix(t.text, "spt_") || equalsWord(t.text, "INFORMATION_SCHEMA")
-}
-
-// inCatch reports whether the current statement runs only after an error.
-func (r *reader) inCatch() bool {
-	return slices.ContainsFunc(r.frames[:r.frameCount], func(f frame) bool { return f.catch })
+func isCatalogName(part []byte) bool {
+	return utf16word.HasPrefix(part, "sys") || utf16word.HasPrefix(part, "spt_") || equalsWord(part, "INFORMATION_SCHEMA")
 }
 
 // insertsSPID reports whether the current token, which is @@SPID, is a value of an INSERT.
-func (r *reader) insertsSPID() bool {
-	u := &r.spid
-	if r.stmt != kwInsert || r.fragment {
+func (u *spidUse) insertsSPID(sc *scope) bool {
+	if sc.stmt != kwInsert || sc.fragment {
 		return false
 	}
 	q := &u.queries[0]
@@ -166,6 +159,6 @@ func (r *reader) insertsSPID() bool {
 }
 
 // onlyLogsSPID reports whether e, an event of the called procedure m, is the pin for a @@SPID that an error handler inserts.
-func (r *reader) onlyLogsSPID(m *Module, e *event) bool {
-	return e.reason == SPID && e.name == "" && m.sessionInfo&keysBySPID == 0 && r.inCatch()
+func onlyLogsSPID(sc *scope, m *Module, e *event) bool {
+	return e.reason == SPID && e.name == "" && m.sessionInfo&keysBySPID == 0 && sc.inCatch()
 }

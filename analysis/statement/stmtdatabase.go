@@ -7,15 +7,23 @@ const currentDatabase = "CURRENT"
 // noteDatabaseAccess analyzes a word of ALTER DATABASE ... SET. Exclusive access
 // belongs to the connection, so another client on that connection would get it
 // too.
-func (r *reader) noteDatabaseAccess(t *token) {
-	e := event{reason: SingleUser, name: truncateName(r.alteredDatabase)}
-	if now := r.v.Settings.database; e.name == currentDatabase && now != "" && !r.v.Settings.unknown.Has(Database) {
+func (p *sessionObjects) noteDatabaseAccess(sc *scope, t *token) {
+	e := event{reason: SingleUser, name: truncateName(p.alteredDatabase)}
+	if now := sc.v.Settings.database; e.name == currentDatabase && now != "" && !sc.v.Settings.unknown.Has(Database) {
 		e.name = truncateName(now)
 	}
 	switch {
 	case equalsWord(t.text, "SINGLE_USER"), equalsWord(t.text, "RESTRICTED_USER"):
-		r.addEvent(event{kind: pinMade, reason: SingleUser, name: e.name})
+		sc.addEvent(event{kind: pinMade, reason: SingleUser, name: e.name})
 	case equalsWord(t.text, "MULTI_USER"):
-		r.notePinEnded(e)
+		sc.notePinEnded(e)
+	}
+}
+
+// beginDatabaseOptions handles the SET of an ALTER DATABASE.
+func (p *sessionObjects) beginDatabaseOptions(sc *scope) {
+	p.alteredDatabase = sc.toks[1].value()
+	if sc.n > 2 || sc.toks[1].isWord("CURRENT") {
+		p.alteredDatabase = currentDatabase
 	}
 }

@@ -16,7 +16,7 @@ func (r *reader) doExec() {
 	}
 	switch t := &toks[0]; {
 	case t.kw == kwAs && len(toks) > 1:
-		r.executeAs(toks[1:])
+		executeAs(&r.scope, toks[1:])
 	case t.is('('):
 		r.execDynamicSQL(toks)
 	case t.kind == tokString:
@@ -26,7 +26,7 @@ func (r *reader) doExec() {
 		n := parseName(toks)
 		last := n.last()
 		if n.n == 4 {
-			r.noteRemoteCall()
+			noteRemoteCall(&r.scope)
 		}
 		if last == nil || last.incomplete || n.n == 4 {
 			r.noteUnseenCode("EXEC") // the name is incomplete, or the procedure is on another server
@@ -34,7 +34,7 @@ func (r *reader) doExec() {
 		}
 		r.callee = n.objectName()
 		rest := toks[n.size:]
-		if r.isNumberedProcedure(last, rest) {
+		if isNumberedProcedure(&r.scope, last, rest) {
 			r.noteUnseenCode("a numbered procedure")
 			return
 		}
@@ -51,14 +51,14 @@ func (r *reader) doExec() {
 // procedure has its own definition, which is not read. The numbered forms of a catalog procedure act like
 // the first. Other system procedures have none, so such a call must not be given the system procedure's
 // effect.
-func (r *reader) isNumberedProcedure(name *token, after []token) bool {
+func isNumberedProcedure(sc *scope, name *token, after []token) bool {
 	if len(after) < 2 || !after[0].is(';') {
 		return false
 	}
 	if n, _ := after[1].integer(); n == 1 {
 		return false
 	}
-	p := r.classifyCallee(name.value())
+	p := classifyCallee(sc, name.value())
 	return p != procHarmless && p != procMetadataCursor
 }
 
@@ -71,7 +71,7 @@ func (r *reader) analyzeTextCall(proc *token, toks []token) {
 		return
 	}
 	name := proc.value()
-	r.hiddenCount = procedureNamed(name) != procText
+	r.values.hiddenCount = procedureNamed(name) != procText
 	var buf [maxTokens]argument
 	args, ok := parseArguments(buf[:0], toks)
 	if r.truncated {
@@ -126,7 +126,7 @@ func parseArguments(args []argument, toks []token) (_ []argument, ok bool) {
 		}
 		args = append(args, a)
 		toks = toks[1:]
-		for len(toks) > 0 && toks[0].kind == tokWord && (equalsWord(toks[0].text, "OUTPUT") || equalsWord(toks[0].text, "OUT")) {
+		for len(toks) > 0 && toks[0].isWord("OUTPUT", "OUT") {
 			toks = toks[1:]
 		}
 		switch {
@@ -143,34 +143,34 @@ func parseArguments(args []argument, toks []token) (_ []argument, ok bool) {
 }
 
 // executeAs analyzes EXECUTE AS, which REVERT ends unless it says NO REVERT.
-func (r *reader) executeAs(toks []token) {
+func executeAs(sc *scope, toks []token) {
 	if equalsWord(toks[0].text, "CALLER") {
 		return // EXECUTE AS CALLER has no effect outside modules, including in dynamic SQL
 	}
-	name := r.scopeName()
+	name := sc.scopeName()
 	for i := range toks {
 		if equalsWord(toks[i].text, "NO") {
 			name = noRevertPin
 		}
 	}
-	r.impersonations++
+	sc.impersonations++
 	// In dynamic SQL or a module, the pin is uncertain, so a probe query checks whether the impersonation
 	// has outlived that scope.
-	r.addEvent(event{kind: pinMade, reason: ExecuteAs, name: name, principal: principalIn(toks), cond: r.nested, uncounted: r.truncated})
+	sc.addEvent(event{kind: pinMade, reason: ExecuteAs, name: name, principal: principalIn(toks), cond: sc.nested, uncounted: sc.truncated})
 }
 
 // revert analyzes a statement that ends an impersonation.
-func (r *reader) revert(e event) {
-	if r.impersonations > 0 && !r.cond {
-		r.impersonations--
+func revert(sc *scope, e event) {
+	if sc.impersonations > 0 && !sc.cond {
+		sc.impersonations--
 	}
-	r.notePinEnded(e)
+	sc.notePinEnded(e)
 }
 
 // scopeName returns the name for an EXECUTE AS pin: "" at batch level, and a fixed label in an inner
 // scope. The names differ because REVERT ends only an impersonation that began in its own scope.
-func (r *reader) scopeName() string {
-	if r.nested {
+func (sc *scope) scopeName() string {
+	if sc.nested {
 		return "in a scope of its own"
 	}
 	return ""
@@ -206,7 +206,7 @@ func (r *reader) analyzeLiteralScope(text *token, params parameters) {
 	n := r.newInnerReader()
 	n.params = params
 	n.analyzeWhole(b)
-	r.mayKeepRowCount = !n.didSetRowCount
+	r.values.mayKeepRowCount = !n.values.didSetRowCount
 	list := n.takeTextParameters()
 	r.applyInnerScope(n, r.j.LastingInside)
 	r.passToText(list)
@@ -226,11 +226,11 @@ func (r *reader) initInnerReader(n *reader) {
 	n.v.initial = r.v.initial
 	n.v.assignments = r.v.assignments
 	n.branches, n.outerBranch = r.branches, r.branch
-	n.mayHaveExited = r.cond || r.noExecOptions() != 0
-	n.maySetRowCount = r.maySetRowCount
-	n.didSetRowCount = r.didSetRowCount
-	n.inserted = r.inserted
-	n.madeTemp = r.madeTemp
+	n.mayHaveExited = r.mayNotRun()
+	n.values.maySetRowCount = r.values.maySetRowCount
+	n.values.didSetRowCount = r.values.didSetRowCount
+	n.values.inserted = r.values.inserted
+	n.objects.madeTemp = r.objects.madeTemp
 	n.isModule = r.isModule
 	n.tran = r.tran
 	n.tranMayHaveEnded = r.tranMayHaveEnded
@@ -248,7 +248,7 @@ func (r *reader) initInnerReader(n *reader) {
 func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.abandonTextParameters(n)
 	r.v.passesCode = r.v.passesCode || n.v.passesCode
-	r.noteInnerScope(n.v.Effects)
+	r.values.noteInnerScope(&r.scope, n.v.Effects)
 	r.v.reads.Merge(&n.v.reads.Footprint)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | dependsOnOrder)
 	r.v.tranControl.inner |= n.v.TransactionControl()
@@ -269,7 +269,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	}
 	r.v.replacesDatabase = r.v.replacesDatabase || n.v.replacesDatabase
 	r.v.addChangesOf(&n.v)
-	r.mentions.redefined.merge(&n.mentions)
+	r.redefined.merge(&n.redefined, n.tables.writes)
 	r.v.defines = r.v.defines || n.v.defines
 	r.v.hidesErrors = r.v.hidesErrors || n.v.hidesErrors
 	r.v.compacted = r.v.compacted || n.v.compacted

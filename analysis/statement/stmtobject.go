@@ -1,6 +1,9 @@
 package statement
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Names of the pins for open keys. Symmetric keys have a prefix, by which
 // CLOSE ALL finds them.
@@ -18,12 +21,22 @@ func (p *Pin) OfTemporaryKey() bool {
 // closedByAll reports whether CLOSE ALL SYMMETRIC KEYS ends the pin of this name.
 func closedByAll(name string) bool { return strings.HasPrefix(name, symmetricKey) }
 
+// sessionObjects analyzes the statements that create and drop temporary objects and cursors.
+type sessionObjects struct {
+	madeTemp        bool   // this procedure or dynamic SQL scope, or an enclosing one, created a #table
+	hasLocalCursor  bool   // a LOCAL cursor was declared
+	guardedObject   string // x in an unconditional IF OBJECT_ID('x') IS NOT NULL
+	alteredDatabase string // the database of ALTER DATABASE ... SET
+	into            bool   // the current name is that of a new table after SELECT ... INTO
+	intoSuffix      []byte // the placeholders that continue that name
+}
+
 // temporaryName reports whether a name is that of a temporary object, #x or ##x.
-func (r *reader) temporaryName(t *token) (reason Reason, name string, ok bool) {
+func temporaryName(sc *scope, t *token) (reason Reason, name string, ok bool) {
 	switch {
 	case t == nil || t.kind == tokPunct:
 		return 0, "", false
-	case r.placeholderIn(t.text[:min(len(t.text), 4)]): // the name starts with a placeholder, so it may be any name
+	case sc.placeholderIn(t.text[:min(len(t.text), 4)]): // the name starts with a placeholder, so it may be any name
 		return GlobalTemp, truncateName(t.value()), true
 	case !t.hasPrefix("#"):
 		return 0, "", false
@@ -35,20 +48,20 @@ func (r *reader) temporaryName(t *token) (reason Reason, name string, ok bool) {
 
 // makeTemporary pins the client if t names a temporary object that the statement creates. A #table in
 // a procedure or in dynamic SQL needs no pin, because the server drops it at the end of that scope.
-func (r *reader) makeTemporary(t *token) {
-	reason, name, ok := r.temporaryName(t)
+func (p *sessionObjects) makeTemporary(sc *scope, t *token) {
+	reason, name, ok := temporaryName(sc, t)
 	switch {
 	case !ok:
-	case reason == TempTable && r.nested:
-		r.madeTemp = true
+	case reason == TempTable && sc.nested:
+		p.madeTemp = true
 	default:
-		r.addEvent(event{kind: pinMade, reason: reason, name: name})
+		sc.addEvent(event{kind: pinMade, reason: reason, name: name})
 	}
 }
 
 // doCreate analyzes CREATE: tables and procedures may be temporary.
-func (r *reader) doCreate() {
-	toks := r.toks[:r.n]
+func (p *sessionObjects) doCreate(sc *scope) {
+	toks := sc.toks[:sc.n]
 	if len(toks) > 2 && toks[0].kw == kwOr {
 		toks = toks[2:]
 	}
@@ -57,18 +70,18 @@ func (r *reader) doCreate() {
 	}
 	if toks[0].kw != kwTable && toks[0].kw != kwProcedure {
 		if e, ok := otherTemporary(toks); ok {
-			r.addEvent(e)
+			sc.addEvent(e)
 		}
 		return
 	}
 	n := parseName(toks[1:])
-	reason, name, ok := r.temporaryName(n.last())
+	reason, name, ok := temporaryName(sc, n.last())
 	if ok && toks[0].kw == kwProcedure { // a #procedure outlives EXEC('CREATE PROCEDURE #p ...')
-		r.v.Effects |= makesTempProcedure
-		r.addEvent(event{kind: pinMade, reason: reason, name: name})
+		sc.v.Effects |= makesTempProcedure
+		sc.addEvent(event{kind: pinMade, reason: reason, name: name})
 		return
 	}
-	r.makeTemporary(n.last())
+	p.makeTemporary(sc, n.last())
 }
 
 // otherTemporary recognizes a temporary object other than a table or procedure, as in CREATE SYMMETRIC
@@ -83,7 +96,7 @@ func otherTemporary(toks []token) (e event, ok bool) {
 		switch {
 		case !t.startsName(), t.kw == kwOn, t.kw == kwAs, t.kw == kwFor, t.kw == kwFrom, t.kw == kwWith, t.kw == kwStatistics:
 			return e, false
-		case t.kind == tokWord && equalsWord(t.text, "INDEX"):
+		case t.isWord("INDEX"):
 			return e, false // an index is dropped with its table, so it needs no pin
 		case !t.hasPrefix("#") || i == 0:
 		case toks[i-1].kw == kwKey:
@@ -96,16 +109,16 @@ func otherTemporary(toks []token) (e event, ok bool) {
 }
 
 // doDrop analyzes DROP TABLE and DROP PROCEDURE, which take lists.
-func (r *reader) doDrop() {
-	toks := r.toks[:r.n]
+func (p *sessionObjects) doDrop(sc *scope) {
+	toks := sc.toks[:sc.n]
 	if len(toks) < 2 || toks[0].kw != kwTable && toks[0].kw != kwProcedure && toks[0].kw != kwDatabase {
 		if e, ok := otherTemporary(toks); ok && e.reason == OpenKey {
-			r.notePinEnded(e)
+			sc.notePinEnded(e)
 		}
 		return
 	}
 	database := toks[0].kw == kwDatabase
-	r.v.dropsDatabase = r.v.dropsDatabase || database
+	sc.v.dropsDatabase = sc.v.dropsDatabase || database
 	table := toks[0].kw == kwTable
 	toks = toks[1:]
 	ifExists := len(toks) > 2 && toks[0].kw == kwIf && toks[1].kw == kwExists
@@ -115,20 +128,20 @@ func (r *reader) doDrop() {
 	for len(toks) > 0 {
 		n := parseName(toks)
 		rest := toks[n.size:]
-		if r.truncated && len(rest) == 0 {
+		if sc.truncated && len(rest) == 0 {
 			return // the name may be truncated
 		}
 		if database && n.n == 1 {
-			r.notePinEnded(event{reason: SingleUser, name: truncateName(n.last().value()), exact: ifExists})
-		} else if reason, name, ok := r.temporaryName(n.last()); ok && (reason == GlobalTemp || !table || !r.madeTemp) {
-			cond := r.cond
-			if r.guardedObject != "" && name == r.guardedObject {
-				r.cond = false // the table is gone whether or not it existed
+			sc.notePinEnded(event{reason: SingleUser, name: truncateName(n.last().value()), exact: ifExists})
+		} else if reason, name, ok := temporaryName(sc, n.last()); ok && (reason == GlobalTemp || !table || !p.madeTemp) {
+			cond := sc.cond
+			if p.guardedObject != "" && name == p.guardedObject {
+				sc.cond = false // the table is gone whether or not it existed
 			}
 			// With IF EXISTS, require an exact match: a name in the wrong case may drop
 			// nothing and raise no error.
-			r.notePinEnded(event{reason: reason, name: name, exact: ifExists})
-			r.cond = cond
+			sc.notePinEnded(event{reason: reason, name: name, exact: ifExists})
+			sc.cond = cond
 		}
 		if len(rest) == 0 || !rest[0].is(',') {
 			return
@@ -139,24 +152,24 @@ func (r *reader) doDrop() {
 
 // handleDropListComma handles a comma in DROP TABLE or DROP PROCEDURE, and returns false for any other comma.
 // It analyzes the preceding name and discards its tokens, so that the list may have any length.
-func (r *reader) handleDropListComma() bool {
-	if r.stmt != kwDrop || r.n < 2 || r.toks[0].kw != kwTable && r.toks[0].kw != kwProcedure {
+func (p *sessionObjects) handleDropListComma(sc *scope) bool {
+	if sc.stmt != kwDrop || sc.n < 2 || sc.toks[0].kw != kwTable && sc.toks[0].kw != kwProcedure {
 		return false
 	}
-	r.doDrop()
+	p.doDrop(sc)
 	keywords := 1
-	if r.n > 2 && r.toks[1].kw == kwIf {
+	if sc.n > 2 && sc.toks[1].kw == kwIf {
 		keywords = 3 // TABLE IF EXISTS
 	}
-	r.n = keywords
-	r.copiedTokens = min(r.copiedTokens, keywords)
+	sc.n = keywords
+	sc.copiedTokens = min(sc.copiedTokens, keywords)
 	return true
 }
 
 // doIf recognizes IF OBJECT_ID('tempdb..#t' [, 'U']) IS NOT NULL.
-func (r *reader) doIf() {
-	toks := r.toks[:r.n]
-	if r.cond || r.truncated || len(toks) < 7 || !toks[1].is('(') || !toks[2].isText() || toks[2].incomplete {
+func (p *sessionObjects) doIf(sc *scope) {
+	toks := sc.toks[:sc.n]
+	if sc.cond || sc.truncated || len(toks) < 7 || !toks[1].is('(') || !toks[2].isText() || toks[2].incomplete {
 		return
 	}
 	what := &toks[2]
@@ -169,45 +182,22 @@ func (r *reader) doIf() {
 	}
 	// Without the tempdb prefix, the server would look for the name in the current database.
 	if full := what.value(); len(full) > len("tempdb.") && equalFold(full[:len("tempdb.")], "tempdb.") {
-		r.guardedObject = lastPart(full)
+		p.guardedObject = lastPart(full)
 	}
 }
 
-// readIntoPart reads the name after SELECT ... INTO. It returns true if the token is
-// part of it.
-func (r *reader) readIntoPart(t *token) bool {
-	switch {
-	case t.is('.'):
-		r.into = 1
-		return true
-	case r.into == 1 && t.isName():
-		r.target = *t
-		r.into = 2
-		return true
-	}
-	r.endInto()
-	return false
-}
-
-func (r *reader) endInto() {
-	if r.into != 2 {
-		r.into = 0
-		return
-	}
-	r.into = 0
-	r.makeTemporary(&r.target)
-	if !r.target.hasPrefix("#") {
-		r.noteCatalogChange()
-	}
-	r.v.Effects |= Writes
-	r.noteInsert()
-	r.inserted = true
+// endInto analyzes the name after SELECT ... INTO, which has ended.
+func (p *sessionObjects) endInto(sc *scope) {
+	p.makeTemporary(sc, &token{kind: tokWord, text: append(slices.Clip(sc.name.last()), p.intoSuffix...)})
+	p.into, p.intoSuffix = false, nil
+	sc.v.Effects |= Writes
+	sc.noteInsert()
 }
 
 // doDeclare analyzes DECLARE c CURSOR. Without LOCAL, a database option
 // decides the scope, and its default is GLOBAL.
-func (r *reader) doDeclare() {
-	toks := r.toks[:r.n]
+func (p *sessionObjects) doDeclare(sc *scope) {
+	toks := sc.toks[:sc.n]
 	if len(toks) < 2 || !toks[0].isName() {
 		return
 	}
@@ -223,48 +213,48 @@ func (r *reader) doDeclare() {
 	}
 	for i := at + 1; i < len(toks) && toks[i].kw != kwFor; i++ {
 		if toks[i].kw == kwLocal {
-			r.hasLocalCursor = true
+			p.hasLocalCursor = true
 			return
 		}
 	}
-	r.addEvent(event{kind: pinMade, reason: Cursor, name: truncateName(toks[0].value())})
+	sc.addEvent(event{kind: pinMade, reason: Cursor, name: truncateName(toks[0].value())})
 }
 
 // doDeallocate analyzes DEALLOCATE [GLOBAL] c. A local cursor takes precedence
 // over a global one with the same name.
-func (r *reader) doDeallocate() {
-	toks := r.toks[:r.n]
+func (p *sessionObjects) doDeallocate(sc *scope) {
+	toks := sc.toks[:sc.n]
 	global := len(toks) == 2 && toks[0].kw == kwGlobal
 	if global {
 		toks = toks[1:]
 	}
-	if len(toks) != 1 || !toks[0].isName() || r.hasLocalCursor && !global {
+	if len(toks) != 1 || !toks[0].isName() || p.hasLocalCursor && !global {
 		return
 	}
-	r.notePinEnded(event{reason: Cursor, name: truncateName(toks[0].value())})
+	sc.notePinEnded(event{reason: Cursor, name: truncateName(toks[0].value())})
 }
 
 // doOpen analyzes OPEN SYMMETRIC KEY and OPEN MASTER KEY. A cursor pins at its
 // DECLARE instead.
-func (r *reader) doOpen() {
-	if name, ok := r.keyName(); ok {
-		r.addEvent(event{kind: pinMade, reason: OpenKey, name: name})
+func doOpen(sc *scope) {
+	if name, ok := keyName(sc); ok {
+		sc.addEvent(event{kind: pinMade, reason: OpenKey, name: name})
 	}
 }
 
-func (r *reader) doClose() {
-	toks := r.toks[:r.n]
+func doClose(sc *scope) {
+	toks := sc.toks[:sc.n]
 	if len(toks) == 3 && equalsWord(toks[0].text, "ALL") && equalsWord(toks[1].text, "SYMMETRIC") && equalsWord(toks[2].text, "KEYS") {
-		r.notePinEnded(event{kind: pinsAllEnded, reason: OpenKey})
+		sc.notePinEnded(event{kind: pinsAllEnded, reason: OpenKey})
 		return
 	}
-	if name, ok := r.keyName(); ok {
-		r.notePinEnded(event{reason: OpenKey, name: name, exact: true})
+	if name, ok := keyName(sc); ok {
+		sc.notePinEnded(event{reason: OpenKey, name: name, exact: true})
 	}
 }
 
-func (r *reader) keyName() (string, bool) {
-	toks := r.toks[:r.n]
+func keyName(sc *scope) (string, bool) {
+	toks := sc.toks[:sc.n]
 	switch {
 	case len(toks) < 2 || toks[0].kind != tokWord || toks[1].kw != kwKey:
 		return "", false
@@ -278,13 +268,13 @@ func (r *reader) keyName() (string, bool) {
 
 // doSetuser analyzes SETUSER. With a user name it begins an impersonation, and without
 // one it ends it.
-func (r *reader) doSetuser() {
-	if r.n == 0 {
-		r.revert(event{reason: ExecuteAs})
+func doSetuser(sc *scope) {
+	if sc.n == 0 {
+		revert(sc, event{reason: ExecuteAs})
 		return
 	}
-	r.impersonations++
-	r.addEvent(event{kind: pinMade, reason: ExecuteAs, principal: principalIn(r.toks[:r.n])})
+	sc.impersonations++
+	sc.addEvent(event{kind: pinMade, reason: ExecuteAs, principal: principalIn(sc.toks[:sc.n])})
 }
 
 // harmlessDBCC are the commands that leave no session state. Some undocumented
@@ -298,10 +288,10 @@ var harmlessDBCC = [...]string{
 }
 
 // doDBCC analyzes DBCC. Trace flags pin unless they are global.
-func (r *reader) doDBCC() {
-	toks := r.toks[:r.n]
-	if len(toks) == 0 || r.truncated {
-		r.addEvent(event{kind: pinMade, reason: TraceFlag})
+func doDBCC(sc *scope) {
+	toks := sc.toks[:sc.n]
+	if len(toks) == 0 || sc.truncated {
+		sc.addEvent(event{kind: pinMade, reason: TraceFlag})
 		return
 	}
 	on := equalsWord(toks[0].text, "TRACEON")
@@ -314,7 +304,7 @@ func (r *reader) doDBCC() {
 		if len(toks) == 4 && toks[1].is('(') && equalsWord(toks[2].text, "FREE") {
 			return // DBCC dllname (FREE) unloads a library of the server
 		}
-		r.addEvent(event{kind: pinMade, reason: TraceFlag, name: "DBCC " + truncateName(toks[0].value())})
+		sc.addEvent(event{kind: pinMade, reason: TraceFlag, name: "DBCC " + truncateName(toks[0].value())})
 		return
 	}
 	global := false
@@ -327,11 +317,11 @@ func (r *reader) doDBCC() {
 	for i := 1; i < len(toks) && !toks[i].is(')'); i++ {
 		switch t := &toks[i]; {
 		case t.kind == tokNumber && on:
-			r.addEvent(event{kind: pinMade, reason: TraceFlag, name: truncateName(t.value())})
+			sc.addEvent(event{kind: pinMade, reason: TraceFlag, name: truncateName(t.value())})
 		case t.kind == tokNumber:
-			r.notePinEnded(event{reason: TraceFlag, name: truncateName(t.value()), exact: true})
+			sc.notePinEnded(event{reason: TraceFlag, name: truncateName(t.value()), exact: true})
 		case t.kind == tokVar && on:
-			r.addEvent(event{kind: pinMade, reason: TraceFlag})
+			sc.addEvent(event{kind: pinMade, reason: TraceFlag})
 		}
 	}
 }

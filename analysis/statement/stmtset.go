@@ -17,11 +17,17 @@ func optionNamed(text []byte) (Option, bool) {
 // oneWordValueOptions are the options that take a value and have a one-word name.
 var oneWordValueOptions = [...]Option{DateFirst, DateFormat, Language, LockTimeout, TextSize, RowCount, DeadlockPriority, CostLimit, ContextInfo}
 
+// optionStatements analyzes SET.
+type optionStatements struct {
+	datesSet      Options // which of DateFirst and DateFormat this text has set
+	valueSearches int     // calls of variableValue that have searched the text
+}
+
 // doSet analyzes SET.
-func (r *reader) doSet() {
-	toks := r.toks[:r.n]
-	if r.n == 0 {
-		r.markUnknown(OtherOption)
+func (p *optionStatements) doSet(sc *scope) {
+	toks := sc.toks[:sc.n]
+	if sc.n == 0 {
+		markUnknown(sc, OtherOption)
 		return
 	}
 	t := &toks[0]
@@ -30,35 +36,35 @@ func (r *reader) doSet() {
 		return
 	case t.kw == kwNull || t.kw == kwDefault || t.is('('): // ON DELETE SET NULL, ALTER TABLE ... SET (...)
 		return
-	case t.kind != tokWord || r.truncated:
-		r.markUnknown(OtherOption)
+	case t.kind != tokWord || sc.truncated:
+		markUnknown(sc, OtherOption)
 		return
 	case t.kw == kwTransaction:
-		r.setIsolation(toks[1:])
+		setIsolation(sc, toks[1:])
 		return
 	case t.kw == kwStatistics:
-		r.setStatistics(toks[1:])
+		setStatistics(sc, toks[1:])
 		return
 	case equalsWord(t.text, "FIPS_FLAGGER") && len(toks) == 2 && (toks[1].isText() || toks[1].kw == kwOff):
-		next := r.v.Settings
+		next := sc.v.Settings
 		next.setFlag(FipsFlagger, toks[1].isText())
-		r.assign(&next, r.cond || r.noExecOptions() != 0)
+		sc.assign(&next, sc.mayNotRun())
 		return
 	case equalsWord(t.text, "IDENTITY_INSERT"):
-		r.setIdentityInsert(toks[1:])
+		setIdentityInsert(sc, toks[1:])
 		return
 	}
 	for _, o := range oneWordValueOptions {
 		if equalsWord(t.text, optionNames[o]) {
-			r.setValue(o, toks[1:])
+			p.setValue(sc, o, toks[1:])
 			return
 		}
 	}
-	r.setFlags(toks)
+	setFlags(sc, toks)
 }
 
 // setFlags analyzes SET a, b ON.
-func (r *reader) setFlags(toks []token) {
+func setFlags(sc *scope, toks []token) {
 	var set Options
 	bad := false
 	for len(toks) > 0 {
@@ -80,21 +86,21 @@ func (r *reader) setFlags(toks []token) {
 		toks = toks[1:]
 	}
 	if bad || len(toks) != 1 || toks[0].kw != kwOn && toks[0].kw != kwOff {
-		r.markUnknown(OtherOption)
-		set.Each(r.markUnknown)
+		markUnknown(sc, OtherOption)
+		set.Each(func(o Option) { markUnknown(sc, o) })
 		return
 	}
-	if r.nested && set.Has(NoCount) { // the response may report counts for only some statements
-		r.v.Effects |= Uncounted
+	if sc.nested && set.Has(NoCount) { // the response may report counts for only some statements
+		sc.v.Effects |= Uncounted
 	}
-	next := r.v.Settings
+	next := sc.v.Settings
 	next.setFlags(set, toks[0].kw == kwOn)
 	// Under SET NOEXEC ON and similar options, only the SET that turns them off
 	// runs.
-	r.assign(&next, r.cond || r.noExecOptions()&^set != 0)
+	sc.assign(&next, sc.cond || sc.noExecOptions()&^set != 0)
 }
 
-func (r *reader) setStatistics(toks []token) {
+func setStatistics(sc *scope, toks []token) {
 	var set Options
 	for len(toks) >= 2 && toks[0].kind == tokWord {
 		switch t := toks[0].text; {
@@ -115,16 +121,16 @@ func (r *reader) setStatistics(toks []token) {
 		}
 	}
 	if len(toks) != 1 || toks[0].kw != kwOn && toks[0].kw != kwOff || set.Has(OtherOption) {
-		r.markUnknown(OtherOption)
+		markUnknown(sc, OtherOption)
 		return
 	}
-	next := r.v.Settings
+	next := sc.v.Settings
 	next.setFlags(set, toks[0].kw == kwOn)
-	r.assign(&next, r.cond || r.noExecOptions() != 0)
+	sc.assign(&next, sc.mayNotRun())
 }
 
 // setIsolation analyzes SET TRANSACTION ISOLATION LEVEL.
-func (r *reader) setIsolation(toks []token) {
+func setIsolation(sc *scope, toks []token) {
 	words := func(want ...string) bool {
 		if len(toks) != len(want)+2 {
 			return false
@@ -136,7 +142,7 @@ func (r *reader) setIsolation(toks []token) {
 		}
 		return true
 	}
-	next := r.v.Settings
+	next := sc.v.Settings
 	switch {
 	case len(toks) < 3 || toks[1].kw != kwLevel:
 		next = next.Forget(1 << Isolation)
@@ -153,12 +159,12 @@ func (r *reader) setIsolation(toks []token) {
 	default:
 		next = next.Forget(1 << Isolation)
 	}
-	r.assign(&next, r.cond || r.noExecOptions() != 0)
+	sc.assign(&next, sc.mayNotRun())
 }
 
 // setValue analyzes SET of an option with a value.
-func (r *reader) setValue(o Option, toks []token) {
-	next := r.v.Settings
+func (p *optionStatements) setValue(sc *scope, o Option, toks []token) {
+	next := sc.v.Settings
 	ok := false
 	switch {
 	case len(toks) == 2 && toks[0].is('-') && toks[1].kind == tokNumber:
@@ -168,7 +174,7 @@ func (r *reader) setValue(o Option, toks []token) {
 	case len(toks) != 1 || toks[0].incomplete:
 	case o == ContextInfo:
 		a := argument{value: toks[0]}
-		r.bind(&a)
+		sc.bind(&a)
 		ok = a.value.kind == tokBinary && next.setContextInfo(a.value.value())
 	case toks[0].kind == tokNumber:
 		if n, isInt := toks[0].integer(); isInt {
@@ -178,25 +184,25 @@ func (r *reader) setValue(o Option, toks []token) {
 		ok = next.setWord(o, &toks[0])
 	}
 	if !ok {
-		next = r.v.Settings.Forget(1 << o)
+		next = sc.v.Settings.Forget(1 << o)
 		if o == Language {
 			next = next.Forget(1<<DateFirst | 1<<DateFormat)
 		}
 	}
 	switch o {
 	case DateFirst, DateFormat:
-		r.datesSet |= 1 << o
+		p.datesSet |= 1 << o
 	case Language:
-		r.expectEnvChange(Language)
-		if r.j.Completes && ok {
-			next.keepDates(&r.v.Settings, r.datesSet)
+		expectEnvChange(sc, Language)
+		if sc.j.Completes && ok {
+			next.keepDates(&sc.v.Settings, p.datesSet)
 		} else {
-			next = next.Forget(r.datesSet & differingDateOptions(&r.v.Settings, &next))
+			next = next.Forget(p.datesSet & differingDateOptions(&sc.v.Settings, &next))
 		}
 	}
-	r.assign(&next, r.cond || r.noExecOptions() != 0)
+	sc.assign(&next, sc.mayNotRun())
 	if !ok && len(toks) == 1 {
-		r.noteUnknownValue(o, &toks[0])
+		p.noteUnknownValue(sc, o, &toks[0])
 	}
 }
 
@@ -256,32 +262,32 @@ func (s *Settings) setWord(o Option, t *token) bool {
 
 // setIdentityInsert analyzes SET IDENTITY_INSERT, which is ON for at most one
 // table in a session. In an inner scope it ends with that scope.
-func (r *reader) setIdentityInsert(toks []token) {
+func setIdentityInsert(sc *scope, toks []token) {
 	n := parseName(toks)
 	rest := toks[n.size:]
-	if r.nested {
+	if sc.nested {
 		return
 	}
 	t := n.last()
 	if t == nil || len(rest) != 1 || rest[0].kw != kwOn && rest[0].kw != kwOff {
-		r.addEvent(event{kind: pinMade, reason: IdentityInsert})
+		sc.addEvent(event{kind: pinMade, reason: IdentityInsert})
 		return
 	}
-	full, certain := r.fullName(&n)
+	full, certain := fullName(sc, &n)
 	if rest[0].kw == kwOn {
-		r.addEvent(event{kind: pinMade, reason: IdentityInsert, name: full})
+		sc.addEvent(event{kind: pinMade, reason: IdentityInsert, name: full})
 	} else if certain {
-		r.notePinEnded(event{reason: IdentityInsert, name: full, exact: true})
-	} else if r.noExecOptions() == 0 {
-		r.addEvent(event{kind: pinMayHaveEnded, reason: IdentityInsert, name: full, exact: true})
+		sc.notePinEnded(event{reason: IdentityInsert, name: full, exact: true})
+	} else if sc.noExecOptions() == 0 {
+		sc.addEvent(event{kind: pinMayHaveEnded, reason: IdentityInsert, name: full, exact: true})
 	}
 }
 
 // fullName returns a table's name qualified with its database. certain is
 // false if the database is unknown.
-func (r *reader) fullName(n *name) (full string, certain bool) {
+func fullName(sc *scope, n *name) (full string, certain bool) {
 	if n.n < 3 {
-		full = r.v.Settings.database + "."
+		full = sc.v.Settings.database + "."
 	}
 	for i, p := range n.parts[:min(n.n, len(n.parts))] {
 		if i > 0 {
@@ -291,24 +297,24 @@ func (r *reader) fullName(n *name) (full string, certain bool) {
 			full += truncateName(p.value())
 		}
 	}
-	return full, n.n >= 3 || !r.v.Settings.unknown.Has(Database)
+	return full, n.n >= 3 || !sc.v.Settings.unknown.Has(Database)
 }
 
 // markUnknown makes an option unknown.
-func (r *reader) markUnknown(o Option) {
-	next := r.v.Settings.Forget(1 << o)
-	r.assign(&next, true)
+func markUnknown(sc *scope, o Option) {
+	next := sc.v.Settings.Forget(1 << o)
+	sc.assign(&next, true)
 }
 
 // expectEnvChange records that a statement sets the database or the language, which the server reports
 // in an ENVCHANGE token. A change in an inner scope goes into r.setInInnerScope instead. Its token is
 // unreliable, because a server may restore the old value at the end of the scope without sending
 // another.
-func (r *reader) expectEnvChange(o Option) {
-	if r.nested {
-		r.setInInnerScope |= 1 << o
+func expectEnvChange(sc *scope, o Option) {
+	if sc.nested {
+		sc.setInInnerScope |= 1 << o
 	} else {
-		r.v.reported |= 1 << o
+		sc.v.reported |= 1 << o
 	}
 }
 
@@ -328,14 +334,14 @@ func (t *token) integer() (n int64, ok bool) {
 }
 
 // doUse analyzes USE.
-func (r *reader) doUse() {
-	next := r.v.Settings
-	if r.n == 1 && r.toks[0].isName() && !r.toks[0].incomplete && len(r.toks[0].text) <= 2*maxName {
-		next.setDatabase(r.toks[0].valueOr(next.database))
+func doUse(sc *scope) {
+	next := sc.v.Settings
+	if sc.n == 1 && sc.toks[0].isName() && !sc.toks[0].incomplete && len(sc.toks[0].text) <= 2*maxName {
+		next.setDatabase(sc.toks[0].valueOr(next.database))
 	} else {
 		next = next.Forget(1 << Database)
 	}
-	r.expectEnvChange(Database)
-	r.noteUse()
-	r.assign(&next, r.cond || r.noExecOptions() != 0)
+	expectEnvChange(sc, Database)
+	noteUse(sc)
+	sc.assign(&next, sc.mayNotRun())
 }

@@ -1,27 +1,27 @@
 package statement
 
 // doBegin analyzes BEGIN TRANSACTION.
-func (r *reader) doBegin() {
-	toks := r.toks[:r.n]
+func (p *ownTransactions) doBegin(sc *scope) {
+	toks := sc.toks[:sc.n]
 	if len(toks) > 0 && toks[0].kw == kwTransaction { // after DISTRIBUTED
 		toks = toks[1:]
 	}
-	r.noteTransactionName(toks)
+	p.noteTransactionName(sc, toks)
 }
 
 // doRollback analyzes ROLLBACK. Without a name it ends the transaction at all
 // levels. With a name it may only return to a savepoint.
-func (r *reader) doRollback() {
-	toks := r.toks[:r.n]
+func (p *ownTransactions) doRollback(sc *scope) {
+	toks := sc.toks[:sc.n]
 	if len(toks) > 0 && (toks[0].kw == kwTransaction || equalsWord(toks[0].text, "WORK")) {
 		toks = toks[1:]
 	}
-	if len(toks) == 0 && !r.cond && r.noExecOptions() == 0 && r.tran != tranUnclear {
-		r.addEvent(event{kind: transactionRolledBack})
+	if len(toks) == 0 && !sc.mayNotRun() && sc.tran != tranUnclear {
+		sc.addEvent(event{kind: transactionRolledBack})
 	}
-	r.noteTransactionName(toks)
-	r.v.rollsBackToName = r.v.rollsBackToName || len(toks) > 0
-	r.tran, r.tranMayHaveEnded = tranUnclear, true
+	p.noteTransactionName(sc, toks)
+	sc.v.rollsBackToName = sc.v.rollsBackToName || len(toks) > 0
+	sc.tran, sc.tranMayHaveEnded = tranUnclear, true
 }
 
 // RollsBackToName reports whether a batch has a ROLLBACK that names a savepoint or a transaction.
@@ -30,9 +30,9 @@ func (v *Verdict) RollsBackToName() bool { return v.rollsBackToName }
 // noteOpenTransaction updates r.v.leavesOpen at the start of each statement. An unconditional BEGIN
 // TRANSACTION sets the flag. Any other statement except SET and DECLARE clears it. A write, for
 // example, may fire a trigger that ends the transaction.
-func (r *reader) noteOpenTransaction(k keyword) {
-	begins := k == kwBegin && !r.cond && r.noExecOptions() == 0
-	r.v.leavesOpen = begins || r.v.leavesOpen && (k == kwSet || k == kwDeclare)
+func noteOpenTransaction(sc *scope, k keyword) {
+	begins := k == kwBegin && !sc.mayNotRun()
+	sc.v.leavesOpen = begins || sc.v.leavesOpen && (k == kwSet || k == kwDeclare)
 }
 
 // LeavesTransactionOpen reports whether the request ends with an unconditional BEGIN TRANSACTION,

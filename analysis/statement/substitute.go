@@ -30,6 +30,7 @@ func ReadFirstStatement(utf16 []byte) FirstStatement {
 	start := toks.firstRunning()
 	f := FirstStatement{text: utf16, takesArguments: toks.kw(start) == kwExec || toks.kw(start) == kwRaiserror || toks.startsWithBareCall()}
 	end, known := toks.statementEnd(start)
+	known = known && isBalanced(utf16)
 	for i := start + 1; known && i < end; i++ {
 		read := lastValueRead{from: ends[i] - len(toks[i].text), to: ends[i], value: NeedsRowCount, typ: "int"}
 		switch t := &toks[i]; {

@@ -29,13 +29,14 @@ type syntax struct {
 
 	malformed bool // the text is invalid T-SQL as this package parses it
 
-	placed   bool // place has been called for the token
-	last     role // the previous token's role
-	count    int  // the statement's tokens after its verb, before the current one
-	awaits   awaitedPart
-	loose    bool // the open parentheses follow each other, and may begin a statement
-	afterAs  bool // the outermost parenthesis follows AS
-	setUntil int  // the highest count at which SET continues an ALTER DATABASE
+	placed    bool // place has been called for the token
+	last      role // the previous token's role
+	count     int  // the statement's tokens after its verb, before the current one
+	awaits    awaitedPart
+	mayDefine bool // a CREATE or ALTER may not have ended yet
+	loose     bool // the open parentheses follow each other, and may begin a statement
+	afterAs   bool // the outermost parenthesis follows AS
+	setUntil  int  // the highest count at which SET continues an ALTER DATABASE
 }
 
 // awaitedPart is what the current statement still lacks, and could be mistaken for another statement.
@@ -131,6 +132,7 @@ func (s *syntax) placePunct(t *token) {
 	case s.depth > 0:
 	case t.punct == ';':
 		t.starts = startsYes
+		s.mayDefine = false
 		s.beginStatement(noKeyword)
 	case t.punct == ':': // a label, or half of the operator ::
 		t.starts = startsMaybe
@@ -148,6 +150,7 @@ func (s *syntax) placeKeyword(t *token) {
 	case s.continuesStatement(t):
 	default:
 		t.starts = s.certainty(t)
+		s.mayDefine = k == kwCreate || k == kwAlter || s.mayDefine && t.starts == startsMaybe
 		s.beginStatement(k)
 	}
 }
@@ -211,7 +214,7 @@ func (s *syntax) continuesStatement(t *token) bool {
 	case s.prev == kwExec: // a name follows
 		return true
 	case t.isUnreservedStarter():
-		return s.name.dot || s.prev == kwInto || s.prev == kwCall || s.cases > 0
+		return s.expectsName()
 	case s.verb == kwWith && (t.kw == kwSelect || startsWrite(t.kw)):
 		s.beginStatement(t.kw)
 		return true
@@ -245,6 +248,12 @@ func (s *syntax) continuesStatement(t *token) bool {
 		return s.prev == kwInsert || s.verb == kwWritetext || s.verb == kwUpdatetext
 	}
 	return false
+}
+
+// expectsName reports whether no statement can start here, so that an unreserved word is a name.
+func (s *syntax) expectsName() bool {
+	incomplete := s.awaits != awaitsNoPart || s.verb == kwWith || s.cases > 0
+	return incomplete || s.name.dot || s.nextPosition != elsewhere || s.prev == kwCall
 }
 
 func (s *syntax) listsPermissions() bool { return s.awaits == awaitsPermissions }
@@ -292,14 +301,16 @@ func (s *syntax) certainty(t *token) boundary {
 	var mayContinue bool
 	switch k := t.kw; {
 	case s.verb == noKeyword && s.count == 0:
-	case t.isUnreservedStarter(), s.name.dot, s.cases > 0, s.last == roleThen:
+	case t.isUnreservedStarter(): // a complete condition takes no alias
+		mayContinue = s.verb != kwIf && s.verb != kwWhile || s.last.takesSubquery()
+	case s.name.dot, s.cases > 0, s.last == roleThen:
 		mayContinue = true
 	case k == kwExec:
 		mayContinue = s.awaits == awaitsRows
 	case k == kwSelect, startsWrite(k):
 		mayContinue = s.mayContinueQuery(k)
 	case k == kwAlter, k == kwDrop, k == kwSet: // a clause, as in ALTER TABLE t DROP COLUMN c
-		mayContinue = s.verb == kwAlter
+		mayContinue = s.mayDefine && (s.verb != kwCreate || s.last != roleClose)
 	}
 	if mayContinue {
 		return startsMaybe
@@ -312,7 +323,7 @@ func (s *syntax) mayContinueQuery(k keyword) bool {
 	switch {
 	case s.last == roleClose: // a common table expression may have ended
 		return s.afterAs
-	case s.prev == kwFor, s.prev == kwBulk, s.inDefinition():
+	case s.prev == kwFor, s.prev == kwBulk, s.mayDefine:
 		return true
 	case k == kwUpdate: // IF UPDATE(column)
 		return s.verb == kwIf && s.last == roleBeforeValue

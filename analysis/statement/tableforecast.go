@@ -12,31 +12,29 @@ var unsavedClauses = []string{"CHECK", "CONSTRAINT", "ROWGUIDCOL"}
 // AssumeTableFeatures marks the #tables to which a batch that has run gives a feature that cannot be saved.
 func (st *State) AssumeTableFeatures(batch []byte) {
 	var (
-		s        = NewScanner(batch)
+		s        = newSyntax(batch)
 		before   [2]keyword
 		table    string // the table that is being defined
-		depth    int
-		position int // the number of the token in its column definition, from 1
+		position int    // the number of the token in its column definition, from 1
 	)
-	for s.Next() {
+	for s.next() {
 		t := &s.tok
 		position++
 		switch {
 		case before[1] == kwTable && (before[0] == kwCreate || before[0] == kwAlter):
 			table = t.value()
-			depth, position = 0, 2
+			position = 2
 		case table == "":
 		case t.is('('):
-			if depth++; depth == 1 && position == 3 {
+			if s.depth == 0 && position == 3 {
 				position = 0
 			}
 		case t.is(')'):
-			depth--
-		case depth == 0 && (t.is(';') || t.kw > noKeyword && t.kw < lastStarter):
+		case s.isVerb, t.is(';'):
 			table = ""
-		case t.kw == kwAdd, t.is(',') && depth <= 1:
+		case t.kw == kwAdd, t.is(',') && s.depth <= 1:
 			position = 0
-		case t.kind == tokWord && t.isOneOf(unsavedClauses), position == 2 && (t.kw == kwAs || t.isOneOf(unsavedTypes)):
+		case t.isWord(unsavedClauses...), position == 2 && (t.kw == kwAs || isAmong(t.text, unsavedTypes...)):
 			if i := st.find(TempTable, table, false); i >= 0 {
 				st.pins[i].tableObstacle = TableFeature
 			}

@@ -6,43 +6,34 @@ package statement
 
 // targetSpan is the state of the current span.
 type targetSpan struct {
-	start       int  // the length of mentions.touched when the span began
+	start       int  // the length of tableMentions.touched when the span began
 	writes      bool // the span has a word that begins a write
 	permanent   bool // a target may be a permanent table or view
 	wantsTarget bool
 	afterTarget bool
-	afterDot    bool
 	shadowing   shadowFilter
 }
 
-// followTargets consumes a token, after noteMention.
-func (r *reader) followTargets(t *token) {
-	s := &r.mentions.span
-	if r.mentions.position.depth == 0 && s.endsAt(t) {
-		r.endSpan()
+// followTargets consumes a token, after step.
+func (m *tableMentions) followTargets(sc *scope, t *token) {
+	if sc.depth == 0 && !sc.name.dot && endsSpan(&sc.syntax, t) {
+		m.endSpan(sc)
 	}
-	s.step(t, r.prev)
+	m.span.step(&sc.syntax, t)
 }
 
-func (s *targetSpan) endsAt(t *token) bool {
-	if s.afterDot {
-		return false
-	}
-	switch t.kw {
-	case kwInsert, kwUpdate, kwDelete, kwMerge:
-		return !s.shadowing.hasWith
-	case kwSelect, kwValues, kwIf, kwWhile, kwDeclare, kwReturn, kwBegin, kwExec, kwCreate, kwDrop, kwTruncate:
+func endsSpan(at *syntax, t *token) bool {
+	if startsWrite(t.kw) && !at.isMergeAction() && at.last != roleClose { // no common table expression precedes it
 		return true
 	}
-	return t.is(';') || t.isWord("WHERE")
+	return t.starts == startsYes || t.kw == kwSelect || t.kw == kwValues || t.kw == kwExec || t.isWord("WHERE")
 }
 
-func (s *targetSpan) step(t *token, prev keyword) {
+func (s *targetSpan) step(at *syntax, t *token) {
 	s.permanent = s.permanent || s.afterTarget && t.is('.')
 	s.afterTarget = false
-	s.afterDot = t.is('.')
 	switch {
-	case startsWrite(t.kw), t.kw == kwInto:
+	case startsWrite(t.kw) && !at.isMergeAction(), t.kw == kwInto:
 		s.writes = true
 		s.wantsTarget = true
 	case s.wantsTarget && t.kw != kwFrom:
@@ -50,24 +41,22 @@ func (s *targetSpan) step(t *token, prev keyword) {
 		s.wantsTarget = false
 		s.afterTarget = true
 	}
-	s.shadowing.step(t, prev, s.afterTarget, false)
+	s.shadowing.step(t, at.prev, s.afterTarget, false)
 }
 
 // endSpan forgets the tables of the current span, if it only reads them. A fragment of dynamic SQL keeps all its
 // tables, because its unknown parts may hide a parenthesis or a target.
-func (r *reader) endSpan() {
-	m := &r.mentions
-	if s := &m.span; !r.fragment && !s.permanent && (!s.writes || !s.shadowing.mayShadow()) {
+func (m *tableMentions) endSpan(sc *scope) {
+	if s := &m.span; !sc.fragment && !s.permanent && (!s.writes || !s.shadowing.mayShadow()) {
 		m.touched = m.touched[:s.start]
 	}
 	m.span = targetSpan{start: len(m.touched)}
 }
 
 // endTargets ends the last span, after endReads. A plain read has no target but scratch tables, even behind an alias.
-func (r *reader) endTargets() {
-	r.endName()
-	r.endSpan()
-	if !r.fragment && !r.v.reads.BeyondLocks {
-		r.mentions.touched = nil
+func (m *tableMentions) endTargets(sc *scope) {
+	m.endSpan(sc)
+	if !sc.fragment && !sc.v.reads.BeyondLocks {
+		m.touched = nil
 	}
 }

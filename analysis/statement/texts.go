@@ -173,7 +173,7 @@ func (r *reader) analyzeCached(text []byte, p *PreparedText) {
 	}
 	if p != nil {
 		if e, ok := p.addCached(&r.j, &r.v, r.nested); ok {
-			r.didSetRowCount = r.didSetRowCount || e&LeavesLast == 0
+			r.values.didSetRowCount = r.values.didSetRowCount || e&LeavesLast == 0
 			return
 		}
 	}
@@ -226,5 +226,5 @@ func (r *reader) cacheable() bool {
 		NeedsEarlier | MayNeedIdentity | ReadsCursorValues | replacesValues | UsesHostName | Inserts
 	v := &r.v
 	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines &&
-		!r.assigned && !r.hasGoto && len(r.params.used) == 0 && !r.mentions.namesIndirectCode && (!r.mentions.writes || v.Effects&Writes != 0)
+		!r.assigned && !r.hasGoto && len(r.params.used) == 0 && !r.tables.namesIndirectCode && (!r.tables.writes || v.Effects&Writes != 0)
 }

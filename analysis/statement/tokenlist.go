@@ -42,3 +42,11 @@ func (toks tokenList) skipSemicolons(i int) int {
 	}
 	return i
 }
+
+// isBalanced reports whether each parenthesis and CASE of a whole text has its end.
+func isBalanced(text []byte) bool {
+	s := newSyntax(text)
+	for s.next() {
+	}
+	return !s.malformed && s.depth == 0 && s.cases == 0
+}

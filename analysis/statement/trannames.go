@@ -85,29 +85,29 @@ func (t *controlNames) size() int {
 }
 
 // noteTransactionName records the name of the current BEGIN TRANSACTION or ROLLBACK. toks starts at that name.
-func (r *reader) noteTransactionName(toks []token) {
+func (p *ownTransactions) noteTransactionName(sc *scope, toks []token) {
 	if len(toks) == 0 || toks[0].kind == tokPunct || toks[0].incomplete || len(toks[0].text) > 2*maxSysname {
 		return
 	}
-	name, rollback := toks[0].value(), r.stmt == kwRollback
+	name, rollback := toks[0].value(), sc.stmt == kwRollback
 	switch {
 	case toks[0].kind != tokVar:
-		r.v.tranNames.add(controlNames{list: []transactionName{{name, rollback}}})
+		sc.v.tranNames.add(controlNames{list: []transactionName{{name, rollback}}})
 	case rollback:
-		begun := slices.ContainsFunc(r.begunVariables, func(v string) bool { return equalFold(v, name) })
-		r.v.tranNames.add(controlNames{begunVariable: begun, otherVariable: !begun})
-	case len(r.begunVariables) < maxBegunVariables && !slices.Contains(r.begunVariables, name):
-		r.begunVariables = append(r.begunVariables, name)
+		begun := slices.ContainsFunc(p.begunVariables, func(v string) bool { return equalFold(v, name) })
+		sc.v.tranNames.add(controlNames{begunVariable: begun, otherVariable: !begun})
+	case len(p.begunVariables) < maxBegunVariables && !slices.Contains(p.begunVariables, name):
+		p.begunVariables = append(p.begunVariables, name)
 	}
 }
 
 // forgetBegunVariable handles a variable. Any statement other than a transaction statement may assign it.
-func (r *reader) forgetBegunVariable(t *token) {
-	if len(r.begunVariables) == 0 || r.stmt == kwBegin || r.stmt == kwCommit || r.stmt == kwRollback || r.stmt == kwSave {
+func (p *ownTransactions) forgetBegunVariable(sc *scope, t *token) {
+	if len(p.begunVariables) == 0 || sc.stmt == kwBegin || sc.stmt == kwCommit || sc.stmt == kwRollback || sc.stmt == kwSave {
 		return
 	}
 	name := t.value()
-	r.begunVariables = slices.DeleteFunc(r.begunVariables, func(v string) bool { return equalFold(v, name) })
+	p.begunVariables = slices.DeleteFunc(p.begunVariables, func(v string) bool { return equalFold(v, name) })
 }
 
 // RollsBackToOwnBegin reports whether error 6401, with the given text, is about the name of a BEGIN TRANSACTION in the

@@ -13,11 +13,9 @@ func OnlyDescribesServer(utf16 []byte) bool {
 	}
 	l := lexer{b: utf16[:len(utf16)&^1], final: true}
 	var all [maxTokens]token
-	n := 0
-	for l.next(&all[n]); all[n].kind != tokEnd; l.next(&all[n]) {
-		if n++; n == len(all) {
-			return false
-		}
+	n := l.fill(all[:])
+	if n == len(all) {
+		return false
 	}
 	toks := all[:n]
 	if n > 0 && toks[0].kw == kwExec {

@@ -34,7 +34,7 @@ func (use BackendUse) module() *Module {
 	var r reader
 	r.beginStored(Judge{})
 	r.noteBackendUse(use)
-	r.pinForSPID()
+	r.spid.pinForSPID(&r.scope)
 	return r.module()
 }
 
@@ -44,15 +44,13 @@ func (j Judge) Queried(definition string) *Module {
 	var r reader
 	r.beginStored(j)
 	r.lex.b = tds.AppendUTF16(nil, definition)
-	r.lex.final, r.mentions.onlyDefinition = true, true
-	var t token
-	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
-		r.noteMention(&t)
+	r.lex.final = true
+	for r.nextInDefinition() {
+		r.noteBackendUse(r.tables.step(&r.scope, &r.tok))
 	}
-	r.endName()
 	r.v.Effects = 0 // the CREATE statement itself does not run
 	r.noteBackendUse(j.Code.Names().BackendUseOf(definition))
-	r.pinForSPID()
+	r.spid.pinForSPID(&r.scope)
 	r.applyQueried()
 	return r.module()
 }
@@ -63,39 +61,24 @@ func (j *Judge) awaitsNames() bool {
 	return !never && j.Code.Names() == nil
 }
 
-// noteUnlistedFunction records schema.name as a possible function if t is the parenthesis after it. It applies only
-// while the database's objects have not been listed.
-func (r *reader) noteUnlistedFunction(t *token) {
-	n := &r.mentions.name
-	if n.parts == 2 && t.is('(') && !n.table && !r.mentions.inDDL && r.j.awaitsNames() && !equalsWord(n.part(0), "SYS") {
-		r.noteQueried(n.part(0), n.part(1))
+// noteUnlistedFunction records a call of schema.name, while the database's objects have not been listed.
+func (m *tableMentions) noteUnlistedFunction(sc *scope, o ObjectName) {
+	if sc.j.awaitsNames() && !equalsWord(o.Schema, "SYS") {
+		m.noteQueried(sc, o.Schema, o.Name)
 	}
 }
 
 // noteQueried records that the text names an unsearched object.
-func (r *reader) noteQueried(schema, name []byte) {
-	r.addQueried(ObjectName{Schema: schema, Name: name, Queried: true})
+func (m *tableMentions) noteQueried(sc *scope, schema, name []byte) {
+	m.addQueried(sc, ObjectName{Schema: schema, Name: name, Queried: true})
 }
 
-func (r *reader) addQueried(n ObjectName) {
-	s := &r.mentions
-	s.namesIndirectCode = true
-	if r.placeholderIn(n.Schema) || len(n.Schema) == 0 && r.defaultSchemaUnknown() {
+func (m *tableMentions) addQueried(sc *scope, n ObjectName) {
+	m.namesIndirectCode = true
+	if sc.placeholderIn(n.Schema) || len(n.Schema) == 0 && sc.defaultSchemaUnknown() {
 		n.Schema = []byte(anyName)
 	}
-	if r.stmt != kwDrop && r.stmt != kwGrant && len(s.queried) <= maxUnread && !slices.ContainsFunc(s.queried, n.equal) {
-		s.queried = append(s.queried, n.clone())
+	if sc.stmt != kwDrop && sc.stmt != kwGrant && len(m.queried) <= maxUnread && !slices.ContainsFunc(m.queried, n.equal) {
+		m.queried = append(m.queried, n.clone())
 	}
-}
-
-// applyQueried adds the effects of the unsearched objects that the text has named.
-func (r *reader) applyQueried() {
-	s := &r.mentions
-	if len(s.queried) > maxUnread {
-		r.pinForUnknownCode("more calls than are tracked")
-	}
-	for _, n := range s.queried {
-		r.applyModule(r.j.Code.Triggers(n), n, true)
-	}
-	s.queried = nil
 }
