@@ -4,14 +4,10 @@
 // a [Verdict] is the analysis of one request, and a [State] accumulates the
 // results for one client.
 //
-// Pin reasons are defined in reason.go, and listed again in configs/pins.go.
-// Statement handlers detect them (rand.go is a short example), and pins.go
-// tracks the resulting pins. Each reason also needs an entry in package remedy.
-//
-// The package reads T-SQL with a lexer over UTF-16LE bytes and recognizes
-// statements by their reserved words. It is not a parser. If the text does not
-// determine the resulting state, that state is unknown, which pins. DESIGN.md
-// lists the guarantees.
+// The package is not a parser. It streams UTF-16LE text through a lexer, a syntax
+// stage (syntax.go) and small passes (reader.go). If the text does not determine
+// the resulting state, that state is unknown, which pins. DESIGN.md has the
+// invariants, and says how to add a rule.
 //
 // The package does no I/O, starts no goroutines and has no global state. A
 // State belongs to the session that created it.
