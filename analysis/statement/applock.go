@@ -41,7 +41,8 @@ func (p *lockStatus) getAppLock(sc *scope, args []argument, ok bool) {
 	// The probe query sees only the locks of the current database and of the principal "public".
 	principal := findArgument(args, "@DbPrincipal", 4)
 	role, _ := principal.text()
-	visible := ok && exact && sc.runsInSessionDatabase(sc.callee) && (principal == nil || role == "public")
+	isPublic := principal == nil || role == "public"
+	visible := ok && exact && sc.runsInSessionDatabase(sc.callee) && isPublic
 	sc.addEvent(event{kind: pinWithStatus, reason: AppLock, name: name, cond: owner == ownerUnknown, inCurrentDB: visible})
 	p.noteLockStatusStored(sc)
 }
@@ -103,7 +104,8 @@ func lockParameterNamed(sc *scope, variable *token) (name string, exact bool) {
 	u, ok := sc.params.use(variable, sc.lex.b)
 	base, length, _ := strings.Cut(strings.TrimSuffix(u.typ, ")"), "(")
 	size, err := strconv.ParseUint(strings.Replace(length, "max", "8000", 1), 10, 16)
-	if !ok || err != nil || base != "varchar" && base != "nvarchar" || u.assignedAt != neverAssigned || u.position > 0xFF {
+	isString := err == nil && (base == "varchar" || base == "nvarchar")
+	if !ok || !isString || u.assignedAt != neverAssigned || u.position > 0xFF {
 		return "", false
 	}
 	return lockParameter{u.name, uint8(u.position), uint8(min(size, maxName))}.pinName(), true

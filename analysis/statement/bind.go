@@ -1,7 +1,6 @@
 package statement
 
 import (
-	"bytes"
 	"math"
 	"slices"
 )
@@ -109,7 +108,8 @@ func firstAssignment(text []byte, start int, name string) int {
 		case t.kind == tokWord && t.kw != noKeyword && t.kw != kwNull && t.kw != kwDefault:
 			inCall, inTargets = t.kw == kwExec || t.kw == kwCall, t.kw == kwInto
 			loops = loops || t.kw == kwWhile || t.kw == kwGoto
-		case t.kind == tokVar && at == neverAssigned && equalFold(t.value(), name) && (inTargets || mayAssign(&before, l, inCall)):
+		case t.kind != tokVar, at != neverAssigned, !equalFold(t.value(), name):
+		case inTargets, mayAssign(&before, l, inCall):
 			at = l.pos
 		}
 		before = t
@@ -132,16 +132,17 @@ func mayAssign(before *token, rest lexer, inCall bool) bool {
 	case next.is('='):
 		return !beginsCondition(before)
 	case next.kind == tokPunct: // @v += 1, @v.WRITE(...)
-		return next.is('.') || second.is('=') && bytes.IndexByte([]byte("+-*/%&|^"), next.punct) >= 0
+		return next.is('.') || second.is('=') && next.isMark(operators)
 	case isOutput(&next), before.kw == kwDialog, before.kw == kwConversation, equalsWord(before.text, "GROUP"):
 		return true
 	}
 	// A case-sensitive server lets a text declare @V beside the parameter @v.
-	return before.kw == kwDeclare || before.is(',') && !inCall && next.isName() && (next.kw == noKeyword || next.kw == kwAs)
+	typeFollows := next.isName() && next.kw.in(noKeyword, kwAs)
+	return before.kw == kwDeclare || before.is(',') && !inCall && typeFollows
 }
 
 // beginsCondition reports whether "@v =" after t is certainly a comparison.
 func beginsCondition(t *token) bool {
-	return t.is('(') || t.kw == kwIf || t.kw == kwWhile || t.kw == kwOr || t.kw == kwNot ||
+	return t.is('(') || t.kw.in(kwIf, kwWhile, kwOr, kwNot) ||
 		t.isWord("WHERE", "AND", "WHEN")
 }

@@ -69,7 +69,10 @@ func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 			r.noteDatabaseReplaced(AnyName)
 		}
 		// A renamed #table can no longer be tracked by name. sp_rename works only in the current database.
-		if a := findArgument(args, "@objname", 0); a != nil && (strings.Contains(a.value.value(), "#") || a.value.kind == tokVar && mayCallInTempdb(&r.scope)) || !ok {
+		old := findArgument(args, "@objname", 0)
+		isTemporary := old != nil && strings.Contains(old.value.value(), "#")
+		mayBeTemporary := old != nil && old.value.kind == tokVar && mayCallInTempdb(&r.scope)
+		if isTemporary || mayBeTemporary || !ok {
 			r.addEvent(event{kind: pinMade, reason: TempTable})
 		}
 	}

@@ -122,7 +122,8 @@ func (s *Settings) valid() bool {
 	again := Settings{}
 	for _, e := range splitKeys(s.keys) {
 		key, literal, ok := strings.Cut(e, keyEnd)
-		if !ok || literal == "" || strings.TrimSpace(literal) != literal || hasReadOnly(e) || !again.storeKey(key, literal) {
+		wellFormed := ok && literal != "" && strings.TrimSpace(literal) == literal
+		if !wellFormed || hasReadOnly(e) || !again.storeKey(key, literal) {
 			return false
 		}
 	}

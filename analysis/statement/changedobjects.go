@@ -187,7 +187,8 @@ func noteChangedObject(sc *scope, n ddlName, removes bool) {
 
 func (d *objectDDL) readDefinition(sc *scope, t *token) {
 	// A module extends to the end of its text. Otherwise the next DDL may begin wherever a reserved verb does.
-	if isModule := d.objectType != kwTable && d.objectType != noKeyword; !isModule && (t.is(';') || sc.isVerb && !t.isUnreservedStarter()) {
+	ends := t.is(';') || sc.isVerb && !t.isUnreservedStarter()
+	if ends && d.objectType.in(kwTable, noKeyword) {
 		d.stage = outsideDDL
 		d.begin(t)
 		return
@@ -239,7 +240,8 @@ func (d *objectDDL) noteBackendUsesInDDL(sc *scope, t *token) {
 	case kwProcedure, kwTrigger:
 		affectsOtherRequests = affectsOtherRequests || hidesText && LoginNames&^names.LoginValues() != 0
 	case kwTable:
-		affectsOtherRequests = affectsOtherRequests || direct && d.hasComputed || sc.link == linkPart && namesDependent
+		callsDependent := sc.link == linkPart && namesDependent
+		affectsOtherRequests = affectsOtherRequests || direct && d.hasComputed || callsDependent
 	default:
 		inOtherDatabase := sc.link == linkPart && sc.name.parts > 1
 		affectsOtherRequests = direct || hidesText || inOtherDatabase || namesDependent
@@ -253,7 +255,8 @@ func (d *objectDDL) noteBackendUsesInDDL(sc *scope, t *token) {
 
 // endObjectDDL is called at the end of the text.
 func (d *objectDDL) endObjectDDL(sc *scope) {
-	if d.stage == inObjectType || d.stage == inTriggerName || sc.lex.ambiguous || sc.fragment && len(sc.v.changedDatabases) > 0 {
+	lacksName := d.stage == inObjectType || d.stage == inTriggerName
+	if lacksName || sc.lex.ambiguous || sc.fragment && len(sc.v.changedDatabases) > 0 {
 		sc.v.unnamedChange = true
 	}
 	sc.tok = token{kind: tokPunct, punct: ';'}

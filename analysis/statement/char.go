@@ -64,13 +64,22 @@ func isWideNameChar(u uint16) bool {
 // utf16At reads the UTF-16 unit at byte i.
 func utf16At(b []byte, i int) uint16 { return uint16(b[i]) | uint16(b[i+1])<<8 }
 
+// asciiAt returns the ASCII character at byte i, or 0 for any other unit and past the end.
+func asciiAt(b []byte, i int) byte {
+	if i+1 >= len(b) || utf16At(b, i) >= 0x80 {
+		return 0
+	}
+	return b[i]
+}
+
 // equalFold compares two names without regard to case.
 func equalFold(a, b string) bool {
 	if len(a) == len(b) {
 		same := true
 		for i := 0; i < len(a) && same; i++ {
 			x, y := a[i], b[i]
-			same = x == y || x < 0x80 && y < 0x80 && upper[x] != 0 && upper[x] == upper[y]
+			ascii := x|y < 0x80
+			same = x == y || ascii && upper[x] != 0 && upper[x] == upper[y]
 		}
 		if same {
 			return true

@@ -1,7 +1,5 @@
 package statement
 
-import "strings"
-
 // role is what a token means for the grammar of a query. Most of these words are not keywords.
 type role uint8
 
@@ -32,29 +30,12 @@ const (
 // takesSubquery reports whether a query in parentheses after such a token cannot be a new statement.
 func (r role) takesSubquery() bool { return r >= roleBeforeValue }
 
-type roleWord struct {
-	word string
-	role role
-}
-
-// roleWords are the words that have a role, by their initials.
-var roleWords = func() (table [1 << 10][]roleWord) {
-	for r, words := range map[role]string{
-		roleJoinType: "INNER OUTER LEFT RIGHT FULL", roleOrder: "ORDER", roleGroup: "GROUP", roleOffsetEnd: "ROW ROWS",
-		rolePercent: "PERCENT", roleOuterJoin: "OJ", roleBeforeValue: "DISTINCT BY AND IN ANY SOME LIKE BETWEEN",
-		roleSetOperator: "UNION EXCEPT INTERSECT", roleAll: "ALL", roleFilter: "WHERE HAVING", roleWhen: "WHEN", roleThen: "THEN",
-		roleJoin: "JOIN", roleApply: "APPLY", roleUsing: "USING", roleTop: "TOP",
-	} {
-		for w := range strings.FieldsSeq(words) {
-			at := initials(w[0], w[1])
-			table[at] = append(table[at], roleWord{w, r})
-		}
-	}
-	return table
-}()
-
-// initials is the same for the upper and the lower case of ASCII letters.
-func initials(a, b byte) int { return int(a&31)<<5 | int(b&31) }
+var roleWords = newWordTable(map[role]string{
+	roleJoinType: "INNER OUTER LEFT RIGHT FULL", roleOrder: "ORDER", roleGroup: "GROUP", roleOffsetEnd: "ROW ROWS",
+	rolePercent: "PERCENT", roleOuterJoin: "OJ", roleBeforeValue: "DISTINCT BY AND IN ANY SOME LIKE BETWEEN",
+	roleSetOperator: "UNION EXCEPT INTERSECT", roleAll: "ALL", roleFilter: "WHERE HAVING", roleWhen: "WHEN", roleThen: "THEN",
+	roleJoin: "JOIN", roleApply: "APPLY", roleUsing: "USING", roleTop: "TOP",
+})
 
 func (s *syntax) roleOf(t *token) role {
 	switch {
@@ -79,25 +60,14 @@ func (s *syntax) roleOf(t *token) role {
 }
 
 func (s *syntax) roleOfWord(text []byte) role {
-	if len(text) < 4 {
+	r := roleWords.find(text)
+	switch {
+	case r == roleAll && s.last == roleSetOperator:
+		return roleSetOperator
+	case r == roleOffsetEnd && (s.clause != orderClause || s.last.takesSubquery()): // a column or an alias
 		return noRole
 	}
-	for _, w := range roleWords[initials(text[0], text[2])] {
-		switch {
-		case !equalsWord(text, w.word):
-		case w.role == roleAll && s.last == roleSetOperator:
-			return roleSetOperator
-		case w.role == roleOffsetEnd && !s.followsOffset():
-		default:
-			return w.role
-		}
-	}
-	return noRole
-}
-
-// followsOffset reports whether ROWS is neither a column nor an alias here.
-func (s *syntax) followsOffset() bool {
-	return s.clause == orderClause && !s.last.takesSubquery()
+	return r
 }
 
 // clause is a part of a statement. Parentheses have their own.
@@ -245,7 +215,7 @@ func (s *syntax) roleInClause() {
 }
 
 func (s *syntax) followCondition(t *token) {
-	opens := s.role == roleFilter || s.role == roleWhen || t.kw == kwIf || t.kw == kwWhile || t.kw == kwOn
+	opens := s.role == roleFilter || s.role == roleWhen || t.kw.in(kwIf, kwWhile, kwOn)
 	switch {
 	case !s.inCondition:
 		s.inCondition, s.conditionDepth = opens, s.depth

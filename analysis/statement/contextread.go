@@ -40,7 +40,8 @@ func (st *State) ContextQuestion() string {
 // the pin, and until the client sets a key again.
 func (p *Pin) OfContext() bool {
 	key := p.Reason == SessionContext || p.Reason == SessionContextReadOnly
-	return !p.probed && (key && p.Name != "" || p.Reason == SetOption && p.Name == ContextInfo.String())
+	isContextInfo := p.Reason == SetOption && p.Name == ContextInfo.String()
+	return !p.probed && (key && p.Name != "" || isContextInfo)
 }
 
 // markContextUnprobed makes ContextQuestion ask again for the values that could not be restored. A new value

@@ -2,6 +2,7 @@ package statement
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -86,7 +87,8 @@ func withCollation(literal string, collation tds.Value) (string, bool) {
 // usesDatabaseCollation reports whether a stored literal is a string without COLLATE.
 func usesDatabaseCollation(literal string) bool {
 	typ, _, _ := strings.Cut(literal, "(")
-	return strings.HasPrefix(literal, "'") || strings.HasPrefix(literal, "N'") || typ == "char" || typ == "nchar" || typ == "varchar" || typ == "nvarchar"
+	isPlain := strings.HasPrefix(literal, "'") || strings.HasPrefix(literal, "N'")
+	return isPlain || slices.Contains([]string{"char", "nchar", "varchar", "nvarchar"}, typ)
 }
 
 // doubtCollations makes ContextQuestion read the strings that have the collation of a database which the session has left.

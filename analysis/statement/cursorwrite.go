@@ -26,7 +26,8 @@ func (r *reader) noteCursorOpen(query *reader) {
 	}
 	r.v.Effects |= Writes // makes the session look up which tables have triggers
 	m := unknownCursor()
-	if in, ok := r.database(); query != nil && query.cursorTriggers != nil && query.calls == 0 && !query.databaseOverride.set && in == nil && ok {
+	isPlainQuery := query != nil && query.cursorTriggers != nil && query.calls == 0 && !query.databaseOverride.set
+	if in, ok := r.database(); isPlainQuery && in == nil && ok {
 		m = query.cursorTriggers
 	}
 	for _, ref := range m.unread {

@@ -100,13 +100,7 @@ func (p *catalogChanges) noteCatalogChange(sc *scope) {
 	}
 }
 
-func isDefiningKeyword(k keyword) bool {
-	switch k {
-	case kwCreate, kwAlter, kwDrop, kwEnable, kwDisable:
-		return true
-	}
-	return false
-}
+func isDefiningKeyword(k keyword) bool { return k.in(kwCreate, kwAlter, kwDrop, kwEnable, kwDisable) }
 
 // noteDDLEvent records a statement that may fire DDL triggers in a database. An empty name means the database in
 // which the request started.

@@ -89,6 +89,7 @@ func (s *syntax) called() *dottedName {
 
 func (s *syntax) placeInName(t *token) {
 	n := &s.name
+	afterWord := (n.parts > 0 || s.afterReserved) && !n.dot
 	switch {
 	case t.is('.'):
 		s.link = linkDot
@@ -97,7 +98,7 @@ func (s *syntax) placeInName(t *token) {
 		}
 	case n.dot && t.isName() && !startsWrite(t.kw):
 		s.link = linkPart
-	case s.hasPlaceholders && (n.parts > 0 || s.afterReserved) && !n.dot && t.isJoinedPlaceholder():
+	case s.hasPlaceholders && afterWord && t.isJoinedPlaceholder():
 		s.link = linkSuffix
 	default:
 		s.nameEnded = n.parts > 0

@@ -47,7 +47,7 @@ func (r *reader) noteHandleCreated(reason Reason, proc string, args []argument, 
 	proc = strings.ToLower(proc)
 	text := statementOf(proc, args)
 	simple := proc == "sp_prepare" || proc == "sp_prepexec" || proc == "sp_cursoropen"
-	if !simple || !ok || text == nil || !text.value.isText() || text.value.incomplete {
+	if !simple || !ok || text == nil || !text.value.isWholeText() {
 		if simple && text != nil && !text.value.isText() {
 			r.v.reads.Note(readonly.DynamicSQL)
 		}
@@ -132,7 +132,8 @@ func (p *textHandles) noteHandleFreed(sc *scope, reason Reason, args []argument,
 		return
 	}
 	n, isInt := args[0].value.integer()
-	if !isInt || n == 0 || n >= 1<<31 || args[0].minus && sc.isModule { // a summary loses the order of calls, which -1 (all) needs
+	isHandle := isInt && n != 0 && n < 1<<31
+	if !isHandle || args[0].minus && sc.isModule { // a summary loses the order of calls, which -1 (all) needs
 		return
 	}
 	if args[0].minus {

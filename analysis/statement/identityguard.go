@@ -13,13 +13,9 @@ var takesExpressions = []keyword{kwSelect, kwInsert, kwUpdate, kwDelete, kwMerge
 // no such read, or if the text has a definition, which must stay as it is.
 func GuardIdentity(utf16 []byte) []byte { return guardIdentity(utf16, 0) }
 
-func guardIdentity(text []byte, level int) (out []byte) {
+func guardIdentity(text []byte, level int) []byte {
 	toks, ends := allTokens(text)
-	copied := 0
-	replace := func(from, to int, with ...[]byte) {
-		out = slices.Concat(out, text[copied:from], slices.Concat(with...))
-		copied = to
-	}
+	w := rewriter{text: text}
 	inExpression := false
 	for i := range toks {
 		last := i
@@ -29,21 +25,15 @@ func guardIdentity(text []byte, level int) (out []byte) {
 		case toks[i].isStarter(), toks[i].is(';'):
 			inExpression = slices.Contains(takesExpressions, k)
 		case toks.isExecutedLiteral(i) && level < maxLevels:
-			if inner := guardIdentity(replaceUnits(toks[i].text, `''`, `'`), level+1); inner != nil {
-				end := ends[i] - len(toUTF16(`'`))
-				replace(end-len(toks[i].text), end, replaceUnits(inner, `'`, `''`))
-			}
+			w.replaceInLiteral(&toks[i], ends[i], func(sql []byte) []byte { return guardIdentity(sql, level+1) })
 		case !inExpression:
-		case k == kwScopeIdentity && i+2 < len(toks) && toks[i+1].is('(') && toks[i+2].is(')'):
+		case k == kwScopeIdentity && toks.hasEmptyArguments(i):
 			last += 2
 			fallthrough
 		case k == kwLastIdentity:
 			from := ends[i] - len(toks[i].text)
-			replace(from, ends[last], guardBefore, text[from:ends[last]], guardAfter)
+			w.replace(from, ends[last], guardBefore, text[from:ends[last]], guardAfter)
 		}
 	}
-	if out == nil {
-		return nil
-	}
-	return append(out, text[copied:]...)
+	return w.changed()
 }

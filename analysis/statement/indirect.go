@@ -60,9 +60,8 @@ func (r *reader) applyDDLTriggers() {
 		return
 	}
 	for _, database := range databases {
-		if names := r.j.Code.Names(); len(database) > 0 || names == nil || names.Has(ddlTable) {
+		if n := (ObjectName{Database: database, Schema: ddlSchema, Name: ddlTable}); r.j.mayHaveTriggers(n) {
 			r.cond = true
-			n := ObjectName{Database: database, Schema: ddlSchema, Name: ddlTable}
 			r.applyModule(r.j.Code.Triggers(n), n, true)
 		}
 	}
@@ -111,7 +110,7 @@ func (r *reader) applyAlias(d redefinition, writes bool) {
 	} else {
 		calls, writes = calls || final, writes || final
 	}
-	if names := r.j.Code.Names(); writes && (len(n.Database) > 0 || len(d.object.Name) == 0 || names == nil || names.Has(n.Name)) {
+	if writes && (len(d.object.Name) == 0 || r.j.mayHaveTriggers(n)) {
 		r.applyModule(r.j.Code.Triggers(n), n, true)
 	}
 	switch {

@@ -1,9 +1,15 @@
 package statement
 
-import "sluice.internal/sluice.git/analysis/utf16word"
+import (
+	"slices"
+
+	"sluice.internal/sluice.git/analysis/utf16word"
+)
 
 // keyword is a word of T-SQL that this package recognizes.
 type keyword uint8
+
+func (k keyword) in(set ...keyword) bool { return slices.Contains(set, k) }
 
 // Words that start a statement, or appear to. They are reserved, so a name
 // with the same spelling must be delimited.

@@ -90,7 +90,7 @@ func (l *lexer) next(t *token) {
 			i += 2
 		case classLetter:
 			l.pos = i
-			if (c == 'N' || c == 'n') && i+3 < len(b) && b[i+2] == '\'' && b[i+3] == 0 {
+			if (c == 'N' || c == 'n') && asciiAt(b, i+2) == '\'' {
 				l.quoted(t, i+2)
 				t.unicode = true
 				return
@@ -103,7 +103,7 @@ func (l *lexer) next(t *token) {
 			return
 		case classSign:
 			l.pos = i
-			if c == '$' && i+3 < len(b) && b[i+3] == 0 && b[i+2] < 0x80 && classes[b[i+2]] == classDigit {
+			if c == '$' && classes[asciiAt(b, i+2)] == classDigit {
 				l.pos += 2
 				l.readNumber(t)
 				t.origin = fromMoney

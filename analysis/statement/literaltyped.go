@@ -61,7 +61,8 @@ func floatToken(typ string, f float64) token {
 
 // decimalToken makes a token from a sign byte and a magnitude of 4 to 16 bytes.
 func decimalToken(typ string, t tds.TypeInfo, b []byte) token {
-	if len(b) < 5 || len(b) > 17 || t.Precision == 0 || t.Precision > 38 || t.Scale > t.Precision {
+	validType := t.Precision > 0 && t.Precision <= 38 && t.Scale <= t.Precision
+	if len(b) < 5 || len(b) > 17 || !validType {
 		return token{}
 	}
 	size := len(b) - 1

@@ -16,7 +16,8 @@ type longLiteral struct {
 func (r *reader) beginLongLiteral() {
 	from := r.lex.skippedFrom
 	r.lex.skippedFrom = 0
-	if from == 0 || r.lex.mode == modeBracket || r.stmt != kwExec || r.truncated || r.level+1 >= maxLevels {
+	inString := from != 0 && r.lex.mode != modeBracket
+	if !inString || r.stmt != kwExec || r.truncated || r.level+1 >= maxLevels {
 		return
 	}
 	callee, ok := lastTokenIsSQLText(r.toks[:r.n])

@@ -27,7 +27,8 @@ func (st *State) ApplyManager(m *tds.TransMgr, o Outcome) {
 		}
 	}
 	rollback := m.Type == tds.TMRollback
-	if rollback && m.Name == "" && o.RolledBack && o.WasOpen && !o.Errors {
+	succeeded := o.RolledBack && o.WasOpen && !o.Errors
+	if succeeded && rollback && m.Name == "" {
 		st.dropRolledBackPins()
 	}
 	// With BeginNext, the transaction that is open now is a new one.

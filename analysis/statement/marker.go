@@ -1,10 +1,6 @@
 package statement
 
-import (
-	"bytes"
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // FirstStatement needs to know exactly which reads see the previous request's @@ERROR. If the text does not show that,
 // the server can decide: its @@ERROR is set to ErrorMarker, and each read in question turns that number into the saved
@@ -23,22 +19,25 @@ func ReplaceMarker(utf16 []byte, n int64) []byte {
 	return nil
 }
 
+// operators are the arithmetic and bitwise operators.
+const operators = "+-*/%&|^"
+
 // markerScan is the state of replaceMarker.
 type markerScan struct {
-	text, expression, out []byte
-	toks                  tokenList
-	syntax                syntax // at the token that take has
-	ends                  []int
-	level                 int
-	copied                int  // the length of the text that is in out
-	runs                  bool // a statement has begun that certainly sets @@ERROR
-	hasCursor             bool // a query may be a part of a declaration
-	comparesRows          bool // the text has DISTINCT or a set operator
-	inArguments           bool
+	rewriter
+	expression   []byte
+	toks         tokenList
+	syntax       syntax // at the token that take has
+	ends         []int
+	level        int
+	runs         bool // a statement has begun that certainly sets @@ERROR
+	hasCursor    bool // a query may be a part of a declaration
+	comparesRows bool // the text has DISTINCT or a set operator
+	inArguments  bool
 }
 
 func replaceMarker(text, expression []byte, level int) (out []byte, ok bool) {
-	s := markerScan{text: text, syntax: newSyntax(text), expression: expression, level: level}
+	s := markerScan{rewriter: rewriter{text: text}, syntax: newSyntax(text), expression: expression, level: level}
 	s.toks, s.ends = allTokens(text)
 	if s.toks == nil || level == maxLevels || s.toks.startsWithBareCall() && !s.call(0) {
 		return nil, false
@@ -48,11 +47,8 @@ func replaceMarker(text, expression []byte, level int) (out []byte, ok bool) {
 			return nil, false
 		}
 	}
-	return append(s.out, text[s.copied:]...), true
+	return s.result(), true
 }
-
-// mayBeClauses can begin a statement, or be a part of one.
-var mayBeClauses = []keyword{kwSelect, kwInsert, kwUpdate, kwDelete, kwMerge, kwSet, kwFetch, kwElse, kwEnd}
 
 // take reports whether the token at the given index leaves no read of the marker behind.
 func (s *markerScan) take(at int) bool {
@@ -75,14 +71,9 @@ func (s *markerScan) take(at int) bool {
 	case kwSelect, kwInsert, kwUpdate, kwDelete, kwSet:
 		s.runs = s.runs || !s.hasCursor
 	default:
-		return !starts || k == noKeyword || k == kwDeclare || k == kwBegin || slices.Contains(mayBeClauses, k)
+		return !starts || k.in(noKeyword, kwDeclare, kwBegin, kwMerge, kwFetch, kwElse, kwEnd)
 	}
 	return true
-}
-
-func (s *markerScan) replace(from, to int, with []byte) {
-	s.out = append(append(s.out, s.text[s.copied:from]...), with...)
-	s.copied = to
 }
 
 func (s *markerScan) replaceRead(at int) bool {
@@ -90,7 +81,7 @@ func (s *markerScan) replaceRead(at int) bool {
 		return false
 	}
 	switch before := &s.toks[at-1]; {
-	case before.isWord("BY") && !s.toks.hasOperatorAt(at+1):
+	case before.isWord("BY") && (at+1 == len(s.toks) || !s.toks[at+1].isMark(operators)):
 		// The value is the same for all rows, and only the server knows whether it allows this. Under DISTINCT or UNION,
 		// the read must also match the select list.
 		return !s.comparesRows
@@ -103,10 +94,6 @@ func (s *markerScan) replaceRead(at int) bool {
 	return true
 }
 
-func (toks tokenList) hasOperatorAt(at int) bool {
-	return at < len(toks) && toks[at].kind == tokPunct && bytes.IndexByte([]byte("+-*/%&|^"), toks[at].punct) >= 0
-}
-
 // call handles a call whose name or text is at the given index. Dynamic SQL must be a single literal.
 func (s *markerScan) call(at int) bool {
 	toks := s.toks
@@ -117,37 +104,20 @@ func (s *markerScan) call(at int) bool {
 	name, literal := toks.procedureName(at)
 	switch {
 	case name == "sp_executesql":
-		if literal+1 < len(toks) && toks[literal].kind == tokVar && toks[literal+1].is('=') {
+		if toks.isAssignment(literal) {
 			literal += 2
 		}
-	case at+2 < len(toks) && toks[at].is('(') && toks[at+2].is(')') && (at+3 == len(toks) || !toks[at+3].isWord("AT")):
+	case toks.enclosesLocalText(at + 1):
 		literal = at + 1
 	default:
 		return false
 	}
-	return literal < len(toks) && s.replaceInLiteral(literal)
-}
-
-func (s *markerScan) replaceInLiteral(at int) bool {
-	t := &s.toks[at]
-	if t.kind != tokString || t.incomplete {
-		return false
+	ok := toks.isWholeString(literal)
+	if ok {
+		s.replaceInLiteral(&toks[literal], s.ends[literal], func(sql []byte) (out []byte) {
+			out, ok = replaceMarker(sql, s.expression, s.level+1)
+			return out
+		})
 	}
-	inner, ok := replaceMarker(replaceUnits(t.text, `''`, `'`), s.expression, s.level+1)
-	end := s.ends[at] - len(toUTF16(`'`))
-	s.replace(end-len(t.text), end, replaceUnits(inner, `'`, `''`))
 	return ok
-}
-
-// replaceUnits is like strings.ReplaceAll for UTF-16. It does not decode the text, which may be invalid.
-func replaceUnits(utf16 []byte, old, with string) (out []byte) {
-	from, to := toUTF16(old), toUTF16(with)
-	for len(utf16) >= 2 {
-		if rest, found := bytes.CutPrefix(utf16, from); found {
-			out, utf16 = append(out, to...), rest
-		} else {
-			out, utf16 = append(out, utf16[:2]...), utf16[2:]
-		}
-	}
-	return out
 }

@@ -88,6 +88,12 @@ func (m *tableMentions) endName(sc *scope, inDDL bool) (use BackendUse) {
 
 func (n ObjectName) inSystemSchema() bool { return isAmong(n.Schema, "SYS", "INFORMATION_SCHEMA") }
 
+// mayHaveTriggers reports whether a table needs a lookup. Names describes only the initial database.
+func (j *Judge) mayHaveTriggers(n ObjectName) bool {
+	names := j.Code.Names()
+	return len(n.Database) > 0 || names == nil || names.Has(n.Name)
+}
+
 // noteTable records a table, if it may have triggers.
 func (m *tableMentions) noteTable(sc *scope, o ObjectName) {
 	sc.v.namesObjects = true
@@ -105,7 +111,7 @@ func (m *tableMentions) noteTable(sc *scope, o ObjectName) {
 	if sc.placeholderIn(o.Name) {
 		o.Name = []byte(anyName)
 	}
-	if names := sc.j.Code.Names(); len(o.Database) > 0 || names == nil || names.Has(o.Name) {
+	if sc.j.mayHaveTriggers(o) {
 		m.touch(sc, o)
 	}
 }

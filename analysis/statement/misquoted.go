@@ -83,11 +83,11 @@ func (c *quoteCheck) accepts(t *token, adjacent bool) bool {
 func (c *quoteCheck) step(t *token, first bool) {
 	c.call.argument(t, first)
 	c.hasString = c.hasString || t.kind == tokString
-	c.inSelectList = t.kw == kwSelect || c.inSelectList && t.kw != kwFrom && t.kw != kwExec && !startsWrite(t.kw)
+	c.inSelectList = t.kw == kwSelect || c.inSelectList && !t.kw.in(kwFrom, kwExec) && !startsWrite(t.kw)
 	c.inEscape = c.last.is('{')
 	c.last = *t
 }
 
 func (t *token) isPunctOrWord(marks string, words []string) bool {
-	return t.kind == tokPunct && strings.IndexByte(marks, t.punct) >= 0 || t.isWord(words...)
+	return t.isMark(marks) || t.isWord(words...)
 }

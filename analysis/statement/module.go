@@ -43,9 +43,12 @@ func (m *Module) Harmless() bool {
 
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
-	return m.effects == o.effects && m.setsContextInfo == o.setsContextInfo && m.defines == o.defines && m.replacesDatabase == o.replacesDatabase && m.context == o.context && m.sessionInfo == o.sessionInfo &&
-		m.tranControl == o.tranControl && m.tranNames.same(&o.tranNames) && m.lastingWrites == o.lastingWrites && slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread) &&
-		slices.Equal(m.assignments, o.assignments) && slices.Equal(m.textParameters, o.textParameters)
+	sameEffects := m.effects == o.effects && m.sessionInfo == o.sessionInfo && m.lastingWrites == o.lastingWrites
+	sameContext := m.setsContextInfo == o.setsContextInfo && m.context == o.context && slices.Equal(m.assignments, o.assignments)
+	sameDDL := m.defines == o.defines && m.replacesDatabase == o.replacesDatabase
+	sameTransactions := m.tranControl == o.tranControl && m.tranNames.same(&o.tranNames)
+	sameCode := slices.Equal(m.unread, o.unread) && slices.Equal(m.textParameters, o.textParameters)
+	return sameEffects && sameContext && sameDDL && sameTransactions && sameCode && slices.Equal(m.changes, o.changes)
 }
 
 // Size is the approximate memory that the module holds, in bytes.

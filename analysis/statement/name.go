@@ -23,6 +23,14 @@ func (t *token) isText() bool { return t.kind == tokString || t.kind == tokDoubl
 
 func (t *token) is(punct byte) bool { return t.kind == tokPunct && t.punct == punct }
 
+// isMark reports whether a token is one of the punctuation marks.
+func (t *token) isMark(marks string) bool {
+	return t.kind == tokPunct && strings.IndexByte(marks, t.punct) >= 0
+}
+
+// isWholeText is isText for a token whose text was kept.
+func (t *token) isWholeText() bool { return t.isText() && !t.incomplete }
+
 // isWord reports whether a token is one of the bare words, in any case.
 func (t *token) isWord(words ...string) bool { return t.kind == tokWord && isAmong(t.text, words...) }
 

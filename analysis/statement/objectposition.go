@@ -15,9 +15,9 @@ type objectPosition struct {
 func (p *objectPosition) step(at *syntax) bool {
 	if at.link == outsideName {
 		p.isFirst = !p.begun
-		p.inCall = at.tok.kw == kwExec || at.tok.kw == kwCall || p.inCall && at.tok.kw != kwSelect && !startsWrite(at.tok.kw)
+		p.inCall = at.tok.kw.in(kwExec, kwCall) || p.inCall && at.tok.kw != kwSelect && !startsWrite(at.tok.kw)
 	}
-	p.isFirst = p.isFirst || !p.begun
-	p.begun = true
-	return at.position != elsewhere && !at.reserved || p.isFirst || p.inCall || p.unknown
+	p.isFirst, p.begun = p.isFirst || !p.begun, true
+	isTable := at.position != elsewhere && !at.reserved
+	return isTable || p.isFirst || p.inCall || p.unknown
 }

@@ -9,7 +9,8 @@ func (m *tableMentions) noteOtherDatabase(sc *scope, o ObjectName, isTable bool)
 	if len(o.Database) == 0 || !isTable && equalsWord(o.Database, "CALL") { // as in {call ..p(1)}
 		o.Database, _ = sc.database()
 	}
-	if _, never := sc.j.Code.(Unread); never || len(o.Database) == 0 || o.isSystemObject() || !isTable && o.isMethod() {
+	isMethod := !isTable && o.isMethod()
+	if _, never := sc.j.Code.(Unread); never || len(o.Database) == 0 || o.isSystemObject() || isMethod {
 		return
 	}
 	if !sc.placeholderIn(o.Database) && !sc.placeholderIn(o.Name) {

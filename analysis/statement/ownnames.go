@@ -74,46 +74,32 @@ type nameCalls struct {
 }
 
 // replace returns nil if it has replaced nothing. level is the nesting of dynamic SQL.
-func (c nameCalls) replace(text []byte, level int) (out []byte) {
+func (c nameCalls) replace(text []byte, level int) []byte {
 	toks, ends := allTokens(text)
 	if level == maxLevels || toks.definesModule() {
 		return nil
 	}
 	var definition definitionFilter
 	s := newSyntax(text)
-	copied := 0
+	w := rewriter{text: text}
 	for i := range toks {
 		s.next()
-		t := &toks[i]
-		from, to, with := ends[i]-len(t.text), 0, []byte(nil)
-		isTable, inDefinition := s.atTable(), definition.step(toks, i)
+		t, inDefinition := &toks[i], definition.step(toks, i)
 		switch value := toks.calledName(i) & c.of; {
 		case inDefinition:
-		case value != 0 && !isTable:
-			to = ends[i+2]
-			with = c.with(text[from:to], value, level)
+		case value != 0 && !s.atTable():
+			from, to := ends[i]-len(t.text), ends[i+2]
+			w.replace(from, to, c.with(text[from:to], value, level))
 		case toks.isExecutedLiteral(i):
-			const quoteBytes = 2
-			from, to = from-quoteBytes, ends[i]-quoteBytes
-			with = replaceUnits(c.replace(replaceUnits(t.text, `''`, `'`), level+1), `'`, `''`)
-		}
-		if with != nil {
-			out = append(append(out, text[copied:from]...), with...)
-			copied = to
+			w.replaceInLiteral(t, ends[i], func(sql []byte) []byte { return c.replace(sql, level+1) })
 		}
 	}
-	if out == nil {
-		return nil
-	}
-	return append(out, text[copied:]...)
+	return w.changed()
 }
 
 // calledName returns the name that the call at index i gives, or 0 if no such call begins there.
 func (toks tokenList) calledName(i int) LoginValues {
-	if i == 0 || i+2 >= len(toks) || toks[i-1].is('.') || !toks[i+1].is('(') || !toks[i+2].is(')') {
-		return 0
-	}
-	if toks[i].kind != tokWord {
+	if i == 0 || toks[i].kind != tokWord || toks.is(i-1, '.') || !toks.hasEmptyArguments(i) {
 		return 0
 	}
 	return loginValueNamed(toks[i].text) & LoginNames
@@ -121,15 +107,14 @@ func (toks tokenList) calledName(i int) LoginValues {
 
 // isExecutedLiteral reports whether the token at index i is the whole text of EXEC (...) or sp_executesql.
 func (toks tokenList) isExecutedLiteral(i int) bool {
-	if i == 0 || toks[i].kind != tokString || toks[i].incomplete {
+	if i == 0 || !toks.isWholeString(i) {
 		return false
 	}
 	if i >= 2 && toks[i-2].kw == kwExec && toks[i-1].is('(') {
-		isRemote := i+2 < len(toks) && toks[i+2].isWord("AT")
-		return i+1 < len(toks) && toks[i+1].is(')') && !isRemote
+		return toks.enclosesLocalText(i)
 	}
 	name := i - 1
-	if i >= 3 && toks[i-1].is('=') && toks[i-2].kind == tokVar {
+	if i >= 3 && toks.isAssignment(i-2) {
 		name = i - 3
 	}
 	const dotsOfRemoteName = 3
@@ -164,7 +149,7 @@ func (f *definitionFilter) step(toks tokenList, i int) bool {
 	case kwCreate, kwAlter:
 		f.inside = true
 	case kwTable: // a table variable has a list of columns
-		f.inside = f.inside || i+1 < len(toks) && toks[i+1].is('(')
+		f.inside = f.inside || toks.is(i+1, '(')
 	default:
 		f.inside = f.inside && t.starts != startsYes && t.kw != kwSelect
 	}

@@ -28,7 +28,7 @@ func (o *ownRow) noteName(t *token) {
 	if !o.afterAs {
 		w = sessionWordOf(t)
 	}
-	o.allColumns = o.allColumns || o.afterStar && (t.kw == kwFrom || t.kw == kwInto || t.is(','))
+	o.allColumns = o.allColumns || o.afterStar && (t.kw.in(kwFrom, kwInto) || t.is(','))
 	o.afterExists = t.kw == kwExists || o.afterExists && (t.is('(') || t.kw == kwSelect)
 	o.afterAs = t.kw == kwAs
 	o.afterStar = t.is('*')

@@ -1,6 +1,7 @@
 package statement
 
 import (
+	"slices"
 	"strings"
 
 	"sluice.internal/sluice.git/analysis/readonly"
@@ -209,7 +210,7 @@ func noteSystemCall(sc *scope, p procedure, name string, args []argument) {
 	if !allowed {
 		reads.Note(readonly.OtherStatement)
 	}
-	if !reads.Settled() && p != procUser && p != procText && p != procHandle && p != procSessionContext { // an argument may name a #table
+	if !reads.Settled() && !slices.Contains([]procedure{procUser, procText, procHandle, procSessionContext}, p) { // an argument may name a #table
 		reads.TempTables = true
 	}
 	if p == procBind || strings.EqualFold(name, "sp_getbindtoken") { // another session may share the transaction

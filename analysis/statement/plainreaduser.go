@@ -11,9 +11,8 @@ func (f *impersonationFilter) step(t *token, prev keyword) bool {
 	before := *f
 	f.afterExecuteAs = prev == kwExec && t.kw == kwAs
 	f.afterAsLogin = prev == kwAs && isAmong(t.text, "LOGIN", "USER")
-	return t.kw == kwSetuser ||
-		before.afterExecuteAs && (t.kind != tokWord || !equalsWord(t.text, "CALLER")) ||
-		before.afterAsLogin && t.is('=') // as in EXEC (...) AS USER = 'u'
+	namesPrincipal := before.afterAsLogin && t.is('=') // as in EXEC (...) AS USER = 'u'
+	return t.kw == kwSetuser || before.afterExecuteAs && !t.isWord("CALLER") || namesPrincipal
 }
 
 // impersonates reports whether a complete text has such a clause outside its strings.

@@ -37,7 +37,7 @@ func (f *statementFilter) step(t *token, prev keyword, inCall bool) readonly.Obs
 	f.afterColon = t.is(':')
 	f.wantsColon = false
 	f.afterRows = f.hasOffset && isAmong(t.text, "ROWS", "ROW")
-	f.hasNamedBegin = f.hasNamedBegin || f.afterBegin && t.kind != tokPunct && (t.kw == noKeyword || t.kw > lastStarter)
+	f.hasNamedBegin = f.hasNamedBegin || f.afterBegin && t.kind != tokPunct && !t.isStarter()
 	f.afterBegin = t.kw == kwTransaction && prev == kwBegin
 	f.hasBegin = f.hasBegin || f.afterBegin
 	switch {
@@ -96,7 +96,7 @@ func obstacleOfKeyword(k, prev keyword) readonly.Obstacle {
 	case k == kwTransaction && prev != kwSet:
 		return readonly.Nested
 	case k == kwAdd, k == kwTrigger, k == kwReceive, k == kwCursor, k == kwAs && prev == kwExec, k == kwDialog && prev == kwBegin,
-		k == kwConversation && (prev == kwBegin || prev == kwEnd || prev == kwGet || prev == kwMove || prev == kwOn):
+		k == kwConversation && prev.in(kwBegin, kwEnd, kwGet, kwMove, kwOn):
 		return readonly.OtherStatement
 	}
 	return readonly.None

@@ -16,6 +16,6 @@ func (p *setConfigCall) step(sc *scope, t *token) {
 		notePostgresSetting(sc, "set_config")
 	}
 	n := sc.called()
-	p.atArgument = n != nil && sc.stmt != kwExec && equalsWord(n.last(), "SET_CONFIG") &&
-		(!n.qualified || equalsWord(n.object().Schema, "PG_CATALOG"))
+	isCall := n != nil && sc.stmt != kwExec && equalsWord(n.last(), "SET_CONFIG")
+	p.atArgument = isCall && (!n.qualified || equalsWord(n.object().Schema, "PG_CATALOG"))
 }

@@ -19,7 +19,8 @@ func (v *Verdict) Rejected() (nothing Verdict, ok bool) {
 // isInvalid reports whether a text that has been read completely cannot compile, unless it is ambiguous.
 func (sc *scope) isInvalid() bool {
 	open := sc.frameCount > 0 || sc.overflowFrames > 0 || sc.depth > 0 || sc.cases > 0
-	return sc.malformed || sc.lex.unterminated || open && !sc.inModuleBody && sc.v.Effects&Cut == 0
+	readToEnd := !sc.inModuleBody && sc.v.Effects&Cut == 0
+	return sc.malformed || sc.lex.unterminated || open && readToEnd
 }
 
 // mayCall reports whether the text may compile, and then run a procedure or dynamic SQL.

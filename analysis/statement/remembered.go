@@ -278,7 +278,8 @@ func (p *lastValues) noteHiddenCount(sc *scope) {
 	case kwSet, kwDeclare:
 		p.hasCounted = p.hasCounted || p.hasEquals
 	}
-	p.hiddenCount = p.hiddenCount || sc.cond && p.testFollowsCount || sc.stmt == kwDeclare && p.hasEquals
+	declaresValue := sc.stmt == kwDeclare && p.hasEquals
+	p.hiddenCount = p.hiddenCount || sc.cond && p.testFollowsCount || declaresValue
 }
 
 // noteInsert records that rows may be inserted.

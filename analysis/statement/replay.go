@@ -126,8 +126,9 @@ func (r *replay) addLanguage() {
 			format = baseFormat
 		}
 	}
-	again = again || first == 0 && (f.dateFirst != 0 || f.unknown.Has(DateFirst)) ||
-		format == 0 && (f.dateFormat != 0 || f.unknown.Has(DateFormat))
+	restoresFirst := first == 0 && (f.dateFirst != 0 || f.unknown.Has(DateFirst))
+	restoresFormat := format == 0 && (f.dateFormat != 0 || f.unknown.Has(DateFormat))
+	again = again || restoresFirst || restoresFormat
 	if again {
 		if want == "" || !isVerbatimSafe(want) {
 			r.ok = false

@@ -75,7 +75,8 @@ func (sc *scope) qualifyName(n ObjectName) (_ ObjectName, ok bool) {
 // is false if n names a database, or if the enclosing dynamic SQL has switched databases. A USE that
 // changes the session's own database is left to State.Apply.
 func (sc *scope) runsInSessionDatabase(n ObjectName) bool {
-	return len(n.Database) == 0 && !sc.databaseOverride.unknown && sc.databaseOverride.name == nil && (!sc.nested || diff(&sc.v.initial, &sc.v.Settings)&(1<<Database) == 0)
+	overridden := sc.databaseOverride.unknown || sc.databaseOverride.name != nil
+	return len(n.Database) == 0 && !overridden && (!sc.nested || !diff(&sc.v.initial, &sc.v.Settings).Has(Database))
 }
 
 // hasSystemPrefix reports whether a name begins with sp_, which may resolve in master.

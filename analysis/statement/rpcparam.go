@@ -20,8 +20,10 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 	p.long = p.long[:0]
 	// The SQL text is found by position, whatever its name. Later parameters
 	// belong to the text.
-	p.text = r.n == r.textIndex || r.textIndex >= 0 && r.n < r.firstValueIndex && (equalsWord(h.Name, "@STMT") || equalsWord(h.Name, "@STATEMENT"))
-	if i := r.n - r.firstArgIndex; i >= 0 && i < maxArgs && (r.proc > procHandle || c.outer.argumentsPending || columnsListedBy(r.name) != 0) && !p.text {
+	namedText := r.textIndex >= 0 && r.n < r.firstValueIndex && isAmong(h.Name, "@STMT", "@STATEMENT")
+	p.text = r.n == r.textIndex || namedText
+	needsValues := r.proc > procHandle || c.outer.argumentsPending || columnsListedBy(r.name) != 0
+	if i := r.n - r.firstArgIndex; i >= 0 && i < maxArgs && needsValues && !p.text {
 		p.arg = i
 		r.args[i].omitted, r.args[i].length = h.Status&tds.ParamDefault != 0, lengthOf(h.Type)
 		if len(h.Name) > 0 {
@@ -30,7 +32,8 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 	}
 	waits := r.beforeText != nil
 	// In sp_prepexec the declaration comes before the text; sp_execute has none.
-	p.isDeclaration = r.n == 1 && r.firstValueIndex > 1 && !p.text && (r.name == "sp_prepexec" || r.proc == procText && (waits || len(c.outer.awaitedText) > 0))
+	needsDeclaration := r.name == "sp_prepexec" || r.proc == procText && (waits || len(c.outer.awaitedText) > 0)
+	p.isDeclaration = r.n == 1 && r.firstValueIndex > 1 && !p.text && needsDeclaration
 	if waits && r.n >= r.firstValueIndex {
 		c.beginValue(h)
 	}

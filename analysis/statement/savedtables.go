@@ -35,8 +35,8 @@ func (o TableObstacle) String() string { return tableObstacleTexts[o] }
 // If not, the views, functions and synonyms of its Footprint remain to be checked.
 func (v *Verdict) NeedsTables() bool {
 	const others = Unseen | Resets | Bulk | OpensCursor | Cut
-	return v.Obstacle() != readonly.None || v.reads.TempTables || v.reads.Partial || v.reads.Cursors != (readonly.Cursors{}) ||
-		v.Effects&others != 0 || v.Pins() || v.Settings.mayBeInTempdb()
+	mayReachTables := v.reads.TempTables || v.reads.Partial || v.reads.Cursors != (readonly.Cursors{}) || v.Settings.mayBeInTempdb()
+	return v.Obstacle() != readonly.None || mayReachTables || v.Effects&others != 0 || v.Pins()
 }
 
 // TempTables returns the names of the client's #tables, or else why they cannot be saved. A table whose creation

@@ -85,7 +85,8 @@ const maxKeyName = 128
 // continuation.
 func (a *argument) contextKey() (string, bool) {
 	name, ok := a.text()
-	if !ok || len(name) > maxKeyName || !a.value.unicode && !isASCII(name) || !isVerbatimSafe(name) || a.value.origin == fromUnpadded {
+	sameBytes := ok && (a.value.unicode || isASCII(name)) && isVerbatimSafe(name)
+	if !ok || len(name) > maxKeyName || !sameBytes || a.value.origin == fromUnpadded {
 		return "", false
 	}
 	return name, true

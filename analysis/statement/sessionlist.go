@@ -206,14 +206,8 @@ func sessionProcedureReads(sc *scope, name string, args []argument) sessionInfoR
 
 // noteListAsOwner adds ListsAsOwner if the module lists sessions, and its header has EXECUTE AS for anybody but the caller.
 func (m *Module) noteListAsOwner(header []byte) {
-	if m.OtherSessions()&(ListsSessionIDs|ListsUsers) == 0 {
-		return
-	}
-	var previous [2]keyword
-	for s := NewScanner(header); s.Next(); previous = [2]keyword{previous[1], s.tok.kw} {
-		if previous == [2]keyword{kwExec, kwAs} && !s.tok.isWord("CALLER") {
-			m.sessionInfo |= ListsAsOwner.reads(0)
-		}
+	if m.OtherSessions()&(ListsSessionIDs|ListsUsers) != 0 && impersonates(header) {
+		m.sessionInfo |= ListsAsOwner.reads(0)
 	}
 }
 

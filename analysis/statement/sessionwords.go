@@ -26,75 +26,25 @@ const (
 // modify the list.
 var SessionViews = []string{"sysprocesses", "dm_exec_sessions", "dm_exec_connections"}
 
-var sessionWords = [...]struct {
-	name    string
-	meaning sessionWord
-}{
-	{"SYSPROCESSES", wordSessionView},
-	{"DM_EXEC_SESSIONS", wordSessionView},
-	{"DM_EXEC_CONNECTIONS", wordConnectionView},
-	{"SPID", wordSessionID},
-	{"SESSION_ID", wordSessionID},
-	{"LOGIN_TIME", wordLoginTime},
-	{"COUNT", wordCount},
-	{"COUNT_BIG", wordCount},
-	{"HOSTNAME", wordHost},
-	{"HOST_NAME", wordHost},
-	{"PROGRAM_NAME", wordProgram},
-	{"HOSTPROCESS", wordProcess},
-	{"HOST_PROCESS_ID", wordProcess},
-
-	{"LOGINAME", wordUser},
-	{"LOGIN_NAME", wordUser},
-	{"ORIGINAL_LOGIN_NAME", wordUser},
-	{"NT_USERNAME", wordUser},
-	{"NT_USER_NAME", wordUser},
-	{"NET_ADDRESS", wordUser},
-	{"CLIENT_NET_ADDRESS", wordUser},
-	{"DBID", wordUser},
-	{"DATABASE_ID", wordUser},
-	{"CONTEXT_INFO", wordUser},
-
-	{"BLOCKED", wordActivity},
-	{"BLOCKING_SESSION_ID", wordActivity},
-	{"WAITTIME", wordActivity},
-	{"WAIT_TIME", wordActivity},
-	{"WAITTYPE", wordActivity},
-	{"WAIT_TYPE", wordActivity},
-	{"LASTWAITTYPE", wordActivity},
-	{"WAITRESOURCE", wordActivity},
-	{"OPEN_TRAN", wordActivity},
-	{"OPEN_TRANSACTION_COUNT", wordActivity},
-	{"CPU", wordActivity},
-	{"CPU_TIME", wordActivity},
-	{"PHYSICAL_IO", wordActivity},
-	{"LOGICAL_READS", wordActivity},
-	{"MEMUSAGE", wordActivity},
-	{"MEMORY_USAGE", wordActivity},
-	{"SQL_HANDLE", wordActivity},
-	{"MOST_RECENT_SQL_HANDLE", wordActivity},
-	{"DM_EXEC_REQUESTS", wordActivity},
-	{"DM_OS_WAITING_TASKS", wordActivity},
-	{"DM_TRAN_SESSION_TRANSACTIONS", wordActivity},
-}
-
-// sessionWordLengths has, for the low five bits of a first letter, one bit for the length of each word.
-// It rejects most names of ordinary queries without a comparison.
-var sessionWordLengths = func() (lengths [32]uint32) {
-	for _, w := range sessionWords {
-		lengths[w.name[0]%32] |= 1 << len(w.name)
-	}
-	return lengths
-}()
+var sessionWords = newWordTable(map[sessionWord]string{
+	wordSessionView:    "SYSPROCESSES DM_EXEC_SESSIONS",
+	wordConnectionView: "DM_EXEC_CONNECTIONS",
+	wordSessionID:      "SPID SESSION_ID",
+	wordLoginTime:      "LOGIN_TIME",
+	wordCount:          "COUNT COUNT_BIG",
+	wordHost:           "HOSTNAME HOST_NAME",
+	wordProgram:        "PROGRAM_NAME",
+	wordProcess:        "HOSTPROCESS HOST_PROCESS_ID",
+	wordUser: `LOGINAME LOGIN_NAME ORIGINAL_LOGIN_NAME NT_USERNAME NT_USER_NAME NET_ADDRESS CLIENT_NET_ADDRESS DBID
+		DATABASE_ID CONTEXT_INFO`,
+	wordActivity: `BLOCKED BLOCKING_SESSION_ID WAITTIME WAIT_TIME WAITTYPE WAIT_TYPE LASTWAITTYPE WAITRESOURCE
+		OPEN_TRAN OPEN_TRANSACTION_COUNT CPU CPU_TIME PHYSICAL_IO LOGICAL_READS MEMUSAGE MEMORY_USAGE
+		SQL_HANDLE MOST_RECENT_SQL_HANDLE DM_EXEC_REQUESTS DM_OS_WAITING_TASKS DM_TRAN_SESSION_TRANSACTIONS`,
+})
 
 func sessionWordOf(t *token) sessionWord {
-	if !t.isName() || len(t.text) == 0 || sessionWordLengths[t.text[0]%32]>>(len(t.text)/2)&1 == 0 {
+	if !t.isName() {
 		return 0
 	}
-	for i := range sessionWords {
-		if w := &sessionWords[i]; len(t.text) == 2*len(w.name) && equalsWord(t.text, w.name) {
-			return w.meaning
-		}
-	}
-	return 0
+	return sessionWords.find(t.text)
 }

@@ -76,7 +76,7 @@ const (
 // value consumes the next token and reports whether it is a value. A batch may begin with a call
 // that has no EXEC.
 func (a *callPart) value(t *token, first bool) bool {
-	return a.argument(t, first) || t.kind == tokString || t.kind == tokDouble || t.kind == tokNumber || t.kind == tokBinary
+	return a.argument(t, first) || t.isText() || t.kind == tokNumber || t.kind == tokBinary
 }
 
 func (a *callPart) argument(t *token, first bool) bool {

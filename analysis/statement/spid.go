@@ -295,7 +295,9 @@ func (u *spidUse) closeOwnRow(q *spidQuery) {
 	if q.sessions && !row.filter.onlyOwnSession() {
 		u.reads |= takesSessionID
 	}
-	fetches := !q.stored && !q.inCatch && (q.returned || q.inSelectList && !q.system || q.idColumn && row.viewCount <= 1 && row.filter.onlyOwnSession())
+	returnsFunction := q.returned || q.inSelectList && !q.system
+	returnsOwnID := q.idColumn && row.viewCount <= 1 && row.filter.onlyOwnSession()
+	fetches := !q.stored && !q.inCatch && (returnsFunction || returnsOwnID)
 	if fetches {
 		u.reads |= fetchesSPID
 	}
@@ -314,6 +316,6 @@ func (u *spidUse) endStatement() {
 
 func (q *spidQuery) dependsOnSPID() bool {
 	stores := q.stored && (q.inSelectList || q.afterSelectList && q.idColumn)
-	looksUp := q.user && (q.computed || q.afterSelectList) || q.afterSelectList && !q.system
-	return stores || looksUp
+	looksUp := q.afterSelectList && (q.user || !q.system)
+	return stores || looksUp || q.user && q.computed
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/analysis/utf16word"
-	"sluice.internal/sluice.git/tds"
 )
 
 // A client that fetches @@SPID can get an alias: a number of its own, which takes the function's place in the text.
@@ -84,7 +83,8 @@ func (f *SPIDFetch) endQuery(q *spidQuery, fetches bool) {
 		f.ends = f.ends[:f.settled]
 		return
 	}
-	f.exact = f.exact && len(f.ends) > f.settled && !(q.system && (q.computed || q.idColumn || q.allColumns))
+	showsServerID := q.system && (q.computed || q.idColumn || q.allColumns)
+	f.exact = f.exact && len(f.ends) > f.settled && !showsServerID
 	f.settled = len(f.ends)
 }
 
@@ -96,14 +96,11 @@ const spidBytes = 2 * len("@@SPID")
 // Substitute returns the text with an alias in place of each fetched @@SPID. The result's type, nullability and column
 // name stay the same; see FirstStatement.Substitute.
 func (f *SPIDFetch) Substitute(alias uint16) []byte {
-	var out []byte
-	done := 0
+	w := rewriter{text: f.text}
 	for _, end := range f.ends {
-		out = append(out, f.text[done:end-spidBytes]...)
-		out = tds.AppendUTF16(out, fmt.Sprintf(" ISNULL(CAST(%d + 0 * @@TRANCOUNT AS smallint), @@SPID)", alias))
-		done = end
+		w.replace(end-spidBytes, end, toUTF16(fmt.Sprintf(" ISNULL(CAST(%d + 0 * @@TRANCOUNT AS smallint), @@SPID)", alias)))
 	}
-	return append(out, f.text[done:]...)
+	return w.result()
 }
 
 // IsSQLRDDFetch reports whether a text is the one that Harbour's SQLRDD sends after its login.
@@ -127,21 +124,13 @@ func PinsForSPID(definition string) bool {
 }
 
 // sessionIDTakers are the system objects and commands that describe a session with a given ID.
-var sessionIDTakers = []string{
-	"SYSPROCESSES", "SYSLOCKINFO", "SP_WHO", "SP_WHO2", "SP_LOCK", "INPUTBUFFER", "OUTPUTBUFFER",
-	"DM_EXEC_SESSIONS", "DM_EXEC_CONNECTIONS", "DM_EXEC_REQUESTS", "DM_EXEC_INPUT_BUFFER", "DM_EXEC_CURSORS", "DM_EXEC_SESSION_WAIT_STATS",
-	"DM_TRAN_LOCKS", "DM_TRAN_SESSION_TRANSACTIONS", "DM_OS_WAITING_TASKS", "DM_DB_SESSION_SPACE_USAGE", "DM_DB_TASK_SPACE_USAGE",
-}
+var sessionIDTakers = newWordTable(map[bool]string{true: `SYSPROCESSES SYSLOCKINFO SP_WHO SP_WHO2 SP_LOCK INPUTBUFFER OUTPUTBUFFER DM_EXEC_SESSIONS
+	DM_EXEC_CONNECTIONS DM_EXEC_REQUESTS DM_EXEC_INPUT_BUFFER DM_EXEC_CURSORS DM_EXEC_SESSION_WAIT_STATS
+	DM_TRAN_LOCKS DM_TRAN_SESSION_TRANSACTIONS DM_OS_WAITING_TASKS DM_DB_SESSION_SPACE_USAGE
+	DM_DB_TASK_SPACE_USAGE`})
 
 func isSessionIDTaker(t *token) bool {
-	if !t.isName() || len(t.text) < 2*len("SP_WHO") {
-		return t.kw == kwKill
-	}
-	switch string([]byte{t.text[0] | ' ', t.text[2] | ' '}) { // rejects most names without a comparison
-	case "sy", "sp", "dm", "in", "ou":
-		return isAmong(t.text, sessionIDTakers...)
-	}
-	return false
+	return t.kw == kwKill || t.isName() && sessionIDTakers.find(t.text)
 }
 
 // isCatalogName reports whether a part of a table's name shows that it is in the catalog, which drivers read after their login.
@@ -155,7 +144,8 @@ func (u *spidUse) insertsSPID(sc *scope) bool {
 		return false
 	}
 	q := &u.queries[0]
-	return u.n == 0 || u.n == 1 && q.depth == 0 && q.clause == selectList && q.cases == 0
+	isItem := q.depth == 0 && q.clause == selectList && q.cases == 0
+	return u.n == 0 || u.n == 1 && isItem
 }
 
 // onlyLogsSPID reports whether e, an event of the called procedure m, is the pin for a @@SPID that an error handler inserts.

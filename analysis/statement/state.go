@@ -94,7 +94,8 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 		}
 	}
 	tran := o.involvesTransaction(v)
-	st.TransactionDone(o.RolledBack || v.Effects&RollsBack != 0 || v.Effects&Unseen != 0 && tran, o.IsOpen || o.MayBeOpen)
+	mayHaveRolledBack := o.RolledBack || v.Effects&RollsBack != 0 || v.Effects&Unseen != 0 && tran
+	st.TransactionDone(mayHaveRolledBack, o.IsOpen || o.MayBeOpen)
 	st.syncOptionPins(v.Digest, o.Now)
 }
 
@@ -134,7 +135,8 @@ func (st *State) settingsAfter(v *Verdict, o Outcome) Settings {
 }
 
 func (st *State) applyEvent(e *event, v *Verdict, o Outcome) {
-	if e.reason == AppLock && e.name == "" && (e.kind == pinMade || e.kind == pinTransient || e.kind == pinUndone) {
+	wasTaken := e.kind == pinMade || e.kind == pinTransient || e.kind == pinUndone
+	if e.reason == AppLock && e.name == "" && wasTaken {
 		st.distrustLockNames() // the analysis may have paired this lock with the release of another
 	}
 	switch e.kind {
@@ -205,7 +207,8 @@ func (st *State) addEventPin(e *event, v *Verdict, o Outcome) {
 	p.noteTempProcedure(v.Effects)
 	before := o.WasOpen || v.Effects&Implicit != 0 && o.IsOpen
 	// A rollback keeps or restores an object of the same name that is older than the transaction.
-	p.inTran = (isNew || p.inTran) && !o.Errors && (e.tran == tranInside || e.tran == tranAsBefore && before)
+	madeInside := e.tran == tranInside || e.tran == tranAsBefore && before
+	p.inTran = (isNew || p.inTran) && !o.Errors && madeInside
 	p.mayBeInTran = o.involvesTransaction(v)
 }
 

@@ -51,7 +51,7 @@ func (toks tokenList) startsWithBareCall() bool {
 }
 
 func (toks tokenList) skipOpenParentheses(at int) int {
-	for at < len(toks) && toks[at].is('(') {
+	for toks.is(at, '(') {
 		at++
 	}
 	return at
@@ -67,7 +67,7 @@ func (toks tokenList) callsUserProcedure(at int) bool {
 // the row count, and neither reads them nor runs further dynamic SQL.
 func (toks tokenList) executesTextWithoutReads(at int) bool {
 	name, at := toks.procedureName(at)
-	if name != "sp_executesql" || at+1 >= len(toks) || toks[at].kind != tokString || toks[at].incomplete || !toks[at+1].is(',') {
+	if name != "sp_executesql" || !toks.isWholeString(at) || !toks.is(at+1, ',') {
 		return false
 	}
 	text, _ := allTokens(toUTF16(toks[at].value()))
@@ -82,7 +82,7 @@ func (toks tokenList) executesTextWithoutReads(at int) bool {
 // procedureName returns the last part of the name at index at, in lower case, and the index after it. It skips any
 // variable for the return status. Without a name, it returns "".
 func (toks tokenList) procedureName(at int) (name string, next int) {
-	if at+1 < len(toks) && toks[at].kind == tokVar && toks[at+1].is('=') {
+	if toks.isAssignment(at) {
 		at += 2
 	}
 	n := parseName(toks[at:])

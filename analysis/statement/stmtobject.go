@@ -169,7 +169,8 @@ func (p *sessionObjects) handleDropListComma(sc *scope) bool {
 // doIf recognizes IF OBJECT_ID('tempdb..#t' [, 'U']) IS NOT NULL.
 func (p *sessionObjects) doIf(sc *scope) {
 	toks := sc.toks[:sc.n]
-	if sc.cond || sc.truncated || len(toks) < 7 || !toks[1].is('(') || !toks[2].isText() || toks[2].incomplete {
+	namesObject := len(toks) >= 7 && toks[1].is('(') && toks[2].isWholeText()
+	if sc.cond || sc.truncated || !namesObject {
 		return
 	}
 	what := &toks[2]
@@ -177,7 +178,8 @@ func (p *sessionObjects) doIf(sc *scope) {
 	if toks[0].is(',') && toks[1].isText() && equalsWord(toks[1].text, "U") {
 		toks = toks[2:]
 	}
-	if len(toks) != 4 || !toks[0].is(')') || toks[1].kw != kwIs || toks[2].kw != kwNot || toks[3].kw != kwNull {
+	isNotNull := len(toks) == 4 && toks[1].kw == kwIs && toks[2].kw == kwNot && toks[3].kw == kwNull
+	if !isNotNull || !toks[0].is(')') {
 		return
 	}
 	// Without the tempdb prefix, the server would look for the name in the current database.

@@ -41,7 +41,7 @@ func ReadFirstStatement(utf16 []byte) FirstStatement {
 		case t.kw == kwLastError:
 			read.value = NeedsError
 		case t.kind == tokWord:
-			if i+2 >= end || !toks[i+1].is('(') || !toks[i+2].is(')') || bytes.ContainsAny(utf16[ends[i]:ends[i+2]], "\r\n") {
+			if !toks.hasEmptyArguments(i) || bytes.ContainsAny(utf16[ends[i]:ends[i+2]], "\r\n") {
 				return FirstStatement{}
 			}
 			read.to, read.typ = ends[i+2], "bigint"
@@ -68,22 +68,18 @@ func RunsNothing(utf16 []byte) bool {
 // NeedsRowCount. In an expression, the replacement has no column name or line break, and the function's type. It gets the function's
 // nullability from ISNULL. It is not a constant, so it cannot be a column position or fail at compile time.
 func (f *FirstStatement) Substitute(which Effects, n int64) []byte {
-	var out []byte
-	done := 0
+	w := rewriter{text: f.text}
 	for _, read := range f.reads {
-		if read.value != which {
-			continue
+		switch {
+		case read.value != which:
+		case f.takesArguments:
+			w.replace(read.from, read.to, toUTF16(fmt.Sprintf(" %d ", n)))
+		default:
+			before := toUTF16(fmt.Sprintf(" ISNULL(CAST(%d + 0 * @@TRANCOUNT AS %s), ", n, read.typ))
+			w.replace(read.from, read.to, before, f.text[read.from:read.to], []byte{')', 0})
 		}
-		out = append(out, f.text[done:read.from]...)
-		done = read.to
-		if f.takesArguments {
-			out = append(out, toUTF16(fmt.Sprintf(" %d ", n))...)
-			continue
-		}
-		out = append(out, toUTF16(fmt.Sprintf(" ISNULL(CAST(%d + 0 * @@TRANCOUNT AS %s), ", n, read.typ))...)
-		out = append(append(out, f.text[read.from:read.to]...), ')', 0)
 	}
-	return append(out, f.text[done:]...)
+	return w.result()
 }
 
 // firstRunning returns the index of the first statement that is not the BEGIN of a plain block, or a DECLARE without a value.

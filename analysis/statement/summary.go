@@ -38,7 +38,8 @@ type change struct {
 
 // noteAcquisition updates c.several before event e is added to c.
 func (c *change) noteAcquisition(e *event) {
-	c.several = c.reason.counted() && (c.several || c.transient || c.acquisitions > 0 || e.repeats > 0 || e.uncounted)
+	takenBefore := c.several || c.transient || c.acquisitions > 0
+	c.several = c.reason.counted() && (takenBefore || e.repeats > 0 || e.uncounted)
 }
 
 // leftOnlyByError reports whether an error may leave state that c.acquisitions does not cover.
@@ -86,7 +87,8 @@ func (s *summary) changeEndedBy(e *event) *change {
 	}
 	for i := range s.changes {
 		c := &s.changes[i]
-		if c.reason == e.reason && c.acquisitions > 0 && (!e.exact && equalFold(c.name, e.name) || e.reason == AppLock && c.name == "") {
+		mayMatch := !e.exact && equalFold(c.name, e.name) || e.reason == AppLock && c.name == ""
+		if c.reason == e.reason && c.acquisitions > 0 && mayMatch {
 			return c
 		}
 	}

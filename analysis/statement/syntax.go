@@ -333,11 +333,7 @@ func (s *syntax) mayContinueQuery(k keyword) bool {
 
 // canStartStatement reports whether k starts a statement only where the previous one has certainly ended.
 func canStartStatement(k keyword) bool {
-	switch k {
-	case kwWith, kwAdd, kwDisable, kwEnable, kwGet, kwMove, kwReceive, kwSend:
-		return true
-	}
-	return false
+	return k.in(kwWith, kwAdd, kwDisable, kwEnable, kwGet, kwMove, kwReceive, kwSend)
 }
 
 func startsWrite(k keyword) bool {

@@ -26,7 +26,7 @@ func endsSpan(at *syntax, t *token) bool {
 	if startsWrite(t.kw) && !at.isMergeAction() && at.last != roleClose { // no common table expression precedes it
 		return true
 	}
-	return t.starts == startsYes || t.kw == kwSelect || t.kw == kwValues || t.kw == kwExec || t.isWord("WHERE")
+	return t.starts == startsYes || t.kw.in(kwSelect, kwValues, kwExec) || t.isWord("WHERE")
 }
 
 func (s *targetSpan) step(at *syntax, t *token) {

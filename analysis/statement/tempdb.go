@@ -2,9 +2,6 @@ package statement
 
 import (
 	"bytes"
-	"math"
-	"slices"
-	"strings"
 
 	"sluice.internal/sluice.git/analysis/utf16word"
 )
@@ -35,34 +32,12 @@ const (
 )
 
 // metadataFunctions take an object's name or ID as a value, so they can reach a #table that the text does not name.
-// The prefixes are those of the dynamic management views, and of system functions that do the same.
-var (
-	metadataFunctions = strings.Fields(`OBJECT_ID OBJECT_NAME OBJECT_SCHEMA_NAME OBJECT_DEFINITION OBJECTPROPERTY OBJECTPROPERTYEX
-COL_LENGTH COL_NAME COLUMNPROPERTY INDEX_COL INDEXPROPERTY INDEXKEY_PROPERTY STATS_DATE IDENT_CURRENT IDENT_INCR IDENT_SEED
-HAS_PERMS_BY_NAME PERMISSIONS TEXTVALID`)
-	metadataPrefixes = []string{"DM_", "FN_MY_", "FN_LISTEXT"}
-)
-
-// notableNames has a bit for the length of each name that tempdbScan looks for, by its first two characters. It lets
-// the scan pass over other names with one test.
-var notableNames = func() (lengths [1 << 10]uint32) {
-	for _, w := range slices.Concat(metadataFunctions, []string{"TEMPDB", "TEXTPTR"}) {
-		lengths[initials(w[0], w[1])] |= 1 << len(w)
-	}
-	for _, w := range metadataPrefixes {
-		lengths[initials(w[0], w[1])] = math.MaxUint32
-	}
-	return lengths
-}()
-
-// isNotable is false only if name, in UTF-16LE, means nothing to tempdbScan.
-func isNotable(name []byte) bool {
-	return len(name) > 0 && name[0] == '#' || len(name) >= 4 && notableNames[initials(name[0], name[2])]>>min(len(name)/2, 31)&1 != 0
-}
+var metadataFunctions = newWordTable(map[bool]string{true: `OBJECT_ID OBJECT_NAME OBJECT_SCHEMA_NAME OBJECT_DEFINITION
+	OBJECTPROPERTY OBJECTPROPERTYEX COL_LENGTH COL_NAME COLUMNPROPERTY INDEX_COL INDEXPROPERTY INDEXKEY_PROPERTY STATS_DATE
+	IDENT_CURRENT IDENT_INCR IDENT_SEED HAS_PERMS_BY_NAME PERMISSIONS TEXTVALID`})
 
 func (s *tempdbScan) step(sc *scope, t *token) {
-	isPlain := t.kind == tokPunct || t.kw == noKeyword && t.kind != tokString && t.kind != tokDouble && !isNotable(t.text)
-	if isPlain && s.awaits == awaitsNothing {
+	if t.kind == tokPunct && s.awaits == awaitsNothing {
 		return
 	}
 	f := &sc.v.reads
@@ -94,9 +69,12 @@ func mayReachTempTable(t *token) bool {
 	return false
 }
 
+// isMetadataName includes the dynamic management views, and system functions that do the same.
 func isMetadataName(t *token) bool {
-	hasPrefix := func(prefix string) bool { return utf16word.HasPrefix(t.text, prefix) }
-	return isNotable(t.text) && (isAmong(t.text, metadataFunctions...) || slices.ContainsFunc(metadataPrefixes, hasPrefix))
+	if len(t.text) > 4 && t.text[4] == '_' {
+		return utf16word.HasPrefix(t.text, "DM_") || utf16word.HasPrefix(t.text, "FN_MY_") || utf16word.HasPrefix(t.text, "FN_LISTEXT")
+	}
+	return metadataFunctions.find(t.text)
 }
 
 // mentionsTempdb reports whether a string may name tempdb or a temporary object. Half of another character may

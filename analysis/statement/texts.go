@@ -225,6 +225,9 @@ func (r *reader) cacheable() bool {
 	const shown = Identity | BatchIdentity | Writes | ReadsLast | Implicit | Remembered | ReadsRemembered | ReadsScopeIdentity | Uncounted | LeavesLast |
 		NeedsEarlier | MayNeedIdentity | ReadsCursorValues | replacesValues | UsesHostName | Inserts
 	v := &r.v
-	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines &&
-		!r.assigned && !r.hasGoto && len(r.params.used) == 0 && !r.tables.namesIndirectCode && (!r.tables.writes || v.Effects&Writes != 0)
+	changesSession := len(v.events) > 0 || v.defines || r.assigned
+	runsOtherCode := len(v.unread) > 0 || v.cursor.writes || r.tables.namesIndirectCode
+	hidesWrite := r.tables.writes && v.Effects&Writes == 0
+	varies := r.hasGoto || len(r.params.used) > 0 || hidesWrite
+	return v.Effects&^shown == 0 && !changesSession && !runsOtherCode && !varies
 }

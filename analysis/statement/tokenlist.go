@@ -31,13 +31,34 @@ func (toks tokenList) kw(i int) keyword {
 	return toks[i].kw
 }
 
+// is reports whether index i, which may be out of range, has the punctuation mark.
+func (toks tokenList) is(i int, punct byte) bool { return i >= 0 && i < len(toks) && toks[i].is(punct) }
+
+func (toks tokenList) isWholeString(i int) bool {
+	return i < len(toks) && toks[i].kind == tokString && !toks[i].incomplete
+}
+
+// isAssignment reports whether "@v =" begins at index i.
+func (toks tokenList) isAssignment(i int) bool {
+	return i >= 0 && toks.is(i+1, '=') && toks[i].kind == tokVar
+}
+
+// hasEmptyArguments reports whether "()" follows index i.
+func (toks tokenList) hasEmptyArguments(i int) bool { return toks.is(i+1, '(') && toks.is(i+2, ')') }
+
+// enclosesLocalText reports whether the token at index i is alone in parentheses, as in EXEC (...) without AT.
+func (toks tokenList) enclosesLocalText(i int) bool {
+	isRemote := i+2 < len(toks) && toks[i+2].isWord("AT")
+	return toks.is(i-1, '(') && toks.is(i+1, ')') && !isRemote
+}
+
 // startsStatement reports whether the statement before index i certainly ends there.
 func (toks tokenList) startsStatement(i int) bool {
 	return i >= len(toks) || toks[i].starts == startsYes
 }
 
 func (toks tokenList) skipSemicolons(i int) int {
-	for i < len(toks) && toks[i].is(';') {
+	for toks.is(i, ';') {
 		i++
 	}
 	return i

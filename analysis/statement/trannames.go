@@ -72,8 +72,8 @@ func (t *controlNames) add(o controlNames) {
 }
 
 func (t *controlNames) same(o *controlNames) bool {
-	return t.begunVariable == o.begunVariable && t.otherVariable == o.otherVariable && t.unknownCode == o.unknownCode && t.savepoint == o.savepoint &&
-		slices.Equal(t.list, o.list)
+	sameVariables := t.begunVariable == o.begunVariable && t.otherVariable == o.otherVariable
+	return sameVariables && t.unknownCode == o.unknownCode && t.savepoint == o.savepoint && slices.Equal(t.list, o.list)
 }
 
 func (t *controlNames) size() int {
@@ -103,7 +103,7 @@ func (p *ownTransactions) noteTransactionName(sc *scope, toks []token) {
 
 // forgetBegunVariable handles a variable. Any statement other than a transaction statement may assign it.
 func (p *ownTransactions) forgetBegunVariable(sc *scope, t *token) {
-	if len(p.begunVariables) == 0 || sc.stmt == kwBegin || sc.stmt == kwCommit || sc.stmt == kwRollback || sc.stmt == kwSave {
+	if len(p.begunVariables) == 0 || sc.stmt.in(kwBegin, kwCommit, kwRollback, kwSave) {
 		return
 	}
 	name := t.value()
@@ -136,7 +136,8 @@ func (v *Verdict) RollsBackToOwnBegin(errorText string, code func(Reference) *Mo
 			hasOtherName = true
 		}
 	}
-	return !names.otherVariable && (namesBegin || names.begunVariable && !hasOtherName && !names.unknownCode)
+	onlyBegunVariable := names.begunVariable && !hasOtherName && !names.unknownCode
+	return !names.otherVariable && (namesBegin || onlyBegunVariable)
 }
 
 // containsName reports whether a message has name as a whole word. Only ASCII characters continue a word, because

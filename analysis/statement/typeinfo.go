@@ -22,11 +22,12 @@ func OnlyDescribesServer(utf16 []byte) bool {
 		toks = toks[1:]
 	}
 	name := parseName(toks)
-	if name.last() == nil || !name.last().isSystem() || name.n > 3 || l.unterminated || l.ambiguous {
+	isSystemCall := name.last() != nil && name.last().isSystem() && name.n <= 3
+	if !isSystemCall || l.unterminated || l.ambiguous {
 		return false
 	}
 	for _, t := range toks[name.size:] {
-		if t.kind != tokNumber && t.kind != tokVar && !t.is('-') && !t.is(',') && !t.is('=') && !t.is(';') {
+		if t.kind != tokNumber && t.kind != tokVar && !t.isMark("-,=;") {
 			return false
 		}
 	}

@@ -133,7 +133,8 @@ type Verdict struct {
 
 // Harmless reports whether the request leaves settings and pins unchanged.
 func (v *Verdict) Harmless() bool {
-	return v.varied == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && v.Effects&Resets == 0
+	mayPin := len(v.events) > 0 || len(v.unread) > 0 || v.cursor.writes
+	return v.varied == 0 && !mayPin && v.Effects&Resets == 0
 }
 
 // ChangesSession reports whether the request changes settings or other state that later requests may
@@ -143,7 +144,9 @@ func (v *Verdict) ChangesSession() bool { return v.ChangesKnownState() || v.Runs
 // ChangesKnownState is ChangesSession without the unknown procedures.
 func (v *Verdict) ChangesKnownState() bool {
 	for i := range v.events {
-		if e := &v.events[i]; e.kind != transactionRolledBack && e.kind != pinTransient && e.kind != pinUndone && e.reason != UnseenCode && !e.isFetchPin() {
+		e := &v.events[i]
+		lasts := e.kind != transactionRolledBack && e.kind != pinTransient && e.kind != pinUndone
+		if lasts && e.reason != UnseenCode && !e.isFetchPin() {
 			return true
 		}
 	}
