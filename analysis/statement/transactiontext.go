@@ -1,14 +1,20 @@
 package statement
 
 import (
-	"encoding/binary"
+	"bytes"
+	"slices"
 	"strings"
+	"unicode"
 
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxTransactionText is the longest text that is read as a TransactionText, in bytes.
-const maxTransactionText = 200
+// Limits on a TransactionText.
+const (
+	maxDriverText        = 200 // bytes of the text that a driver sends
+	maxTransactionTokens = 20
+	maxTransactionName   = 32 // characters; SQL Server accepts no more
+)
 
 // TransactionText is a batch that only begins or ends a transaction,
 // represented as the equivalent transaction manager request.
@@ -18,57 +24,91 @@ type TransactionText struct {
 	First   int  // with BeginNext, the length in bytes of the part that ends the first transaction
 }
 
-// ReadTransactionText parses a batch that only begins or ends a transaction. Drivers that
-// do not use transaction manager requests send these texts when autocommit is off. It
-// rejects texts with names or comments, which no driver sends.
+// ReadTransactionText is ReadTransactionBatch for the texts that drivers send when autocommit is off, if they
+// do not use transaction manager requests. It rejects texts with names or comments, which no driver sends.
 func ReadTransactionText(utf16 []byte) (m TransactionText, ok bool) {
-	if len(utf16) > maxTransactionText || len(utf16)%2 != 0 {
+	if len(utf16) > maxDriverText {
 		return m, false
 	}
-	var ascii [maxTransactionText / 2]byte
-	n := len(utf16) / 2
-	for i := range n {
-		switch c := binary.LittleEndian.Uint16(utf16[2*i:]); {
-		case tds.IsSpace(c):
-			ascii[i] = ' '
-		case c >= 0x80:
-			return m, false
-		default:
-			ascii[i] = byte(c)
-		}
-	}
-	text := strings.ToLower(string(ascii[:n]))
-	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == ';' })
-	take := func(all ...string) bool {
-		if len(words) < len(all) {
-			return false
-		}
-		for i, w := range all {
-			if words[i] != w {
-				return false
-			}
-		}
-		words = words[len(all):]
-		return true
-	}
-	begins := func() bool { return take("begin", "tran") || take("begin", "transaction") }
-	if begins() {
-		m.Type = tds.TMBegin
-		return m, len(words) == 0
-	}
-	m.Guarded = take("if", "@@trancount", ">", "0")
-	switch {
-	case take("commit"):
-		m.Type = tds.TMCommit
-	case take("rollback"):
-		m.Type = tds.TMRollback
-	default:
-		return m, false
-	}
-	_ = take("tran") || take("transaction") || take("work")
-	if len(words) == 0 {
-		return m, true
-	}
-	m.BeginNext, m.First = begins(), 2*strings.LastIndex(text, "begin")
-	return m, m.BeginNext && len(words) == 0
+	m, ok = ReadTransactionBatch(utf16)
+	return m, ok && m.Name == "" && !bytes.ContainsAny(utf16, "-/")
 }
+
+// ReadTransactionBatch parses a batch that only begins or ends a transaction, or ends one and begins the next. Only a
+// lone statement may have a name. The name keeps its case, because SQL Server compares transaction names exactly. It
+// rejects a name in a variable, and WITH MARK.
+func ReadTransactionBatch(utf16 []byte) (m TransactionText, ok bool) {
+	if len(utf16)%2 != 0 || !beginsWith(utf16, kwBegin, kwCommit, kwRollback, kwIf) {
+		return m, false
+	}
+	toks := make(tokenList, 0, maxTransactionTokens)
+	s := newSyntax(utf16)
+	for s.next() {
+		if len(toks) == maxTransactionTokens {
+			return m, false
+		}
+		toks = append(toks, s.tok)
+	}
+	if s.malformed || s.depth > 0 || s.lex.unterminated || s.lex.ambiguous {
+		return m, false
+	}
+	return toks.transactionText(utf16)
+}
+
+// beginsWith reports whether the first token of a text, apart from semicolons, is one of the keywords.
+func beginsWith(utf16 []byte, keywords ...keyword) bool {
+	l := lexer{b: utf16[:len(utf16)&^1], final: true}
+	var t token
+	for l.next(&t); t.is(';'); l.next(&t) {
+	}
+	return slices.Contains(keywords, t.kw)
+}
+
+// transactionText parses the tokens of a whole text.
+func (toks tokenList) transactionText(utf16 []byte) (m TransactionText, ok bool) {
+	at := toks.skipSemicolons(0)
+	if toks.kw(at) == kwIf { // a WHILE may commit several times
+		at, m.Guarded = toks.skipGuard(at)
+	}
+	s, ok := toks.transactionAt(at)
+	m.Type, at = s.kind, toks.skipSemicolons(s.next)
+	isLone := at == len(toks) && !m.Guarded
+	switch {
+	case !ok:
+		return m, false
+	case s.named:
+		m.Name = toks[s.next-1].value()
+		return m, isLone && isTransactionName(&toks[s.next-1])
+	case s.kind == tds.TMBegin:
+		return m, isLone
+	}
+	if next, ok := toks.transactionAt(at); ok && next.kind == tds.TMBegin && !next.named {
+		m.BeginNext, m.First = true, toks[at].offsetIn(utf16)
+		at = toks.skipSemicolons(next.next)
+	}
+	return m, at == len(toks)
+}
+
+// isTransactionName reports whether the server would certainly accept t as a transaction's name.
+func isTransactionName(t *token) bool {
+	if t.incomplete || len(t.text) == 0 || len(t.text) > 2*maxTransactionName {
+		return false
+	}
+	name := t.value()
+	if t.kind == tokBracket {
+		return name[0] != '@' && !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
+	}
+	irregular := func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return t.kind == tokWord && !t.isStarter() && !strings.ContainsFunc(name, irregular) &&
+		!strings.Contains(nonStarterReservedWords, " "+strings.ToLower(name)+" ")
+}
+
+// nonStarterReservedWords are the reserved words of T-SQL that start no statement.
+const nonStarterReservedWords = " add all and any as asc authorization between browse by cascade case check clustered coalesce collate column compute" +
+	" constraint contains containstable convert cross current current_date current_time current_timestamp current_user cursor database default" +
+	" desc disk distinct distributed double dump errlvl escape except exists exit external file fillfactor for foreign freetext freetexttable" +
+	" from full function group having holdlock identity identity_insert identitycol in index inner intersect into is join key left like lineno" +
+	" load national nocheck nonclustered not null nullif of off offsets on opendatasource openquery openrowset openxml option or order outer" +
+	" over percent pivot plan precision primary proc procedure public read references replication restrict right rowcount rowguidcol rule schema" +
+	" securityaudit semantickeyphrasetable semanticsimilaritydetailstable semanticsimilaritytable session_user some statistics system_user table" +
+	" tablesample textsize then to top tran transaction trigger try_convert tsequal union unique unpivot user values varying view when where with "

@@ -181,24 +181,20 @@ func (s *Source) describeText(a *Action, text []byte) {
 	if !a.Writes || s.Inert {
 		return
 	}
-	control, restart := statement.ReadControl(text), statement.ReadRestart(text)
+	control := statement.ReadControl(text)
 	a.Begins = a.Begins || control.Begins
 	a.Commits = control.Commits
-	a.NamesRollback = restart.AnyNamed
-	rest := control.Rest
+	a.NamesRollback = control.AnyNamed
 	switch {
-	case restart.Rest == nil:
-	case !restart.RollsBack:
+	case !control.HasRollback:
+	case !control.RollsBack:
 		a.Rollback = MayRollBack
-	case restart.Named || restart.Branches:
+	case control.Named || control.Branches:
 		a.Rollback = NamedRollback
 	default:
 		a.Rollback = RollsBack
 	}
-	if withoutRollbacks := statement.ReadRestart(rest).Rest; withoutRollbacks != nil {
-		rest = withoutRollbacks
-	}
-	a.Writes = !access.OnlyScratch && !s.OnlyReads(s.Analyze(rest))
+	a.Writes = !access.OnlyScratch && !s.OnlyReads(s.Analyze(control.Rest))
 	a.FillsScratch = access.FillsOlder
 	if s.Type != tds.PacketSQLBatch || !a.Commits {
 		return
