@@ -47,6 +47,11 @@ func TestValuesAreNotHandles(t *testing.T) {
 		"EXEC [sys].[sp_execute];1 @handle = 7 SELECT sp_execute 8",
 		"EXEC('EXEC sp_\\\r\nexecute 7') EXEC('EXEC sp_execute 7')",
 		"CREATE OR ALTER PROC p AS EXEC sp_execute 8",
+		"SET @a = 'EXEC sp_execute 7' SET @b = @a EXEC (@b) EXEC (@b)",
+		"SET @a = 'EXEC sp_execute 8' SET @b = @a EXEC (@a) INSERT t VALUES (@b)",
+		"SET @s = 'EXEC sp_execute 8' SET @n = LEN(@s) EXEC (@s)",
+		"SET @s = 'EXEC sp_execute 8' EXEC (@s) EXEC p @s OUTPUT",
+		"UPDATE t SET @s = c = 'EXEC sp_execute 8' EXEC (@s)",
 	} {
 		b := tds.AppendUTF16(nil, text)
 		for _, h := range TextHandles(b) {

@@ -124,7 +124,7 @@ func (r *reader) analyzeDynamicSQL() {
 		r.noteUnknownText(r.sites == 0 && !slices.ContainsFunc(passed, func(v passedVariable) bool { return !v.tentative }))
 		return
 	}
-	t.budget = 64<<10 + len(r.text) + log.size()
+	t.budget = minExpansionBytes + len(r.text) + log.size()
 	site := insertion{before: textEnd, database: string(r.siteDatabase.name), unknownDatabase: r.siteDatabase.unknown, inTry: r.siteInTry}
 	for _, id := range t.executed {
 		t.enqueue(variableUse{id, atStart, site})

@@ -18,7 +18,7 @@ func (t *tracer) expression(toks []token) (value []part) {
 			toks = toks[2:]
 		case len(toks) > 0 && toks[0].is('+'):
 			toks = toks[1:]
-		case len(toks) > 1 && toks[0].is('='): // SET @v = column = expression
+		case len(toks) > 1 && toks[0].is('=') && !t.exact: // SET @v = column = expression
 			value, toks = nil, toks[1:]
 		default:
 			toks = nil
@@ -51,7 +51,8 @@ func (t *tracer) term(value []part, toks []token) []part {
 	switch {
 	case first.incomplete:
 		t.overLimit = true
-	case first.kind == tokString:
+	case t.exact && !isExactOperand(first):
+	case first.kind == tokString, first.kind == tokDouble && t.exact:
 		return append(value, t.literal(first))
 	case first.kind == tokNumber:
 		return append(value, part{text: first.value(), literal: true})
@@ -88,7 +89,7 @@ func (t *tracer) literal(s *token) part {
 	if t.outer != nil {
 		t.outer.noteSeen(s, inQuery)
 	}
-	return part{text: withoutPlaceholders(s.value()), literal: true}
+	return part{text: withoutPlaceholders(s.value()), literal: true, source: int32(cap(s.text))}
 }
 
 // mayNotBeColumn reports whether a text in double quotes has a character that rules out the name of a column.

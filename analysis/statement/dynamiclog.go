@@ -22,9 +22,7 @@ type variableLog struct {
 	next              loggedStatement // the statement that is being read
 	keeping           bool
 	textsStart        int  // offset in texts where the current statement begins
-	depth             int  // nesting of parentheses and CASE
 	nextIsConditional bool // the next statement is the body of an IF, ELSE or WHILE
-	afterFirstToken   bool // only the statement's first token has been read
 	compares          bool // the last token is an operator or a word such as WHERE, so no assignment follows
 }
 
@@ -42,10 +40,9 @@ type loggedStatement struct {
 
 // logVariables returns the log of a whole text.
 func logVariables(text []byte) *variableLog {
-	log, l := new(variableLog), lexer{b: text, final: true}
-	var t token
-	for l.next(&t); t.kind > tokCut; l.next(&t) {
-		log.add(&t)
+	log, s := new(variableLog), newSyntax(text)
+	for s.next() {
+		log.add(&s)
 	}
 	return log
 }
@@ -55,37 +52,31 @@ func (l *variableLog) size() int {
 	return len(l.toks)*int(unsafe.Sizeof(token{})) + len(l.statements)*int(unsafe.Sizeof(loggedStatement{})) + len(l.texts)
 }
 
-// add reads the next token of the text.
-func (l *variableLog) add(t *token) {
+// add reads the current token of the text.
+func (l *variableLog) add(text *syntax) {
 	if l.full {
 		return
 	}
-	s := &l.next
-	if l.afterFirstToken && s.kind == kwBegin && (t.kw == kwTransaction || t.kw == kwDistributed || t.kw == kwDialog || t.kw == kwConversation) {
+	s, t := &l.next, &text.tok
+	if text.prev == kwBegin && s.kind == kwBegin && t.isWord("TRAN", "TRANSACTION", "DISTRIBUTED", "DIALOG", "CONVERSATION") {
 		s.blocks-- // the preceding BEGIN did not open a block
 	}
-	l.afterFirstToken = false
 	switch {
-	case t.is('(') || t.kw == kwCase:
-		l.depth++
-	case l.depth > 0 && (t.is(')') || t.kw == kwEnd):
-		l.depth--
-	case l.depth > 0:
-	case t.is(';') && (len(l.toks) == s.from || !equalsWord(l.toks[len(l.toks)-1].text, "SP_EXECUTESQL")): // the semicolon in sp_executesql;1 does not end the statement
-		l.begin(noKeyword)
-		return
-	case t.isStarter():
+	case text.depth > 0:
+	case t.is(';') && len(l.toks) > s.from && equalsWord(l.toks[len(l.toks)-1].text, "SP_EXECUTESQL"): // as in sp_executesql;1
+	case t.starts != startsNo:
 		l.begin(t.kw)
+		if t.is(':') {
+			s.branches, s.blocksStillOpen = true, math.MinInt
+		}
 		return
-	case t.is(':'):
-		l.begin(noKeyword)
-		s.branches, s.blocksStillOpen = true, math.MinInt
-		return
-	case t.kind == tokVar && !l.compares && s.kind != kwIf && s.kind != kwWhile:
-		l.keeping = true
+	case t.kw == kwSet: // it begins a list of assignments
+		t = &token{kind: tokPunct, punct: ','}
+	case t.kind == tokVar && text.cases == 0:
+		l.keeping = l.keeping || !l.compares && s.kind != kwIf && s.kind != kwWhile
 	}
-	l.compares = t.kw == kwOn || t.kw == kwOr || t.kw == kwNot || t.kind == tokPunct && !t.is(',') && !t.is(')') ||
-		t.isWord("WHERE", "AND")
+	isOperator := t.kind == tokPunct && !t.is(',') && !t.is(')')
+	l.compares = isOperator || t.isWord("ON", "OR", "NOT", "WHERE", "AND")
 	if l.keeping {
 		l.keep(*t)
 	}
@@ -108,7 +99,6 @@ func (l *variableLog) begin(k keyword) {
 	s.guarded, l.nextIsConditional = l.nextIsConditional, l.nextIsConditional && k == noKeyword
 	l.keeping = k == kwExec
 	l.compares = false
-	l.afterFirstToken = true
 	switch k {
 	case kwIf, kwElse, kwWhile:
 		l.nextIsConditional, s.branches = true, true
@@ -148,9 +138,7 @@ func (l *variableLog) keep(t token) {
 	}
 }
 
-func isOutput(t *token) bool {
-	return t.isWord("OUTPUT", "OUT")
-}
+func isOutput(t *token) bool { return t.isWord("OUTPUT", "OUT") }
 
 // assignmentPrefixLen returns the number of tokens of "@v =" or "@v +=" at the start of toks, or 0.
 func assignmentPrefixLen(toks []token) int {
@@ -171,28 +159,22 @@ func executedText(toks []token) []token {
 	if text := executeSQLText(toks); text != nil && !text[0].isText() {
 		return text
 	}
-	toks = toks[assignmentPrefixLen(toks):]
-	if len(toks) == 0 || !toks[0].is('(') || len(toks) >= 3 && toks[1].isText() && toks[2].is(')') {
+	c, ok := parseCall(toks)
+	isLiteral := len(c.rest) >= 3 && c.rest[1].isText() && c.rest[2].is(')')
+	if !ok || c.proc != nil || isLiteral {
 		return nil
 	}
-	return toks[:skipGroup(toks)]
+	return c.rest[:skipGroup(c.rest)]
 }
 
 // executeSQLText returns the one token that is the text of a call of sp_executesql, or nil for other calls. toks starts
 // after the word EXEC.
 func executeSQLText(toks []token) []token {
-	toks = toks[assignmentPrefixLen(toks):]
-	n := parseName(toks)
-	if t := n.last(); t == nil || n.n == 4 || !equalsWord(t.text, "SP_EXECUTESQL") {
+	c, _ := parseCall(toks)
+	if !c.isExecuteSQL() || len(c.rest) == 0 {
 		return nil
 	}
-	if toks = toks[n.size:]; len(toks) > 1 && toks[0].is(';') && toks[1].kind == tokNumber {
-		toks = toks[2:]
-	}
-	if toks = toks[assignmentPrefixLen(toks):]; len(toks) == 0 {
-		return nil
-	}
-	return toks[:1]
+	return c.rest[assignmentPrefixLen(c.rest):][:1]
 }
 
 // skipGroup returns the length of the parenthesized group or CASE at the start of toks.

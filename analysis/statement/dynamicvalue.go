@@ -7,10 +7,11 @@ import (
 
 // Limits on the values that are traced in one text.
 const (
-	maxVariables    = 1<<16 - 2 // the number of variables that placeholders can encode
-	maxNesting      = 24        // depth of parentheses and CASE in an expression
-	maxAppended     = 1 << 17   // appended parts, counted once for each value that receives them
-	maxReplacements = 16        // REPLACE calls on one variable
+	maxVariables      = 1<<16 - 2 // the number of variables that placeholders can encode
+	maxNesting        = 24        // depth of parentheses and CASE in an expression
+	maxAppended       = 1 << 17   // appended parts, counted once for each value that receives them
+	minExpansionBytes = 64 << 10  // the part of tracer.budget that does not depend on the text
+	maxReplacements   = 16        // REPLACE calls on one variable
 )
 
 // Reserved variable numbers.
@@ -25,6 +26,7 @@ type part struct {
 	text     string
 	variable int // valid if literal is false
 	literal  bool
+	source   int32 // for a string of the text, the capacity of its token's text, which locates it; else 0
 }
 
 // variable holds all values that a T-SQL variable may have anywhere in a text. An expression with
@@ -41,6 +43,7 @@ type variable struct {
 
 	// These fields are used while the assignments are read.
 	name     string
+	traced   int32  // the occurrences of its name that the tracer has read
 	declared bool   // the text declares the variable; otherwise it is a parameter
 	entry    int    // for a parameter, the variable for a read that may see the argument; 0 if there is no such read
 	initial  []part // the initial value from DECLARE; moved to values once a statement may read it
@@ -86,6 +89,7 @@ type tracer struct {
 	nesting     int
 	converting  bool   // the current expression is converted like a number or date
 	declaration []byte // of the text's parameters, if it is known
+	exact       bool   // see executedparts.go
 	overLimit   bool   // a limit was exceeded
 
 	queue  []variableUse
@@ -166,7 +170,7 @@ func (t *tracer) statement(k keyword, toks []token) {
 				t.variables[v].declared = true
 				t.variables[v].setType(typeAt(d[1:]))
 				if at := slices.IndexFunc(d, func(t token) bool { return t.is('=') }); at > 0 {
-					initial := t.expression(d[at+1:])
+					initial := t.resolved(t.expression(d[at+1:]))
 					t.variables[v].initial, t.variables[v].region = append(initial, part{literal: true}), t.region
 				}
 			}
@@ -192,6 +196,7 @@ func (t *tracer) assign(id int, value []part, appends bool) {
 	if len(value) > 0 && t.isRead(value[0], id) {
 		value, appends = value[1:], true
 	}
+	value = t.resolved(value)
 	if len(value) == 1 && !value[0].literal && !appends { // as in SET @v = REPLACE(@v, '''', '''''')
 		if e := &t.variables[value[0].variable]; e.escapedFor != 0 && len(e.values) == 1 && len(e.values[0]) == 1 && t.isRead(e.values[0][0], id) {
 			t.variables[id].escapedFor |= e.escapedFor
@@ -261,7 +266,11 @@ func isBlank(value []part) bool {
 	return !slices.ContainsFunc(value, func(p part) bool { return !p.literal || strings.TrimSpace(p.text) != "" })
 }
 
-func (t *tracer) variable(name *token) int { return t.variableNamed(strings.ToUpper(name.value())) }
+func (t *tracer) variable(name *token) int {
+	id := t.variableNamed(strings.ToUpper(name.value()))
+	t.variables[id].traced++
+	return id
+}
 
 func (t *tracer) variableNamed(name string) int {
 	id, ok := t.named[name]

@@ -2,7 +2,6 @@ package statement
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -111,18 +110,21 @@ func (d *databases) scanText(text []byte, whole bool) {
 				d.changedAfterSlowWork.scanStatement(e.toks, i)
 			}
 		}
-		for proc, rest := range e.calls() {
-			if proc.isSystem() {
-				args, _ := parseArguments(nil, rest)
-				d.scanCall(proc.value(), args)
-				if callStart(e.toks[:len(e.toks)-len(rest)]) > delay {
-					d.changedAfterSlowWork.scanCall(proc.value(), args)
-				}
+		for c := range e.calls() {
+			if c.isSystem() {
+				d.addCall(c.proc.value(), c.arguments(), c.start > delay)
 			}
 		}
 		d.afterSlowWork = delay < 0 || !startsWithDynamicSQL(e.toks[delay:]) // dynamic SQL is scanned next, not counted as slow
 		return true
 	})
+}
+
+func (d *databases) addCall(proc string, args []argument, afterSlowWork bool) {
+	d.scanCall(proc, args)
+	if afterSlowWork {
+		d.changedAfterSlowWork.scanCall(proc, args)
+	}
 }
 
 // scanStatement reads a statement, if toks[i] is its second word.
@@ -196,59 +198,49 @@ func (d *changedNames) scanCall(proc string, args []argument) {
 
 // scanRPC reads the calls of an RPC message after ALL_HEADERS, which may be truncated anywhere.
 func (d *databases) scanRPC(b []byte, v tds.Version) {
-	for len(b) > 0 {
-		h, err := tds.ScanRPC(b)
-		if err != nil {
-			return
-		}
-		proc := h.ProcID.String()
-		if h.ProcID == 0 {
-			proc = lastPart(tds.DecodeUTF16(h.Name))
-		}
-		var args []argument
-		for b = b[h.Size:]; len(b) > 0 && !tds.IsRPCSeparator(b[0], v); {
-			p, err := tds.ScanParam(b)
-			if err != nil {
-				p.Size = len(b)
+	var w tds.RPCWalker
+	var proc string
+	var args []argument
+	w.Reset(v, false)
+	for w.Feed(b, true); w.Next(); {
+		args = appendParam(args, &w, b)
+		switch w.Step {
+		case tds.RPCCall:
+			if proc = w.Call.ProcID.String(); w.Call.ProcID == 0 {
+				proc = lastPart(tds.DecodeUTF16(w.Call.Name))
 			}
-			if p.ValueAt > 0 && len(args) < maxArgs {
-				args = append(args, argument{name: tds.DecodeUTF16(p.Name), value: stringParam(p.Type, b[p.ValueAt:p.Size], err == nil)})
+		case tds.RPCParam, tds.RPCPart:
+		default: // the call has ended
+			d.addCall(proc, args, d.afterSlowWork)
+			if a := statementOf(proc, args); a != nil {
+				d.scanText(a.value.text, !a.value.incomplete)
 			}
-			b = b[p.Size:]
+			d.afterSlowWork, proc, args = true, "", args[:0]
 		}
-		if d.afterSlowWork {
-			d.changedAfterSlowWork.scanCall(proc, args)
-		}
-		if a := statementOf(proc, args); a != nil {
-			d.scanText(a.value.text, !a.value.incomplete)
-		}
-		d.scanCall(proc, args)
-		d.afterSlowWork = true
-		b = b[min(1, len(b)):] // skip the separator between calls
 	}
 }
 
-// stringParam makes a token from an RPC parameter value, including its length prefix. If the value is
-// truncated, the token is marked incomplete. An incomplete token holds the available text for Unicode
-// types, and no text for other types.
-func stringParam(t tds.TypeInfo, b []byte, whole bool) token {
-	if text, _, ok := tds.TextParam(t, b); ok {
-		return token{kind: tokString, text: text}
-	}
-	cut := token{kind: tokString, incomplete: true}
+// appendParam adds what the walker's step has of a value in message b. A truncated value is marked incomplete, and has
+// the available text if its type is Unicode.
+func appendParam(args []argument, w *tds.RPCWalker, b []byte) []argument {
+	p, value := parameter{typ: w.Param.Type}, token{kind: tokString, incomplete: true}
+	isCutShort := w.Step == tds.RPCCut && w.Param.ValueAt > 0 && w.Param.Size == 0 && !p.isLong()
 	switch {
-	case whole && !t.PLP():
-		return shortToken(t, b)
-	case t.ID == tds.TypeNText:
-		cut.text = b[min(4, len(b)):]
-	case t.ID != tds.TypeNVarChar && t.ID != tds.TypeNChar:
-	case !t.PLP():
-		cut.text = b[min(2, len(b)):]
-	default:
-		for b = b[min(8, len(b)):]; len(b) > 4; {
-			n := min(uint64(binary.LittleEndian.Uint32(b)), uint64(len(b)-4))
-			cut.text, b = append(cut.text, b[4:4+n]...), b[4+n:]
-		}
+	case w.Step == tds.RPCCall, w.Index >= maxArgs:
+		return args
+	case isCutShort && p.unicode(): // the walker does not stream a short type
+		value.text = b[min(w.At+w.Param.ValueAt+2, len(b)):]
+	case w.Step == tds.RPCPart && p.unicode():
+		args[w.Index].value.text = append(args[w.Index].value.text, w.Value...)
+		return args
+	case w.Step != tds.RPCParam:
+		return args
+	case w.Param.Size == 0:
+	case p.unicode():
+		value.text, _, _ = tds.TextParam(p.typ, w.Value)
+		value.incomplete = false
+	case !p.typ.PLP():
+		value = shortToken(p.typ, w.Value)
 	}
-	return cut
+	return append(args, argument{name: tds.DecodeUTF16(w.Param.Name), value: value})
 }

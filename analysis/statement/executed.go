@@ -51,8 +51,8 @@ func (e *runText) walk(level int, visit func(*runText) bool) bool {
 	if level+1 == maxLevels { // a more deeply nested text pins the client
 		return true
 	}
-	for _, parts := range e.dynamicTexts() {
-		if !e.join(parts).walk(level+1, visit) {
+	for _, inner := range e.dynamicTexts() {
+		if !inner.walk(level+1, visit) {
 			return false
 		}
 	}
@@ -73,9 +73,6 @@ func definesModule(toks []token) bool {
 	return false
 }
 
-// offset returns the offset in e.text at which the text of token t begins.
-func (e *runText) offset(t *token) int { return cap(e.text) - cap(t.text) }
-
 // batchOffset converts an offset in e.text to an offset in the batch, or -1 if there is none.
 func (e *runText) batchOffset(at int) int {
 	if e.batchOffsets == nil {
@@ -84,33 +81,77 @@ func (e *runText) batchOffset(at int) int {
 	return int(e.batchOffsets[at/2])
 }
 
-// calls yields each procedure call in the text: the procedure's unqualified name, and all tokens from
-// its arguments on. It skips calls on linked servers.
-func (e *runText) calls() iter.Seq2[*token, []token] {
-	return func(yield func(*token, []token) bool) {
+// textCall is a call of a procedure or of dynamic SQL.
+type textCall struct {
+	start int     // the index of its first token in a runText
+	proc  *token  // the procedure's unqualified name, or the variable that holds it; nil for EXEC (...)
+	rest  []token // all tokens from its arguments on
+}
+
+// calls yields each call in the text. It skips procedures on linked servers.
+func (e *runText) calls() iter.Seq[textCall] {
+	return func(yield func(textCall) bool) {
 		for i := range e.toks {
 			toks := e.toks[i:]
 			switch {
 			case toks[0].kw == kwExec, toks[0].kw == kwCall && i > 0 && e.toks[i-1].kind == tokPunct:
-				if toks = toks[1:]; len(toks) > 2 && toks[0].kind == tokVar && toks[1].is('=') {
-					toks = toks[2:] // skip "@status ="
-				}
-			case i > 0:
+				toks = toks[1:]
+			case i > 0, toks[0].is('('):
 				continue // only the first statement can call a procedure without EXEC
 			}
-			n := parseName(toks)
-			proc, rest := n.last(), toks[n.size:]
-			if proc == nil && len(toks) > 0 && (toks[0].kind == tokString || toks[0].kind == tokVar) {
-				proc, rest = &toks[0], toks[1:]
-			}
-			if len(rest) > 1 && rest[0].is(';') && rest[1].kind == tokNumber {
-				rest = rest[2:] // skip the number of a grouped procedure
-			}
-			if proc != nil && n.n < 4 && !yield(proc, rest) {
+			c, ok := parseCall(toks)
+			if c.start = i; ok && !yield(c) {
 				return
 			}
 		}
 	}
+}
+
+// parseCall parses the tokens after the word EXEC. ok is false if they name nothing on this server.
+func parseCall(toks []token) (c textCall, ok bool) {
+	toks = toks[assignmentPrefixLen(toks):] // skip "@status ="
+	switch n := parseName(toks); {
+	case len(toks) == 0, n.n >= maxNameParts:
+		return c, false
+	case toks[0].is('('):
+		return textCall{rest: toks}, true
+	case toks[0].kind == tokString, toks[0].kind == tokVar:
+		c = textCall{proc: &toks[0], rest: toks[1:]}
+	default:
+		c = textCall{proc: n.last(), rest: toks[n.size:]}
+	}
+	if len(c.rest) > 1 && c.rest[0].is(';') && c.rest[1].kind == tokNumber {
+		c.rest = c.rest[2:] // skip the number of a grouped procedure
+	}
+	return c, c.proc != nil
+}
+
+func (c *textCall) isSystem() bool { return c.proc != nil && c.proc.isSystem() }
+
+func (c *textCall) isExecuteSQL() bool {
+	return c.proc != nil && equalsWord(c.proc.text, "SP_EXECUTESQL")
+}
+
+func (c *textCall) arguments() []argument {
+	args, _ := parseArguments(nil, c.rest)
+	return args
+}
+
+// executed returns the expression whose value the call runs or prepares on this server, or nil.
+func (c *textCall) executed() []token {
+	switch {
+	case c.proc == nil:
+		if n := skipGroup(c.rest); n == len(c.rest) || !c.rest[n].isWord("AT") {
+			return c.rest[:n]
+		}
+	case c.proc.kind == tokVar:
+		return []token{*c.proc}
+	case c.isSystem():
+		if a := statementOf(c.proc.value(), c.arguments()); a != nil {
+			return []token{a.value}
+		}
+	}
+	return nil
 }
 
 // statementOf returns the argument that a system procedure executes or prepares, nil if it has none.
@@ -145,23 +186,25 @@ type ExecutedCall struct {
 func ExecutedCalls(batch []byte) iter.Seq[ExecutedCall] {
 	return func(yield func(ExecutedCall) bool) {
 		eachRunText(batch, true, func(e *runText) bool {
-			for proc, rest := range e.calls() {
-				if !proc.isSystem() {
-					continue
-				}
-				c := ExecutedCall{Name: proc.text}
-				if args, _ := parseArguments(nil, rest); len(args) > 0 && args[0].value.kind == tokNumber && !args[0].minus {
-					t := &args[0].value
-					at := e.offset(t)
-					if from := e.batchOffset(at); from >= 0 && e.batchOffset(at+len(t.text)-2) == from+len(t.text)-2 {
-						c.From, c.To = from, from+len(t.text)
-					}
-				}
-				if !yield(c) {
+			for c := range e.calls() {
+				if c.isSystem() && !yield(e.describe(c)) {
 					return false
 				}
 			}
 			return true
 		})
 	}
+}
+
+func (e *runText) describe(c textCall) ExecutedCall {
+	call := ExecutedCall{Name: c.proc.text}
+	args := c.arguments()
+	if len(args) == 0 || args[0].value.kind != tokNumber || args[0].minus {
+		return call
+	}
+	at, size := args[0].value.offsetIn(e.text), len(args[0].value.text)
+	if from := e.batchOffset(at); from >= 0 && e.batchOffset(at+size-2) == from+size-2 {
+		call.From, call.To = from, from+size
+	}
+	return call
 }

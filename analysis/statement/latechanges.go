@@ -66,16 +66,6 @@ func startsWithDynamicSQL(toks []token) bool {
 	if len(toks) < 2 || toks[0].kw != kwExec {
 		return false
 	}
-	name := parseName(toks[1:])
-	return toks[1].is('(') || name.last() != nil && name.last().isWord("SP_EXECUTESQL")
-}
-
-// callStart returns the index of the token that starts the call whose arguments follow toks.
-func callStart(toks []token) int {
-	for i := len(toks) - 1; i > 0; i-- {
-		if toks[i].kw == kwExec || toks[i].kw == kwCall {
-			return i
-		}
-	}
-	return 0
+	c, ok := parseCall(toks[1:])
+	return ok && (c.proc == nil || c.isExecuteSQL())
 }

@@ -113,7 +113,7 @@ func (r *reader) step(t *token) {
 func (r *reader) followCode(t *token) {
 	sc := &r.scope
 	if r.log != nil {
-		r.log.add(t)
+		r.log.add(&r.syntax)
 	}
 	if r.objectDDL.followObjectDDL(sc, t) {
 		r.redefined.noteCascade(sc, r.objectDDL.object)
