@@ -4,13 +4,17 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/tds"
 )
 
 // Access describes the tables of a text, from its tokens alone. It is for the rare requests that are compared with a
 // skipped one, so unlike a Verdict it is not computed for every request.
 type Access struct {
 	// Named has the last parts of the names that may be tables, and of the procedures, in lower case. Written has those
-	// that the text may write. Neither has table variables.
+	// that the text may write. Neither has table variables, or the alias or common table expression through which a
+	// statement writes.
 	Named, Written []string
 	// Opaque means that the text may write other tables too, as through a procedure or dynamic SQL.
 	Opaque bool
@@ -29,168 +33,161 @@ type Access struct {
 
 // ReadAccess parses a whole text.
 func ReadAccess(utf16 []byte) Access {
-	toks, _ := allTokens(utf16)
-	if len(toks) == 0 {
+	r := accessReader{syntax: newSyntax(utf16), atStart: true}
+	shape, part, tokens := fnv.New64a(), make([]byte, 0, 64), 0
+	for ; tokens <= maxListedTokens && r.next(); tokens++ {
+		r.endName()
+		r.readToken()
+		part = r.tok.appendShape(part[:0])
+		_, _ = shape.Write(part) // a hash returns no error
+	}
+	if tokens == 0 || tokens > maxListedTokens || r.lex.unterminated || r.lex.ambiguous {
 		return Access{Opaque: true, Queries: true}
 	}
-	r := accessReader{toks: toks, Access: Access{Shape: toks.shape()}}
-	if first := toks.skipSemicolons(0); !toks.startsStatement(first) && toks.kw(first) != kwWith && !toks[first].is('(') {
-		r.readCall(first) // the first statement of a batch needs no EXEC
-	}
-	s := newSyntax(utf16)
-	for i := range toks {
-		s.next()
-		if i > 0 && toks[i-1].is('.') {
-			continue
-		}
-		if name, _ := toks.objectName(i); s.atTable() && name != "" {
-			r.Named = append(r.Named, name)
-		}
-		r.readKeyword(i)
-	}
+	r.endName()
+	r.endStatement()
 	if r.mayUseAlias {
 		r.Written = append(r.Written, r.Named...)
 	}
-	r.OnlyScratch = !r.lasting && !r.Opaque
+	r.Opaque = r.Opaque || !r.writes.complete()
+	r.OnlyScratch = !r.lasting && !r.Opaque && (!r.changesRows || !r.writes.shadowing.mayShadow())
+	r.Shape = max(shape.Sum64(), 1)
 	return r.Access
 }
 
 type accessReader struct {
 	Access
-	toks        tokenList
+	syntax
+	writes      writeFinder
+	query       clauseFilter
 	created     []string // #tables
 	lasting     bool     // a target may be a permanent table
-	mayUseAlias bool     // a target may stand for another table of the text
+	changesRows bool
+	mayUseAlias bool // a target may stand for another table of the text
+	awaitsFrom  bool // a FROM clause may define the alias of an earlier target
+	atStart     bool // the text has had only semicolons so far
+
+	// The name that is being read.
+	target      writePart
+	isCallee    bool
+	wantsCallee bool
+
+	// The current statement.
+	aliasTarget    string   // its target, which is recorded at its end unless it proves to be an alias
+	aliasMayFollow bool     // a FROM has followed that target
+	ctes           []string // the names of its common table expressions
 }
 
-func (r *accessReader) readKeyword(i int) {
-	toks := r.toks
-	switch toks[i].kw {
-	case kwSelect, kwFetch:
-		r.Queries = true
-	case kwExec, kwCall:
-		r.readCall(i + 1)
-	case kwInsert, kwUpdate, kwDelete, kwMerge:
-		if i == 0 || toks[i-1].kw != kwFor { // FOR UPDATE belongs to a cursor
-			r.readWrite(i)
-		}
-	case kwInto:
-		if i > 0 && toks[i-1].kw != kwInsert && toks[i-1].kw != kwMerge {
-			r.readTarget(i+1, true)
-		}
-	case kwCreate, kwDrop, kwTruncate:
-		r.readDefinition(i)
-	case noKeyword:
-		r.Opaque = r.Opaque || isAmong(toks[i].text, "OPENQUERY", "OPENROWSET") || toks[i].isWord("NEXT") && toks.kw(i+2) == kwFor
-	case kwBegin:
-		r.Opaque = r.Opaque || slices.Contains([]keyword{kwDialog, kwConversation, kwDistributed}, toks.kw(i+1))
+func (r *accessReader) readToken() {
+	t := &r.tok
+	if t.starts != startsNo {
+		r.endStatement()
+	}
+	isBareCall := r.atStart && t.starts == startsNo && !t.is('(') // the first statement of a batch needs no EXEC
+	r.atStart = r.atStart && t.is(';')
+	found := r.writes.step(&r.syntax)
+	if r.link == outsideName {
+		r.target, r.isCallee = found, isBareCall || r.wantsCallee && t.isName() && r.last != roleOperand
+		r.wantsCallee = t.kw == kwExec || t.kw == kwCall || r.wantsCallee && (t.kind == tokVar || t.is('='))
+	}
+	r.lasting = r.lasting || found.isTarget() && r.reserved // as in UPDATE STATISTICS
+	r.changesRows = r.changesRows || found == rowTarget
+	r.awaitsFrom = r.awaitsFrom || found == rowTarget && r.writes.allowsAlias()
+	r.mayUseAlias = r.mayUseAlias || r.awaitsFrom && t.kw == kwFrom || found == rowTarget && r.writes.mayFollowCTE
+	calls := isBareCall || r.wantsCallee
+	lacksName := found.isTarget() && !t.isName() && t.kind != tokVar
+	r.Queries = r.Queries || calls || t.kw == kwSelect || t.kw == kwFetch
+	if r.hidesWrites() || calls || lacksName || found == unknownWrite {
+		r.Opaque = true
+	}
+	r.readAlias()
+}
+
+// hidesWrites reports whether the current token shows a write that has no target in the text.
+func (r *accessReader) hidesWrites() bool {
+	if o := r.query.step(&r.tok, r.prev, r.depth); o == readonly.Writes || o == readonly.Remote { // NEXT VALUE FOR, or OPENQUERY
+		return true
+	}
+	switch r.tok.kw {
+	case kwDialog, kwDistributed:
+		return r.prev == kwBegin
 	case kwAlter, kwBackup, kwBulk, kwCheckpoint, kwDBCC, kwDeny, kwGrant, kwKill, kwReconfigure, kwRestore, kwRevoke, kwSave, kwShutdown,
 		kwUpdatetext, kwWritetext, kwDisable, kwEnable, kwConversation, kwReceive, kwAdd:
-		r.Opaque = true
+		return r.link == outsideName
 	}
+	return false
 }
 
-func (r *accessReader) readCall(i int) {
-	r.Opaque, r.Queries = true, true
-	if i+1 < len(r.toks) && r.toks[i].kind == tokVar && r.toks[i+1].is('=') {
-		i += 2
-	}
-	if name, _ := r.toks.objectName(i); name != "" {
-		r.Named = append(r.Named, name)
-		r.Written = append(r.Written, name)
-		r.TakesAppLock = r.TakesAppLock || procedureNamed(name) == procGetAppLock
-	}
-}
-
-// readWrite reads the target of the INSERT, UPDATE, DELETE or MERGE at i.
-func (r *accessReader) readWrite(i int) {
-	toks, at := r.toks, i+1
-	if toks.kw(at) == kwInto || toks.kw(at) == kwFrom {
-		at++
-	}
-	if at < len(toks) && toks[at].isWord("TOP") {
-		r.lasting, r.mayUseAlias = true, true
+// readAlias notes a token that defines the name of a common table expression, or the alias that the statement writes.
+func (r *accessReader) readAlias() {
+	t := &r.tok
+	if r.depth > 0 || r.link != outsideName || !t.isName() {
 		return
 	}
-	// A common table expression ends with a parenthesis, and an UPDATE or DELETE can name an alias of its FROM clause.
-	followsParenthesis := i > 0 && toks[i-1].is(')') && slices.ContainsFunc(toks[:i], func(t token) bool { return t.kw == kwWith })
-	hasFrom := toks[i].kw != kwInsert && slices.ContainsFunc(toks[at:], func(t token) bool { return t.kw == kwFrom })
-	r.mayUseAlias = r.mayUseAlias || followsParenthesis || hasFrom
-	r.readTarget(at, false)
-}
-
-// readDefinition reads the CREATE, DROP or TRUNCATE at i.
-func (r *accessReader) readDefinition(i int) {
-	toks, at := r.toks, i+2
-	if toks.kw(i+1) == kwTable {
-		if toks.kw(at) == kwIf {
-			at += 2
-		}
-		for next := r.readTarget(at, toks[i].kw != kwTruncate); next < len(toks) && toks[next].is(','); {
-			next = r.readTarget(next+1, true)
-		}
-		return
-	}
-	const longestPrefix = 5 // as in CREATE UNIQUE CLUSTERED INDEX name ON
-	isIndex := false
-	for at = i + 1; at < min(len(toks), i+longestPrefix) && toks[at].kw != kwOn; at++ {
-		isIndex = isIndex || toks[at].isWord("INDEX")
-	}
-	if isIndex && toks.kw(at) == kwOn {
-		r.readTarget(at+1, true)
-	} else {
-		r.Opaque = true
-	}
-}
-
-// readTarget records the table at i, and returns the index after its name. defines means that the statement creates or
-// drops the table, or an index of it.
-func (r *accessReader) readTarget(i int, defines bool) (next int) {
-	name, next := r.toks.objectName(i)
 	switch {
-	case i < len(r.toks) && r.toks[i].kind == tokVar:
-		return i + 1
-	case name == "":
-		r.Opaque = true
-		return next
-	case next > i+1 || !r.toks[i].isLocalTempTable() && !r.toks[i].hasPrefix("##"):
+	case r.verb == kwWith && t.kw == noKeyword:
+		r.ctes = append(r.ctes, strings.ToLower(t.value()))
+	case t.kw == kwFrom:
+		r.aliasMayFollow = r.aliasTarget != ""
+	case !r.aliasMayFollow || r.clause != fromClause:
+	case (r.prev == kwAs || !r.last.takesSubquery()) && strings.ToLower(t.value()) == r.aliasTarget:
+		r.aliasTarget, r.aliasMayFollow, r.lasting = "", false, true
+	}
+}
+
+// endName records the name before the current token, if it is that of a table or a procedure.
+func (r *accessReader) endName() {
+	if !r.nameEnded || !r.target.isTarget() && !r.isCallee && !r.name.position.mayBeWritten() {
+		return
+	}
+	name, unqualified := strings.ToLower(tds.DecodeUTF16(r.name.last())), r.name.parts == 1
+	if r.target.isTarget() {
+		r.classifyTarget(name, unqualified)
+	}
+	switch {
+	case r.isCallee:
+		r.TakesAppLock = r.TakesAppLock || procedureNamed(name) == procGetAppLock
+		r.addWritten(name)
+	case unqualified && r.target != newTable && slices.Contains(r.ctes, name):
+		r.lasting = r.lasting || r.target.isTarget()
+	case unqualified && r.target == rowTarget && r.writes.allowsAlias() && r.aliasTarget == "":
+		r.aliasTarget = name
+	case r.target.isTarget():
+		r.addWritten(name)
+	default:
+		r.Named = append(r.Named, name)
+	}
+}
+
+func (r *accessReader) classifyTarget(name string, unqualified bool) {
+	switch table := (token{kind: tokWord, text: r.name.last()}); {
+	case !unqualified || !table.isLocalTempTable() && !table.hasPrefix("##"):
 		r.lasting = true
-	case defines:
+	case r.target != rowTarget && r.target != truncatedTable:
 		r.created = append(r.created, name)
 	case !slices.Contains(r.created, name):
 		r.FillsOlder = true
 	}
-	r.Named = append(r.Named, name)
-	r.Written = append(r.Written, name)
-	return next
 }
 
-// objectName returns the last part of the name that starts at i, in lower case, and the index after the name.
-func (toks tokenList) objectName(i int) (name string, next int) {
-	for i < len(toks) && toks[i].isName() {
-		name = strings.ToLower(toks[i].value())
-		if i++; i == len(toks) || !toks[i].is('.') {
-			break
-		}
-		for i < len(toks) && toks[i].is('.') {
-			i++
-		}
+func (r *accessReader) endStatement() {
+	if r.aliasTarget != "" {
+		r.addWritten(r.aliasTarget)
 	}
-	return name, i
+	r.aliasTarget, r.aliasMayFollow, r.ctes = "", false, r.ctes[:0]
 }
 
-func (toks tokenList) shape() uint64 {
-	h := fnv.New64a()
-	for i := range toks {
-		part := []byte{0}
-		switch t := &toks[i]; {
-		case t.kind == tokPunct:
-			part = append(part, t.punct)
-		case t.kind == tokString, t.kind == tokNumber, t.kind == tokBinary, t.kw == kwNull:
-		default:
-			part = append(part, strings.ToLower(t.value())...)
-		}
-		_, _ = h.Write(part) // a hash returns no error
+func (r *accessReader) addWritten(name string) {
+	r.Named, r.Written = append(r.Named, name), append(r.Written, name)
+}
+
+// appendShape appends the token as Access.Shape sees it.
+func (t *token) appendShape(b []byte) []byte {
+	switch b = append(b, 0); {
+	case t.kind == tokPunct:
+		return append(b, t.punct)
+	case t.kind == tokString, t.kind == tokNumber, t.kind == tokBinary, t.kw == kwNull:
+		return b
 	}
-	return max(h.Sum64(), 1)
+	return append(b, strings.ToLower(t.value())...)
 }

@@ -11,21 +11,14 @@ import (
 // maxOwnTables limits the #tables that are tracked in one procedure.
 const maxOwnTables = 64
 
-// scratchFilter is the state of the search for writes to anything but scratch tables. Each word that
-// begins a write must be followed by a scratch table, in one of a few forms.
+// scratchFilter is the state of the search for writes to anything but scratch tables.
 type scratchFilter struct {
-	verb         keyword // the word that began the latest write
-	expects      writePart
-	mayFollowCTE bool // a common table expression may precede verb
-	afterThen    bool
-	merging      bool // inside a MERGE statement
+	writeFinder
 	hasTable     bool // the text may have declared or created a table
 	writes       bool // the text names a scratch table as a target
 	usesOwnTable bool // the text relies on the creation of a #table
 	ownTables    []ownTable
-
-	shadowing shadowFilter
-	alias     aliasTarget
+	alias        aliasTarget
 }
 
 // ownTable is a #table whose creation precedes the current statement on every path.
@@ -33,23 +26,6 @@ type ownTable struct {
 	name  []byte // a part of the module's text
 	depth int    // the number of blocks around its creation
 }
-
-// writePart is what must come next in a write.
-type writePart uint8
-
-const (
-	noWrite       writePart = iota
-	rowTarget               // after INSERT, UPDATE, DELETE, MERGE or INTO
-	topCount                // after TOP
-	objectKind              // after CREATE, DROP or TRUNCATE
-	indexName               // after CREATE INDEX
-	indexOn                 // after the name of the index
-	newTable                // after CREATE TABLE
-	existingTable           // after DROP TABLE, TRUNCATE TABLE or CREATE INDEX ... ON
-	afterTarget             // after the target's name, which a dot must not continue
-)
-
-var indexKinds = []string{"UNIQUE", "CLUSTERED", "NONCLUSTERED", "COLUMNSTORE"}
 
 // isLocalTempTable reports whether a token is a name such as #t. A heading such as [# of rows] is not.
 func (t *token) isLocalTempTable() bool {
@@ -65,106 +41,39 @@ func (f *scratchFilter) followWrites(sc *scope, t *token) bool {
 		f.ownTables = nil
 	}
 	ok := f.followAlias(sc, t) && f.stepWrite(sc, t)
-	f.shadowing.step(t, sc.prev, f.expects == afterTarget, f.merging)
-	f.afterThen = f.merging && t.isWord("THEN")
-	f.merging = f.merging && !t.is(';')
 	f.hasTable = f.hasTable || t.kw == kwTable
 	return ok
 }
 
 // endWrites is like followWrites, for the end of the text.
 func (f *scratchFilter) endWrites(sc *scope) bool {
-	return (f.expects == noWrite || f.expects == afterTarget) && f.alias.resolved() &&
+	return f.complete() && f.alias.resolved() &&
 		(!f.writes || !f.shadowing.mayShadow()) && (!f.usesOwnTable || !sc.hasGoto)
 }
 
 func (f *scratchFilter) stepWrite(sc *scope, t *token) bool {
-	switch f.expects {
+	if f.expects == afterTarget && t.is('.') {
+		return false
+	}
+	switch f.step(&sc.syntax) {
 	case noWrite:
-		f.begin(t)
+		return true
 	case rowTarget:
-		return f.readRowTarget(sc, t)
-	case topCount:
-		if t.is(')') {
-			f.expects = rowTarget
-		}
-		return t.is('(') || t.is(')') || t.kind == tokNumber || t.kind == tokVar
-	case objectKind:
-		return f.readObjectKind(t)
-	case indexName:
-		f.expects = indexOn
-		return t.isName()
-	case indexOn:
-		f.expects = existingTable
-		return t.kw == kwOn
+		f.writes = true
+		return f.isScratch(t) || f.beginAlias(sc, t)
 	case newTable:
 		return f.readNewTable(sc, t)
-	case existingTable:
-		return f.readExistingTable(sc, t)
-	case afterTarget:
-		f.expects = noWrite
-		if f.verb == kwDrop && t.is(',') {
-			f.expects = existingTable
-		}
-		f.begin(t)
-		return !t.is('.')
+	case droppedTable:
+		return f.readDroppedTable(sc, t)
+	case truncatedTable, indexedTable:
+		return f.verb != kwDrop && f.owns(t)
 	}
-	return true
-}
-
-// begin starts a write, if t is its first word.
-func (f *scratchFilter) begin(t *token) {
-	switch t.kw {
-	case kwInsert, kwUpdate, kwDelete, kwMerge, kwInto:
-		if f.afterThen && t.kw != kwMerge && t.kw != kwInto { // an action of MERGE has no target of its own
-			return
-		}
-		f.expects = rowTarget
-	case kwCreate, kwDrop, kwTruncate:
-		f.expects = objectKind
-	default:
-		return
-	}
-	f.verb = t.kw
-	f.mayFollowCTE = f.shadowing.hasWith && f.shadowing.afterParen
-}
-
-func (f *scratchFilter) readObjectKind(t *token) bool {
-	switch {
-	case t.kw == kwTable && f.verb == kwCreate:
-		f.expects = newTable
-	case t.kw == kwTable:
-		f.expects = existingTable
-	case f.verb == kwCreate && t.isWord("INDEX"):
-		f.expects = indexName
-	default:
-		return f.verb == kwCreate && t.isWord(indexKinds...)
-	}
-	return true
-}
-
-func (f *scratchFilter) readRowTarget(sc *scope, t *token) bool {
-	switch {
-	case sc.prev == kwMerge && t.isWord("JOIN", "UNION"): // a hint
-		f.expects = noWrite
-	case t.isWord("TOP"):
-		f.expects = topCount
-	case t.isWord("PERCENT"), t.kw == kwFrom && f.verb == kwDelete, t.kw == kwInto && (f.verb == kwInsert || f.verb == kwMerge):
-	case f.verb == kwInto && sc.stmt == kwSelect && sc.depth == 0:
-		return f.readNewTable(sc, t)
-	default:
-		f.expects = afterTarget
-		f.writes = true
-		f.merging = f.merging || f.verb == kwMerge
-		return f.isScratch(t) || f.beginAlias(sc, t)
-	}
-	return true
+	return false
 }
 
 // readNewTable reads the name after CREATE TABLE or SELECT INTO. The table counts as created until the end
 // of the enclosing block.
 func (f *scratchFilter) readNewTable(sc *scope, t *token) bool {
-	f.expects = afterTarget
 	f.hasTable = true
 	if !sc.isModule || sc.level > 0 || !t.isLocalTempTable() {
 		return false
@@ -175,17 +84,10 @@ func (f *scratchFilter) readNewTable(sc *scope, t *token) bool {
 	return true
 }
 
-// readExistingTable reads the name of a table that the procedure must have created itself. After a DROP, the name may
+// readDroppedTable reads the name of a table that the procedure must have created itself. After a DROP, the name may
 // mean a table of the caller. In a loop that also affects earlier statements, so a DROP there returns false.
-func (f *scratchFilter) readExistingTable(sc *scope, t *token) bool {
-	if f.verb == kwDrop && (t.kw == kwIf || t.kw == kwExists) {
-		return true
-	}
-	f.expects = afterTarget
+func (f *scratchFilter) readDroppedTable(sc *scope, t *token) bool {
 	owned := f.owns(t)
-	if f.verb != kwDrop {
-		return owned
-	}
 	f.ownTables = slices.DeleteFunc(f.ownTables, func(o ownTable) bool { return mayBeSameName(o.name, t.text) })
 	return owned && !sc.statementMayRepeat
 }

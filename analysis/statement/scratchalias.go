@@ -66,7 +66,7 @@ func (f *scratchFilter) beginAlias(sc *scope, t *token) bool {
 	switch {
 	case !f.hasTable, f.alias.name != nil, f.mayFollowCTE:
 		return false
-	case f.verb != kwUpdate && f.verb != kwDelete, sc.stmt != f.verb, sc.depth > 0:
+	case !f.allowsAlias(), sc.stmt != f.verb, sc.depth > 0:
 		return false
 	case !t.isName(), t.kw != noKeyword, t.incomplete, len(t.text) == 0, t.hasPrefix("#"):
 		return false
