@@ -44,7 +44,7 @@ func TestReadAccess(t *testing.T) {
 		"DELETE @t OUTPUT deleted.n INTO #t":                                    {named: "#t", written: "#t", scratch: true, fills: true},
 		"DROP TABLE dbo.a, dbo.b":                                               {named: "a b", written: "a b"},
 		"DROP INDEX i ON #t":                                                    {named: "#t", written: "#t", scratch: true},
-		"MERGE a USING b ON 1 = 1 WHEN NOT MATCHED THEN INSERT (n) VALUES (1);": {named: "a b", written: "a"},
+		"MERGE a USING b ON 1 = 1 WHEN NOT MATCHED THEN INSERT VALUES (1);":     {named: "a b", written: "a"},
 		"SELECT n AS value FOR XML PATH":                                        {scratch: true},
 		"UPDATE STATISTICS stock":                                               {},
 		"EXEC @p @h OUTPUT":                                                     {opaque: true},

@@ -21,7 +21,7 @@ type overflow struct {
 func (r *reader) addOverflow(t *token) {
 	o := &r.overflow
 	o.to = r.lex.pos
-	if r.log == nil {
+	if r.dynamic.log == nil {
 		return
 	}
 	if o.bytes += len(t.text) + int(unsafe.Sizeof(*t)); o.bytes <= maxArgumentBytes {
@@ -35,7 +35,7 @@ func (r *reader) allArguments() (args []argument, complete bool) {
 	toks, o := r.toks[min(r.firstArgToken, r.n):r.n:r.n], &r.overflow
 	switch {
 	case !r.truncated:
-	case r.log != nil:
+	case r.dynamic.log != nil:
 		toks = append(toks, o.copies...)
 	default:
 		l := lexer{b: r.lex.b[:o.to], pos: o.from, final: true}
@@ -128,10 +128,10 @@ func (c *rpc) collectArgument(w *tds.RPCWalker) {
 // passCollected analyzes the arguments of a call that has ended.
 func (c *rpc) passCollected() {
 	r, q := &c.outer, &c.call
-	list, texts := r.awaitedText, q.texts
-	r.awaitedText, q.texts = nil, rpcArguments{}
+	list, texts := r.dynamic.awaitedText, q.texts
+	r.dynamic.awaitedText, q.texts = nil, rpcArguments{}
 	if q.proc == procText || q.name == "sp_prepexec" {
 		list = locate(list, q.declaration)
 	}
-	r.passArguments(list, texts.list, texts.bytes <= maxArgumentBytes && !c.param.awaitsParts && !c.truncated)
+	r.dynamic.passArguments(r, list, texts.list, texts.bytes <= maxArgumentBytes && !c.param.awaitsParts && !c.truncated)
 }

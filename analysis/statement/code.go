@@ -84,7 +84,7 @@ func (j Judge) Call(name string) *Module {
 	var r reader
 	r.beginStored(j)
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, "EXEC "+name), true
-	r.forwards = true
+	r.dynamic.forwards = true
 	r.run()
 	r.end()
 	return r.module()
@@ -163,7 +163,7 @@ func (r *reader) callStored(n ObjectName) bool {
 		m := r.j.Code.Procedure(n)
 		noteUserCall(&r.scope, n, m)
 		r.applyModule(m, n, false)
-		r.passToModule(m, n)
+		r.dynamic.passToModule(r, m, n)
 	} else {
 		r.noteUnreadableCall()
 		r.v.Effects |= Identity | Writes | Remembered

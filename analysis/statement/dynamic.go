@@ -18,49 +18,61 @@ import (
 // dynamicSQL names the pin for dynamic SQL whose text cannot be determined.
 const dynamicSQL = "dynamic SQL"
 
+// dynamicPass finds what the dynamic SQL of a text does, and which of the text's parameters become a part of it. Its
+// methods take the reader, because they analyze inner scopes.
+type dynamicPass struct {
+	log     *variableLog // set only if the text is streamed
+	sites   dynamicSites
+	pending bool // a site has not been analyzed yet
+
+	textParameters []textParameter // the text's own; their positions are not resolved yet
+	passed         []passedVariable
+	awaitedText    []textParameter // those of the current RPC call, whose arguments have not arrived yet
+	forwards       bool            // the text stands for a synonym, whose call has the arguments
+}
+
 // dynamicSites describes the statements of a text that run dynamic SQL.
 type dynamicSites struct {
-	log              *variableLog // set only if the text is streamed
-	sites            int
-	siteDatabase     databaseRef // the database in which the dynamic SQL runs; unknown unless all statements agree
-	siteInTry        bool        // some of the dynamic SQL runs inside TRY
-	siteImpersonates bool        // some of the dynamic SQL may run as another user
-	siteIsFirst      bool        // no statement before the first site sets @@ERROR and @@ROWCOUNT
-	siteBeforeFetch  bool        // some of the dynamic SQL may run before any FETCH
-	siteBeforeOpen   bool        // some of the dynamic SQL runs before any OPEN
+	count        int
+	database     databaseRef // the database in which the dynamic SQL runs; unknown unless all statements agree
+	inTry        bool        // some of the dynamic SQL runs inside TRY
+	impersonates bool        // some of the dynamic SQL may run as another user
+	isFirst      bool        // no statement before the first site sets @@ERROR and @@ROWCOUNT
+	beforeFetch  bool        // some of the dynamic SQL may run before any FETCH
+	beforeOpen   bool        // some of the dynamic SQL runs before any OPEN
 }
 
 // noteCursorsAtSite records which cursor values dynamic SQL at the current statement may get from an earlier request.
-func (r *reader) noteCursorsAtSite() {
-	r.siteBeforeFetch = r.siteBeforeFetch || r.values.fetchDepth == 0
-	r.siteBeforeOpen = r.siteBeforeOpen || !r.values.openedCursor
+func (d *dynamicPass) noteCursorsAtSite(r *reader) {
+	d.sites.beforeFetch = d.sites.beforeFetch || r.values.fetchDepth == 0
+	d.sites.beforeOpen = d.sites.beforeOpen || !r.values.openedCursor
 }
 
 // forgetValuesSetAfterSites keeps later statements from hiding that the dynamic SQL reads values of an earlier request.
-func (r *reader) forgetValuesSetAfterSites() {
+func (d *dynamicPass) forgetValuesSetAfterSites(r *reader) {
 	r.values.insertDepth = 0
-	if r.siteBeforeFetch {
+	if d.sites.beforeFetch {
 		r.values.fetchDepth = 0
 	}
-	r.values.openedCursor = r.values.openedCursor && !r.siteBeforeOpen
+	r.values.openedCursor = r.values.openedCursor && !d.sites.beforeOpen
 }
 
 // noteOpaqueCode handles a call whose code is not a literal in the text. For EXEC (...) and
 // sp_executesql, it records the call's context for analyzeDynamicSQL. Any other call pins the client,
 // because only the server can identify the code.
-func (r *reader) noteOpaqueCode(what string) {
+func (d *dynamicPass) noteOpaqueCode(r *reader, what string) {
 	if what != "EXEC (...)" && what != "sp_executesql" {
 		r.pinForUnknownCode(what)
 		return
 	}
 	in := r.calleeDatabase()
-	in.unknown = in.unknown || r.sites > 0 && (r.siteDatabase.unknown || !bytes.Equal(in.name, r.siteDatabase.name))
-	r.siteDatabase = in
-	r.siteInTry, r.siteImpersonates = r.siteInTry || r.inTry(), r.siteImpersonates || r.impersonations > 0
-	r.siteIsFirst = r.siteIsFirst || r.sites == 0 && !r.values.maySetRowCount
-	r.noteCursorsAtSite()
-	r.sites++
-	r.runsDynamic = true
+	in.unknown = in.unknown || d.sites.count > 0 && (d.sites.database.unknown || !bytes.Equal(in.name, d.sites.database.name))
+	d.sites.database = in
+	d.sites.inTry, d.sites.impersonates = d.sites.inTry || r.inTry(), d.sites.impersonates || r.impersonations > 0
+	d.sites.isFirst = d.sites.isFirst || d.sites.count == 0 && !r.values.maySetRowCount
+	d.noteCursorsAtSite(r)
+	d.sites.count++
+	d.pending = true
 }
 
 // position is where a variable's value is inserted into an executed text.
@@ -112,20 +124,23 @@ func (t *tracer) enqueue(u variableUse) {
 }
 
 // analyzeDynamicSQL analyzes the dynamic SQL of a text that has been read to its end.
-func (r *reader) analyzeDynamicSQL() {
-	log, passed := r.log, r.passed
-	r.passed = nil
-	r.forgetValuesSetAfterSites()
+func (d *dynamicPass) analyzeDynamicSQL(r *reader) {
+	if !d.pending && len(d.passed) == 0 {
+		return
+	}
+	log, passed := d.log, d.passed
+	d.pending, d.passed = false, nil
+	d.forgetValuesSetAfterSites(r)
 	if log == nil {
 		log = logVariables(r.text)
 	}
-	t := r.newTracer(log, passed)
-	if t.overLimit || len(t.executed) < r.sites || r.level+1 >= maxLevels {
-		r.noteUnknownText(r.sites == 0 && !slices.ContainsFunc(passed, func(v passedVariable) bool { return !v.tentative }))
+	t := newTracer(&r.scope, log, passed)
+	if t.overLimit || len(t.executed) < d.sites.count || r.level+1 >= maxLevels {
+		noteUnknownText(&r.scope, d.sites.count == 0 && !slices.ContainsFunc(passed, func(v passedVariable) bool { return !v.tentative }))
 		return
 	}
 	t.budget = minExpansionBytes + len(r.text) + log.size()
-	site := insertion{before: textEnd, database: string(r.siteDatabase.name), unknownDatabase: r.siteDatabase.unknown, inTry: r.siteInTry}
+	site := insertion{before: textEnd, database: string(d.sites.database.name), unknownDatabase: d.sites.database.unknown, inTry: d.sites.inTry}
 	for _, id := range t.executed {
 		t.enqueue(variableUse{id, atStart, site})
 	}
@@ -136,8 +151,8 @@ func (r *reader) analyzeDynamicSQL() {
 		u := t.queue[i]
 		v := &t.variables[u.variable]
 		t.site, r.inEndedTry = u.insertion, u.inTry
-		r.values.maySetRowCount = maySetRowCount && (i > 0 || !r.siteIsFirst)
-		if !r.traceOrigin(v, u) {
+		r.values.maySetRowCount = maySetRowCount && (i > 0 || !d.sites.isFirst)
+		if !d.traceOrigin(r, v, u) {
 			continue
 		}
 		for _, value := range v.values {
@@ -148,7 +163,7 @@ func (r *reader) analyzeDynamicSQL() {
 			if n == nil {
 				n = new(reader)
 			}
-			r.analyzeValue(n, t, u, value)
+			d.analyzeValue(r, n, t, u, value)
 		}
 		if v.mayBeExternal || v.parameter != "" {
 			for _, with := range v.replaced { // the pattern may occur in the part that is not known here
@@ -160,11 +175,11 @@ func (r *reader) analyzeDynamicSQL() {
 
 // traceOrigin handles the values that v may get from outside the text. It returns false if no value of v can be
 // code in this use.
-func (r *reader) traceOrigin(v *variable, u variableUse) bool {
+func (d *dynamicPass) traceOrigin(r *reader, v *variable, u variableUse) bool {
 	switch {
 	case u.at != atMiddle:
 		if v.mayBeExternal || v.parameter != "" || len(v.values) == 0 {
-			r.noteUnknownText(u.tentative)
+			noteUnknownText(&r.scope, u.tentative)
 		}
 	case v.inert, v.short && u.context == inString, v.escapedFor.has(u.context):
 		return false
@@ -173,16 +188,16 @@ func (r *reader) traceOrigin(v *variable, u variableUse) bool {
 			r.useLoginValues(names.LoginValues())
 		}
 	case v.mayBeExternal:
-		r.noteUnknownText(u.tentative)
+		noteUnknownText(&r.scope, u.tentative)
 	case v.parameter != "":
-		r.noteTextParameter(v.parameter, u.insertion)
+		d.noteTextParameter(r, v.parameter, u.insertion)
 	}
 	return true
 }
 
 // analyzeValue writes out one possible value of u's variable as SQL, and adds the effects of that SQL
 // to r. Variables that remain as placeholders are queued for analysis in turn. n is a scratch reader.
-func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part) {
+func (d *dynamicPass) analyzeValue(r, n *reader, t *tracer, u variableUse, value []part) {
 	w := valueExpander{tracer: t}
 	w.writeVariable(u.variable, value)
 	if len(w.placeholders) == 0 && u.context.encloses(w.text()) {
@@ -191,12 +206,12 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part)
 	for _, h := range w.placeholders {
 		t.variables[h.variable].seenIn = 0
 	}
-	end, site := len(w.out), fragmentSite{u.at, u.insertion, r.siteImpersonates || r.sites == 0}
+	end, site := len(w.out), fragmentSite{u.at, u.insertion, d.sites.impersonates || d.sites.count == 0}
 	text := w.inContext(u)
-	r.analyzeFragment(n, t, text, site)
+	analyzeFragment(r, n, t, text, site)
 	if n.lex.unterminated && !u.context.quoted() { // a placeholder may hide a quote, or the fragment may begin inside a string
 		site.at = atMiddle
-		r.analyzeFragment(n, t, "SELECT '"+text, site)
+		analyzeFragment(r, n, t, "SELECT '"+text, site)
 	}
 	for _, h := range w.placeholders {
 		next := variableUse{h.variable, atMiddle, u.insertion}
@@ -217,7 +232,7 @@ type fragmentSite struct {
 	impersonates bool // the fragment may run as another user
 }
 
-func (r *reader) analyzeFragment(n *reader, t *tracer, text string, site fragmentSite) {
+func analyzeFragment(r, n *reader, t *tracer, text string, site fragmentSite) {
 	r.initInnerReader(n)
 	n.level, n.tracing = r.level+1, tracing{tracer: t, fragment: true}
 	// The fragment may run any number of times.
@@ -231,7 +246,7 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, site fragmen
 	}
 	n.analyzeWhole(tds.AppendUTF16(nil, text))
 	if site.tentative {
-		r.v.passesCode = r.v.passesCode || !n.v.Harmless() || n.v.passesCode || n.v.Effects&Transactions&^Implicit != 0 || len(n.textParameters) > 0
+		r.v.passesCode = r.v.passesCode || !n.v.Harmless() || n.v.passesCode || n.v.Effects&Transactions&^Implicit != 0 || len(n.dynamic.textParameters) > 0
 		r.useLoginValues(n.v.LoginValues())
 		return
 	}

@@ -176,7 +176,7 @@ func TestDynamicSQLOfLongRequests(t *testing.T) {
 		for range 100 {
 			sc.Add(part)
 		}
-		if n := sc.r.log.size(); n > 1<<10 {
+		if n := sc.r.dynamic.log.size(); n > 1<<10 {
 			t.Errorf("%s: %d bytes are kept", c.repeated, n)
 		}
 		sc.Add(u16(run))

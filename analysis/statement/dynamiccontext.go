@@ -51,22 +51,22 @@ func contextClosedBy(s string) textContext {
 
 // noteContexts records the context of each placeholder in a token. A placeholder can have several: one
 // in a string is read again if that string is executed.
-func (r *reader) noteContexts(t *token) {
+func noteContexts(sc *scope, t *token) {
 	c := inQuery
 	switch {
 	case t.kind == tokString:
 		c = inString
 	case t.kind == tokBracket:
 		c = inBrackets
-		if r.nextPosition.mayBeWritten() || r.name.dot && r.name.position.mayBeWritten() {
-			r.tracer.noteSeen(t, asTable)
+		if sc.nextPosition.mayBeWritten() || sc.name.dot && sc.name.position.mayBeWritten() {
+			sc.tracer.noteSeen(t, asTable)
 		}
 	case t.kind == tokDouble:
 		c = inDoubleQuotes
-	case r.stmt == kwUpdate, r.stmt == kwDelete:
+	case sc.stmt == kwUpdate, sc.stmt == kwDelete:
 		c = inWrite
 	}
-	r.tracer.noteSeen(t, c)
+	sc.tracer.noteSeen(t, c)
 }
 
 func (t *tracer) noteSeen(in *token, c textContext) {

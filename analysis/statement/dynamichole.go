@@ -61,8 +61,8 @@ func (sc *scope) placeholderIn(names ...[]byte) bool {
 // A placeholder at the start of a statement may hold whole statements, so its variable is queued for
 // analysis. Elsewhere a placeholder is read as a name, and its values are analyzed on their own. It pins
 // the client if it hides the kind of statement, as in 'CREATE ' + @x.
-func (r *reader) handleTracedToken(t *token) bool {
-	r.noteContexts(t)
+func handleTracedToken(r *reader, t *token) bool {
+	noteContexts(&r.scope, t)
 	id, joined, ok := placeholderAt(t.text)
 	if !ok || t.kind != tokWord || id >= len(r.tracer.variables) {
 		switch t.kw {

@@ -61,14 +61,6 @@ type passedVariable struct {
 	insertion
 }
 
-// passedText is a reader's state for arguments that become part of dynamic SQL.
-type passedText struct {
-	textParameters []textParameter // the text's own; their positions are not resolved yet
-	passed         []passedVariable
-	awaitedText    []textParameter // those of the current RPC call, whose arguments have not arrived yet
-	forwards       bool            // the text stands for a synonym, whose call has the arguments
-}
-
 // addTextParameter adds p to a list. Entries that differ only in the text that follows them are merged.
 func addTextParameter(list []textParameter, p textParameter) []textParameter {
 	for i, o := range list {
@@ -102,33 +94,33 @@ func normalizeTextParameters(all []textParameter) (list []textParameter) {
 }
 
 // noteTextParameter records that dynamic SQL uses a parameter of the text.
-func (r *reader) noteTextParameter(name string, at insertion) {
-	if len(r.textParameters) == maxTextParameters {
-		r.noteUnknownText(at.tentative)
+func (d *dynamicPass) noteTextParameter(r *reader, name string, at insertion) {
+	if len(d.textParameters) == maxTextParameters {
+		noteUnknownText(&r.scope, at.tentative)
 		return
 	}
-	r.textParameters = addTextParameter(r.textParameters, textParameter{name, anyArgument, at})
+	d.textParameters = addTextParameter(d.textParameters, textParameter{name, anyArgument, at})
 }
 
 // noteUnknownText records that dynamic SQL has a part that may be any code.
-func (r *reader) noteUnknownText(tentative bool) {
+func noteUnknownText(sc *scope, tentative bool) {
 	if tentative {
-		r.v.passesCode = true
+		sc.v.passesCode = true
 		return
 	}
-	r.v.tranNames.savepoint = true
-	r.pinForUnknownCode(dynamicSQL)
+	sc.v.tranNames.savepoint = true
+	sc.pinForUnknownCode(dynamicSQL)
 }
 
 // abandonTextParameters handles the textParameters of n for which no call has supplied arguments.
-func (r *reader) abandonTextParameters(n *reader) {
-	for _, p := range n.takeTextParameters() {
-		r.noteUnknownText(p.tentative)
+func (d *dynamicPass) abandonTextParameters(r, n *reader) {
+	for _, p := range n.dynamic.takeTextParameters() {
+		noteUnknownText(&r.scope, p.tentative)
 	}
 }
 
-func (r *reader) takeTextParameters() (list []textParameter) {
-	list, r.textParameters = r.textParameters, nil
+func (d *dynamicPass) takeTextParameters() (list []textParameter) {
+	list, d.textParameters = d.textParameters, nil
 	return list
 }
 
@@ -146,12 +138,12 @@ func locate(list []textParameter, declaration []byte) []textParameter {
 
 // moduleTextParameters returns the textParameters of the module that r has read. It analyzes their defaults as part
 // of the module, so that a call need not.
-func (r *reader) moduleTextParameters() []textParameter {
-	list := locate(r.takeTextParameters(), r.params.declaration)
+func (d *dynamicPass) moduleTextParameters(r *reader) []textParameter {
+	list := locate(d.takeTextParameters(), r.params.declaration)
 	for _, p := range list {
 		if p.position != anyArgument {
-			r.passArgument(declaredDefault(r.params.declaration, p.name), p.insertion)
-		} else if !r.forwards {
+			d.passArgument(r, declaredDefault(r.params.declaration, p.name), p.insertion)
+		} else if !d.forwards {
 			r.pinForUnknownCode(dynamicSQL)
 		}
 	}
@@ -178,7 +170,7 @@ func declaredDefault(header []byte, name string) *token {
 
 // passToModule analyzes the arguments of the current call of a procedure, if they become part of its dynamic
 // SQL. m is nil if the procedure has not been read yet.
-func (r *reader) passToModule(m *Module, n ObjectName) {
+func (d *dynamicPass) passToModule(r *reader, m *Module, n ObjectName) {
 	list := unreadParameters
 	if m != nil {
 		list = m.textParameters
@@ -193,31 +185,31 @@ func (r *reader) passToModule(m *Module, n ObjectName) {
 		list[i].database = cmp.Or(list[i].database, string(n.Database))
 	}
 	switch {
-	case r.forwards:
-		r.textParameters = list
+	case d.forwards:
+		d.textParameters = list
 	case r.stmt == kwExec:
 		args, complete := r.allArguments()
-		r.passArguments(list, args, complete)
+		d.passArguments(r, list, args, complete)
 	default:
-		r.awaitedText = list
+		d.awaitedText = list
 	}
 }
 
 // passToText analyzes the arguments of the current EXEC for the textParameters of the literal text that it runs.
-func (r *reader) passToText(list []textParameter) {
+func (d *dynamicPass) passToText(r *reader, list []textParameter) {
 	if len(list) == 0 {
 		return
 	}
 	args, complete := r.allArguments()
 	if r.toks[0].is('(') || len(args) < 2 { // only sp_executesql has parameters
-		r.passArguments(list, nil, false)
+		d.passArguments(r, list, nil, false)
 		return
 	}
-	r.passArguments(locate(list, toUTF16(args[1].value.value())), args[2:], complete)
+	d.passArguments(r, locate(list, toUTF16(args[1].value.value())), args[2:], complete)
 }
 
 // passArguments analyzes the arguments for a call's textParameters. complete is false if args may lack some.
-func (r *reader) passArguments(list []textParameter, args []argument, complete bool) {
+func (d *dynamicPass) passArguments(r *reader, list []textParameter, args []argument, complete bool) {
 	hidden := r.hidesArguments(args)
 	each := func(pass func(*token, insertion)) {
 		for _, p := range list {
@@ -229,7 +221,7 @@ func (r *reader) passArguments(list []textParameter, args []argument, complete b
 				}
 			}
 			if hidden || !complete && (p.position == anyArgument || some == nil) {
-				r.noteUnknownText(p.tentative)
+				noteUnknownText(&r.scope, p.tentative)
 			}
 			for i := range some {
 				if !some[i].omitted {
@@ -240,7 +232,7 @@ func (r *reader) passArguments(list []textParameter, args []argument, complete b
 	}
 	var unbalanced *token
 	each(func(value *token, at insertion) {
-		if r.passArgument(value, at) && !at.tentative {
+		if d.passArgument(r, value, at) && !at.tentative {
 			unbalanced = value
 		}
 	})
@@ -250,59 +242,59 @@ func (r *reader) passArguments(list []textParameter, args []argument, complete b
 	each(func(value *token, at insertion) { // one argument has left a quote open, so the others may be outside theirs
 		if !bytes.Equal(value.text, unbalanced.text) && at.context.quoted() && at.context != asTable {
 			at.context = inQuery
-			r.passArgument(value, at)
+			d.passArgument(r, value, at)
 		}
 	})
 }
 
 // hidesArguments reports whether an argument is a placeholder that may stand for several.
-func (r *reader) hidesArguments(args []argument) bool {
-	return r.tracer != nil && slices.ContainsFunc(args, func(a argument) bool {
+func (x *tracing) hidesArguments(args []argument) bool {
+	return x.tracer != nil && slices.ContainsFunc(args, func(a argument) bool {
 		id, _, ok := placeholderAt(a.value.text)
-		return ok && a.value.kind == tokWord && (id >= len(r.tracer.variables) || !r.tracer.variables[id].inert)
+		return ok && a.value.kind == tokWord && (id >= len(x.tracer.variables) || !x.tracer.variables[id].inert)
 	})
 }
 
 // passArgument analyzes one argument. It reports whether the argument leaves a quote or comment open.
-func (r *reader) passArgument(value *token, at insertion) (unbalanced bool) {
+func (d *dynamicPass) passArgument(r *reader, value *token, at insertion) (unbalanced bool) {
 	switch {
 	case value.is('?'): // a marker of an ODBC call escape
-		r.noteTextParameter("", at)
+		d.noteTextParameter(r, "", at)
 	case value.is('{'), value.kind == tokNumber, value.kind == tokTyped, value.kw == kwNull, value.kw == kwDefault:
 	case value.kind == tokVar:
-		r.passVariable(value.value(), at)
+		d.passVariable(r, value.value(), at)
 	case value.incomplete, value.kind == tokEnd, value.kind == tokBinary:
-		r.noteUnknownText(at.tentative)
+		noteUnknownText(&r.scope, at.tentative)
 	default:
-		return r.passText(value.value(), at)
+		return passText(r, value.value(), at)
 	}
 	return false
 }
 
 // passVariable leaves a variable to analyzeDynamicSQL, which knows its values.
-func (r *reader) passVariable(name string, at insertion) {
+func (d *dynamicPass) passVariable(r *reader, name string, at insertion) {
 	at.inTry = at.inTry || r.inTry()
 	if !at.tentative {
-		r.noteCursorsAtSite()
+		d.noteCursorsAtSite(r)
 	}
 	v := passedVariable{strings.ToUpper(name), at}
 	switch {
-	case slices.Contains(r.passed, v):
-	case len(r.passed) == maxTextParameters:
-		r.noteUnknownText(at.tentative)
+	case slices.Contains(d.passed, v):
+	case len(d.passed) == maxTextParameters:
+		noteUnknownText(&r.scope, at.tentative)
 	default:
-		r.passed = append(r.passed, v)
+		d.passed = append(d.passed, v)
 	}
 }
 
 // passText analyzes a known argument.
-func (r *reader) passText(text string, at insertion) (unbalanced bool) {
+func passText(r *reader, text string, at insertion) (unbalanced bool) {
 	t := r.tracer
 	switch traced := t != nil && hasPlaceholder(text); {
 	case !traced && at.context.encloses(text):
 		return false
 	case r.level >= maxArgumentLevel, traced && at.tentative:
-		r.noteUnknownText(at.tentative)
+		noteUnknownText(&r.scope, at.tentative)
 		return false
 	case !traced:
 		t, text = emptyTracer(), strings.Map(func(c rune) rune { return min(c, firstPlaceholder-1) }, text)
@@ -311,7 +303,7 @@ func (r *reader) passText(text string, at insertion) (unbalanced bool) {
 	n := new(reader)
 	was := r.inEndedTry
 	r.inEndedTry = was || at.inTry
-	r.analyzeFragment(n, t, w.inContext(variableUse{at: atMiddle, insertion: at}), fragmentSite{atMiddle, at, true})
+	analyzeFragment(r, n, t, w.inContext(variableUse{at: atMiddle, insertion: at}), fragmentSite{atMiddle, at, true})
 	r.inEndedTry = was
 	return n.lex.unterminated
 }

@@ -104,12 +104,12 @@ func emptyTracer() *tracer {
 
 // newTracer reads the assignments of a text, and queues the variables that it passes to other code. Those may have any
 // of their values.
-func (r *reader) newTracer(l *variableLog, passed []passedVariable) *tracer {
+func newTracer(sc *scope, l *variableLog, passed []passedVariable) *tracer {
 	l.begin(noKeyword)
 	t := emptyTracer()
 	t.named = map[string]int{}
-	t.declaration = r.params.declaration
-	t.outer = r.tracer
+	t.declaration = sc.params.declaration
+	t.outer = sc.tracer
 	t.overLimit, t.region = l.full, 1
 	t.readStatements(l)
 	t.traceOutputs()

@@ -30,10 +30,7 @@ func (r *reader) analyzeIndirect() {
 	s.span = targetSpan{}
 	r.applyQueried()
 	r.applyDDLTriggers()
-	if r.runsDynamic || len(r.passed) > 0 {
-		r.runsDynamic = false
-		r.analyzeDynamicSQL()
-	}
+	r.dynamic.analyzeDynamicSQL(r)
 	r.applyRedefinitions()
 	if both := createsCode | callsMissing; r.v.Effects&both == both {
 		r.pinForUnknownCode("a procedure that is created and called at once")

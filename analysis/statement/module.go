@@ -195,7 +195,7 @@ func compareReferences(a, b Reference) int {
 
 // module returns the effect of the stored code that r has read.
 func (r *reader) module() *Module {
-	textParameters := r.moduleTextParameters()
+	textParameters := r.dynamic.moduleTextParameters(r)
 	if r.v.cursor.writes {
 		r.pinForUnknownCode("sp_cursor")
 	}

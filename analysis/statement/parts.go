@@ -9,8 +9,8 @@ type partReader struct {
 
 // read analyzes the next part and does not retain it.
 func (f *partReader) read(r *reader, part []byte) {
-	if r.log == nil && r.j.Code != nil {
-		r.log = &variableLog{copies: true}
+	if r.dynamic.log == nil && r.j.Code != nil {
+		r.dynamic.log = &variableLog{copies: true}
 	}
 	b := part
 	if len(f.carry) > 0 {

@@ -36,10 +36,7 @@ type readerState struct {
 	catalog   catalogChanges
 	objectDDL objectDDL
 	redefined redefinitions
-
-	dynamicSites
-	passedText
-	runsDynamic bool // the text runs dynamic SQL that is not a literal
+	dynamic   dynamicPass
 
 	beforeFirstStatement bool // no statement has begun yet
 	semicolon            bool // the previous token is a semicolon in an EXEC
@@ -89,7 +86,7 @@ func (r *reader) step(t *token) {
 	if r.semicolon {
 		r.afterSemicolon(t)
 	}
-	if r.tracer == nil || !r.handleTracedToken(t) {
+	if r.tracer == nil || !handleTracedToken(r, t) {
 		r.place()
 		if r.nameEnded {
 			r.endName()
@@ -112,8 +109,8 @@ func (r *reader) step(t *token) {
 // followCode is step for the passes that find the stored code which a text runs or changes.
 func (r *reader) followCode(t *token) {
 	sc := &r.scope
-	if r.log != nil {
-		r.log.add(&r.syntax)
+	if r.dynamic.log != nil {
+		r.dynamic.log.add(&r.syntax)
 	}
 	if r.objectDDL.followObjectDDL(sc, t) {
 		r.redefined.noteCascade(sc, r.objectDDL.object)

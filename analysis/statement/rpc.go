@@ -71,7 +71,7 @@ func (j Judge) RPC(body []byte, complete bool, s Settings) Verdict {
 
 // analyzeStep analyzes the walker's current step.
 func (c *rpc) analyzeStep(w *tds.RPCWalker) {
-	if len(c.outer.awaitedText) > 0 {
+	if len(c.outer.dynamic.awaitedText) > 0 {
 		c.collectArgument(w)
 	}
 	switch w.Step {

@@ -35,7 +35,7 @@ func (c *rpc) applyText() {
 
 // applyInner adds the inner reader's results to the verdict. Its textParameters await the call's values.
 func (c *rpc) applyInner() {
-	c.outer.awaitedText = append(c.outer.awaitedText, c.inner.takeTextParameters()...)
+	c.outer.dynamic.awaitedText = append(c.outer.dynamic.awaitedText, c.inner.dynamic.takeTextParameters()...)
 	c.outer.applyInnerScope(&c.inner, c.outer.j.Lasting)
 }
 

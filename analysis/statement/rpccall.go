@@ -113,7 +113,7 @@ func (c *rpc) endCall() {
 	if q.beforeText != nil {
 		c.bindText()
 	}
-	if len(r.awaitedText) > 0 {
+	if len(r.dynamic.awaitedText) > 0 {
 		c.passCollected()
 	}
 	bindPendingArguments(&r.scope, q.args[:min(q.n, maxArgs)])

@@ -32,7 +32,7 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 	}
 	waits := r.beforeText != nil
 	// In sp_prepexec the declaration comes before the text; sp_execute has none.
-	needsDeclaration := r.name == "sp_prepexec" || r.proc == procText && (waits || len(c.outer.awaitedText) > 0)
+	needsDeclaration := r.name == "sp_prepexec" || r.proc == procText && (waits || len(c.outer.dynamic.awaitedText) > 0)
 	p.isDeclaration = r.n == 1 && r.firstValueIndex > 1 && !p.text && needsDeclaration
 	if waits && r.n >= r.firstValueIndex {
 		c.beginValue(h)

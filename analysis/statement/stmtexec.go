@@ -207,9 +207,9 @@ func (r *reader) analyzeLiteralScope(text *token, params parameters) {
 	n.params = params
 	n.analyzeWhole(b)
 	r.values.mayKeepRowCount = !n.values.didSetRowCount
-	list := n.takeTextParameters()
+	list := n.dynamic.takeTextParameters()
 	r.applyInnerScope(n, r.j.LastingInside)
-	r.passToText(list)
+	r.dynamic.passToText(r, list)
 }
 
 // newInnerReader returns a reader for a text in EXEC.
@@ -246,7 +246,7 @@ func (r *reader) initInnerReader(n *reader) {
 // text of EXEC (...). Of n's settings, it normally keeps only CONTEXT_INFO and the session context. If
 // the second argument is true, it keeps them all.
 func (r *reader) applyInnerScope(n *reader, lasts bool) {
-	r.abandonTextParameters(n)
+	r.dynamic.abandonTextParameters(r, n)
 	r.v.passesCode = r.v.passesCode || n.v.passesCode
 	r.values.noteInnerScope(&r.scope, n.v.Effects)
 	r.v.reads.Merge(&n.v.reads.Footprint)
@@ -296,7 +296,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 
 // leaveScope ends the scope of a text, and keeps only the settings that survive it.
 func (r *reader) leaveScope() {
-	r.abandonTextParameters(r)
+	r.dynamic.abandonTextParameters(r, r)
 	if !r.nested || r.j.Lasting {
 		return
 	}
@@ -326,6 +326,6 @@ func (r *reader) noteUnseenCode(name string) {
 	case r.j.Unseen == PinUnseen:
 		r.addEvent(event{kind: pinMade, reason: UnseenCode, name: name})
 	case r.j.Code != nil:
-		r.noteOpaqueCode(name)
+		r.dynamic.noteOpaqueCode(r, name)
 	}
 }
