@@ -1,29 +1,22 @@
 package statement
 
-import (
-	"strings"
-
-	"sluice.internal/sluice.git/analysis/utf16word"
-	"sluice.internal/sluice.git/tds"
-)
-
-// maxUse is the longest text that OnlyUses reads, in bytes: room for a name and white space.
-const maxUse = 2*128 + 200
+import "sluice.internal/sluice.git/analysis/utf16word"
 
 // OnlyUses reports whether a text is USE with one name, and nothing else.
 func OnlyUses(utf16 []byte) bool {
-	if len(utf16) > maxUse {
+	if !beginsWith(utf16, kwUse) {
 		return false
 	}
-	text := strings.Trim(tds.DecodeUTF16(utf16), " \t\r\n;")
-	if len(text) < 5 || !strings.EqualFold(text[:3], "USE") {
-		return false
+	s, words := NewScanner(utf16), 0
+	for words <= 2 && s.Next() {
+		switch {
+		case s.tok.isName():
+			words++
+		case !s.Is(';') || words == 1:
+			return false
+		}
 	}
-	name := strings.TrimLeft(text[3:], " \t\r\n")
-	if n := len(name); n > 2 && (name[0] == '[' && name[n-1] == ']' || name[0] == '"' && name[n-1] == '"') {
-		return !strings.ContainsAny(name[1:n-1], `[]"`)
-	}
-	return len(name) < len(text)-3 && !strings.ContainsAny(name, " \t\r\n;[]\"'-/*(")
+	return words == 2 && s.Clear()
 }
 
 // UsedDatabases returns the database of each USE statement in a batch, which may be
@@ -32,13 +25,10 @@ func UsedDatabases(utf16 []byte, whole bool) (names []string) {
 	if !mentionsUse(utf16) {
 		return nil
 	}
-	var r reader
-	r.lex.b = utf16
-	r.lex.final = whole
-	r.lex.maxRetryBytes = len(utf16)
+	l := lexer{b: utf16, final: whole, maxRetryBytes: len(utf16)}
 	var t token
 	for afterUse := false; ; afterUse = t.kind == tokWord && t.kw == kwUse {
-		r.lex.next(&t)
+		l.next(&t)
 		if t.kind <= tokCut {
 			return names
 		}

@@ -12,7 +12,7 @@ func TestOnlyUses(t *testing.T) {
 	for text, want := range map[string]bool{
 		"USE db": true, " use [a b];\r\n": true, `USE "a"`: true, "USE[a]": true, "USE ä": true,
 		"": false, "USE": false, "USE ": false, "USED b": false, "USE a SELECT 1": false, "USE a;SELECT 1": false, "USE [a] SELECT [b]": false,
-		"USE a--b": false, "SELECT 1": false, "USE a/**/": false, "USE [a": false,
+		"USE a--b": true, "SELECT 1": false, "USE a/**/": true, "USE a--\nSELECT 1": false, "USE a.b": false, "USE [a": false,
 	} {
 		if got := OnlyUses(tds.AppendUTF16(nil, text)); got != want {
 			t.Errorf("%q: %v", text, got)
