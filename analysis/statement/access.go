@@ -88,12 +88,16 @@ func (r *accessReader) readToken() {
 	found := r.writes.step(&r.syntax)
 	if r.link == outsideName {
 		r.target, r.isCallee = found, isBareCall || r.wantsCallee && t.isName() && r.last != roleOperand
-		r.wantsCallee = t.kw == kwExec || t.kw == kwCall || r.wantsCallee && (t.kind == tokVar || t.is('='))
+		inStatusPrefix := r.wantsCallee && (t.kind == tokVar || t.is('='))
+		r.wantsCallee = t.kw == kwExec || t.kw == kwCall || inStatusPrefix
 	}
 	r.lasting = r.lasting || found.isTarget() && r.reserved // as in UPDATE STATISTICS
-	r.changesRows = r.changesRows || found == rowTarget
-	r.awaitsFrom = r.awaitsFrom || found == rowTarget && r.writes.allowsAlias()
-	r.mayUseAlias = r.mayUseAlias || r.awaitsFrom && t.kw == kwFrom || found == rowTarget && r.writes.mayFollowCTE
+	if found == rowTarget {
+		r.changesRows = true
+		r.awaitsFrom = r.awaitsFrom || r.writes.allowsAlias()
+		r.mayUseAlias = r.mayUseAlias || r.writes.mayFollowCTE
+	}
+	r.mayUseAlias = r.mayUseAlias || r.awaitsFrom && t.kw == kwFrom
 	calls := isBareCall || r.wantsCallee
 	lacksName := found.isTarget() && !t.isName() && t.kind != tokVar
 	r.Queries = r.Queries || calls || t.kw == kwSelect || t.kw == kwFetch

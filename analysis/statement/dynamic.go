@@ -246,7 +246,9 @@ func analyzeFragment(r, n *reader, t *tracer, text string, site fragmentSite) {
 	}
 	n.analyzeWhole(tds.AppendUTF16(nil, text))
 	if site.tentative {
-		r.v.passesCode = r.v.passesCode || !n.v.Harmless() || n.v.passesCode || n.v.Effects&Transactions&^Implicit != 0 || len(n.dynamic.textParameters) > 0
+		hasEffect := !n.v.Harmless() || n.v.Effects&Transactions&^Implicit != 0
+		passesOn := n.v.passesCode || len(n.dynamic.textParameters) > 0
+		r.v.passesCode = r.v.passesCode || hasEffect || passesOn
 		r.useLoginValues(n.v.LoginValues())
 		return
 	}

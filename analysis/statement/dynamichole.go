@@ -74,11 +74,12 @@ func handleTracedToken(r *reader, t *token) bool {
 	}
 	r.restOptional = r.restOptional || id == gapMarker
 	r.tables.objects.unknown = r.tables.objects.unknown || !r.tracer.variables[id].inert
+	hasLastToken := r.collect && r.n > 0 && !r.truncated
 	switch {
 	case joined && r.objects.into && r.name.parts > 0 && !r.name.dot:
 		r.objects.intoSuffix = append(r.objects.intoSuffix, t.text...)
 		return true
-	case joined && r.collect && r.n > 0 && !r.truncated && r.toks[r.n-1].kind == tokWord && r.toks[r.n-1].kw == noKeyword:
+	case joined && hasLastToken && r.toks[r.n-1].kind == tokWord && r.toks[r.n-1].kw == noKeyword:
 		last := &r.toks[r.n-1]
 		last.text = slices.Concat(last.text, t.text)
 		return true
@@ -89,11 +90,23 @@ func handleTracedToken(r *reader, t *token) bool {
 			r.beforeFirstStatement = r.beforeFirstStatement && !r.midStatement
 		}
 		return true
-	case r.stmt == kwCreate && r.n == 0, r.stmt == kwSet && r.n == 0 && r.prev == kwSet && !r.tracer.variables[id].inert,
-		r.stmt == kwExec && r.isBareCall && id == gapMarker,
-		r.stmt == kwOpen && r.n == 0 && !r.tracer.variables[id].isName(),
-		r.stmt == kwOpen && r.n == 1 && isAmong(r.toks[0].text, "SYMMETRIC", "MASTER"):
-		r.pinForUnknownCode(dynamicSQL) // the placeholder hides the words that determine what the statement does
+	case hidesStatementKind(r, id):
+		r.pinForUnknownCode(dynamicSQL)
+	}
+	return false
+}
+
+// hidesStatementKind reports whether a variable's placeholder hides the words that determine what the statement does.
+func hidesStatementKind(r *reader, id int) bool {
+	switch v := &r.tracer.variables[id]; r.stmt {
+	case kwCreate:
+		return r.n == 0
+	case kwSet:
+		return r.n == 0 && r.prev == kwSet && !v.inert
+	case kwExec:
+		return r.isBareCall && id == gapMarker
+	case kwOpen:
+		return r.n == 0 && !v.isName() || r.n == 1 && isAmong(r.toks[0].text, "SYMMETRIC", "MASTER")
 	}
 	return false
 }

@@ -129,7 +129,8 @@ func (b *textBuilder) textsOfPart(p part, depth int) (texts []string) {
 		return []string{p.text}
 	}
 	v := &b.variables[p.variable]
-	if v.mayBeExternal || v.parameter != "" || v.escapedFor != 0 || len(v.replaced) > 0 || depth >= maxNesting {
+	isUnknown, isChanged := v.mayBeExternal || v.parameter != "", v.escapedFor != 0 || len(v.replaced) > 0
+	if isUnknown || isChanged || depth >= maxNesting {
 		return nil
 	}
 	for _, value := range v.values {

@@ -61,8 +61,9 @@ func typeAt(toks []token) string {
 	if len(toks) > 0 && toks[0].kw == kwAs {
 		toks = toks[1:]
 	}
+	hasMoreWords := len(toks) > 1 && (toks[1].is('.') || equalsWord(toks[1].text, "VARYING"))
 	switch {
-	case len(toks) == 0 || !toks[0].isName() || len(toks) > 1 && (toks[1].is('.') || equalsWord(toks[1].text, "VARYING")):
+	case len(toks) == 0 || !toks[0].isName() || hasMoreWords:
 		return ""
 	case len(toks) > 2 && toks[1].is('('):
 		return strings.ToLower(toks[0].value() + "(" + toks[2].value() + ")")

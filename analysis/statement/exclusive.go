@@ -65,10 +65,11 @@ func isDatabaseWord(payload []byte, at int) bool {
 		return at >= 2*letter && utf16word.HasPrefix(payload[at-2*letter:], word)
 	}
 	if payload[at]|0x20 == 'g' {
-		return at >= 6 && (payload[at-6] <= ' ' || payload[at-6] == '/') && has("log", 2) ||
-			has("sp_droplogin", 9) || has("sp_defaultlanguage", 13)
+		startsWord := at >= 6 && (payload[at-6] <= ' ' || payload[at-6] == '/')
+		return startsWord && has("log", 2) || has("sp_droplogin", 9) || has("sp_defaultlanguage", 13)
 	}
-	return has("database", 4) || has("sp_renamedb", 10) || has("sp_detach_db", 11) || has("sp_dboption", 4) || has("sp_defaultdb", 11)
+	isProcedure := has("sp_renamedb", 10) || has("sp_detach_db", 11) || has("sp_dboption", 4) || has("sp_defaultdb", 11)
+	return isProcedure || has("database", 4)
 }
 
 // databases collects the names for Affected and LateChanges.
@@ -130,13 +131,13 @@ func (d *databases) addCall(proc string, args []argument, afterSlowWork bool) {
 // scanStatement reads a statement, if toks[i] is its second word.
 func (d *changedNames) scanStatement(toks []token, i int) {
 	verb, t := toks[i-1].kw, &toks[i]
-	if t.kw == kwDatabase && (verb == kwAlter || verb == kwDrop || verb == kwRestore) ||
-		verb == kwRestore && t.isWord("LOG") {
+	changes := verb == kwAlter || verb == kwDrop
+	switch {
+	case changes && t.kw == kwDatabase, verb == kwRestore && t.isWord("DATABASE", "LOG"):
 		d.exclusive.addList(toks[i+1:])
-	} else if t.kw == kwDatabase && verb == kwCreate && !isPermission(toks[:i-1], toks[i+1:]) {
+	case verb == kwCreate && t.kw == kwDatabase && !isPermission(toks[:i-1], toks[i+1:]):
 		d.created.addList(toks[i+1:])
-	}
-	if (verb == kwAlter || verb == kwDrop) && t.isWord("LOGIN") {
+	case changes && t.isWord("LOGIN"):
 		d.logins.scanStatement(verb == kwDrop, toks[i+1:])
 	}
 }

@@ -28,9 +28,7 @@ func (l *loginChanges) scanStatement(drops bool, toks []token) {
 	if len(toks) == 0 || !toks[0].isName() {
 		return
 	}
-	is := func(i int, words ...string) bool {
-		return i < len(toks) && toks[i].kind == tokWord && slices.ContainsFunc(words, func(w string) bool { return equalsWord(toks[i].text, w) })
-	}
+	is := func(i int, words ...string) bool { return i < len(toks) && toks[i].isWord(words...) }
 	name := toks[0].value()
 	if drops || is(1, "DISABLE") {
 		l.revoked.add(name)
