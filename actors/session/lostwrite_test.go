@@ -40,6 +40,13 @@ func TestSkippedWritesAreLoggedWithTheirTables(t *testing.T) {
 	})
 }
 
+func distinctUpdates(n int) (texts []string) {
+	for i := range n {
+		texts = append(texts, addStock+strings.Repeat(" SELECT 1", i))
+	}
+	return texts
+}
+
 func TestUncommittedWritesAreLoggedIfTheNodeEndsThem(t *testing.T) {
 	t.Parallel()
 	terminate := func(s skipping, _ *tdstest.Client) { s.srv.TerminateAll(func(Info) bool { return true }) }
@@ -48,10 +55,13 @@ func TestUncommittedWritesAreLoggedIfTheNodeEndsThem(t *testing.T) {
 		end      func(skipping, *tdstest.Client)
 		want     []string
 	}{
-		"one write":     {[]string{addStock}, terminate, []string{"stock rolled_back"}},
-		"two tables":    {[]string{readStock, addStock, "INSERT visits VALUES (1)", readStock}, terminate, []string{"stock,visits rolled_back"}},
-		"only a lock":   {[]string{lockStock}, terminate, nil},
-		"client leaves": {[]string{addStock}, func(_ skipping, c *tdstest.Client) { _ = c.Close() }, nil},
+		"one write":       {[]string{addStock}, terminate, []string{"stock rolled_back"}},
+		"two tables":      {[]string{readStock, addStock, "INSERT visits VALUES (1)", readStock}, terminate, []string{"stock,visits rolled_back"}},
+		"long batch":      {[]string{addStock + strings.Repeat(" SELECT 1", 500) + " INSERT visits VALUES (1)"}, terminate, []string{"stock,visits rolled_back"}},
+		"many statements": {append(distinctUpdates(20), "INSERT visits VALUES (1)"), terminate, []string{"stock,visits rolled_back"}},
+		"too long":        {[]string{addStock + strings.Repeat(" ", 40_000) + " INSERT visits VALUES (1)"}, terminate, []string{"stock,... rolled_back"}},
+		"only a lock":     {[]string{lockStock}, terminate, nil},
+		"client leaves":   {[]string{addStock}, func(_ skipping, c *tdstest.Client) { _ = c.Close() }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachManualCommit(t, func(t *testing.T, m manualCommit) {
@@ -78,12 +88,13 @@ func TestWaitingWriteOfAClientThatLeavesIsLogged(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		s := startSkipping(t)
 		log, reader, writer := s.captureLog(0, 0), s.connect(credentials()), s.connect(credentials())
+		late, lateWrite := s.connect(credentials()), strings.Repeat("SELECT 1 ", 100)+addStock
 		defer s.occupy()()
-		for text, c := range map[string]*tdstest.Client{readStock: reader, addStock: writer} {
+		for text, c := range map[string]*tdstest.Client{readStock: reader, addStock: writer, lateWrite: late} {
 			s.enqueue(c, text, time.Millisecond)
 			_ = c.Close()
 			testwait.Pause(t.Context(), time.Second)
 		}
-		expectLostWrites(t, log, "stock skipped")
+		expectLostWrites(t, log, "stock skipped", "stock skipped")
 	})
 }

@@ -118,7 +118,9 @@ func (w *conclusion) conclude() txstate.Decision {
 		c.conn.Host().Log.Debug("backend is not reused as it is", "bucket", c.conn.Bucket().ID, "reason", fate.String())
 	}
 	d := c.step(w.Event)
-	c.conn.NoteRequest(w.wrote, w.Response.Transaction.Ended) // only now is a transaction without a token recorded
+	if c.conn.NoteRequest(w.wrote, w.Response.Transaction.Ended) { // only now is a transaction without a token recorded
+		r.noteWrites()
+	}
 	if !c.state.Stateless() {
 		c.stopBranches()
 	}

@@ -100,6 +100,7 @@ func (c *Client) serveOnBackend(r *request) bool {
 		return false
 	}
 	c.conn.Running(r.describe(), r.msg.start)
+	r.noteLongWrite()
 	why := c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.beginning(), r.msg.short())
 	if why != nil && !r.msg.ignored {
 		return c.refuse(r, why)

@@ -32,7 +32,7 @@ func TestObstacleIsBlamedOnItsStatement(t *testing.T) {
 		c.Running(Statement{Shape: workload.Named(step.statement)}, time.Now())
 		c.Usage.EndStatement(c.Age(), 0, false, false)
 		c.SetObstacle(step.obstacle)
-		c.Usage.Park()
+		c.Usage.Park(false)
 		if got := c.Usage.Read(c.Age()).Blamed; got != step.want {
 			t.Errorf("%+v: %q is blamed", step, got)
 		}

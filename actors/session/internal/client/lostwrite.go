@@ -26,7 +26,9 @@ const (
 	// usualLosses is how many lines a client logs before it counts as a loglimit.Frequent source.
 	usualLosses = 10
 	// maxLoggedTables limits the names in a line.
-	maxLoggedTables = 16
+	maxLoggedTables = 64
+	// moreTables ends a list of tables that may be incomplete.
+	moreTables = "..."
 )
 
 // lostWrite is one line. It is zero if nothing was lost.
@@ -44,8 +46,12 @@ func (c *Conn) logLostWrite(w lostWrite, reason string) {
 		from = loglimit.Rare
 	}
 	tables := slices.Compact(slices.Sorted(slices.Values(w.tables)))
+	if slices.Contains(tables, moreTables) || len(tables) > maxLoggedTables {
+		tables = slices.DeleteFunc(tables, func(name string) bool { return name == moreTables })
+		tables = append(tables[:min(len(tables), maxLoggedTables)], moreTables)
+	}
 	h := c.loadHandshake()
-	loglimit.Record(c.host.Log, from, "lost write", "host", h.host, "user", h.user, "table", strings.Join(tables[:min(len(tables), maxLoggedTables)], ","),
+	loglimit.Record(c.host.Log, from, "lost write", "host", h.host, "user", h.user, "table", strings.Join(tables, ","),
 		"outcome", w.outcome, "database", h.database, "app", h.app, "bucket", c.bucketID(), "id", c.owner.ID(), "client", c.Address().String(),
 		"reason", fmt.Sprintf("%.300s", reason))
 }
@@ -75,10 +81,29 @@ func (c *Conn) uncommittedTables() (tables []string) {
 	if !c.tran.wrote() {
 		return nil
 	}
-	for _, text := range c.Usage.Writes() {
-		tables = append(tables, accessOf(text).Written...)
-	}
+	tables, _ = c.notedTables()
 	return tables
+}
+
+// notedTables parses the texts of Usage.NoteWrite. lasting means that they may write more than #tables.
+func (c *Conn) notedTables() (tables []string, lasting bool) {
+	texts, partial := c.Usage.Writes()
+	for _, text := range texts {
+		a := statement.ReadAccess(text)
+		tables, lasting = append(tables, a.Written...), lasting || !a.OnlyScratch
+	}
+	if partial {
+		return append(tables, moreTables), true
+	}
+	return tables, lasting
+}
+
+// BeginLongWrite precedes the calls of Usage.NoteWrite for a request that has yet to run.
+func (c *Conn) BeginLongWrite() {
+	if !c.tran.wrote() {
+		c.Usage.ClearWrites()
+	}
+	c.Usage.ExpectWrites()
 }
 
 func accessOf(text string) statement.Access { return statement.ReadAccess(tds.AppendUTF16(nil, text)) }
@@ -108,8 +133,8 @@ func (c *Conn) writeLostByClose(err error) lostWrite {
 	if !unanswered {
 		return w
 	}
-	if a := accessOf(text); !a.OnlyScratch {
-		w.tables = append(w.tables, a.Written...)
+	if tables, writes := c.unansweredTables(text); writes {
+		w.tables = append(w.tables, tables...)
 		if w.outcome == "" {
 			w.outcome = writeSkipped
 		}
@@ -118,6 +143,15 @@ func (c *Conn) writeLostByClose(err error) lostWrite {
 		w.outcome = writeUnknown
 	}
 	return w
+}
+
+// unansweredTables returns what the last request may write. text is its recorded statement.
+func (c *Conn) unansweredTables(text string) (tables []string, writes bool) {
+	if c.Usage.HasWritesOfLast() {
+		return c.notedTables()
+	}
+	a := accessOf(text)
+	return a.Written, !a.OnlyScratch
 }
 
 func closeReason(err error) string {

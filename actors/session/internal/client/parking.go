@@ -105,7 +105,7 @@ func (c *Conn) park() bool {
 	if !isIdle || len(c.Wire.stream.Buffered()) > 0 || !c.Lane().Rest() {
 		return false
 	}
-	c.Usage.Park()
+	c.Usage.Park(c.tran.wrote())
 	if c.stopIfWanted() {
 		return true
 	}

@@ -51,16 +51,21 @@ func (c *Conn) SetObstacle(o readonly.Obstacle) {
 func (c *Conn) Transaction() Transaction { return c.tran.state() }
 
 // NoteRequest records whether the open transaction, if there is one, may have written. ended means that
-// the request ended a transaction, so earlier writes do not count.
-func (c *Conn) NoteRequest(wrote, ended bool) {
+// the request ended a transaction, so earlier writes do not count. If the result is true, the request has added a write,
+// and the caller must pass its texts to Usage.NoteWrite.
+func (c *Conn) NoteRequest(wrote, ended bool) (uncommitted bool) {
 	switch now := c.tran.began.Load(); {
 	case now <= 0:
 	case wrote:
-		c.Usage.NoteWrite(ended || now&wroteBit == 0)
+		if ended || now&wroteBit == 0 {
+			c.Usage.ClearWrites()
+		}
 		c.tran.began.CompareAndSwap(now, now|wroteBit)
+		return true
 	case ended:
 		c.tran.began.CompareAndSwap(now, now&^wroteBit)
 	}
+	return false
 }
 
 // Flags of an open transaction. Separate fields would enlarge every Conn.

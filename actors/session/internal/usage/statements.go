@@ -20,6 +20,7 @@ type lastStatement struct {
 	pending      *pendingSum     // the statement's cost not yet added to the Account; may be nil
 	state        statementState
 	pinnedBefore bool  // the client was pinned when the request began
+	hasWrites    bool  // see ExpectWrites
 	losses       uint8 // see CountLoss
 }
 
@@ -88,7 +89,7 @@ func (m *Meter) BeginStatement(next Statement, at time.Time, pinned bool) {
 		u = s.flush(now)
 	}
 	s.state = statementRuns
-	s.shape = next.Shape
+	s.shape, s.hasWrites = next.Shape, false
 	s.since = now
 	s.queuedBefore, s.pinnedBefore = m.waits.queued, pinned
 	if next.Digest != "" {
@@ -146,13 +147,13 @@ func (m *Meter) Flush() {
 	m.Publish(&u)
 }
 
-// Park is like Flush, but also frees the memory that an idle client does not need.
-func (m *Meter) Park() {
+// Park is like Flush, but also frees the memory that an idle client does not need. It keeps uncommitted writes.
+func (m *Meter) Park(hasWritten bool) {
 	now := m.now()
 	m.mu.Lock()
 	s := &m.statement
 	u := s.flush(now)
-	if s.pending != nil && s.pending.blamed == nil {
+	if s.pending != nil && s.pending.blamed == nil && !hasWritten {
 		pendingSums.Put(s.pending)
 		s.pending = nil
 	}
@@ -183,7 +184,7 @@ func (m *Meter) DropDigest() {
 func (s *lastStatement) collect(now time.Duration) *pendingSum {
 	if s.pending == nil {
 		s.pending = pendingSums.Get().(*pendingSum)
-		*s.pending = pendingSum{flushedAt: now}
+		*s.pending = pendingSum{flushedAt: now, writes: s.pending.writes.emptied()}
 	}
 	return s.pending
 }

@@ -1,44 +1,98 @@
 package usage
 
 import (
+	"bytes"
+	"encoding/binary"
 	"math"
 	"slices"
 
-	"sluice.internal/sluice.git/observation/workload"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/tds"
 )
 
-// writeList has the first distinct statements of a transaction that may have written.
-type writeList [8]*workload.Shape
+const (
+	// maxWriteTexts bounds the whole texts of a writeList, in bytes. Statements beyond it leave their shapes, in as much again.
+	maxWriteTexts = 64 << 10
+	// maxReusedTexts is the largest buffer that the next transaction reuses.
+	maxReusedTexts = 8 << 10
+)
 
-// NoteWrite records that the last statement may have written in the open transaction. first means that no earlier one has.
-func (m *Meter) NoteWrite(first bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s := &m.statement
-	if s.shape == nil {
-		return
-	}
-	list := &s.collect(s.since).writes
-	if first {
-		*list = writeList{}
-	}
-	if i := slices.IndexFunc(list[:], func(have *workload.Shape) bool { return have == nil || have.ID == s.shape.ID }); i >= 0 {
-		list[i] = s.shape
-	}
+// writeList has the distinct statements of a transaction that may have written. They are parsed only if the writes are
+// lost, so a request pays just for a copy.
+type writeList struct {
+	shapes  []uint64 // the IDs of the statements in texts
+	texts   []byte   // UTF-16, each after its length
+	partial bool     // a text is missing or incomplete
 }
 
-// Writes returns the texts of the statements that NoteWrite has recorded.
-func (m *Meter) Writes() (texts []string) {
+// emptied returns an empty list, which reuses w's memory.
+func (w *writeList) emptied() writeList {
+	if cap(w.texts) > maxReusedTexts {
+		return writeList{}
+	}
+	return writeList{shapes: w.shapes[:0], texts: w.texts[:0]}
+}
+
+// ClearWrites forgets the writes of earlier transactions.
+func (m *Meter) ClearWrites() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p := m.statement.pending; p != nil {
-		for _, shape := range p.writes {
-			if shape != nil {
-				texts = append(texts, shape.Text)
-			}
-		}
+		p.writes = p.writes.emptied()
 	}
-	return texts
+}
+
+// NoteWrite records a text of the last request, or nil for one that is not available. isFirst means that the statement
+// of BeginStatement describes that text.
+func (m *Meter) NoteWrite(text []byte, isFirst bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &m.statement
+	w, hasShape := &s.collect(s.since).writes, isFirst && s.shape != nil
+	known := hasShape && slices.Contains(w.shapes, s.shape.ID)
+	if isRepeat := known && len(text) <= statement.ShapeReads || bytes.HasSuffix(w.texts, text); isRepeat && text != nil {
+		return
+	}
+	if text == nil || len(w.texts)+len(text) > maxWriteTexts {
+		w.partial = true
+		if !hasShape || known || len(w.texts) > 2*maxWriteTexts {
+			return
+		}
+		text = tds.AppendUTF16(nil, s.shape.Text)
+	}
+	if hasShape && !known {
+		w.shapes = append(w.shapes, s.shape.ID)
+	}
+	w.texts = append(binary.LittleEndian.AppendUint32(w.texts, uint32(len(text))), text...)
+}
+
+// Writes returns copies of the texts that NoteWrite has recorded. partial means that some are missing or incomplete.
+func (m *Meter) Writes() (texts [][]byte, partial bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := m.statement.pending
+	if p == nil {
+		return nil, false
+	}
+	for rest := slices.Clone(p.writes.texts); len(rest) > 0; {
+		end := 4 + binary.LittleEndian.Uint32(rest)
+		texts, rest = append(texts, rest[4:end]), rest[end:]
+	}
+	return texts, p.writes.partial
+}
+
+// ExpectWrites records that NoteWrite is about to get the texts of the statement that runs.
+func (m *Meter) ExpectWrites() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.statement.hasWrites = true
+}
+
+// HasWritesOfLast reports whether ExpectWrites was called for the last statement.
+func (m *Meter) HasWritesOfLast() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.statement.hasWrites
 }
 
 // Unanswered describes the statement that runs or waits. Its text is "" if statements are not recorded.
