@@ -6,6 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/txpool"
@@ -41,8 +42,11 @@ func (m *marsClient) Refusal(typ tds.PacketType, payload []byte) []byte {
 	skip.Transaction = m.conn.UnanalyzedRequest().Transaction
 	skip.HasWritten = m.conn.Transaction() == client.OpenTransaction
 	skip.LosesState = source.Verdict != nil && new(unserved.Session).ChangedBy(source.Verdict)
-	if p, ok := m.conn.Service().(*txpool.Client); ok {
+	switch p := m.conn.Service().(type) {
+	case *txpool.Client:
 		skip.XactAbort = p.XactAbort()
+	case *sessionpool.Pool:
+		p.NoteUnreadResults()
 	}
 	tokens, _ := m.conn.Wire.ReportError(m.conn.RecordSkip(skip).Marking(why))
 	return client.FailedDone(typ).Append(tokens, m.conn.Version())

@@ -11,6 +11,7 @@ const (
 	dynamicSQLIsUnreadable = "No login or permission lets Sluice read dynamic SQL. "
 	tablesAreSaved         = "None is needed. Sluice saves these tables while their client is idle, so the clients share connections."
 	keepSessionPooling     = "Give the application a route with pooling: session."
+	raiseMARSMemory        = "Raise proxy.mars_memory. A client can use a quarter of it for unread results."
 	checkBucketUser        = "Check that the bucket's login works, and has VIEW DEFINITION in the database."
 )
 
@@ -21,6 +22,8 @@ func (a Applied) ForFinding(f readiness.Finding, hasLogin bool) string {
 		return tablesAreSaved
 	case readiness.ReasonSPIDAlias, readiness.ReasonValueLost:
 		return keepSessionPooling
+	case readiness.ReasonUnreadResults:
+		return raiseMARSMemory
 	}
 	text := a.For(f.Reason)
 	if hasLogin {

@@ -70,13 +70,18 @@ func sessionApps(buckets []*Bucket) (patterns []string) {
 	return slices.Compact(patterns)
 }
 
-// describeExceptions returns the part of the verdict on such applications, or "".
-func describeExceptions(buckets []*Bucket) string {
+// describeExceptions returns the part of the verdict on refused applications, or "".
+func describeExceptions(buckets []*Bucket) (text string) {
 	if n := len(sessionApps(buckets)); n > 0 {
-		return ", with a route that keeps session pooling for " + plural.Count(n, "application")
+		text = ", with a route that keeps session pooling for " + plural.Count(n, "application")
 	}
-	return ""
+	if slices.ContainsFunc(buckets, (*Bucket).lacksMARSMemory) {
+		text += ", once proxy.mars_memory is raised"
+	}
+	return text
 }
+
+func (b *Bucket) lacksMARSMemory() bool { return b.hasFinding(readiness.ReasonUnreadResults) }
 
 // sessionRoutes returns the routes that must precede transaction pooling, as lines of YAML.
 func (r *Report) sessionRoutes() string {
@@ -101,7 +106,7 @@ func (b *Bucket) addRefusalNotes() {
 	for _, kind := range []struct{ reason, text string }{
 		{readiness.ReasonSessionList, "count or list users in system views: %s. In transaction pooling, those requests get error 50046 if the login has VIEW SERVER STATE."},
 		{readiness.ReasonSPIDAlias, "would take their alias for @@SPID for a server session: %s. In transaction pooling, those requests get error 50047."},
-		{readiness.ReasonValueLost, "read an @@ERROR that Sluice cannot restore: %s. In transaction pooling, those requests can get error 50035."},
+		{readiness.ReasonValueLost, "read an identity value or @@ERROR that Sluice cannot restore: %s. In transaction pooling, those requests can get error 50035."},
 	} {
 		apps := b.formatAppsWith(kind.reason)
 		b.addNoteIf(apps != "", "These applications "+kind.text+" They need a route with pooling: session, and a connection for each client.", apps)

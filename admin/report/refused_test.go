@@ -33,6 +33,16 @@ func TestRefusedApplicationsKeepSessionPooling(t *testing.T) {
 	}
 }
 
+func TestUnreadResultsNeedMemoryAndNoRoute(t *testing.T) {
+	r := build(withApp("b1", "clinic", readiness.Finding{Reason: readiness.ReasonUnreadResults}))
+	if !strings.HasPrefix(r.Verdict, "Ready for transaction pooling, once proxy.mars_memory is raised") || !strings.Contains(r.Steps[0].Text, "50028") || strings.Contains(r.Configuration, "routes") {
+		t.Error(r.Text())
+	}
+	if text := build(withApp("b1", "clinic")).Text(); strings.Contains(text, "mars_memory") {
+		t.Error(text)
+	}
+}
+
 func TestRouteMatchesOnlyItsApplication(t *testing.T) {
 	for _, name := range []string{"*", "x\x1b[2J\n\u202e\"}, {y: z", `C:\ERP\caja ñ.exe `} {
 		r := build(withApp("b1", name, readiness.Finding{Reason: readiness.ReasonSessionList}))

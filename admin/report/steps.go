@@ -55,6 +55,8 @@ func (r *Report) recommend(s settings) {
 	r.addPreparations(s)
 	add(pool.Len() > 0, "Add this key on every node. Then, on one node at a time, "+startupkey.Action()+".", section("pool", pool.String()))
 	add(limits.Len() > 0, "Lower these limits on every node, but keep more room if the server can afford it. Then run: "+reload, section("buckets", limits.String()))
+	add(len(r.bucketsWhere((*Bucket).lacksMARSMemory)) > 0, "Some MARS requests got error 50028, as they can in any pooling mode. "+
+		"Raise proxy.mars_memory on every node. Then run: "+reload, "")
 	routes := section("routes", r.sessionRoutes())
 	add(routes != "", "Transaction pooling would refuse some requests of these applications. On every node, put these routes before all others, "+
 		"and copy the options of any route that the applications match now.", routes)

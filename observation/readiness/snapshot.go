@@ -96,7 +96,10 @@ const (
 	ReasonValueLost   = "value_lost"
 )
 
-// Refuses reports whether a finding's reason is one of those.
+// ReasonUnreadResults is the finding for error 50028. Every pooling mode refuses such requests, so no route helps.
+const ReasonUnreadResults = "unread_results"
+
+// Refuses reports whether a finding's reason is one of those that session pooling avoids.
 func Refuses(reason string) bool {
 	return reason == ReasonSessionList || reason == ReasonSPIDAlias || reason == ReasonValueLost
 }

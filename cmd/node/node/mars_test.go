@@ -276,6 +276,26 @@ func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
 	})
 }
 
+func TestReportForeseesUnreadResults(t *testing.T) {
+	t.Parallel()
+	for memory, refused := range map[int]bool{4: true, 256: false} {
+		c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{NoMARS: true}), 2, "app1"))
+		c.Proxy.Pooling, c.Proxy.MARSMemory = configs.PoolingObserve, memory
+		n := nodetest.Start(t, c)
+		open := loginWithMARS(t, n, "app1")
+		a, b := open(), open()
+		createLargeTable(t, a, "big")
+		begin(t, a, "SELECT n, s FROM big")
+		if r, err := b.Query("SET DATEFIRST 3"); err != nil || (r.Err() != nil) != refused {
+			t.Fatalf("%d MiB: %v, %v", memory, err, r.Err())
+		}
+		finish(t, a)
+		if text := new(fetchReport(t, n, "")).Text(); strings.Contains(text, "Raise proxy.mars_memory") != refused {
+			t.Errorf("%d MiB: %s", memory, text)
+		}
+	}
+}
+
 func TestDrainingWaitsForResultsToBeRead(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {

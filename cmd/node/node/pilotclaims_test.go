@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ func (c *pilotClient) errorOf(text string) int {
 	return 0
 }
 
-func TestOnlyPoolingShowsALateReadOfIdentity(t *testing.T) {
+func TestObserveModeForeseesALostIdentity(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		mode  configs.PoolingMode
@@ -44,7 +45,7 @@ func TestOnlyPoolingShowsALateReadOfIdentity(t *testing.T) {
 			}, "CREATE TABLE memos (id int IDENTITY, n int)", "CREATE PROCEDURE dbo.add_memo @n int AS IF @n > 0 INSERT memos VALUES (@n)")
 			c, other := commitStyles["FreeTDS"].dial(t, n, tds.Login7{AppName: "desk"}), dialAutocommit(t, n, tds.Login7{})
 			c.run("EXEC dbo.add_memo 1")
-			if tc.limit == 1 { // on a connection that was reset, the next call may have set the value to NULL
+			if tc.limit == 1 || tc.mode == configs.PoolingObserve { // on a connection that was reset, the next call may have set the value to NULL
 				c.commit()
 				c.pause()
 				other.run(readGoods)
@@ -59,10 +60,8 @@ func TestOnlyPoolingShowsALateReadOfIdentity(t *testing.T) {
 			if listed := len(rows) == 1 && rows[0]["cause"] == "value_lost"; number != tc.want || listed != (tc.want != 0) {
 				t.Errorf("error %d, and SHOW ERRORS lists %v", number, rows)
 			}
-			for _, a := range fetchReport(t, n, "").Buckets[0].Apps {
-				if len(a.Findings) > 0 {
-					t.Errorf("the report has findings: %+v", a.Findings)
-				}
+			if text := new(fetchReport(t, n, "")).Text(); strings.Contains(text, "error 50035") != (tc.mode == configs.PoolingObserve) {
+				t.Error(text)
 			}
 		}))
 	}

@@ -94,3 +94,46 @@ func TestReadyMeansThatNoProgramIsRefused(t *testing.T) {
 		}))
 	}
 }
+
+func TestReportForeseesOnlyIdentitiesThatAreLost(t *testing.T) {
+	t.Parallel()
+	const insert, read = "INSERT memos VALUES (1)", "SELECT @@IDENTITY"
+	for name, test := range map[string]struct {
+		requests      []string
+		noHold, loses bool
+	}{
+		"after an insert":       {requests: []string{insert, insert, read, "SELECT SCOPE_IDENTITY()"}},
+		"the call inserts":      {requests: []string{insert, "EXEC dbo.add_memo 1", read}},
+		"no earlier value":      {requests: []string{"EXEC dbo.add_memo 0", read}},
+		"a known reader":        {requests: []string{insert, read, "EXEC dbo.add_memo 0", read}},
+		"the call does nothing": {requests: []string{insert, "EXEC dbo.add_memo 0", read}, loses: true},
+		"nothing is saved":      {requests: []string{insert, read}, noHold: true, loses: true},
+	} {
+		for _, mode := range []configs.PoolingMode{configs.PoolingObserve, configs.PoolingTransaction} {
+			t.Run(fmt.Sprint(name, " ", mode), nodetest.Virtual(func(t *testing.T) {
+				n := startPilot(t, func(c *configs.Config) {
+					c.Proxy.Pooling = mode
+					if mode == configs.PoolingTransaction {
+						c.Buckets[0].MaxConnections = 1
+					}
+					if test.noHold {
+						c.Pool.IdentityHold = 0
+					}
+				}, "CREATE TABLE memos (id int IDENTITY, n int)", "CREATE PROCEDURE dbo.add_memo @n int AS IF @n > 0 INSERT memos VALUES (@n)")
+				c, other := dialAutocommit(t, n, tds.Login7{AppName: "desk"}), dialAutocommit(t, n, tds.Login7{})
+				lost := false
+				for _, text := range test.requests {
+					lost = c.errorOf(text) == 50035 || lost
+					c.pause()
+					other.run(readGoods)
+				}
+				if mode == configs.PoolingObserve {
+					lost = strings.Contains(new(fetchReport(t, n, "")).Text(), "error 50035")
+				}
+				if lost != test.loses {
+					t.Errorf("lost: %v", lost)
+				}
+			}))
+		}
+	}
+}

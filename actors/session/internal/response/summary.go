@@ -52,6 +52,8 @@ type Summary struct {
 	Raised bool
 	// IgnoredDuplicate means that an INSERT has skipped a row under IGNORE_DUP_KEY.
 	IgnoredDuplicate bool
+	// Inserted means that an INSERT has reported rows, which it does not under NOCOUNT ON.
+	Inserted bool
 	// Overflowed means that a number did not fit its type.
 	Overflowed bool
 	// UnknownSavepoints is the distinct texts of the errors for a ROLLBACK that named no savepoint or transaction.
@@ -164,6 +166,7 @@ func (s *Summary) recordDone(t tds.Token, d tds.Done) {
 	counted := d.Status&tds.DoneCount != 0
 	if counted {
 		s.Rows += d.Count
+		s.Inserted = s.Inserted || d.CurCmd == tds.CurCmdInsert && d.Count > 0
 		s.Raised = s.Raised && t == tds.TokenDoneProc
 	}
 	if t != tds.TokenDoneProc { // DONEPROC only ends the procedure that returned the rows

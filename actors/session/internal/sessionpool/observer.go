@@ -95,6 +95,12 @@ func (w *observer) recordLogin(l *Login, answer *backend.Answer) {
 	w.findings.refusals.Shadow = w.shadow
 }
 
+// NoteUnreadResults records for the report that a MARS request of an observed client has got error 50028.
+func (p *Pool) NoteUnreadResults() {
+	w := p.observer
+	w.update(func() { w.findings.record.Note(readiness.Cause{Reason: readiness.ReasonUnreadResults}) })
+}
+
 // update applies a change, and lets the shadow catch up.
 func (w *observer) update(change func()) {
 	if w == nil {
