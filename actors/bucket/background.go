@@ -98,11 +98,19 @@ func (s *idleStack) forBackground() int {
 // servedDuringPause reports whether r may be served although the bucket is paused. A background request
 // may, while any client is pinned. The pause waits for pinned clients, and such a client may be waiting
 // for that request. With Settings.BackgroundSlot, any client that has a connection counts like a pinned
-// one.
+// one. The test of a changed configuration may always, because a bucket is often paused for that change.
 func (s *state) servedDuringPause(r *Request) bool {
 	if !r.Background || !s.paused {
 		return false
 	}
 	clientHasConnection := len(s.conns.leases) > s.conns.backgroundLeases
-	return s.conns.countPinned() > 0 || s.backgroundSlots() > 0 && clientHasConnection
+	return r.Dedicated || s.conns.countPinned() > 0 || s.backgroundSlots() > 0 && clientHasConnection
+}
+
+// waitingTest returns a dedicated background request that waits, which is the test of a changed configuration, or nil.
+func (s *state) waitingTest() *Request {
+	if i := slices.IndexFunc(s.queue.background, func(r *Request) bool { return r.Dedicated }); i >= 0 {
+		return s.queue.background[i]
+	}
+	return nil
 }

@@ -14,6 +14,9 @@ func (s *state) next() *Request {
 	if s.room.waiting > 0 {
 		s.countCodeLoad()
 	}
+	if test := s.waitingTest(); test != nil && s.paused && s.conns.open < s.limit() && !s.blockedBy(test).blocks() {
+		return s.dequeueBy(func(*queue.State[*Request]) *Request { return test })
+	}
 	if s.queue.waiting == 0 || s.room.blocksAll(s.queue.waiting, s.now) || s.halted() {
 		return nil
 	}

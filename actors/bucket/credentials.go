@@ -192,7 +192,14 @@ func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	if r.checksLogon() && !logins.BadCredentials(err) { // the cached response stays valid for other computers
 		id = r.logonID()
 	}
-	s.logins.Refused(id, err)
+	if logins.NamesAccountState(err) {
+		s.lockout.Confirm(id.Digest, r.Key.Database)
+	}
+	if logins.BadCredentials(err) && s.lockout.AwaitsSecondAttempt(id.Digest, r.Key.Database) {
+		s.logins.Doubt(id)
+	} else {
+		s.logins.Refused(id, err)
+	}
 	return out
 }
 
@@ -204,6 +211,7 @@ func (s *state) applyRevocation(m Revoked) (out []effect) {
 	for _, digest := range s.logins.Matching(m.User, m.Hint) {
 		if s.lockout.Revoke(digest, m.Database, m.Everywhere, s.now) && !m.Everywhere {
 			s.lockout.Suspect(m.User)
+			s.lockout.Heard(digest, m.Database)
 			out = append(out, s.checkIdleForPasswordTest(m.User, digest)...)
 		}
 	}

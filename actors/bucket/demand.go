@@ -9,13 +9,15 @@ const localWait = 100 * time.Millisecond
 
 // demand returns how many more slots this node wants from the fleet. It counts one for each request
 // that cannot expect a local connection soon. It adds the reserved connections, because those
-// requests may not use them. A paused bucket wants none, because it could not use them.
+// requests may not use them. A paused bucket could use only one, for a test.
 func (s *state) demand() int {
 	kept := s.withheldDemand()
 	// Waiters that are blocked by the limit on callers of unread code (wait.CodeShare) count as one, because they could
 	// not use more slots.
 	waiting := s.queue.waiting - max(s.room.overShare-1, 0)
 	switch {
+	case s.paused && s.waitingTest() != nil:
+		return 1
 	case s.paused || s.shortOfDescriptors() || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
 		return 0
 	case s.reach.serverBreaker.failures > 0: // the server is unreachable, so logins start one at a time

@@ -3,6 +3,7 @@ package bucket
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"sluice.internal/sluice.git/actors/bucket/logins"
 )
@@ -31,6 +32,11 @@ func (m *model) settle() {
 			}
 			continue
 		}
+		if m.st.queue.anyWaiter(m.awaitsSecondAttempt) {
+			m.now = m.now.Add(time.Second)
+			m.tick()
+			continue
+		}
 		m.checkQuiescent()
 		if !m.anyLeaseBack() {
 			break
@@ -56,6 +62,12 @@ func (m *model) settle() {
 func (m *model) hasLockedOutWaiter() bool {
 	connected := m.st.conns.hasKey()
 	return m.st.queue.anyWaiter(func(r *Request) bool { return m.st.lockedOut(r, connected) })
+}
+
+// awaitsSecondAttempt reports whether r waits for the pause after its database has rejected its password once.
+func (m *model) awaitsSecondAttempt(r *Request) bool {
+	p, digest := m.st.loginPermission(r)
+	return p == logins.Later && m.st.lockout.AwaitsSecondAttempt(digest, r.Key.Database)
 }
 
 func (m *model) anyLeaseBack() bool {
@@ -87,7 +99,7 @@ func (m *model) checkQuiescent() {
 	// A request whose password is revoked can only wait for a connection with its key.
 	mayLogIn := st.queue.anyWaiter(func(r *Request) bool {
 		p, _ := st.loginPermission(r)
-		return p != logins.Never
+		return p != logins.Never && !m.awaitsSecondAttempt(r)
 	})
 	if m.q.Len() > 0 && !st.closed && free && st.reach.pendingLogins-st.reach.slowLogins < st.settings.MaxParallelLogins && (mayLogIn && !m.tenants || m.servable()) {
 		m.fail("%d wait although %d of %d are open and %d idle", m.q.Len(), st.conns.open, m.limit, st.conns.idle.len())

@@ -22,8 +22,8 @@ const (
 )
 
 // testsInMaster reports whether the dial for r, or for MinIdle if r is nil, tries a rejected password in master. That
-// login shows at once whether the database is only in transition. It takes the place of the test in another database,
-// so a password that has changed still costs two failed logins. A user of several contained databases needs that test.
+// login shows at once whether the database is only in transition. It takes the place of the second attempt, so
+// a changed password still costs two failed logins. master rejects contained users, and those must name a database.
 func (s *state) testsInMaster(r *Request) bool {
 	switch {
 	case r == nil:
@@ -36,7 +36,7 @@ func (s *state) testsInMaster(r *Request) bool {
 	if _, inDoubt := s.lockout.InDoubt(r.Digest); inDoubt || !s.wasAccepted(r, s.now) {
 		return false
 	}
-	return s.logins.IsServerLogin(r.Key.User) || !s.lockout.UsedInSeveralDatabases(r.Digest)
+	return s.logins.IsServerLogin(r.Key.User) || r.Key.Database == ""
 }
 
 // showsChangedPassword reports whether r's refused login has shown that no database accepts its password.
@@ -44,7 +44,7 @@ func (s *state) showsChangedPassword(r *Request, err error) bool {
 	if r.Key.Holder != nil { // tickets and tokens get no test
 		return false
 	}
-	return s.lockout.Tested(r.Digest, r.Key.Database) || backend.MasterResultOf(err) == backend.MasterRejects && s.logins.IsServerLogin(r.Key.User)
+	return s.lockout.Tested(r.Digest, r.Key.Database) || backend.MasterResultOf(err) == backend.MasterRejects
 }
 
 // checkIdleForPasswordTest starts health checks on some idle connections whose

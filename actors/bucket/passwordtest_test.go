@@ -116,8 +116,8 @@ func TestRemovedTenantsLockOutNobody(t *testing.T) {
 							}
 						}
 					}
-					if got := f.failed.Load(); got != int64(len(removed)) {
-						t.Errorf("%d failed logins, want one for each removed tenant", got)
+					if got := f.failed.Load(); got != 2*int64(len(removed)) {
+						t.Errorf("%d failed logins, want two for each removed tenant", got)
 					}
 				})
 			})

@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/backend"
+	pacing "sluice.internal/sluice.git/internal/retry"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -164,7 +165,11 @@ func TestAFullPoolChecksThePasswordAtTheFirstRequest(t *testing.T) {
 func TestAnUncheckedSessionRunsNothingWithARejectedPassword(t *testing.T) {
 	x, release := fullTrustRig(t)
 	x.ask(2)
-	if got := only[doRefuse](t, x.reject(release())); !errors.Is(got.err, errPassword) {
+	if effects := x.reject(release()); countOf[doGrant](effects)+countOf[doRefuse](effects) > 0 {
+		t.Errorf("the first rejection causes %v", effects)
+	}
+	x.now = x.now.Add(pacing.SecondAttemptDelay)
+	if got := only[doRefuse](t, x.reject(x.tick(x.now, nil))); !errors.Is(got.err, errPassword) {
 		t.Errorf("the first request got %v", got.err)
 	}
 	x.conns.takeSlot() // a connection of the same login that was open all along

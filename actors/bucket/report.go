@@ -75,7 +75,7 @@ func (s *state) usage() Usage {
 	if !s.paused && !s.closed {
 		u.Keys, u.Rate = s.keyUsage.active, s.keyUsage.rate
 	}
-	if r := s.queue.head; r != nil && !s.paused {
+	if r := s.queue.head; r != nil && (!s.paused || s.waitingTest() != nil) {
 		u.Oldest = r.arrived
 		u.Stalled = later(r.arrived, s.stall.completedAt)
 		u.Unserved = s.unservedSince(r.arrived, u.InUse)

@@ -333,7 +333,11 @@ func TestFinalLoginErrorsDisconnect(t *testing.T) {
 				return refuse(m, text)
 			})
 			mustBegin(t, c)
-			e.expectError(e.send(c, "SELECT 1"), number, 0)
+			var after time.Duration
+			if number == 18456 { // the database may be in transition
+				after = retry.SecondAttemptDelay
+			}
+			e.expectError(e.send(c, "SELECT 1"), number, after)
 			expectClosed(t, c)
 		}))
 	}

@@ -12,7 +12,7 @@ func (b Bucket) loginProblems() []Problem {
 	if b.Code == nil || b.Code.Status().RejectedUser == "" {
 		return nil
 	}
-	text := "the server of bucket " + b.ID + " rejects the bucket's own login, so Sluice inspects no transactions, and may pin clients. "
+	text := "the server of bucket " + b.ID + " rejects the bucket's own login, without which transaction pooling inspects no transactions, and may pin clients. "
 	return []Problem{{Kind: "bucket_login", Text: text + correctBucketLogin}}
 }
 

@@ -33,6 +33,12 @@ func (l *Library) TestLogin(ctx context.Context, database string) error {
 	return err
 }
 
+// LoginCheckDue reports whether the bucket has a login that needs a TestLogin, for Status.RejectedUser to be current.
+func (l *Library) LoginCheckDue() bool {
+	b := l.login.Load()
+	return b != nil && b.checkDue(time.Now())
+}
+
 // RetryLogin ends the pauses that follow refusals of the bucket's login, because an operator may have corrected their
 // cause. It keeps what the library has read.
 func (l *Library) RetryLogin() {

@@ -28,6 +28,11 @@ type bucketLogin struct {
 	lockout        retry.Lockout           // of all logins, because the credentials were rejected in a named database
 	defaultLockout retry.Lockout           // of logins that name no database, as for a contained user
 	refusals       map[string]*retry.Pacer // the pauses after other refusals, by database; "" is the default
+
+	// See retry.SecondAttemptDelay.
+	doubtful       bool      // lockout has only a first rejection, and its pause is brief
+	defaultRetryAt time.Time // from then on, a login to a named database ends the first pause of defaultLockout
+	answeredAt     time.Time // when the server last accepted or refused the login; see checkDue
 }
 
 func newBucketLogin(l Login) *bucketLogin {
@@ -96,21 +101,51 @@ func (b *bucketLogin) record(database string, err error, now time.Time) {
 	defer b.mu.Unlock()
 	switch {
 	case err == nil:
-		b.recordSuccess(database)
-	case errors.Is(err, ErrCredentials) && database == "" && !errors.Is(err, ErrCredentialsInMaster):
-		b.accepted = false
-		b.defaultLockout.Reject(firstDefaultLockout, now)
+		b.recordSuccess(database, now)
 	case errors.Is(err, ErrCredentials):
-		b.accepted = false
-		b.lockout.Reject(retry.FirstLockout, now)
+		b.recordRejection(database, errors.Is(err, ErrCredentialsInMaster), now)
 	case isLoginRefused(err):
 		b.gateFor(database).Failed(err, now, retry.MaxRefusalPause)
+	default:
+		return
 	}
+	b.answeredAt = now
+}
+
+// recordRejection starts a pause. It is long once a second login has failed: in master, in another database, or after
+// the brief pause. mu is held.
+func (b *bucketLogin) recordRejection(database string, inMaster bool, now time.Time) {
+	switch isFirst := b.accepted || !b.lockout.Rejected() && !b.defaultLockout.Rejected(); {
+	case database == "" && !inMaster:
+		if !b.defaultLockout.Rejected() {
+			b.defaultRetryAt = now.Add(retry.SecondAttemptDelay)
+		}
+		b.defaultLockout.Reject(firstDefaultLockout, now)
+	case isFirst && !inMaster:
+		b.doubtful = true
+		b.lockout.Reject(retry.SecondAttemptDelay, now)
+	case b.doubtful && b.lockout.Active(now) && !inMaster: // this attempt began before the first rejection
+	default:
+		b.doubtful = false
+		b.lockout.Reject(retry.FirstLockout, now)
+	}
+	b.accepted = false
+}
+
+// checkDue reports whether the login should be tested. An hour is longer than a server counts failed logins.
+func (b *bucketLogin) checkDue(now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.doubtful || now.Sub(b.answeredAt) >= retry.MaxLockout
 }
 
 // recordSuccess forgets the refusals that a login to the database has refuted. mu is held.
-func (b *bucketLogin) recordSuccess(database string) {
-	b.accepted = true
+func (b *bucketLogin) recordSuccess(database string, now time.Time) {
+	b.accepted, b.doubtful = true, false
+	if !b.defaultRetryAt.IsZero() && !now.Before(b.defaultRetryAt) {
+		b.defaultRetryAt = time.Time{}
+		b.defaultLockout.EndPause()
+	}
 	b.lockout.Accept()
 	delete(b.refusals, database)
 	if database == "" {
@@ -143,6 +178,9 @@ func (b *bucketLogin) databaseIsOnline(database string, now time.Time) {
 func (b *bucketLogin) endPauses() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.lockout.Rejected() {
+		b.answeredAt = time.Time{}
+	}
 	b.lockout.EndPause()
 	b.defaultLockout.EndPause()
 	for _, gate := range b.refusals {

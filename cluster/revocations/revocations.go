@@ -60,7 +60,7 @@ func (r *Relay) Announce(bucketID string, revoked bucket.Revoked) {
 		defer cancel()
 		payload, _ := json.Marshal(warning{revoked, bucketID}) // encoding plain values cannot fail
 		failures := fleet.Failures(r.CallAll(ctx, topic, payload))
-		r.Log.Warn("server refused a previously accepted login; it will not be retried for connected clients",
+		r.Log.Warn("server refused a previously accepted login; it will be retried at most once for connected clients",
 			"bucket", bucketID, "user", revoked.User, "database", revoked.Database, "nodes_not_warned", failures)
 	})
 }

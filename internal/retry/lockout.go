@@ -9,6 +9,11 @@ const (
 	MaxLockout   = time.Hour
 )
 
+// SecondAttemptDelay is the pause before a rejected login is repeated. SQL Server hides the cause of error 18456 from
+// clients, and a database in transition may get the same error as a wrong password. So only a second login shows that
+// credentials are wrong. Two failed logins stay below the lowest common lockout threshold of 3.
+const SecondAttemptDelay = 10 * time.Second
+
 // Lockout is the pause after the server has rejected a login's credentials. The zero value has no rejection.
 type Lockout struct{ since, until time.Time }
 

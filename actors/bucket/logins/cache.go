@@ -93,6 +93,12 @@ func (c *Cache) Refused(id ID, err error) {
 	}
 }
 
+// Doubt replaces Refused while a rejection awaits its second attempt. It keeps the stored login, which that attempt needs.
+func (c *Cache) Doubt(id ID) {
+	c.ForgetAnswer(id.Key)
+	c.Reverify(id.Key.User)
+}
+
 // Reverify drops the verified credentials of a user, so that the server verifies
 // the user's next logins.
 func (c *Cache) Reverify(user string) {

@@ -8,18 +8,16 @@ type databaseUse struct {
 	several bool
 }
 
-func recordUse[K comparable](uses map[K]databaseUse, who K, database string) {
-	switch use, known := uses[who]; {
-	case !known:
-		putBounded(uses, maxProofs, who, databaseUse{first: database})
-	case !use.several && !strings.EqualFold(use.first, database):
-		uses[who] = databaseUse{several: true}
-	}
-}
-
 // RecordDatabase records that the server has accepted a user's login to a database, and that the user is a login of
 // the server, not of a contained database.
-func (c *Cache) RecordDatabase(user, database string) { recordUse(c.databases, user, database) }
+func (c *Cache) RecordDatabase(user, database string) {
+	switch use, known := c.databases[user]; {
+	case !known:
+		putBounded(c.databases, maxProofs, user, databaseUse{first: database})
+	case !use.several && !strings.EqualFold(use.first, database):
+		c.databases[user] = databaseUse{several: true}
+	}
+}
 
 // IsServerLogin reports whether RecordDatabase has seen a user.
 func (c *Cache) IsServerLogin(user string) bool {

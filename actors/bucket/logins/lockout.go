@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"sluice.internal/sluice.git/internal/retry"
 )
 
 // Lockout keeps the node from locking an account. In transaction pooling the node logs in with the
@@ -16,22 +18,40 @@ import (
 type Lockout struct {
 	acceptedAt map[Digest]time.Time // when each password was last accepted; entries expire after recentAcceptanceWindow
 	revoked    map[Digest]*revocation
-	uses       map[Digest]databaseUse // where each password was accepted
-	suspected  map[string]bool        // users whose logins Suspect has delayed until the next Expire
+	suspected  map[string]bool // users whose logins Suspect has delayed until the next Expire
 }
 
 // revocation records the databases that have refused a password that used to work.
 //
-// Refusals do not prove that the password has changed. A contained database has its own users, so
-// dropping the database causes the same error. The password is therefore only marked as unverified,
-// and one test login to another database decides. A changed password thus costs two failed logins,
-// which is below the lowest common lockout threshold of 3.
+// One refusal does not prove that the password has changed: a database in transition, or a dropped
+// contained database, causes the same error. The password is therefore only marked as unverified,
+// and a second login decides, in another database or after retry.SecondAttemptDelay in the same one.
 type revocation struct {
-	databases []string
-	status    passwordStatus
-	tests     []string // databases chosen for test logins since the password became unverified
-	retried   []string // databases that were given a second attempt; see retryDatabases
+	refusals []refusal
+	status   passwordStatus
+	tests    []string // databases chosen for test logins since the password became unverified
+	at       time.Time
+}
+
+// refusal is one database's refusal of a password.
+type refusal struct {
+	database  string
 	at        time.Time
+	heard     bool // another node has got the refusal, and should make the second attempt
+	due       bool // the second attempt may start
+	confirmed bool // the second attempt has failed
+}
+
+// refusalIn returns the refusal of a database, or nil. r may be nil.
+func (r *revocation) refusalIn(database string) *refusal {
+	if r == nil {
+		return nil
+	}
+	database = FoldName(database)
+	if i := slices.IndexFunc(r.refusals, func(f refusal) bool { return f.database == database }); i >= 0 {
+		return &r.refusals[i]
+	}
+	return nil
 }
 
 // passwordStatus says whether a password that some databases have refused still works in the
@@ -53,8 +73,11 @@ const (
 	// revocationTTL is how long a revocation is kept: the longest common period in
 	// which Windows counts failed logins.
 	revocationTTL = 30 * time.Minute
-	// secondAttemptDelay is how long after a refusal a database gets a second attempt with a password that works elsewhere.
-	secondAttemptDelay = 10 * time.Second
+	// confirmsAfter is the least time between a refusal and the one that confirms it. It allows for the delay with
+	// which a node hears of another's refusals.
+	confirmsAfter = retry.SecondAttemptDelay - time.Second
+	// headStart is the time in which the node that got a refusal can make the second attempt, and warn the others.
+	headStart = 3 * time.Second
 	// maxRevokedDatabases limits the databases of one revocation; the oldest is dropped.
 	maxRevokedDatabases = 64
 )
@@ -65,20 +88,23 @@ type Permission uint8
 const (
 	Parallel Permission = iota // the login may start at any time
 	Alone                      // the login may start only if no other with this password is in progress
-	Later                      // the login must wait for the next call of Expire
+	Later                      // the login must wait for a call of Expire
 	Never                      // the login must not start, because it would only count toward a lockout
 )
 
 // NewLockout returns an empty Lockout.
 func NewLockout() *Lockout {
-	return &Lockout{acceptedAt: map[Digest]time.Time{}, revoked: map[Digest]*revocation{}, uses: map[Digest]databaseUse{}, suspected: map[string]bool{}}
+	return &Lockout{acceptedAt: map[Digest]time.Time{}, revoked: map[Digest]*revocation{}, suspected: map[string]bool{}}
 }
 
 // ForNode returns whether and when the node may log in on behalf of a connected client.
 func (l *Lockout) ForNode(id ID, now time.Time) Permission {
-	switch r := l.revoked[id.Digest]; {
-	case r != nil && (r.status == changed || slices.Contains(r.databases, FoldName(id.Key.Database))):
+	r := l.revoked[id.Digest]
+	switch f := r.refusalIn(id.Key.Database); {
+	case r != nil && r.status == changed, f != nil && f.confirmed:
 		return Never
+	case f != nil && !f.due:
+		return Later
 	case len(l.suspected) > 0 && l.suspected[FoldName(id.Key.User)]:
 		return Later
 	case l.fresh(id.Digest, now):
@@ -109,9 +135,6 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 	if len(l.acceptedAt) < maxGroups {
 		l.acceptedAt[id.Digest] = now
 	}
-	if id.Key.Holder == nil {
-		recordUse(l.uses, id.Digest, id.Key.Database)
-	}
 	r := l.revoked[id.Digest]
 	if r == nil {
 		return
@@ -119,29 +142,17 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 	database := FoldName(id.Key.Database)
 	r.status = valid
 	r.tests = nil
-	r.databases = slices.DeleteFunc(r.databases, func(d string) bool { return d == database })
-	r.retried = slices.DeleteFunc(r.retried, func(d string) bool { return d == database })
-	if len(r.databases)+len(r.retried) == 0 {
+	r.refusals = slices.DeleteFunc(r.refusals, func(f refusal) bool { return f.database == database })
+	if len(r.refusals) == 0 {
 		delete(l.revoked, id.Digest)
 	}
 }
 
-// UsedInSeveralDatabases reports whether more than one database has accepted a password.
-func (l *Lockout) UsedInSeveralDatabases(d Digest) bool { return l.uses[d].several }
-
-// retryDatabases gives each database that has refused a valid password one more attempt, because it may have been in
-// transition. The password has been accepted since the last refusal, so that attempt cannot lock the account.
-func (r *revocation) retryDatabases(now time.Time) {
-	if r.status != valid || now.Sub(r.at) < secondAttemptDelay {
-		return
-	}
-	r.databases = slices.DeleteFunc(r.databases, func(database string) bool {
-		if len(r.retried) >= maxRevokedDatabases || slices.Contains(r.retried, database) {
-			return false
-		}
-		r.retried = append(r.retried, database)
-		return true
-	})
+// AwaitsSecondAttempt reports whether a database has refused a password, but may only be in transition.
+func (l *Lockout) AwaitsSecondAttempt(d Digest, database string) bool {
+	r := l.revoked[d]
+	f := r.refusalIn(database)
+	return f != nil && !f.confirmed && r.status != changed
 }
 
 // Revoke records that a previously accepted password was refused in a database.
@@ -156,9 +167,13 @@ func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Ti
 		r = &revocation{}
 		l.revoked[d] = r
 	}
-	r.at, database = now, FoldName(database)
-	known := slices.Contains(r.databases, database)
-	if known && (!everywhere || r.status == changed) {
+	r.at = now
+	switch f := r.refusalIn(database); {
+	case f == nil:
+		r.refusals = append(r.refusals[max(len(r.refusals)+1-maxRevokedDatabases, 0):], refusal{database: FoldName(database), at: now})
+	case !f.confirmed && now.Sub(f.at) >= confirmsAfter:
+		f.confirmed = true
+	case !everywhere || r.status == changed:
 		return false
 	}
 	delete(l.acceptedAt, d)
@@ -166,10 +181,21 @@ func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Ti
 	if everywhere {
 		r.status = changed
 	}
-	if !known {
-		r.databases = append(r.databases[max(len(r.databases)+1-maxRevokedDatabases, 0):], database)
-	}
 	return true
+}
+
+// Confirm records that the refusal which Revoke has just recorded needs no second attempt.
+func (l *Lockout) Confirm(d Digest, database string) {
+	if f := l.revoked[d].refusalIn(database); f != nil {
+		f.confirmed = true
+	}
+}
+
+// Heard records that the refusal which Revoke has just recorded is another node's.
+func (l *Lockout) Heard(d Digest, database string) {
+	if f := l.revoked[d].refusalIn(database); f != nil {
+		f.heard = true
+	}
 }
 
 // InDoubt reports whether a password is unverified after a refusal, so that the
@@ -186,12 +212,13 @@ func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
 // started.
 func (l *Lockout) MayTest(d Digest, database string) bool {
 	r, database := l.revoked[d], FoldName(database)
-	return r != nil && len(r.tests) < maxTestLogins && !slices.Contains(r.databases, database) && !slices.Contains(r.tests, database)
+	return r != nil && len(r.tests) < maxTestLogins && r.refusalIn(database) == nil && !slices.Contains(r.tests, database)
 }
 
-// Testing records the start of a test login with an unverified password.
+// Testing records the start of a test login with an unverified password. A database's second attempt is no such test,
+// because it shows nothing about other databases.
 func (l *Lockout) Testing(d Digest, database string) {
-	if r := l.revoked[d]; r != nil {
+	if r := l.revoked[d]; r != nil && r.refusalIn(database) == nil {
 		r.tests = append(r.tests[max(len(r.tests)+1-maxTestLogins, 0):], FoldName(database))
 	}
 }
@@ -211,13 +238,20 @@ func (l *Lockout) Suspect(user string) {
 	}
 }
 
-// Expire ends the delays set by Suspect, and drops old revocations. Call it every second.
+// Expire ends the delays set by Suspect and Revoke, and drops old revocations. Call it every second. Nodes do so at
+// different moments, so one of them makes a second attempt first.
 func (l *Lockout) Expire(now time.Time) {
 	clear(l.suspected)
 	maps.DeleteFunc(l.acceptedAt, func(_ Digest, at time.Time) bool { return now.Sub(at) >= recentAcceptanceWindow })
 	maps.DeleteFunc(l.revoked, func(_ Digest, r *revocation) bool { return now.Sub(r.at) >= revocationTTL })
 	for _, r := range l.revoked {
-		r.retryDatabases(now)
+		for i, f := range r.refusals {
+			pause := retry.SecondAttemptDelay
+			if f.heard {
+				pause += headStart
+			}
+			r.refusals[i].due = now.Sub(f.at) >= pause
+		}
 	}
 }
 

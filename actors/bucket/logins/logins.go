@@ -73,6 +73,13 @@ func BadCredentials(err error) bool {
 	return slices.Contains(credentialErrors, refused.Errors[0].Number)
 }
 
+// NamesAccountState reports whether err says that an account is disabled, locked or expired. Unlike error 18456, such
+// an error cannot be due to the database.
+func NamesAccountState(err error) bool {
+	refused, _ := errors.AsType[*backend.LoginError](err)
+	return BadCredentials(err) && refused.Errors[0].Number != wrongPassword
+}
+
 // resetChangesLogin is SQL Server's error for a reset after the login was altered.
 const resetChangesLogin = 4021
 

@@ -56,7 +56,7 @@ func TestFleetTriesAChangedPasswordOnce(t *testing.T) {
 	nodetest.Eventually(t, "the node has no connection", func() bool { return f.Nodes[2].Gauges().Unused() == 0 })
 	nodetest.One[int](t, clients[2], "SELECT 1")
 	if failed := f.SQL.Stats().FailedLogins; failed != 2 {
-		t.Errorf("%d failed logins at the server, want the first and its test in master", failed)
+		t.Errorf("%d failed logins at the server, want the first and its second attempt", failed)
 	}
 }
 

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
@@ -26,6 +28,34 @@ func TestRejectedBucketLoginIsAlwaysAProblem(t *testing.T) {
 		n := nodetest.Start(t, c)
 		mustExec(t, n.Conn(t, "app1"), "CREATE PROCEDURE dbo.orders AS SELECT 1", "EXEC dbo.orders")
 		nodetest.Eventually(t, "the status has the problem", func() bool { return hasProblemWith(n, "bucket_login", "bucket-001") })
+	})
+}
+
+func TestSessionPoolingChecksTheBucketsLogin(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		s := nodetest.Server(t, sandbox.Options{})
+		runDirectly(t, s, "CREATE LOGIN reader WITH PASSWORD = 'other'")
+		c := procedureConfig(s, configs.PoolingSession, 5)
+		c.Buckets[0].Username, c.Buckets[0].Password = "reader", "configured"
+		n := nodetest.Start(t, c)
+		expect := func(after time.Duration, problem bool, failedLogins int) {
+			t.Helper()
+			testwait.Pause(t.Context(), after)
+			if has, failed := hasProblemWith(n, "bucket_login", "bucket-001"), int(s.Stats().FailedLogins); has != problem || failed != failedLogins {
+				t.Fatalf("problem: %v, after %d failed logins; want %v and %d", has, failed, problem, failedLogins)
+			}
+		}
+		expect(time.Minute, false, 0) // no client uses the server
+		program := n.Conn(t, "app1")
+		expect(time.Minute, true, 2)
+		expect(55*time.Minute, true, 2)
+		expect(10*time.Minute, true, 3)
+		runDirectly(t, s, "ALTER LOGIN reader WITH PASSWORD = 'configured'")
+		n.ReloadWith(t, c)
+		expect(time.Minute, false, 3)
+		runDirectly(t, s, "ALTER LOGIN reader WITH PASSWORD = 'other'")
+		expect(65*time.Minute, true, 5)
+		nodetest.One[int](t, program, "SELECT 1")
 	})
 }
 

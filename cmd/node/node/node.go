@@ -132,6 +132,8 @@ type Options struct {
 	Sockets *sockets.Sockets
 	// Next starts the new version of a node; see upgrade.Options. If it is nil, the node cannot be upgraded.
 	Next func(context.Context, *Node, *upgrade.Attempt) error
+	// OldVersion describes the process that TakeOver replaces. If it is nil, the new process tests no server.
+	OldVersion func(context.Context) OldVersion
 	// Crashes is the record of crashes in CrashDir. The node calls Crashes.Enter, and the owner of the process must
 	// call Crashes.Leave. If it is nil, no crash of this process is reported.
 	Crashes *crashes.Record
@@ -347,6 +349,7 @@ func (n *Node) activate() {
 		n.background.Go(func() { n.release.Run(n.runCtx) })
 	}
 	n.background.Go(func() { n.changedServers.Run(n.runCtx) })
+	n.background.Go(func() { n.checkBucketLogins(n.runCtx) })
 	n.background.Go(func() { n.blockers.Run(n.runCtx) })
 	n.background.Go(func() { n.crashes.Watch(n.runCtx) })
 	n.background.Go(func() { n.changes.Run(n.runCtx) })

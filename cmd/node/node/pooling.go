@@ -43,6 +43,8 @@ type pool struct {
 	isMeasured atomic.Bool // the bucket's use is measured for the report; see report.Observation.Measures
 	// loginChanged means that a reload has changed the bucket's login, and no reload has seen the server accept it yet.
 	loginChanged atomic.Bool
+	// clientDatabase is the database of the first client; see noteClientDatabase.
+	clientDatabase atomic.Pointer[string]
 }
 
 func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics, l *learned) *pool {

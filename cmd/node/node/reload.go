@@ -250,8 +250,10 @@ func (n *Node) publishRouting() {
 	}
 	n.selectPooling(&r, n.cfg)
 	var gauges []*bucket.Gauges
+	pools := map[string]*pool{}
 	for id, b := range n.buckets {
 		r.Buckets[id], gauges = &b.Bucket, append(gauges, &b.metrics.Governor.Gauges)
+		pools[id] = b.pool
 	}
 	n.gauges.Store(&gauges)
 	r.Timeouts, r.ShortestTimeout = clientTimeoutsFunc(router), n.cfg.ShortestTimeout()
@@ -261,6 +263,9 @@ func (n *Node) publishRouting() {
 	r.Terms = clientTermsFunc(router, len(r.Authenticators) > 0)
 	n.sessions.Passwords.Configure(n.cfg.OwnFailedLogins(), n.cfg.Auth.ReverifyAfter)
 	n.status.SharedLogins.Configure(n.cfg, n.keytabs.LoginName, n.log.Logger)
-	r.Accepted = func(who session.Client) { n.status.SharedLogins.Observe(who.Bucket, who.User) }
+	r.Accepted = func(who session.Client) {
+		n.status.SharedLogins.Observe(who.Bucket, who.User)
+		pools[who.Bucket].noteClientDatabase(who)
+	}
 	n.routing.Publish(r)
 }

@@ -13,31 +13,31 @@ import (
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/retry"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // loginTrial is the test of a new or changed bucket login, before a reload applies it.
 type loginTrial struct {
 	bucket configs.EffectiveBucket
 	keytab *credential.Holder
-	// pool is the running bucket at the same address, in whose limit the test runs. It is nil for a new server.
-	pool *runningBucket
+	pool   *runningBucket // see poolFor
 	// postponed means that only other nodes use the server so far. The test then needs a slot, so it follows the reload.
 	postponed bool
 
 	accepted  bool
 	rejection error
+	untested  error // nil or changetest.ErrNoSlot
 }
 
-// tryNewLogins tests the bucket logins that cfg adds or changes, concurrently. It fails if a server rejects one. A server
-// that does not respond in time does not fail the reload, which may be meant to repair just that.
+// tryNewLogins tests the bucket logins that cfg adds or changes, concurrently. It fails if a server rejects one, and
+// otherwise with changetest.ErrNoSlot if a pool stays full. A server that does not respond in time does not fail the
+// reload, which may be meant to repair just that.
 func (n *Node) tryNewLogins(cfg *configs.Config, accounts *keytabs.Set) ([]*loginTrial, error) {
-	ctx, cancel := context.WithTimeout(n.runCtx, loginTestTimeout)
-	defer cancel()
 	trials := n.planLoginTrials(cfg, accounts)
 	var running sync.WaitGroup
 	for _, t := range trials {
 		if !t.postponed {
-			running.Go(func() { n.runLoginTrial(ctx, cfg, t) })
+			running.Go(func() { n.runLoginTrial(cfg, t) })
 		}
 	}
 	running.Wait()
@@ -52,6 +52,9 @@ func (n *Node) tryNewLogins(cfg *configs.Config, accounts *keytabs.Set) ([]*logi
 	}
 	if len(rejections) > 0 {
 		return nil, fmt.Errorf("%w\ncorrect the login on the server or in the bucket's entry, and then reload again, or repeat the upgrade", errors.Join(rejections...))
+	}
+	if i := slices.IndexFunc(trials, func(t *loginTrial) bool { return t.untested != nil }); i >= 0 {
+		return trials, fmt.Errorf("bucket %s: %w", trials[i].bucket.ID, trials[i].untested)
 	}
 	return trials, nil
 }
@@ -68,52 +71,59 @@ func (n *Node) planLoginTrials(cfg *configs.Config, accounts *keytabs.Set) (tria
 		if !b.HasLogin() {
 			continue
 		}
-		t := &loginTrial{bucket: b, keytab: accounts.Bucket(b)}
-		if i := slices.IndexFunc(pools, func(rb *runningBucket) bool { return strings.EqualFold(rb.Server, b.Addr()) }); i >= 0 {
-			t.pool = pools[i]
-		} else {
-			t.postponed = n.fleet.OpenElsewhere(b.ID)
-		}
+		t := &loginTrial{bucket: b, keytab: accounts.Bucket(b), pool: poolFor(pools, b)}
+		t.postponed = t.pool == nil && n.fleet.OpenElsewhere(b.ID)
 		trials = append(trials, t)
 	}
 	return trials
 }
 
-// runLoginTrial sets the result of t. A refusal for another reason than the credentials, such as a missing database,
-// counts as a rejection only if the server accepts the login in use.
-func (n *Node) runLoginTrial(ctx context.Context, cfg *configs.Config, t *loginTrial) {
-	var err error
-	if t.pool != nil {
-		err = n.logInThroughPool(ctx, t)
-	} else {
-		err = n.logInDirectly(ctx, cfg, t)
+// runLoginTrial sets the result of t. A refusal counts at once if the server accepts the login in use. Otherwise the
+// database may be at fault: a rejection of the credentials gets a second attempt, and other refusals do not count.
+func (n *Node) runLoginTrial(cfg *configs.Config, t *loginTrial) {
+	refused := n.attemptLogin(cfg, t)
+	switch {
+	case refused == nil, t.runningLoginWorks(n.runCtx):
+	case retry.IsRejection(refused.Errors[0].Number):
+		if sleep.For(n.runCtx, retry.SecondAttemptDelay) {
+			refused = n.attemptLogin(cfg, t)
+		}
+	default:
+		refused = nil
 	}
-	t.accepted = err == nil
-	refused, ok := errors.AsType[*backend.LoginError](err)
-	if !ok || len(refused.Errors) == 0 {
-		return
-	}
-	if retry.IsRejection(refused.Errors[0].Number) {
-		t.rejection = refused
-	} else if t.pool != nil && t.pool.pool.code.TestLogin(ctx, testedDatabase(t.bucket)) == nil {
+	if refused != nil {
 		t.rejection = refused
 	}
 }
 
-func (n *Node) logInThroughPool(ctx context.Context, t *loginTrial) error {
-	conn, err := n.catalogLogin(t.pool, t.bucket, t.keytab).Connect(ctx, testedDatabase(t.bucket))
-	if err == nil {
-		conn.Release()
-	}
-	return err
+// attemptLogin tries the new login once, and returns the server's refusal or nil.
+func (n *Node) attemptLogin(cfg *configs.Config, t *loginTrial) (refused *backend.LoginError) {
+	t.untested = t.pool.testSlot()(n.runCtx, func(ctx context.Context) {
+		err := n.logInOnce(ctx, cfg, t)
+		t.accepted = err == nil
+		if e, ok := errors.AsType[*backend.LoginError](err); ok && len(e.Errors) > 0 {
+			refused = e
+		}
+	})
+	return refused
 }
 
-func (n *Node) logInDirectly(ctx context.Context, cfg *configs.Config, t *loginTrial) error {
+// runningLoginWorks reports whether the login in use can open the tested database on the same server.
+func (t *loginTrial) runningLoginWorks(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, loginTestTimeout)
+	defer cancel()
+	return t.pool != nil && strings.EqualFold(t.pool.Server, t.bucket.Addr()) && t.pool.pool.code.TestLogin(ctx, testedDatabase(t.bucket)) == nil
+}
+
+func (n *Node) logInOnce(ctx context.Context, cfg *configs.Config, t *loginTrial) error {
+	ctx, cancel := context.WithTimeout(ctx, loginTestTimeout)
+	defer cancel()
 	target, err := n.newTarget(cfg, t.bucket)
 	if err != nil {
 		return err
 	}
 	target.Servers, target.Learnt = backend.NewServers(nil), new(backend.Learnt)
+	target.Forcing, target.SkipResetCheck = nil, true // the connection serves no client
 	l := bucketLogin(t.bucket, t.keytab)
 	l.Database = testedDatabase(t.bucket)
 	login, key := backend.Request(l, backendMatch(cfg))

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// loginTestTimeout limits the test of all changed logins.
+	// loginTestTimeout limits one test of a bucket's login.
 	loginTestTimeout = 4 * time.Second
 	// maxLoginWarnings is the number of buckets that testChangedLogins names.
 	maxLoginWarnings = 10

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
@@ -86,7 +87,7 @@ func TestReloadKeepsTheLoginIfTheNewOneIsRejected(t *testing.T) {
 	}
 }
 
-func TestReloadSaysThatALoginWasNotTested(t *testing.T) {
+func TestReloadTestsALoginWithinTheLimit(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
 		s := nodetest.Server(t, sandbox.Options{})
 		config := func(password configs.Secret) *configs.Config {
@@ -96,18 +97,62 @@ func TestReloadSaysThatALoginWasNotTested(t *testing.T) {
 		}
 		n := nodetest.Start(t, config(nodetest.Password))
 		holder := n.Conn(t, "app1")
+		if text := reloadError(t, n, config("wrong")); !strings.Contains(text, "the server rejects") {
+			t.Errorf("with an idle connection in the only slot, the reload fails with %q", text)
+		}
 		executeAll(t, holder, "CREATE TABLE #left (a int)"+nodetest.KeepingPin)
 		if w := loginWarnings(t, n, config(nodetest.Password)); len(w) > 0 {
 			t.Errorf("with the same login, the reload warns of %q", w)
 		}
-		if w := loginWarnings(t, n, config("wrong")); len(w) != 1 || !strings.Contains(w[0], "not tested") {
-			t.Errorf("in a full pool, the reload warns of %q", w)
+		if text := reloadError(t, n, config("wrong")); !strings.Contains(text, "not tested") || !strings.Contains(text, "--redirect untested=apply") {
+			t.Errorf("in a full pool, the reload fails with %q", text)
+		}
+		if r, err := n.ReloadAndDescribe(0, "untested=apply"); err != nil || !strings.Contains(fmt.Sprint(r.Warnings), "login was not tested") {
+			t.Errorf("the confirmed reload gives %q, %v", r.Warnings, err)
 		}
 		executeAll(t, holder, "DROP TABLE #left")
 		if w := loginWarnings(t, n, config("wrong")); len(w) != 1 || !strings.Contains(w[0], "rejects") {
 			t.Errorf("the next reload warns of %q", w)
 		}
+		n.Next = config("also wrong")
+		if _, err := n.ReloadAndDescribe(0, "untested=apply"); err == nil {
+			t.Error("the confirmation has overridden a rejection")
+		}
+		if peak := s.Stats().PeakConnections; peak != 1 {
+			t.Errorf("the server has had %d connections at once", peak)
+		}
+		nodetest.MustClose(t, s)
+		n.ReloadWith(t, config("also wrong"))
 	})
+}
+
+// The node gives up its slots during a pause, and must ask the fleet for one.
+func TestReloadTestsTheLoginOfAPausedBucket(t *testing.T) {
+	t.Parallel()
+	f := nodetest.NewFleet(t, 1)
+	config := func(name string, password configs.Secret) *configs.Config {
+		c := f.Config(name)
+		c.Proxy.Pooling = configs.PoolingTransaction
+		c.Buckets[0].Username, c.Buckets[0].Password = nodetest.User, password
+		return c
+	}
+	runDirectly(t, f.SQL, "CREATE LOGIN joe WITH PASSWORD = 'old'")
+	names := nodetest.Names(2)
+	for _, name := range names {
+		f.Start(config(name, nodetest.Password))
+		f.AwaitGrants()
+	}
+	f.Nodes[1].Conn(t, "app1") // the only slot has an idle connection
+	for i, n := range f.Nodes {
+		if err := n.Status().Buckets()[0].Governor.Tell(bucket.Pause{}); err != nil {
+			t.Fatal(err)
+		}
+		next := config(names[i], "old")
+		next.Buckets[0].Username = "joe"
+		if w := loginWarnings(t, n, next); len(w) > 0 {
+			t.Errorf("node %d warns of %q", i, w)
+		}
+	}
 }
 
 func TestReloadOfManyRejectedLogins(t *testing.T) {

@@ -28,7 +28,8 @@ func newTransitions(t *testing.T) *transitions {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &transitions{server: nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}}), listener: l}
+	contained := []sandbox.ContainedUser{{Database: "app1", Name: "inner", Password: "old"}}
+	r := &transitions{server: nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}, Contained: contained}), listener: l}
 	runDirectly(t, r.server, "CREATE LOGIN joe WITH PASSWORD = 'old'")
 	var relays sync.WaitGroup
 	t.Cleanup(func() {
@@ -90,7 +91,9 @@ func (r *transitions) begin(t *testing.T, n *nodetest.Node) {
 func TestARequestWaitsOutATransition(t *testing.T) {
 	t.Parallel()
 	r := newTransitions(t)
-	n := nodetest.Start(t, r.config())
+	c := r.config()
+	c.Pool.ShareDatabases = true // so the node knows that master accepts this user
+	n := nodetest.Start(t, c)
 	connect := func() *sql.Conn { return n.Conn(t, "app1", "user", "joe", "password", "old") }
 	busy, idle := connect(), connect()
 	r.begin(t, n)
@@ -112,6 +115,76 @@ func TestARequestWaitsOutATransition(t *testing.T) {
 	nodetest.One[int](t, idle, "SELECT 1")
 	if failed := r.server.Stats().FailedLogins; failed > 0 {
 		t.Errorf("the server has rejected %d logins", failed)
+	}
+}
+
+// Sluice cannot try these users in master, which would reject a contained one.
+func TestARequestGetsASecondAttemptAfterATransition(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		user      string
+		databases []string
+	}{
+		"contained user":    {"inner", []string{"app1"}},
+		"one database":      {"joe", []string{"app1"}},
+		"several databases": {"joe", []string{"app2", "app1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newTransitions(t)
+			n := nodetest.Start(t, r.config())
+			var program *sql.Conn
+			for _, database := range test.databases {
+				program = n.Conn(t, database, "user", test.user, "password", "old")
+			}
+			r.begin(t, n)
+			if err := r.during(t, func() error { _, err := program.ExecContext(t.Context(), "SELECT 1"); return err }); err != nil {
+				t.Error("the request during the transition:", err)
+			}
+			if refused, failed := r.refused.Load(), r.server.Stats().FailedLogins; refused != 1 || failed > 0 {
+				t.Errorf("%d logins in the transition, and %d with a wrong password", refused, failed)
+			}
+		})
+	}
+}
+
+// during runs f, and ends the transition once it has refused a login.
+func (r *transitions) during(t *testing.T, f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	nodetest.Eventually(t, "a login is refused", func() bool { return r.refused.Load() > 0 })
+	r.active.Store(false)
+	return <-done
+}
+
+func TestANewBucketLoginOutlastsATransition(t *testing.T) {
+	t.Parallel()
+	withLogin := func(r *transitions, user string) *configs.Config {
+		c := r.config()
+		c.Buckets[0].Username, c.Buckets[0].Password = user, "old"
+		return c
+	}
+	for _, user := range []string{"joe", "inner"} {
+		t.Run("start as "+user, func(t *testing.T) {
+			t.Parallel()
+			r := newTransitions(t)
+			code := nodetest.Start(t, withLogin(r, user)).Status().Buckets()[0].Code
+			r.active.Store(true)
+			if r.during(t, func() error { return code.TestLogin(t.Context(), "app1") }) == nil {
+				t.Fatal("the login works in the transition")
+			}
+			nodetest.Eventually(t, "the login works", func() bool { return code.TestLogin(t.Context(), "app1") == nil })
+		})
+		t.Run("reload as "+user, func(t *testing.T) {
+			t.Parallel()
+			r := newTransitions(t)
+			n := nodetest.Start(t, r.config())
+			n.Next = withLogin(r, user)
+			r.active.Store(true)
+			if err := r.during(t, n.Reload); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
 

@@ -13,32 +13,75 @@ import (
 	"sluice.internal/sluice.git/routing/directory"
 )
 
-// errBreaksServers marks a refusal that a confirmation overrides.
-var errBreaksServers = errors.New("correct backend_tls")
+// errConfirmable marks a refusal that a confirmation overrides.
+var errConfirmable = errors.New("run `sluice reload --fleet` with --redirect")
+
+// untestedToken confirms that a change is applied to the buckets that have no slot for its test.
+const untestedToken = "untested=apply"
 
 // tryChange tests a new configuration against the servers, before a reload or an upgrade applies it. It fails if a
-// server rejects a changed login, or if a working server fails the new TLS settings and the operator has not confirmed them.
+// server rejects a changed login. Unless the operator has confirmed it, it also fails if a working server fails the
+// new TLS settings, or if its pool has no slot for a test.
 func (n *Node) tryChange(cfg *configs.Config, accounts *keytabs.Set, consent routing.Consent) ([]*loginTrial, error) {
 	if n.life.Phase().Replaced() { // the serving process has tested it
 		return nil, nil
 	}
 	trials, err := n.tryNewLogins(cfg, accounts)
-	if err != nil {
-		return nil, err
+	if consent.ConfirmsToken(untestedToken) && errors.Is(err, changetest.ErrNoSlot) {
+		err = nil
 	}
+	if err == nil {
+		err = n.tryNewTLS(cfg, consent)
+	}
+	switch {
+	case !errors.Is(err, changetest.ErrNoSlot):
+		return trials, err
+	case consent.ConfirmsToken(untestedToken):
+		return trials, nil
+	}
+	return nil, askToConfirm(err, "try again later, or, to apply the change untested", untestedToken)
+}
+
+func (n *Node) tryNewTLS(cfg *configs.Config, consent routing.Consent) error {
 	token := "backend_tls=" + cfg.BackendTLSDigest()
 	if consent.ConfirmsToken(token) {
-		return trials, nil
+		return nil
 	}
 	servers, err := n.serversWithNewTLS(cfg)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if err := changetest.Run(n.runCtx, servers); err != nil {
-		return nil, fmt.Errorf("%w\n%w, or, to stop using those servers, run `sluice reload --fleet` with --redirect %s added "+
-			"(in the console: FLEET RELOAD REDIRECT '%[3]s')", err, errBreaksServers, token)
+	if err = changetest.Run(n.runCtx, servers); err != nil && !errors.Is(err, changetest.ErrNoSlot) {
+		return askToConfirm(err, "correct backend_tls, or, to stop using those servers", token)
 	}
-	return trials, nil
+	return err
+}
+
+func askToConfirm(refusal error, advice, token string) error {
+	return fmt.Errorf("%w\n%s, %w %s added (in the console: FLEET RELOAD REDIRECT '%[4]s')", refusal, advice, errConfirmable, token)
+}
+
+// poolFor returns the running bucket in whose limit b's server is tested, or nil for a new bucket at a new address. A
+// bucket's slots also cover its next address, which may be another name of the same server.
+func poolFor(pools []*runningBucket, b configs.EffectiveBucket) *runningBucket {
+	var sameServer *runningBucket
+	for _, rb := range pools {
+		if rb.ID == b.ID {
+			return rb
+		}
+		if strings.EqualFold(rb.Server, b.Addr()) {
+			sameServer = rb
+		}
+	}
+	return sameServer
+}
+
+// testSlot returns the slot for tests of rb's server. rb may be nil.
+func (rb *runningBucket) testSlot() changetest.Slot {
+	if rb == nil {
+		return changetest.Unlimited
+	}
+	return changetest.SlotOf(rb.Governor, &rb.metrics.Governor.Gauges)
 }
 
 // tryChangeOfUpgrade is tryChange for the files that a new process would read. Only that process must accept their keytabs.
@@ -47,7 +90,7 @@ func (n *Node) tryChangeOfUpgrade(cfg *configs.Config) error {
 	if err != nil {
 		accounts = n.keytabs
 	}
-	if _, err = n.tryChange(cfg, accounts, routing.Consent{}); errors.Is(err, errBreaksServers) {
+	if _, err = n.tryChange(cfg, accounts, routing.Consent{}); errors.Is(err, errConfirmable) {
 		return fmt.Errorf("%w, and then run sluice upgrade", err)
 	}
 	return err
@@ -56,7 +99,7 @@ func (n *Node) tryChangeOfUpgrade(cfg *configs.Config) error {
 // serversWithNewTLS returns the servers that get other TLS settings in cfg. Both settings are tried at the new address,
 // which may be another name of the same server.
 func (n *Node) serversWithNewTLS(cfg *configs.Config) (servers []changetest.Server, _ error) {
-	running := n.config()
+	running, pools := n.config(), n.bucketList()
 	for _, ch := range successorsOf(configs.Compare(running, cfg)) {
 		if ch.New.HasTLSOf(ch.Old) {
 			continue
@@ -69,7 +112,8 @@ func (n *Node) serversWithNewTLS(cfg *configs.Config) (servers []changetest.Serv
 		before.Forcing, after.Forcing = nil, nil // a test must not change what clients are offered
 		for _, address := range after.Addresses() {
 			servers = append(servers, changetest.Server{
-				Name: "bucket " + ch.New.ID, New: changetest.Handshake(after, address), Running: changetest.Handshake(before, address),
+				Name: "bucket " + ch.New.ID, Slot: poolFor(pools, ch.New).testSlot(),
+				New: changetest.Handshake(after, address), Running: changetest.Handshake(before, address),
 			})
 		}
 	}
@@ -82,7 +126,7 @@ func (n *Node) serversWithNewTLS(cfg *configs.Config) (servers []changetest.Serv
 	}
 	for _, address := range after.Addresses() {
 		servers = append(servers, changetest.Server{
-			Name: "directory", New: changetest.Handshake(after, address), Running: changetest.Handshake(before, address),
+			Name: "directory", Slot: changetest.Unlimited, New: changetest.Handshake(after, address), Running: changetest.Handshake(before, address),
 		})
 	}
 	return servers, nil

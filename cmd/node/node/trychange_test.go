@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -68,7 +69,11 @@ func TestReloadRefusesTLSSettingsThatAWorkingServerFails(t *testing.T) {
 	otherCA, _ := nodetest.CertificateFiles(t)
 	n := nodetest.Start(t, site.load(site.trusted, "verify-full", ""))
 	program := n.Conn(t, "app1", "encrypt", "true", "TrustServerCertificate", "true")
-	executeAll(t, program, "CREATE TABLE #left (a int)"+nodetest.KeepingPin) // the pool is full
+	executeAll(t, program, "CREATE TABLE #left (a int)"+nodetest.KeepingPin)
+	if text := reloadError(t, n, site.load(otherCA, "verify-full", "")); !strings.HasPrefix(text, "bucket b: the change was not tested") {
+		t.Errorf("in a full pool, the reload fails with %q", text)
+	}
+	executeAll(t, program, "DROP TABLE #left")
 
 	otherHost := site.load(otherCA, "verify-full", "")
 	otherHost.Buckets[0].Host = "localhost"
@@ -88,8 +93,11 @@ func TestReloadRefusesTLSSettingsThatAWorkingServerFails(t *testing.T) {
 		t.Errorf("with a rename, the reload fails with %q", text)
 	}
 	n.Next = site.load(otherCA, "verify-full", "")
-	executeAll(t, program, "DROP TABLE #left")
+	nodetest.One[int](t, program, "SELECT 1")
 	nodetest.One[int](t, n.Conn(t, "app1", "encrypt", "true", "TrustServerCertificate", "true", "app name", "new"), "SELECT 1")
+	if peak := site.server.Stats().PeakConnections; peak != 1 {
+		t.Errorf("the server has had %d connections at once", peak)
+	}
 
 	token := regexp.MustCompile(`backend_tls=\w+`)
 	if _, err := n.ReloadAndDescribe(0, token.FindString(unencrypted)); err == nil {
@@ -118,6 +126,49 @@ func TestUpgradeRefusesTLSSettingsThatAWorkingServerFails(t *testing.T) {
 	_, err := n.Upgrades.Run(t.Context(), status.UpgradeKeepingClients, 0)
 	if text := fmt.Sprint(err); !strings.Contains(text, "--redirect backend_tls=") || !strings.HasSuffix(text, "and then run sluice upgrade") {
 		t.Errorf("the upgrade gives %q", text)
+	}
+}
+
+// The old version may test no TLS settings, so only its /health takes part.
+func TestNewVersionRefusesSettingsThatAWorkingServerFails(t *testing.T) {
+	t.Parallel()
+	otherCA, _ := nodetest.CertificateFiles(t)
+	const fails, untested = "bucket b: the server works with the running settings", "bucket b: the change was not tested"
+	for name, tc := range map[string]struct {
+		ca, mode, oldError, refusal string
+		edited, full, down, moved   bool
+	}{
+		"the right CA":          {edited: true},
+		"another CA":            {ca: otherCA, refusal: fails},
+		"no encryption":         {mode: "off", edited: true, refusal: fails},
+		"it fails already":      {ca: otherCA, oldError: "unknown authority"},
+		"it has just gone down": {ca: otherCA, down: true},
+		"a new address":         {ca: otherCA, moved: true},
+		"full pool, new files":  {full: true, edited: true, refusal: untested},
+		"full pool, same files": {full: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			site := newBundleSite(t)
+			n := nodetest.Start(t, site.load(cmp.Or(tc.ca, site.trusted), cmp.Or(tc.mode, "verify-full"), ""))
+			b := status.BucketHealth{Address: site.server.Addr().String(), Error: tc.oldError}
+			switch {
+			case tc.full:
+				executeAll(t, n.Conn(t, "app1", "encrypt", "true", "TrustServerCertificate", "true"), "CREATE TABLE #left (a int)"+nodetest.KeepingPin)
+			case tc.down:
+				nodetest.MustClose(t, site.server)
+			case tc.moved:
+				b.Address = "127.0.0.1:1"
+			}
+			logins := site.server.Stats().TotalLogins
+			err := n.TryWorkingServers(t.Context(), node.OldVersion{Health: status.Health{Buckets: []status.BucketHealth{b}}, Edited: tc.edited})
+			if (err == nil) != (tc.refusal == "") || !strings.HasPrefix(fmt.Sprint(err), tc.refusal) {
+				t.Errorf("the test gives %v", err)
+			}
+			if s := site.server.Stats(); s.TotalLogins != logins || s.PeakConnections > 1 {
+				t.Errorf("%d more logins, and %d connections at once", s.TotalLogins-logins, s.PeakConnections)
+			}
+		})
 	}
 }
 

@@ -36,7 +36,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 		if n, err = New(cfg, o); err != nil {
 			return nil, nil, err
 		}
-		return n.Upgrades, startup{n}, nil
+		return n.Upgrades, startup{n, o.OldVersion}, nil
 	})
 	if err != nil {
 		return nil, err
@@ -71,7 +71,10 @@ func (n *Node) CopySockets() (*sockets.Sockets, error) {
 }
 
 // startup implements upgrade.Startup.
-type startup struct{ node *Node }
+type startup struct {
+	node       *Node
+	oldVersion func(context.Context) OldVersion // may be nil
+}
 
 func (s startup) Open() error { return s.node.open() }
 func (s startup) Activate()   { s.node.activate() }
@@ -87,6 +90,11 @@ func (s startup) AwaitReady(ctx context.Context) error {
 		case <-ctx.Done():
 			return errors.New(why)
 		case <-time.After(drainPoll):
+		}
+	}
+	if s.oldVersion != nil {
+		if err := n.TryWorkingServers(ctx, s.oldVersion(ctx)); err != nil {
+			return err
 		}
 	}
 	n.habits.Fetch(ctx)

@@ -40,7 +40,9 @@ gracefully. To run it in the background, see "sluice service --help".`),
   sluice serve --buckets buckets.yaml --proxy.pooling transaction`,
 		SuggestFor: []string{"start", "run"},
 		RunE: func(c *cobra.Command, _ []string) error {
-			return serve(c.Context(), rawArgs, host{log: c.ErrOrStderr(), load: func() (*configs.Config, readConfig, error) { return load(c, lenient) }})
+			h := host{log: c.ErrOrStderr(), sources: new(configs.Sources)}
+			h.load = func() (*configs.Config, readConfig, error) { return loadFrom(c, lenient, h.sources) }
+			return serve(c.Context(), rawArgs, h)
 		},
 	}
 	addConfigFlags(c)
@@ -50,6 +52,7 @@ gracefully. To run it in the background, see "sluice service --help".`),
 // host holds the parts that differ between a node in the foreground and one in the Windows service.
 type host struct {
 	load    func() (*configs.Config, readConfig, error)
+	sources *configs.Sources // set by load; nil in the Windows service, which takes over from no process
 	log     io.Writer
 	serving func(*process) // called when the node accepts clients; may be nil
 }
@@ -120,6 +123,7 @@ func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, no
 	return cfg, node.Options{
 		Log: log, Memory: memlimit.New(log.Logger), Version: programVersion(), Read: read, Sockets: given, Next: p.startSuccessor, Crashes: p.crashes,
 		NoStateDir: noStateDir,
+		OldVersion: func(ctx context.Context) node.OldVersion { return describeOldVersion(ctx, *h.sources, cfg) },
 	}, nil
 }
 

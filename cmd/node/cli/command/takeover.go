@@ -15,16 +15,14 @@ import (
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/node"
 	"sluice.internal/sluice.git/cmd/node/upgrade"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
 )
 
 // layoutPrefix begins the line in which `sluice takeover` prints its upgrade.Layout.
 const layoutPrefix = "handover: "
 
-// callerVersionVariable gives `sluice takeover` the version of the node that runs it. Version 0.20.0 sets it to 1, and
-// as the new binary of a rollback needs it to be set.
-const callerVersionVariable = "SLUICE_TAKEOVER_VALIDATES"
+// validatesSetting is an environment variable that the `takeover` command of version 0.20.0 needs in a rollback.
+const validatesSetting = "SLUICE_TAKEOVER_VALIDATES=1"
 
 // takeoverCommand returns `sluice takeover`, which checks that this binary can start with a node's
 // configuration, and prints its upgrade.Layout. A running node invokes the command on the new binary
@@ -37,15 +35,9 @@ func takeoverCommand() *cobra.Command {
 	}
 	addConfigFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var src configs.Sources
-		cfg, _, err := loadFrom(c, lenient, &src)
+		cfg, _, err := load(c, lenient)
 		if err != nil {
 			return err
-		}
-		if os.Getenv(callerVersionVariable) != programVersion() { // the same version tests the files itself
-			if err := tryWorkingServers(c.Context(), src, cfg); err != nil {
-				return err
-			}
 		}
 		layout := upgrade.LayoutOf(cfg)
 		err = errors.Join(
@@ -72,7 +64,7 @@ func installedBinary() (string, error) {
 // checkBinary runs a binary's `takeover` command with this node's flags.
 func checkBinary(ctx context.Context, path string, args []string) (layout upgrade.Layout, err error) {
 	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
-	cmd.Env = append(os.Environ(), callerVersionVariable+"="+programVersion())
+	cmd.Env = append(os.Environ(), validatesSetting)
 	cmd.WaitDelay = time.Second // do not wait long for children of a killed script that keep its output open
 	out, err := cmd.CombinedOutput()
 	text := strings.TrimSpace(string(out))

@@ -1,11 +1,11 @@
 // Package changetest finds the servers that work with a node's running settings, but would fail with new ones.
 // Reloads and upgrades run it before they apply anything.
 //
-// The test is a handshake without a login. It takes no slot, because it must also work while the pool is full. It has
-// at most one connection to each Server at a time.
+// The test is a handshake without a login. It runs in a slot of the server's bucket, ahead of waiting clients.
 package changetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,33 +45,38 @@ func Handshake(t *backend.Target, address string) Attempt {
 // Server is one server whose settings may change.
 type Server struct {
 	Name string // such as "bucket sql1"
+	Slot Slot
 	New  Attempt
 	// Running uses the running settings. It is nil if they are known to work.
 	Running Attempt
 }
 
-// Run returns an error that names the servers which only the new settings fail, or nil if there are none.
+// Run returns an error that names the servers which only the new settings fail. If there are none, it returns an
+// ErrNoSlot that names the untested servers, or nil.
 func Run(ctx context.Context, servers []Server) error {
 	ctx, cancel := context.WithTimeout(ctx, totalTimeout)
 	defer cancel()
-	failures := make([]error, len(servers))
+	failures, untested := make([]error, len(servers)), make([]error, len(servers))
 	running := make(chan struct{}, maxConcurrent)
 	var tests sync.WaitGroup
 	for i, s := range servers {
 		running <- struct{}{}
 		tests.Go(func() {
 			defer func() { <-running }()
-			failures[i] = s.test(ctx)
+			untested[i] = s.Slot(ctx, func(ctx context.Context) { failures[i] = s.test(ctx) })
 		})
 	}
 	tests.Wait()
-	return describe(servers, failures)
+	return cmp.Or(
+		describe(servers, failures, "the server works with the running settings, but fails with the new ones: ", "the new settings also fail for "),
+		describe(servers, untested, "", "nor was it tested for "),
+	)
 }
 
 // test returns the failure that the new settings cause, or nil.
 func (s Server) test(ctx context.Context) error {
 	failure := s.New.run(ctx)
-	if failure == nil || isDown(failure) {
+	if failure == nil || isDown(failure) || errors.Is(context.Cause(ctx), backend.ErrCut) {
 		return nil
 	}
 	if s.Running == nil && !isAboutTLS(failure) { // without a comparison, the server may have gone down just now
@@ -117,7 +122,7 @@ func isAboutTLS(err error) bool {
 }
 
 // describe quotes only the first failure, because all buckets usually share one cause.
-func describe(servers []Server, failures []error) error {
+func describe(servers []Server, failures []error, beforeFirst, beforeOthers string) error {
 	var first error
 	var names []string
 	for i, err := range failures {
@@ -126,7 +131,7 @@ func describe(servers []Server, failures []error) error {
 		}
 		names = append(names, servers[i].Name)
 		if first == nil {
-			first = fmt.Errorf("%s: the server works with the running settings, but fails with the new ones: %w", names[0], err)
+			first = fmt.Errorf("%s: %s%w", names[0], beforeFirst, err)
 		}
 	}
 	if names = slices.Compact(names); len(names) <= 1 {
@@ -136,5 +141,5 @@ func describe(servers []Server, failures []error) error {
 	if more := len(others) - maxNamed; more > 0 {
 		others = append(others[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Errorf("%w\nthe new settings also fail for %s", first, strings.Join(others, ", "))
+	return fmt.Errorf("%w\n%s%s", first, beforeOthers, strings.Join(others, ", "))
 }

@@ -67,7 +67,7 @@ func TestOnlyAFailureOfTheNewSettingsCounts(t *testing.T) {
 		{"hung", "", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			if err := Run(t.Context(), []Server{{"bucket b", scripted(tc.new), scripted(tc.running)}}); (err != nil) != tc.refused {
+			if err := Run(t.Context(), []Server{{"bucket b", Unlimited, scripted(tc.new), scripted(tc.running)}}); (err != nil) != tc.refused {
 				t.Errorf("%+v: %v", tc, err)
 			}
 		})
@@ -77,7 +77,7 @@ func TestOnlyAFailureOfTheNewSettingsCounts(t *testing.T) {
 func TestManyServers(t *testing.T) {
 	servers := func(n int, new, running string) (all []Server) {
 		for i := range n {
-			all = append(all, Server{fmt.Sprint("bucket b", i), scripted(new), scripted(running)})
+			all = append(all, Server{fmt.Sprint("bucket b", i), Unlimited, scripted(new), scripted(running)})
 		}
 		return all
 	}
