@@ -80,7 +80,8 @@ func (r checkout) acquire() txstate.Decision {
 
 // mayResume reports whether the request may use its client's previous lease without asking the bucket.
 func (r checkout) mayResume(l *bucket.Lease, risk coderisk.Use, now time.Time) bool {
-	return l.Claim(now) != bucket.Revoking && !risk.Asks && l.TryKeep(risk) && (!r.willPin() || l.TryPin())
+	unopposed := l.Claim(now) != bucket.Revoking && !risk.Asks
+	return unopposed && l.TryKeep(risk) && (!r.willPin() || l.TryPin())
 }
 
 // requestBackend fills in the client's login in req, sends req to the bucket, and waits for the

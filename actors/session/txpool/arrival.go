@@ -131,8 +131,8 @@ func (r *request) needsOtherBackend() bool {
 // would destroy that value.
 func (r *request) leavesValuesOnBackend() bool {
 	c := r.client
-	return c.state.Reason() == idlepolicy.AwaitsNextRead && r.verdictSoFar().RunsUnknownCode() && !r.substitutable() && c.state.SavedTables() == nil &&
-		c.state.Values().OnlyLastAtRisk(&c.session().Values)
+	mayNeedServer := r.verdictSoFar().RunsUnknownCode() && !r.substitutable()
+	return c.state.Reason() == idlepolicy.AwaitsNextRead && mayNeedServer && c.state.SavedTables() == nil && c.state.Values().OnlyLastAtRisk(&c.session().Values)
 }
 
 // releaseForOtherBackend releases the client's backend if it can. It returns false if the session has ended.

@@ -17,14 +17,18 @@ import (
 // changesData are the effects of requests that write. No later request may start before such a request ends.
 const changesData = statement.Writes | statement.Identity | statement.Inserts | statement.BatchIdentity | statement.Private
 
+// harmless reports whether the request is known to leave no state in its session.
+func (a *analysis) harmless() bool { return a.hasVerdict && a.verdict.Harmless() && a.pin == "" }
+
 // allowsBranches reports whether the request leaves both data and the session unchanged.
 func (r *request) allowsBranches() bool {
 	const unclear = statement.Transactions | statement.Unseen | statement.Bulk | statement.Resets
 	j, c := &r.analysis, r.client
-	if !j.hasVerdict || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.attempt.outsideDatabase {
+	if !j.harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || r.attempt.outsideDatabase {
 		return false
 	}
-	return !c.state.KeepsSession() && c.conn.Mark() == nil && (c.state.Stateless() || r.msg.resetsTransaction() && !c.state.OutlivesReset())
+	dropsState := r.msg.resetsTransaction() && !c.state.OutlivesReset()
+	return !c.state.KeepsSession() && c.conn.Mark() == nil && (c.state.Stateless() || dropsState)
 }
 
 // branchState is the state that a branch copies from the main Client.
@@ -158,7 +162,8 @@ func (r *request) fitsBranch(writes bool) bool {
 		may |= changesData | statement.Remembered | statement.ReplacesIdentity | statement.ReplacesScopeIdentity
 	}
 	j := &r.analysis
-	if !j.hasVerdict || j.verdict.Effects&^may != 0 || !j.verdict.Harmless() || j.pin != "" || j.handlesInText || r.msg.headers.Transaction != 0 || r.msg.headers.Notifications {
+	usesSession := j.handlesInText || r.msg.headers.Transaction != 0 || r.msg.headers.Notifications
+	if !j.harmless() || j.verdict.Effects&^may != 0 || usesSession {
 		return false
 	}
 	for i := range r.rpc.Len() {
@@ -173,5 +178,6 @@ func (r *request) fitsBranch(writes bool) bool {
 // MARS branch's backend.
 func (r *request) readsLostValue(l *mars.Lost) bool {
 	e := r.effects()
-	return l != nil && (l.Identity && e&(statement.ReadsScopeIdentity|statement.ReadsRemembered) != 0 || l.Count && e&statement.ReadsLast != 0)
+	identity := l != nil && l.Identity && e&(statement.ReadsScopeIdentity|statement.ReadsRemembered) != 0
+	return identity || l != nil && l.Count && e&statement.ReadsLast != 0
 }

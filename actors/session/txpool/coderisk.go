@@ -50,7 +50,8 @@ func (w preparation) enforceCodeRisk() error {
 		return nil
 	}
 	u := r.codeRisk()
-	if u.Level > declared.grantedLevel && !declared.changedBackend && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayChangeBackend() {
+	hasRisen := u.Level > declared.grantedLevel && !declared.changedBackend
+	if hasRisen && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayChangeBackend() {
 		declared.changedBackend = true
 		return w.moveToOtherBackend()
 	}

@@ -80,7 +80,8 @@ func (c *Client) preferNeutral(req *bucket.Request) {
 func neutralFallbackRequest(req *bucket.Request, err error) *bucket.Request {
 	const cannotOpen, cannotOpenDefault = 4060, 4064
 	refused, ok := errors.AsType[*backend.LoginError](err)
-	if !ok || req.Key.Database != "" || len(refused.Errors) == 0 || refused.Errors[0].Number != cannotOpen && refused.Errors[0].Number != cannotOpenDefault {
+	unavailable := ok && len(refused.Errors) > 0 && (refused.Errors[0].Number == cannotOpen || refused.Errors[0].Number == cannotOpenDefault)
+	if !unavailable || req.Key.Database != "" {
 		return nil
 	}
 	return &bucket.Request{

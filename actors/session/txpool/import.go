@@ -23,7 +23,8 @@ import (
 // session, call Discard.
 func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Login7, p *passed.Client) (*Client, error) {
 	t, pending := &p.Transaction, tds.Status(p.Resets.Pending)
-	if pending&^(tds.StatusReset|tds.StatusResetSkipTran) != 0 || t.Released && !t.Deferred || t.Inspected && !t.Released || t.Isolation > statement.Snapshot {
+	contradictory := t.Released && !t.Deferred || t.Inspected && !t.Released
+	if pending&^(tds.StatusReset|tds.StatusResetSkipTran) != 0 || contradictory || t.Isolation > statement.Snapshot {
 		return nil, passed.NotUnderstood("transaction")
 	}
 	if p.Session.Reclaimed && settings.Idle == nil {

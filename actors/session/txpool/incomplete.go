@@ -71,7 +71,8 @@ func (w *conclusion) reviseMark(certainlyOpen bool) {
 		w.r.judgeSkippedCalls()
 	}
 	reported := found.Transaction.RolledBack || (found.Transaction.Aborted || found.Number() == errorNoTransaction) && !a.NamesRollback
-	rolledBack := a.HasRollback() && (reported || a.Rollback == unserved.RollsBack && !w.Failed() || certainlyOpen && !w.Open())
+	succeeded := a.Rollback == unserved.RollsBack && !w.Failed()
+	rolledBack := a.HasRollback() && (reported || succeeded || certainlyOpen && !w.Open())
 	switch {
 	case a.NamesRollback && found.Number() == errorNoSavepoint: // the error may end a transaction that the program continues
 	case rolledBack && a.ReplacesCommit:

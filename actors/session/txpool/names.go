@@ -66,7 +66,8 @@ func (r arrival) releaseForNames() error {
 	if !c.machine.Open() || r.msg.givenUp() || !c.state.MayChangeBackend() || !c.state.LacksForeseenValues() {
 		return nil
 	}
-	if r.analyze(); r.msg.complete && !c.state.LacksValuesFor(r.planned()) {
+	r.analyze()
+	if r.msg.complete && !c.state.LacksValuesFor(r.planned()) {
 		return nil
 	}
 	return r.releaseTransaction()

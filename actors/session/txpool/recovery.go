@@ -10,8 +10,8 @@ import (
 // isUnrecoverable reports whether the client's session could not be recovered on a new connection.
 // The state machine alone cannot tell: it records no pin if the response has ended the session.
 func (c *Client) isUnrecoverable(r *request) bool {
-	return !c.state.Stateless() || c.state.Settings().Unfollowed() != 0 || c.withholdsContext() || c.conn.Mark() != nil ||
-		r.msg.reset && !r.response.summary.Reset // settleReset applies this reset after the response
+	hasState := !c.state.Stateless() || c.state.Settings().Unfollowed() != 0 || c.withholdsContext() || c.conn.Mark() != nil
+	return hasState || r.msg.reset && !r.response.summary.Reset // settleReset applies this reset after the response
 }
 
 // withholdsContext reports whether the client has session context values that are unsafe to recover

@@ -21,7 +21,8 @@ import (
 func (r *request) unservedRequest(v *statement.Verdict) unserved.Request {
 	c, a := r.client, &r.analysis
 	// A transaction-manager request has no verdict, so its effects also count as unknown.
-	unknown := !r.msg.complete || !a.hasVerdict && !a.streamed || a.pin != "" || v.Effects&statement.Cut != 0
+	unanalyzed := !a.hasVerdict && !a.streamed
+	unknown := !r.msg.complete || unanalyzed || a.pin != "" || v.Effects&statement.Cut != 0
 	return unserved.Request{
 		Transaction:    r.transactionKind(v),
 		IgnoresErrors:  c.conn.IgnoresErrors(),

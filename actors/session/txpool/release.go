@@ -15,9 +15,10 @@ import (
 // only marked as resting. The client can take a resting lease back without asking the bucket,
 // unless another client has needed the backend meanwhile.
 func (c *Client) release(how bucket.GiveBack, now time.Time) {
+	mayReturn := !c.conn.Lane().IsBranch() && !c.machine.Left()
 	switch l, how := c.detach(how, now); {
 	case l == nil:
-	case how == bucket.Known && !serversession.WasResetAhead(l.Conn) && !c.conn.Lane().IsBranch() && !c.machine.Left() && l.Rest(now):
+	case how == bucket.Known && !serversession.WasResetAhead(l.Conn) && mayReturn && l.Rest(now):
 		c.resumableLease = l
 	default:
 		c.giveBack(l, how)

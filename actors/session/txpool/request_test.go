@@ -27,7 +27,8 @@ func TestAnalysisFollowsItsInputs(t *testing.T) {
 	} {
 		r.analysis.hasVerdict = false
 		tt.change()
-		if r.analyze(); r.analysis.hasVerdict != tt.repeats {
+		r.analyze()
+		if r.analysis.hasVerdict != tt.repeats {
 			t.Errorf("%s has changed: analyzed again: %t", name, r.analysis.hasVerdict)
 		}
 	}

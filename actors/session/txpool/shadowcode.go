@@ -85,7 +85,8 @@ func (k *shadowCode) Summary(call storedcode.Call) (m *statement.Module, hidden 
 func (k *shadowCode) CheckReads(r *storedcode.Reads) (o readonly.Obstacle, confirm string) {
 	if !k.hasLogin || k.mayRead() { // with a login, the check may start a lookup, which needs a spare connection
 		o, confirm = k.Client.CheckReads(r)
-		unread := o == readonly.CodeNotYetRead && k.assumesUnreadHarmless || o == readonly.UnreadableCode && !k.hasLogin && k.calledUnread
+		lacksLogin := o == readonly.UnreadableCode && !k.hasLogin && k.calledUnread
+		unread := o == readonly.CodeNotYetRead && k.assumesUnreadHarmless || lacksLogin
 		if !unread {
 			return o, confirm
 		}

@@ -46,7 +46,8 @@ func (r *request) source(v *statement.Verdict) *unserved.Source {
 // fullyAnalyzed reports whether the verdict covers all of the request's text.
 func (r *request) fullyAnalyzed() bool {
 	a := &r.analysis
-	return r.msg.complete && !r.msg.ignored && a.hasVerdict && a.pin == "" && a.verdict.Effects&statement.Cut == 0
+	whole := r.msg.complete && !r.msg.ignored
+	return whole && a.hasVerdict && a.pin == "" && a.verdict.Effects&statement.Cut == 0
 }
 
 // onlyReads reports whether verdict v, of the request or a part of it, only reads and takes locks. It does not wait for

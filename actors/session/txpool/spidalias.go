@@ -47,7 +47,8 @@ func (r *request) planSPID() {
 	if r.msg.reset && !a.aliased {
 		c.resetAlias()
 	}
-	a.aliased = !a.streamed && a.verdict.FetchesSPID() && r.getsAlias() && (c.alias.Load() != nil || c.takeAlias())
+	fetches := !a.streamed && a.verdict.FetchesSPID()
+	a.aliased = fetches && r.getsAlias() && (c.alias.Load() != nil || c.takeAlias())
 	if a.aliased {
 		a.verdict.DropFetchPin()
 	} else if alias := c.alias.Load(); alias != nil && !alias.returned {

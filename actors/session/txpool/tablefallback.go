@@ -61,7 +61,8 @@ func (w preparation) refuseIfTablesMayVanish() error {
 	if r.restoresTables() {
 		saved = c.state.SavedTables()
 	}
-	if saved == nil || !r.analysis.needsTables || !r.tablesInDoubt && !(c.machine.Open() && r.outlastsRollback(saved.Copy)) {
+	atRisk := saved != nil && r.analysis.needsTables
+	if !atRisk || !r.tablesInDoubt && !(c.machine.Open() && r.outlastsRollback(saved.Copy)) {
 		return nil
 	}
 	why := c.conn.Error(refusal.ValueLost, nil, "the transaction could not be released before they were restored")
@@ -77,6 +78,6 @@ func (r *request) outlastsRollback(saved *savedtables.Copy) bool {
 		return false
 	}
 	v := &r.analysis.verdict
-	return !r.fullyAnalyzed() || v.RunsUnknownCode() || v.Effects&statement.RollsBack != 0 ||
-		saved.HasIdentity() && v.Effects&(statement.Identity|statement.Bulk) != 0
+	advancesCounter := saved.HasIdentity() && v.Effects&(statement.Identity|statement.Bulk) != 0
+	return !r.fullyAnalyzed() || v.RunsUnknownCode() || v.Effects&statement.RollsBack != 0 || advancesCounter
 }

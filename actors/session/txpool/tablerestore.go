@@ -59,7 +59,8 @@ func (r arrival) releaseForTables() error {
 	if c.state.Tables() == nil || r.msg.givenUp() || !blocked() && !c.state.CanCheckFallback() {
 		return nil
 	}
-	if r.analyze(); !r.mayNeedTables() {
+	r.analyze()
+	if !r.mayNeedTables() {
 		return nil
 	}
 	if err := r.awaitFallbackCheck(); err != nil || !blocked() {

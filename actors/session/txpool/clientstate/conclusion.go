@@ -78,8 +78,10 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	if !o.IsOpen {
 		c.checkReports()
 	}
-	leavesValue := s.values.Unsaved(&s.server.Values) && !c.Branch || !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
-	e.AwaitsNext = !c.inWrongDatabase() && (c.Dropped || s.login.Policy.IdentityHold > 0 && s.values.Holds(leavesValue || c.Holds))
+	unsaved := s.values.Unsaved(&s.server.Values) && !c.Branch
+	setsValue := !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
+	mayBeRead := unsaved || setsValue || c.Holds
+	e.AwaitsNext = !c.inWrongDatabase() && (c.Dropped || s.login.Policy.IdentityHold > 0 && s.values.Holds(mayBeRead))
 	return wrote
 }
 
@@ -193,10 +195,12 @@ func (c *Conclusion) recordResponsePins(o statement.Outcome) {
 		c.pin(statement.OutOfStep, "")
 	}
 	began := s.announces.observe(&c.Outcome, o.WasOpen)
-	if (s.login.Policy.NeverAsks || s.login.Traits.Uncounted) && (began || !o.IsOpen && c.suggestsHiddenTransaction()) {
+	cannotAsk := s.login.Policy.NeverAsks || s.login.Traits.Uncounted
+	if cannotAsk && (began || !o.IsOpen && c.suggestsHiddenTransaction()) {
 		c.pin(statement.OutOfStep, unannouncedTransactionPin)
 	}
-	if c.Response.Reset && !c.Reset && !c.NodeReset && (!c.CallsReset() || o.Errors) {
+	unrequestedReset := c.Response.Reset && !c.Reset && !c.NodeReset
+	if unrequestedReset && (!c.CallsReset() || o.Errors) {
 		c.pin(statement.NotUnderstood, "reset")
 		s.server.Prepared.Forget()
 	}
@@ -209,8 +213,10 @@ func (c *Conclusion) recordChanges(open bool) {
 	s, t := c.state, &c.Response.Transaction
 	open = open || t.Nesting.Begun() > 0 && !t.Changed // the server may not have announced the transaction
 	// DDL can begin an implicit transaction without any token, so its changes stay pending until AskTransaction.
-	open = open || !t.Changed && c.Analyzed && len(c.Verdict.ChangedDatabases()) > 0 && c.leavesDoubt()
-	if rolledBack := t.RolledBack || t.Aborted; rolledBack || s.machine.Open() && !open || t.Changed || t.Ended {
+	changesCode := c.Analyzed && len(c.Verdict.ChangedDatabases()) > 0
+	open = open || !t.Changed && changesCode && c.leavesDoubt()
+	ended := s.machine.Open() && !open || t.Changed || t.Ended
+	if rolledBack := t.RolledBack || t.Aborted; rolledBack || ended {
 		s.calls.transactionEnded(rolledBack, open)
 	} else {
 		s.calls.code.Concluded(open)
@@ -231,10 +237,11 @@ func (c *Conclusion) Decide() {
 	}
 	s.pinIfConverted(c.Now)
 	e.Pinned = s.updatePins(c.Verdict.Digest, c.Open(), c.Now)
+	reusable := !c.Open() && !e.Pinned && !e.Suspect && !e.Failing
 	switch {
 	case e.AwaitsNext:
 		s.grantIdentityHold(s.values.HoldTime(policy.IdentityHold))
-	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && !c.inWrongDatabase() && s.ShouldSave():
+	case reusable && !c.Branch && !c.inWrongDatabase() && s.ShouldSave():
 		e.AwaitsNext = true
 		s.grantIdentityHold(0) // a hold of length 0: save the values right after the response is sent
 	}

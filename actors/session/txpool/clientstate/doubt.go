@@ -122,7 +122,8 @@ func (c *Conclusion) nextDoubt() doubt {
 	onlyWrote := c.Effects&(statement.Writes|statement.Commits|statement.RollsBack) == statement.Writes && d&mayHaveRolledBack == 0
 	// After a successful read, probablyOpen is not set, so @@TRANCOUNT is queried immediately. Without that
 	// result, the transaction could not be released, or survive a failover.
-	if (wasOpen || c.probablyBegan()) && !c.probablyEnded() && (onlyWrote || !s.values.SurvivesQuery()) {
+	seemsOpen := (wasOpen || c.probablyBegan()) && !c.probablyEnded()
+	if seemsOpen && (onlyWrote || !s.values.SurvivesQuery()) {
 		d |= probablyOpen
 		if response.ViolatesConstraint(c.Response.Number()) && c.Effects&statement.Unseen == 0 {
 			d |= constraintViolated
@@ -153,7 +154,8 @@ func (c *Conclusion) postponesTranCount() bool {
 	s := c.state
 	healthy := !c.Event.Suspect && !c.Event.Failing && c.Response.RoleError == 0
 	mayBeReleased := s.doubt == inDoubt && s.readPauses.Usual() && c.Verdict.Obstacle() == readonly.None && !s.values.IsReader()
-	return !c.AsksAtOnce && healthy && s.probesKeepRowCount() && (mayBeReleased || s.tranCountDelay() != idlepolicy.Delay{})
+	mayWait := !c.AsksAtOnce && healthy && s.probesKeepRowCount()
+	return mayWait && (mayBeReleased || s.tranCountDelay() != idlepolicy.Delay{})
 }
 
 // probesKeepRowCount reports whether the query for @@TRANCOUNT also restores @@ROWCOUNT. It does so for TDS
@@ -200,7 +202,8 @@ func (s *State) tranCountDelay() idlepolicy.Delay {
 // mayHaveCalledReader reports whether the query for @@TRANCOUNT is postponed only because stored code may have written.
 func (s *State) mayHaveCalledReader() bool {
 	open := &s.server.Open
-	return s.doubt == inDoubt|probablyOpen && s.obstacle == readonly.None && open.HasCalls && !open.BeyondReads && s.values.SurvivesQuery() && !s.values.IsReader()
+	onlyCalled := s.obstacle == readonly.None && open.HasCalls && !open.BeyondReads
+	return s.doubt == inDoubt|probablyOpen && onlyCalled && s.values.SurvivesQuery() && !s.values.IsReader()
 }
 
 // InDoubt reports whether the transaction is only assumed to be open, and AskTransaction can check that.

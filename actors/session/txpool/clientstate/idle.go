@@ -115,7 +115,8 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		if s.mayHaveCalledReader() {
 			c.Call = idlepolicy.UncheckedCall
 		}
-		if s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {
+		onlyDoubted := s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt
+		if onlyDoubted && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {
 			c.Obstacle = readonly.None
 		}
 	default:
@@ -146,8 +147,9 @@ func (s *State) untilRetry(age time.Duration) time.Duration {
 // client's pins must be for unreadable code. Such code may have taken a session-owned lock that others
 // rely on. So the server must also report session state, and must not have reported such a lock.
 func (s *State) Reclaimable() bool {
-	return s.Reason() == idlepolicy.Pinned && !s.machine.Deferred() && !s.login.Policy.PinsUnseen && !s.raised.Has(statement.UnseenCode) &&
-		s.login.Recovers && s.server.Recovery.Recoverable() &&
+	alwaysPins := s.login.Policy.PinsUnseen || s.raised.Has(statement.UnseenCode)
+	onlyPinned := s.Reason() == idlepolicy.Pinned && !s.machine.Deferred() && !alwaysPins
+	return onlyPinned && s.login.Recovers && s.server.Recovery.Recoverable() &&
 		!slices.ContainsFunc(s.Pins(), func(pin statement.Pin) bool { return pin.Reason != statement.UnseenCode })
 }
 

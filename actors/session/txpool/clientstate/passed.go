@@ -14,7 +14,8 @@ const raisableReasons statement.ReasonSet = 1<<statement.SetOption | 1<<statemen
 // or saved tables, or if its state is unknown.
 func (s *State) Export() (p passed.Session, ok bool) {
 	// The pins of a reclaimed session do not matter: its next request resets it or is refused.
-	if s.server != nil || s.parseFailed || s.Pinned() && !s.reclaimed || s.SavedTables() != nil {
+	pinned := s.Pinned() && !s.reclaimed
+	if s.server != nil || s.parseFailed || pinned || s.SavedTables() != nil {
 		return p, false
 	}
 	return passed.Session{

@@ -51,7 +51,8 @@ func (s *State) Plan(r Request) (n Needs) {
 	if v.Effects&readsValues != 0 || !r.Complete || len(v.Unread()) > 0 || v.RunsUnknownCode() {
 		n |= NeedsEarlierValues
 	}
-	if !r.Analyzed || !v.Harmless() || len(v.ChangedDatabases()) > 0 || r.Reset || s.Pinned() {
+	changes := !v.Harmless() || len(v.ChangedDatabases()) > 0
+	if !r.Analyzed || changes || r.Reset || s.Pinned() {
 		n |= NeedsStateUpdate
 	}
 	return n

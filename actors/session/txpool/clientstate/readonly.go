@@ -199,7 +199,8 @@ func (s *State) staysPinned() bool {
 }
 
 func isLasting(p statement.Pin) bool {
-	return p.Reason != statement.Transaction && p.Reason != statement.SetOption && !p.OfContext() && (p.Reason != statement.TempTable || !p.Dropped())
+	droppedTable := p.Reason == statement.TempTable && p.Dropped()
+	return p.Reason != statement.Transaction && p.Reason != statement.SetOption && !p.OfContext() && !droppedTable
 }
 
 // CheckCode updates c, the result of Idle, with any obstacle in the stored code that the transaction may have

@@ -29,7 +29,8 @@ func (c *Conclusion) markEnvUnverified() {
 	if differs(found.Language, predicted.Language(), login.Language()) {
 		s.server.Reports.Doubt(1 << statement.Language)
 	}
-	if c.KeptLevel != 0 && found.Reset && !found.Failed && !found.Cancelled && !c.KeepsTransaction && !s.login.Traits.Leaves() {
+	cleanReset := found.Reset && !found.Failed && !found.Cancelled && !c.KeepsTransaction
+	if c.KeptLevel != 0 && cleanReset && !s.login.Traits.Leaves() {
 		c.testedLevel = c.KeptLevel
 		s.server.Reports.Doubt(1 << statement.Isolation)
 	}

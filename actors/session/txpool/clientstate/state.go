@@ -97,7 +97,9 @@ func (s *State) Values() *lastvalues.Client { return &s.values }
 // Stateless reports whether the client has no session state other than its settings.
 func (s *State) Stateless() bool {
 	m := s.machine
-	return !m.Open() && !m.Deferred() && !m.Pinned() && !s.Pinned() && !s.parseFailed && s.SavedTables() == nil
+	inTransaction := m.Open() || m.Deferred()
+	pinned := m.Pinned() || s.Pinned()
+	return !inTransaction && !pinned && !s.parseFailed && s.SavedTables() == nil
 }
 
 // Attach makes the client the owner of a server session, for a request that needs the settings in want.

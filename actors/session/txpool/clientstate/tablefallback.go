@@ -22,7 +22,8 @@ func (s *State) keepFallback(now time.Time) {
 // CanCheckFallback reports whether the client has a fallback, and its backend would answer a query.
 func (s *State) CanCheckFallback() bool {
 	t := s.Tables()
-	return t != nil && t.Fallback != nil && s.server != nil && s.session.Settings.Executes() && !s.PinnedBy(statement.BulkLoad)
+	hasFallback := t != nil && t.Fallback != nil
+	return hasFallback && s.server != nil && s.session.Settings.Executes() && !s.PinnedBy(statement.BulkLoad)
 }
 
 // CheckFallback frees the fallback after a commit. After a rollback, it makes the fallback the client's tables.

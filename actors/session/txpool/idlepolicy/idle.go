@@ -99,8 +99,9 @@ func Next(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 }
 
 func stepAfterLoss(c *Client) Step {
+	mayHaveEnded := c.InDoubt && !c.QueryFailed && !c.Aborted
 	switch {
-	case c.Reason != InTransaction || c.InDoubt && !c.QueryFailed && !c.Aborted || c.Obstacle != readonly.None:
+	case c.Reason != InTransaction || mayHaveEnded || c.Obstacle != readonly.None:
 	case !c.Done.Has(CheckCode):
 		return CheckCode
 	case c.SurvivesLoss:
@@ -161,8 +162,9 @@ func decideInTransaction(c *Client, cause Cause, demand Demand, idle time.Durati
 	inspects := c.Inspection != NoInspection && cause == Timer && demand >= Routine && !c.InspectionOff // the inspector times the query
 	explains := c.Inspection != NoInspection && cause == Timer && idle >= MaxInterval                   // the console shows whether an inspection would help
 	needsLookup := wanted && c.Obstacle == readonly.CodeNotYetRead && cause != Observed
+	mayRelease := c.Obstacle == readonly.None && (wanted || idleLongEnough)
 	switch {
-	case (c.Obstacle == readonly.None && (wanted || idleLongEnough) || inspects || explains) && !c.Done.Has(CheckCode):
+	case (mayRelease || inspects || explains) && !c.Done.Has(CheckCode):
 		d.Step = CheckCode
 		d.Obstacle = cmp.Or(c.Obstacle, readonly.NotIdleLongEnough)
 	case inspects && c.Inspection == InspectNow && !c.Done.Has(Inspect):
@@ -206,7 +208,8 @@ func untilNextReview(c *Client, idle time.Duration) time.Duration {
 // use the saved number, so that happens only if the backend is needed, and never before a request that has arrived,
 // unless that request needs a restore.
 func savesLastValue(cause Cause, demand Demand, idle time.Duration) bool {
-	return cause == Upgrade || cause == Observed || cause == NeedsTables || cause == Timer && (demand != Quiet || idle >= QuietHold)
+	due := cause == Timer && (demand != Quiet || idle >= QuietHold)
+	return cause == Upgrade || cause == Observed || cause == NeedsTables || due
 }
 
 // wantsRelease reports whether releasing a transaction that has only read is worth its round trips.

@@ -49,7 +49,8 @@ func (c *Client) Serves(b *Backend, r *Request, claim bucket.Claim) bool {
 	if claim == bucket.Unclaimed {
 		return true
 	}
-	if claim == bucket.Wanted && (c.queueSkips == 0 && r.needs() != 0 || c.queueSkips < maxQueueSkips && c.wouldLose(b, r)) {
+	firstRead := c.queueSkips == 0 && r.needs() != 0
+	if claim == bucket.Wanted && (firstRead || c.queueSkips < maxQueueSkips && c.wouldLose(b, r)) {
 		c.queueSkips++
 		return true
 	}

@@ -48,7 +48,8 @@ var valueEffects = [len(lastingValues{})]struct {
 
 // isAvailableIn reports whether a backend that holds the given version is certain to return the right value.
 func (v *lastingValue) isAvailableIn(held uint32) bool {
-	return held == v.version && !v.partial || held == 0 && !v.unsaved && v.value == ""
+	neverSet := held == 0 && !v.unsaved && v.value == ""
+	return held == v.version && !v.partial || neverSet
 }
 
 // record notes that a request with effects e has run on a backend.

@@ -181,7 +181,8 @@ func (c *Client) recordLasting(b *Backend, o *Outcome) {
 	if e&statement.Resets != 0 && !o.Response.Failed {
 		c.lasting, b.lasting = nil, versions{}
 	}
-	if a := o.Response; a.Failed || a.Cancelled || a.IgnoredDuplicate || o.Unparsed || o.Disabled {
+	mayHaveSkipped := o.Response.Failed || o.Response.Cancelled || o.Response.IgnoredDuplicate
+	if mayHaveSkipped || o.Unparsed || o.Disabled {
 		e &^= statement.ReplacesIdentity | statement.ReplacesScopeIdentity | statement.ReplacesFetchStatus
 	}
 	if e&(statement.Identity|statement.Remembered) != 0 {

@@ -72,7 +72,8 @@ func (o *Outcome) setsRowCountAndError() bool {
 
 // keepsValues reports whether the request has certainly run no statement.
 func (o *Outcome) keepsValues() bool {
-	return o.Ignored || o.RunsNothing && !o.Response.Failed && !o.Response.Cancelled && !o.Unparsed
+	succeeded := !o.Response.Failed && !o.Response.Cancelled && !o.Unparsed
+	return o.Ignored || o.RunsNothing && succeeded
 }
 
 // expectsCount reports whether a row count that the response does not determine is worth a query even before the

@@ -48,7 +48,8 @@ func (c *Client) OnlyLastAtRisk(b *Backend) bool {
 // NeedsServer reports whether the client has an unsaved @@ERROR or @@ROWCOUNT that its application may read
 // where no number can take its place.
 func (c *Client) NeedsServer() bool {
-	return c.saved == 0 && (c.last.hasError() && c.pastEffects.among(errorOnServer) != 0 || c.last.tooManyRows && c.pastEffects.among(rowCountOnServer) != 0)
+	needsError := c.last.hasError() && c.pastEffects.among(errorOnServer) != 0
+	return c.saved == 0 && (needsError || c.last.tooManyRows && c.pastEffects.among(rowCountOnServer) != 0)
 }
 
 // SaveLast reads the values that Unsaved reports, if any. If the server does not return them, as under FMTONLY, they

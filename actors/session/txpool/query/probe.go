@@ -79,7 +79,8 @@ func (p Prober) Texts(kind roundtrip.Kind, transaction uint64, text string, limi
 // Answered reports whether the backend is still usable after a probe that returned err. It remains
 // usable after a server error or an unexpected result.
 func Answered(err error) bool {
-	return err == nil || IsServerError(err) || errors.Is(err, tds.ErrNotScalar) || errors.Is(err, statement.ErrReadBack) || errors.Is(err, ErrCancelled)
+	unexpectedResult := errors.Is(err, tds.ErrNotScalar) || errors.Is(err, statement.ErrReadBack)
+	return err == nil || IsServerError(err) || unexpectedResult || errors.Is(err, ErrCancelled)
 }
 
 const tranCount = "SELECT @@TRANCOUNT"

@@ -107,11 +107,12 @@ func (l *Link) SendAhead(d Departure) error {
 	}
 	wantsBegin := d.Begins(&s.settings) && s.AcceptsSpares()
 	shared.Print = Print(&s.settings, wantsBegin)
+	beginsAgain := s.checkout.resumed && wantsBegin
 	switch {
 	case s.checkout.handoff:
 		s.checkout.handoff = false
 		return l.resetAhead(s.predictAfterHandoff(&d, wantsBegin))
-	case s.checkout.resumed && wantsBegin && !s.keepsOwnerValues(&d) && s.owner.Values.Blank() && !s.Prepared.Due():
+	case beginsAgain && !s.keepsOwnerValues(&d) && s.owner.Values.Blank() && !s.Prepared.Due():
 		// An owner that got its own session back will probably do so again. Other clients would still need a reset.
 		shared.Print = ^shared.Print
 		return l.sendAhead("", setupAhead{settings: s.settings, begins: true})
@@ -126,7 +127,8 @@ func (l *Link) resetAhead(next forecast.Setup) error {
 		return nil
 	}
 	sql, ok := statement.Replay(s.settingsAfterReset(), next.Settings, s.owner.Login.Base)
-	if !ok || sql == "" && !next.Begins || next.Begins && !s.AcceptsSpares() {
+	empty := sql == "" && !next.Begins
+	if !ok || empty || next.Begins && !s.AcceptsSpares() {
 		s.forecast.Withdraw()
 		return nil
 	}

@@ -142,7 +142,8 @@ func ClosedDatabase(err error) *tds.ServerError {
 // that database, so it counts as correct.
 func (s *Session) InDatabase(want *statement.Settings) bool {
 	has := &s.settings
-	return !s.needsReset && !s.lacksLanguage(want) && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
+	same := !has.Unknown().Has(statement.Database) && has.Database() == want.Database()
+	return !s.needsReset && !s.lacksLanguage(want) && (want.Unknown().Has(statement.Database) || same)
 }
 
 // Enter switches a Foreign session to the wanted database and language. transaction is the

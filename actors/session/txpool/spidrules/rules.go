@@ -45,7 +45,8 @@ func (h *History) Checked() bool { return h.FetchedByProgram }
 
 // Searches reports whether Admit needs r.HasAlias.
 func (h *History) Searches(r Request) bool {
-	return r.Lost || r.TakesSessionID || h.Checked() && (r.HasServerID || r.MayStore && !h.SentBack)
+	mayStoreFirst := r.MayStore && !h.SentBack
+	return r.Lost || r.TakesSessionID || h.Checked() && (r.HasServerID || mayStoreFirst)
 }
 
 // Admit decides whether a request may run, and records it if so.

@@ -203,7 +203,8 @@ func (m *Machine) onNotRun(e Event) Decision {
 
 // onDone applies the backend's Fate after a response.
 func (m *Machine) onDone(e Event) Decision {
-	if e.Kind == EvDone && m.stage != Running && m.stage != Concluding || e.Kind == EvAnswered && m.stage != Preparing {
+	unexpectedDone := e.Kind == EvDone && m.stage != Running && m.stage != Concluding
+	if unexpectedDone || e.Kind == EvAnswered && m.stage != Preparing {
 		return Decision{}
 	}
 	fate := fates[m.Fate(&e)]
