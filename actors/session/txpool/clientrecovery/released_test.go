@@ -9,9 +9,9 @@ import (
 )
 
 // Each file holds a driver's recovery data, as sealed by an earlier release with the keys of the
-// test helper begin. Never regenerate these files.
+// test helper begin. That of 0.20.0 has only a login response, in layout 2. Never regenerate these files.
 func TestReleasedSessionIsRecovered(t *testing.T) {
-	for _, release := range []string{"0.3.1", "0.4.0", "0.5.0"} {
+	for _, release := range []string{"0.3.1", "0.4.0", "0.5.0", "0.20.0"} {
 		t.Run(release, func(t *testing.T) { recoverFile(t, "testdata/"+release+"/recovery.bin") })
 	}
 }
