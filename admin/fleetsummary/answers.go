@@ -21,8 +21,7 @@ type Responses struct {
 	Health, Errors, Pooling, Backends, Outcomes []status.Row // some nodes may have no rows here
 	Blockers                                    []status.Row // likewise
 
-	Asked       string         // the node that ran the commands
-	AskedHealth *status.Health // that node's /health; used if its SHOW HEALTH has failed
+	Asked string // the node that ran the commands
 
 	askedProblems []status.Problem // if not nil, used instead of the problems in the Health row of the node Asked
 }

@@ -167,8 +167,6 @@ func (s *summary) addNodes(a Responses) {
 			s.setHealth(name, newest[name]["status"], status.ProblemsOf(newest[name]))
 			s.addRedirects(newest[name])
 			s.addFailedUpgrade(newest[name])
-		case a.AskedHealth != nil && name == a.Asked:
-			s.setHealth(name, a.AskedHealth.Status, a.AskedHealth.ProblemList())
 		}
 	}
 }

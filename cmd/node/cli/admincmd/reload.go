@@ -81,7 +81,7 @@ func describeReload(rows []adminclient.Row, screen terminal.Screen) (text string
 
 func describeSuccess(r adminclient.Row, screen terminal.Screen) string {
 	text := screen.Paint(terminal.Green, status.Printable(r["result"])) + "\n"
-	if r["changed"]+r["needs_restart"] == "" && !strings.Contains(r["result"], "the log") {
+	if r["changed"]+r["needs_restart"] == "" {
 		text += "  no changes\n"
 	}
 	for _, list := range []struct {

@@ -2,12 +2,10 @@ package admincmd
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/admin/fleetsummary"
-	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/internal/sqlquote"
 )
@@ -26,21 +24,13 @@ func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error)
 		"FLEET SHOW QUEUE LIMIT 2000": &a.Queue, "FLEET SHOW PAUSES": &a.Pauses, "FLEET SHOW HEALTH": &a.Health,
 		"FLEET SHOW ERRORS": &a.Errors, "FLEET SHOW POOLING": &a.Pooling, "FLEET SHOW TIMEOUTS": &a.Outcomes, "FLEET SHOW BLOCKERS": &a.Blockers,
 	})
-	for _, command := range []string{"SHOW VERSION", "FLEET SHOW VERSION", "FLEET SHOW BUCKETS", "FLEET SHOW LISTS", "FLEET SHOW QUEUE LIMIT 2000", "FLEET SHOW PAUSES", "FLEET SHOW TIMEOUTS"} {
+	for _, command := range []string{"SHOW VERSION", "FLEET SHOW VERSION", "FLEET SHOW BUCKETS", "FLEET SHOW LISTS", "FLEET SHOW QUEUE LIMIT 2000", "FLEET SHOW PAUSES", "FLEET SHOW HEALTH", "FLEET SHOW TIMEOUTS"} {
 		if err := failed[command]; err != nil {
 			return Snapshot{}, err
 		}
 	}
 	if len(local) > 0 {
 		a.Asked = local[0]["node"]
-	}
-	if !hasResponse(a.Health, a.Asked) {
-		// Ignore errors: status 503 has a body too, and with admin.debug_addr the health port may be
-		// unknown.
-		r, _ := c.Health(ctx, "/health")
-		if h := new(status.Health); json.Unmarshal(r.Body, h) == nil && h.Node == a.Asked {
-			a.AskedHealth = h
-		}
 	}
 	commands := map[string]*[]adminclient.Row{}
 	for _, id := range fleetsummary.Summarize(a, time.Now()).BlockedBuckets() {
@@ -72,13 +62,4 @@ func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]ad
 	}
 	running.Wait()
 	return failed
-}
-
-func hasResponse(rows []adminclient.Row, node string) bool {
-	for _, r := range rows {
-		if r["node"] == node && r[adminclient.NodeError] == "" {
-			return true
-		}
-	}
-	return false
 }

@@ -113,9 +113,6 @@ func TestWhatIsAProblem(t *testing.T) {
 				r["status"], r["problems"] = "degraded", status.JoinList([]string{"the ledger is unreachable", "no route"})
 			}
 		},
-		"node-1: the directory cannot be read: gone": func(a *answers) {
-			a.Health, a.AskedHealth = nil, &status.Health{Status: "degraded", Directory: &status.DirectoryHealth{Error: "gone"}}
-		},
 		"database acme is paused, with 5 clients waiting. Unless a move or other maintenance is in progress, run RESUME DATABASE 'acme' NODE": func(a *answers) {
 			a.Pauses = []row{{"node": "node-1", "kind": "database", "name": "acme", "waiting": "2"}, {"node": "node-2", "kind": "database", "name": "acme", "waiting": "3"}}
 		},
