@@ -12,8 +12,6 @@ import (
 const (
 	// maxJournal is the number of records above which a checkpoint is due.
 	maxJournal = 1024
-	// checkpointAfter is the longest time for which a move is only in the journal.
-	checkpointAfter = 10 * time.Minute
 	// checkpointRetry is how long to wait after a checkpoint has failed. Each attempt may write all moves, and the
 	// journal keeps them meanwhile.
 	checkpointRetry = time.Minute
@@ -23,14 +21,6 @@ const (
 type backlog struct {
 	limit int // maxJournal, except in tests
 	count int
-	since time.Time // when the oldest of the records was noticed
-}
-
-func (b *backlog) set(count int) {
-	if b.count == 0 || count < b.count {
-		b.since = time.Now()
-	}
-	b.count = count
 }
 
 // skipsJournal reports whether a change goes straight to the checkpoint, because that is small, or
@@ -39,25 +29,19 @@ func (b *backlog) skipsJournal(all, journal moves) bool {
 	return all.count <= b.limit || journal.count > 2*b.limit
 }
 
-func (b *backlog) due(final bool) bool {
-	return b.count > b.limit || b.count > 0 && (final || time.Since(b.since) >= checkpointAfter)
-}
+func (b *backlog) due() bool { return b.count > b.limit }
 
-// checkpoint writes the checkpoints that are due. With final, all that lack a record are due.
-func (p *Pauses) checkpoint(ctx context.Context, final bool) (ok bool) {
+// checkpoint writes the checkpoints that are due.
+func (p *Pauses) checkpoint(ctx context.Context) (ok bool) {
 	ok = true
 	for _, to := range []struct {
 		name  string
-		write func(context.Context, moves, bool) error
+		write func(context.Context, moves) error
 	}{{"limits.state_dir", p.copy.writeCheckpoint}, {"Redis", p.store.writeCheckpoint}} {
-		if err := to.write(ctx, p.snapshot().moves, final); err != nil {
+		if err := to.write(ctx, p.snapshot().moves); err != nil {
 			ok = false
 			p.o.Log.Warn("failed to write a checkpoint of the record of moves", "to", to.name, "err", err)
 		}
 	}
 	return ok
 }
-
-// Close brings the checkpoints up to date, so that they have every move.
-// It may be called before Attach.
-func (p *Pauses) Close() { p.checkpoint(context.Background(), true) }

@@ -26,7 +26,7 @@ func earlierMoves(count int) moves {
 	return moves{}.with(all...)
 }
 
-// wantReleasedMoves reads moves as releases 0.4 to 0.8 do, and checks their number.
+// wantReleasedMoves reads moves in their released format, and checks their number.
 func wantReleasedMoves(t *testing.T, b []byte, want int) {
 	t.Helper()
 	var stored struct {
@@ -42,7 +42,7 @@ func wantReleasedMoves(t *testing.T, b []byte, want int) {
 	}
 }
 
-// wantCheckpoints checks how many moves an earlier release would find in Redis and on a node's disk.
+// wantCheckpoints checks how many moves are in the checkpoints in Redis and on a node's disk.
 func wantCheckpoints(t *testing.T, n *testNode, want int) {
 	t.Helper()
 	var file encodedRecord
@@ -82,35 +82,27 @@ func TestJournalSurvivesACrash(t *testing.T) {
 	wantPaused(t, 1, fromDisk.nodes[0])
 }
 
-func TestCheckpointsLetAnEarlierReleaseFindEveryMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, moves: earlierMoves(10).encode(), limit: 4}
-		a, count := w.start("a").routeTo("new").polled(), 10
-		add := func(moves, checkpointed int) {
-			t.Helper()
-			for range moves {
-				count++
-				tenant := database(fmt.Sprint("app", count))
-				wantError(t, a.pause(tenant), "")
-				wantError(t, a.resumeAs(resumeOne{Pause: tenant, To: "new"}), "")
-			}
-			a.checkpoint(t.Context(), false)
-			wantCheckpoints(t, a, checkpointed)
+func TestFullJournalGoesIntoTheCheckpoint(t *testing.T) {
+	w := &world{t: t, moves: earlierMoves(10).encode(), limit: 4}
+	a, count := w.start("a").routeTo("new").polled(), 10
+	add := func(moves, checkpointed int) {
+		t.Helper()
+		for range moves {
+			count++
+			tenant := database(fmt.Sprint("app", count))
+			wantError(t, a.pause(tenant), "")
+			wantError(t, a.resumeAs(resumeOne{Pause: tenant, To: "new"}), "")
 		}
-		add(4, 10)
-		add(1, 15) // the journal is full
-		add(1, 15)
-		wantReleasedMoves(t, w.journal, 1)
-		testwait.Pause(t.Context(), checkpointAfter)
-		add(0, 16)
-		add(1, 16)
-		a.Close()
-		wantCheckpoints(t, a, 17)
-	})
+		a.checkpoint(t.Context())
+		wantCheckpoints(t, a, checkpointed)
+	}
+	add(4, 10)
+	add(1, 15) // the journal is full
+	add(1, 15)
+	wantReleasedMoves(t, w.journal, 1)
 }
 
-// An earlier release replaces the checkpoint with what it knows, and does not touch the journal.
-func TestMovesOfAnEarlierReleaseMergeWithTheJournal(t *testing.T) {
+func TestReplacedCheckpointMergesWithTheJournal(t *testing.T) {
 	w := &world{t: t, moves: earlierMoves(10).encode(), limit: 4}
 	a := w.start("a").polled()
 	w.move("new", a)
@@ -120,14 +112,6 @@ func TestMovesOfAnEarlierReleaseMergeWithTheJournal(t *testing.T) {
 	if got := w.start("b").polled().Health().Recorded; got != 12 {
 		t.Errorf("%d moves", got)
 	}
-
-	// Such a node asks for no page, and must get all moves at once.
-	request, _ := json.Marshal(exchangeRequest{Record: record{}.encoded(), Digest: theirs.digest})
-	b, err := w.nodes[0].handleExchange(t.Context(), "older", request)
-	wantError(t, err, "")
-	var reply exchangeReply
-	wantError(t, json.Unmarshal(b, &reply), "")
-	wantReleasedMoves(t, reply.Record.Moves, 12)
 }
 
 func TestNewNodeGetsAllPagesOrDoesNotServe(t *testing.T) {
@@ -255,7 +239,7 @@ func BenchmarkMove(b *testing.B) {
 				w.nodes[0].Pause(b.Context(), Command{Names: names})
 				wantError(b, w.nodes[0].Resume(b.Context(), ResumeCommand{Names: names, To: "new"})[0].Err, "")
 				for _, n := range w.nodes {
-					n.polled().checkpoint(b.Context(), false)
+					n.polled().checkpoint(b.Context())
 				}
 			}
 		})

@@ -38,7 +38,7 @@ func (c *localCopy) load(ctx context.Context) (record, error) {
 	defer c.mu.Unlock()
 	all := record{}.merge(older).merge(newer)
 	c.saved, c.checkpointed = all.savedPart(), older.moves
-	c.backlog.set(all.moves.newerThan(older.moves).count)
+	c.backlog.count = all.moves.newerThan(older.moves).count
 	return c.saved, errors.Join(checkpointErr, journalErr)
 }
 
@@ -60,7 +60,7 @@ func (c *localCopy) save(ctx context.Context, latest func() record) error {
 		if journal := r.moves.newerThan(c.checkpointed); c.backlog.skipsJournal(r.moves, journal) {
 			err = c.replaceCheckpoint(ctx, r)
 		} else if _, err = c.journal.Swap(ctx, nil, record{r.pauses, journal}.encode()); err == nil {
-			c.backlog.set(journal.count)
+			c.backlog.count = journal.count
 		}
 		if err != nil {
 			if text := err.Error(); c.failure.Swap(&text) != nil {
@@ -75,9 +75,9 @@ func (c *localCopy) save(ctx context.Context, latest func() record) error {
 }
 
 // writeCheckpoint adds the node's moves to the checkpoint, if that is due.
-func (c *localCopy) writeCheckpoint(ctx context.Context, all moves, final bool) error {
+func (c *localCopy) writeCheckpoint(ctx context.Context, all moves) error {
 	c.mu.Lock()
-	due := c.backlog.due(final)
+	due := c.backlog.due()
 	c.mu.Unlock()
 	if !due {
 		return nil
@@ -93,7 +93,7 @@ func (c *localCopy) replaceCheckpoint(ctx context.Context, r record) error {
 	_, err := c.checkpoint.Swap(ctx, nil, r.encode())
 	if err == nil {
 		c.checkpointed = r.moves
-		c.backlog.set(c.saved.moves.newerThan(r.moves).count)
+		c.backlog.count = c.saved.moves.newerThan(r.moves).count
 	}
 	return err
 }

@@ -164,7 +164,7 @@ func (m *model) dispensable(box *machine) bool {
 
 func (m *model) pollNode(n *testNode) {
 	m.damaged = m.damaged && (m.noRedis || !upToDate(n))
-	n.polled().checkpoint(m.t.Context(), false)
+	n.polled().checkpoint(m.t.Context())
 }
 
 func (m *model) step() {

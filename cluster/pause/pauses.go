@@ -190,7 +190,7 @@ func (p *Pauses) Run(ctx context.Context) {
 				due = time.Now().Add(retryAfter)
 			}
 		}
-		if p.current.Load() && !time.Now().Before(checkpointDue) && !p.checkpoint(ctx, false) {
+		if p.current.Load() && !time.Now().Before(checkpointDue) && !p.checkpoint(ctx) {
 			checkpointDue = time.Now().Add(checkpointRetry)
 		}
 		wait := time.Until(due)

@@ -48,7 +48,7 @@ type exchangeRequest struct {
 	Digest uint64        `json:"digest"` // hash of all the caller's moves
 	About  session.Pause `json:"about,omitzero"`
 	// Page limits the moves in the reply.
-	Page *pageRequest `json:"page,omitempty"`
+	Page pageRequest `json:"page"`
 	// Buckets has the orders about buckets.
 	Buckets bucketOrders `json:"buckets,omitempty"`
 }
@@ -95,8 +95,8 @@ func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) (
 	}
 	if r.moves.digest == request.Digest {
 		r.moves = moves{}
-	} else if page := request.Page; page != nil {
-		r.moves, reply.Next = r.moves.page(page.Outline, page.From, cmp.Or(p.o.pageLimit, maxPage))
+	} else {
+		r.moves, reply.Next = r.moves.page(request.Page.Outline, request.Page.From, cmp.Or(p.o.pageLimit, maxPage))
 	}
 	reply.Record = r.encoded()
 	return json.Marshal(reply)
@@ -146,7 +146,7 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 	}
 	request, _ := json.Marshal(exchangeRequest{
 		Record: record{own.pauses, moves{}.with(news...)}.encoded(), Digest: own.moves.digest, About: only,
-		Page: &pageRequest{own.moves.outline(), from}, Buckets: p.bucketSnapshot(),
+		Page: pageRequest{own.moves.outline(), from}, Buckets: p.bucketSnapshot(),
 	})
 	results := p.call(ctx, within, topicExchange, request)
 	a := exchangeResults{about, results, make([]exchangeReply, len(results))}

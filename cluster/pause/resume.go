@@ -300,10 +300,8 @@ func (p *Pauses) Forget(ctx context.Context, tenant *session.Pause, by string) (
 	if err := p.update(ctx, record{moves: moves{}.with(cleared...)}); err != nil {
 		return 0, fmt.Errorf("the change could not be stored: %w", err)
 	}
-	if len(cleared) <= MaxPauses {
+	if len(cleared) <= MaxPauses { // a longer list might not fit into a call, so the nodes read it from the store
 		p.exchange(ctx, storeTimeout, nil, cleared...)
-	} else { // the list might not fit into a call, so nodes read the store; older ones read only its checkpoint
-		p.checkpoint(ctx, true)
 	}
 	return len(cleared), nil
 }

@@ -144,14 +144,14 @@ func (s *sharedStore) load(ctx context.Context, own moves) (r record, err error)
 
 func (s *sharedStore) setMoves(all moves) {
 	s.moves = all
-	s.backlog.set(all.newerThan(s.checkpoint.moves).count)
+	s.backlog.count = all.newerThan(s.checkpoint.moves).count
 }
 
 // writeCheckpoint adds the node's moves to the checkpoint, if that is due. The journal shrinks when it
 // is next written.
-func (s *sharedStore) writeCheckpoint(ctx context.Context, all moves, final bool) error {
+func (s *sharedStore) writeCheckpoint(ctx context.Context, all moves) error {
 	s.mu.Lock()
-	due := s.backlog.due(final)
+	due := s.backlog.due()
 	all = all.merge(s.moves)
 	s.mu.Unlock()
 	if !due {
@@ -160,7 +160,7 @@ func (s *sharedStore) writeCheckpoint(ctx context.Context, all moves, final bool
 	all.encode() // encode before locking: this is slow, and commands must not wait for it
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, err := s.load(ctx, all); err != nil || !s.backlog.due(final) { // another node may have just written it
+	if _, err := s.load(ctx, all); err != nil || !s.backlog.due() { // another node may have just written it
 		return err
 	}
 	_, err := s.checkpoint.replace(ctx, all.merge(s.checkpoint.moves))

@@ -420,7 +420,6 @@ func (n *Node) Close() {
 	n.sessions.Serving.Wait()
 	n.poller.Close()
 	n.workers.Wait()
-	n.pauses.Close()
 	if n.fleet != nil {
 		n.fleet.Close()
 	}
