@@ -82,10 +82,10 @@ func (n *ddlName) step(at *syntax) bool {
 	switch {
 	case at.link == linkDot:
 	case at.link == linkPart, *n == ddlName{} && at.tok.isName():
-		if n.name != "" {
-			n.schema = tds.DecodeUTF16(at.qualifier())
+		*n = ddlName{schema: n.name, name: at.tok.value()}
+		if len(at.qualifier()) == 0 { // omitted, as in db..t
+			n.schema = ""
 		}
-		n.name = at.tok.value()
 	default:
 		return false
 	}

@@ -39,6 +39,8 @@ var roleWords = newWordTable(map[role]string{
 
 func (s *syntax) roleOf(t *token) role {
 	switch {
+	case t.kind == tokWord && t.kw == noKeyword:
+		return s.roleOfWord(t.text)
 	case t.is(')'):
 		return roleClose
 	case t.is(';'):
@@ -49,8 +51,6 @@ func (s *syntax) roleOf(t *token) role {
 		return roleOperand
 	}
 	switch t.kw {
-	case noKeyword:
-		return s.roleOfWord(t.text)
 	case kwNull:
 		return roleOperand
 	case kwSelect, kwFrom, kwOn, kwIf, kwWhile, kwPrint, kwAs, kwOr, kwNot, kwExists, kwCase, kwElse:
@@ -136,7 +136,9 @@ func (s *syntax) setClause(c clause) {
 }
 
 func (s *syntax) placeInClause(t *token) {
-	s.followCondition(t)
+	if t.kind == tokPunct || t.kw != noKeyword || s.role > roleOperand {
+		s.followCondition(t)
+	}
 	s.position, s.nextPosition = s.nextPosition, elsewhere
 	switch {
 	case s.link == linkSuffix:
@@ -147,7 +149,7 @@ func (s *syntax) placeInClause(t *token) {
 		s.punctInClause(t.punct)
 	case t.kw != noKeyword:
 		s.keywordInClause(t.kw)
-	case s.role != noRole:
+	case s.role > roleOperand:
 		s.roleInClause()
 	}
 }
@@ -215,7 +217,7 @@ func (s *syntax) roleInClause() {
 }
 
 func (s *syntax) followCondition(t *token) {
-	opens := s.role == roleFilter || s.role == roleWhen || t.kw.in(kwIf, kwWhile, kwOn)
+	opens := s.role == roleFilter || s.role == roleWhen || t.kw != noKeyword && t.kw.in(kwIf, kwWhile, kwOn)
 	switch {
 	case !s.inCondition:
 		s.inCondition, s.conditionDepth = opens, s.depth

@@ -102,9 +102,9 @@ const (
 
 func (f *sessionFilter) onlyOwnSession() bool { return f.hasCondition && !f.admitsOthers }
 
-func isSessionColumn(t *token) bool {
-	return t.isName() && isAmong(t.text, "SESSION_ID", "SPID", "MOST_RECENT_SESSION_ID")
-}
+var sessionColumns = newWordTable(map[bool]string{true: "SESSION_ID SPID MOST_RECENT_SESSION_ID"})
+
+func isSessionColumn(t *token) bool { return t.isName() && sessionColumns.find(t.text) }
 
 // wrapsValue reports whether t may precede the value in CONVERT(int, @@SPID) or (SELECT @@SPID).
 func wrapsValue(t *token) bool {
@@ -112,7 +112,7 @@ func wrapsValue(t *token) bool {
 }
 
 // step consumes a token that is inside the given number of the query's own parentheses.
-func (f *sessionFilter) step(t *token, parentheses int) {
+func (f *sessionFilter) step(t *token, word role, parentheses int) {
 	depth := uint8(parentheses)
 	switch {
 	case f.ended:
@@ -127,24 +127,25 @@ func (f *sessionFilter) step(t *token, parentheses int) {
 		f.orDepths &^= 1 << (depth + 1)
 		f.conditionDepth = min(f.conditionDepth, depth)
 		f.keys.depth = min(f.keys.depth, depth)
-	case t.kw == kwIf, t.isWord("ORDER"): // needed in a function's definition, which is not split into statements
+	case t.kw == kwIf, word == roleOrder: // needed in a function's definition, which is not split into statements
 		f.ended = true
-	case t.isWord("OR"):
+	case t.kw == kwOr:
 		f.orDepths |= 1 << depth
 		f.admitsOthers = f.admitsOthers || f.hasCondition && !f.settled && depth == f.conditionDepth
 		if depth <= f.keys.depth {
 			f.keys.open = 0
 		}
 		f.beginCondition()
-	case t.isWord("AND"):
+	case word == roleBeforeValue && t.isWord("AND"):
 		f.beginCondition()
-	case t.isWord("WHERE"), t.isWord("JOIN"):
+	case word == roleJoin, word == roleFilter && t.isWord("WHERE"):
 		f.orDepths = 0
 		f.settled = f.onlyOwnSession()
 		f.keys = sessionIDTests{settled: f.keys.count()}
 		f.beginCondition()
-	case t.isWord("NOT"):
+	case t.kw == kwNot:
 		f.negated = true
+	case f.seen == noOperand && f.keys.seen == noID && t.isName() && !sessionColumns.find(t.text): // the usual name
 	case !f.negated:
 		f.stepComparison(t, depth)
 		if f.keys.step(t) && f.orDepths == 0 {

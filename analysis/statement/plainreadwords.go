@@ -127,7 +127,7 @@ INDEX FORCESEEK FORCESCAN NOEXPAND FASTFIRSTROW SPATIAL_WINDOW_MAX_CELLS`)
 
 // lockingHints are the table hints that may keep locks. They are matched inside any parentheses, because a hint without
 // WITH looks like a function's argument.
-var lockingHints = strings.Fields("UPDLOCK XLOCK HOLDLOCK TABLOCK TABLOCKX SERIALIZABLE REPEATABLEREAD SNAPSHOT")
+var lockingHints = newWordTable(map[bool]string{true: "UPDLOCK XLOCK HOLDLOCK TABLOCK TABLOCKX SERIALIZABLE REPEATABLEREAD SNAPSHOT"})
 
 func (f *clauseFilter) step(t *token, prev keyword, depth int) readonly.Obstacle {
 	punct, before := f.lastPunct, f.phrase
@@ -148,7 +148,7 @@ func (f *clauseFilter) step(t *token, prev keyword, depth int) readonly.Obstacle
 		return readonly.SessionID
 	case !t.isName():
 	case depth > 0 && depth == f.hintDepth && punct != '=' && !isAmong(t.text, plainHints...),
-		depth > 0 && punct != '.' && isAmong(t.text, lockingHints...):
+		depth > 0 && punct != '.' && lockingHints.find(t.text):
 		return readonly.LockHint
 	case t.kw == kwWith && punct != ')': // OPENJSON (...) WITH lists columns
 		f.phrase = afterTableWith
@@ -168,24 +168,18 @@ func (f *clauseFilter) step(t *token, prev keyword, depth int) readonly.Obstacle
 	return readonly.None
 }
 
-var (
-	remoteFunctions  = []string{"OPENQUERY", "OPENROWSET", "OPENDATASOURCE"}
-	transactionNames = []string{"CURRENT_TRANSACTION_ID", "GET_FILESTREAM_TRANSACTION_CONTEXT", "DM_EXEC_REQUESTS"}
-)
+var nameObstacles = newWordTable(map[readonly.Obstacle]string{
+	readonly.LockHint:       "HOLDLOCK", // the oldest syntax needs no parentheses
+	readonly.OtherStatement: "TEXTPTR",  // a pointer to text in a row is valid until the transaction ends
+	readonly.Remote:         "OPENQUERY OPENROWSET OPENDATASOURCE",
+	readonly.TransactionID:  "CURRENT_TRANSACTION_ID GET_FILESTREAM_TRANSACTION_CONTEXT DM_EXEC_REQUESTS",
+})
 
 func obstacleOfName(t *token) readonly.Obstacle {
-	switch {
-	case len(t.text) < 2*len("TEXTPTR"):
-	case equalsWord(t.text, "HOLDLOCK"): // the oldest syntax needs no parentheses
-		return readonly.LockHint
-	case equalsWord(t.text, "TEXTPTR"): // a pointer to text in a row is valid until the transaction ends
-		return readonly.OtherStatement
-	case isAmong(t.text, remoteFunctions...):
-		return readonly.Remote
-	case isAmong(t.text, transactionNames...), utf16word.HasPrefix(t.text, "dm_tran_"):
+	if utf16word.HasPrefix(t.text, "dm_tran_") {
 		return readonly.TransactionID
 	}
-	return readonly.None
+	return nameObstacles.find(t.text)
 }
 
 // typeMethods are common methods of built-in types. They tell alias.column.method() from database.schema.function().

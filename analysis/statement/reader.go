@@ -98,7 +98,9 @@ func (r *reader) step(t *token) {
 	} else if r.objectDDL.stage != outsideDDL {
 		r.v.unnamedChange = true
 	}
-	r.values.step(sc, t)
+	if t.kind == tokPunct || t.kw != noKeyword {
+		r.values.step(sc, t)
+	}
 	r.spid.followSPID(sc, t)
 	r.reads.followReads(sc, t)
 	r.tempdb.step(sc, t)
@@ -125,6 +127,9 @@ func (r *reader) endName() {
 	sc := &r.scope
 	if r.j.Code != nil {
 		r.noteBackendUse(r.tables.endName(sc, r.catalog.inDDL))
+	}
+	if r.name.position == elsewhere && r.called() == nil { // a column, an alias or a keyword
+		return
 	}
 	if r.objects.into {
 		r.objects.endInto(sc)

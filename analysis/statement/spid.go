@@ -63,7 +63,7 @@ func (u *spidUse) followSPID(sc *scope, t *token) {
 		u.step(&sc.syntax, &token{kind: tokNumber}, true)
 	case spid && u.n == 0:
 		u.dependsOnSPID = u.dependsOnSPID || !showsSPID(sc)
-		u.outsideQueries.filter.step(t, sc.depth)
+		u.outsideQueries.filter.step(t, noRole, sc.depth)
 	default:
 		if spid {
 			u.queries[u.n-1].inCatch = sc.inCatch()
@@ -122,7 +122,7 @@ func (u *spidUse) step(at *syntax, t *token, stored bool) {
 		}
 		u.outsideQueries.noteName(t)
 		if u.outsideQueries.viewCount > 0 || u.outsideQueries.list.views > 0 {
-			u.outsideQueries.filter.step(t, at.depth)
+			u.outsideQueries.filter.step(t, at.role, at.depth)
 		}
 	}
 	switch {
@@ -130,7 +130,7 @@ func (u *spidUse) step(at *syntax, t *token, stored bool) {
 		open := u.n
 		u.closeFrom(at.depth + 1)
 		if u.n > 0 && u.n < open { // pass it the closing parenthesis too
-			u.queries[u.n-1].stepOwnRow(t, at.depth)
+			u.queries[u.n-1].stepOwnRow(at, t)
 		}
 	case t.kw == kwSelect:
 		u.closeFrom(at.depth)
@@ -153,7 +153,7 @@ func (u *spidUse) stepInQuery(q *spidQuery, at *syntax, t *token) {
 	}
 	u.itemStart = false
 	u.afterItem = false
-	q.stepOwnRow(t, at.depth)
+	q.stepOwnRow(at, t)
 	switch {
 	case isSPID(t):
 		u.dependsOnSPID = u.dependsOnSPID || u.tooDeep
@@ -180,7 +180,7 @@ func (u *spidUse) stepInQuery(q *spidQuery, at *syntax, t *token) {
 	case t.isName():
 		q.sessions = q.sessions || isSessionIDTaker(t)
 		q.idColumn = q.idColumn || q.clause == selectList && isSessionColumn(t)
-		if top && t.kind == tokWord {
+		if top && (t.kw != noKeyword || at.role != noRole) {
 			u.trackClause(q, at)
 		}
 	}
@@ -257,17 +257,17 @@ var spidText = toUTF16("@@SPID")
 // stepEnclosingFilter passes a token to the filter of the innermost open query, or else to that of the statement.
 func (u *spidUse) stepEnclosingFilter(t *token, depth int) {
 	if u.n == 0 {
-		u.outsideQueries.filter.step(t, depth)
+		u.outsideQueries.filter.step(t, noRole, depth)
 		return
 	}
 	q := &u.queries[u.n-1]
-	q.row.filter.step(t, depth-int(q.depth))
+	q.row.filter.step(t, noRole, depth-int(q.depth))
 }
 
-func (q *spidQuery) stepOwnRow(t *token, depth int) {
+func (q *spidQuery) stepOwnRow(at *syntax, t *token) {
 	q.row.noteName(t)
 	if q.clause != selectList {
-		q.row.filter.step(t, depth-int(q.depth))
+		q.row.filter.step(t, at.role, at.depth-int(q.depth))
 	}
 }
 

@@ -37,7 +37,7 @@ var metadataFunctions = newWordTable(map[bool]string{true: `OBJECT_ID OBJECT_NAM
 	IDENT_CURRENT IDENT_INCR IDENT_SEED HAS_PERMS_BY_NAME PERMISSIONS TEXTVALID`})
 
 func (s *tempdbScan) step(sc *scope, t *token) {
-	if t.kind == tokPunct && s.awaits == awaitsNothing {
+	if s.awaits == awaitsNothing && !isNotable(t) {
 		return
 	}
 	f := &sc.v.reads
@@ -57,6 +57,16 @@ func (s *tempdbScan) step(sc *scope, t *token) {
 		s.awaits, s.dots = awaitsObject, 0
 	}
 }
+
+// isNotable is false only if t means nothing to tempdbScan.
+func isNotable(t *token) bool {
+	if t.kind == tokWord || t.kind == tokBracket {
+		return t.hasPrefix("#") || tempdbWords.find(t.text) || isMetadataName(t)
+	}
+	return t.isText()
+}
+
+var tempdbWords = newWordTable(map[bool]string{true: "TEMPDB TEXTPTR READTEXT WRITETEXT UPDATETEXT"})
 
 // mayReachTempTable reports whether a query with this token may depend on the session's #tables.
 func mayReachTempTable(t *token) bool {

@@ -5,7 +5,7 @@ import "strings"
 // wordTable maps ASCII words to values, in any case. It rejects most other words without a comparison, so a pass can
 // look up every name of a text.
 type wordTable[V comparable] struct {
-	lengths [32]uint32 // for the low five bits of a first letter, one bit for the length of each word
+	lengths [32]uint64 // for the low five bits of a first letter, one bit for the length of each word
 	entries [32][]wordEntry[V]
 }
 
@@ -14,7 +14,7 @@ type wordEntry[V comparable] struct {
 	value V
 }
 
-// newWordTable takes the words of each value, separated by white space. A word has at most 31 characters.
+// newWordTable takes the words of each value, separated by white space. A word has at most 63 characters.
 func newWordTable[V comparable](words map[V]string) *wordTable[V] {
 	t := new(wordTable[V])
 	for value, list := range words {
@@ -28,7 +28,7 @@ func newWordTable[V comparable](words map[V]string) *wordTable[V] {
 
 // find returns the value of a word in UTF-16LE, or the zero value.
 func (t *wordTable[V]) find(text []byte) (value V) {
-	if len(text) == 0 || t.lengths[text[0]%32]>>(len(text)/2)&1 == 0 {
+	if len(text) == 0 || t.lengths[text[0]%32]>>uint(len(text)/2)&1 == 0 {
 		return value
 	}
 	for _, e := range t.entries[text[0]%32] {
