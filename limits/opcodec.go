@@ -10,30 +10,7 @@ import (
 var errOp = errors.New("limits: invalid ledger call")
 
 // OpName returns an op's name in scripts, in metrics and on the wire.
-func OpName(op Op) string {
-	switch op.(type) {
-	case Hello:
-		return "hello"
-	case Join:
-		return "join"
-	case Sync:
-		return "sync"
-	case Reassert:
-		return "reassert"
-	case Recover:
-		return "recover"
-	case Close:
-		return "close"
-	case Reap:
-		return "reap"
-	case Leave:
-		return "leave"
-	case Declare:
-		return "declare"
-	default:
-		return "list"
-	}
-}
+func OpName(op Op) string { return op.name() }
 
 var opKinds = map[string]func([]byte) (Op, error){
 	"hello": opAs[Hello], "join": opAs[Join], "sync": opAs[Sync], "reassert": opAs[Reassert], "recover": opAs[Recover],

@@ -1,7 +1,7 @@
 package limits
 
 // Op is a ledger operation. Every op is safe if it is delayed, duplicated or lost.
-type Op interface{ op() }
+type Op interface{ name() string }
 
 // Hello asks for the ledger's epoch and state.
 type Hello struct{}
@@ -134,16 +134,16 @@ type List struct {
 	Brief bool `json:"brief,omitempty"`
 }
 
-func (Hello) op()    {}
-func (Join) op()     {}
-func (Sync) op()     {}
-func (Reassert) op() {}
-func (Recover) op()  {}
-func (Close) op()    {}
-func (Reap) op()     {}
-func (Leave) op()    {}
-func (Declare) op()  {}
-func (List) op()     {}
+func (Hello) name() string { return "hello" }
+func (Join) name() string { return "join" }
+func (Sync) name() string { return "sync" }
+func (Reassert) name() string { return "reassert" }
+func (Recover) name() string { return "recover" }
+func (Close) name() string { return "close" }
+func (Reap) name() string { return "reap" }
+func (Leave) name() string { return "leave" }
+func (Declare) name() string { return "declare" }
+func (List) name() string { return "list" }
 
 // Limit is a bucket's max_connections in the ledger. Ver increases with each change.
 type Limit struct {
