@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/routing/directory"
 )
 
@@ -44,7 +45,7 @@ func (l *Live) Join(ctx context.Context, fetch func(context.Context, directory.O
 	}
 	if peer == nil || err != nil {
 		var stored []byte
-		if stored, err = load(ctx, l.o.Names); err == nil {
+		if stored, err = register.Load(ctx, l.o.Names); err == nil {
 			state, err = state.Inherit(c, stored)
 		}
 		if err != nil {

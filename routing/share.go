@@ -5,18 +5,13 @@ import (
 	"time"
 	"weak"
 
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/directory"
 )
 
 // Store reads and writes one value that the nodes of a fleet share.
-type Store interface {
-	Load(ctx context.Context) ([]byte, error)
-	// Swap stores next if the stored value equals old, and otherwise returns false.
-	Swap(ctx context.Context, old, next []byte) (bool, error)
-}
-
-const storeTimeout = 2 * time.Second
+type Store = register.Value
 
 // shareNames keeps the fleet's copy of the directory current until ctx ends.
 func (l *Live) shareNames(ctx context.Context) {
@@ -42,7 +37,7 @@ func (l *Live) shareNames(ctx context.Context) {
 // storeNames writes the names if they have changed, or if the store has lost them. It reports
 // whether the store now has the changed names.
 func storeNames(ctx context.Context, store Store, s *directory.State, changed bool, now time.Time) (bool, error) {
-	old, err := load(ctx, store)
+	old, err := register.Load(ctx, store)
 	if err != nil || len(old) > 0 && !changed {
 		return false, err
 	}
@@ -50,16 +45,5 @@ func storeNames(ctx context.Context, store Store, s *directory.State, changed bo
 	if err != nil || next == nil {
 		return current, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	return store.Swap(ctx, old, next)
-}
-
-func load(ctx context.Context, store Store) ([]byte, error) {
-	if store == nil {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	return store.Load(ctx)
+	return register.Swap(ctx, store, old, next)
 }

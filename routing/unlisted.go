@@ -6,9 +6,9 @@ import (
 	"io"
 	"io/fs"
 
-	"sluice.internal/sluice.git/internal/platform/atomicfile"
 	"sluice.internal/sluice.git/internal/platform/fileaccess"
 	"sluice.internal/sluice.git/internal/platform/statedir"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/directory"
 )
@@ -35,7 +35,7 @@ func (l *Live) mergeUnlisted(ctx context.Context, store Store) error {
 	if store == nil || !l.Table().Router.Config().Directory.Enabled() {
 		return nil
 	}
-	old, err := load(ctx, store)
+	old, err := register.Load(ctx, store)
 	if err != nil {
 		return err
 	}
@@ -43,9 +43,7 @@ func (l *Live) mergeUnlisted(ctx context.Context, store Store) error {
 	if next == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	_, err = store.Swap(ctx, old, next)
+	_, err = register.Swap(ctx, store, old, next)
 	return err
 }
 
@@ -55,14 +53,14 @@ func (l *Live) unlistedFile() Store {
 	if c.StateDir() == "" {
 		return nil
 	}
-	return unlistedFile(statedir.Shared(c, ".unlisted").Path)
+	return unlistedFile{register.File(statedir.Shared(c, ".unlisted").Path)}
 }
 
-// unlistedFile is a Store whose Swap does not compare.
-type unlistedFile string
+// unlistedFile is a file that is read only if it can be trusted, and only up to a limit.
+type unlistedFile struct{ register.File }
 
-func (path unlistedFile) Load(context.Context) ([]byte, error) {
-	f, err := fileaccess.OpenTrusted(string(path), false)
+func (u unlistedFile) Load(context.Context) ([]byte, error) {
+	f, err := fileaccess.OpenTrusted(string(u.File), false)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
@@ -70,12 +68,4 @@ func (path unlistedFile) Load(context.Context) ([]byte, error) {
 	}
 	defer f.Close()
 	return io.ReadAll(io.LimitReader(f, int64(directory.MaxUnlistedSize)))
-}
-
-func (path unlistedFile) Swap(_ context.Context, _, next []byte) (bool, error) {
-	_, err := atomicfile.Replace(string(path), func(w io.Writer) error {
-		_, err := w.Write(next)
-		return err
-	})
-	return err == nil, err
 }

@@ -1,12 +1,12 @@
 package fleet
 
 import (
-	"context"
 	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/limits/redisledger"
 )
@@ -20,16 +20,8 @@ type sharedLedger interface {
 	// Use changes the login and the TLS settings for new connections.
 	Use(redisSettings)
 	// Register returns a handle to a named value that all nodes share, stored alongside the ledger.
-	Register(name string) Register
+	Register(name string) register.Value
 	Close() error
-}
-
-// Register is a compare-and-swap value that all nodes share.
-type Register interface {
-	// Load returns the value, which is empty at first. The caller must not change it.
-	Load(ctx context.Context) ([]byte, error)
-	// Swap replaces the value. It returns false if the stored value differs from old.
-	Swap(ctx context.Context, old, next []byte) (bool, error)
 }
 
 // redisLedger is the sharedLedger in Redis. Keep Redis types out of Fleet's fields and signatures:
@@ -49,10 +41,10 @@ func (l redisLedger) Use(s redisSettings) {
 
 func (l redisLedger) Close() error { return errors.Join(l.renewals.Close(), l.Ledger.Close()) }
 
-func (l redisLedger) Register(name string) Register { return l.Ledger.Register(name) }
+func (l redisLedger) Register(name string) register.Value { return l.Ledger.Register(name) }
 
 // Register returns a handle to a named value that all nodes share. The node must not be standalone.
-func (f *Fleet) Register(name string) Register { return f.shared.Register(name) }
+func (f *Fleet) Register(name string) register.Value { return f.shared.Register(name) }
 
 // announceJoins returns a Remember callback for the keeper that also detects when the node joins or
 // rejoins the fleet. Each join starts a new ledger session. When the callback sees a new session, it

@@ -65,8 +65,8 @@ func (w *world) startOn(name string, disk *[]byte, route func(*tds.Login7) strin
 		w.journalFiles[disk] = new([]byte)
 	}
 	if err := n.Attach(Options{
-		MovesJournal: register{n, &w.journal}, CopyJournal: memoryFile{w, w.journalFiles[disk]}, journalLimit: w.limit, pageLimit: w.limit,
-		Sessions: n.sessions, Fleet: n, Store: register{n, &w.pauses}, MovesStore: register{n, &w.moves}, Copy: memoryFile{w, disk},
+		MovesJournal: storedValue{n, &w.journal}, CopyJournal: memoryFile{w, w.journalFiles[disk]}, journalLimit: w.limit, pageLimit: w.limit,
+		Sessions: n.sessions, Fleet: n, Store: storedValue{n, &w.pauses}, MovesStore: storedValue{n, &w.moves}, Copy: memoryFile{w, disk},
 		Log: slog.New(slog.DiscardHandler), Vacate: func(string) {}, KeepVacant: func(string) {},
 		FindDatabase: func(name string) (bool, string) { return strings.HasPrefix(name, "app"), "app1" },
 		Explain:      func(session.Client) (rules.RoutedBy, string) { return rules.ByDatabaseList, n.removed },
@@ -129,20 +129,20 @@ func (n *testNode) CallAll(ctx context.Context, topic string, payload []byte) (a
 	return all
 }
 
-// register is one node's access to a simulated Redis key.
-type register struct {
+// storedValue is one node's access to a simulated Redis key.
+type storedValue struct {
 	from  *testNode
 	value *[]byte
 }
 
-func (r register) Load(context.Context) ([]byte, error) {
+func (r storedValue) Load(context.Context) ([]byte, error) {
 	if r.from.noStore || r.from.world.noRedis {
 		return nil, errors.New("no Redis")
 	}
 	return *r.value, nil
 }
 
-func (r register) Swap(_ context.Context, old, next []byte) (bool, error) {
+func (r storedValue) Swap(_ context.Context, old, next []byte) (bool, error) {
 	same := bytes.Equal(old, *r.value)
 	if same {
 		*r.value = next

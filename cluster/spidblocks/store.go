@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/spidalias"
-	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/limits"
 )
 
 // Store has the registers in Redis with the holdings of all processes. A process of 0.20.0 knows only V1, and drops the
 // newer fields from every entry when it writes its own.
-type Store struct{ V1, V2 fleet.Register }
+type Store struct{ V1, V2 register.Value }
 
 // OpenStore returns the Store of a fleet.
-func OpenStore(register func(name string) fleet.Register) *Store {
-	return &Store{V1: register("spids"), V2: register("spids2")}
+func OpenStore(open func(name string) register.Value) *Store {
+	return &Store{V1: open("spids"), V2: open("spids2")}
 }
 
 // entries is the content of a register.
@@ -46,7 +46,7 @@ func (l *Leaser) store(ctx context.Context, own spidalias.Holdings) entries {
 }
 
 // write is store for one register.
-func (l *Leaser) write(ctx context.Context, r fleet.Register, own spidalias.Holdings) entries {
+func (l *Leaser) write(ctx context.Context, r register.Value, own spidalias.Holdings) entries {
 	for range maxSwaps {
 		old, err := r.Load(ctx)
 		if err != nil {
