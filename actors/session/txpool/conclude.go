@@ -47,8 +47,9 @@ func (r *request) newConclusion() conclusion {
 // the current one, hides what the reset did.
 func (r *request) levelBeforeReset() uint8 {
 	a := &r.analysis
-	if !r.msg.reset || a.want.Level() == 0 || !r.client.login.Policy.TestsLevel() ||
-		!a.hasVerdict || r.attempt.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {
+	tests := r.msg.reset && a.want.Level() != 0 && r.client.login.Policy.TestsLevel()
+	plain := a.hasVerdict && !r.attempt.long && a.verdict.Effects&(statement.Unseen|statement.Transactions) == 0
+	if !tests || !plain || !a.verdict.Harmless() {
 		return 0
 	}
 	if r.msg.typ == tds.PacketSQLBatch {
@@ -172,7 +173,8 @@ func (w *conclusion) assessBackend() {
 	if found.RoleError != 0 {
 		c.reportRoleError(c.session(), found.RoleError)
 	}
-	unacknowledged := (r.msg.reset || r.attempt.resetsFirst) && !found.Reset && !r.response.unparsable && !w.Dropped
+	carriedReset := r.msg.reset || r.attempt.resetsFirst
+	unacknowledged := carriedReset && !found.Reset && !r.response.unparsable && !w.Dropped
 	stranded := found.RoleError != 0 && c.state.Pinned() && c.lease.Conn.Stranded() // the pinned client would never reach the primary
 	e.OutOfSync = unacknowledged || stranded || found.Fatal || r.response.hasTrailingData
 	// A query fails without an error token if its session was killed; the server disconnects soon after.
@@ -256,7 +258,8 @@ func (w *conclusion) probeOutsideTransaction() error {
 func (w *conclusion) respondEarly() {
 	c, r := w.c, w.r
 	announcesNext := r.next.wanted && c.conn.Version().AtLeast(tds.V72)
-	if c.shadow() == nil && c.conn.Lane() == nil && c.recovery == nil && !announcesNext && !c.code.HasPendingChanges() {
+	plain := c.shadow() == nil && c.conn.Lane() == nil && c.recovery == nil
+	if plain && !announcesNext && !c.code.HasPendingChanges() {
 		r.response.sendLast()
 	}
 }
