@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,9 +41,6 @@ func describeOldVersion(ctx context.Context, src configs.Sources, cfg *configs.C
 	for _, b := range cfg.EffectiveBuckets() {
 		files = append(files, b.BackendTLS.CAFile)
 	}
-	old.Edited = slices.ContainsFunc(files, func(path string) bool {
-		info, err := os.Stat(path)
-		return err == nil && info.ModTime().After(loaded)
-	})
+	old.Edited = slices.ContainsFunc(files, func(path string) bool { return changedAt(path).After(loaded) })
 	return old
 }

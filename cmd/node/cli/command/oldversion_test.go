@@ -43,6 +43,9 @@ func TestFilesCountAsEditedSinceTheOldVersionsLastLoad(t *testing.T) {
 			if err := os.WriteFile(src.Files[0], []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
+			if err := os.Chtimes(src.Files[0], time.Time{}, before.Add(-time.Hour)); err != nil { // as a package does
+				t.Fatal(err)
+			}
 			if got := describeOldVersion(t.Context(), src, new(configs.Config)); got.Edited != tc.edited || len(got.Health.Buckets) != tc.servers {
 				t.Errorf("%+v", got)
 			}

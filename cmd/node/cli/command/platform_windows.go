@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/platform/fileaccess"
@@ -49,3 +50,6 @@ func loadAsService(_ context.Context, src configs.Sources) (*configs.Config, err
 	}
 	return cfg, nil
 }
+
+// changedAt counts every file as just changed. Only an in-place upgrade asks, which Windows does not have.
+func changedAt(string) time.Time { return time.Now() }
