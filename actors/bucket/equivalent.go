@@ -117,6 +117,9 @@ func (s *state) idleEquivalent(r *Request, now time.Time) *idleStack {
 	if needsOwnKey || r.Dedicated || s.conns.idle.len() == 0 || !s.hasVerifiedLogin(r, now) {
 		return nil
 	}
+	if s.lockout.AwaitsSecondAttempt(r.Digest, r.Key.Database) { // the login may be disabled
+		return nil
+	}
 	var best *idleStack
 	for _, stack := range s.conns.idle.byKey { // prefer the stack whose connection has been idle longest
 		// After a server upgrade, the connections of one key can have different features.

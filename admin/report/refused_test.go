@@ -38,7 +38,7 @@ func TestUnreadResultsNeedMemoryAndNoRoute(t *testing.T) {
 	if !strings.HasPrefix(r.Verdict, "Ready for transaction pooling, once proxy.mars_memory is raised") || !strings.Contains(r.Steps[0].Text, "50028") || strings.Contains(r.Configuration, "routes") {
 		t.Error(r.Text())
 	}
-	if text := build(withApp("b1", "clinic")).Text(); strings.Contains(text, "mars_memory") {
+	if text := new(build(withApp("b1", "clinic"))).Text(); strings.Contains(text, "mars_memory") {
 		t.Error(text)
 	}
 }
