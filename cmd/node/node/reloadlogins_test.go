@@ -89,7 +89,7 @@ func TestReloadKeepsTheLoginIfTheNewOneIsRejected(t *testing.T) {
 
 func TestReloadTestsALoginWithinTheLimit(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
-		s := nodetest.Server(t, sandbox.Options{})
+		s := nodetest.Server(t, sandbox.Options{KeepEvents: 100})
 		config := func(password configs.Secret) *configs.Config {
 			c := inspectingConfig(s, 1, false)
 			c.Buckets[0].Password = password
@@ -119,7 +119,7 @@ func TestReloadTestsALoginWithinTheLimit(t *testing.T) {
 			t.Error("the confirmation has overridden a rejection")
 		}
 		if peak := s.Stats().PeakConnections; peak != 1 {
-			t.Errorf("the server has had %d connections at once", peak)
+			t.Errorf("the server has had %d connections at once: %+v", peak, s.Events())
 		}
 		nodetest.MustClose(t, s)
 		n.ReloadWith(t, config("also wrong"))
