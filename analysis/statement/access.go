@@ -4,6 +4,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+	"unicode"
 
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/tds"
@@ -192,6 +193,11 @@ func (t *token) appendShape(b []byte) []byte {
 		return append(b, t.punct)
 	case t.kind == tokString, t.kind == tokNumber, t.kind == tokBinary, t.kw == kwNull:
 		return b
+	case t.doubled || !isPlainASCII(t.text):
+		return append(b, strings.ToLower(t.value())...)
 	}
-	return append(b, strings.ToLower(t.value())...)
+	for i := 0; i < len(t.text); i += 2 {
+		b = append(b, byte(unicode.ToLower(rune(t.text[i]))))
+	}
+	return b
 }

@@ -43,13 +43,14 @@ func (e *runText) dynamicTexts() (texts []*runText) {
 // exactTracer is a tracer in exact mode, which reads a text as far as it is needed.
 type exactTracer struct {
 	*tracer
-	text syntax
-	log  variableLog
-	done int // tokens read so far
+	text  []byte
+	stage *syntax // nil until a variable is needed
+	log   variableLog
+	done  int // tokens read so far
 }
 
 func newExactTracer(text []byte) *exactTracer {
-	t := &exactTracer{tracer: emptyTracer(), text: newSyntax(text)}
+	t := &exactTracer{tracer: emptyTracer(), text: text}
 	t.exact, t.named, t.budget = true, map[string]int{}, minExpansionBytes+len(text)
 	return t
 }
@@ -57,8 +58,11 @@ func newExactTracer(text []byte) *exactTracer {
 // readUpTo reads the assignments before the token at index end, which starts a statement. It ignores
 // branches, so that each assignment replaces the previous one.
 func (t *exactTracer) readUpTo(end int) {
-	for ; t.done < end && t.text.next(); t.done++ {
-		t.log.add(&t.text)
+	if t.stage == nil {
+		t.stage = new(newSyntax(t.text))
+	}
+	for ; t.done < end && t.stage.next(); t.done++ {
+		t.log.add(t.stage)
 	}
 	t.log.begin(noKeyword)
 	for _, s := range t.log.statements {

@@ -16,6 +16,8 @@ const (
 	maxTransactionName   = 32 // characters; SQL Server accepts no more
 )
 
+var transactionKeywords = []keyword{noKeyword, kwBegin, kwCommit, kwRollback, kwIf, kwTransaction}
+
 // TransactionText is a batch that only begins or ends a transaction,
 // represented as the equivalent transaction manager request.
 type TransactionText struct {
@@ -44,7 +46,8 @@ func ReadTransactionBatch(utf16 []byte) (m TransactionText, ok bool) {
 	toks := make(tokenList, 0, maxTransactionTokens)
 	s := newSyntax(utf16)
 	for s.next() {
-		if len(toks) == maxTransactionTokens {
+		isOtherKeyword := s.prev != kwTransaction && !slices.Contains(transactionKeywords, s.tok.kw) // a name may be one
+		if isOtherKeyword || len(toks) == maxTransactionTokens {
 			return m, false
 		}
 		toks = append(toks, s.tok)
