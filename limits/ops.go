@@ -134,16 +134,16 @@ type List struct {
 	Brief bool `json:"brief,omitempty"`
 }
 
-func (Hello) name() string { return "hello" }
-func (Join) name() string { return "join" }
-func (Sync) name() string { return "sync" }
+func (Hello) name() string    { return "hello" }
+func (Join) name() string     { return "join" }
+func (Sync) name() string     { return "sync" }
 func (Reassert) name() string { return "reassert" }
-func (Recover) name() string { return "recover" }
-func (Close) name() string { return "close" }
-func (Reap) name() string { return "reap" }
-func (Leave) name() string { return "leave" }
-func (Declare) name() string { return "declare" }
-func (List) name() string { return "list" }
+func (Recover) name() string  { return "recover" }
+func (Close) name() string    { return "close" }
+func (Reap) name() string     { return "reap" }
+func (Leave) name() string    { return "leave" }
+func (Declare) name() string  { return "declare" }
+func (List) name() string     { return "list" }
 
 // Limit is a bucket's max_connections in the ledger. Ver increases with each change.
 type Limit struct {
