@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A driver sends EXEC sp_getapplock @P1, @P2, @P3 and the three values separately. reader.bind replaces
+// A driver sends EXEC sp_getapplock @P1, @P2, @P3 and the three values separately. scope.bind replaces
 // such variables by their values, so the rest of the analyzer sees only literals and unknown values.
 
 // parameters are the parameters of a text or module. The zero value has none.

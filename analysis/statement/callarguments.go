@@ -10,7 +10,7 @@ import (
 // A reader keeps the first maxTokens tokens of a statement, and an rpc the first maxArgs short values of a call. A search
 // procedure has more and longer arguments, so a call with textParameters gets them all from here.
 
-// overflow locates the tokens of an EXEC that do not fit in reader.toks.
+// overflow locates the tokens of an EXEC that do not fit in scope.toks.
 type overflow struct {
 	from, to int     // their range in the lexer's input, if the text is whole
 	copies   []token // the tokens, if the text is streamed

@@ -86,7 +86,8 @@ func (r *reader) step(t *token) {
 	if r.semicolon {
 		r.afterSemicolon(t)
 	}
-	if r.tracer == nil || !handleTracedToken(r, t) {
+	consumed := r.tracer != nil && handleTracedToken(r, t)
+	if !consumed {
 		r.place()
 		if r.nameEnded {
 			r.endName()
@@ -96,7 +97,7 @@ func (r *reader) step(t *token) {
 		}
 		r.handleToken(t)
 	} else if r.objectDDL.stage != outsideDDL {
-		r.v.unnamedChange = true
+		r.v.unnamedChange = true // a placeholder hides a part of the DDL
 	}
 	if t.kind == tokPunct || t.kw != noKeyword {
 		r.values.step(sc, t)
@@ -155,7 +156,8 @@ func (r *reader) skipModuleBody() {
 			r.objectDDL.followObjectDDL(&r.scope, &r.tok)
 		}
 	}
-	if r.malformed = malformed; r.n < maxTokens {
+	r.malformed = malformed
+	if r.n < maxTokens {
 		return
 	}
 	lex := r.lex
@@ -169,7 +171,8 @@ func (r *reader) skipModuleBody() {
 
 // end completes the analysis. It is called once, after the last call of run.
 func (r *reader) end() {
-	if r.endText(); r.nameEnded && !r.inModuleBody {
+	r.endText()
+	if r.nameEnded && !r.inModuleBody {
 		r.endName()
 	}
 	if r.pendingBeginOrEnd == kwEnd {

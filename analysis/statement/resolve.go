@@ -16,7 +16,7 @@ type nameResolution struct {
 	impersonations int
 }
 
-// databaseRef refers to a database that may be unknown, as returned by reader.database.
+// databaseRef refers to a database that may be unknown, as returned by scope.database.
 type databaseRef struct {
 	set, unknown bool
 	name         []byte

@@ -228,7 +228,7 @@ type event struct {
 	exact       bool // the name must match case-sensitively
 	cond        bool // the statement might not have run, or might not have had this effect
 	optional    bool // an IF, WHILE, RETURN or GOTO decides whether the statement creates its table or cursor
-	loose       bool // reader.undo can no longer cancel the event, for example after a RETURN
+	loose       bool // scope.undo can no longer cancel the event, for example after a RETURN
 	uncounted   bool // the statement may have run many times
 	inCurrentDB bool // a lock that APPLOCK_MODE can check; see getAppLock
 	tran        tranState
