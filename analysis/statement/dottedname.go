@@ -89,7 +89,8 @@ func (s *syntax) called() *dottedName {
 
 func (s *syntax) placeInName(t *token) {
 	n := &s.name
-	afterWord := (n.parts > 0 || s.afterReserved) && !n.dot
+	afterKeyword := s.afterReserved && s.prev != kwInto // after INTO, a placeholder may be the new table's whole name
+	afterWord := (n.parts > 0 || afterKeyword) && !n.dot
 	switch {
 	case t.is('.'):
 		s.link = linkDot

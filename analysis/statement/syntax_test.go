@@ -2,6 +2,7 @@ package statement
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"unsafe"
@@ -96,5 +97,13 @@ func TestDepthAndClause(t *testing.T) {
 func TestTokenSize(t *testing.T) {
 	if size := unsafe.Sizeof(token{}); size > 32 {
 		t.Errorf("a token has %d bytes", size)
+	}
+}
+
+func TestPlaceholderRightAfterInto(t *testing.T) {
+	text := u16("DECLARE @x sysname = DB_NAME() EXEC ('SELECT 1 a INTO' + @x)")
+	v := Judge{Code: Unread{}}.Batch(text, true, Settings{})
+	if !slices.Contains(v.Reasons(), GlobalTemp) {
+		t.Errorf("pins %v, but the new table may have any name", v.Reasons())
 	}
 }
