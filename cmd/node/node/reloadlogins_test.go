@@ -118,8 +118,11 @@ func TestReloadTestsALoginWithinTheLimit(t *testing.T) {
 		if _, err := n.ReloadAndDescribe(0, "untested=apply"); err == nil {
 			t.Error("the confirmation has overridden a rejection")
 		}
-		if peak := s.Stats().PeakConnections; peak != 1 {
-			t.Errorf("the server has had %d connections at once: %+v", peak, s.Events())
+		// In virtual time, the peak of connections may still include a rejected one that both sides have closed.
+		for _, e := range s.Events() {
+			if e.Kind == sandbox.EventConnect && e.Sessions > 0 {
+				t.Errorf("a connection was opened beside a session: %+v", e)
+			}
 		}
 		nodetest.MustClose(t, s)
 		n.ReloadWith(t, config("also wrong"))
