@@ -10,11 +10,11 @@ import (
 // Inspects reports whether nodes ask the server of bucket b about idle transactions. That requires
 // inspect_transactions, a login, and clients in transaction pooling.
 func (c *Config) Inspects(b EffectiveBucket) bool {
-	return b.InspectTransactions && b.HasLogin() && c.poolsTransactions(b)
+	return b.InspectTransactions && b.HasLogin() && c.PoolsTransactions(b)
 }
 
-// poolsTransactions reports whether the bucket, or a route to it, uses transaction pooling.
-func (c *Config) poolsTransactions(b EffectiveBucket) bool {
+// PoolsTransactions reports whether the bucket, or a route to it, uses transaction pooling.
+func (c *Config) PoolsTransactions(b EffectiveBucket) bool {
 	for i := range c.Routes {
 		if r := &c.Routes[i]; r.Pooling == PoolingTransaction && r.AppliesTo(b.ID) {
 			return true
@@ -52,7 +52,7 @@ func (c *Config) inspectionWarnings() []string {
 	var w []string
 	for _, b := range c.EffectiveBuckets() {
 		switch {
-		case !b.InspectTransactions || !c.poolsTransactions(b):
+		case !b.InspectTransactions || !c.PoolsTransactions(b):
 		case !b.HasLogin():
 			w = append(w, fmt.Sprintf("bucket %s: inspect_transactions has no effect without a username and password; set both in the bucket", b.ID))
 		case b.MaxConnections == 1:

@@ -41,7 +41,7 @@ func TestStatementsAreCounted(t *testing.T) {
 			want := map[string][2]uint64{ // expected numbers of calls and rows
 				"SELECT ? AS one UNION ALL SELECT ?": {2, 4}, "SELECT ? AS text": {1, 1}, "SELECT @a * ? AS r": {3, 3},
 			}
-			top, _, _ := n.srv.Metrics.Statements.Top("b1", 100, func(yield func(workload.Live)) {
+			top, _ := n.srv.Metrics.Statements.Top("b1", func(yield func(workload.Live)) {
 				n.srv.Work(func(d Doing) {
 					if d.Shape != nil {
 						yield(d.Live)

@@ -7,7 +7,6 @@ import (
 
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/internal/refusal"
-	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // parseClauses moves the optional parts of a command out of its arguments:
@@ -73,9 +72,5 @@ func (st parsedStatement) String() string {
 	for _, t := range st.args {
 		words = append(words, t.text)
 	}
-	joint := "WHERE"
-	for _, t := range st.where {
-		words, joint = append(words, joint, t.Key, "=", sqlquote.String(t.Value)), "AND"
-	}
-	return strings.Join(words, " ")
+	return strings.Join(words, " ") + st.where.Clause()
 }

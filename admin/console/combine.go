@@ -92,9 +92,8 @@ func (c combiningRule) combine(own, theirs status.Table, limit int) status.Table
 	} else {
 		own.LeftOut += theirs.LeftOut
 	}
-	if limit > 0 && len(own.Rows) > limit {
-		own.LeftOut += len(own.Rows) - limit
-		own.Rows = own.Rows[:limit]
+	if limit > 0 {
+		own.Truncate(limit)
 	}
 	if own.LeftOut > 0 {
 		own.Message = status.OmittedRowsMessage(own.LeftOut)

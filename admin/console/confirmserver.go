@@ -20,12 +20,8 @@ func (o *operator) confirmServer(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, err
 	}
-	var configured []string
-	for _, c := range o.status.Config().EffectiveBuckets() {
-		if c.ID == b.ID {
-			configured = append([]string{c.Addr()}, c.FailoverHosts...)
-		}
-	}
+	c, _ := o.status.Config().Bucket(b.ID)
+	configured := append([]string{c.Addr()}, c.FailoverHosts...)
 	address := args[1].text
 	if !slices.ContainsFunc(configured, func(a string) bool { return strings.EqualFold(a, address) }) {
 		return status.Table{}, badCommand("bucket %s has the address %s, not %s; reload the configuration first", b.ID, strings.Join(configured, " or "), address)

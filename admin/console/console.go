@@ -8,6 +8,7 @@ import (
 	"crypto/hmac"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -315,7 +316,7 @@ func (o *operator) show(st parsedStatement) (status.Table, *refusal.Error) {
 	}
 	view, ok := o.status.Tables[strings.ToLower(args[0].text)]
 	if !ok {
-		return status.Table{}, badCommand("unknown command SHOW %s%s; SHOW HELP lists the commands", args[0].text, didYouMean(args[0].text, append(sorted(o.status.Tables), "holders")))
+		return status.Table{}, badCommand("unknown command SHOW %s%s; SHOW HELP lists the commands", args[0].text, didYouMean(args[0].text, append(slices.Sorted(maps.Keys(o.status.Tables)), "holders")))
 	}
 	t, err := o.status.Show(ctx, view, q)
 	if err != nil {

@@ -67,12 +67,9 @@ func (o *operator) runOnAllNodes(st parsedStatement, a *session.ConsoleAnswer) (
 }
 
 func (o *operator) newRequest(st parsedStatement) request {
-	r := request{Verb: st.verb, Where: st.where, Limit: st.limit, User: o.user, Rank: o.rank, From: o.from}
+	r := request{Verb: st.verb, Where: st.where, Limit: st.limit, Caller: callerWithRank(o.status.Config().Admin, o.user, o.rank), From: o.from}
 	for _, t := range st.args {
 		r.Args = append(r.Args, argument{t.text, t.quoted})
-	}
-	if o.user == status.HTTPUser {
-		r.Token = tokenDigest(o.status.Config().Admin)
 	}
 	return r
 }

@@ -37,17 +37,17 @@ func TestMergeNamesNodesWithoutAnAnswer(t *testing.T) {
 func TestEachNodeAppliesItsOwnRoles(t *testing.T) {
 	here := configs.Admin{Token: "here", Users: []configs.AdminUser{{User: "Ops", Roles: []string{configs.RoleOperator}}}}
 	for _, c := range []struct {
-		request request
-		want    int
+		caller Caller
+		want   int
 	}{
-		{request{User: "ops", Rank: 3}, 2},
-		{request{User: "ops", Rank: 1}, 1},
-		{request{User: "other", Rank: 3, Token: tokenDigest(here)}, 0},
-		{request{User: status.HTTPUser, Rank: 3, Token: tokenDigest(here)}, 3},
-		{request{User: status.HTTPUser, Rank: 3, Token: tokenDigest(configs.Admin{})}, 0},
+		{Caller{User: "ops", Rank: 3}, 2},
+		{Caller{User: "ops", Rank: 1}, 1},
+		{Caller{User: "other", Rank: 3, Token: tokenDigest(here)}, 0},
+		{Caller{User: status.HTTPUser, Rank: 3, Token: tokenDigest(here)}, 3},
+		{Caller{User: status.HTTPUser, Rank: 3, Token: tokenDigest(configs.Admin{})}, 0},
 	} {
-		if got := c.request.rankIn(here); got != c.want {
-			t.Errorf("%s with rank %d: %d, want %d", c.request.User, c.request.Rank, got, c.want)
+		if got := c.caller.rankIn(here); got != c.want {
+			t.Errorf("%s with rank %d: %d, want %d", c.caller.User, c.caller.Rank, got, c.want)
 		}
 	}
 }

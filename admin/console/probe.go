@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,12 +36,9 @@ func (o *operator) runSelect(args []token) session.ConsoleResult {
 		r.Columns = []tds.ResultColumn{{Name: "result"}}
 		return r
 	}
-	for _, t := range args {
-		if t.is("FROM") {
-			return r
-		}
+	if !slices.ContainsFunc(args, func(t token) bool { return t.is("FROM") }) {
+		r.Rows = [][]any{row}
 	}
-	r.Rows = [][]any{row}
 	return r
 }
 

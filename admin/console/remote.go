@@ -3,8 +3,6 @@ package console
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -13,7 +11,6 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
@@ -30,10 +27,8 @@ type request struct {
 	Limit int           `json:"limit,omitempty"`
 
 	// The operator's identity, according to the node that checked the password.
-	User  string `json:"user"`
-	Rank  int    `json:"rank"`
-	From  string `json:"from"`
-	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.HTTPUser
+	Caller
+	From string `json:"from"`
 }
 
 type argument struct {
@@ -76,26 +71,6 @@ func ServeFleet(n Node, s *status.Node, log *slog.Logger) {
 	})
 }
 
-func tokenDigest(a configs.Admin) []byte {
-	sum := sha256.Sum256([]byte(a.Token.Reveal()))
-	return sum[:]
-}
-
-// rankIn returns the rank that this node grants to the operator who sent r. a is this node's admin
-// configuration. A console user gets the lower of two ranks: the one in a, and the one on the sending
-// node. An HTTP caller keeps its rank if both nodes have the same admin.token. Anyone else gets 0.
-func (r request) rankIn(a configs.Admin) int {
-	if r.User == status.HTTPUser && subtle.ConstantTimeCompare(r.Token, tokenDigest(a)) == 1 {
-		return r.Rank
-	}
-	for _, u := range a.Users {
-		if strings.EqualFold(u.User, r.User) {
-			return min(r.Rank, rankOf(u))
-		}
-	}
-	return 0
-}
-
 func (o *operator) serve(r request) (status.Table, *refusal.Error) {
 	st := parsedStatement{verb: r.Verb, limit: min(r.Limit, status.MaxRows)}
 	for _, a := range r.Args {
@@ -129,17 +104,16 @@ func newReply(t status.Table, err *refusal.Error) reply {
 	if err != nil {
 		return reply{Cause: err.Cause, Detail: err.Detail}
 	}
-	rows := t.Rows[:min(len(t.Rows), status.MaxRows)]
-	r := reply{LeftOut: t.LeftOut + len(t.Rows) - len(rows)}
+	t.Truncate(status.MaxRows)
+	r := reply{LeftOut: t.LeftOut}
 	for _, c := range t.Columns {
 		r.Columns = append(r.Columns, column{c.Name, c.Kind})
 	}
-	for _, row := range rows {
+	for _, row := range t.Rows {
 		texts := make([]*string, len(row))
 		for i, v := range row {
 			if v != nil {
-				text := status.Text(v)
-				texts[i] = &text
+				texts[i] = new(status.Text(v))
 			}
 		}
 		r.Rows = append(r.Rows, texts)

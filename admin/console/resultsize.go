@@ -24,7 +24,7 @@ func sizeOf(r session.ConsoleResult) int {
 // checkResultSize refuses a statement that only returns rows, if the batch's results already have the given size. A
 // command such as RESUME is never refused for that.
 func checkResultSize(st parsedStatement, size int) *refusal.Error {
-	if size <= maxResults || st.isCommand() && !st.isReadOnly() {
+	if size <= maxResults || st.changesState() {
 		return nil
 	}
 	return badCommand("the results of this batch exceed %d MiB; send fewer commands at a time, or narrow them with WHERE or LIMIT", maxResults>>20)

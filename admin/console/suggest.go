@@ -1,7 +1,6 @@
 package console
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -46,8 +45,6 @@ func verbs() []string {
 	}
 	return append(slices.Compact(all), "FLEET")
 }
-
-func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 func didYouMean(word string, words []string) string {
 	if near := configs.Nearest(word, words); near != "" {

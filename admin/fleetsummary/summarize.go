@@ -275,7 +275,7 @@ func serverRemedy(r status.Row) string {
 func (s *summary) addBucketProblem(r status.Row) {
 	id, verb := r["bucket"], undoVerbs[r["status"]]
 	if verb != "" {
-		remedy := "To undo this, run " + status.ResumeCommand(verb, id, len(s.nodes) > 1)
+		remedy := "To undo this, run " + status.BucketCommand(verb, id, len(s.nodes) > 1)
 		s.addProblem(r["node"], Problem{Kind: status.KindPause, Bucket: id, Text: r["status"], Remedy: remedy})
 	}
 	if verb == "" || r["error"] != "" {

@@ -47,9 +47,7 @@ func (n *Node) Actor(ctx context.Context, id actor.ID) (Actor, error) {
 		return Actor{}, err
 	}
 	if s, ok := state.(session.Info); ok {
-		one := []session.Info{s}
-		n.explainWaits(ctx, one)
-		state = one[0]
+		state = n.explainWaits(ctx, []session.Info{s})[0]
 	}
 	a := actorOf(info)
 	a.Bucket, a.State = bucketOf(state), state
@@ -142,8 +140,7 @@ func (n *Node) bucketOfActor(ctx context.Context, q ActorQuery, i actor.Info) st
 
 func (n *Node) sessions(ctx context.Context, q ActorQuery, by session.Order) (list []Actor, left int) {
 	found, all := n.Sessions.List(q.Bucket, by, q.Limit)
-	n.explainWaits(ctx, found)
-	for _, s := range found {
+	for _, s := range n.explainWaits(ctx, found) {
 		i, ok := n.Sessions.System.Look(s.ID)
 		if !ok {
 			continue // the session has ended in the meantime

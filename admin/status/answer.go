@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/tds"
@@ -41,10 +43,7 @@ func NewConsoleResponse(a session.ConsoleAnswer) ConsoleResponse {
 }
 
 func newResult(t Table) Result {
-	r := Result{Columns: []string{}, Message: t.Message}
-	for _, c := range t.Columns {
-		r.Columns = append(r.Columns, c.Name)
-	}
+	r := Result{Columns: t.ColumnNames(), Message: t.Message}
 	var err error
 	if r.Rows, err = t.MarshalJSON(); err != nil {
 		r.Rows, r.Message = nil, "the rows cannot be written as JSON: "+err.Error()
@@ -52,30 +51,23 @@ func newResult(t Table) Result {
 	return r
 }
 
-// Table decodes the result. Without Columns, the keys of the first row are the columns. A column is
+// Table decodes the result. Without Columns, the sorted keys of the first row are the columns. A column is
 // numeric if its values are; numbers have the type json.Number.
 func (r Result) Table() (Table, error) {
-	var rows []json.RawMessage
-	if err := json.Unmarshal(r.Rows, &rows); err != nil {
+	var rows []map[string]any
+	d := json.NewDecoder(bytes.NewReader(r.Rows))
+	d.UseNumber()
+	if err := d.Decode(&rows); err != nil {
 		return Table{}, err
 	}
 	t, names := Table{Message: r.Message}, r.Columns
 	if len(names) == 0 && len(rows) > 0 {
-		var err error
-		if names, err = keysInOrder(rows[0]); err != nil {
-			return Table{}, err
-		}
+		names = slices.Sorted(maps.Keys(rows[0]))
 	}
 	for _, name := range names {
 		t.Columns = append(t.Columns, tds.ResultColumn{Name: name})
 	}
-	for _, raw := range rows {
-		var values map[string]any
-		d := json.NewDecoder(bytes.NewReader(raw))
-		d.UseNumber()
-		if err := d.Decode(&values); err != nil {
-			return Table{}, err
-		}
+	for _, values := range rows {
 		row := make([]any, len(names))
 		for i, name := range names {
 			switch row[i] = values[name]; row[i].(type) {
@@ -89,22 +81,4 @@ func (r Result) Table() (Table, error) {
 		t.Rows = append(t.Rows, row)
 	}
 	return t, nil
-}
-
-func keysInOrder(object json.RawMessage) (keys []string, err error) {
-	d := json.NewDecoder(bytes.NewReader(object))
-	if start, err := d.Token(); err != nil || start != json.Delim('{') {
-		return nil, fmt.Errorf("a row is not an object: %.40q", object)
-	}
-	for d.More() {
-		key, err := d.Token()
-		if err == nil {
-			err = d.Decode(new(json.RawMessage))
-		}
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, fmt.Sprint(key))
-	}
-	return keys, nil
 }

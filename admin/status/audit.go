@@ -36,13 +36,6 @@ func (f Finding) String() string { return findingNames[f] }
 // Findings counts the inconsistencies that audits have found, by kind. Each is counted once.
 type Findings [findings]atomic.Uint64
 
-// Each calls f with every kind and how often it was found.
-func (c *Findings) Each(f func(kind string, count *atomic.Uint64)) {
-	for i := range c {
-		f(findingNames[i], &c[i])
-	}
-}
-
 // difference is one inconsistency.
 type difference struct {
 	what    Finding

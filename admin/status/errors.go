@@ -15,6 +15,6 @@ func showErrors(_ context.Context, n *Node, q Query) Table {
 		}
 	}
 	t.keep(q.Where)
-	t.truncate(q.Rows)
+	t.Truncate(q.Rows)
 	return t
 }

@@ -9,6 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 // Filter selects the rows, or clients, that meet all of its terms.
@@ -60,6 +61,16 @@ func (f Filter) Value(key string) (value string, ok bool) {
 // Without returns the filter without its terms for key.
 func (f Filter) Without(key string) Filter {
 	return slices.DeleteFunc(slices.Clone(f), func(t Term) bool { return t.Key == key })
+}
+
+// Clause returns the filter as the WHERE clause of a command, with a leading space. It is "" for an empty filter.
+func (f Filter) Clause() (text string) {
+	joint := " WHERE "
+	for _, t := range f {
+		text += joint + t.Key + " = " + sqlquote.String(t.Value)
+		joint = " AND "
+	}
+	return text
 }
 
 // parseAddress reads an address, an address with a port, or a network. Port 0 means any.
@@ -143,8 +154,8 @@ func (t *Table) keep(f Filter) {
 	}
 }
 
-// truncate keeps the first n rows.
-func (t *Table) truncate(n int) {
+// Truncate keeps the first n rows, and adds the others to LeftOut.
+func (t *Table) Truncate(n int) {
 	if len(t.Rows) > n {
 		t.LeftOut += len(t.Rows) - n
 		t.Rows = t.Rows[:n]

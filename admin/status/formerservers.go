@@ -8,11 +8,7 @@ import (
 
 // ConfirmServerCommand returns the command that declares a bucket's new address a different server.
 func ConfirmServerCommand(bucket, address string, inFleet bool) string {
-	command := "CONFIRM SERVER " + sqlquote.String(bucket) + " " + sqlquote.String(address)
-	if inFleet {
-		return "FLEET " + command
-	}
-	return command
+	return BucketCommand("CONFIRM SERVER", bucket, inFleet) + " " + sqlquote.String(address)
 }
 
 // formerServerProblems reports the connections that a reload has left at addresses that the bucket no longer has.

@@ -43,8 +43,8 @@ func (n *Node) NotePeaks(l Levels) {
 	defer h.mu.Unlock()
 	if len(h.records) > 0 {
 		r := &h.records[len(h.records)-1]
-		r.inUse, r.open = max(r.inUse, l.InUse), max(r.open, l.Open)
-		r.waiting, r.longestWait = max(r.waiting, l.Waiting), max(r.longestWait, l.LongestWait)
+		r.InUse, r.Open = max(r.InUse, l.InUse), max(r.Open, l.Open)
+		r.Waiting, r.LongestWait = max(r.Waiting, l.Waiting), max(r.LongestWait, l.LongestWait)
 	}
 }
 
@@ -56,12 +56,13 @@ const (
 
 // record is one sample of the node's state. Its counters are cumulative since startup.
 type record struct {
-	at                            time.Time
-	inUse, open, waiting, clients int64
-	requests, errors              uint64
-	served, waited, longestWait   time.Duration
-	byBucket                      map[string]requestCounts
-	hostLogins                    map[string]int64 // each bucket's Gauges.HostEvictions, unless it is 0
+	at time.Time
+	Levels
+	clients          int64
+	requests, errors uint64
+	served, waited   time.Duration
+	byBucket         map[string]requestCounts
+	hostLogins       map[string]int64 // each bucket's Gauges.HostEvictions, unless it is 0
 }
 
 // requestCounts counts a bucket's requests, and the slow ones among them.
@@ -101,10 +102,7 @@ func (n *Node) takeSample() record {
 	r := record{at: time.Now(), clients: int64(n.Sessions.Connections()), byBucket: map[string]requestCounts{}, hostLogins: map[string]int64{}}
 	for _, b := range n.Buckets() {
 		g, t := b.Gauges, b.Traffic
-		r.inUse += g.InUse()
-		r.open += g.Open.Load()
-		r.waiting += b.Health().Waiting
-		r.longestWait = max(r.longestWait, b.LongestWait())
+		r.Add(Levels{g.InUse(), g.Open.Load(), b.Sessions.Waiting(), b.LongestWait()})
 		r.byBucket[b.ID] = countsOf(t)
 		if logins := g.HostEvictions.Load(); logins > 0 {
 			r.hostLogins[b.ID] = logins
@@ -163,9 +161,9 @@ func (n *Node) History() History {
 func historyOf(all []record) History {
 	h := History{EveryMS: sampleInterval.Milliseconds()}
 	for i, r := range all {
-		h.InUse, h.Open = append(h.InUse, float64(r.inUse)), append(h.Open, float64(r.open))
-		h.Waiting, h.Clients = append(h.Waiting, float64(r.waiting)), append(h.Clients, float64(r.clients))
-		h.LongestWait = append(h.LongestWait, ms(r.longestWait))
+		h.InUse, h.Open = append(h.InUse, float64(r.InUse)), append(h.Open, float64(r.Open))
+		h.Waiting, h.Clients = append(h.Waiting, float64(r.Waiting)), append(h.Clients, float64(r.clients))
+		h.LongestWait = append(h.LongestWait, ms(r.LongestWait))
 		var requests, errors uint64
 		var served, waited, took time.Duration
 		if i > 0 && r.requests >= all[i-1].requests { // the count drops when a bucket is removed

@@ -10,8 +10,8 @@ import (
 func TestHistoryOf(t *testing.T) {
 	start := time.Now()
 	h := historyOf([]record{
-		{at: start, inUse: 1, requests: 100, served: time.Second},
-		{at: start.Add(5 * time.Second), inUse: 3, waiting: 2, requests: 150, errors: 5, served: 2 * time.Second, waited: time.Second},
+		{at: start, Levels: Levels{InUse: 1}, requests: 100, served: time.Second},
+		{at: start.Add(5 * time.Second), Levels: Levels{InUse: 3, Waiting: 2}, requests: 150, errors: 5, served: 2 * time.Second, waited: time.Second},
 		{at: start.Add(10 * time.Second), requests: 20},
 	})
 	got := fmt.Sprint(h.InUse, h.Waiting, h.Requests, h.Errors, h.Served, h.Waited)

@@ -79,11 +79,11 @@ type Node struct {
 	FailedUpgrade atomic.Pointer[FailedUpgrade]
 
 	scanMu   sync.Mutex // held during a scan of all sessions
-	overview cachedOverview
-	overdue  cachedOverdue
+	overview cached[*Overview]
+	overdue  cached[map[string]int64] // requests, by bucket
 	history  history
 
-	clientCounts cachedClientCounts
+	clientCounts cached[map[string]int] // by bucket
 }
 
 // Condition says if a node can serve clients.
@@ -147,12 +147,11 @@ func (n *Node) CountRetiringBackends(ctx context.Context, b Bucket) int {
 // clients returns the sessions that q selects, with their wait reasons, and the number left out.
 func (n *Node) clients(ctx context.Context, q Query) (found []session.Info, more int) {
 	found, more = n.find(q, session.ByWait, nil)
-	n.explainWaits(ctx, found)
-	return found, more
+	return n.explainWaits(ctx, found), more
 }
 
-// explainWaits adds the wait reason to each client in list that waits for a backend.
-func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
+// explainWaits adds the wait reason to each client in list that waits for a backend, and returns list.
+func (n *Node) explainWaits(ctx context.Context, list []session.Info) []session.Info {
 	known := map[string]bucket.Info{}
 	byID := map[string]Bucket{}
 	for _, b := range n.Buckets() {
@@ -182,6 +181,7 @@ func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 		c.Wait.Reason = why.Reason
 		c.Wait.Why = why.Text
 	}
+	return list
 }
 
 // Kinds returns the totals for each kind of actor.

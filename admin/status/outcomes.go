@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/internal/stats/outcomes"
@@ -13,22 +12,8 @@ const (
 	minHarmfulWait = time.Second     // the minimum queue wait at which overdue requests count as delaying other clients
 )
 
-// cachedOverdue holds the latest result of session.Server.Overdue.
-type cachedOverdue struct {
-	mu       sync.Mutex
-	at       time.Time
-	byBucket map[string]int64
-}
-
 func (n *Node) overdueRequests(bucket string) int64 {
-	c := &n.overdue
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Since(c.at) >= overdueTTL {
-		c.byBucket = n.Sessions.Overdue(time.Now())
-		c.at = time.Now()
-	}
-	return c.byBucket[bucket]
+	return n.overdue.get(overdueTTL, 0, func() map[string]int64 { return n.Sessions.Overdue(time.Now()) })[bucket]
 }
 
 // showTimeouts serves SHOW TIMEOUTS: how each bucket's recent requests have ended.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/tds"
 )
 
 // Overview is the response of /debug/actors without parameters, and the data of the status page.
@@ -34,62 +34,44 @@ type Overview struct {
 	History  History        `json:"history"`
 	pauses   Table
 	errors   Table
-	builtAt  time.Time
-}
-
-// cachedOverview caches the Overview briefly, so that its cost does not grow with the number of
-// viewers.
-type cachedOverview struct {
-	mu            sync.Mutex
-	last          *Overview
-	buildDuration time.Duration // time taken to build the cached Overview
 }
 
 const (
-	overviewTTL       = 500 * time.Millisecond
-	overviewTTLFactor = 20  // cache lifetime, as a multiple of the time to build it
-	overviewRows      = 12  // maximum rows in each list of waiting, connection-holding and pinned clients
-	overviewBuckets   = 100 // only the busiest buckets are listed
+	overviewTTL     = 500 * time.Millisecond
+	overviewRows    = 12  // maximum rows in each list of waiting, connection-holding and pinned clients
+	overviewBuckets = 100 // only the busiest buckets are listed
 )
 
 // Overview returns the node's current state, which may be briefly cached.
 func (n *Node) Overview(ctx context.Context) *Overview {
-	n.overview.mu.Lock()
-	defer n.overview.mu.Unlock()
-	if o := n.overview.last; o != nil && time.Since(o.builtAt) < max(overviewTTL, overviewTTLFactor*n.overview.buildDuration) {
-		return o
-	}
-	start := time.Now()
-	o := n.newOverview(ctx)
-	n.overview.last, n.overview.buildDuration = o, time.Since(start)
-	return o
+	return n.overview.get(overviewTTL, costFactor, func() *Overview { return n.newOverview(ctx) })
 }
 
 func (n *Node) newOverview(ctx context.Context) *Overview {
 	now := time.Now()
 	o := &Overview{
 		Node: n.Name(), Time: now, Version: n.Version, UptimeMS: ms(now.Sub(n.Started)), Pooling: string(n.Config().Proxy.Pooling),
-		Clients: n.Sessions.Connections(), Kinds: n.Kinds(), List: showBuckets(ctx, n, Query{}), builtAt: now, Status: string(n.Condition()),
+		Clients: n.Sessions.Connections(), Kinds: n.Kinds(), List: showBuckets(ctx, n, Query{}), Status: string(n.Condition()),
 	}
 	for _, b := range n.Buckets() {
 		o.Buckets = append(o.Buckets, b.Health())
 	}
 	o.Waiters = showQueue(ctx, n, Query{Rows: overviewRows})
-	o.Waiters.LeftOut += o.Waiters.keepHighest(overviewRows, "waited_ms")
+	o.Waiters.keepHighest(overviewRows, "waited_ms")
 	o.Backends = showBackends(ctx, n, Query{})
 	o.Backends.Rows = slices.DeleteFunc(o.Backends.Rows, func(r []any) bool { return r[o.Backends.column("state")] != "in use" })
 	o.Backends.keepHighest(overviewRows, "held_ms")
-	o.LeftOut = o.List.keepHighest(overviewBuckets, "waiting", "in_use")
+	o.List.keepHighest(overviewBuckets, "waiting", "in_use")
+	o.LeftOut = o.List.LeftOut
 	o.Pins, o.Nodes = showPins(ctx, n, Query{Rows: overviewRows}), NewTable("none")
-	o.Held = showPooling(ctx, n, Query{})
+	o.Held = shortenPooling(showPooling(ctx, n, Query{}))
 	o.Work = showStatements(ctx, n, Query{Rows: overviewRows})
 	o.History = n.History()
 	o.pauses, o.errors = showPauses(ctx, n, Query{}), showErrors(ctx, n, Query{Rows: 2 * overviewRows})
-	o.Held = shortenPooling(o.Held)
 	if !n.Fleet.Alone() {
 		o.Fleet = n.Fleet.Report(ctx)
 		o.Nodes = nodesTable(o.Fleet, Query{})
-		o.Nodes.Rows = o.Nodes.Rows[:min(len(o.Nodes.Rows), 2*overviewBuckets)]
+		o.Nodes.Truncate(2 * overviewBuckets)
 	}
 	return o
 }
@@ -106,26 +88,21 @@ func shortenPooling(t Table) Table {
 		}
 	}
 	t.Rows = others
-	t.LeftOut += t.keepHighest(2*overviewRows, "backends") + max(len(diagnoses)-overviewRows, 0)
+	t.keepHighest(2*overviewRows, "backends")
+	t.LeftOut += max(len(diagnoses)-overviewRows, 0)
 	t.Rows = append(t.Rows, diagnoses[:min(len(diagnoses), overviewRows)]...)
 	return t
 }
 
 func (t *Table) column(name string) int {
-	for i, c := range t.Columns {
-		if c.Name == name {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(t.Columns, func(c tds.ResultColumn) bool { return c.Name == name })
 }
 
 // keepHighest keeps the n rows with the highest values in the first of columns; later columns break
-// ties. It sorts the table, unless there are several columns and at most n rows. It returns the
-// number of dropped rows.
-func (t *Table) keepHighest(n int, columns ...string) (left int) {
+// ties. It sorts the table, unless there are several columns and at most n rows.
+func (t *Table) keepHighest(n int, columns ...string) {
 	if len(t.Rows) <= n && len(columns) > 1 {
-		return 0
+		return
 	}
 	slices.SortStableFunc(t.Rows, func(a, b []any) int {
 		for _, name := range columns {
@@ -138,7 +115,5 @@ func (t *Table) keepHighest(n int, columns ...string) (left int) {
 		}
 		return 0
 	})
-	left = max(len(t.Rows)-n, 0)
-	t.Rows = t.Rows[:len(t.Rows)-left]
-	return left
+	t.Truncate(n)
 }

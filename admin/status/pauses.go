@@ -36,6 +36,6 @@ func showMoves(_ context.Context, n *Node, q Query) Table {
 		t.Add(who.Database, who.User, m.Bucket, m.Version, m.By, m.At.Format(time.RFC3339), m.Routed, m.Problem, who.Server)
 	}
 	t.keep(q.Where)
-	t.truncate(q.Rows)
+	t.Truncate(q.Rows)
 	return t
 }

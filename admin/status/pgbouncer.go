@@ -93,7 +93,7 @@ func showUsers(_ context.Context, n *Node, q Query) Table {
 		t.Add(u.name, u.all, u.in["waiting"], u.in["busy"], u.in["idle_in_transaction"], u.in["idle"], u.in["login"])
 	}
 	slices.SortFunc(t.Rows, func(a, b []any) int { return strings.Compare(Text(a[0]), Text(b[0])) })
-	t.LeftOut = t.keepHighest(max(q.Rows, 1), "clients")
+	t.keepHighest(max(q.Rows, 1), "clients")
 	return t
 }
 
@@ -101,17 +101,13 @@ func showSockets(ctx context.Context, n *Node, q Query) Table {
 	t := NewTable("type", "address", "phase", "client:i", "spid:i", "bucket", "user", "database", "app")
 	found, more := n.clients(ctx, q)
 	for _, c := range found {
-		var spid any
-		if c.BackendPID != 0 {
-			spid = int64(c.BackendPID)
-		}
-		t.Add("client", c.Client, c.Phase, uint64(c.ID), spid, c.Bucket, c.User, c.Database, c.App)
+		t.Add("client", c.Client, c.Phase, uint64(c.ID), nullIfZero(c.BackendPID), c.Bucket, c.User, c.Database, c.App)
 	}
 	servers := q
 	servers.Where = q.Where.Without("address") // the filter means a client's address, but backend rows show the server's
 	all := showBackends(ctx, n, servers)
 	all.keep(servers.Where)
-	all.truncate(max(q.Rows, 1))
+	all.Truncate(max(q.Rows, 1))
 	t.LeftOut = more + all.LeftOut
 	address := map[string]string{}
 	for _, b := range n.Buckets() {

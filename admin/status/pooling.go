@@ -156,31 +156,28 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 	n.FindSharedLogins()
 	tenants := sync.OnceValue(n.tenantsByBucket)
 	for _, b := range n.bucketsNamed(q.Bucket) {
+		advise := func(why finding, help string) {
+			if why.text != "" {
+				all[key{b.ID, why}] = &group{help: help}
+			}
+		}
 		if idle := b.Gauges.Unused(); idle > 0 {
 			all[key{b.ID, finding{text: "idle in the pool, for clients with the same login"}}] = &group{backends: int(idle), help: "SHOW POOLS lists the logins"}
 		}
 		if time.Since(time.Unix(0, b.Gauges.DatabaseEvictedAt.Load())) < evictionAdvicePeriod {
 			why := fmt.Sprintf("closed and reopened for the same login in another database: %d times", b.Gauges.DatabaseEvictions.Load())
-			all[key{b.ID, finding{text: why}}] = &group{help: "pool.share_databases: true"}
+			advise(finding{text: why}, "pool.share_databases: true")
 		}
 		if text := b.Gauges.Reset().Text; text != "" {
-			all[key{b.ID, finding{text: "reset check: " + text}}] = &group{help: "run sluice verify; see pooling.md"}
+			advise(finding{text: "reset check: " + text}, "run sluice verify; see pooling.md")
 		}
 		for _, r := range n.codeRows(b) {
 			all[key{b.ID, finding{r.diagnosis, r.why}}] = &group{longest: r.delay, help: r.help}
 		}
-		if why, help := explainInspection(inspections[b.ID], b.Health()); why.text != "" {
-			all[key{b.ID, why}] = &group{help: help}
-		}
-		if why, help := n.SharedLogins.explain(b.ID); why.text != "" {
-			all[key{b.ID, why}] = &group{help: help}
-		}
-		if why, help := explainOldAddresses(b); why.text != "" {
-			all[key{b.ID, why}] = &group{help: help}
-		}
-		if why, help := n.explainHostLogins(b); why.text != "" {
-			all[key{b.ID, why}] = &group{help: help}
-		}
+		advise(explainInspection(inspections[b.ID], b.Health()))
+		advise(n.SharedLogins.explain(b.ID))
+		advise(explainOldAddresses(b))
+		advise(n.explainHostLogins(b))
 		if l := loads[b.ID]; l != nil && l.idleHolders.total > 0 && b.Inspector.Enabled() && b.Health().Slots > 1 {
 			all[key{b.ID, finding{text: "one connection is reserved for inspection"}}] = &group{withheld: 1, help: "Allow for one per node in max_connections."}
 		}
@@ -192,14 +189,14 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 			}
 		}
 		for _, found := range cmp.Or(loads[b.ID], &load{}).explain(c, n.mismatchOf(b.ID)) {
-			all[key{b.ID, found.why}] = &group{help: found.help}
+			advise(found.why, found.help)
 		}
 		if h := b.Health(); h.Status != "ok" && h.Waiting > 0 {
 			help := wait.ServerUnreachable.Describe().Remedy
 			if h.Paused {
-				help = ResumeCommand("RESUME", b.ID, !n.Fleet.Alone())
+				help = BucketCommand("RESUME", b.ID, !n.Fleet.Alone())
 			}
-			all[key{b.ID, finding{text: "none: requests are waiting because the bucket is " + h.Status}}] = &group{help: help}
+			advise(finding{text: "none: requests are waiting because the bucket is " + h.Status}, help)
 		}
 	}
 	order := func(a, b key) int {
@@ -212,8 +209,8 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// ResumeCommand returns the console command that applies verb to a bucket on every node.
-func ResumeCommand(verb, bucket string, isFleet bool) string {
+// BucketCommand returns the console command that applies verb to a bucket on every node.
+func BucketCommand(verb, bucket string, isFleet bool) string {
 	if isFleet {
 		verb = "FLEET " + verb
 	}

@@ -46,7 +46,7 @@ func (n *Node) Show(ctx context.Context, view View, q Query) (Table, error) {
 	}
 	t.keep(q.Where)
 	if q.Limit > 0 {
-		t.truncate(q.Limit)
+		t.Truncate(q.Limit)
 	}
 	t.Message = OmittedRowsMessage(t.LeftOut)
 	return t, nil

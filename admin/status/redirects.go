@@ -18,7 +18,7 @@ func showRedirects(_ context.Context, n *Node, q Query) Table {
 		t.Add(r.Name, r.From, r.To, r.Address, int64(r.Clients), "applied", r.At.UTC().Format(time.RFC3339), nil)
 	}
 	if len(q.Where) == 0 {
-		t.truncate(q.Rows)
+		t.Truncate(q.Rows)
 	}
 	return t
 }

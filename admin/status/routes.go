@@ -63,15 +63,11 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 			t.Add(string(key), q.Name, route.Bucket, string(rules.ByRoute), fmt.Sprintf("routes[%d], only if%s", i, conditions(route)))
 		}
 	}
-	var bucket any
-	if d.Bucket != "" {
-		bucket = d.Bucket
-	}
 	detail := explainRoute(r, d, q.Name)
 	if why := n.Sessions.HoldOf(session.Client{Database: login.Database, User: login.User}); why != "" {
 		detail += "; requests wait: " + why
 	}
-	t.Add(string(key), q.Name, bucket, string(d.By), detail)
+	t.Add(string(key), q.Name, nullIfZero(d.Bucket), string(d.By), detail)
 	return t
 }
 
@@ -84,7 +80,7 @@ func showRemovals(_ context.Context, n *Node, q Query) Table {
 		}
 	}
 	if len(q.Where) == 0 {
-		t.truncate(q.Rows)
+		t.Truncate(q.Rows)
 	}
 	return t
 }

@@ -104,7 +104,6 @@ func (n *Node) Search(ctx context.Context, s Search) SearchResult {
 	first, moreWhole := n.find(q, session.ByWait, whole)
 	rest, moreParts := n.find(q, session.ByWait, func(c session.Info) bool { return part(c) && !whole(c) })
 	all := slices.Concat(first, rest)
-	shown := all[:min(len(all), q.Rows)]
-	n.explainWaits(ctx, shown)
+	shown := n.explainWaits(ctx, all[:min(len(all), q.Rows)])
 	return SearchResult{clientsTable(shown), moreWhole + moreParts + len(all) - len(shown)}
 }

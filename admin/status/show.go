@@ -35,7 +35,7 @@ func showBuckets(_ context.Context, n *Node, q Query) Table {
 		"fleet_held:i", "fleet_in_use:i", "fleet_open:i", "fleet_waiting:i", "server", "error", "active_keys:i", "diagnosis", "extended_waits:i",
 		"clients:i", "pooling", "paused_waiting:i",
 		"saved_clients:i", "saved_bytes:i", "table_saves:i", "table_restores:i", "restore_failures:i", "save_failures:i", "save_failure_reasons", "unchecked_ms:i")
-	all, clients, modes := n.Fleet.Buckets(), n.clientsByBucket(), map[string]string{}
+	all, clients, modes := n.Fleet.Buckets(), n.clientCounts.get(0, costFactor, n.Sessions.ClientsByBucket), map[string]string{}
 	for _, b := range n.Config().EffectiveBuckets() {
 		modes[b.ID] = string(b.Pooling)
 	}
@@ -163,18 +163,8 @@ func clientsTable(found []session.Info) Table {
 	t := NewTable("client:i", "bucket", "waits_for", "wait_ms:i", "position:i", "why", "phase", "in_transaction:b", "pins", "requests:i", "age_ms:i", "spid:i",
 		"user", "database", "app", "host", "address", "incomplete_transaction:b", "spid_alias:i", "saved_tables:i", "saved_bytes:i")
 	for _, c := range found {
-		var spid, alias, at any
-		if c.SPIDAlias != 0 {
-			alias = int64(c.SPIDAlias)
-		}
-		if c.BackendPID != 0 {
-			spid = int64(c.BackendPID)
-		}
-		if c.Wait.Position > 0 {
-			at = int64(c.Wait.Position)
-		}
-		t.Add(uint64(c.ID), c.Bucket, c.Wait.For, ms(c.Wait.Time), at, c.Wait.Why, c.Phase, c.InTx, describePins(c.Pins), c.Requests, ms(c.Age), spid,
-			c.User, c.Database, c.App, c.Host, c.Client, c.IncompleteTx, alias, c.Tables.Tables, c.Tables.Bytes)
+		t.Add(uint64(c.ID), c.Bucket, c.Wait.For, ms(c.Wait.Time), nullIfZero(c.Wait.Position), c.Wait.Why, c.Phase, c.InTx, describePins(c.Pins), c.Requests, ms(c.Age),
+			nullIfZero(c.BackendPID), c.User, c.Database, c.App, c.Host, c.Client, c.IncompleteTx, nullIfZero(c.SPIDAlias), c.Tables.Tables, c.Tables.Bytes)
 	}
 	return t
 }

@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -43,7 +42,7 @@ type stall struct {
 	waiters         []uint32 // the processes of the clients whose requests are queued
 	// leaks counts, by pin reason, the dormant holders that have no transaction but only a pin, such as a temporary
 	// table. Application locks do not count, because their holders often need a second connection.
-	leaks map[string]int
+	leaks map[string]int64
 }
 
 // add counts a client that has a connection.
@@ -76,28 +75,13 @@ func (s *stall) add(d *session.Doing) {
 }
 
 func (s *stall) addLeak(d *session.Doing) {
-	if d.InTx {
+	if d.InTx || slices.ContainsFunc(d.Pins, func(p session.PinInfo) bool { return p.Reason == "app_lock" }) {
 		return
 	}
-	for _, p := range d.Pins {
-		if p.Reason == "app_lock" {
-			return
-		}
-	}
 	if s.leaks == nil {
-		s.leaks = map[string]int{}
+		s.leaks = map[string]int64{}
 	}
 	s.leaks[d.Pins[0].Reason]++
-}
-
-// commonestLeak returns the most frequent reason in s.leaks, and the total over all reasons.
-func (s *stall) commonestLeak() (reason string, total int) {
-	for _, r := range slices.Sorted(maps.Keys(s.leaks)) {
-		if total += s.leaks[r]; s.leaks[r] > s.leaks[reason] {
-			reason = r
-		}
-	}
-	return reason, total
 }
 
 // sharesDatabase reports whether a holder is in the database of a long-running request.
@@ -124,7 +108,7 @@ func (s *stall) explain(c circumstances) (why finding, help string) {
 	if c.reserve > 0 {
 		moreRoom = fmt.Sprintf("raise both max_connections and reserve_connections (now %d)", c.reserve)
 	}
-	leak, leaked := s.commonestLeak()
+	leak, leaked := commonest(s.leaks, func(n int64) int64 { return n }), int(sumCounts(s.leaks))
 	holderWaits := slices.ContainsFunc(slices.Concat(c.queued, s.waiters), func(process uint32) bool { return process != 0 && s.holderProcesses[process] })
 	switch {
 	case s.working > 0:

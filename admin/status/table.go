@@ -44,6 +44,24 @@ func (t *Table) Add(values ...any) {
 	t.Rows = append(t.Rows, values)
 }
 
+// ColumnNames returns the names of the columns.
+func (t Table) ColumnNames() []string {
+	names := make([]string, len(t.Columns))
+	for i, c := range t.Columns {
+		names[i] = c.Name
+	}
+	return names
+}
+
+// nullIfZero returns v as a cell that is NULL for the zero value.
+func nullIfZero[T comparable](v T) any {
+	var zero T
+	if v == zero {
+		return nil
+	}
+	return v
+}
+
 // Text formats a table cell as text.
 func Text(v any) string {
 	switch v := v.(type) {
@@ -93,25 +111,15 @@ func (t Table) WriteText(w io.Writer) {
 
 // WriteCSV writes the table as CSV with a header line.
 func (t Table) WriteCSV(w io.Writer) error {
-	c := csv.NewWriter(w)
-	rec := make([]string, len(t.Columns))
-	for i, col := range t.Columns {
-		rec[i] = col.Name
-	}
-	err := c.Write(rec)
+	records := [][]string{t.ColumnNames()}
 	for _, r := range t.Rows {
+		record := make([]string, len(t.Columns))
 		for i, v := range r {
-			rec[i] = csvCell(v)
+			record[i] = csvCell(v)
 		}
-		if err == nil {
-			err = c.Write(rec)
-		}
+		records = append(records, record)
 	}
-	c.Flush()
-	if err != nil {
-		return err
-	}
-	return c.Error()
+	return csv.NewWriter(w).WriteAll(records)
 }
 
 // MarshalJSON writes the rows as objects with their keys in the order of the

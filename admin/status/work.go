@@ -53,7 +53,7 @@ func showStatements(_ context.Context, n *Node, q Query) Table {
 	if known == nil {
 		return t // statement statistics are disabled: admin.statements is 0
 	}
-	top, holds, _ := known.Top(q.Bucket, math.MaxInt, func(yield func(workload.Live)) {
+	top, holds := known.Top(q.Bucket, func(yield func(workload.Live)) {
 		n.eachActiveClient(func(d session.Doing) {
 			if d.Shape != nil {
 				yield(d.Live)
@@ -110,7 +110,7 @@ func showTenants(_ context.Context, n *Node, q Query) Table {
 		}
 	}
 	t.keep(q.Where)
-	t.truncate(max(q.Rows, 1))
+	t.Truncate(max(q.Rows, 1))
 	return t
 }
 
@@ -136,9 +136,7 @@ func showClient(ctx context.Context, n *Node, q Query) Table {
 	if !ok {
 		return t
 	}
-	one := []session.Info{c}
-	n.explainWaits(ctx, one)
-	c = one[0]
+	c = n.explainWaits(ctx, []session.Info{c})[0]
 	add := func(what string, v any) {
 		if s := Text(v); s != "" && s != "0" {
 			t.Add(what, s)

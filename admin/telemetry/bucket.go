@@ -64,10 +64,6 @@ func (b bucketSet) counter(metric, labels string) *metrics.Counter {
 	return b.m.set.GetOrCreateCounter(name)
 }
 
-func (b bucketSet) gauge(metric string, v *atomic.Int64) {
-	b.gaugeOf(metric, "", func() float64 { return float64(v.Load()) })
-}
-
 // gaugeOf returns a gauge that reads f, or a settable gauge if f is nil.
 func (b bucketSet) gaugeOf(metric, labels string, f func() float64) *metrics.Gauge {
 	name, served := b.name(metric, labels)
@@ -148,7 +144,7 @@ func (b bucketSet) governor(lazy *counterCache) *bucket.Metrics {
 		"proxy_connections_max": &v.Limit, "proxy_connections_min_idle": &v.MinIdle, "proxy_slots_usable": &v.Slots, "proxy_pool_keys_active": &v.ActiveKeys,
 		"proxy_queue_max": &v.QueueMax, "proxy_queue_newest_first": &v.NewestFirst, "proxy_bucket_paused": &v.Paused,
 	} {
-		b.gauge(name, value)
+		b.gaugeOf(name, "", func() float64 { return float64(value.Load()) })
 	}
 	b.gaugeOf("proxy_connections_active", "", func() float64 { return float64(v.InUse()) })
 	b.gaugeOf("proxy_connections_idle", "", func() float64 { return float64(v.Unused()) })
@@ -189,18 +185,16 @@ func (b bucketSet) session(lazy *counterCache) *session.BucketMetrics {
 // RegisterPrepared adds the metrics of a bucket's prepared statement store. Calls after the first have
 // no effect.
 func (b *BucketMetrics) RegisterPrepared(s *prepared.Store) {
-	b.prepared.Do(func() { b.set.prepared(s) })
-}
-
-func (b bucketSet) prepared(s *prepared.Store) {
 	of := func(f func(hits, misses, evicted uint64) uint64) func() float64 {
 		return func() float64 { return float64(f(s.Counts())) }
 	}
-	b.gaugeOf("proxy_prepared_statements", "", func() float64 { return float64(s.Stats().Statements) })
-	b.gaugeOf("proxy_prepared_bytes", "", func() float64 { return float64(s.Stats().Bytes) })
-	b.gaugeOf("proxy_prepared_cache_hits_total", "", of(func(h, _, _ uint64) uint64 { return h }))
-	b.gaugeOf("proxy_prepared_cache_misses_total", "", of(func(_, m, _ uint64) uint64 { return m }))
-	b.gaugeOf("proxy_prepared_cache_evictions_total", "", of(func(_, _, e uint64) uint64 { return e }))
+	b.prepared.Do(func() {
+		b.set.gaugeOf("proxy_prepared_statements", "", func() float64 { return float64(s.Stats().Statements) })
+		b.set.gaugeOf("proxy_prepared_bytes", "", func() float64 { return float64(s.Stats().Bytes) })
+		b.set.gaugeOf("proxy_prepared_cache_hits_total", "", of(func(h, _, _ uint64) uint64 { return h }))
+		b.set.gaugeOf("proxy_prepared_cache_misses_total", "", of(func(_, m, _ uint64) uint64 { return m }))
+		b.set.gaugeOf("proxy_prepared_cache_evictions_total", "", of(func(_, _, e uint64) uint64 { return e }))
+	})
 }
 
 // UnregisterBucket drops the instruments of a bucket that is no longer served.

@@ -14,7 +14,6 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/admin/fleetsummary"
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/internal/stats/tenantstats"
 )
@@ -29,7 +28,7 @@ type Metrics struct {
 	Accepted *metrics.Counter // accepted client connections
 
 	set      *metrics.Set
-	previous previousProcesses
+	previous []*previousSamples // one for each process that was older than this one
 	reloads  struct {
 		applied, refused *metrics.Counter
 		at               atomic.Int64 // time of the last successful reload, in Unix seconds
@@ -101,9 +100,9 @@ func (m *Metrics) Watch(n *status.Node) {
 	gauge("proxy_node_ready", func() float64 { return bit(n.Unready() == "") })
 	gauge("proxy_config_last_reload_successful", func() float64 { return bit(!n.ReloadRefused.Load()) })
 	gauge("proxy_config_last_reload_success_timestamp_seconds", func() float64 { return float64(m.reloads.at.Load()) })
-	n.Findings.Each(func(kind string, count *atomic.Uint64) {
-		gauge(fmt.Sprintf("proxy_audit_findings_total{kind=%q}", kind), func() float64 { return float64(count.Load()) })
-	})
+	for i := range n.Findings {
+		gauge(fmt.Sprintf("proxy_audit_findings_total{kind=%q}", status.Finding(i)), func() float64 { return float64(n.Findings[i].Load()) })
+	}
 	m.watchTLS(n.Sessions.TLS())
 	m.set.RegisterMetricsWriter(func(w io.Writer) {
 		if at := n.FirstCertificateExpiry(); !at.IsZero() {
@@ -144,16 +143,6 @@ func (m *Metrics) watchTLS(c *tls.Config) {
 	}
 }
 
-func writeProblems(w io.Writer, problems []fleetsummary.Problem) {
-	count := map[string]int{}
-	for _, p := range problems {
-		count[p.Kind]++
-	}
-	for _, kind := range status.ProblemKinds {
-		fmt.Fprintf(w, "proxy_problems{kind=%q} %d\n", kind, count[kind])
-	}
-}
-
 // writeActors writes sums over the actors of each kind.
 func writeActors(w io.Writer, n *status.Node) {
 	for _, k := range n.Sessions.System.Totals() {
@@ -173,7 +162,11 @@ func writeActors(w io.Writer, n *status.Node) {
 func (m *Metrics) Write(w io.Writer) {
 	var b bytes.Buffer
 	m.set.WritePrometheus(&b)
-	all := bytes.NewBuffer(m.previous.addTo(b.Bytes()))
+	samples := b.Bytes()
+	for _, p := range m.previous {
+		samples = p.addTo(samples)
+	}
+	all := bytes.NewBuffer(samples)
 	metrics.WriteProcessMetrics(all)
 	metrics.WriteFDMetrics(all)
 	expose(w, all.Bytes())

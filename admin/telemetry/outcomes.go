@@ -10,7 +10,13 @@ import (
 
 // writeSymptoms writes the node's own problems, and the SHOW TIMEOUTS counts that an alert sums over all nodes.
 func writeSymptoms(w io.Writer, s status.Symptoms) {
-	writeProblems(w, fleetsummary.ProblemsOf(s))
+	count := map[string]int{}
+	for _, p := range fleetsummary.ProblemsOf(s) {
+		count[p.Kind]++
+	}
+	for _, kind := range status.ProblemKinds {
+		fmt.Fprintf(w, "proxy_problems{kind=%q} %d\n", kind, count[kind])
+	}
 	for _, r := range s.Outcomes {
 		c := status.OutcomesOf(r)
 		fmt.Fprintf(w, "proxy_recent_outcomes{bucket_id=%q,kind=\"completed\"} %d\n", r["bucket"], c.Completed)

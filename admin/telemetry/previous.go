@@ -71,17 +71,6 @@ func (m *Metrics) Include(fetch func() (string, error)) {
 	m.previous = append(m.previous, &previousSamples{fetch: fetch})
 }
 
-// previousProcesses has an element for each process that was older than this one.
-type previousProcesses []*previousSamples
-
-// addTo returns the samples of all processes.
-func (all previousProcesses) addTo(own []byte) []byte {
-	for _, p := range all {
-		own = p.addTo(own)
-	}
-	return own
-}
-
 // previousSamples holds the latest samples of a previous process.
 type previousSamples struct {
 	fetch func() (string, error)

@@ -15,7 +15,7 @@ type family struct {
 	metricType
 	Labels string // separated by spaces
 	Help   string
-	When   string // a key of the conditions map; empty if the metric is always exported
+	When   string // a key of conditions in reference_test.go; empty if the metric is always exported
 }
 
 // metricType is a metric's type in Prometheus, and the rule by which the serving process includes the values of the
@@ -38,21 +38,6 @@ var (
 	ownSummary   = metricType{"summary", keepOwn}
 	ownGauge     = metricType{"gauge", keepOwn}
 )
-
-// conditions describes, for the reference, when a metric is exported.
-var conditions = map[string]string{
-	"fleet":       "in a fleet",
-	"transaction": "with transaction pooling",
-	"observe":     "with `proxy.pooling: observe`",
-	"code":        "if stored code is read",
-	"tls":         "with TLS for clients",
-	"certificate": "if there is such a certificate",
-	"crl":         "with `tls.client_crl_file`",
-	"directory":   "with a tenant directory",
-	"holders":     "during an extended wait",
-	"event":       "after the first occurrence",
-	"system":      "if the operating system provides it",
-}
 
 // section is a part of the reference.
 type section struct {

@@ -146,3 +146,18 @@ proxy_unheard_of 1
 		t.Errorf("got\n%s", b.String())
 	}
 }
+
+// conditions describes, for the reference, when a metric is exported.
+var conditions = map[string]string{
+	"fleet":       "in a fleet",
+	"transaction": "with transaction pooling",
+	"observe":     "with `proxy.pooling: observe`",
+	"code":        "if stored code is read",
+	"tls":         "with TLS for clients",
+	"certificate": "if there is such a certificate",
+	"crl":         "with `tls.client_crl_file`",
+	"directory":   "with a tenant directory",
+	"holders":     "during an extended wait",
+	"event":       "after the first occurrence",
+	"system":      "if the operating system provides it",
+}

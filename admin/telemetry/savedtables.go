@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/configs"
 )
 
 // writeSavedTables writes the metrics of saved tables, for the buckets that have or had transaction pooling.
@@ -15,8 +14,7 @@ func writeSavedTables(w io.Writer, n *status.Node) {
 	c := n.Config()
 	pooled := map[string]bool{}
 	for _, b := range c.EffectiveBuckets() {
-		pooled[b.ID] = b.Pooling == configs.PoolingTransaction ||
-			slices.ContainsFunc(c.Routes, func(r configs.Route) bool { return r.Pooling == configs.PoolingTransaction && r.AppliesTo(b.ID) })
+		pooled[b.ID] = c.PoolsTransactions(b)
 	}
 	for _, b := range n.Buckets() {
 		s := &b.Sessions.SavedTables

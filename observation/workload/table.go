@@ -48,7 +48,6 @@ type Table struct {
 	seed  maphash.Seed
 	texts [shards]shapeCacheShard
 	cells [shards]statsShard
-	began time.Time
 }
 
 // shapeCacheShard is one shard of the shape cache, keyed by the hash of a text, with or without its literals.
@@ -61,12 +60,12 @@ type shapeCacheShard struct {
 // NewTable returns a table that tracks about the given number of statements, which must
 // be at least 1.
 func NewTable(statements int) *Table {
-	t := &Table{seed: maphash.MakeSeed(), began: time.Now()}
+	t := &Table{seed: maphash.MakeSeed()}
 	for i := range t.cells {
 		c := &t.cells[i]
 		t.texts[i].byHash = map[uint64]*Shape{}
 		c.capacity = max((statements+shards-1)/shards, 1)
-		c.began, c.previousBegan = t.began, t.began
+		c.began = time.Now()
 		c.currentCells, c.previousCells = map[cellKey]*cell{}, map[cellKey]*cell{}
 	}
 	return t
@@ -136,7 +135,7 @@ type cellKey struct {
 type statsShard struct {
 	mu                          sync.Mutex
 	capacity                    int
-	began, previousBegan        time.Time // start of the current and of the previous window
+	began                       time.Time // start of the current window
 	currentCells, previousCells map[cellKey]*cell
 	// cells holds the values of currentCells. weights[i] is the weight of cells[i], including any
 	// weight inherited from an evicted statement. A separate slice makes the search for the lightest
@@ -231,9 +230,9 @@ func (c *statsShard) rotate(now time.Time) {
 	}
 	c.previousCells, c.currentCells = c.currentCells, map[cellKey]*cell{}
 	c.cells, c.weights = nil, nil
-	c.previousBegan, c.began = c.began, now
+	c.began = now
 	if age >= 2*window {
-		c.previousCells, c.previousBegan = map[cellKey]*cell{}, now
+		c.previousCells = map[cellKey]*cell{}
 	}
 }
 

@@ -35,27 +35,24 @@ func TestTopSaysWhatFillsThePool(t *testing.T) {
 			yield(Live{Bucket: "b1", Shape: update, Who: shop, Running: true, Served: 2 * time.Second})
 			yield(Live{Bucket: "b1", Shape: update, Who: shop, Kept: time.Second})
 		}
-		top, holds, since := table.Top("b1", 10, live)
-		if len(top) != 2 || holds != time.Hour+4*time.Second+50*time.Millisecond || !since.Equal(now) {
-			t.Fatalf("%v since %v: %+v", holds, since, top)
+		top, holds := table.Top("b1", live)
+		if len(top) != 2 || holds != time.Hour+4*time.Second+50*time.Millisecond {
+			t.Fatalf("%v: %+v", holds, top)
 		}
 		want := Sum{Calls: 1, Errors: 1, Pins: 1, Served: 3 * time.Second, Waited: time.Minute, Longest: 2 * time.Second, Kept: time.Hour + time.Second}
-		if r := top[0]; r.Text != "BEGIN TRAN UPDATE t SET a = ?" || r.Sum != want || fmt.Sprint(r.Who) != "[{sa job} {sa shop}]" || r.Running != 1 || r.Keeping != 1 {
+		if r := top[0]; r.Text != "BEGIN TRAN UPDATE t SET a = ?" || r.Sum != want || fmt.Sprint(r.Who) != "[{sa job} {sa shop}]" || r.Running != 1 || r.Queued != 0 {
 			t.Errorf("first: %+v", r)
 		}
 		if r := top[1]; r.Text != "SELECT * FROM t WHERE id = ?" || r.Calls != 50 || r.Rows != 100 || r.Served != 50*time.Millisecond {
 			t.Errorf("second: %+v", r)
 		}
-		if top, _, _ := table.Top("", 1, nobody); len(top) != 1 {
-			t.Errorf("%d rows, 1 was asked for", len(top))
-		}
 		// Figures remain for one more window, and then expire.
 		<-time.After(window + time.Second)
-		if top, _, _ := table.Top("", 10, nobody); len(top) != 3 {
+		if top, _ := table.Top("", nobody); len(top) != 3 {
 			t.Errorf("after a window: %+v", top)
 		}
 		<-time.After(window + time.Second)
-		if top, _, _ := table.Top("", 10, nobody); len(top) != 0 {
+		if top, _ := table.Top("", nobody); len(top) != 0 {
 			t.Errorf("after two windows: %+v", top)
 		}
 	})
@@ -71,7 +68,7 @@ func TestTableIsBounded(t *testing.T) {
 		table.Add(now, "b1", s, Who{"u", fmt.Sprint("app", i)}, one(Cost{Served: time.Millisecond}))
 		table.Add(now, "b1", heavy, Who{"u", fmt.Sprint("app", i%7)}, one(Cost{Served: time.Millisecond}))
 	}
-	top, _, _ := table.Top("", 1000, nobody)
+	top, _ := table.Top("", nobody)
 	if len(top) > 64 || top[0].ID != heavy.ID || top[0].Calls != 20_000 || len(top[0].Who) != maxCallers {
 		t.Errorf("%d statements, first %+v", len(top), top[0])
 	}

@@ -15,7 +15,6 @@ type Row struct {
 	Who     []Who // the most frequent callers first
 	Running int   // clients whose request is at the server
 	Queued  int   // clients whose request waits for a connection
-	Keeping int   // clients that ran this statement last and still hold an idle connection
 }
 
 // Live is a client's current activity, which the table has not counted yet. If Running is set, the
@@ -32,12 +31,9 @@ type Live struct {
 // Holds returns the total time for which the statement held connections.
 func (r *Row) Holds() time.Duration { return r.Served + r.Kept }
 
-// Top returns the n statements that held connections longest in a bucket, or in all buckets if bucket
-// is "". The last argument yields the requests in progress, which count too.
-//
-// The result holds is the total connection time of the tracked statements, including those beyond the
-// first n. The last result is the start of the period that the figures cover.
-func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Row, holds time.Duration, since time.Time) {
+// Top returns the statements of a bucket, or of all buckets if bucket is "", starting with those that held connections
+// longest. holds is their total connection time. The last argument yields the requests in progress, which count too.
+func (t *Table) Top(bucket string, each func(yield func(Live))) (top []Row, holds time.Duration) {
 	var live []Live
 	each(func(l Live) { // this runs first, because inspecting a client may add its latest costs to the table
 		if bucket == "" || l.Bucket == bucket {
@@ -46,12 +42,8 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 	})
 	all := map[cellKey]*Row{}
 	now := time.Now()
-	since = now
 	for i := range t.cells {
 		t.cells[i].addTo(all, bucket, now)
-		if b := t.cells[i].previousBegan; b.Before(since) {
-			since = b
-		}
 	}
 	for _, l := range live {
 		r := all[cellKey{l.Bucket, l.ID}]
@@ -65,8 +57,6 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 			r.Running++
 		case l.Running:
 			r.Queued++
-		default:
-			r.Keeping++
 		}
 		if len(r.Who) < maxCallers && !slices.Contains(r.Who, l.Who) {
 			r.Who = append(r.Who, l.Who)
@@ -79,7 +69,7 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 	slices.SortFunc(top, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(b.Holds(), a.Holds()), cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Bucket, b.Bucket), cmp.Compare(a.ID, b.ID))
 	})
-	return top[:min(n, len(top))], holds, since
+	return top, holds
 }
 
 func (c *statsShard) addTo(all map[cellKey]*Row, bucket string, now time.Time) {

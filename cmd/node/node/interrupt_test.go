@@ -55,7 +55,7 @@ func TestInterruptedScriptSaysWhatRemainsPaused(t *testing.T) {
 			done := make(chan error, 1)
 			go func() {
 				tables, err := web.Script(ctx, testwait.Timeout, tt.script)
-				if rows := adminclient.Rows(tables...); name == "list" && (len(rows) != 2 || rows[0]["active"] == "0") {
+				if rows := status.Rows(tables...); name == "list" && (len(rows) != 2 || rows[0]["active"] == "0") {
 					t.Errorf("the open transaction is denied: %v", rows)
 				}
 				done <- err

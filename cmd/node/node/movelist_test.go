@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
@@ -52,7 +53,7 @@ func TestSlowTenantDoesNotKeepTheOthersPaused(t *testing.T) {
 		t.Fatal(err)
 	}
 	tables, err := web.Console(t.Context(), pause)
-	wantOutcomes(t, adminclient.Rows(tables...), outcomes)
+	wantOutcomes(t, status.Rows(tables...), outcomes)
 	if err == nil {
 		t.Error("success over HTTP")
 	}
@@ -61,7 +62,7 @@ func TestSlowTenantDoesNotKeepTheOthersPaused(t *testing.T) {
 	w.await(pauseApp1, 0, 1)
 	w.move()
 	tables, err = web.Console(t.Context(), "RESUME DATABASE app1, app2 TO new")
-	wantOutcomes(t, adminclient.Rows(tables...), "app1 true false, app2 false true")
+	wantOutcomes(t, status.Rows(tables...), "app1 true false, app2 false true")
 	if err == nil {
 		t.Error("success over HTTP")
 	}

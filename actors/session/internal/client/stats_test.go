@@ -20,7 +20,7 @@ func TestRequestWithoutAStatement(t *testing.T) {
 	}
 	c.Usage.Detach(c.acceptedAt.Add(time.Hour))
 	c.Usage.Park(false)
-	top, _, _ := c.host.Metrics.Statements.Top("", 10, func(func(workload.Live)) {})
+	top, _ := c.host.Metrics.Statements.Top("", func(func(workload.Live)) {})
 	if len(top) != 1 || top[0].Text != "known" || top[0].Calls != 1 || top[0].Kept >= time.Hour {
 		t.Errorf("%+v", top)
 	}

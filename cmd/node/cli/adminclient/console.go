@@ -78,12 +78,3 @@ func decode(r Response) (tables []status.Table, failure *CommandError, err error
 	}
 	return tables, failure, err
 }
-
-// Row is a row of a table, by column name.
-type Row = status.Row
-
-// NodeError is the column in which a FLEET command reports why a node has no rows.
-const NodeError = status.NodeError
-
-// Rows returns the rows of all tables, with values keyed by column name.
-func Rows(tables ...status.Table) []Row { return status.Rows(tables...) }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/cli/tableview"
 	"sluice.internal/sluice.git/cmd/node/cli/terminal"
 )
@@ -20,7 +19,7 @@ func (s *Shell) Interact(ctx context.Context, in *Prompt) error {
 		return err
 	}
 	name := s.Client.Address()
-	for _, r := range adminclient.Rows(version...) {
+	for _, r := range status.Rows(version...) {
 		name = status.Printable(r["node"])
 		fmt.Fprintf(s.Err, "Connected to %s at %s (%s).\n", name, s.Client.Address(), status.Printable(r["version"]))
 	}
@@ -55,7 +54,7 @@ func (s *Shell) Interact(ctx context.Context, in *Prompt) error {
 // vocabulary asks the node for its commands and buckets, so completion fits its version.
 func (s *Shell) vocabulary(ctx context.Context) (v vocabulary) {
 	tables, _ := s.ask(ctx, "SHOW HELP; SHOW BUCKETS") // on failure, completion offers fewer words
-	for _, r := range adminclient.Rows(tables...) {
+	for _, r := range status.Rows(tables...) {
 		if usage := r["command"]; usage != "" && !strings.HasPrefix(usage, "FLEET") && !strings.HasPrefix(usage, "SHOW ...") {
 			v.usages = append(v.usages, strings.Fields(status.Printable(usage)))
 		} else if id := r["bucket"]; id != "" {

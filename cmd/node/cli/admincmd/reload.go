@@ -40,7 +40,7 @@ func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks in
 	} else if err != nil {
 		return err
 	}
-	rows := adminclient.Rows(tables...)
+	rows := status.Rows(tables...)
 	if len(rows) == 0 {
 		return fmt.Errorf("%s did not confirm the reload", c.Address())
 	}
@@ -60,12 +60,12 @@ func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks in
 
 // describeReload groups the nodes by outcome. Failures come last, where the user sees them next to
 // the shell prompt.
-func describeReload(rows []adminclient.Row, screen terminal.Screen) (text string, failed bool) {
+func describeReload(rows []status.Row, screen terminal.Screen) (text string, failed bool) {
 	var good, bad []string
 	nodes := map[string][]string{} // node names by outcome
 	for _, r := range rows {
 		outcome, list := describeSuccess(r, screen), &good
-		if why := r[adminclient.NodeError]; why != "" {
+		if why := r[status.NodeError]; why != "" {
 			outcome, list = screen.Paint(terminal.Red, "failed")+"\n  "+strings.ReplaceAll(adminclient.PrintableLines(why), "\n", "\n  ")+"\n", &bad
 		}
 		if nodes[outcome] == nil {
@@ -79,7 +79,7 @@ func describeReload(rows []adminclient.Row, screen terminal.Screen) (text string
 	return text, len(bad) > 0
 }
 
-func describeSuccess(r adminclient.Row, screen terminal.Screen) string {
+func describeSuccess(r status.Row, screen terminal.Screen) string {
 	text := screen.Paint(terminal.Green, status.Printable(r["result"])) + "\n"
 	if r["changed"]+r["needs_restart"] == "" {
 		text += "  no changes\n"

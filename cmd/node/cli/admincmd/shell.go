@@ -56,7 +56,7 @@ func (s *Shell) Run(ctx context.Context, text string) error {
 			fmt.Fprintln(s.Err, terminal.Detect(s.Err).Paint(terminal.Yellow, status.Printable(t.Message)))
 		}
 	}
-	if err == nil && slices.ContainsFunc(adminclient.Rows(tables...), func(r adminclient.Row) bool { return r[adminclient.NodeError] != "" }) {
+	if err == nil && slices.ContainsFunc(status.Rows(tables...), func(r status.Row) bool { return r[status.NodeError] != "" }) {
 		return errPartial
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/admin/fleetsummary"
+	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/internal/sqlquote"
 )
@@ -17,9 +18,9 @@ type Snapshot struct{ fleetsummary.Snapshot }
 func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	var (
 		a     fleetsummary.Responses
-		local []adminclient.Row
+		local []status.Row
 	)
-	failed := query(ctx, c, map[string]*[]adminclient.Row{
+	failed := query(ctx, c, map[string]*[]status.Row{
 		"SHOW VERSION": &local, "FLEET SHOW VERSION": &a.Versions, "FLEET SHOW LISTS": &a.Lists, "FLEET SHOW BUCKETS": &a.Buckets,
 		"FLEET SHOW QUEUE LIMIT 2000": &a.Queue, "FLEET SHOW PAUSES": &a.Pauses, "FLEET SHOW HEALTH": &a.Health,
 		"FLEET SHOW ERRORS": &a.Errors, "FLEET SHOW POOLING": &a.Pooling, "FLEET SHOW TIMEOUTS": &a.Outcomes, "FLEET SHOW BLOCKERS": &a.Blockers,
@@ -32,21 +33,17 @@ func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error)
 	if len(local) > 0 {
 		a.Asked = local[0]["node"]
 	}
-	commands := map[string]*[]adminclient.Row{}
+	commands := map[string]*[]status.Row{}
 	for _, id := range fleetsummary.Summarize(a, time.Now()).BlockedBuckets() {
 		commands["FLEET SHOW BACKENDS "+sqlquote.String(id)+" LIMIT 2000"] = &a.Backends
 	}
 	query(ctx, c, commands) // ignore errors: the summary is still correct without the clients that hold connections
-	return summarize(a, time.Now()), nil
-}
-
-func summarize(a fleetsummary.Responses, now time.Time) Snapshot {
-	return Snapshot{fleetsummary.Summarize(a, now)}
+	return Snapshot{fleetsummary.Summarize(a, time.Now())}, nil
 }
 
 // query runs commands concurrently, because each can wait several seconds for a node that hangs. It appends each
 // command's rows to its slice, and returns the errors by command.
-func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]adminclient.Row) map[string]error {
+func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]status.Row) map[string]error {
 	var (
 		mu      sync.Mutex
 		running sync.WaitGroup
@@ -57,7 +54,7 @@ func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]ad
 			tables, err := c.Console(ctx, command)
 			mu.Lock()
 			defer mu.Unlock()
-			*rows, failed[command] = append(*rows, adminclient.Rows(tables...)...), err
+			*rows, failed[command] = append(*rows, status.Rows(tables...)...), err
 		})
 	}
 	running.Wait()

@@ -10,13 +10,12 @@ import (
 
 	"sluice.internal/sluice.git/admin/fleetsummary"
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/cli/tableview"
 	"sluice.internal/sluice.git/cmd/node/cli/terminal"
 )
 
 type (
-	row     = adminclient.Row
+	row     = status.Row
 	answers = fleetsummary.Responses
 )
 
@@ -221,3 +220,5 @@ func TestClientsModesAndHostNames(t *testing.T) {
 	expect(t, summarize(a, time.Time{}).Text(terminal.Screen{Width: 80}, 0), "LIKELY BLOCKER", "app@shop from TILL-7, 9s", "CLIENTS POOLING",
 		"bucket-000 ok 3 6 10 1 - 14 transaction", "bucket-001 ok 3 6 10 0 - 21 mixed", "bucket-002 ok 3 6 10 0 - - -")
 }
+
+func summarize(a answers, now time.Time) Snapshot { return Snapshot{fleetsummary.Summarize(a, now)} }

@@ -170,17 +170,13 @@ func (v view) waiters(s Snapshot) *section {
 
 // advice puts each remedy on its own lines, so that truncating a long finding does not cut the remedy off.
 func (v view) advice(s Snapshot) *section {
-	var texts, remedies []string
+	var texts []string
 	for _, a := range s.Advice {
-		texts, remedies = append(texts, a.Finding()), append(remedies, a.Remedy)
+		texts = append(texts, a.Finding())
 	}
-	return v.withRemedies(v.sentences("ADVICE", terminal.Yellow, texts), remedies)
-}
-
-// withRemedies appends one remedy to each entry of c.
-func (v view) withRemedies(c *section, remedies []string) *section {
-	for i, remedy := range remedies {
-		c.entries[i] = append(c.entries[i], v.indented(remedy)...)
+	c := v.sentences("ADVICE", terminal.Yellow, texts)
+	for i, a := range s.Advice {
+		c.entries[i] = append(c.entries[i], v.indented(a.Remedy)...)
 	}
 	return c
 }

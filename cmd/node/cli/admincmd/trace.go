@@ -17,7 +17,6 @@ import (
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/internal/sleep"
-	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
 const tracePollInterval = 250 * time.Millisecond
@@ -37,11 +36,7 @@ type Trace struct {
 // Follow prints lines until ctx ends.
 func (t *Trace) Follow(ctx context.Context) error {
 	t.started, t.failures = map[string]bool{}, map[string]string{}
-	command, where, joint := "FLEET TRACE t"+rand.Text(), "", "WHERE"
-	for _, term := range t.Filter {
-		where += fmt.Sprintf(" %s %s = %s", joint, term.Key, sqlquote.String(term.Value))
-		joint = "AND"
-	}
+	command, where := "FLEET TRACE t"+rand.Text(), t.Filter.Clause()
 	for {
 		if err := t.fetch(ctx, command+where); err != nil {
 			if errors.Is(err, syscall.EPIPE) { // the reader has closed the pipe, as in `sluice trace | head`
@@ -121,12 +116,7 @@ func newLine(t status.Table, row []any) line {
 	return l
 }
 
-func (l line) text(column string) string {
-	if v, ok := l[column]; ok {
-		return fmt.Sprint(v)
-	}
-	return ""
-}
+func (l line) text(column string) string { return status.Text(l[column]) }
 
 func (l line) String() string {
 	at, _ := time.Parse(time.RFC3339Nano, l.text("time"))

@@ -32,10 +32,10 @@ func sharedLoginWarnings(ctx context.Context, client *adminclient.Client, cfg *c
 	if err != nil && len(tables) == 0 { // a fleet without gossip.secret_key refuses FLEET
 		tables, _ = client.Console(ctx, strings.Join(commands, "; ")) // no node may be running
 	}
-	rows := adminclient.Rows(tables...)
+	rows := status.Rows(tables...)
 	for _, b := range buckets {
 		text := status.SharedLoginText(b.Username)
-		if slices.ContainsFunc(rows, func(r adminclient.Row) bool {
+		if slices.ContainsFunc(rows, func(r status.Row) bool {
 			return r["bucket"] == b.ID && (configs.FoldName(r["user"]) == configs.FoldName(b.Username) || strings.HasSuffix(r["why"], text))
 		}) {
 			warnings = append(warnings, fmt.Sprintf("bucket %s: %s. %s", b.ID, text, status.SharedLoginRemedy))

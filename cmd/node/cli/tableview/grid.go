@@ -73,9 +73,7 @@ func (g grid) fitted(mayHide bool) string {
 	}
 	var heading string
 	if len(shared) > 0 {
-		for _, line := range Wrap("All rows: "+strings.Join(shared, ", "), g.screen.Width) {
-			heading += line + "\n"
-		}
+		heading = strings.Join(Wrap("All rows: "+strings.Join(shared, ", "), g.screen.Width), "\n") + "\n"
 	}
 	if (g.rows > 1 || narrow.fits()) && narrow.wrapToFit() {
 		return heading + narrow.table()

@@ -71,10 +71,7 @@ func Select(t status.Table, names []string) (status.Table, error) {
 	if len(names) == 0 || len(t.Columns) == 0 {
 		return t, nil
 	}
-	var all []string
-	for _, c := range t.Columns {
-		all = append(all, c.Name)
-	}
+	all := t.ColumnNames()
 	out := status.Table{Message: t.Message, Rows: make([][]any, len(t.Rows))}
 	for _, name := range names {
 		at := slices.Index(all, strings.ToLower(strings.TrimSpace(name)))
