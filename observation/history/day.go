@@ -257,7 +257,7 @@ func (d *Day) Absorb(process string, s Series) {
 }
 
 func (d *Day) storeAfter(known int64, s Series) {
-	if s.Steps != 1 || s.check() != nil {
+	if s.Steps != 1 || !s.isValid() {
 		return
 	}
 	for index := max(s.First, known+1); index < s.end(); index++ {

@@ -1,9 +1,6 @@
 package history
 
-import (
-	"errors"
-	"time"
-)
+import "time"
 
 // Series is a node's history of one bucket, as nodes and processes exchange it.
 type Series struct {
@@ -46,18 +43,16 @@ func (s *Series) at(index int64) *cell {
 	return (*cell)(s.Cells[(index-s.First)/int64(s.Steps)*cellSize:])
 }
 
-var errMalformed = errors.New("its history is malformed")
-
-func (s *Series) check() error {
+func (s *Series) isValid() bool {
 	const maxFirst = 1 << 40
 	switch {
 	case s.Steps < 1 || s.Steps > maxSteps || s.Steps&(s.Steps-1) != 0:
 	case s.First < 0 || s.First > maxFirst || s.First%int64(s.Steps) != 0:
 	case len(s.Cells)%cellSize != 0 || s.len() > dayIntervals+1:
 	default:
-		return nil
+		return true
 	}
-	return errMalformed
+	return false
 }
 
 // Timeline is the history of one bucket in the whole fleet.
@@ -76,7 +71,7 @@ func Merge(all []Series, now time.Time) *Timeline {
 	first := last + 1
 	var valid []Series
 	for _, s := range all {
-		if s.check() == nil && s.len() > 0 && s.end() > last-dayIntervals {
+		if s.isValid() && s.len() > 0 && s.end() > last-dayIntervals {
 			valid = append(valid, s)
 			t.steps, first = max(t.steps, int64(s.Steps)), min(first, s.First)
 		}

@@ -103,7 +103,7 @@ func (m *Meter) Record(s Sample) {
 	if n > 0 {
 		s.Demand.Running = max(s.Demand.Running, 1) // the requests ran between two samples, and needed a connection
 		m.use.Requests += n
-		m.levels.add(s.Demand.Total(), n)
+		addToBin(&m.levels, s.Demand.Total(), n)
 	}
 	m.filter.add(level{s.Demand, s.At})
 	m.average.add(s.At.Sub(m.use.Since), s.Demand.Total()-s.Waiting)
@@ -144,11 +144,12 @@ func (m *Meter) Use() Use {
 // by the number of connected clients.
 type demandHistogram []int64
 
-func (l *demandHistogram) add(level int, requests int64) {
-	for len(*l) <= level {
-		*l = append(*l, 0)
+// addToBin adds n to a bin of a histogram, which grows as needed.
+func addToBin[H ~[]int64](h *H, bin int, n int64) {
+	for len(*h) <= bin {
+		*h = append(*h, 0)
 	}
-	(*l)[level] += requests
+	(*h)[bin] += n
 }
 
 // p99 returns the lowest level that covers 99% of all requests.

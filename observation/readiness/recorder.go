@@ -141,9 +141,6 @@ type Client struct {
 	behavior
 }
 
-// Connect is ConnectFrom for a client of unknown origin.
-func (r *Recorder) Connect(l Login) *Client { return r.ConnectFrom(l, Origin{}) }
-
 // ConnectFrom records a client that has logged in.
 func (r *Recorder) ConnectFrom(l Login, o Origin) *Client {
 	o.Driver.Name = clip(o.Driver.Name)
@@ -242,8 +239,8 @@ func (c *Client) Request(runs bool) {
 			c.beginRequest()
 			c.move(max(c.need, Busy))
 		}
-		c.period.levels.add(c.period.total.needed.now, 1)
-		c.period.inspectedLevels.add(c.period.total.programs.inspected.now, 1)
+		addToBin(&c.period.levels, c.period.total.needed.now, 1)
+		addToBin(&c.period.inspectedLevels, c.period.total.programs.inspected.now, 1)
 	})
 }
 

@@ -115,3 +115,6 @@ func TestAddSumsNodesWithinTheLimits(t *testing.T) {
 		t.Errorf("%+v, %d clients in %d applications", shop, clients, len(sum.Apps))
 	}
 }
+
+// Connect is ConnectFrom for a client of unknown origin.
+func (r *Recorder) Connect(l Login) *Client { return r.ConnectFrom(l, Origin{}) }

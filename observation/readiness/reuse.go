@@ -37,16 +37,9 @@ func binOf(distance int) int {
 	return 16*shift + distance>>shift
 }
 
-func (d *Distances) addToBin(bin int, checkouts int64) {
-	for len(*d) <= bin {
-		*d = append(*d, 0)
-	}
-	(*d)[bin] += checkouts
-}
-
 func (d *Distances) merge(o Distances) {
 	for bin, checkouts := range o {
-		d.addToBin(bin, checkouts)
+		addToBin(d, bin, checkouts)
 	}
 }
 
@@ -76,13 +69,13 @@ func (r *recentKeys) recordUse(key uint64) {
 	at := slices.Index(r.keys, key)
 	switch {
 	case at >= 0:
-		r.distances.addToBin(binOf(at), 1)
+		addToBin(&r.distances, binOf(at), 1)
 	case len(r.keys) < maxPools:
 		at = len(r.keys)
 		r.keys = append(r.keys, key)
 	default:
 		at = maxPools - 1
-		r.distances.addToBin(binOf(maxPools), 1)
+		addToBin(&r.distances, binOf(maxPools), 1)
 	}
 	copy(r.keys[1:], r.keys[:at])
 	r.keys[0] = key
