@@ -172,12 +172,7 @@ func (r *LimitReport) TextFor(columns int) string {
 		}
 		writeTable(&w, "", rows)
 	}
-	for i := range min(len(buckets), detailedBuckets) {
-		r.writeBucket(&w, &buckets[i])
-	}
-	if more := len(buckets) - detailedBuckets; more > 0 {
-		fmt.Fprintf(&w, "\nDetails of %d more buckets are not shown. Use --bucket ID or --json.\n", more)
-	}
+	writeFirst(&w, buckets, func(b *LimitBucket) { r.writeBucket(&w, b) })
 	w.wrapLongLines()
 	return w.String()
 }

@@ -38,11 +38,10 @@ func (b *Bucket) loginCost(perSecond, share float64) LoginCost {
 
 // addLoginCost sets ServerLogins, and adds a note if the logins are costly.
 func (b *Bucket) addLoginCost(s settings) {
-	switch {
-	case b.Status == Measured:
+	switch b.Status {
+	case Measured:
 		b.addMeasuredLogins()
-	case b.Status != Ready:
-	default:
+	case Ready:
 		b.raiseLimitForLogins(s)
 	}
 }

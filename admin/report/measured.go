@@ -158,13 +158,3 @@ func (b *Bucket) describePeak() string {
 	}
 	return strings.Join(parts, ", ")
 }
-
-// describeAverage gives the busiest average.
-func (b *Bucket) describeAverage() string {
-	return plural.Count(b.Measured.BusiestAverage, "connection") + " in use on average"
-}
-
-// describeReleases says how many idle transactions were released and inspected.
-func (b *Bucket) describeReleases() string {
-	return fmt.Sprintf("%d released, %d inspected", b.Measured.Released, b.Measured.Inspected)
-}

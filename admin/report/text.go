@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/internal/wordwrap"
 	"sluice.internal/sluice.git/observation/readiness"
 )
 
@@ -92,8 +93,8 @@ func (r *Report) writeMeasured(w *page) {
 	writeFirst(w, measured, func(b *Bucket) {
 		fmt.Fprintf(w, "\nBucket %s: measured since %s, peak at %s\n", status.Printable(b.ID), timestamp(b.Measured.Since), timestamp(b.Measured.PeakAt))
 		w.WriteString(w.wrap("  Peak use: ", "    ", b.describePeak()))
-		w.WriteString(w.wrap("  Idle transactions: ", "    ", b.describeReleases()))
-		w.WriteString(w.wrap("  Busiest 10 seconds: ", "    ", b.describeAverage()))
+		w.WriteString(w.wrap("  Idle transactions: ", "    ", fmt.Sprintf("%d released, %d inspected", b.Measured.Released, b.Measured.Inspected)))
+		w.WriteString(w.wrap("  Busiest 10 seconds: ", "    ", plural.Count(b.Measured.BusiestAverage, "connection")+" in use on average"))
 		if b.Calculation != "" {
 			w.WriteString(w.wrap("  Limit: ", "    ", b.Calculation))
 		}
@@ -122,7 +123,7 @@ func (r *Report) writeObserved(w *page) {
 }
 
 // writeFirst writes the details of the first few buckets.
-func writeFirst(w *page, buckets []Bucket, details func(*Bucket)) {
+func writeFirst[B any](w *page, buckets []B, details func(*B)) {
 	for i := range min(len(buckets), detailedBuckets) {
 		details(&buckets[i])
 	}
@@ -265,18 +266,5 @@ func (w *page) wrapLongLines() {
 // wrap breaks a text into lines. The first two arguments are the prefixes of the first line and of
 // all later lines.
 func (w *page) wrap(first, rest, text string) string {
-	var lines strings.Builder
-	line := first
-	for i, word := range strings.Fields(status.Printable(text)) {
-		switch {
-		case i == 0:
-			line += word
-		case utf8.RuneCountInString(line+word) >= min(w.width, lineWidth):
-			lines.WriteString(line + "\n")
-			line = rest + word
-		default:
-			line += " " + word
-		}
-	}
-	return lines.String() + line + "\n"
+	return wordwrap.Fill(first, rest, strings.Fields(status.Printable(text)), min(w.width, lineWidth))
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"sluice.internal/sluice.git/internal/wordwrap"
 )
 
 // helpWidth is the maximum length of a line of help.
@@ -189,13 +191,5 @@ func useLine(c *cobra.Command) string {
 
 // wrap breaks text into indented lines of at most helpWidth columns.
 func wrap(text, indent string) string {
-	var lines []string
-	for word := range strings.FieldsSeq(text) {
-		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= helpWidth {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, indent+word)
-		}
-	}
-	return strings.Join(lines, "\n") + "\n"
+	return wordwrap.Fill(indent, indent, strings.Fields(text), helpWidth)
 }

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"sluice.internal/sluice.git/cmd/node/cli/terminal"
 	"sluice.internal/sluice.git/internal/plural"
+	"sluice.internal/sluice.git/internal/wordwrap"
 )
 
 // maxListed is how many check IDs one line names.
@@ -225,19 +225,8 @@ func (p Printer) printHeadBlocker(results []Result) {
 // the server, so its control characters are replaced.
 func (p Printer) line(label string, color terminal.Color, text string) {
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || unicode.IsControl(r) })
-	out, column := p.Screen.Paint(color, label), len(label)
-	for i, word := range words {
-		n := utf8.RuneCountInString(word)
-		switch {
-		case i == 0:
-		case p.Screen.Width > 0 && column+1+n > p.Screen.Width:
-			out, column = out+"\n"+strings.Repeat(" ", len(label)), len(label)
-		default:
-			out, column = out+" ", column+1
-		}
-		out, column = out+word, column+n
-	}
-	fmt.Fprintln(p.Out, out)
+	lines := wordwrap.Fill(label, strings.Repeat(" ", len(label)), words, p.Screen.Width)
+	fmt.Fprint(p.Out, p.Screen.Paint(color, label), lines[len(label):])
 }
 
 func label(s Status) string { return fmt.Sprintf("%-7s ", strings.ToUpper(string(s))) }
