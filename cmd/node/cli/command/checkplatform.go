@@ -10,15 +10,12 @@ import (
 	"sluice.internal/sluice.git/cmd/node/node"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/platform/rds"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 
-const (
-	// sqlServer2012 is the first major version with CONCAT, which Sluice's own queries use in transaction pooling.
-	sqlServer2012 = 11
-	// cannotOpenDatabase is the error of a login that has no user in its database.
-	cannotOpenDatabase = 4060
-)
+// sqlServer2012 is the first major version with CONCAT, which Sluice's own queries use in transaction pooling.
+const sqlServer2012 = 11
 
 // platformWarnings returns the warnings that depend on a server's version and on where it runs.
 // tried and failure are the results of node.TryServer, or zero without a connection test.
@@ -59,6 +56,6 @@ func usesTxPoolingOrObserve(cfg *configs.Config, b configs.EffectiveBucket) bool
 }
 
 func isCannotOpenDatabase(err error) bool {
-	refusal, ok := errors.AsType[*backend.LoginError](err)
-	return ok && slices.ContainsFunc(refusal.Errors, func(e *tds.ServerError) bool { return e.Number == cannotOpenDatabase })
+	rejected, ok := errors.AsType[*backend.LoginError](err)
+	return ok && slices.ContainsFunc(rejected.Errors, func(e *tds.ServerError) bool { return e.Number == refusal.CannotOpenDatabase })
 }

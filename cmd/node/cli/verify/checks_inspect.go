@@ -97,8 +97,6 @@ func onGlobalTable(run func(inspectionProbe, object)) func(inspectionProbe) {
 	}
 }
 
-func (o inspectionProbe) hasOutcome() bool { return o.status != "" || o.err != nil }
-
 // runInspection runs the inspection query for the probe's transaction on the second connection.
 func (o inspectionProbe) runInspection(ignoreTempdb bool) (a inspect.Answer, counts inspect.Counts) {
 	if o.hasOutcome() {

@@ -35,7 +35,7 @@ func checkTempTableRead(p *probe) {
 // session's commit. It tests for blocking, because sys.dm_tran_locks needs a permission.
 func checkPlainRead(p *probe, table object) {
 	database := p.setup(p.batch(readDatabase)).String()
-	if p.status != "" || p.err != nil {
+	if p.hasOutcome() {
 		return
 	}
 	writer, err := p.dial(database)
@@ -57,7 +57,7 @@ func checkPlainRead(p *probe, table object) {
 
 // requireUnblocked fails the check if another session's statement times out on a lock.
 func (p *probe) requireUnblocked(other *client, level, sql string) {
-	if p.status != "" || p.err != nil {
+	if p.hasOutcome() {
 		return
 	}
 	r := other.batch("SET LOCK_TIMEOUT 2000 " + sql)

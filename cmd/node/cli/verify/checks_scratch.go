@@ -83,7 +83,7 @@ func (c check) needs(objects ...object) check {
 // client. refused is true in that case, and also if an earlier step has already ended the check.
 func (p *probe) tryReset(send func() response) (r response, refused bool) {
 	const fatal = 20 // the lowest severity of a fatal error
-	if p.status != "" || p.err != nil {
+	if p.hasOutcome() {
 		return r, true // the setup failed
 	}
 	r = send()

@@ -44,8 +44,10 @@ type probe struct {
 	dial func(database string) (*client, error)
 }
 
+func (p *probe) hasOutcome() bool { return p.status != "" || p.err != nil }
+
 func (p *probe) decide(status Status, format string, args ...any) {
-	if p.status == "" && p.err == nil {
+	if !p.hasOutcome() {
 		p.status, p.detail = status, fmt.Sprintf(format, args...)
 	}
 }
@@ -142,7 +144,7 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 			p.warningRemedy = grantDefinitionsOnRDS
 		}
 		r.Warning = strings.TrimSpace(p.warning)
-		r.remedy, r.Remedy = p.warningRemedy, p.warningRemedy.advice().text
+		r.remedy, r.Remedy = p.warningRemedy, p.warningRemedy.text
 	}
 	return r.with(p.status, p.detail), nil
 }

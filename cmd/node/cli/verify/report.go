@@ -33,7 +33,7 @@ type Result struct {
 func (r Result) with(status Status, detail string) Result {
 	r.Status, r.Detail = status, detail
 	if status == Failed {
-		r.Remedy = r.remedy.advice().text
+		r.Remedy = r.remedy.text
 	} else {
 		r.Consequence = ""
 	}

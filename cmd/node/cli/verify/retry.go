@@ -17,11 +17,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-const (
-	maxRetries = 2
-	// errLoginFailed counts against a lockout policy, so it is never retried.
-	errLoginFailed = 18456
-)
+const maxRetries = 2
 
 var (
 	errTimeout = errors.New("no response")
@@ -39,7 +35,8 @@ func timeoutContext(ctx context.Context, timeout time.Duration) (context.Context
 // and so says nothing about how the server behaves.
 func transient(err error) bool {
 	if e, ok := errors.AsType[*backend.LoginError](err); ok {
-		rejected := slices.ContainsFunc(e.Errors, func(e *tds.ServerError) bool { return e.Number == errLoginFailed })
+		// A failed login counts against a lockout policy, so it is never retried.
+		rejected := slices.ContainsFunc(e.Errors, func(e *tds.ServerError) bool { return e.Number == refusal.LoginFailed })
 		return !rejected && slices.ContainsFunc(e.Errors, transientMessage)
 	}
 	if e, ok := errors.AsType[*tds.ServerError](err); ok {

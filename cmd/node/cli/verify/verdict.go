@@ -73,7 +73,7 @@ func verdictOn(results []Result) *Verdict {
 		case r.remedy == limitedInspection:
 			v.Inspection.lower(Limited, r)
 		}
-		a := r.remedy.advice()
+		a := r.remedy
 		if r.Status == Failed || r.Status == Inconclusive {
 			v.Session.lower(a.session, r)
 			v.Transaction.lower(a.transaction, r)
