@@ -152,10 +152,9 @@ var directoryWording = map[configs.DirectoryKey]struct{ entry, comment, note str
 	},
 }
 
-// directorySetting returns the part of buckets.yaml that enables the directory.
-func directorySetting(key configs.DirectoryKey, path string) (string, error) {
-	value, err := yamlValue(path)
-	return directoryWording[key].comment + "directory:\n  key: " + string(key) + "\n  file: " + value + "\n\n", err
+// directorySetting returns the text that precedes the directory's path in buckets.yaml.
+func directorySetting(key configs.DirectoryKey) string {
+	return directoryWording[key].comment + "directory:\n  key: " + string(key) + "\n  file: "
 }
 
 func (p *plan) directoryCSV() string {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -32,33 +33,29 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 		text = combineRoutesSetting + text
 	}
 	tenants := filepath.Join(dir, directoryFile)
-	if p.directoryKey != "" {
-		setting, err := directorySetting(p.directoryKey, tenants)
-		if err != nil {
-			return err
-		}
-		text = setting + text
-	}
 	token := filepath.Join(dir, adminTokenFile)
 	needsToken := o.adminToken && !setsAdminToken(proxy)
 	if o.adminToken && !needsToken {
 		p.note("", "admin.token is already set, so the status page and admin commands keep that token.")
 	}
-	if needsToken {
-		setting, err := adminTokenSetting(token)
-		if err != nil {
-			return err
-		}
-		text = setting + text
-	}
 	recoveryKey := filepath.Join(dir, recoveryKeyFile)
 	needsRecoveryKey := !o.preset.fleet.isSet() && !setsRecoveryKey(proxy) // a fleet's preset includes the key
-	if needsRecoveryKey {
-		setting, err := recoveryKeySetting(recoveryKey)
+	for _, file := range []struct {
+		isNeeded      bool
+		setting, path string
+	}{
+		{p.directoryKey != "", directorySetting(p.directoryKey), tenants},
+		{needsToken, adminTokenSetting, token},
+		{needsRecoveryKey, recoveryKeySetting, recoveryKey},
+	} {
+		if !file.isNeeded {
+			continue
+		}
+		value, err := yamlValue(file.path)
 		if err != nil {
 			return err
 		}
-		text = setting + text
+		text = file.setting + value + "\n\n" + text
 	}
 	presetText, presetKeys, err := o.preset.text(p, dir, proxy)
 	if err != nil {
@@ -89,12 +86,12 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 		fmt.Fprintf(out, "Created %s in %s\n", plural.Count(len(paths), "password file"), dir)
 	}
 	if needsToken {
-		if err := writeAdminToken(token, secrets, out); err != nil {
+		if err := createOrKeep(token, rand.Text()+"\n", "; enter its content as the password of the status page", secrets, out); err != nil {
 			return err
 		}
 	}
 	if needsRecoveryKey {
-		if err := createOrKeep(recoveryKey, newKey(), secrets, out); err != nil {
+		if err := createOrKeep(recoveryKey, newKey(), "", secrets, out); err != nil {
 			return err
 		}
 		p.note("", recoveryKeyFile+" lets drivers recover idle connections. If you run several nodes, give them all the same file.")
@@ -116,7 +113,7 @@ func writeConfiguration(dir string, p *plan, o initOptions, out io.Writer) error
 	}
 	fmt.Fprintf(out, "Created %s with %s:\n", buckets, plural.Count(len(p.buckets), "bucket"))
 	p.printBuckets(out)
-	if err := createOrKeep(proxy, proxyFile(presetKeys), settings, out); err != nil {
+	if err := createOrKeep(proxy, proxyFile(presetKeys), "", settings, out); err != nil {
 		return err
 	}
 	if keys := keysIn(proxy, presetKeys); len(keys) > 0 {
@@ -174,15 +171,15 @@ func writeNew(path, text string, readers fileaccess.Readers) error {
 	return errors.Join(err, f.Close())
 }
 
-// createOrKeep writes a file unless it exists, and reports which it did.
-func createOrKeep(path, text string, readers fileaccess.Readers, out io.Writer) error {
+// createOrKeep writes a file unless it exists, and reports which it did. hint follows the path of a new file.
+func createOrKeep(path, text, hint string, readers fileaccess.Readers, out io.Writer) error {
 	switch err := writeNew(path, text, readers); {
 	case errors.Is(err, fs.ErrExist):
 		fmt.Fprintln(out, "Kept the existing", path)
 	case err != nil:
 		return err
 	default:
-		fmt.Fprintln(out, "Created", path)
+		fmt.Fprintln(out, "Created", path+hint)
 	}
 	return nil
 }

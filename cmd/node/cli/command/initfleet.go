@@ -124,11 +124,11 @@ func (f fleetPreset) settings(dir string) []setting {
 // writeFleetFiles writes the keys and the stop timeout. It keeps existing keys, which other nodes may use.
 func writeFleetFiles(dir string, settings, secrets fileaccess.Readers, out io.Writer) error {
 	for _, name := range []string{gossipKeyFile, recoveryKeyFile} {
-		if err := createOrKeep(filepath.Join(dir, name), newKey(), secrets, out); err != nil {
+		if err := createOrKeep(filepath.Join(dir, name), newKey(), "", secrets, out); err != nil {
 			return err
 		}
 	}
-	return createOrKeep(filepath.Join(dir, stopTimeoutFile), stopTimeoutDropIn, settings, out)
+	return createOrKeep(filepath.Join(dir, stopTimeoutFile), stopTimeoutDropIn, "", settings, out)
 }
 
 func (f fleetPreset) printCopySteps(out io.Writer, dir string) {

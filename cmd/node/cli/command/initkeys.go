@@ -8,12 +8,11 @@ import (
 	"strings"
 )
 
-// recoveryKeySources are the settings from which a node gets its key for session recovery.
-var recoveryKeySources = []string{"recovery.key", "recovery.key_file", "gossip.secret_key", "gossip.secret_key_file"}
-
 // setsRecoveryKey reports whether an existing proxy.yaml provides a key for session recovery. Other nodes may share that
 // key, so buckets.yaml must not override it.
-func setsRecoveryKey(proxy string) bool { return setsAnyKey(proxy, recoveryKeySources...) }
+func setsRecoveryKey(proxy string) bool {
+	return setsAnyKey(proxy, "recovery.key", "recovery.key_file", "gossip.secret_key", "gossip.secret_key_file")
+}
 
 // setsAnyKey reports whether an existing proxy.yaml gives one of the keys a value.
 func setsAnyKey(proxy string, keys ...string) bool {
@@ -26,12 +25,8 @@ func setsAnyKey(proxy string, keys ...string) bool {
 	return false
 }
 
-// recoveryKeySetting returns the lines of buckets.yaml that refer to the key's file.
-func recoveryKeySetting(path string) (string, error) {
-	value, err := yamlValue(path)
-	return "# This key lets drivers recover an idle connection. All nodes of a fleet need the same one.\n" +
-		"recovery:\n  key_file: " + value + "\n\n", err
-}
+// recoveryKeySetting precedes the path of the key's file in buckets.yaml.
+const recoveryKeySetting = "# This key lets drivers recover an idle connection. All nodes of a fleet need the same one.\nrecovery:\n  key_file: "
 
 // newKey returns the text of a file with a random gossip or recovery key.
 func newKey() string {

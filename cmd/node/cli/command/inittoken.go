@@ -1,16 +1,10 @@
 package command
 
 import (
-	"crypto/rand"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"os"
 
 	"sluice.internal/sluice.git/cmd/node/cli/adminclient"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/platform/fileaccess"
 )
 
 // adminTokenFile is the file that init creates in the configuration directory.
@@ -27,23 +21,6 @@ func setsAdminToken(proxy string) bool {
 	return access.Token != "" && os.Getenv(adminclient.TokenVariable) == ""
 }
 
-// adminTokenSetting returns the lines of buckets.yaml that refer to the token's file. They are not
-// in proxy.yaml, because a package has already installed that file.
-func adminTokenSetting(path string) (string, error) {
-	value, err := yamlValue(path)
-	return "# The status page and admin commands require this token. All nodes of a fleet need the same one.\n" +
-		"admin:\n  token_file: " + value + "\n\n", err
-}
-
-// writeAdminToken generates a token. It keeps an existing one, which may be shared by a fleet.
-func writeAdminToken(path string, readers fileaccess.Readers, out io.Writer) error {
-	err := writeNew(path, rand.Text()+"\n", readers)
-	if errors.Is(err, fs.ErrExist) {
-		fmt.Fprintln(out, "Kept the existing", path)
-		return nil
-	}
-	if err == nil {
-		fmt.Fprintf(out, "Created %s; enter its content as the password of the status page\n", path)
-	}
-	return err
-}
+// adminTokenSetting precedes the path of the token's file in buckets.yaml. It is not in proxy.yaml, because a package
+// has already installed that file.
+const adminTokenSetting = "# The status page and admin commands require this token. All nodes of a fleet need the same one.\nadmin:\n  token_file: "
