@@ -37,29 +37,6 @@ func (s *State[R]) noteDeadline(deadline time.Time) {
 	}
 }
 
-// deadlineHeap implements heap.Interface, with the waiter that expires first at the root.
-type deadlineHeap[R any] []*entry[R]
-
-func (h deadlineHeap[R]) Len() int           { return len(h) }
-func (h deadlineHeap[R]) Less(i, j int) bool { return h[i].Deadline.Before(h[j].Deadline) }
-
-func (h deadlineHeap[R]) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].deadlineIndex, h[j].deadlineIndex = i, j
-}
-
-// Push implements heap.Interface.
-func (h *deadlineHeap[R]) Push(x any) {
-	p := x.(*entry[R])
-	p.deadlineIndex = len(*h)
-	*h = append(*h, p)
-}
-
-// Pop implements heap.Interface.
-func (h *deadlineHeap[R]) Pop() any {
-	old := *h
-	p := old[len(old)-1]
-	old[len(old)-1] = nil
-	*h = old[:len(old)-1]
-	return p
-}
+// Less and SetIndex implement indexheap.Item, with the waiter that expires first at the root.
+func (p *entry[R]) Less(o *entry[R]) bool { return p.Deadline.Before(o.Deadline) }
+func (p *entry[R]) SetIndex(i int)        { p.deadlineIndex = i }

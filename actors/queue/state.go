@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/internal/indexheap"
 )
 
 // Waiter is one waiting request.
@@ -45,10 +46,10 @@ func (r Reason) Error() string { return [...]string{"timeout", "queue_full", "tw
 type State[R any] struct {
 	limit       int // maximum number of waiters; 0 means unlimited
 	byID        map[actor.ID]*entry[R]
-	first, last *entry[R]                  // ends of the list of all waiters, in order of arrival
-	tenants     map[string]*tenantQueue[R] // keyed by Waiter.Tenant
-	next        tenantHeap[R]              // heap of the non-empty tenant queues
-	deadlines   deadlineHeap[R]
+	first, last *entry[R]                       // ends of the list of all waiters, in order of arrival
+	tenants     map[string]*tenantQueue[R]      // keyed by Waiter.Tenant
+	next        indexheap.Heap[*tenantQueue[R]] // heap of the non-empty tenant queues
+	deadlines   indexheap.Heap[*entry[R]]
 	earliest    time.Time // lower bound on the waiters' deadlines; zero only if the queue is empty
 }
 

@@ -71,29 +71,6 @@ func (p *entry[R]) before(o *entry[R]) bool {
 	return p.Order < o.Order
 }
 
-// tenantHeap implements heap.Interface, with the tenant to serve next at the root.
-type tenantHeap[R any] []*tenantQueue[R]
-
-func (t tenantHeap[R]) Len() int           { return len(t) }
-func (t tenantHeap[R]) Less(i, j int) bool { return t[i].at(0).before(t[j].at(0)) }
-
-func (t tenantHeap[R]) Swap(i, j int) {
-	t[i], t[j] = t[j], t[i]
-	t[i].heapIndex, t[j].heapIndex = i, j
-}
-
-// Push implements heap.Interface.
-func (t *tenantHeap[R]) Push(x any) {
-	l := x.(*tenantQueue[R])
-	l.heapIndex = len(*t)
-	*t = append(*t, l)
-}
-
-// Pop implements heap.Interface.
-func (t *tenantHeap[R]) Pop() any {
-	old := *t
-	l := old[len(old)-1]
-	old[len(old)-1] = nil
-	*t = old[:len(old)-1]
-	return l
-}
+// Less and SetIndex implement indexheap.Item, with the tenant to serve next at the root.
+func (t *tenantQueue[R]) Less(o *tenantQueue[R]) bool { return t.at(0).before(o.at(0)) }
+func (t *tenantQueue[R]) SetIndex(i int)              { t.heapIndex = i }

@@ -1,6 +1,10 @@
 package tenantstats
 
-import "container/heap"
+import (
+	"container/heap"
+
+	"sluice.internal/sluice.git/internal/indexheap"
+)
 
 // topSketch finds the heaviest keys of a stream in bounded memory, using the weighted
 // Space-Saving algorithm of Metwally, Agrawal and El Abbadi. It always contains every
@@ -10,7 +14,7 @@ type topSketch struct {
 	capacity int
 	total    float64
 	byKey    map[Tenant]*cell
-	lightest cellHeap // min-heap by weight
+	lightest indexheap.Heap[*cell] // min-heap by weight
 }
 
 type cell struct {
@@ -54,27 +58,6 @@ func (s *topSketch) merge(t Tenant, weight, excess float64) {
 	}
 }
 
-// cellHeap implements heap.Interface, the lightest first.
-type cellHeap []*cell
-
-func (c cellHeap) Len() int           { return len(c) }
-func (c cellHeap) Less(i, j int) bool { return c[i].weight < c[j].weight }
-func (c cellHeap) Swap(i, j int) {
-	c[i], c[j] = c[j], c[i]
-	c[i].at, c[j].at = i, j
-}
-
-// Push implements heap.Interface.
-func (c *cellHeap) Push(x any) {
-	n := x.(*cell)
-	n.at = len(*c)
-	*c = append(*c, n)
-}
-
-// Pop implements heap.Interface.
-func (c *cellHeap) Pop() any {
-	old := *c
-	last := old[len(old)-1]
-	*c = old[:len(old)-1]
-	return last
-}
+// Less and SetIndex implement indexheap.Item, the lightest first.
+func (c *cell) Less(o *cell) bool { return c.weight < o.weight }
+func (c *cell) SetIndex(i int)    { c.at = i }
