@@ -67,12 +67,6 @@ func IsNudge(msg []byte) bool {
 	return ok
 }
 
-func (k *Keeper) handlePeerMessage(c *actor.Context[Msg], m Received) {
-	if err := k.read(c, m); err != nil {
-		k.cfg.Log.Warn("failed to decode message from peer", "from", m.From, "err", err)
-	}
-}
-
 func (k *Keeper) read(c *actor.Context[Msg], m Received) error {
 	if len(m.Bytes) == 0 {
 		return fmt.Errorf("%w: empty", errFrame)

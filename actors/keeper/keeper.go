@@ -8,7 +8,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
@@ -72,7 +71,7 @@ type Keeper struct {
 	published      map[string]Status
 	publishAt      time.Duration
 	viewAt         time.Duration
-	outage         outage
+	loggedCauses   map[string]bool // why ledger calls have failed since the last success
 }
 
 type persistedState struct {
@@ -152,10 +151,9 @@ const mailboxSize = 16 << 10
 // Spawn starts a keeper. workers counts the goroutines that make its ledger calls.
 func Spawn(s *actor.System, cfg Config, workers *sync.WaitGroup) (Ref, *Registry) {
 	k := newKeeper(cfg, workers)
-	sh := k.registry
 	ref := actor.Spawn(s, "keeper", func() actor.Actor[Msg] { return k }, actor.With(actor.Mailbox(mailboxSize)))
-	sh.intake.connect(ref.Tell)
-	return ref, sh
+	k.registry.intake.connect(ref.Tell)
+	return ref, k.registry
 }
 
 func newKeeper(cfg Config, workers *sync.WaitGroup) *Keeper {
@@ -165,7 +163,7 @@ func newKeeper(cfg Config, workers *sync.WaitGroup) *Keeper {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Keeper{
 		cfg: cfg, ctx: ctx, cancel: cancel, workers: workers, registry: newRegistry(cfg.Clock), callsViaPeers: map[uint64]bool{},
-		relayedPerPeer: map[limits.Process]int{}, published: map[string]Status{},
+		relayedPerPeer: map[limits.Process]int{}, published: map[string]Status{}, loggedCauses: map[string]bool{},
 		node: limits.NewNode(cfg.Self, cfg.Params, cfg.Tag, cfg.Clock()),
 	}
 }
@@ -197,7 +195,9 @@ func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 		k.registry.intake.acknowledge()
 		k.step(c)
 	case Received:
-		k.handlePeerMessage(c, m)
+		if err := k.read(c, m); err != nil {
+			k.cfg.Log.Warn("failed to decode message from peer", "from", m.From, "err", err)
+		}
 	case ledgerResult:
 		k.handleLedgerResult(c, m)
 	case wake:
@@ -357,8 +357,3 @@ func (k *Keeper) publish(now bool) {
 
 // Inspect implements actor.Inspector.
 func (k *Keeper) Inspect() any { return k.node.View(k.cfg.Clock()) }
-
-// counters are totals since the keeper started.
-type counters struct {
-	fences, borrowed, lent, relayed atomic.Uint64
-}

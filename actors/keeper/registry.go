@@ -18,7 +18,6 @@ import (
 // to the keeper. Other callers read a snapshot of the keeper's state. It is safe for concurrent
 // use.
 type Registry struct {
-	counters
 	clock      func() time.Duration
 	intake     *intake
 	view       atomic.Pointer[limits.View]
@@ -26,6 +25,8 @@ type Registry struct {
 	validUntil atomic.Int64 // the latest expiry time that any slot, owned or borrowed, has had
 
 	ledgerError atomic.Pointer[string]
+
+	fences, borrowed, lent, relayed atomic.Uint64 // see Counts
 
 	mu      sync.Mutex
 	buckets map[string]*entry
