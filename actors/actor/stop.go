@@ -56,17 +56,10 @@ func (c *cell[M]) handlePanic(p *PanicError) {
 	c.callStoppedHook(old, p)
 }
 
-// callStoppedHook calls an instance's Stopped hook. A panic in the hook is reported and otherwise ignored.
+// callStoppedHook calls an instance's Stopped hook, if it has one.
 func (c *cell[M]) callStoppedHook(a Actor[M], reason error) {
-	s, ok := a.(Stopper)
-	if !ok {
-		return
-	}
-	if p := catchPanic(func() { s.Stopped(reason) }); p != nil {
-		c.mu.Lock()
-		info := c.info()
-		c.mu.Unlock()
-		c.sys.reportPanic(info, p)
+	if s, ok := a.(Stopper); ok {
+		c.callHook(func() { s.Stopped(reason) })
 	}
 }
 
@@ -102,7 +95,9 @@ func (c *cell[M]) announceStop() {
 		l.deliver(inspection{err: ErrStopped})
 	}
 	for unread.len() > 0 {
-		c.discard(unread.pop())
+		if d, ok := any(unread.pop()).(Discarder); ok {
+			c.callHook(d.Discarded)
+		}
 	}
 	for _, w := range watching {
 		w.detach()
@@ -120,12 +115,9 @@ func (c *cell[M]) announceStop() {
 	c.sys.remove(c.id)
 }
 
-func (c *cell[M]) discard(m M) {
-	d, ok := any(m).(Discarder)
-	if !ok {
-		return
-	}
-	if p := catchPanic(d.Discarded); p != nil {
+// callHook calls code that cleans up after an instance. A panic in it is reported and otherwise ignored.
+func (c *cellBase) callHook(hook func()) {
+	if p := catchPanic(hook); p != nil {
 		c.mu.Lock()
 		info := c.info()
 		c.mu.Unlock()

@@ -3,6 +3,8 @@ package actor
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -177,11 +179,7 @@ func (sh *shard) signalIfDrained() {
 
 // list returns the actors of the shard. mu is held.
 func (sh *shard) list() []*cellBase {
-	out := make([]*cellBase, 0, len(sh.actors))
-	for _, c := range sh.actors {
-		out = append(out, c)
-	}
-	return out
+	return slices.AppendSeq(make([]*cellBase, 0, len(sh.actors)), maps.Values(sh.actors))
 }
 
 func (s *System) count() int {
