@@ -65,7 +65,7 @@ func (a *Arrival) importConnection(p *passed.Client) error {
 	}
 	var lane *mars.Lane
 	if p.MARS != nil {
-		if !s.srv.limits().offerMARS {
+		if !s.srv.limits().offersMARS() {
 			return errors.New("the client uses MARS, and proxy.mars_memory is 0")
 		}
 		lane = mars.New(a.socket, (*marsClient)(s), &s.srv.MARS)

@@ -26,7 +26,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 	srv, conn := s.srv, s.conn
 	gate := &client.LoginGate{Conn: conn}
 	offer := login.Offer{
-		Product: srv.Product, Encryption: srv.Encryption, Strict: srv.Strict, MARS: srv.limits().offerMARS,
+		Product: srv.Product, Encryption: srv.Encryption, Strict: srv.Strict, MARS: srv.limits().offersMARS(),
 		TLS: &srv.tls, Balancers: srv.Balancers, Handshaken: srv.countHandshake, LoopMark: srv.LoopMark, Gate: gate,
 	}
 	if r := srv.Routing.Load(); r != nil {
@@ -109,7 +109,7 @@ func (s *Server) countHandshake(version string) {
 
 // SetTLS makes the node offer encryption to clients that connect from now on. Versions, ciphers
 // and certificates are those of cfg.
-func (s *Server) SetTLS(cfg *tls.Config) { s.tls.Set(cfg, s.limits().maxHandshakes) }
+func (s *Server) SetTLS(cfg *tls.Config) { s.tls.Set(cfg) }
 
 // TLS returns what clients of TDS 8.0 are offered, nil if there is no encryption.
 func (s *Server) TLS() *tls.Config { return s.tls.Strict() }

@@ -20,7 +20,6 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/configs"
@@ -208,12 +207,13 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 	governor := bucket.Spawn(sys, cfg, &workers, poller)
 	n.srv = &Server{
 		System: sys, Node: "n1", Log: slog.New(slog.NewTextHandler(&n.log, nil)), Credentials: NewCredentials(), Poller: poller,
-		Strict: o.strict, LoginTimeout: o.loginTimeout, CleanTimeout: o.cleanTimeout, ErrorStyle: o.style,
+		Strict: o.strict, CleanTimeout: o.cleanTimeout, ErrorStyle: o.style,
 		Match: backend.Match{
 			AppName: true, OtherApps: true, DetectHost: d.DetectsHostName(), NodeName: "n1", MaxPacket: d.Proxy.PacketSizeLimit,
 		},
-		MaxHandshakes: d.Clients.MaxHandshakes, Product: tds.ProductVersion{Major: 16}, MARS: mars.Memory{Limit: o.mars},
+		Product: tds.ProductVersion{Major: 16},
 	}
+	n.srv.SetLimits(o.loginTimeout, d.Clients.MaxHandshakes, o.mars)
 	if n.srv.Admission, err = admission.New(o.admission); err != nil {
 		t.Fatal(err)
 	}

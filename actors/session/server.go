@@ -38,18 +38,15 @@ type Server struct {
 	// Routing is replaced as a whole by a reload.
 	Routing atomic.Pointer[Routing]
 
-	Encryption   tds.Offer // the encryption that is offered to TDS 7.x clients
-	Strict       bool      // accept clients of TDS 8.0
-	LoginTimeout time.Duration
-	// MaxHandshakes limits concurrent TLS handshakes; 0 means unlimited. Set it before SetTLS.
-	MaxHandshakes int
-	CleanTimeout  time.Duration // limits the wait for the server to acknowledge a cancel
-	ErrorStyle    refusal.Style
-	Match         backend.Match
-	Product       tds.ProductVersion // the version in PRELOGIN responses
-	LoopMark      uint32             // detects routing loops; see tds.ServerHandshake
-	Recovery      *recovery.Keys     // seals the state for session recovery; nil disables recovery
-	Balancers     []netip.Prefix     // the peers that may send a PROXY protocol header
+	Encryption   tds.Offer     // the encryption that is offered to TDS 7.x clients
+	Strict       bool          // accept clients of TDS 8.0
+	CleanTimeout time.Duration // limits the wait for the server to acknowledge a cancel
+	ErrorStyle   refusal.Style
+	Match        backend.Match
+	Product      tds.ProductVersion // the version in PRELOGIN responses
+	LoopMark     uint32             // detects routing loops; see tds.ServerHandshake
+	Recovery     *recovery.Keys     // seals the state for session recovery; nil disables recovery
+	Balancers    []netip.Prefix     // the peers that may send a PROXY protocol header
 	// AddressAsHost replaces the host name in a client's login with the client's address.
 	AddressAsHost bool
 	// MARS limits the memory for results that clients leave unread while they send other requests,
@@ -79,7 +76,7 @@ type Server struct {
 	Passwords *throttle.Passwords
 	// Sends bounds the results that wait in sockets for slow clients; nil means unlimited.
 	Sends *sendbudget.Budget
-	// KeepAlive, if enabled, is set on a client's socket only after its handshake. Until then LoginTimeout
+	// KeepAlive, if enabled, is set on a client's socket only after its handshake. Until then the login timeout
 	// limits the connection, and in a login storm most connections never complete the handshake.
 	// A client that does not acknowledge a response gets as long as these probes take.
 	KeepAlive net.KeepAliveConfig
@@ -99,7 +96,7 @@ type Server struct {
 	stalls         stall.Detector
 	endedSessions  atomic.Uint64 // counts ended sessions, for Routing.ClientSample
 	unavailable    atomic.Pointer[string]
-	reloadedLimits atomic.Pointer[serverLimits]
+	currentLimits  atomic.Pointer[serverLimits]
 	drainBy        atomic.Pointer[time.Time]
 	loggedUnpooled sync.Map // the buckets and reasons for which a dedicated connection was logged
 	conns          atomic.Int64
@@ -142,10 +139,10 @@ func (s *Server) accept(conn net.Conn, rejection *refusal.Error) Ref {
 // clientHost returns the part of the Server that connections use.
 func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
-		s.uploads.Memory = uploadMemory{(*backlogBudget)(s)}
+		s.uploads.Memory = (*spareMemory)(s)
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
-			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*backlogBudget)(s), Serving: &s.Serving,
+			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Sends: s.Sends, Unread: (*spareMemory)(s), Serving: &s.Serving,
 			Vacate: s.Vacate, CheckNewDatabases: s.checkNewDatabases, Gate: (*serverGate)(s), Uploads: &s.uploads, Stalls: &s.stalls,
 			OneClient:   func() bool { return s.Connections() == 1 && s.Alone != nil && s.Alone() },
 			TableMemory: &s.TableMemory,

@@ -58,7 +58,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 		}
 		c.Transaction = 0
 		synctest.Wait()
-		if n.srv.MARS.Limit == 1 { // streamingRequests
+		if n.srv.limits().marsBytes == 1 { // streamingRequests
 			eventually(t, "a backend is taken", func() bool { return n.governor.Gauges.InUse() == 1 })
 		}
 	}

@@ -1,14 +1,24 @@
 package session
 
-// backlogBudget adapts a Server to backlog.Budget. The buffered responses of stalled clients count against
-// the same memory limit as MARS results.
-type backlogBudget Server
+// spareMemory adapts a Server to backlog.Budget and upload.Memory. The responses of stalled clients and large requests
+// share half of the memory for MARS results, because both can do without memory, and a MARS client cannot.
+type spareMemory Server
 
 // Reserve implements backlog.Budget.
-func (u *backlogBudget) Reserve(held, n int) bool {
-	s := (*Server)(u)
-	return s.limits().offerMARS && !s.Sends.Spent() && s.MARS.ReserveSpare(held, n)
+func (u *spareMemory) Reserve(held, n int) bool {
+	return (*Server)(u).limits().offersMARS() && !u.Sends.Spent() && u.MARS.ReserveSpare(held, n)
 }
 
 // Release implements backlog.Budget.
-func (u *backlogBudget) Release(n int) { u.MARS.Release(n) }
+func (u *spareMemory) Release(n int) { u.MARS.Release(n) }
+
+// Limit implements upload.Memory.
+func (u *spareMemory) Limit() int {
+	if u.Admission.NearMemoryLimit() {
+		return 0
+	}
+	return (*Server)(u).limits().marsBytes
+}
+
+// BufferedRequestBytes returns the part of MARS.Used that holds large requests.
+func (s *Server) BufferedRequestBytes() int64 { return s.uploads.Used() }

@@ -39,7 +39,7 @@ func (c *client) Refusal(tds.PacketType, []byte) []byte {
 // newFramedConn returns a MARS connection that is past its login.
 func newFramedConn(conn net.Conn) (*Conn, *client) {
 	c := &client{conn: conn}
-	m := New(conn, c, &Memory{Limit: 1 << 20}).mars
+	m := New(conn, c, newMemory(1<<20)).mars
 	m.framed = true
 	return m, c
 }

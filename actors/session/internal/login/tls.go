@@ -41,9 +41,8 @@ func (t *TLS) LimitHandshakes(limit int) {
 	}
 }
 
-// Set replaces the configuration and the limit of handshakes for clients that connect from now on.
-func (t *TLS) Set(cfg *tls.Config, maxHandshakes int) {
-	t.LimitHandshakes(maxHandshakes)
+// Set replaces the configuration for clients that connect from now on.
+func (t *TLS) Set(cfg *tls.Config) {
 	config := tds.NewServerTLS(cfg)
 	for _, c := range []*tls.Config{config.Strict, config.Wrapped} {
 		tls12 := c.Clone()

@@ -26,7 +26,7 @@ func TestMismatchNamesItsRemedy(t *testing.T) {
 		t.Fatal(err)
 	}
 	offer := &Offer{TLS: new(TLS), Gate: openGate{}, Handshaken: func(string) {}}
-	offer.TLS.Set(&tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{{PrivateKey: key}}}, 0)
+	offer.TLS.Set(&tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{{PrivateKey: key}}})
 	for _, tc := range []struct {
 		version, suite uint16
 		want           string
