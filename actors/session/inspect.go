@@ -140,11 +140,7 @@ func (s *Server) Work(f func(Doing)) {
 
 // DoingOf describes one session or MARS branch as Work does. The result is zero if it has neither a backend nor a request.
 func (s *Server) DoingOf(id actor.ID) (d Doing) {
-	m, ok := s.sessions.get(id)
-	if !ok {
-		m, ok = s.branches.get(id)
-	}
-	if ok {
+	if m, ok := s.sessionOrBranch(id); ok {
 		d, _ = m.doing()
 	}
 	return d

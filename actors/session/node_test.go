@@ -454,3 +454,8 @@ func errorNumbers(r tdstest.Response) (all []int32) {
 	}
 	return all
 }
+
+func (g *registry) all() (refs []Ref) {
+	g.each(func(m member) { refs = append(refs, m.ref) })
+	return refs
+}

@@ -24,9 +24,13 @@ type (
 const (
 	PauseDatabase    = gate.Database
 	PauseUser        = gate.User
+	PauseServerName  = gate.ServerName // matches the [ServerHost] of a login
 	PauseApplication = gate.Application
 	PauseAddress     = gate.Address
 )
+
+// ServerHost returns the host in a login's server name, which is what routes and pauses match.
+func ServerHost(name string) string { return gate.ServerHost(name) }
 
 // DoubtPauses makes all clients wait as if paused. Call it when the node's list of pauses may be
 // incomplete, and call it with nil to end the wait.

@@ -66,9 +66,3 @@ func (g *registry) each(f func(member)) {
 		some = some[:0]
 	}
 }
-
-func (g *registry) all() []Ref {
-	var refs []Ref
-	g.each(func(m member) { refs = append(refs, m.ref) })
-	return refs
-}

@@ -188,21 +188,23 @@ func (s *Server) Look(id actor.ID) (i Info, ok bool) {
 // Kill immediately ends the session with the given ID, or the session that owns the branch with that
 // ID. ok is false if there is none.
 func (s *Server) Kill(id actor.ID, cause refusal.Cause) (ok bool) {
-	m, ok := s.sessions.get(id)
-	if !ok {
-		m, ok = s.branches.get(id)
-	}
+	m, ok := s.sessionOrBranch(id)
 	if ok {
 		s.kill(m.ref, cause)
 	}
 	return ok
 }
 
+func (s *Server) sessionOrBranch(id actor.ID) (member, bool) {
+	if m, ok := s.sessions.get(id); ok {
+		return m, true
+	}
+	return s.branches.get(id)
+}
+
 // KillAll ends every session now.
 func (s *Server) KillAll(cause refusal.Cause) {
-	for _, r := range s.sessions.all() {
-		s.kill(r, cause)
-	}
+	s.sessions.each(func(m member) { s.kill(m.ref, cause) })
 }
 
 func (s *Server) kill(r Ref, cause refusal.Cause) {

@@ -102,12 +102,7 @@ func (s *state) step(m Msg) []effect {
 			return nil // operators use the console to watch a drain
 		}
 		s.draining, s.drainCause = true, m.Cause
-		switch s.stage {
-		case stageLogin:
-			return []effect{doDrainConn{m.Cause}}
-		case stageAcquiring:
-			// A waiting login completes first, because it arrived before the drain.
-		case stageServing:
+		if s.stage == stageLogin || s.stage == stageServing { // a waiting login completes first, because it arrived before the drain
 			return []effect{doDrainConn{m.Cause}}
 		}
 	case Kill:

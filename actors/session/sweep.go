@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/stall"
 	"sluice.internal/sluice.git/internal/netio/idle"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // Timeouts, parking and drains visit sessions periodically, so that an idle client costs
@@ -16,7 +18,7 @@ import (
 
 // sweeper is a goroutine that runs a function periodically.
 type sweeper struct {
-	quit chan struct{}
+	stop context.CancelFunc
 	done sync.WaitGroup
 }
 
@@ -24,27 +26,20 @@ type sweeper struct {
 // call of sweep returns the delay until the next call. If slot already holds a sweeper, startSweeper
 // does nothing.
 func startSweeper(slot *atomic.Pointer[sweeper], sweep func(now time.Time) time.Duration) {
-	k := &sweeper{quit: make(chan struct{})}
+	ctx, stop := context.WithCancel(context.Background())
+	k := &sweeper{stop: stop}
 	if !slot.CompareAndSwap(nil, k) {
 		return
 	}
 	k.done.Go(func() {
-		timer := time.NewTimer(sweep(time.Now()))
-		defer timer.Stop()
-		for {
-			select {
-			case <-k.quit:
-				return
-			case <-timer.C:
-				timer.Reset(sweep(time.Now()))
-			}
+		for sleep.For(ctx, sweep(time.Now())) {
 		}
 	})
 }
 
 func stopSweeper(slot *atomic.Pointer[sweeper]) {
 	if k := slot.Swap(nil); k != nil {
-		close(k.quit)
+		k.stop()
 		k.done.Wait()
 	}
 }

@@ -122,10 +122,5 @@ func (a *Account) apply(l *tds.Login7, to Target) *credential.Holder {
 }
 
 func (a *Account) mayUse(bucketID string) bool {
-	for _, b := range a.Buckets {
-		if strings.EqualFold(b, bucketID) {
-			return true
-		}
-	}
-	return len(a.Buckets) == 0
+	return len(a.Buckets) == 0 || slices.ContainsFunc(a.Buckets, func(b string) bool { return strings.EqualFold(b, bucketID) })
 }
