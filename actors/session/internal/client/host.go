@@ -45,7 +45,7 @@ type Host struct {
 	// server to acknowledge a cancel.
 	Grace     time.Duration
 	Poller    *idle.Poller       // watches idle clients that have no goroutine; see Conn.Park
-	Parker    *Parker            // nil parks no client
+	Parker    *Parker            // decides when a client is parked
 	Admission *admission.Queue   // nil admits everything
 	Sends     *sendbudget.Budget // nil means unlimited
 	Unread    backlog.Budget     // nil buffers no results; see Conn.Relay

@@ -9,7 +9,7 @@ import (
 )
 
 // Parker parks idle clients. It visits only those that were active recently, so a parked client
-// costs no CPU time. The zero Parker and a nil one are stopped.
+// costs no CPU time. The zero Parker is stopped.
 type Parker struct {
 	after   atomic.Int64 // the idle time after which a client is parked; 0 while stopped
 	readers stack.Pool   // the goroutines of parked clients serve the next clients that wake
@@ -27,20 +27,11 @@ func (p *Parker) SetDelay(after time.Duration) {
 
 // wake starts a task that reads a connection, and adds the connection to those that Sweep visits.
 func (p *Parker) wake(c *Conn, read stack.Task) {
-	if p == nil {
-		go read.Run()
-		return
-	}
 	p.Add(c)
 	p.readers.Go(read)
 }
 
-func (p *Parker) delay() time.Duration {
-	if p == nil {
-		return 0
-	}
-	return time.Duration(p.after.Load())
-}
+func (p *Parker) delay() time.Duration { return time.Duration(p.after.Load()) }
 
 // Add makes Sweep visit a connection until it is parked or closed. A stopped Parker ignores it.
 func (p *Parker) Add(c *Conn) {

@@ -13,7 +13,7 @@ import (
 
 // idleConn returns the connection of an idle client in transaction pooling.
 func idleConn(socket net.Conn) *Conn {
-	host := &Host{Metrics: &Metrics{Tenants: tenantstats.NewTable(), Statements: workload.NewTable(500)}}
+	host := &Host{Parker: new(Parker), Metrics: &Metrics{Tenants: tenantstats.NewTable(), Statements: workload.NewTable(500)}}
 	c := New(host, quietOwner{}, socket)
 	c.Route(&Bucket{ID: "b1", Metrics: &BucketMetrics{}})
 	c.Greeted(Greeting{Login: &tds.Login7{Version: tds.V74, UserName: "sa", Database: "db", AppName: "shop"}})

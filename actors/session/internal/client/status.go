@@ -3,7 +3,6 @@ package client
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/session/internal/report"
 )
 
@@ -31,7 +30,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	s.Parked = c.parking.parked
 	s.Draining = c.drain.Active()
 	s.UserAlias = c.loadHandshake().userAlias()
-	s.Movable = c.movable && c.phase == phase.Idle && s.Transaction == 0 && !s.Draining && !c.drain.Stateful(c.sessionState())
+	s.Movable = c.isRecoverable() && !s.Draining
 	s.Obstacle = c.obstacle
 	if c.tran.state() == ReleasedTransaction {
 		s.Transaction = 0
