@@ -35,9 +35,7 @@ func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 	_ = c.raw.Read(op.read)
 	rest, err := op.ask.rest, op.err
 	if op.buf != nil {
-		c.buf = op.buf
-		c.from = 0
-		c.to = int32(op.n)
+		c.setBuffer(op.buf, op.n)
 	}
 	op.buf = nil
 	op.err = nil
@@ -78,14 +76,8 @@ func (a *pendingSend) sendRaw(fd uintptr, look []byte) (over bool, err error) {
 			return true, ErrNotSilent
 		}
 	}
-	for len(a.rest) > 0 {
-		n, no := rawio.WriteFD(fd, a.rest)
-		if no == syscall.EAGAIN {
-			return true, nil
-		} else if no != 0 {
-			return true, no
-		}
-		a.rest = a.rest[n:]
+	if a.rest, err = writeAvailable(fd, a.rest); len(a.rest) > 0 {
+		return true, err
 	}
 	a.by.Sent()
 	return false, nil

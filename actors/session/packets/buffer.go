@@ -42,5 +42,5 @@ func (c *Conn) ExpectBulk() {
 	bulk := newBuffer(bulkSize)
 	n := copy(bulk.bytes, c.Buffered())
 	c.release()
-	c.buf, c.to = bulk, int32(n)
+	c.setBuffer(bulk, n)
 }

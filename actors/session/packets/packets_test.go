@@ -54,7 +54,7 @@ func TestHeldPacketsOutliveTheNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	for len(c.Buffered()) < len(one)+len(two) {
-		if err := c.fill(); err != nil {
+		if err := c.More(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -116,7 +116,7 @@ func TestAsk(t *testing.T) {
 	if _, err := other.Write(answer); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.fill(); err != nil { // wait until the data has arrived
+	if err := c.More(); err != nil { // wait until the data has arrived
 		t.Fatal(err)
 	}
 	c.release()

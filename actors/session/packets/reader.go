@@ -95,11 +95,12 @@ func (c *Conn) Take(n int) {
 func (c *Conn) release() {
 	if c.buf != nil {
 		c.buf.free()
-		c.buf = nil
-		c.from = 0
-		c.to = 0
+		c.setBuffer(nil, 0)
 	}
 }
+
+// setBuffer makes the first n bytes of b the buffered ones. It does not free the previous buffer.
+func (c *Conn) setBuffer(b *buffer, n int) { c.buf, c.from, c.to = b, 0, int32(n) }
 
 // Held is a sequence of packets that were consumed but not forwarded yet. It owns its buffer.
 type Held struct {
@@ -119,14 +120,11 @@ func (c *Conn) Hold(from, to int) Held {
 	c.taken.Add(uint64(to))
 	rest := c.Buffered()[to:]
 	if len(rest) == 0 {
-		c.buf = nil
-		c.from = 0
-		c.to = 0
+		c.setBuffer(nil, 0)
 		return h
 	}
 	next := newBuffer(len(rest))
-	c.from, c.to = 0, int32(copy(next.bytes[:], rest))
-	c.buf = next
+	c.setBuffer(next, copy(next.bytes, rest))
 	return h
 }
 
@@ -153,7 +151,7 @@ func (c *Conn) Await(waiting func()) (tds.Header, []byte, error) {
 		if waiting != nil {
 			waiting()
 		}
-		if err := c.fill(); err != nil {
+		if err := c.More(); err != nil {
 			if errors.Is(err, io.EOF) && len(b) > 0 {
 				err = io.ErrUnexpectedEOF
 			}
@@ -164,16 +162,12 @@ func (c *Conn) Await(waiting func()) (tds.Header, []byte, error) {
 
 // More buffers at least one more byte, for connections that also carry data other than TDS packets.
 // The buffer must not be full.
-func (c *Conn) More() error { return c.fill() }
-
-// fill waits for at least one more byte.
-func (c *Conn) fill() error {
+func (c *Conn) More() error {
 	if c.buf == nil {
 		return c.wait()
 	}
 	if c.from > 0 {
-		c.to = int32(copy(c.buf.bytes[:], c.buf.bytes[c.from:c.to]))
-		c.from = 0
+		c.setBuffer(c.buf, copy(c.buf.bytes, c.Buffered()))
 	}
 	n, err := readAvailable(c.conn, c.buf.bytes[c.to:])
 	c.to += int32(n)
@@ -207,9 +201,7 @@ func (c *Conn) wait() error {
 		err = op.err
 	}
 	if op.buf != nil {
-		c.buf = op.buf
-		c.from = 0
-		c.to = int32(op.n)
+		c.setBuffer(op.buf, op.n)
 		err = nil
 	}
 	op.buf, op.err = nil, nil

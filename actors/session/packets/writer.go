@@ -55,18 +55,23 @@ var sends = sync.Pool{New: func() any {
 
 // writeRaw writes all remaining bytes, or returns false to wait until the socket is writable.
 func (o *sendOp) writeRaw(fd uintptr) bool {
-	for len(o.rest) > 0 {
-		n, no := rawio.WriteFD(fd, o.rest)
+	o.rest, o.err = writeAvailable(fd, o.rest)
+	return len(o.rest) == 0 || o.err != nil || !o.blocking
+}
+
+// writeAvailable writes what the socket accepts, and returns the rest. A full socket is no error.
+func writeAvailable(fd uintptr, b []byte) (rest []byte, err error) {
+	for len(b) > 0 {
+		n, no := rawio.WriteFD(fd, b)
 		if no == syscall.EAGAIN {
-			return !o.blocking
+			break
 		}
 		if no != 0 {
-			o.err = no
-			return true
+			return b, no
 		}
-		o.rest = o.rest[n:]
+		b = b[n:]
 	}
-	return true
+	return b, nil
 }
 
 // write writes whole packets. Over TLS, each packet has its own record, which old drivers may need.
