@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -396,19 +397,10 @@ func (g *governor) handleSettled(c *actor.Context[Msg]) {
 	g.run(c, out)
 }
 
-func (g *governor) shutWithCause(cause error) {
-	if g.shutCause == nil {
-		g.shutCause = cause
-	}
-	if g.shutCause == nil {
-		g.shutCause = &refusal.Error{Cause: refusal.BucketRemoved, Bucket: g.cfg.ID, Node: g.cfg.Node}
-	}
-}
-
 func (g *governor) shut(c *actor.Context[Msg], m Shut) {
 	if g.state.closed {
 		return
 	}
-	g.shutWithCause(m.Cause)
+	g.shutCause = cmp.Or[error](g.shutCause, m.Cause, &refusal.Error{Cause: refusal.BucketRemoved, Bucket: g.cfg.ID, Node: g.cfg.Node})
 	g.run(c, g.state.shut())
 }

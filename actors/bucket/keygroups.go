@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"maps"
 	"time"
 
 	"sluice.internal/sluice.git/backend"
@@ -72,9 +73,5 @@ func (g *keyGroups) matched(group *keyGroup) bool { return group.matchedRound ==
 
 // purge drops the groups without waiters.
 func (g *keyGroups) purge() {
-	for k, group := range g.byKey {
-		if group.waiting == 0 {
-			delete(g.byKey, k)
-		}
-	}
+	maps.DeleteFunc(g.byKey, func(_ backend.Key, group *keyGroup) bool { return group.waiting == 0 })
 }

@@ -16,8 +16,6 @@ import (
 type (
 	// Info describes a session. Inspect, List and Look return it.
 	Info = report.Info
-	// Wait describes what a session is waiting for.
-	Wait = report.Wait
 	// Standing is a session's state at one moment, as Server.Census reports it.
 	Standing = report.Standing
 	// Doing describes a client that has a backend or waits for one, as Server.Work reports it.
@@ -40,8 +38,6 @@ type (
 	PinMetrics = pins.Metrics
 	// Counter is the counter metric that sessions use.
 	Counter = client.Counter
-	// Summary is the histogram metric that sessions use.
-	Summary = client.Summary
 
 	// TransactionSettings configure transaction pooling.
 	TransactionSettings = txpool.Settings
@@ -77,14 +73,11 @@ type (
 	ConsoleResult = console.Result
 )
 
-// The values of Wait.For.
+// Values of Info.Wait.For.
 const (
-	WaitLogin   = report.WaitLogin
 	WaitBackend = report.WaitBackend
-	WaitServer  = report.WaitServer
 	WaitReader  = report.WaitReader
 	WaitClient  = report.WaitClient
-	WaitConsole = report.WaitConsole
 	WaitNothing = report.WaitNothing
 	WaitResume  = report.WaitResume
 )

@@ -9,14 +9,6 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/txpool"
-	"sluice.internal/sluice.git/internal/passed"
-)
-
-const (
-	// StateVersion is the version of Departure.State.
-	StateVersion = passed.Version
-	// MaxState is the largest size of Departure.State, in bytes.
-	MaxState = passed.MaxBytes
 )
 
 const (
