@@ -43,7 +43,7 @@ func TestAcceptsAnyConnection(t *testing.T) {
 				for range 3 {
 					query(t, c, "SELECT n")
 				}
-				if list, all := n.srv.List("", ByAge, 10); all != 1 || list[0].Requests != 3 {
+				if list, all := n.srv.Find("", ByAge, 10, nil); all != 1 || list[0].Requests != 3 {
 					t.Errorf("%d sessions: %+v", all, list)
 				}
 				_ = c.Close()

@@ -14,7 +14,7 @@ import (
 
 // These aliases export types that are defined in the internal packages that use them.
 type (
-	// Info describes a session. Inspect, List and Look return it.
+	// Info describes a session. Inspect, Find and Look return it.
 	Info = report.Info
 	// Standing is a session's state at one moment, as Server.Census reports it.
 	Standing = report.Standing

@@ -46,7 +46,7 @@ func TestDrainWaitsForClientsWithState(t *testing.T) {
 			expectClosed(t, chained)
 			expectClosed(t, chainedByText)
 			eventually(t, "the others have been idle for longer than a drain waits otherwise", func() bool {
-				found, _ := n.srv.List("", ByAge, 10)
+				found, _ := n.srv.Find("", ByAge, 10, nil)
 				for _, c := range found {
 					if c.For < 4*driver.ShortPause {
 						return false

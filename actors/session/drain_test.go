@@ -97,7 +97,7 @@ func testDrainWaitsForTheQuestionAfterAnInsert(t *testing.T) {
 	}
 	n.srv.Drain()
 	eventually(t, "the client has been idle for longer than a drain waits otherwise", func() bool {
-		found, _ := n.srv.List("", ByAge, 1)
+		found, _ := n.srv.Find("", ByAge, 1, nil)
 		return len(found) == 0 || found[0].For > 4*driver.ShortPause
 	})
 	if _, err := c.Query("SELECT SCOPE_IDENTITY()"); err != nil {

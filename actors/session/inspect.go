@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/report"
 )
 
-// Order is an order in which List returns sessions.
+// Order is an order in which Find returns sessions.
 type Order uint8
 
 // Each order puts the most notable sessions first.
@@ -21,9 +21,11 @@ const (
 	ByPinned              // pinned sessions only, longest first
 )
 
-// Find is like List, but returns only the sessions that satisfy a predicate; nil
-// matches all. If only one of a session's concurrent MARS requests (a branch)
-// matches, the Info describes that branch, as with Look.
+// Find returns the first n sessions of a bucket that satisfy a predicate, in the given order, and their total
+// number. Bucket "" means all buckets, and a nil predicate matches all sessions. ByPinned counts only pinned
+// sessions. Find visits every session but keeps at most n.
+//
+// If only one of a session's concurrent MARS requests (a branch) matches, the Info describes that branch, as with Look.
 func (s *Server) Find(bucket string, order Order, n int, match func(Info) bool) (found []Info, all int) {
 	top, all := s.topSessions(bucket, order, n, match)
 	found = make([]Info, len(top))

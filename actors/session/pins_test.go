@@ -73,7 +73,7 @@ func TestDotnetIsPooled(t *testing.T) {
 				for range clients {
 					c := n.connect(dotnet())
 					query(t, c, "SELECT n")
-					list, _ := n.srv.List("", ByPinned, 10)
+					list, _ := n.srv.Find("", ByPinned, 10, nil)
 					if got := pins.get(backend.UnpooledEnclaves); enclave && (got != 1 || len(list) != 1 || list[0].Pins[0].Reason != backend.UnpooledEnclaves) || !enclave && got+len(list) != 0 {
 						t.Errorf("enclave %v: %d are counted, shown are %+v", enclave, got, list)
 					}

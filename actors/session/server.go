@@ -164,13 +164,6 @@ func (s *Server) countClient(n int64) {
 // Connections is the number of client connections that are open.
 func (s *Server) Connections() int { return int(s.conns.Load()) }
 
-// List returns the first n sessions of a bucket in the given order, and the total number. Bucket
-// "" means all buckets. It visits every session but keeps at most n. ByPinned counts only pinned
-// sessions.
-func (s *Server) List(bucket string, order Order, n int) (found []Info, all int) {
-	return s.Find(bucket, order, n, nil)
-}
-
 // Look returns the Info of the session with that id. For a MARS branch it describes the branch's
 // request, but with the id of the client's main session.
 func (s *Server) Look(id actor.ID) (i Info, ok bool) {

@@ -79,7 +79,7 @@ func testWaitAfterAFailedSetupIsShown(t *testing.T) {
 	const waited = 3 * time.Second
 	pause(waited)
 	metrics := e.node.srv.Routing.Load().Buckets["b1"].Metrics
-	found, _ := e.node.srv.List("", ByWait, 1)
+	found, _ := e.node.srv.Find("", ByWait, 1, nil)
 	w := found[0].Wait
 	if w.For != WaitBackend || w.Reason != wait.ServerError || w.Why == "" || w.Time < waited || metrics.WaitingOutsideQueue() != 1 {
 		t.Errorf("%d requests wait; the client has %+v", metrics.WaitingOutsideQueue(), w)

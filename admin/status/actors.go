@@ -139,7 +139,7 @@ func (n *Node) bucketOfActor(ctx context.Context, q ActorQuery, i actor.Info) st
 }
 
 func (n *Node) sessions(ctx context.Context, q ActorQuery, by session.Order) (list []Actor, left int) {
-	found, all := n.Sessions.List(q.Bucket, by, q.Limit)
+	found, all := n.Sessions.Find(q.Bucket, by, q.Limit, nil)
 	for _, s := range n.explainWaits(ctx, found) {
 		i, ok := n.Sessions.System.Look(s.ID)
 		if !ok {

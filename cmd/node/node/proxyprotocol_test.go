@@ -130,6 +130,6 @@ func TestAddressesFromBalancers(t *testing.T) {
 }
 
 func listed(n *nodetest.Node) []session.Info {
-	all, _ := n.Status().Sessions.List("", session.ByWait, 10)
+	all, _ := n.Status().Sessions.Find("", session.ByWait, 10, nil)
 	return all
 }

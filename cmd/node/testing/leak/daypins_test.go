@@ -13,7 +13,7 @@ import (
 
 // sessionsOf returns a node's view of its clients.
 func sessionsOf(n *nodetest.Node) []session.Info {
-	all, _ := n.Status().Sessions.List("", session.ByWait, 1000)
+	all, _ := n.Status().Sessions.Find("", session.ByWait, 1000, nil)
 	return all
 }
 
