@@ -12,6 +12,12 @@ func notePostgresSetting(sc *scope, by string) {
 type setConfigCall struct{ atArgument bool }
 
 func (p *setConfigCall) step(sc *scope, t *token) {
+	if p.atArgument || t.punct == '(' {
+		p.stepInCall(sc, t)
+	}
+}
+
+func (p *setConfigCall) stepInCall(sc *scope, t *token) {
 	if p.atArgument && (t.kind == tokString || t.kind == tokVar) {
 		notePostgresSetting(sc, "set_config")
 	}

@@ -10,9 +10,15 @@ type randSeed struct {
 }
 
 func (p *randSeed) step(sc *scope, t *token) {
+	if p.inCall || sc.prev == kwRand {
+		p.stepInCall(sc, t)
+	}
+}
+
+func (p *randSeed) stepInCall(sc *scope, t *token) {
 	switch {
 	case !p.inCall:
-		p.inCall, p.depth = t.is('(') && sc.prev == kwRand, sc.depth
+		p.inCall, p.depth = t.is('('), sc.depth
 	case !t.is(')') || sc.depth > p.depth:
 		p.seeded = true
 		p.random = p.random || t.isWord("NEWID", "CRYPT_GEN_RANDOM")
