@@ -12,6 +12,7 @@ type spidUse struct {
 	inserted      bool // the text inserts @@SPID outside a CATCH block
 	reads         sessionInfoReads
 	loginTime     bool // the text reads its session's login time
+	copied        spidCopy
 
 	outsideQueries ownRow // the statement without its queries, such as an UPDATE with a FROM clause
 	cte            ownRow // the common table expressions that the next outermost query may read
@@ -53,10 +54,14 @@ type spidQuery struct {
 	afterSelectList bool // after the select list
 
 	allColumns bool // the select list has *
+	hasCopy    bool // the select list has a variable that holds @@SPID
 }
 
 // followSPID checks a token for uses of @@SPID, after the reader has handled it.
 func (u *spidUse) followSPID(sc *scope, t *token) {
+	if t.kind == tokVar {
+		u.copied.step(sc, t, u.innermost())
+	}
 	switch spid := isSPID(t); {
 	case spid && u.insertsSPID(sc):
 		u.inserted = u.inserted || !sc.inCatch()
@@ -72,6 +77,14 @@ func (u *spidUse) followSPID(sc *scope, t *token) {
 		u.step(&sc.syntax, t, sc.stmt != kwSelect || sc.fragment)
 	}
 	sc.v.sessionInfo |= u.reads // publish early: a streamed request chooses its backend before its text ends
+}
+
+// innermost returns the innermost open query, or nil.
+func (u *spidUse) innermost() *spidQuery {
+	if u.n == 0 {
+		return nil
+	}
+	return &u.queries[u.n-1]
 }
 
 // showsSPID reports whether the current statement uses @@SPID only to display it or to describe the
@@ -97,6 +110,9 @@ func (u *spidUse) pinForSPID(sc *scope) {
 	}
 	if u.reads.causesPin(&sc.j) {
 		sc.pinForFetch(sc.level == 0 && !sc.isModule)
+	}
+	if u.copied.returned && sc.j.GuardsFetchedSPID && !sc.isModule {
+		sc.pinForFetch(false)
 	}
 	if u.loginTime {
 		sc.record(event{kind: pinMade, reason: SPID, name: loginTimePin})
@@ -295,6 +311,7 @@ func (u *spidUse) closeOwnRow(q *spidQuery) {
 	if q.sessions && !row.filter.onlyOwnSession() {
 		u.reads |= takesSessionID
 	}
+	u.copied.returned = u.copied.returned || q.hasCopy && !q.stored
 	returnsFunction := q.returned || q.inSelectList && !q.system
 	returnsOwnID := q.idColumn && row.viewCount <= 1 && row.filter.onlyOwnSession()
 	fetches := !q.stored && !q.inCatch && (returnsFunction || returnsOwnID)

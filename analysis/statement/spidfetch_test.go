@@ -63,6 +63,24 @@ func TestFetchThatNoAliasCanAnswerKeepsItsPin(t *testing.T) {
 	}
 }
 
+func TestCopyOfSPIDThatIsReturnedIsAFetch(t *testing.T) {
+	for sql, want := range map[string]bool{
+		"DECLARE @id int = @@SPID SELECT @ID":                               true,
+		"SET @id = CAST(@@SPID AS int) SELECT 1, @id AS id":                 true,
+		"SELECT @other = 1, @id = @@SPID SELECT @id":                        true,
+		"SET @id = @@SPID INSERT log VALUES (@id) SELECT @other":            false,
+		"SET @id = @@SPID INSERT log SELECT @id":                            false,
+		"SET @id = @@SPID SELECT @other = @id":                              false,
+		"SET @id = @@SPID SELECT name FROM who WHERE spid = @id":            false,
+		"SET @id = @@SPID SELECT dbo.name_of(@id)":                          false,
+		"SET @n = (SELECT COUNT(*) FROM who WHERE spid = @@SPID) SELECT @n": false,
+	} {
+		if v := guarded(sql); v.CodeFetchesSPID() != want || !v.UsesServerSPID() {
+			t.Errorf("%s: reasons %v, a fetch: %t", sql, v.Reasons(), v.CodeFetchesSPID())
+		}
+	}
+}
+
 func TestSPIDInErrorHandlerDoesNotPin(t *testing.T) {
 	for handler, pins := range map[string]bool{
 		"INSERT log VALUES (@@SPID, ERROR_MESSAGE())":                 false,
