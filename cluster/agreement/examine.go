@@ -116,16 +116,12 @@ func (m *Monitor) fetchDetails(ctx context.Context, request detailRequest, nodes
 }
 
 // ServeDetail handles calls to DetailTopic.
-func (m *Monitor) ServeDetail(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var r detailRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, err
-	}
+func (m *Monitor) ServeDetail(_ context.Context, r detailRequest) (Digest, error) {
 	if r.Reread {
 		m.Reread()
 	}
 	if m.withdrawn.Load() {
-		return json.Marshal(Digest{})
+		return Digest{}, nil
 	}
 	s := m.current()
 	m.detail.Lock()
@@ -135,7 +131,7 @@ func (m *Monitor) ServeDetail(_ context.Context, _ string, payload []byte) ([]by
 		d.buckets = r.Buckets
 		d.digest = s.concerning(r.Buckets)
 	}
-	return json.Marshal(m.detail.digest)
+	return m.detail.digest, nil
 }
 
 // concerning returns the detailed Digest for the named buckets. It hashes only the settings that route writes to

@@ -58,7 +58,7 @@ func connect(nodes ...*testNode) *testNode {
 			if topic == Topic {
 				r.Reply, r.Err = n.ServeDigest(ctx, "", payload)
 			} else if !n.older {
-				r.Reply, r.Err = n.ServeDetail(ctx, "", payload)
+				r.Reply, r.Err = fleet.JSONHandler(n.ServeDetail)(ctx, "", payload)
 			}
 			all = append(all, r)
 		}

@@ -34,7 +34,7 @@ const (
 // Monitor compares a node's routing with that of the others. Set its exported fields before use.
 type Monitor struct {
 	Table    func() *routing.Table
-	CallAll  func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	CallAll  fleet.CallFunc
 	CallEach func(ctx context.Context, topic string, payload []byte) iter.Seq[fleet.Result]
 	Reread   func() // returns once the directory has been read again
 	Log      *slog.Logger
@@ -118,9 +118,7 @@ func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([
 }
 
 func (m *Monitor) fetch(ctx context.Context, request []byte, last map[limits.Process]Digest) (members []member) {
-	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
-	defer cancel()
-	for _, r := range m.CallAll(ctx, Topic, request) {
+	for _, r := range m.CallAll.Within(ctx, replyTimeout, Topic, request) {
 		var d Digest
 		if r.Decode(&d) != nil {
 			d = last[r.Process]

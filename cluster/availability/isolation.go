@@ -56,7 +56,7 @@ type Isolation struct {
 // NewIsolation returns an Isolation that answers the peers' questions. Call it before f.Start.
 func NewIsolation(f *fleet.Fleet, buckets func() []Bucket, ready func() bool, log *slog.Logger) *Isolation {
 	i := &Isolation{fleet: f, buckets: buckets, ready: ready, log: log}
-	f.Handle(topicReach, i.answer)
+	f.Handle(topicReach, fleet.JSONHandler(i.answer))
 	return i
 }
 
@@ -150,16 +150,12 @@ func (i *Isolation) ask(ctx context.Context, failing []string) (peer, id string)
 
 // answer handles topicReach. It skips servers that this node fails to reach too, so the peers'
 // questions cause at most one probe of each server in an outage.
-func (i *Isolation) answer(ctx context.Context, _ string, question []byte) ([]byte, error) {
-	var ids []string
-	if err := json.Unmarshal(question, &ids); err != nil {
-		return nil, err
-	}
-	ids, id := ids[:min(len(ids), maxAsked)], ""
+func (i *Isolation) answer(ctx context.Context, ids []string) (id string, _ error) {
+	ids = ids[:min(len(ids), maxAsked)]
 	if i.ready() {
 		id = i.probe(ctx, func(s server) bool { return !s.failing && slices.Contains(ids, s.bucket) })
 	}
-	return json.Marshal(id)
+	return id, nil
 }
 
 // probe probes the selected buckets that are not paused. It returns one whose server has responded, or "".

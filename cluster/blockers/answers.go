@@ -2,12 +2,9 @@ package blockers
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
-	"sluice.internal/sluice.git/cluster/fleet"
 )
 
 // AnswersTopic is the call for the answers that a process has from its servers. It includes the format's version.
@@ -24,12 +21,8 @@ type agedAnswer struct {
 	Age time.Duration `json:"age_ns"`
 }
 
-// ServeAnswers is the fleet.Handler of AnswersTopic.
-func (m *Monitor) ServeAnswers(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var requests map[string]answerRequest
-	if err := json.Unmarshal(payload, &requests); err != nil {
-		return nil, fmt.Errorf("invalid request for lock waits: %w", err)
-	}
+// ServeAnswers handles AnswersTopic.
+func (m *Monitor) ServeAnswers(_ context.Context, requests map[string]answerRequest) (map[string]agedAnswer, error) {
 	answers := map[string]agedAnswer{}
 	for _, b := range m.Buckets() {
 		r, asked := requests[b.ID]
@@ -40,7 +33,7 @@ func (m *Monitor) ServeAnswers(_ context.Context, _ string, payload []byte) ([]b
 			answers[b.ID] = agedAnswer{*a, time.Since(a.AskedAt)}
 		}
 	}
-	return json.Marshal(answers)
+	return answers, nil
 }
 
 func (m *Monitor) adoptPeerAnswers(ctx context.Context, due []Bucket) {
@@ -48,7 +41,7 @@ func (m *Monitor) adoptPeerAnswers(ctx context.Context, due []Bucket) {
 	for _, b := range due {
 		requests[b.ID] = answerRequest{Waiting: b.hasLastingQueue()}
 	}
-	for _, r := range m.call(ctx, AnswersTopic, requests) {
+	for _, r := range m.CallAll.JSON(ctx, callTimeout, AnswersTopic, requests) {
 		var answers map[string]agedAnswer
 		if r.Self || r.Decode(&answers) != nil {
 			continue
@@ -60,11 +53,4 @@ func (m *Monitor) adoptPeerAnswers(ctx context.Context, due []Bucket) {
 			}
 		}
 	}
-}
-
-func (m *Monitor) call(ctx context.Context, topic string, request any) []fleet.Result {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	payload, _ := json.Marshal(request) // encoding plain values cannot fail
-	return m.CallAll(ctx, topic, payload)
 }

@@ -2,8 +2,6 @@ package blockers
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -30,7 +28,7 @@ func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.A
 		}
 	}
 	totals := map[string]blocking.Occupancy{}
-	for _, r := range m.call(ctx, CensusTopic, requests) {
+	for _, r := range m.CallAll.JSON(ctx, callTimeout, CensusTopic, requests) {
 		var parts map[string]blocking.Occupancy
 		if r.Decode(&parts) != nil {
 			parts = nil
@@ -51,13 +49,9 @@ func (m *Monitor) takeCensus(ctx context.Context, answers map[string]*blocking.A
 	return totals
 }
 
-// ServeCensus is the fleet.Handler of CensusTopic. Its cost depends on the number of connections and waiters,
+// ServeCensus handles CensusTopic. Its cost depends on the number of connections and waiters,
 // not of idle clients.
-func (m *Monitor) ServeCensus(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	var requests map[string]censusRequest
-	if err := json.Unmarshal(payload, &requests); err != nil {
-		return nil, fmt.Errorf("invalid request for lock owners: %w", err)
-	}
+func (m *Monitor) ServeCensus(ctx context.Context, requests map[string]censusRequest) (map[string]blocking.Occupancy, error) {
 	parts := map[string]blocking.Occupancy{}
 	for _, b := range m.Buckets() {
 		r, asked := requests[b.ID]
@@ -73,7 +67,7 @@ func (m *Monitor) ServeCensus(ctx context.Context, _ string, payload []byte) ([]
 			return nil, ctx.Err()
 		}
 	}
-	return json.Marshal(parts)
+	return parts, nil
 }
 
 func (m *Monitor) censusOf(l bucket.Listing, r censusRequest) blocking.Occupancy {

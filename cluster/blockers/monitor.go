@@ -39,7 +39,7 @@ type Bucket struct {
 type Monitor struct {
 	Buckets  func() []Bucket
 	Sessions *session.Server
-	CallAll  func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	CallAll  fleet.CallFunc
 	Log      *slog.Logger
 
 	queries sync.WaitGroup

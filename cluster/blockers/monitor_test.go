@@ -71,7 +71,7 @@ func (f *testFleet) callAll(ctx context.Context, from int, topic string, payload
 	for i, m := range f.monitors {
 		r := fleet.Result{Self: i == from, Reply: []byte(`{"b": {}}`)}
 		if topic == AnswersTopic {
-			r.Reply, r.Err = m.ServeAnswers(ctx, "", payload)
+			r.Reply, r.Err = fleet.JSONHandler(m.ServeAnswers)(ctx, "", payload)
 		} else if f.bucket(i).Gauges.Waiting.Load() > 0 {
 			r.Reply = []byte(`{"b": {"waiting": 1, "running": 1, "connections": [{"spid": 52, "in_use": true}]}}`)
 		}

@@ -5,7 +5,6 @@ package clientcensus
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"hash/fnv"
 	"log/slog"
 	"slices"
@@ -46,7 +45,7 @@ type reply struct {
 type Counter struct {
 	Sessions      *session.Server
 	PausedBuckets func() []string // returns the ids of the buckets that this process has paused
-	CallAll       func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	CallAll       fleet.CallFunc
 	Alone         bool // the node has no fleet
 	Log           *slog.Logger
 }
@@ -124,12 +123,8 @@ func (c *Counter) countUnpaused(clients []resident.Client) map[string]int {
 }
 
 // Serve handles Topic.
-func (c *Counter) Serve(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var r request
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, err
-	}
-	return json.Marshal(page(c.local(r.Scope), r))
+func (c *Counter) Serve(_ context.Context, r request) (reply, error) {
+	return page(c.local(r.Scope), r), nil
 }
 
 func page(all routing.AffectedClients, r request) reply {
@@ -185,10 +180,7 @@ func (c *Counter) Census(ctx context.Context, scope routing.Scope, everywhere bo
 func (c *Counter) gather(ctx context.Context, scope routing.Scope, pages int) (census routing.AffectedClients, needed int, failures string) {
 	census = routing.AffectedClients{ByBucket: map[string]int{}, Unpaused: map[string]int{}}
 	for page := range pages {
-		payload, _ := json.Marshal(request{scope, page, pages}) // encoding plain values cannot fail
-		calling, cancel := context.WithTimeout(ctx, callTimeout)
-		results := c.CallAll(calling, Topic, payload)
-		cancel()
+		results := c.CallAll.JSON(ctx, callTimeout, Topic, request{scope, page, pages})
 		for i, result := range results {
 			var r reply
 			results[i].Err = result.Decode(&r)

@@ -115,9 +115,7 @@ func (c *Reviewer) Serve(context.Context, string, []byte) ([]byte, error) {
 // fetchOtherShares returns the client counts of all other processes by bucket, and describes the processes that have
 // not sent theirs.
 func (c *Reviewer) fetchOtherShares(ctx context.Context) (shares map[string][]conversion.Share, missing string) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	results := slices.DeleteFunc(c.callAll(ctx, Topic, nil), func(r fleet.Result) bool { return r.Self })
+	results := slices.DeleteFunc(c.callAll.Within(ctx, callTimeout, Topic, nil), func(r fleet.Result) bool { return r.Self })
 	shares = map[string][]conversion.Share{}
 	for i, r := range results {
 		var theirs map[string]conversion.Share

@@ -18,14 +18,12 @@ const (
 // AskOthers is for a node that has just started, and needs a moment to find the others. It repeats a call until
 // another node has sent a reply that is not empty or cannot send one, or until no node fails. It returns the results
 // of the other nodes, or nil if ctx ends first.
-func AskOthers(ctx context.Context, callAll func(context.Context, string, []byte) []Result, topic string, payload []byte) []Result {
+func AskOthers(ctx context.Context, callAll CallFunc, topic string, payload []byte) []Result {
 	responded := func(r Result) bool {
 		return len(r.Reply) > 0 || errors.Is(r.Err, ErrOlderVersion) || errors.Is(r.Err, ErrUntrusted)
 	}
 	for {
-		attempt, cancel := context.WithTimeout(ctx, askTimeout)
-		results := slices.DeleteFunc(callAll(attempt, topic, payload), func(r Result) bool { return r.Self })
-		cancel()
+		results := slices.DeleteFunc(callAll.Within(ctx, askTimeout, topic, payload), func(r Result) bool { return r.Self })
 		if slices.ContainsFunc(results, responded) || !slices.ContainsFunc(results, func(r Result) bool { return r.Err != nil }) {
 			return results
 		}

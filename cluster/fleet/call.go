@@ -60,8 +60,36 @@ const UnknownNodes = "(other nodes)"
 // gives up. Handlers run concurrently.
 type Handler func(ctx context.Context, from string, payload []byte) ([]byte, error)
 
+// JSONHandler returns the Handler of a topic whose request and reply are JSON.
+func JSONHandler[Request, Reply any](serve func(context.Context, Request) (Reply, error)) Handler {
+	return func(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+		var request Request
+		if err := json.Unmarshal(payload, &request); err != nil {
+			return nil, fmt.Errorf("invalid request: %w", err)
+		}
+		reply, err := serve(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	}
+}
+
 // CallFunc is the type of CallAll.
-type CallFunc = func(ctx context.Context, topic string, payload []byte) []Result
+type CallFunc func(ctx context.Context, topic string, payload []byte) []Result
+
+// Within calls all nodes, and waits no longer than timeout.
+func (callAll CallFunc) Within(ctx context.Context, timeout time.Duration, topic string, payload []byte) []Result {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return callAll(ctx, topic, payload)
+}
+
+// JSON is like Within for a topic with a JSONHandler. The request must consist of plain values.
+func (callAll CallFunc) JSON(ctx context.Context, timeout time.Duration, topic string, request any) []Result {
+	payload, _ := json.Marshal(request) // encoding plain values cannot fail
+	return callAll.Within(ctx, timeout, topic, payload)
+}
 
 // Result is one node's result of a CallAll.
 type Result struct {

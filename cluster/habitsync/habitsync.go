@@ -35,12 +35,12 @@ type message struct {
 type Sync struct {
 	Table namehabits.Table
 
-	callAll func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	callAll fleet.CallFunc
 	learned chan struct{}
 }
 
 // New returns a Sync with an empty table.
-func New(callAll func(ctx context.Context, topic string, payload []byte) []fleet.Result) *Sync {
+func New(callAll fleet.CallFunc) *Sync {
 	s := &Sync{callAll: callAll, learned: make(chan struct{}, 1)}
 	s.Table.Learned = func() {
 		select {
@@ -84,9 +84,7 @@ func (s *Sync) Fetch(ctx context.Context) { s.exchange(ctx, false) }
 
 // exchange ignores failures. A process of an older release has nothing to add, and the next comparison reaches any other.
 func (s *Sync) exchange(ctx context.Context, sendsEntries bool) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	for _, r := range s.callAll(ctx, Topic, s.encode(sendsEntries)) {
+	for _, r := range s.callAll.Within(ctx, callTimeout, Topic, s.encode(sendsEntries)) {
 		if r.Err == nil && !r.Self {
 			_, _ = s.merge(r.Reply)
 		}

@@ -123,7 +123,7 @@ func TestNewNodeGetsAllPagesOrDoesNotServe(t *testing.T) {
 		if calls++; calls == 3 {
 			return nil, fleet.ErrNoAnswer
 		}
-		return a.handleExchange(ctx, from, payload)
+		return fleet.JSONHandler(a.handleExchange)(ctx, from, payload)
 	}
 	b := w.start("b").routeTo("new").polled()
 	if b.NotReadyReason() == "" {

@@ -3,7 +3,6 @@ package pause
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
@@ -128,17 +127,13 @@ func (p *Pauses) mustMoveWith(tenant session.Pause, who session.Client, by rules
 	return p.o.Sessions.BucketOf(plain) == p.o.Sessions.BucketOf(who)
 }
 
-func (p *Pauses) handleProgress(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var pauses []session.Pause
-	if err := json.Unmarshal(payload, &pauses); err != nil {
-		return nil, err
-	}
+func (p *Pauses) handleProgress(_ context.Context, pauses []session.Pause) ([]moveProgress, error) {
 	entries := p.snapshot().pauses.byKey()
 	replies := make([]moveProgress, len(pauses))
 	for i, connected := range p.o.Sessions.LoginsOfPauses(pauses, maxOriginLogins) {
 		replies[i] = p.localMoveProgress(entry{Pause: pauses[i], At: entries[pauses[i].Key()].At}, connected)
 	}
-	return json.Marshal(replies)
+	return replies, nil
 }
 
 // surveyMoves is like survey with connected clients, and also collects the progress of each tenant's move.
@@ -147,8 +142,7 @@ func (p *Pauses) surveyMoves(ctx context.Context, pauses []session.Pause) (s sur
 	if s.unresponsive != "" {
 		return s
 	}
-	request, _ := json.Marshal(pauses)
-	results := p.call(ctx, replyTimeout, topicProgress, request)
+	results := p.call(ctx, replyTimeout, topicProgress, pauses)
 	s.progress = map[session.Pause]moveProgress{}
 	for i, r := range results {
 		replies, err := decodeList[moveProgress](r, len(pauses))

@@ -114,11 +114,11 @@ func (p *Pauses) Attach(o Options) error {
 		o.Log.Warn("failed to read the saved record of moves; using the fleet's", "err", err)
 	}
 	p.adopt(ctx, saved)
-	o.Fleet.Handle(topicExchange, p.handleExchange)
-	o.Fleet.Handle(topicPauseList, p.handlePauseList)
-	o.Fleet.Handle(topicLogins, p.handleLogins)
-	o.Fleet.Handle(topicRoutes, p.handleRoutes)
-	o.Fleet.Handle(topicProgress, p.handleProgress)
+	o.Fleet.Handle(topicExchange, fleet.JSONHandler(p.handleExchange))
+	o.Fleet.Handle(topicPauseList, fleet.JSONHandler(p.quiesce))
+	o.Fleet.Handle(topicLogins, fleet.JSONHandler(p.handleLogins))
+	o.Fleet.Handle(topicRoutes, fleet.JSONHandler(p.handleRoutes))
+	o.Fleet.Handle(topicProgress, fleet.JSONHandler(p.handleProgress))
 	if !o.Fleet.Alone() {
 		p.Invalidate()
 		o.Sessions.WatchMembership(p.checkSlotsExpired)

@@ -3,7 +3,6 @@ package pause
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -24,10 +23,8 @@ const (
 // replyTimeout is how long a node may take to respond, in addition to any wait for transactions.
 const replyTimeout = 5 * time.Second
 
-func (p *Pauses) call(ctx context.Context, within time.Duration, topic string, payload []byte) []fleet.Result {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	return p.o.Fleet.CallAll(ctx, topic, payload)
+func (p *Pauses) call(ctx context.Context, within time.Duration, topic string, request any) []fleet.Result {
+	return fleet.CallFunc(p.o.Fleet.CallAll).JSON(ctx, within, topic, request)
 }
 
 // decodeList decodes a reply that has n items. On an error, it returns n zero values.
@@ -78,14 +75,10 @@ type exchangeReply struct {
 	ServerNames bool `json:"server_names,omitempty"`
 }
 
-func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	var request exchangeRequest
-	if err := json.Unmarshal(payload, &request); err != nil {
-		return nil, err
-	}
+func (p *Pauses) handleExchange(ctx context.Context, request exchangeRequest) (exchangeReply, error) {
 	news, err := request.Record.decode()
 	if err != nil {
-		return nil, err
+		return exchangeReply{}, err
 	}
 	reply := exchangeReply{Current: p.isCurrent(), ServerNames: true}
 	r := p.adopt(ctx, news)
@@ -99,7 +92,7 @@ func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) (
 		r.moves, reply.Next = r.moves.page(request.Page.Outline, request.Page.From, cmp.Or(p.o.pageLimit, maxPage))
 	}
 	reply.Record = r.encoded()
-	return json.Marshal(reply)
+	return reply, nil
 }
 
 // exchangeResults holds the call results of an exchange, and the decoded reply for each at the same index.
@@ -144,10 +137,10 @@ func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about [
 	if len(about) == 1 {
 		only = about[0]
 	}
-	request, _ := json.Marshal(exchangeRequest{
+	request := exchangeRequest{
 		Record: record{own.pauses, moves{}.with(news...)}.encoded(), Digest: own.moves.digest, About: only,
 		Page: pageRequest{own.moves.outline(), from}, Buckets: p.bucketSnapshot(),
-	})
+	}
 	results := p.call(ctx, within, topicExchange, request)
 	a := exchangeResults{about, results, make([]exchangeReply, len(results))}
 	for i, r := range results {

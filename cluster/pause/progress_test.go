@@ -38,7 +38,7 @@ func TestProgressOfASilentNode(t *testing.T) {
 	a, b := pausedPair(t)
 	b.handlers[topicProgress] = func(context.Context, string, []byte) ([]byte, error) { return nil, fleet.ErrNoAnswer }
 	wantError(t, a.resume(false), "the mapping of some nodes is unknown")
-	b.handlers[topicProgress] = b.handleProgress
+	b.handlers[topicProgress] = fleet.JSONHandler(b.handleProgress)
 	wantError(t, a.resume(false), "")
 }
 

@@ -2,7 +2,6 @@ package pause
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -77,7 +76,7 @@ func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, 
 		}
 	}
 	wait = max(wait, 0)
-	request, _ := json.Marshal(pauseRequest{State: p.snapshot().pauses, Pauses: b.pauses(), Wait: wait, KeepIdle: keepIdle})
+	request := pauseRequest{State: p.snapshot().pauses, Pauses: b.pauses(), Wait: wait, KeepIdle: keepIdle}
 	for _, r := range p.call(ctx, wait+replyTimeout, topicPauseList, request) {
 		replies, err := decodeList[pauseReply](r, len(b))
 		for i := range b {
@@ -85,18 +84,6 @@ func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, 
 		}
 	}
 	return problems
-}
-
-func (p *Pauses) handlePauseList(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	var r pauseRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, err
-	}
-	replies, err := p.quiesce(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(replies)
 }
 
 // quiesce puts pauses in force on this node, waits for their clients, and closes the idle connections

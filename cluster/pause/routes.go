@@ -33,32 +33,23 @@ type routesReply struct {
 	Buckets []string `json:"buckets"` // the bucket for each login in the request
 }
 
-func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var r routesRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, err
-	}
+func (p *Pauses) handleRoutes(_ context.Context, r routesRequest) (routesReply, error) {
 	var reply routesReply
 	for _, who := range r.Logins {
 		reply.Buckets = append(reply.Buckets, p.o.Sessions.BucketOf(who))
 	}
-	return json.Marshal(reply)
+	return reply, nil
 }
 
-func (p *Pauses) handleLogins(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var pauses []session.Pause
-	if err := json.Unmarshal(payload, &pauses); err != nil {
-		return nil, err
-	}
-	return json.Marshal(p.o.Sessions.LoginsOfPauses(pauses, maxLogins))
+func (p *Pauses) handleLogins(_ context.Context, pauses []session.Pause) ([][]session.Client, error) {
+	return p.o.Sessions.LoginsOfPauses(pauses, maxLogins), nil
 }
 
 // clientLogins asks every node for the logins of each pause's clients. silent describes the nodes that
 // gave no valid reply, and the logins are then incomplete.
 func (p *Pauses) clientLogins(ctx context.Context, pauses []session.Pause) (logins map[session.Pause][]session.Client, silent string) {
 	logins = map[session.Pause][]session.Client{}
-	request, _ := json.Marshal(pauses)
-	results := p.call(ctx, replyTimeout, topicLogins, request)
+	results := p.call(ctx, replyTimeout, topicLogins, pauses)
 	for i, r := range results {
 		var lists [][]session.Client
 		lists, results[i].Err = decodeList[[]session.Client](r, len(pauses))
@@ -89,8 +80,7 @@ func (p *Pauses) routes(ctx context.Context, logins []session.Client) (routes ma
 		if len(part) == 0 {
 			break
 		}
-		request, _ := json.Marshal(routesRequest{Logins: part})
-		results := p.call(ctx, replyTimeout, topicRoutes, request)
+		results := p.call(ctx, replyTimeout, topicRoutes, routesRequest{Logins: part})
 		for i, r := range results {
 			var reply routesReply
 			switch results[i].Err = r.Decode(&reply); {

@@ -77,9 +77,7 @@ func (s *Survey) run(ctx context.Context, request []byte) (silent []string, _ er
 // callOnce calls all nodes once, and returns those that are worth waiting for. unknown means that no node has answered, and
 // that the list of nodes may be incomplete.
 func (s *Survey) callOnce(ctx context.Context, request []byte) (silent []string, unknown bool) {
-	ctx, cancel := context.WithTimeout(ctx, discoveryTime)
-	defer cancel()
-	for _, r := range s.CallAll(ctx, routing.RefusalTopic, request) {
+	for _, r := range s.CallAll.Within(ctx, discoveryTime, routing.RefusalTopic, request) {
 		if r.Err == nil && !r.Self {
 			s.replies[r.Process] = r.Reply
 		}

@@ -56,10 +56,7 @@ func (r *Relay) Announce(bucketID string, revoked bucket.Revoked) {
 	}
 	r.Workers.Go(func() {
 		defer r.inFlight.Add(-1)
-		ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
-		defer cancel()
-		payload, _ := json.Marshal(warning{revoked, bucketID}) // encoding plain values cannot fail
-		failures := fleet.Failures(r.CallAll(ctx, topic, payload))
+		failures := fleet.Failures(r.CallAll.JSON(context.Background(), announceTimeout, topic, warning{revoked, bucketID}))
 		r.Log.Warn("server refused a previously accepted login; it will be retried at most once for connected clients",
 			"bucket", bucketID, "user", revoked.User, "database", revoked.Database, "nodes_not_warned", failures)
 	})

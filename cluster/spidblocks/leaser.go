@@ -4,7 +4,6 @@ package spidblocks
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -39,7 +38,7 @@ type Leaser struct {
 	Self    limits.Process
 	Store   *Store     // nil on a standalone node
 	Clients func() int // returns the number of the process's client connections
-	CallAll func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	CallAll fleet.CallFunc
 	Log     *slog.Logger
 
 	others others
@@ -51,15 +50,11 @@ func (l *Leaser) Shortage() bool { return l.scarce.Load() }
 
 // Serve handles Topic. It records the caller's holdings before it reads its own, so that one of two concurrent
 // claims sees the other.
-func (l *Leaser) Serve(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var theirs announcement
-	if err := json.Unmarshal(payload, &theirs); err != nil {
-		return nil, err
-	}
+func (l *Leaser) Serve(_ context.Context, theirs announcement) (announcement, error) {
 	if theirs.Process != l.Self {
 		l.record(theirs.Process, theirs.Holdings)
 	}
-	return json.Marshal(announcement{l.Self, l.Pool.Holdings()})
+	return announcement{l.Self, l.Pool.Holdings()}, nil
 }
 
 // record stores the holdings of another process. It returns false if too many processes are known.
@@ -142,10 +137,7 @@ func (l *Leaser) round(ctx context.Context) (unknown string) {
 
 // call sends the holdings of this process to all processes.
 func (l *Leaser) call(ctx context.Context, own spidalias.Holdings) []fleet.Result {
-	payload, _ := json.Marshal(announcement{l.Self, own}) // encoding plain values cannot fail
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	return l.CallAll(ctx, Topic, payload)
+	return l.CallAll.JSON(ctx, stepTimeout, Topic, announcement{l.Self, own})
 }
 
 // Retire hands the lease over, once an upgrade has replaced this process and it accepts no more clients.

@@ -106,7 +106,7 @@ func (f *testFleet) start(node string) *member {
 			case to.silent || m.silent:
 				r.Err = fleet.ErrUnreachable
 			default:
-				r.Reply, r.Err = to.Serve(ctx, m.Self.Name(), payload)
+				r.Reply, r.Err = fleet.JSONHandler(to.Serve)(ctx, m.Self.Name(), payload)
 			}
 			results = append(results, r)
 		}

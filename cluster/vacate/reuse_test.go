@@ -21,7 +21,7 @@ func TestOnlyTheAnnouncerAllowsReuse(t *testing.T) {
 				return func() bool { return true }
 			}, slog.New(slog.DiscardHandler))
 			defer r.Close()
-			_, err := r.Receive(t.Context(), "a", []byte(`{"items":[{"id":1,"state":"running","bucket":"b","address":"s:1","login":"u"`+field+`}]}`))
+			_, err := fleet.JSONHandler(r.Receive)(t.Context(), "a", []byte(`{"items":[{"id":1,"state":"running","bucket":"b","address":"s:1","login":"u"`+field+`}]}`))
 			if err != nil || got.Login != "u" || got.Reuse != want {
 				t.Errorf("%q: %+v, %v", field, got, err)
 			}

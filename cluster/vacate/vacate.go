@@ -8,7 +8,6 @@ package vacate
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -173,14 +172,10 @@ func (r *Relay) await(t Target, closed func() bool, sent []receipt) (late []stri
 	return late
 }
 
-// Receive is the fleet.Handler of Topic. It returns when the idle connections are closed.
-func (r *Relay) Receive(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var m message
-	if err := json.Unmarshal(payload, &m); err != nil {
-		return nil, fmt.Errorf("invalid request to close connections: %w", err)
-	}
+// Receive handles Topic. It returns when the idle connections are closed.
+func (r *Relay) Receive(_ context.Context, m message) (reply, error) {
 	if len(m.Items) > maxBatch {
-		return nil, fmt.Errorf("%d requests to close connections in one call, the limit is %d", len(m.Items), maxBatch)
+		return reply{}, fmt.Errorf("%d requests to close connections in one call, the limit is %d", len(m.Items), maxBatch)
 	}
 	onward := slices.DeleteFunc(r.network.Recipients(), func(to fleet.Recipient) bool { return to.Sibling == m.Sibling })
 	var (
@@ -202,7 +197,7 @@ func (r *Relay) Receive(_ context.Context, _ string, payload []byte) ([]byte, er
 		})
 	}
 	all.Wait()
-	return json.Marshal(result)
+	return result, nil
 }
 
 // tasks owns the goroutines of a Relay.

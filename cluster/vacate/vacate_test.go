@@ -82,7 +82,7 @@ func (p *process) Call(ctx context.Context, to limits.Process, _ string, payload
 	if err != nil {
 		return nil, err
 	}
-	return o.Receive(ctx, p.id.Name(), payload)
+	return fleet.JSONHandler(o.Receive)(ctx, p.id.Name(), payload)
 }
 
 func (*process) Unreachable(context.Context) []string { return nil }
@@ -227,7 +227,7 @@ func TestVersion1(t *testing.T) {
 		return func() bool { return target.Login == "" }
 	}, slog.New(slog.DiscardHandler))
 	defer r.Close()
-	reply, err := r.Receive(t.Context(), "a", []byte(version1))
+	reply, err := fleet.JSONHandler(r.Receive)(t.Context(), "a", []byte(version1))
 	if want := []Target{app1, {Bucket: "b1", Address: "db:1433", Login: "shop"}}; err != nil || string(reply) != `{"unfinished":[8]}` || !slices.Equal(got, want) {
 		t.Errorf("vacated %+v, replied %s, %v", got, reply, err)
 	}
@@ -240,7 +240,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			p := start(t, "a#1")
-			_, _ = p.Receive(t.Context(), "b", payload)
+			_, _ = fleet.JSONHandler(p.Receive)(t.Context(), "b", payload)
 			<-time.After(leaseTime)
 			synctest.Wait()
 			if len(p.leases.byID) > 0 {

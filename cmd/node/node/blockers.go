@@ -1,6 +1,9 @@
 package node
 
-import "sluice.internal/sluice.git/cluster/blockers"
+import (
+	"sluice.internal/sluice.git/cluster/blockers"
+	"sluice.internal/sluice.git/cluster/fleet"
+)
 
 // attachBlockers creates the monitor of head blockers, and lets other nodes call it.
 func attachBlockers(n *Node) {
@@ -13,6 +16,6 @@ func attachBlockers(n *Node) {
 		return all
 	}
 	n.blockers = &blockers.Monitor{Buckets: inspected, Sessions: n.sessions, CallAll: n.fleet.CallAll, Log: n.log.Logger}
-	n.fleet.Handle(blockers.AnswersTopic, n.blockers.ServeAnswers)
-	n.fleet.Handle(blockers.CensusTopic, n.blockers.ServeCensus)
+	n.fleet.Handle(blockers.AnswersTopic, fleet.JSONHandler(n.blockers.ServeAnswers))
+	n.fleet.Handle(blockers.CensusTopic, fleet.JSONHandler(n.blockers.ServeCensus))
 }

@@ -38,7 +38,6 @@ import (
 	"sluice.internal/sluice.git/cluster/historysync"
 	"sluice.internal/sluice.git/cluster/lifecycle"
 	"sluice.internal/sluice.git/cluster/pause"
-	"sluice.internal/sluice.git/cluster/reportcall"
 	"sluice.internal/sluice.git/cluster/revocations"
 	"sluice.internal/sluice.git/cluster/spidblocks"
 	"sluice.internal/sluice.git/cluster/vacate"
@@ -243,7 +242,7 @@ func (n *Node) assemble(o Options) error {
 		names, unlisted = n.fleet.Register("directory"), n.fleet.Register("unlisted")
 	}
 	census := &clientcensus.Counter{Sessions: n.sessions, PausedBuckets: n.pausedBuckets, CallAll: n.fleet.CallAll, Alone: n.fleet.Alone(), Log: n.log.Logger}
-	n.fleet.Handle(clientcensus.Topic, census.Serve)
+	n.fleet.Handle(clientcensus.Topic, fleet.JSONHandler(census.Serve))
 	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names, Unlisted: unlisted,
 		Replaced: func() bool { return n.life.Phase().Replaced() }, LookupHost: n.resolver(), NoStateDir: o.NoStateDir,
@@ -264,7 +263,7 @@ func (n *Node) assemble(o Options) error {
 	n.agreement.Log = n.log.Logger
 	n.agreement.CallEach, n.agreement.Reread = n.fleet.CallEach, n.routing.Reread
 	n.fleet.HandlePublic(agreement.Topic, n.agreement.ServeDigest)
-	n.fleet.HandlePublic(agreement.DetailTopic, n.agreement.ServeDetail)
+	n.fleet.HandlePublic(agreement.DetailTopic, fleet.JSONHandler(n.agreement.ServeDetail))
 	n.fleet.Handle(routing.RefusalTopic, n.routing.ServeRefusal)
 	n.fleet.Handle(directorycopy.Topic, directorycopy.Handler(n.routing.Offered))
 	n.conversions = conversionreview.New(n.sessions, n.config, n.fleet.CallAll, n.log.Logger)
@@ -282,10 +281,10 @@ func (n *Node) assemble(o Options) error {
 	}
 	n.status.Tables["help"], n.status.Pauses = console.Help, &n.pauses
 	console.ServeFleet(n, n.status, n.log.Audit())
-	n.fleet.Handle(reportcall.Topic, reportcall.Handler(n.answerReport))
+	n.fleet.Handle(reportTopic, fleet.JSONHandler(n.answerReport))
 	n.fleet.Handle(historysync.InheritanceTopic, n.history.ServeInheritance)
 	n.fleet.Handle(historysync.OwnTopic, n.history.ServeOwn)
-	n.fleet.Handle(pageTopic, n.servePage)
+	n.fleet.Handle(pageTopic, fleet.JSONHandler(n.servePage))
 	n.fleet.HandlePublic(conversionreview.Topic, n.conversions.Serve)
 	n.fleet.Handle(revocations.RefusedTopic, n.revocations.Serve)
 	n.fleet.Handle(revocations.ConfirmedTopic, n.revocations.Serve)

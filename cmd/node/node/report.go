@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -9,9 +10,16 @@ import (
 	"sluice.internal/sluice.git/admin/remedy"
 	"sluice.internal/sluice.git/admin/report"
 	"sluice.internal/sluice.git/admin/status"
-	"sluice.internal/sluice.git/cluster/reportcall"
 	"sluice.internal/sluice.git/configs"
 )
+
+// reportTopic is the topic of the calls that gather the nodes' parts of a report. A part has its own version.
+const reportTopic = "report/1"
+
+type reportRequest struct {
+	Caller console.Caller `json:"caller"`
+	Query  report.Query   `json:"query"`
+}
 
 // report collects the readiness report from this node or from all nodes.
 func (n *Node) report(ctx context.Context, who, role string, q report.Query) report.Report {
@@ -24,26 +32,28 @@ func (n *Node) reportParts(ctx context.Context, who, role string, q report.Query
 		return []report.Part{n.observations(q)}
 	}
 	var parts []report.Part
-	reportcall.Gather(ctx, n.fleet.CallAll, console.NewCaller(n.config().Admin, who, role), q, func(node string, part report.Part, err error) {
-		if err != nil {
+	payload, _ := json.Marshal(reportRequest{console.NewCaller(n.config().Admin, who, role), q}) // encoding plain values cannot fail
+	for _, r := range n.fleet.CallAll(ctx, reportTopic, payload) {
+		var part report.Part
+		if err := r.Decode(&part); err != nil {
 			part = report.Part{Error: err.Error()}
 		}
-		part.Node = node
+		part.Node = r.Node
 		parts = append(parts, part)
-	})
+	}
 	return parts
 }
 
 // answerReport returns this node's part to another node.
-func (n *Node) answerReport(caller console.Caller, q report.Query) (report.Part, error) {
+func (n *Node) answerReport(_ context.Context, r reportRequest) (report.Part, error) {
 	role := configs.RoleStats
-	if q.Reset {
+	if r.Query.Reset {
 		role = configs.RoleOperator
 	}
-	if !caller.Has(n.config().Admin, role) {
+	if !r.Caller.Has(n.config().Admin, role) {
 		return report.Part{}, fmt.Errorf("permission denied: the user or token does not have the role %s on this node", role)
 	}
-	return n.observations(q), nil
+	return n.observations(r.Query), nil
 }
 
 // observations returns this node's part of the report.

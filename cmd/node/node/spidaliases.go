@@ -1,6 +1,9 @@
 package node
 
-import "sluice.internal/sluice.git/cluster/spidblocks"
+import (
+	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/cluster/spidblocks"
+)
 
 // attachAliases connects the leases of aliases for @@SPID to the fleet.
 func attachAliases(n *Node) {
@@ -12,7 +15,7 @@ func attachAliases(n *Node) {
 	if !n.fleet.Alone() {
 		l.Store = spidblocks.OpenStore(n.fleet.Register)
 	}
-	n.fleet.HandlePublic(spidblocks.Topic, l.Serve)
+	n.fleet.HandlePublic(spidblocks.Topic, fleet.JSONHandler(l.Serve))
 }
 
 // joins is called before the node joins or rejoins the ledger. The fleet may have changed anything in its absence.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
@@ -50,11 +49,7 @@ func (n *Node) askNodes(ctx context.Context, who, role string, q status.PageQuer
 	}
 }
 
-func (n *Node) servePage(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	var r pageRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, fmt.Errorf("invalid status page request: %w", err)
-	}
+func (n *Node) servePage(ctx context.Context, r pageRequest) (any, error) {
 	if !r.Caller.Has(n.config().Admin, configs.RoleStats) {
 		return nil, errors.New("permission denied: the user or token does not have the role stats on this node")
 	}
@@ -62,13 +57,13 @@ func (n *Node) servePage(ctx context.Context, _ string, payload []byte) ([]byte,
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pageInspectTimeout)
 	defer cancel()
 	if len(r.Buckets) > 0 {
-		return json.Marshal(n.status.BackendsOf(ctx, r.Buckets))
+		return n.status.BackendsOf(ctx, r.Buckets), nil
 	}
 	if r.Search == nil {
-		return json.Marshal(n.status.Summary(ctx))
+		return n.status.Summary(ctx), nil
 	}
 	if err := r.Search.Check(); err != nil {
 		return nil, err
 	}
-	return json.Marshal(n.status.Search(ctx, *r.Search))
+	return n.status.Search(ctx, *r.Search), nil
 }

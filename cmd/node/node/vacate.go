@@ -18,7 +18,7 @@ func attachVacating(n *Node) {
 	n.vacating = vacate.New(fleet.NewVacateNetwork(n.fleet), func(t vacate.Target, ended <-chan struct{}) func() bool {
 		return vacateBuckets(n.bucketList(), t, ended)
 	}, n.log.Logger)
-	n.fleet.HandlePublic(vacate.Topic, n.vacating.Receive)
+	n.fleet.HandlePublic(vacate.Topic, fleet.JSONHandler(n.vacating.Receive))
 	n.sessions.Alone = func() bool { return n.fleet.Alone() && !n.fleet.Overlapping() }
 	n.sessions.Vacate = func(id, database, login string, ended <-chan struct{}, reuse bool) {
 		// The client's request runs even if a node has not confirmed. The vacate.Relay has logged the error.
