@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/directory"
 	"sluice.internal/sluice.git/routing/rules"
 	"sluice.internal/sluice.git/tds"
@@ -142,10 +143,7 @@ func (l *Live) commit(t *Table) {
 	}
 	l.commitKept(l.Table().kept, t)
 	l.table.Store(t)
-	select {
-	case l.reloaded <- struct{}{}:
-	default:
-	}
+	sleep.Wake(l.reloaded)
 }
 
 // commitKept saves and logs the databases that t keeps, if they are not the previous ones.

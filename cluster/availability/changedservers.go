@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket/prelogin"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -40,10 +41,7 @@ func NewChangedServers(buckets func() []Bucket) *ChangedServers {
 // Schedule makes Run test the buckets with these ids.
 func (c *ChangedServers) Schedule(ids map[string]bool) {
 	c.markPending(ids)
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	sleep.Wake(c.wake)
 }
 
 // Run performs the scheduled and repeated tests until ctx ends.

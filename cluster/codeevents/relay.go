@@ -133,14 +133,7 @@ func (r *Relay) record(p bucketChange, journals ...*journal) {
 		j.add(p, time.Now())
 	}
 	r.mu.Unlock()
-	r.signal()
-}
-
-func (r *Relay) signal() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	sleep.Wake(r.wake)
 }
 
 // Receive is the fleet.Handler of Topic.
@@ -217,7 +210,7 @@ func (r *Relay) startSend(ctx context.Context, sending *sync.WaitGroup, p limits
 		r.mu.Lock()
 		to.busy = false
 		r.mu.Unlock()
-		r.signal()
+		sleep.Wake(r.wake)
 	})
 }
 

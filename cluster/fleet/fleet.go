@@ -237,10 +237,8 @@ func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() b
 			return
 		}
 		if crashed() {
-			t := time.NewTimer(crashCloseDelay)
-			defer t.Stop()
 			select {
-			case <-t.C:
+			case <-time.After(crashCloseDelay):
 			case <-f.keeper.Done():
 				return
 			}

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/gossip"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -112,12 +113,7 @@ func (f *Fleet) startGossip(c configs.Gossip, key []byte, l *gossip.Links) (*gos
 		},
 		BindAddr: c.BindAddr, BindPort: c.BindPort, AdvertiseAddr: c.AdvertiseAddr, Join: c.Join,
 		Preset: gossip.Preset(c.Preset), SecretKey: key, Log: f.log,
-		OnChange: func() {
-			select {
-			case f.changed <- struct{}{}:
-			default:
-			}
-		},
+		OnChange: func() { sleep.Wake(f.changed) },
 	})
 }
 
@@ -209,10 +205,7 @@ func (f *Fleet) Leave(ctx context.Context, closed bool) {
 	}
 	left := make(chan struct{}, 1)
 	done := func(struct{}) error {
-		select {
-		case left <- struct{}{}:
-		default:
-		}
+		sleep.Wake(left)
 		return nil
 	}
 	if closed && f.keeper.Tell(keeper.Quit{Done: done}) == nil {

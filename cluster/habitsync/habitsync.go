@@ -12,6 +12,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/namehabits"
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // Topic is the topic of the call between processes.
@@ -42,12 +43,7 @@ type Sync struct {
 // New returns a Sync with an empty table.
 func New(callAll fleet.CallFunc) *Sync {
 	s := &Sync{callAll: callAll, learned: make(chan struct{}, 1)}
-	s.Table.Learned = func() {
-		select {
-		case s.learned <- struct{}{}:
-		default:
-		}
-	}
+	s.Table.Learned = func() { sleep.Wake(s.learned) }
 	return s
 }
 
@@ -68,11 +64,7 @@ func (s *Sync) Run(ctx context.Context) {
 			return
 		case <-s.learned:
 			s.exchange(ctx, true)
-			// A burst of habits is sent together.
-			select {
-			case <-ctx.Done():
-			case <-time.After(minPause):
-			}
+			sleep.For(ctx, minPause) // a burst of habits is sent together
 		case <-time.After(pause):
 			s.Fetch(ctx)
 		}

@@ -90,11 +90,9 @@ func (l *Leaser) Run(ctx context.Context) {
 
 // sleep returns false if ctx has ended.
 func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
-	case <-timer.C:
+	case <-time.After(d):
 	case <-wake:
 	}
 	return ctx.Err() == nil

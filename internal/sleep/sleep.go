@@ -1,4 +1,4 @@
-// Package sleep has pauses that a context can end.
+// Package sleep has pauses that a context or another goroutine can end.
 package sleep
 
 import (
@@ -16,5 +16,14 @@ func Until(ctx context.Context, due <-chan time.Time) bool {
 		return false
 	case <-due:
 		return true
+	}
+}
+
+// Wake signals the goroutine that waits on c, without blocking. c must have a capacity of 1, so that a signal stays
+// pending while that goroutine is busy.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

@@ -41,8 +41,8 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 	if before.Size() > maxFileSize {
 		return nil, fmt.Errorf("too large: the limit is %d MiB", maxFileSize>>20)
 	}
-	if err := waitUntilSettled(ctx, before); err != nil {
-		return nil, err
+	if !waitUntilSettled(ctx, before) {
+		return nil, ctx.Err()
 	}
 	m, parseErr := parseIfChanged(f, before.Size(), key, bucketIDs, earlier)
 	after, err := f.Stat()
@@ -83,12 +83,10 @@ func parseIfChanged(f io.ReaderAt, size int64, key configs.DirectoryKey, bucketI
 	return m, err
 }
 
-// waitUntilSettled waits until the file's modification time is at least settleTime in the past.
-func waitUntilSettled(ctx context.Context, file os.FileInfo) error {
-	if !sleep.For(ctx, min(settleTime, settleTime-time.Since(file.ModTime()))) {
-		return ctx.Err()
-	}
-	return nil
+// waitUntilSettled waits until the file's modification time is at least settleTime in the past. It returns false if ctx
+// ends first.
+func waitUntilSettled(ctx context.Context, file os.FileInfo) bool {
+	return sleep.For(ctx, min(settleTime, settleTime-time.Since(file.ModTime())))
 }
 
 // sameVersion reports whether a file is unchanged. nil stands for one that does not exist.
@@ -107,5 +105,5 @@ func (s *State) Outdated(ctx context.Context, d configs.Directory) bool {
 		return s != nil
 	}
 	now, err := os.Stat(d.File)
-	return !sameVersion(s.file, now) && (err != nil || waitUntilSettled(ctx, now) == nil)
+	return !sameVersion(s.file, now) && (err != nil || waitUntilSettled(ctx, now))
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -82,12 +84,7 @@ func (r *Rereader) wakeLogins() {
 	r.progress = make(chan struct{})
 }
 
-func (r *Rereader) schedule() {
-	select {
-	case r.requested <- struct{}{}:
-	default:
-	}
-}
+func (r *Rereader) schedule() { sleep.Wake(r.requested) }
 
 // pauseAfter returns the pause after a read that lasted for took. Normally, reads then use at most a fifth of the
 // time. But a login may have to wait for two reads and the pause between them. If that would not fit well into
@@ -135,12 +132,7 @@ func (r *Rereader) Request(mayMisroute bool, routes func(*Mapping) bool) (wait f
 
 // Expedite shortens the pause before the next read to its minimum. It is for an operator's command,
 // during which a tenant may be paused.
-func (r *Rereader) Expedite() {
-	select {
-	case r.expedited <- struct{}{}:
-	default:
-	}
-}
+func (r *Rereader) Expedite() { sleep.Wake(r.expedited) }
 
 // awaitEndOfPause waits until the next read may begin. It returns false if ctx ends first.
 func (r *Rereader) awaitEndOfPause(ctx context.Context) bool {

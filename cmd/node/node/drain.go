@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cluster/lifecycle"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 const (
@@ -17,12 +18,7 @@ const (
 )
 
 // Stop asks the node's owner to drain it, by signaling the channel that Stopping returns.
-func (n *Node) Stop() {
-	select {
-	case n.stop <- struct{}{}:
-	default:
-	}
-}
+func (n *Node) Stop() { sleep.Wake(n.stop) }
 
 // Stopping receives a value when an operator requests a drain.
 func (n *Node) Stopping() <-chan struct{} { return n.stop }

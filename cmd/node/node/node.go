@@ -51,6 +51,7 @@ import (
 	"sluice.internal/sluice.git/internal/platform/crashes"
 	"sluice.internal/sluice.git/internal/platform/sockets"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/routing"
 )
@@ -373,10 +374,8 @@ func (n *Node) logStart() {
 	log.Info("started; not ready for clients yet", "why", why)
 	n.background.Go(func() {
 		for n.notReadyReason() != "" {
-			select {
-			case <-n.runCtx.Done():
+			if !sleep.For(n.runCtx, portCheckInterval) {
 				return
-			case <-time.After(portCheckInterval):
 			}
 		}
 		log.Info("serving")

@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/netio/neterr"
 	"sluice.internal/sluice.git/internal/platform/sockets"
+	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing"
 )
 
@@ -86,10 +87,8 @@ func (s startup) AwaitReady(ctx context.Context) error {
 		return errors.New(whyNotInFleet(n.fleet.View(), n.ledgerRecoveryTime))
 	}
 	for why := n.pauses.NotReadyReason(); why != ""; why = n.pauses.NotReadyReason() {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, drainPoll) {
 			return errors.New(why)
-		case <-time.After(drainPoll):
 		}
 	}
 	if s.oldVersion != nil {
