@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"cmp"
 	"net"
 	"reflect"
 	"slices"
@@ -29,19 +30,14 @@ func LoadAccess(src Sources) (Access, error) {
 		return Access{}, err
 	}
 	secretFiles{given: c.origins, rank: rankOf(files), problems: &ps}.read(reflect.ValueOf(&c.Admin).Elem(), "admin")
-	a := Access{HealthAddr: net.JoinHostPort(c.Proxy.AdminAddr, strconv.Itoa(c.Proxy.HealthCheckPort)), DebugAddr: c.Admin.DebugAddr}
-	if a.DebugAddr == "" {
-		a.DebugAddr = a.HealthAddr
-	}
+	a := Access{HealthAddr: net.JoinHostPort(c.Proxy.AdminAddr, strconv.Itoa(c.Proxy.HealthCheckPort))}
+	a.DebugAddr = cmp.Or(c.Admin.DebugAddr, a.HealthAddr)
 	a.TokenErr = ps.errorForKeys("admin.token", "admin.token_file")
 	if a.TokenErr != nil {
 		return a, nil
 	}
 	from, _ := c.origins.find("admin.token")
-	a.Token, a.TokenFrom = c.Admin.Token, c.Admin.TokenFile
-	if a.TokenFrom == "" {
-		a.TokenFrom = from.String()
-	}
+	a.Token, a.TokenFrom = c.Admin.Token, cmp.Or(c.Admin.TokenFile, from.String())
 	if a.Token == "" {
 		a.TokenFrom, a.TokenErr = "", envErr
 	}

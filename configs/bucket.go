@@ -3,6 +3,7 @@ package configs
 import (
 	"cmp"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -134,7 +135,7 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 		ReserveConnections: or(b.ReserveConnections, c.Pool.ReserveConnections),
 		LoginRate:          or(b.LoginRate, c.Pool.LoginRate),
 		BackendTLS:         c.backendTLS(b),
-		Pooling:            c.Proxy.Pooling,
+		Pooling:            cmp.Or(b.Pooling, c.Proxy.Pooling),
 		Pins:               b.Pins.inheritFrom(Pins{}),
 		IgnoresErrors:      b.IgnoresErrors,
 		Timeouts:           c.ClientTimeouts(-1, -1, b),
@@ -142,9 +143,6 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 	e.LoginWait = c.loginWait(e)
 	e.InspectTransactions = or(b.InspectTransactions, c.Pool.InspectTransactions)
 	e.IdleBlockerTimeout = or(b.IdleBlockerTimeout, c.Proxy.IdleBlockerTimeout)
-	if b.Pooling != "" {
-		e.Pooling = b.Pooling
-	}
 	e.TrustsOnlyLoopback = e.BackendTLS.Mode.trustsAnyServer() && !b.hasTLSMode()
 	if e.BackendTLS.Mode.Verifies() {
 		e.authorities = c.caFiles[e.BackendTLS.CAFile].digest
@@ -183,18 +181,10 @@ func (c *Config) maxIdleTime() time.Duration {
 func (c *Config) backendTLS(b Bucket) BackendTLS {
 	t := c.BackendTLS
 	if own := b.BackendTLS; own != nil {
-		if own.Mode != "" {
-			t.Mode = own.Mode
-		}
-		if own.CAFile != "" {
-			t.CAFile = own.CAFile
-		}
-		if own.ServerName != "" {
-			t.ServerName = own.ServerName
-		}
-		if own.MinVersion != "" {
-			t.MinVersion = own.MinVersion
-		}
+		t.Mode = cmp.Or(own.Mode, t.Mode)
+		t.CAFile = cmp.Or(own.CAFile, t.CAFile)
+		t.ServerName = cmp.Or(own.ServerName, t.ServerName)
+		t.MinVersion = cmp.Or(own.MinVersion, t.MinVersion)
 		t.AllowSHA1 = t.AllowSHA1 || own.AllowSHA1
 		t.AllowRSAKeyExchange = t.AllowRSAKeyExchange || own.AllowRSAKeyExchange
 	}
@@ -230,12 +220,7 @@ func (b Bucket) DistinctDatabases() []string {
 }
 
 func containsFold(list []string, s string) bool {
-	for _, have := range list {
-		if strings.EqualFold(have, s) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(have string) bool { return strings.EqualFold(have, s) })
 }
 
 func or[T any](p *T, inherited T) T {

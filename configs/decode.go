@@ -30,9 +30,8 @@ func decode(m map[string]any, c *Config, from origins, ps *problems) {
 	for _, e := range decodeErrors(dec.Decode(m)) {
 		k, _ := lookup(keys, e.Name())
 		place, _ := from.find(e.Name())
-		p := problemAt(place, e.Name())
+		p := problemAt(place, e.Name(), describeType(k.typ))
 		p.Value = displayValue(k, place)
-		p.Want = describeType(k.typ)
 		p.Err = errors.Unwrap(e)
 		ps.add(p)
 	}
@@ -47,8 +46,7 @@ func removeUnknownKeys(m map[string]any, path string, keys []Key, from origins, 
 		if !ok || strings.Contains(name, "[") { // brackets appear in documented key paths, never in a real key
 			// Omit the value, because the misspelled key may hold a password.
 			place, _ := from.find(key)
-			p := problemAt(place, key)
-			p.Want = "unknown key"
+			p := problemAt(place, key, "unknown key")
 			if len(ps.list) < maxShownEntries { // suggestions are slow, and later problems are not shown
 				p.Want = unknownKey(keys, key)
 			}

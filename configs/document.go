@@ -138,8 +138,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		return nil, nil
 	}
 	if wrong := describePastedText(n.Value); wrong != "" && n.Style == 0 && !strings.HasPrefix(path, privatePrefix) {
-		p := problemAt(origin{source: b.source, line: n.Line}, path)
-		p.Want = wrong
+		p := problemAt(origin{source: b.source, line: n.Line}, path, wrong)
 		if !b.problems.warn(p) {
 			return mask, nil // a placeholder, so that the key is not also reported as missing
 		}
@@ -173,8 +172,7 @@ func (b *builder) fill(m map[string]any, n *yaml.Node, path string, merged bool)
 		}
 		if _, there := m[name]; there {
 			if !merged {
-				p := problemAt(origin{source: b.source, line: k.Line}, key)
-				p.Want = fmt.Sprintf("duplicate key, first set on line %d", b.origins[key].line)
+				p := problemAt(origin{source: b.source, line: k.Line}, key, fmt.Sprintf("duplicate key, first set on line %d", b.origins[key].line))
 				// Bypass add, which would suppress the problems inside the group.
 				b.problems.list = append(b.problems.list, p)
 			}
@@ -227,8 +225,7 @@ func (b *builder) checkEscapes(n *yaml.Node, path string) bool {
 	if !b.hasEscape(n) || path == "directory.query" || strings.HasPrefix(path, privatePrefix) {
 		return true
 	}
-	p := problemAt(origin{source: b.source, line: n.Line}, path)
-	p.Want = backslashHint
+	p := problemAt(origin{source: b.source, line: n.Line}, path, backslashHint)
 	if strings.HasSuffix(path, fileSuffix) || strings.HasSuffix(path, ".file") || strings.HasSuffix(path, "_dir") {
 		return b.problems.warn(p)
 	}
@@ -254,8 +251,7 @@ func (b *builder) warnIfCommentedOut(k, v *yaml.Node, path string) {
 }
 
 func (b *builder) warnOfComment(line int, path string) {
-	p := problemAt(origin{source: b.source, line: line}, path)
-	p.Want = "is cut off at the #, which starts a comment; put the whole value in quotation marks"
+	p := problemAt(origin{source: b.source, line: line}, path, "is cut off at the #, which starts a comment; put the whole value in quotation marks")
 	b.problems.warnings = append(b.problems.warnings, p.String())
 }
 
@@ -278,8 +274,7 @@ func (b *builder) reportUnquotedSecret(n *yaml.Node, path string) bool {
 	if !tagged && (n.Anchor == "" || n.Tag != "!!null") {
 		return false
 	}
-	p := problemAt(origin{source: b.source, line: n.Line}, path)
-	p.Want = "must be in quotation marks, because a leading ! or & has a special meaning in YAML"
+	p := problemAt(origin{source: b.source, line: n.Line}, path, "must be in quotation marks, because a leading ! or & has a special meaning in YAML")
 	b.problems.add(p)
 	return true
 }

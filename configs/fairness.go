@@ -43,9 +43,7 @@ func (v *checker) fairness() {
 		path := indexPath("fairness.tenants", i)
 		v.require(t.Tenant != "", path+".tenant", t.Tenant, "must be a tenant name or pattern")
 		v.require(t.Weight >= 0 && t.Weight <= 1000, path+".weight", t.Weight, "must be from 1 to 1000")
-		if t.MaxConnections != nil {
-			v.count(path+".max_connections", *t.MaxConnections, "unlimited")
-		}
+		v.count(path+".max_connections", or(t.MaxConnections, 0), "unlimited")
 	}
 	v.count("clients.max_per_address", c.MaxPerAddress, "unlimited")
 	v.count("clients.logins_per_address", c.LoginsPerAddress, "unlimited")
@@ -57,9 +55,7 @@ func (v *checker) fairness() {
 		if n := or(b.ReserveConnections, max(v.c.Pool.ReserveConnections, 0)); n != 0 {
 			v.require(n > 0 && n < b.MaxConnections, bucketKey(i, "reserve_connections"), n, "must be 0 (no reserve) or more, and less than max_connections")
 		}
-		if b.LoginRate != nil {
-			v.count(bucketKey(i, "login_rate"), *b.LoginRate, "unlimited")
-		}
+		v.count(bucketKey(i, "login_rate"), or(b.LoginRate, 0), "unlimited")
 	}
 }
 

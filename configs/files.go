@@ -15,10 +15,8 @@ func (c *Config) StateDir() string { return cmp.Or(c.Limits.StateDir, c.DefaultS
 // is found now and not at the first login.
 func (c *Config) checkFiles(ps *problems) {
 	report := func(key, path, want string, err error) {
-		from, _ := c.origins.find(key)
-		p := problemAt(from, key)
+		p := c.origins.problem(key, want+": "+err.Error())
 		p.Value = path
-		p.Want = want + ": " + err.Error()
 		p.Err = err
 		ps.add(p)
 	}

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"regexp"
@@ -40,10 +41,7 @@ func failoverAddress(entry string, defaultPort int) (address string, ok bool) {
 // setAddresses sets the addresses of e from those of b.
 func (e *EffectiveBucket) setAddresses(b Bucket) {
 	e.Host, e.Instance, _ = strings.Cut(b.Host, `\`)
-	port := b.Port
-	if port == 0 {
-		port = defaultTDSPort
-	}
+	port := cmp.Or(b.Port, defaultTDSPort)
 	e.Port = b.Port
 	if e.Instance == "" {
 		e.Port = port

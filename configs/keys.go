@@ -3,6 +3,7 @@ package configs
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 )
@@ -33,15 +34,7 @@ var (
 
 // Keys returns every key in declaration order. It includes the members of groups and lists, but not
 // the groups and lists themselves.
-func Keys() []Key {
-	var keys []Key
-	for _, k := range schema() {
-		if !k.isGroup() {
-			keys = append(keys, k)
-		}
-	}
-	return keys
-}
+func Keys() []Key { return slices.DeleteFunc(schema(), Key.isGroup) }
 
 // schema returns every key, groups and lists of groups included.
 func schema() []Key {

@@ -326,7 +326,7 @@ buckets:
 func TestValuesThatAreNotSet(t *testing.T) {
 	c := mustParse(t, oneBucket)
 	got := map[string]string{}
-	for _, v := range c.Values() {
+	for _, v := range c.ShortValues() {
 		got[v.Key] = v.Value
 	}
 	for key, want := range map[string]string{"proxy.login_wait": "12s", "pool.match_app_name": "while below the limit", "buckets[0].queue_timeout": "proxy.queue_timeout"} {

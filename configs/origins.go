@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"maps"
 	"strconv"
 	"strings"
 )
@@ -54,9 +55,7 @@ func (o origins) overlay(later origins) {
 			delete(o, key)
 		}
 	}
-	for key, from := range later {
-		o[key] = from
-	}
+	maps.Copy(o, later)
 }
 
 // withoutTexts returns the origins without their values. A Config keeps only these, because the

@@ -74,11 +74,7 @@ func (c *Config) RoutePooling(i int, b EffectiveBucket) (PoolingMode, Pins) {
 		return b.Pooling, b.Pins
 	}
 	r := c.Routes[i]
-	mode := b.Pooling
-	if r.Pooling != "" {
-		mode = r.Pooling
-	}
-	return mode, r.Pins.inheritFrom(b.Pins)
+	return cmp.Or(r.Pooling, b.Pooling), r.Pins.inheritFrom(b.Pins)
 }
 
 const matchHostNameKey = "pool.match_host_name"

@@ -81,8 +81,14 @@ type problems struct {
 }
 
 // problemAt returns a problem located at an origin.
-func problemAt(from origin, key string) Problem {
-	return Problem{Source: from.source, Line: from.line, Key: key}
+func problemAt(from origin, key, want string) Problem {
+	return Problem{Source: from.source, Line: from.line, Key: key, Want: want}
+}
+
+// problem returns a problem located where key is set.
+func (o origins) problem(key, want string) Problem {
+	from, _ := o.find(key)
+	return problemAt(from, key, want)
 }
 
 func (ps *problems) add(p Problem) {
@@ -136,7 +142,5 @@ func (ps *problems) sort() {
 // ErrorAt returns an [*Error] for the place where a key of c is set.
 func (c *Config) ErrorAt(key, description string) error {
 	from, _ := c.origins.find(key)
-	p := problemAt(from, "")
-	p.Want = description
-	return &Error{Problems: []Problem{p}}
+	return &Error{Problems: []Problem{problemAt(from, "", description)}}
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"reflect"
 	"strings"
 )
@@ -32,12 +30,7 @@ func ReadSecretFile(path string) (Secret, error) {
 // readValueFile returns the text of a file that holds one value. The newline that editors and tools put at the end is
 // not part of it. If mayBeBinary is set, a file without a byte order mark may have any bytes but zero.
 func readValueFile(path string, mayBeBinary bool) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
+	data, err := readAtMost(path, maxSecretFile+1)
 	if err != nil {
 		return "", err
 	}
@@ -100,10 +93,7 @@ func (s secretFiles) warnOfLineBreak(secret, key string) {
 	if strings.TrimRight(secret, "\r\n") == secret {
 		return
 	}
-	from, _ := s.given.find(key)
-	p := problemAt(from, key)
-	p.Value = ""
-	p.Want = "ends with a line break, which counts as part of the secret; remove it unless that is intended"
+	p := s.given.problem(key, "ends with a line break, which counts as part of the secret; remove it unless that is intended")
 	s.problems.warnings = append(s.problems.warnings, p.String())
 }
 
@@ -111,7 +101,7 @@ func (s secretFiles) warnOfLineBreak(secret, key string) {
 // directly.
 func (s secretFiles) fill(secret reflect.Value, key string, file reflect.Value) {
 	from, _ := s.given.find(key + fileSuffix)
-	p := problemAt(from, key+fileSuffix)
+	p := problemAt(from, key+fileSuffix, "")
 	if secret.String() != "" {
 		own, _ := s.given.find(key)
 		if byFile, byText := s.rank(from), s.rank(own); byText > byFile {

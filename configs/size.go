@@ -36,13 +36,15 @@ var (
 )
 
 // readConfigFile reads at most maxFileSize+1 bytes of a file.
-func readConfigFile(path string) ([]byte, error) {
+func readConfigFile(path string) ([]byte, error) { return readAtMost(path, maxFileSize+1) }
+
+func readAtMost(path string, size int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	return io.ReadAll(io.LimitReader(f, size))
 }
 
 // checkValueCount rejects YAML that has too many values to be worth parsing, because the parser needs about 200 bytes for

@@ -63,8 +63,8 @@ func renameOld(doc document, ps *problems) {
 		proxy["pooling"] = old
 		doc.origins["proxy.pooling"] = from
 	case now != old:
-		p := problemAt(from, "proxy.pinning_mode")
-		p.Value, p.Want = from.text, "conflicts with proxy.pooling, which replaces it; remove this key"
+		p := problemAt(from, "proxy.pinning_mode", "conflicts with proxy.pooling, which replaces it; remove this key")
+		p.Value = from.text
 		ps.add(p)
 	}
 }

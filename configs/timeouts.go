@@ -77,11 +77,7 @@ func (v *checker) timeouts() {
 	v.notNegative("proxy.transaction_timeout", p.TransactionTimeout, "no timeout")
 	v.notNegative("proxy.idle_blocker_timeout", p.IdleBlockerTimeout, "no timeout")
 	entry := func(path string, t Timeouts) {
-		check := func(name string, d *time.Duration) {
-			if d != nil {
-				v.notNegative(path+"."+name, *d, "no timeout")
-			}
-		}
+		check := func(name string, d *time.Duration) { v.notNegative(path+"."+name, or(d, 0), "no timeout") }
 		check("idle_transaction_timeout", t.IdleTransactionTimeout)
 		check("client_idle_timeout", t.ClientIdleTimeout)
 		check("query_timeout", t.QueryTimeout)

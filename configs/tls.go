@@ -1,6 +1,9 @@
 package configs
 
-import "crypto/tls"
+import (
+	"cmp"
+	"crypto/tls"
+)
 
 // TLSMode is the encryption policy for clients.
 type TLSMode string
@@ -31,12 +34,7 @@ type TLS struct {
 
 // MinTLSVersion returns MinVersion as a crypto/tls constant, or TLS 1.2 if
 // MinVersion is not a known version.
-func (t TLS) MinTLSVersion() uint16 {
-	if v, ok := tlsVersion(t.MinVersion); ok {
-		return v
-	}
-	return tls.VersionTLS12
-}
+func (t TLS) MinTLSVersion() uint16 { return cmp.Or(tlsVersions[t.MinVersion], tls.VersionTLS12) }
 
 // MinTLSVersion returns MinVersion as a crypto/tls constant, or TLS 1.2 if
 // MinVersion is not a known version.
@@ -48,19 +46,7 @@ func (t BackendTLS) modeSupportsVersion() bool {
 	return t.Mode == BackendTLSStrict || t.Mode == BackendTLSOff || t.MinTLSVersion() < tls.VersionTLS13
 }
 
-func tlsVersion(s string) (uint16, bool) {
-	switch s {
-	case "1.0":
-		return tls.VersionTLS10, true
-	case "1.1":
-		return tls.VersionTLS11, true
-	case "1.2":
-		return tls.VersionTLS12, true
-	case "1.3":
-		return tls.VersionTLS13, true
-	}
-	return 0, false
-}
+var tlsVersions = map[string]uint16{"1.0": tls.VersionTLS10, "1.1": tls.VersionTLS11, "1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}
 
 // BackendTLSMode is the encryption policy for connections to SQL Server.
 type BackendTLSMode string

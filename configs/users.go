@@ -2,6 +2,7 @@ package configs
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -23,12 +24,7 @@ func (u UserRule) MayUse(bucketID, database string) bool {
 	if len(u.Buckets) > 0 && !containsFold(u.Buckets, bucketID) {
 		return false
 	}
-	for _, d := range u.Databases {
-		if matchOrUnset(d, database) {
-			return true
-		}
-	}
-	return len(u.Databases) == 0
+	return len(u.Databases) == 0 || slices.ContainsFunc(u.Databases, func(d string) bool { return matchOrUnset(d, database) })
 }
 
 func (v *checker) users() {

@@ -62,8 +62,7 @@ func (v *checker) require(ok bool, key string, value any, want string) {
 		return
 	}
 	from, exact := v.c.origins.find(key)
-	p := problemAt(from, key)
-	p.Want = want
+	p := problemAt(from, key, want)
 	k, _ := lookup(v.keys, key)
 	switch {
 	case exact && from.text != "":
@@ -114,10 +113,8 @@ func (v *checker) hostPort(key, addr string) {
 }
 
 func oneOf[T ~string](v *checker, key string, value T, words ...T) {
-	for _, w := range words {
-		if value == w {
-			return
-		}
+	if slices.Contains(words, value) {
+		return
 	}
 	list := make([]string, len(words))
 	for i, w := range words {
@@ -147,9 +144,7 @@ func (v *checker) proxy() {
 	v.notNegative("proxy.session_timeout", p.SessionTimeout, "never")
 	v.positive("proxy.idle_timeout", p.IdleTimeout)
 	v.notNegative("proxy.queue_timeout", p.QueueTimeout, "no waiting")
-	if p.LoginWait != nil {
-		v.notNegative("proxy.login_wait", *p.LoginWait, "the default")
-	}
+	v.notNegative("proxy.login_wait", or(p.LoginWait, 0), "the default")
 	v.count("proxy.max_queue_size", p.MaxQueueSize, "unlimited")
 	oneOf(v, "proxy.pooling", p.Pooling, PoolingSession, PoolingTransaction, PoolingObserve)
 	v.notNegative("proxy.health_check_interval", p.HealthCheckInterval, "off")
@@ -174,8 +169,7 @@ func (v *checker) encryption() {
 	oneOf(v, "tls.mode", t.Mode, TLSOff, TLSOptional, TLSOn, TLSRequired)
 	v.require(t.CertPassword == "" || t.CertFile != "", "tls.cert_file", t.CertFile, "is required when tls.cert_password is set")
 	v.require(t.KeyFile == "" || t.CertFile != "", "tls.cert_file", t.CertFile, "is required when tls.key_file is set")
-	_, known := tlsVersion(t.MinVersion)
-	v.require(known, "tls.min_version", t.MinVersion, tlsVersions)
+	v.require(tlsVersions[t.MinVersion] != 0, "tls.min_version", t.MinVersion, wantTLSVersion)
 	v.ciphers()
 	// An unencrypted client would bypass the certificate check.
 	v.require(t.ClientCAFile == "" || t.Mode == TLSRequired, "tls.mode", t.Mode, "must be required when tls.client_ca_file is set")
@@ -184,7 +178,7 @@ func (v *checker) encryption() {
 	v.serverTrust()
 }
 
-const tlsVersions = "must be 1.0, 1.1, 1.2 or 1.3"
+const wantTLSVersion = "must be 1.0, 1.1, 1.2 or 1.3"
 
 // backendTLS validates the settings t, found under the given key. The parameter
 // "whole" is t with inherited values filled in.
@@ -193,8 +187,7 @@ func (v *checker) backendTLS(key string, t, whole BackendTLS) {
 		oneOf(v, key+".mode", t.Mode, BackendTLSOff, BackendTLSLogin, BackendTLSRequired, BackendTLSVerifyFull, BackendTLSStrict)
 	}
 	if t == whole || t.MinVersion != "" {
-		_, known := tlsVersion(t.MinVersion)
-		v.require(known, key+".min_version", t.MinVersion, tlsVersions)
+		v.require(tlsVersions[t.MinVersion] != 0, key+".min_version", t.MinVersion, wantTLSVersion)
 	}
 	v.require(whole.modeSupportsVersion(), key+".min_version", whole.MinVersion, "must be 1.2 or lower unless backend_tls.mode is strict, because TLS 1.3 requires TDS 8.0")
 	v.require(t.ServerName == "" || IsHost(t.ServerName), key+".server_name", t.ServerName, "must be a host name or an IP address, without a port")

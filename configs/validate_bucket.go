@@ -45,18 +45,12 @@ func (v *checker) bucket(i int, b Bucket) {
 	if b.MaxIdleTime != nil {
 		v.positive(bucketKey(i, "max_idle_time"), *b.MaxIdleTime)
 	}
-	if b.MaxLifetime != nil {
-		v.notNegative(bucketKey(i, "max_lifetime"), *b.MaxLifetime, "unlimited")
-	}
+	v.notNegative(bucketKey(i, "max_lifetime"), or(b.MaxLifetime, 0), "unlimited")
 	if b.ConnectionTimeout != nil {
 		v.positive(bucketKey(i, "connection_timeout"), *b.ConnectionTimeout)
 	}
-	if b.QueueTimeout != nil {
-		v.notNegative(bucketKey(i, "queue_timeout"), *b.QueueTimeout, "no waiting")
-	}
-	if b.MaxQueueSize != nil {
-		v.count(bucketKey(i, "max_queue_size"), *b.MaxQueueSize, "unlimited")
-	}
+	v.notNegative(bucketKey(i, "queue_timeout"), or(b.QueueTimeout, 0), "no waiting")
+	v.count(bucketKey(i, "max_queue_size"), or(b.MaxQueueSize, 0), "unlimited")
 	if b.BackendTLS != nil {
 		v.backendTLS(bucketKey(i, "backend_tls"), *b.BackendTLS, v.c.backendTLS(b))
 	}

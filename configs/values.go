@@ -1,7 +1,6 @@
 package configs
 
 import (
-	"math"
 	"reflect"
 	"slices"
 )
@@ -13,37 +12,32 @@ type Value struct {
 	Live       bool   // the key can be changed by a reload
 }
 
-// Values returns every key that has a value, in declaration order. Keys in lists appear once per
-// entry.
-func (c *Config) Values() []Value {
-	return c.values(nil, reflect.ValueOf(c).Elem(), "", schema(), math.MaxInt)
-}
-
-// ShortValues is like Values, but has only the first 100 entries of each list except buckets.
+// ShortValues returns every key that has a value, in declaration order. Keys in lists appear once per entry, for the
+// first 100 entries of each list except buckets.
 func (c *Config) ShortValues() []Value {
-	return c.values(nil, reflect.ValueOf(c).Elem(), "", schema(), maxShownEntries)
+	return c.values(nil, reflect.ValueOf(c).Elem(), "", schema())
 }
 
-func (c *Config) values(all []Value, v reflect.Value, path string, keys []Key, limit int) []Value {
+func (c *Config) values(all []Value, v reflect.Value, path string, keys []Key) []Value {
 	switch {
 	case v.Kind() == reflect.Pointer && !v.IsNil():
-		return c.values(all, v.Elem(), path, keys, limit)
+		return c.values(all, v.Elem(), path, keys)
 	case v.Kind() == reflect.Struct:
 		for _, f := range fieldsOf(v) {
-			all = c.values(all, f.value, joinPath(path, f.name), keys, limit)
+			all = c.values(all, f.value, joinPath(path, f.name), keys)
 		}
 		return all
 	case v.Kind() == reflect.Slice && v.Type() != stringsType:
-		shown := shownEntryCount(v, path, limit)
+		shown := shownEntryCount(v, path, maxShownEntries)
 		for i := range shown {
-			all = c.values(all, v.Index(i), indexPath(path, i), keys, limit)
+			all = c.values(all, v.Index(i), indexPath(path, i), keys)
 		}
 		if shown == v.Len() {
 			return all
 		}
 		v = reflect.ValueOf(omittedCountText(v.Len() - shown))
-	case v.Type() == stringsType && v.Len() > limit:
-		v = reflect.ValueOf(append(slices.Clone(v.Interface().([]string)[:limit]), omittedCountText(v.Len()-limit)))
+	case v.Type() == stringsType && v.Len() > maxShownEntries:
+		v = reflect.ValueOf(append(slices.Clone(v.Interface().([]string)[:maxShownEntries]), omittedCountText(v.Len()-maxShownEntries)))
 	}
 	k, _ := lookup(keys, path)
 	from := "default"

@@ -20,7 +20,7 @@ func (n *Node) applyPoolLimits(old, now *configs.Config) {
 	changed := old.Pool.MaxParallelLogins != now.Pool.MaxParallelLogins || old.Pool.DeadServerTimeout != now.Pool.DeadServerTimeout
 	for _, b := range now.EffectiveBuckets() {
 		if changed || old.Inspects(b) != now.Inspects(b) {
-			n.changeBucket(now, configs.BucketChange{Old: b, New: b, Timing: true})
+			n.changeBucket(now, configs.BucketChange{Old: b, New: b})
 		}
 	}
 }

@@ -85,7 +85,7 @@ func writeCertificate(t *testing.T, dir string) {
 // settings returns the value and origin of each key.
 func settings(cfg *configs.Config) map[string]configs.Value {
 	all := map[string]configs.Value{}
-	for _, v := range cfg.Values() {
+	for _, v := range cfg.ShortValues() {
 		all[v.Key] = v
 	}
 	return all
