@@ -10,7 +10,7 @@ import (
 // until an operator confirms a removal from the mapping, removed is the removed name.
 func (t *Table) Explain(who session.Client) (by rules.RoutedBy, removed string) {
 	l := configs.Login{
-		ServerName: ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
+		ServerName: session.ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
 	}
 	by = t.Resolve(l).By
 	if by == rules.ByDatabaseList && t.Keeps(l.Database) {

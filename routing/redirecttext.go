@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"sluice.internal/sluice.git/internal/plural"
 	"sluice.internal/sluice.git/internal/sqlquote"
 )
 
@@ -13,10 +14,7 @@ const maxShownRedirects = 3
 
 // String names both buckets, and the number of clients. Only the name is quoted, so that /health can omit it.
 func (r Redirect) String() string {
-	clients := fmt.Sprint(r.Clients, " clients")
-	if r.Clients == 1 {
-		clients = "1 client"
-	}
+	clients := plural.Count(r.Clients, "client")
 	if r.OneNode {
 		clients += " on this node"
 	}

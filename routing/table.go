@@ -61,12 +61,9 @@ func (t *Table) Resolve(l configs.Login) Destination {
 // Login returns the fields of a login that routes are matched with.
 func Login(l *tds.Login7) configs.Login {
 	return configs.Login{
-		ServerName: ServerHost(l.ServerName), Database: l.Database, User: l.UserName, UserAlias: l.UserAlias, AppName: l.AppName, ReadOnly: l.ReadOnly(),
+		ServerName: session.ServerHost(l.ServerName), Database: l.Database, User: l.UserName, UserAlias: l.UserAlias, AppName: l.AppName, ReadOnly: l.ReadOnly(),
 	}
 }
-
-// ServerHost is the host in a login's server name.
-func ServerHost(s string) string { return session.ServerHost(s) }
 
 // WithName returns a copy of l in which the field that key selects is set to name.
 func WithName(l configs.Login, key configs.DirectoryKey, name string) configs.Login {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/directory"
 	"sluice.internal/sluice.git/routing/rules"
@@ -61,7 +62,7 @@ func serverNameProblem(name string) string {
 	switch {
 	case severalNames.MatchString(name):
 		return "looks like several names, but is compared as one; give each name its own row or route"
-	case ServerHost(name) != name, colonPort.MatchString(name):
+	case session.ServerHost(name) != name, colonPort.MatchString(name):
 		return "never matches, because logins are compared without tcp:, an instance name or a port; give only the host name"
 	case len(name) > 1 && strings.HasSuffix(name, "."):
 		return "matches only clients that also write the final dot; remove it"

@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/routing/rules"
 )
 
 func TestServerHost(t *testing.T) {
 	for _, name := range []string{"erp", "erp,1433", "erp\x001433", `TCP:erp\A,1433`, "tcp:erp\x001433"} {
-		if got := ServerHost(name); got != "erp" {
+		if got := session.ServerHost(name); got != "erp" {
 			t.Errorf("%q gives %q", name, got)
 		}
 	}

@@ -71,18 +71,18 @@ func (c *ChangedServers) Test(ctx context.Context, ids map[string]bool) (warning
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	buckets := c.buckets()
-	responded := make([]bool, len(buckets))
+	responded := make([]atomic.Bool, len(buckets))
 	var tests sync.WaitGroup
 	for i, b := range buckets {
 		if ids[b.ID] && !b.server().paused {
-			tests.Go(func() { responded[i] = responds(ctx, b) })
+			tests.Go(func() { b.probe(ctx, func() { responded[i].Store(true) }) })
 		}
 	}
 	tests.Wait()
 	again := map[string]bool{}
 	for i, b := range buckets {
 		switch failure := b.Gauges.Failure.Load(); {
-		case !ids[b.ID], responded[i]:
+		case !ids[b.ID], responded[i].Load():
 		case b.server().paused:
 			again[b.ID] = true
 		case failure != nil:
@@ -114,13 +114,13 @@ func (c *ChangedServers) takePending() map[string]bool {
 	return ids
 }
 
-// responds reports whether b's server completes a handshake before ctx ends.
-func responds(ctx context.Context, b Bucket) bool {
-	var responded atomic.Bool
+// probe waits for a handshake with b's server until ctx ends. It calls responded if the server responds, which may be
+// after it has returned.
+func (b Bucket) probe(ctx context.Context, responded func()) {
 	done := make(chan struct{})
 	cancel := prelogin.Probe{
 		Background: true,
-		Responded:  func(tds.PreLogin) { responded.Store(true) },
+		Responded:  func(tds.PreLogin) { responded() },
 		Done:       sync.OnceFunc(func() { close(done) }),
 	}.Start(b.Governor)
 	defer cancel()
@@ -128,5 +128,4 @@ func responds(ctx context.Context, b Bucket) bool {
 	case <-done:
 	case <-ctx.Done():
 	}
-	return responded.Load()
 }

@@ -1,6 +1,7 @@
 package availability
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,10 +11,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/bucket/prelogin"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/internal/sleep"
-	"sluice.internal/sluice.git/tds"
 )
 
 // topicReach asks a node to probe buckets. The request is a JSON array of bucket ids. The reply is
@@ -159,36 +158,24 @@ func (i *Isolation) answer(ctx context.Context, ids []string) (id string, _ erro
 }
 
 // probe probes the selected buckets that are not paused. It returns one whose server has responded, or "".
-func (i *Isolation) probe(ctx context.Context, selected func(server) bool) (id string) {
-	buckets := slices.DeleteFunc(i.buckets(), func(b Bucket) bool { s := b.server(); return s.paused || !selected(s) })
-	responded, done := make(chan string, 1), make(chan struct{}, len(buckets))
-	for _, b := range buckets {
-		cancel := prelogin.Probe{
-			Background: true,
-			Responded: func(tds.PreLogin) {
-				i.mu.Lock()
-				defer i.mu.Unlock()
-				i.standing.reached(time.Now())
-				select {
-				case responded <- b.ID:
-				default:
-				}
-			},
-			Done: func() { done <- struct{}{} },
-		}.Start(b.Governor)
-		defer cancel()
-	}
+func (i *Isolation) probe(ctx context.Context, selected func(server) bool) string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	for range buckets {
-		select {
-		case <-done:
-		case <-ctx.Done():
+	var first string // guarded by mu
+	var probes sync.WaitGroup
+	for _, b := range i.buckets() {
+		responded := func() {
+			i.mu.Lock()
+			defer i.mu.Unlock()
+			i.standing.reached(time.Now())
+			first = cmp.Or(first, b.ID)
+		}
+		if s := b.server(); !s.paused && selected(s) {
+			probes.Go(func() { b.probe(ctx, responded) })
 		}
 	}
-	select {
-	case id = <-responded:
-	default:
-	}
-	return id
+	probes.Wait()
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return first
 }

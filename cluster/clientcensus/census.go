@@ -68,7 +68,7 @@ func clientOf(l configs.Login) session.Client {
 
 // loginOf returns the fields of a connected client that routes are matched with.
 func loginOf(n resident.Names) configs.Login {
-	return configs.Login{ServerName: routing.ServerHost(n.Server), Database: n.Database, User: n.User, UserAlias: n.UserAlias, AppName: n.App, ReadOnly: n.ReadOnly}
+	return configs.Login{ServerName: session.ServerHost(n.Server), Database: n.Database, User: n.User, UserAlias: n.UserAlias, AppName: n.App, ReadOnly: n.ReadOnly}
 }
 
 // local returns the clients of this process.

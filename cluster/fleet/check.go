@@ -22,10 +22,11 @@ func Check(ctx context.Context, cfg *configs.Config, out io.Writer) error {
 	}
 	// Discard the Redis client's log, which only repeats the returned errors.
 	redisledger.LogClient(slog.New(slog.DiscardHandler))
-	rc, err := redisConfig(cfg)
+	settings, err := loadRedisSettings(cfg)
 	if err != nil {
 		return err
 	}
+	rc := settings.ledgerConfig()
 	replicas := 0
 	for _, f := range redisledger.Probe(ctx, rc, cfg.Redis.HeartbeatInterval) {
 		replicas = f.Replicas
@@ -44,7 +45,7 @@ func Check(ctx context.Context, cfg *configs.Config, out io.Writer) error {
 	if replicas > 0 && cfg.Limits.FailoverLag == 0 && rc.MasterName == "" && !rc.Cluster {
 		fmt.Fprintln(out, "warning: redis: Redis has replicas, but limits.failover_lag is 0: after a failover, the former master may keep granting slots; set it to min-replicas-max-lag plus 2s")
 	}
-	l, err := openLedger(cfg, nil)
+	l, err := settings.open(nil)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"encoding/hex"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -96,11 +96,7 @@ func random64() uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-func randomTag() string {
-	var b [8]byte
-	_, _ = rand.Read(b[:])
-	return hex.EncodeToString(b[:])
-}
+func randomTag() string { return fmt.Sprintf("%016x", random64()) }
 
 func paramsOf(cfg *configs.Config) limits.Params {
 	if !cfg.Fleet() {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/keeper"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/limits/redisledger"
@@ -60,17 +59,7 @@ func announceJoins(remember func([]limits.Session, time.Duration) error, joins f
 	}
 }
 
-// openLedger opens the ledger of cfg's fleet, without sending anything yet. observe, if not nil, is
-// called for each ledger call.
-func openLedger(cfg *configs.Config, observe func(operation, status string, took time.Duration)) (sharedLedger, error) {
-	s, err := loadRedisSettings(cfg)
-	if err != nil {
-		return nil, err
-	}
-	return s.open(observe)
-}
-
-// open is openLedger for settings that are already loaded.
+// open opens the ledger, without sending anything yet. observe, if not nil, is called for each ledger call.
 func (s redisSettings) open(observe func(operation, status string, took time.Duration)) (sharedLedger, error) {
 	rc := s.ledgerConfig()
 	rc.Observe = observe
@@ -84,10 +73,4 @@ func (s redisSettings) open(observe func(operation, status string, took time.Dur
 		return nil, err
 	}
 	return redisLedger{l, renewals}, nil
-}
-
-// redisConfig returns the ledger's connection settings.
-func redisConfig(cfg *configs.Config) (redisledger.Config, error) {
-	s, err := loadRedisSettings(cfg)
-	return s.ledgerConfig(), err
 }

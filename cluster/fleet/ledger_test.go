@@ -23,7 +23,7 @@ func TestRenewalsHaveTheirOwnConnections(t *testing.T) {
 	}
 	cfg := configs.Defaults()
 	cfg.Redis.Addr, cfg.Redis.PoolSize, cfg.Redis.ReadTimeout = silent.Addr().String(), 1, time.Hour
-	l, err := openLedger(cfg, nil)
+	l, err := redisSettings{redis: cfg.Redis, clusterName: cfg.Gossip.ClusterName}.open(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func (o Offer) freeStatePath(cfg *configs.Config) string {
 // openOwnState opens and locks the state file of this process.
 func openOwnState(cfg *configs.Config, p *Predecessor) (*stateFile, error) {
 	if p != nil {
-		return openStateAt(cfg, p.freeStatePath(cfg))
+		return openState(cfg, p.freeStatePath(cfg))
 	}
 	for _, other := range statePaths(cfg)[1:] {
 		f, r, err := lockState(other)
@@ -42,7 +42,7 @@ func openOwnState(cfg *configs.Config, p *Predecessor) (*stateFile, error) {
 			f.Close()
 		}
 	}
-	return openState(cfg)
+	return openState(cfg, statePath(cfg))
 }
 
 func lockFile(f *os.File) error {

@@ -42,7 +42,7 @@ func TestReleasedStateFilesOpen(t *testing.T) {
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("%s, file %d: read %+v, want %+v", release, i+1, got, want)
 			}
-			s, err := openStateAt(c, path)
+			s, err := openState(c, path)
 			if err != nil {
 				t.Fatal(err)
 			}

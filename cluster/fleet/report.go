@@ -59,13 +59,7 @@ func (f *Fleet) Members() int {
 	if g := f.gossip.Load(); g != nil {
 		return g.CountAlive()
 	}
-	alive := 0
-	for _, m := range f.members() {
-		if m.State == gossip.Alive {
-			alive++
-		}
-	}
-	return max(alive, 1)
+	return max(len(f.LiveNodes()), 1)
 }
 
 // FailedNodes returns the names of the nodes that have recently failed and not returned.

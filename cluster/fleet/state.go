@@ -93,11 +93,8 @@ func statePath(cfg *configs.Config) string {
 	return filepath.Join(dir, "sluice-"+url.PathEscape(cfg.Gossip.ClusterName)+"-"+url.PathEscape(cfg.Proxy.InstanceID)+".state")
 }
 
-// openState opens and locks the node's state file. If another process has the lock, the error wraps
-// ErrNameTaken.
-func openState(cfg *configs.Config) (*stateFile, error) { return openStateAt(cfg, statePath(cfg)) }
-
-func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
+// openState opens and locks a state file. If another process has the lock, the error wraps ErrNameTaken.
+func openState(cfg *configs.Config, path string) (*stateFile, error) {
 	f, err := openStateFile(path, os.O_CREATE)
 	if err != nil {
 		return nil, fmt.Errorf("limits.state_dir: %w", err)

@@ -27,7 +27,7 @@ func stateConfig(t *testing.T) *configs.Config {
 
 func mustOpenState(t *testing.T, c *configs.Config) *stateFile {
 	t.Helper()
-	s, err := openState(c)
+	s, err := openState(c, statePath(c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestStateOfANodeInOrder(t *testing.T) {
 func TestNameIsTakenWhileTheProcessLives(t *testing.T) {
 	c := stateConfig(t)
 	s := mustOpenState(t, c)
-	if _, err := openState(c); !errors.Is(err, ErrNameTaken) || !strings.Contains(err.Error(), "node/1") {
+	if _, err := openState(c, statePath(c)); !errors.Is(err, ErrNameTaken) || !strings.Contains(err.Error(), "node/1") {
 		t.Errorf("a second one: %v", err)
 	}
 	s.close()
@@ -161,7 +161,7 @@ func TestDamagedStateFileIsNoObstacle(t *testing.T) {
 func TestStateFileThatCannotBe(t *testing.T) {
 	c := stateConfig(t)
 	c.Limits.StateDir = filepath.Join(c.Limits.StateDir, "missing")
-	if _, err := openState(c); err == nil || !strings.Contains(err.Error(), "limits.state_dir") {
+	if _, err := openState(c, statePath(c)); err == nil || !strings.Contains(err.Error(), "limits.state_dir") {
 		t.Errorf("a directory that is not there: %v", err)
 	}
 	c = stateConfig(t)
@@ -172,7 +172,7 @@ func TestStateFileThatCannotBe(t *testing.T) {
 	if err := os.Symlink(elsewhere, statePath(c)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openState(c); err == nil {
+	if _, err := openState(c, statePath(c)); err == nil {
 		t.Error("a link in a shared directory is followed")
 	}
 	if b, err := os.ReadFile(elsewhere); string(b) != "precious" || err != nil {

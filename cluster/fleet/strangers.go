@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,10 +34,7 @@ func (s *nonMemberDetector) detect(ledger []limits.Session, known map[limits.Pro
 		if known[p] {
 			continue
 		}
-		first, seen := s.since[p]
-		if !seen {
-			first = now
-		}
+		first := cmp.Or(s.since[p], now)
 		still[p] = first
 		if now.Sub(first) >= s.After && !slices.Contains(names, p.Name()) {
 			names = append(names, p.Name())

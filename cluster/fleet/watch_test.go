@@ -139,7 +139,7 @@ func TestSessionsFromAnotherBootAreWatched(t *testing.T) {
 func writeCopiedState(t *testing.T, c configs.Config, path string, heartbeat time.Duration, sessions ...limits.Session) {
 	t.Helper()
 	c.Redis.HeartbeatInterval, c.Pool.ServerKeepAlive = heartbeat, 0
-	s, err := openStateAt(&c, path)
+	s, err := openState(&c, path)
 	if err != nil {
 		t.Fatal(err)
 	}

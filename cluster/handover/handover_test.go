@@ -31,7 +31,7 @@ func newLinkPair(t *testing.T) (a, b *Link) {
 
 func TestCalls(t *testing.T) {
 	a, b := newLinkPair(t)
-	b.Handle("double", func(_ context.Context, request json.RawMessage) (any, error) {
+	Handle(b, "double", func(_ context.Context, request json.RawMessage) (any, error) {
 		var n int
 		err := json.Unmarshal(request, &n)
 		return 2 * n, err

@@ -12,8 +12,8 @@ import (
 // ErrClosed means that the other process has exited or closed the link.
 var ErrClosed = errors.New("the other process has ended")
 
-// Handler handles a call or a notification. Handlers run concurrently.
-type Handler func(ctx context.Context, request json.RawMessage) (reply any, err error)
+// handler handles a call or a notification whose request is still encoded.
+type handler = func(ctx context.Context, request json.RawMessage) (reply any, err error)
 
 // Link connects the old and the new process of an upgrade. Either side can call a handler of the other,
 // or ask it to perform a step of the upgrade. The other side receives steps in order, with Await.
@@ -25,7 +25,7 @@ type Link struct {
 	cancel   context.CancelFunc
 	out      chan frame
 	steps    chan frame
-	handlers sync.Map // maps each kind of message to its Handler
+	handlers sync.Map // maps each kind of message to its handler
 	workers  sync.WaitGroup
 
 	serving   chan struct{} // closed by Serve
@@ -78,12 +78,9 @@ func (l *Link) Close() {
 	l.workers.Wait()
 }
 
-// Handle sets the handler for a kind of call or notification.
-func (l *Link) Handle(kind string, h Handler) { l.handlers.Store(kind, h) }
-
-// Handle is like Link.Handle, for a handler that takes the decoded request.
+// Handle sets the handler for a kind of call or notification. Handlers run concurrently.
 func Handle[Request any](l *Link, kind string, h func(context.Context, Request) (any, error)) {
-	l.Handle(kind, func(ctx context.Context, body json.RawMessage) (any, error) {
+	l.handlers.Store(kind, func(ctx context.Context, body json.RawMessage) (any, error) {
 		var r Request
 		if err := json.Unmarshal(body, &r); err != nil {
 			return nil, err
@@ -280,6 +277,6 @@ func (l *Link) dispatch(f frame) {
 		l.reply(f, nil, fmt.Errorf("unknown call %q", f.Kind))
 		return
 	}
-	result, err := h.(Handler)(l.ctx, f.Body)
+	result, err := h.(handler)(l.ctx, f.Body)
 	l.reply(f, result, err)
 }

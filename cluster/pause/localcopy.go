@@ -25,15 +25,8 @@ type localCopy struct {
 
 // load returns what the files contain. It returns the content of one file even if the other is damaged.
 func (c *localCopy) load(ctx context.Context) (record, error) {
-	read := func(s Store) (record, error) {
-		b, err := s.Load(ctx)
-		if err != nil {
-			return record{}, err
-		}
-		return decodeRecord(b)
-	}
-	older, checkpointErr := read(c.checkpoint)
-	newer, journalErr := read(c.journal)
+	older, checkpointErr := loadRecord(ctx, c.checkpoint)
+	newer, journalErr := loadRecord(ctx, c.journal)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := record{}.merge(older).merge(newer)

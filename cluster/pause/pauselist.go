@@ -29,11 +29,7 @@ func (l *pauseList) restore(ctx context.Context, log *slog.Logger, fleet state) 
 		return nil
 	}
 	l.restored = true
-	b, err := l.store.Load(ctx)
-	var before record
-	if err == nil {
-		before, err = decodeRecord(b)
-	}
+	before, err := loadRecord(ctx, l.store)
 	if err != nil {
 		log.Warn("failed to read the list of pauses from before the restart", "err", err)
 	}

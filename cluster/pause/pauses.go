@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -251,8 +250,7 @@ func (p *Pauses) poll(ctx context.Context) error {
 
 // holdsClients reports whether a pause or a quarantine is in force.
 func (p *Pauses) holdsClients() bool {
-	return p.snapshot().pauses.activeCount() > 0 || len(p.quarantinedTenants()) > 0 ||
-		slices.ContainsFunc(p.bucketSnapshot(), func(o bucketOrder) bool { return o.Paused })
+	return p.snapshot().pauses.activeCount() > 0 || len(p.quarantinedTenants()) > 0 || p.bucketSnapshot().hasPause()
 }
 
 // finishCatchUp decides whether a poll has obtained all pauses and moves. If so, it marks the node as

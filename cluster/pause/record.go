@@ -1,6 +1,7 @@
 package pause
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 
@@ -99,4 +100,12 @@ func decodeRecord(b []byte) (record, error) {
 		return record{}, fmt.Errorf("the record of moves is damaged: %w", err)
 	}
 	return e.decode()
+}
+
+func loadRecord(ctx context.Context, s Store) (record, error) {
+	b, err := s.Load(ctx)
+	if err != nil {
+		return record{}, err
+	}
+	return decodeRecord(b)
 }

@@ -45,7 +45,7 @@ func (r *altNameColumn) recordValue(name, value string) {
 	if r.names == nil || value == "" || value == null {
 		return
 	}
-	nameKey, valueKey := keyOf(name), keyOf(value)
+	nameKey, valueKey := Fold(name), Fold(value)
 	if other, seen := r.names[valueKey]; seen && other != nameKey {
 		r.names = nil
 		return

@@ -73,7 +73,7 @@ func (m *Mapping) listed(key string) (bucket string, found bool) {
 
 // Lookup returns the bucket of a name. It is "" for a name that is listed without one.
 func (m *Mapping) Lookup(name string) (bucket string, found bool) {
-	key := keyOf(name)
+	key := Fold(name)
 	if bucket, found = m.listed(key); !found {
 		bucket, found = m.missing[key]
 	}
@@ -124,10 +124,8 @@ func (m *Mapping) Unshared(other *Mapping) iter.Seq2[string, string] {
 	}
 }
 
-func keyOf(name string) string { return configs.FoldName(normalizeNFC(name)) }
-
 // Fold returns the form in which the directory compares a name.
-func Fold(name string) string { return keyOf(name) }
+func Fold(name string) string { return configs.FoldName(normalizeNFC(name)) }
 
 // DisplayName formats a case-folded name for messages. Case folding alone leaves some letters in
 // upper case.
@@ -232,17 +230,6 @@ func (c Changes) checkRemovals(before, maxPercent int) error {
 	}
 	return fmt.Errorf("%d of %d names are missing, so the source may be incomplete: the limit is %d%% (directory.max_removed_percent); raise it and reload if they were removed on purpose",
 		c.Removed, before, maxPercent)
-}
-
-// missingBucket returns a bucket that m uses and that is not among ids, or "".
-func (m *Mapping) missingBucket(ids []string) string {
-	known := newBuilder(ids, "")
-	for i, id := range m.buckets {
-		if m.counts[i] > 0 && id != "" && !known.isBucket(id) {
-			return id
-		}
-	}
-	return ""
 }
 
 // normalizeNFC joins letters with their combining accents, which some programs store as separate

@@ -64,7 +64,7 @@ func (m *Mapping) Missing() int { return len(m.missing) }
 
 // IsMissing reports whether the source lacks name, and the name keeps its last bucket.
 func (m *Mapping) IsMissing(name string) bool {
-	_, found := m.missing[keyOf(name)]
+	_, found := m.missing[Fold(name)]
 	return found
 }
 
@@ -102,12 +102,12 @@ func (s *State) Confirm(c Confirmation) (*State, error) {
 		return nil, s.Err
 	}
 	next, m := *s, *s.Mapping
-	switch _, listed := m.listed(keyOf(c.Name)); {
+	switch _, listed := m.listed(Fold(c.Name)); {
 	case listed:
 		return nil, fmt.Errorf("%s still lists %q", s.Source, c.Name)
 	case c.Name != "":
 		m.missing = maps.Clone(m.missing)
-		delete(m.missing, keyOf(c.Name))
+		delete(m.missing, Fold(c.Name))
 	case len(m.missing) != c.Count && len(m.missing) > 0:
 		return nil, fmt.Errorf("the number of missing names is %d, not %d; SHOW REMOVALS lists them", len(m.missing), c.Count)
 	default:

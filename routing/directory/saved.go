@@ -94,18 +94,9 @@ func (c savedCopy) summaryOf(m *Mapping, source string, read time.Time) savedSum
 	return s
 }
 
-// rowEncoder has, for each bucket, the prefix of its lines in the saved copy.
-type rowEncoder []string
-
-func (m *Mapping) rowEncoder() (e rowEncoder) {
-	for i := range m.buckets {
-		e = append(e, strconv.Itoa(i)+"\t")
-	}
-	return e
-}
-
-func (e rowEncoder) appendRow(b []byte, name string, bucket int32) []byte {
-	return append(append(append(b, e[bucket]...), name...), '\n')
+func appendRow(b []byte, name string, bucket int32) []byte {
+	b = append(strconv.AppendInt(b, int64(bucket), 10), '\t')
+	return append(append(b, name...), '\n')
 }
 
 func (m *Mapping) encode(to io.Writer, s savedSummary) error {
@@ -114,10 +105,9 @@ func (m *Mapping) encode(to io.Writer, s savedSummary) error {
 	w := bufio.NewWriter(to) // Flush returns any error
 	fmt.Fprintf(w, "%s,\"buckets\":%s}\n", summary, buckets)
 	const blockSize = 64 << 10
-	encoder := m.rowEncoder()
 	block := make([]byte, 0, 2*blockSize)
 	for name, bucket := range m.unsharedRows(nil) {
-		block = encoder.appendRow(block, name, bucket)
+		block = appendRow(block, name, bucket)
 		if len(block) >= blockSize {
 			_, _ = w.Write(block)
 			block = block[:0]
@@ -167,10 +157,9 @@ func (c savedCopy) extend(path string, m *Mapping, read time.Time) (savedCopy, e
 		return c, errReplaced
 	}
 	var lines []byte
-	encoder := m.rowEncoder()
 	for name, bucket := range m.unsharedRows(c.mapping) {
 		if in, _ := c.mapping.find(name); in == nil {
-			lines = encoder.appendRow(lines, name, bucket)
+			lines = appendRow(lines, name, bucket)
 		}
 	}
 	c.summary.Checksum = c.checksumOf(m)

@@ -202,5 +202,11 @@ func (s *State) Lookup() rules.DirectoryLookup {
 
 // MissingBucket returns a bucket that the mapping uses and c does not have, or "".
 func (s *State) MissingBucket(c *configs.Config) string {
-	return s.Mapping.missingBucket(bucketIDs(c))
+	known := newBuilder(bucketIDs(c), "")
+	for i, id := range s.Mapping.buckets {
+		if s.Mapping.counts[i] > 0 && id != "" && !known.isBucket(id) {
+			return id
+		}
+	}
+	return ""
 }

@@ -34,7 +34,7 @@ type Unlisted struct {
 
 // hashName is equal in all processes.
 func hashName(key configs.DirectoryKey, name string) uint64 {
-	sum := sha256.Sum256([]byte(string(key) + "\t" + keyOf(name)))
+	sum := sha256.Sum256([]byte(string(key) + "\t" + Fold(name)))
 	return binary.BigEndian.Uint64(sum[:])
 }
 

@@ -47,16 +47,9 @@ func (k *codeChecks) paused(database string) bool {
 
 // applyCodeChange handles a change of stored code that another process has reported.
 func (n *Node) applyCodeChange(bucketID string, change storedcode.Change) {
-	if bucketID == codeevents.Any {
-		for _, rb := range n.bucketList() {
+	for _, rb := range n.bucketList() {
+		if bucketID == codeevents.Any || bucketID == rb.ID {
 			rb.pool.code.Apply(change)
 		}
-		return
-	}
-	n.mu.Lock()
-	rb := n.buckets[bucketID]
-	n.mu.Unlock()
-	if rb != nil {
-		rb.pool.code.Apply(change)
 	}
 }

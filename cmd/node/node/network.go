@@ -47,7 +47,7 @@ func (n *Node) listen(lc *net.ListenConfig, address string) (net.Listener, error
 
 // newTarget returns the settings with which a running bucket connects to its server.
 func (n *Node) newTarget(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
-	t, err := newBackendTarget(c, b)
+	t, err := BackendTarget(c, b)
 	if err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func (n *Node) attemptLogin(cfg *configs.Config, t *loginTrial) (refused *backen
 func (t *loginTrial) runningLoginWorks(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, loginTestTimeout)
 	defer cancel()
-	return t.pool != nil && strings.EqualFold(t.pool.Server, t.bucket.Addr()) && t.pool.pool.code.TestLogin(ctx, testedDatabase(t.bucket)) == nil
+	return t.pool != nil && strings.EqualFold(t.pool.Server, t.bucket.Addr()) && t.pool.pool.code.TestLogin(ctx, firstDatabase(t.bucket)) == nil
 }
 
 func (n *Node) logInOnce(ctx context.Context, cfg *configs.Config, t *loginTrial) error {
@@ -125,7 +125,7 @@ func (n *Node) logInOnce(ctx context.Context, cfg *configs.Config, t *loginTrial
 	target.Servers, target.Learnt = backend.NewServers(nil), new(backend.Learnt)
 	target.Forcing, target.SkipResetCheck = nil, true // the connection serves no client
 	l := bucketLogin(t.bucket, t.keytab)
-	l.Database = testedDatabase(t.bucket)
+	l.Database = firstDatabase(t.bucket)
 	login, key := backend.Request(l, backendMatch(cfg))
 	key.Holder = t.keytab
 	conn, err := backend.Dial(ctx, target, &login, key)
@@ -135,8 +135,8 @@ func (n *Node) logInOnce(ctx context.Context, cfg *configs.Config, t *loginTrial
 	return err
 }
 
-// testedDatabase returns the database in which a bucket's login is tested. A contained user must name one.
-func testedDatabase(b configs.EffectiveBucket) string {
+// firstDatabase returns the database that a bucket's own login uses for tests and for min_idle. A contained user must name one.
+func firstDatabase(b configs.EffectiveBucket) string {
 	if len(b.Databases) == 0 {
 		return ""
 	}

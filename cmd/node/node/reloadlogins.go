@@ -32,7 +32,7 @@ func (n *Node) testChangedLogins() []string {
 			continue
 		}
 		tests.Go(func() {
-			if err := rb.pool.code.TestLogin(ctx, testedDatabase(b)); err != nil && !errors.Is(err, storedcode.ErrNoBucketLogin) {
+			if err := rb.pool.code.TestLogin(ctx, firstDatabase(b)); err != nil && !errors.Is(err, storedcode.ErrNoBucketLogin) {
 				rb.pool.loginChanged.Store(true)
 				warnings[i] = loginWarning(rb.ID, err)
 			}

@@ -7,7 +7,6 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/routing"
 	"sluice.internal/sluice.git/routing/rules"
 )
 
@@ -75,7 +74,7 @@ func ignoresErrorsFunc(r *rules.Router) func(session.Client) bool {
 // matchRoute returns the index of the route that supplies a client's options, or -1.
 func matchRoute(r *rules.Router, who session.Client) int {
 	return r.MatchRoute(configs.Login{
-		ServerName: routing.ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
+		ServerName: session.ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
 	})
 }
 
@@ -102,7 +101,7 @@ func tenantName(by configs.TenantBy, who session.Client) (name string, ok bool) 
 	case configs.TenantAddress:
 		name = who.Address
 	case configs.TenantServerName:
-		name = routing.ServerHost(who.Server)
+		name = session.ServerHost(who.Server)
 	default:
 		return "", false
 	}

@@ -21,8 +21,8 @@ import (
 // This file translates the configuration into the actors' own types, because they do not import
 // configs.
 
-// newBackendTarget returns the connection settings for a bucket's server.
-func newBackendTarget(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
+// BackendTarget returns the connection settings for a bucket's server.
+func BackendTarget(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
 	t := &backend.Target{
 		Bucket: b.ID, Address: b.Addr(), FailoverAddresses: b.FailoverHosts, KeepAlive: c.Proxy.ClientKeepAlive,
 		ConnectTimeout: b.ConnectionTimeout, CleanTimeout: c.Pool.CleanTimeout, ServerKeepAlive: c.Pool.ServerKeepAlive,
@@ -111,9 +111,7 @@ func minIdleLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Log
 		return nil
 	}
 	l := bucketLogin(b, keytab)
-	if len(b.Databases) > 0 {
-		l.Database = b.Databases[0]
-	}
+	l.Database = firstDatabase(b)
 	return l
 }
 

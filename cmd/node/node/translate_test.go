@@ -25,7 +25,7 @@ func TestTargetNames(t *testing.T) {
 	} {
 		c := configs.Defaults()
 		c.Buckets = []configs.Bucket{{ID: "b", Host: tc.host, MaxConnections: 1, BackendTLS: &configs.BackendTLS{ServerName: tc.configured}}}
-		got, err := newBackendTarget(c, c.Effective(c.Buckets[0]))
+		got, err := BackendTarget(c, c.Effective(c.Buckets[0]))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func TestOldServersAreAllowed(t *testing.T) {
 		{ID: "old", Host: "b", MaxConnections: 1, BackendTLS: &configs.BackendTLS{AllowSHA1: true, AllowRSAKeyExchange: true}},
 	}
 	for i, allowed := range []bool{false, true, true} {
-		got, err := newBackendTarget(c, c.Effective(c.Buckets[min(i, 1)]))
+		got, err := BackendTarget(c, c.Effective(c.Buckets[min(i, 1)]))
 		if err != nil || got.SHA1 != allowed || got.RSAKeyExchange != allowed {
 			t.Errorf("%+v, %v", got, err)
 		}
@@ -79,7 +79,7 @@ buckets:
 		}
 		var pools []*x509.CertPool
 		for _, b := range c.EffectiveBuckets() {
-			target, err := newBackendTarget(c, b)
+			target, err := BackendTarget(c, b)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -45,7 +45,7 @@ type Trial struct {
 // to its first databases as a node does, and runs the reset check. keytab is the bucket's Kerberos
 // credential, or nil.
 func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket, keytab *credential.Holder) (tried Trial, err error) {
-	t, err := newBackendTarget(c, b)
+	t, err := BackendTarget(c, b)
 	if err != nil {
 		return tried, err
 	}
@@ -127,9 +127,4 @@ func probeServers(ctx context.Context, t *backend.Target, b configs.EffectiveBuc
 		return Trial{}, search.Err()
 	}
 	return tried, nil
-}
-
-// Target returns the address and TLS settings with which a node connects to a bucket's server.
-func Target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
-	return newBackendTarget(c, b)
 }

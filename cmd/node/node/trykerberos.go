@@ -14,7 +14,7 @@ import (
 
 // TryDelegation tests the SPN of each of a bucket's servers, and that the node may delegate to it.
 func TryDelegation(ctx context.Context, c *configs.Config, b configs.EffectiveBucket, a *kerberos.Account) error {
-	t, err := newBackendTarget(c, b)
+	t, err := BackendTarget(c, b)
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Dur
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	target, err := node.Target(cfg, cfg.Effective(cfg.Buckets[0]))
+	target, err := node.BackendTarget(cfg, cfg.Effective(cfg.Buckets[0]))
 	if err != nil {
 		return nil, err
 	}

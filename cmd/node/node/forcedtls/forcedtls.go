@@ -5,6 +5,7 @@ package forcedtls
 
 import (
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -84,11 +85,7 @@ func (s *Survey) For(buckets map[string]Bucket) *Servers {
 	s.Forcing.Retain(addresses)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for address := range s.probes {
-		if !addresses[address] {
-			delete(s.probes, address)
-		}
-	}
+	maps.DeleteFunc(s.probes, func(address string, _ *probe) bool { return !addresses[address] })
 	return &Servers{survey: s, buckets: buckets}
 }
 
