@@ -154,7 +154,7 @@ func (c *Conn) clean() error {
 // resetWith runs a batch with RESETCONNECTION, and returns the response.
 func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
 	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: c.withVerification(text)}.Append(make([]byte, 0, 256), c.Version)
-	payload, err := c.exchange(roundtrip.Cleanup, tds.PacketSQLBatch, tds.StatusReset, batch)
+	payload, err := c.exchange(maxCleanResponse, roundtrip.Cleanup, tds.PacketSQLBatch, tds.StatusReset, batch)
 	if err != nil {
 		return nil, err
 	}
@@ -187,13 +187,8 @@ func (c *Conn) discardUnreadResponse() error {
 	return err
 }
 
-// exchange runs a request and returns the payload of its response.
-func (c *Conn) exchange(kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) ([]byte, error) {
-	return c.exchangeUpTo(maxCleanResponse, kind, typ, status, body)
-}
-
-// exchangeUpTo is exchange for a response of at most limit bytes.
-func (c *Conn) exchangeUpTo(limit int, kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) ([]byte, error) {
+// exchange runs a request and returns the payload of its response, which may have up to limit bytes.
+func (c *Conn) exchange(limit int, kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) ([]byte, error) {
 	if c.timings != nil {
 		defer c.timings.Add(kind, time.Now())
 	}

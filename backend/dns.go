@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/netio/dnscache"
+	"sluice.internal/sluice.git/internal/sleep"
 )
 
 // A failover by DNS leaves the old server running, so the names of open connections are looked up
@@ -243,13 +244,8 @@ func (t *Target) CheckNames(ctx context.Context) {
 				return // a later call looks up the remaining names
 			}
 		}
-		if _, confirming := t.Servers.dueNames(time.Now()); !confirming {
+		if _, confirming := t.Servers.dueNames(time.Now()); !confirming || !sleep.For(ctx, dnsConfirmInterval) {
 			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(dnsConfirmInterval):
 		}
 	}
 }

@@ -92,11 +92,7 @@ func packetSize(n, limit int) int {
 	}
 	n = min(n, limit)
 	switch {
-	case n > largePacket:
-		return n &^ 3
-	case n == largePacket:
-		return largePacket
-	case n >= smallPacket:
+	case n >= smallPacket && n < largePacket:
 		return smallPacket
 	case n < tds.MinPacketSize:
 		return tds.MinPacketSize

@@ -64,7 +64,7 @@ func surveyQuery(stamp string) string {
 // survey leaves options changed, so the connection must be reset afterwards.
 func (c *Conn) survey(stamp string) (s Survey, err error) {
 	batch := tds.SQLBatch{Text: surveyQuery(stamp)}.Append(nil, c.Version)
-	payload, err := c.exchangeUpTo(maxSurveyResponse, roundtrip.CodeSurvey, tds.PacketSQLBatch, 0, batch)
+	payload, err := c.exchange(maxSurveyResponse, roundtrip.CodeSurvey, tds.PacketSQLBatch, 0, batch)
 	if err != nil {
 		return s, err
 	}

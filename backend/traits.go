@@ -256,7 +256,7 @@ func executeSQL(text string, v tds.Version) []byte {
 
 // query runs a request on the connection.
 func (c *Conn) query(kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) (r probeReply, err error) {
-	payload, err := c.exchange(kind, typ, status, body)
+	payload, err := c.exchange(maxCleanResponse, kind, typ, status, body)
 	if err != nil {
 		return r, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -94,14 +95,6 @@ type Config struct {
 	Lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
-// timings holds the intervals that memberlist's presets do not cover.
-type timings struct {
-	// predecessorGrace is how long a restarted process and its predecessor may both be listed
-	// before the name is reported as taken.
-	predecessorGrace time.Duration
-	join             [2]time.Duration // minimum and maximum interval between join rounds
-}
-
 func (c *Config) check() error {
 	var errs []error
 	bad := func(format string, args ...any) {
@@ -152,33 +145,25 @@ func checkKey(key []byte) error {
 	return fmt.Errorf("%w: secret key has %d bytes, not 16, 24 or 32", errConfig, len(key))
 }
 
-func (p Preset) settings() (*memberlist.Config, timings, error) {
-	near := timings{predecessorGrace: 30 * time.Second, join: [2]time.Duration{30 * time.Second, time.Minute}}
+// settings returns memberlist's configuration, and how long a restarted process and its predecessor may
+// both be listed before the name is reported as taken.
+func (p Preset) settings() (c *memberlist.Config, predecessorGrace time.Duration, err error) {
 	switch p {
 	case LAN, "":
-		c := memberlist.DefaultLANConfig()
+		c = memberlist.DefaultLANConfig()
 		// Halving memberlist's default interval doubles the bandwidth for values, to at
 		// most 42 kB/s.
 		c.GossipInterval = 100 * time.Millisecond
-		return c, near, nil
+		return c, 30 * time.Second, nil
 	case Local:
-		return memberlist.DefaultLocalConfig(), near, nil
+		return memberlist.DefaultLocalConfig(), 30 * time.Second, nil
 	case WAN:
-		far := near
-		far.predecessorGrace = 3 * time.Minute
-		return memberlist.DefaultWANConfig(), far, nil
+		return memberlist.DefaultWANConfig(), 3 * time.Minute, nil
 	}
-	return nil, timings{}, fmt.Errorf("%w: preset %.40q is not lan, wan or local", errConfig, string(p))
+	return nil, 0, fmt.Errorf("%w: preset %.40q is not lan, wan or local", errConfig, string(p))
 }
 
 func printable(s string, most int) bool {
-	if s == "" || len(s) > most || !utf8.ValidString(s) {
-		return false
-	}
-	for _, r := range s {
-		if !unicode.IsPrint(r) {
-			return false
-		}
-	}
-	return true
+	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	return s != "" && len(s) <= most && utf8.ValidString(s) && !strings.ContainsFunc(s, unprintable)
 }

@@ -59,23 +59,18 @@ func (d delegate) LocalState(bool) []byte {
 	g := d.g
 	b := appendHeader(nil, g.cfg.Protocol)
 	var buf []keyedEntry
-	add := func(id string) {
-		o := g.store.get(id)
-		if o == nil {
-			return
+	for _, m := range g.members.list() {
+		o := g.store.get(m.ID)
+		if o == nil || m.State != Alive || len(b) >= maxState {
+			continue
 		}
 		now := time.Now()
 		if buf = g.store.appendEntries(o, buf[:0]); len(buf) == 0 {
-			return
+			continue
 		}
-		b = appendGroup(b, id, len(buf))
+		b = appendGroup(b, m.ID, len(buf))
 		for _, e := range buf {
 			b = appendEntry(b, e.key, e.entry, now)
-		}
-	}
-	for _, m := range g.members.list() {
-		if m.State == Alive && len(b) < maxState {
-			add(m.ID)
 		}
 	}
 	return b

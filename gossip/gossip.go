@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -17,16 +18,16 @@ import (
 
 // Gossip is this process's membership in a cluster. It is safe for concurrent use.
 type Gossip struct {
-	cfg            Config
-	timings        timings
-	retransmitMult int // memberlist's RetransmitMult
-	log            *slog.Logger
-	list           *memberlist.Memberlist
-	net            *transport
-	members        *members
-	store          *store
-	queue          *queue
-	problems       *problemSet
+	cfg              Config
+	predecessorGrace time.Duration // see Preset.settings
+	retransmitMult   int           // memberlist's RetransmitMult
+	log              *slog.Logger
+	list             *memberlist.Memberlist
+	net              *transport
+	members          *members
+	store            *store
+	queue            *queue
+	problems         *problemSet
 
 	meta      []byte        // this member's encoded metadata
 	wake      chan struct{} // capacity 1: members, values or problems have changed
@@ -49,13 +50,11 @@ func Start(cfg Config) (*Gossip, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	ml, timings, err := cfg.Preset.settings()
+	ml, grace, err := cfg.Preset.settings()
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	if cfg.Lookup == nil {
 		cfg.Lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -64,7 +63,7 @@ func Start(cfg Config) (*Gossip, error) {
 	cfg.SecretKey, cfg.Join = slices.Clone(cfg.SecretKey), slices.Clone(cfg.Join)
 	now := time.Now()
 	g := &Gossip{
-		cfg: cfg, timings: timings, retransmitMult: ml.RetransmitMult, log: cfg.Log,
+		cfg: cfg, predecessorGrace: grace, retransmitMult: ml.RetransmitMult, log: cfg.Log,
 		members: newMembers(Member{ID: cfg.ID, Name: cfg.Name, Self: true, State: Alive, Info: cfg.Info, Joined: now, Since: now}),
 		store:   newStore(), queue: newQueue(), problems: newProblemSet(),
 		wake: make(chan struct{}, 1),
@@ -95,9 +94,7 @@ func (g *Gossip) open(ml *memberlist.Config) error {
 		inner = t
 	}
 	g.net = wrapTransport(inner)
-	if cfg.AdvertisePort == 0 {
-		cfg.AdvertisePort = cfg.BindPort
-	}
+	cfg.AdvertisePort = cmp.Or(cfg.AdvertisePort, cfg.BindPort)
 	d := delegate{g}
 	ml.Name = cfg.ID
 	ml.Label = cfg.Cluster
@@ -123,11 +120,7 @@ func (g *Gossip) open(ml *memberlist.Config) error {
 		return fmt.Errorf("gossip: start: %w", err)
 	}
 	g.list = list
-	addr := g.net.addr.Load()
-	g.members.setSelf(func(m *Member) {
-		m.Addr = addr.String()
-		m.Info.PeerAddr = withHost(m.Info.PeerAddr, addr.IP)
-	})
+	g.members.setOwnAddr(g.net.addr.Load())
 	return nil
 }
 
@@ -139,7 +132,7 @@ func (g *Gossip) Addr() string { return g.net.addr.Load().String() }
 func (g *Gossip) Members() []Member { return g.members.list() }
 
 // CountAlive returns how many of the Members are alive.
-func (g *Gossip) CountAlive() int { return g.members.countAlive() }
+func (g *Gossip) CountAlive() int { return int(g.members.live.Load()) }
 
 // Missing returns the names of the members that failed within the last 15 minutes, unless a member
 // with that name has been alive since.
@@ -232,7 +225,7 @@ type Stats struct {
 // Stats returns the current statistics.
 func (g *Gossip) Stats() Stats {
 	return Stats{
-		Live: int(g.members.live.Load()), Queued: g.queue.len(),
+		Live: g.CountAlive(), Queued: g.queue.len(),
 		PacketsSent: g.net.packets.Load(), BytesSent: g.net.bytes.Load(),
 		Malformed: g.malformed.Load(), Health: g.list.GetHealthScore(),
 	}
@@ -293,11 +286,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	if g.left.Swap(true) {
 		return nil
 	}
-	limit := leaveTimeout
-	if at, ok := ctx.Deadline(); ok {
-		limit = max(min(limit, time.Until(at)), time.Millisecond)
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	e, err := g.store.put(g.cfg.ID, departureKey, nil, time.Now())
 	if err != nil {
@@ -310,10 +299,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	tick := time.NewTicker(leavePoll)
 	defer tick.Stop()
 	for g.queue.has(g.cfg.ID, departureKey) && g.members.live.Load() > 1 {
-		select {
-		case <-ctx.Done():
+		if !await(ctx, tick.C) {
 			return fmt.Errorf("gossip: leave: %w", ctx.Err())
-		case <-tick.C:
 		}
 	}
 	return nil

@@ -29,14 +29,10 @@ func (l *Links) accept() {
 			}
 			// The usual cause is the file descriptor limit.
 			l.log.Warn("gossip: failed to accept peer link", "err", err)
-			t := time.NewTimer(acceptPause)
-			select {
-			case <-l.ctx.Done():
-				t.Stop()
+			if !await(l.ctx, time.After(acceptPause)) {
 				return
-			case <-t.C:
-				continue
 			}
+			continue
 		}
 		select {
 		case l.helloSlots <- struct{}{}:

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ const (
 	// maxRetryWhenAlone is the longest interval between rounds while no other member is alive.
 	maxRetryWhenAlone = 10 * time.Second
 	lookupTimeout     = 5 * time.Second
+	minJoinInterval   = 30 * time.Second // between join rounds, once the pauses have grown
+	maxJoinInterval   = time.Minute
 )
 
 // keepJoined periodically contacts missing seed members and failed members. After a
@@ -33,19 +36,13 @@ func (g *Gossip) keepJoined() {
 	failing := map[string]bool{}
 	for {
 		g.joinMissing(failing)
-		wait := g.timings.join[0] + rand.N(g.timings.join[1]-g.timings.join[0])
-		limit := wait
-		if g.members.live.Load() == 1 && len(g.cfg.Join) > 0 {
-			limit = maxRetryWhenAlone
+		wait := min(pause, minJoinInterval+rand.N(maxJoinInterval-minJoinInterval))
+		if g.CountAlive() == 1 && len(g.cfg.Join) > 0 {
+			wait = min(wait, maxRetryWhenAlone)
 		}
-		wait = min(wait, pause, limit)
-		pause = min(2*pause, g.timings.join[1])
-		t := time.NewTimer(wait)
-		select {
-		case <-g.ctx.Done():
-			t.Stop()
+		pause = min(2*pause, maxJoinInterval)
+		if !await(g.ctx, time.After(wait)) {
 			return
-		case <-t.C:
 		}
 	}
 }
@@ -70,7 +67,7 @@ func (g *Gossip) joinMissing(failing map[string]bool) {
 	if lost := g.members.lostAddrs(); len(lost) > 0 {
 		if a := lost[rand.N(len(lost))]; !live[a] && !slices.Contains(missing, a) {
 			// An error is not reported, because this member is already known to have failed.
-			g.wg.Go(func() { _, _ = g.list.Join([]string{a}) })
+			g.Join(a)
 		}
 	}
 	var (
@@ -164,10 +161,7 @@ func (g *Gossip) splitJoin(entry string) (host, port string, err error) {
 	host, port, err = net.SplitHostPort(entry)
 	if err != nil {
 		host = strings.Trim(entry, "[]")
-		port = strconv.Itoa(defaultPort)
-		if g.cfg.BindPort != 0 {
-			port = strconv.Itoa(g.cfg.BindPort)
-		}
+		port = strconv.Itoa(cmp.Or(g.cfg.BindPort, defaultPort))
 		err = nil
 	}
 	if n, e := strconv.Atoi(port); e != nil || n < 1 || n > 65535 || host == "" {

@@ -1,11 +1,13 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -97,12 +99,10 @@ func Listen(cfg LinkConfig) (*Links, error) {
 		return nil, err
 	}
 	l := &Links{
-		cfg: cfg, log: cfg.Log, hello: hello{protocol: cfg.Protocol, cluster: cfg.Cluster, id: cfg.ID},
+		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
+		hello:    hello{protocol: cfg.Protocol, cluster: cfg.Cluster, id: cfg.ID},
 		problems: newProblemSet(), helloSlots: make(chan struct{}, maxPendingHellos), callSlots: make(chan struct{}, maxIncomingCalls), peers: map[string]*peer{},
 		idleCalls: idleCalls{byPeer: map[string]idleCall{}},
-	}
-	if l.log == nil {
-		l.log = slog.New(slog.DiscardHandler)
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
@@ -224,7 +224,6 @@ type PeerStats struct {
 	Dropped                  uint64 // messages dropped: queue full, too old, or a failed write
 	BytesSent, BytesReceived uint64 // message payload only
 	LastError                string
-	LastErrorAt              time.Time
 }
 
 // Stats returns the statistics of all peers, sorted by ID. They restart at zero for a
@@ -270,20 +269,12 @@ func (l *Links) noteMismatch(subject string, err error) {
 func (l *Links) maintain() {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for await(l.ctx, tick.C) {
 		now := time.Now()
 		l.problems.sweep(now)
 		l.idleCalls.expire(now)
 		l.mu.Lock()
-		ids := make([]string, 0, len(l.peers))
-		for id := range l.peers {
-			ids = append(ids, id)
-		}
+		ids := slices.Collect(maps.Keys(l.peers))
 		l.mu.Unlock()
 		for _, id := range ids {
 			if _, ok := l.cfg.Resolve(id); !ok {

@@ -1,6 +1,9 @@
 package gossip
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 const (
 	// sweepEvery is the interval at which expired state is removed.
@@ -28,7 +31,7 @@ func (g *Gossip) maintain() {
 		}
 		if g.compareAgain.Swap(false) || look {
 			now := time.Now()
-			woken = g.problems.replace(comparedKinds, findMemberProblems(g.members.list(), g.cfg.CheckVersion, g.timings.predecessorGrace, now), now) || woken
+			woken = g.problems.replace(comparedKinds, findMemberProblems(g.members.list(), g.cfg.CheckVersion, g.predecessorGrace, now), now) || woken
 		}
 		for _, p := range g.problems.takeUnlogged() {
 			g.log.Warn("gossip: "+p.Text, "kind", string(p.Kind), "subject", p.Subject)
@@ -37,17 +40,15 @@ func (g *Gossip) maintain() {
 			continue
 		}
 		g.cfg.OnChange()
-		select {
-		case <-g.ctx.Done():
+		if !await(g.ctx, time.After(minChangeInterval)) {
 			return
-		case <-time.After(minChangeInterval):
 		}
 	}
 }
 
 func (g *Gossip) sweep(now time.Time) (changed bool) {
 	gone := g.members.sweep(now)
-	gone = append(gone, g.store.dropNonMembers(now.Add(-goneRetention), g.known)...)
+	gone = append(gone, g.store.dropNonMembers(now.Add(-goneRetention), g.members.known)...)
 	for _, id := range gone {
 		g.store.drop(id)
 		g.queue.drop(id)
@@ -55,4 +56,12 @@ func (g *Gossip) sweep(now time.Time) (changed bool) {
 	return g.problems.sweep(now) || len(gone) > 0
 }
 
-func (g *Gossip) known(id string) bool { return g.members.known(id) }
+// await waits for a value from c. It returns false if ctx ends first.
+func await[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-c:
+		return true
+	}
+}

@@ -174,32 +174,10 @@ func (t *members) sweep(now time.Time) (gone []string) {
 			gone = append(gone, id)
 		}
 	}
-	for id, at := range t.departures {
-		if t.byID[id] == nil && now.Sub(at) >= goneRetention {
-			delete(t.departures, id)
-		}
-	}
-	for addr, at := range t.failedAddrs {
-		if now.Sub(at) >= lostRetryTime {
-			delete(t.failedAddrs, addr)
-		}
-	}
+	maps.DeleteFunc(t.departures, func(id string, at time.Time) bool { return t.byID[id] == nil && now.Sub(at) >= goneRetention })
+	maps.DeleteFunc(t.failedAddrs, func(_ string, at time.Time) bool { return now.Sub(at) >= lostRetryTime })
 	maps.DeleteFunc(t.missing, func(_ string, at time.Time) bool { return now.Sub(at) >= missingRetention })
 	return gone
-}
-
-func (t *members) countAlive() (n int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.self.State == Alive {
-		n++
-	}
-	for _, e := range t.byID {
-		if e.State == Alive {
-			n++
-		}
-	}
-	return n
 }
 
 // list returns copies of all members: this one first, then the others sorted by ID.
@@ -236,12 +214,7 @@ func (t *members) known(id string) bool {
 func (t *members) lostAddrs() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := make([]string, 0, len(t.failedAddrs))
-	for a := range t.failedAddrs {
-		all = append(all, a)
-	}
-	slices.Sort(all)
-	return all
+	return slices.Sorted(maps.Keys(t.failedAddrs))
 }
 
 // liveAddrs returns the addresses of the live members and our own.
@@ -257,11 +230,12 @@ func (t *members) liveAddrs() map[string]bool {
 	return all
 }
 
-// setSelf updates this member's own record.
-func (t *members) setSelf(change func(*Member)) {
+// setOwnAddr records the address that this member advertises.
+func (t *members) setOwnAddr(addr *net.TCPAddr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	change(&t.self)
+	t.self.Addr = addr.String()
+	t.self.Info.PeerAddr = withHost(t.self.Info.PeerAddr, addr.IP)
 }
 
 // withHost replaces an empty or wildcard host in addr with ip.

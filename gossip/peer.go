@@ -80,7 +80,7 @@ func (p *peer) stats() PeerStats {
 	p.errMu.Lock()
 	defer p.errMu.Unlock()
 	if p.lastErr != nil {
-		s.LastError, s.LastErrorAt = p.lastErr.Error(), p.errAt
+		s.LastError = p.lastErr.Error()
 	}
 	return s
 }
@@ -88,12 +88,7 @@ func (p *peer) stats() PeerStats {
 // run sends queued messages, connecting on demand.
 func (p *peer) run(ctx context.Context) {
 	backoff := firstBackoff
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-p.queue.ready:
-		}
+	for await(ctx, p.queue.ready) {
 		m, _ := p.queue.pop()
 		for !m.at.IsZero() && p.stillFresh(m) {
 			conn, err := p.links.connect(ctx, p.id, p.links.hello)
@@ -113,14 +108,10 @@ func (p *peer) run(ctx context.Context) {
 				p.retire()
 				return
 			}
-			t := time.NewTimer(backoff + rand.N(backoff/2))
-			backoff = min(2*backoff, maxBackoff)
-			select {
-			case <-ctx.Done():
-				t.Stop()
+			if !await(ctx, time.After(backoff+rand.N(backoff/2))) {
 				return
-			case <-t.C:
 			}
+			backoff = min(2*backoff, maxBackoff)
 		}
 	}
 }
@@ -220,7 +211,7 @@ func (p *peer) serve(ctx context.Context, conn net.Conn, m outgoing) (unsent out
 		}
 		if ping || !m.at.IsZero() {
 			if err := p.write(conn, w, m); err != nil {
-				return outgoing{}, err
+				return outgoing{}, fmt.Errorf("write: %w", err)
 			}
 		}
 		m, ping = outgoing{}, false
@@ -246,38 +237,31 @@ func (p *peer) write(conn net.Conn, w *bufio.Writer, m outgoing) error {
 		if !m.at.IsZero() {
 			p.dropped.Add(1)
 		}
-		return fmt.Errorf("write: %w", err)
+		return err
 	}
 	var h [frameHeader]byte // write errors may be ignored below: bufio returns them again from Flush
 	if m.at.IsZero() {
 		_, _ = w.Write(appendFrameHeader(h[:0], framePing, 0))
-		return flush(w)
+		return w.Flush()
 	}
 	for n := 0; ; n++ {
 		if p.stillFresh(m) {
 			_, _ = w.Write(appendFrameHeader(h[:0], frameMessage, len(m.msg)))
 			if _, err := w.Write(m.msg); err != nil {
 				p.dropped.Add(1)
-				return fmt.Errorf("write: %w", err)
+				return err
 			}
 			p.sent.Add(1)
 			p.bytesSent.Add(uint64(len(m.msg)))
 		}
 		if n == flushAfter {
-			return flush(w)
+			return w.Flush()
 		}
 		var ok bool
 		if m, ok = p.queue.pop(); !ok {
-			return flush(w)
+			return w.Flush()
 		}
 	}
-}
-
-func flush(w *bufio.Writer) error {
-	if err := w.Flush(); err != nil {
-		return fmt.Errorf("write: %w", err)
-	}
-	return nil
 }
 
 // readPongs reads pongs until the connection breaks or times out.

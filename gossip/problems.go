@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,10 +146,7 @@ func (b *problemSet) list() []Problem {
 		all = append(all, *p)
 	}
 	slices.SortFunc(all, func(a, b Problem) int {
-		if c := a.Since.Compare(b.Since); c != 0 {
-			return c
-		}
-		return strings.Compare(string(a.Kind)+a.Subject, string(b.Kind)+b.Subject)
+		return cmp.Or(a.Since.Compare(b.Since), strings.Compare(string(a.Kind)+a.Subject, string(b.Kind)+b.Subject))
 	})
 	return all
 }

@@ -80,10 +80,7 @@ func repeat(ctx context.Context, l *log.Logger, step func() error) {
 	for ctx.Err() == nil {
 		if err := step(); err != nil && ctx.Err() == nil {
 			l.Printf("[ERR] %v", err)
-			select {
-			case <-time.After(socketRetryDelay):
-			case <-ctx.Done():
-			}
+			await(ctx, time.After(socketRetryDelay))
 		}
 	}
 }

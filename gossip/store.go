@@ -1,6 +1,8 @@
 package gossip
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -103,11 +105,7 @@ func (s *store) dropNonMembers(before time.Time, isMember func(string) bool) (dr
 func (s *store) list() []*origin {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*origin, 0, len(s.origins))
-	for _, o := range s.origins {
-		all = append(all, o)
-	}
-	return all
+	return slices.Collect(maps.Values(s.origins))
 }
 
 // keyedEntry is an entry with its key.

@@ -72,18 +72,13 @@ func tlsConfig(key []byte) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generate peer link key: %w", err)
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
-	if err != nil {
-		return nil, fmt.Errorf("create peer link certificate: %w", err)
-	}
-	leaf, err := sign(&x509.Certificate{
-		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: peerName},
-		DNSNames:     []string{peerName},
-		NotBefore:    certFrom,
-		NotAfter:     certUntil,
-		KeyUsage:     x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	leaf, err := sign(&x509.Certificate{ // x509 chooses a random serial number
+		Subject:     pkix.Name{CommonName: peerName},
+		DNSNames:    []string{peerName},
+		NotBefore:   certFrom,
+		NotAfter:    certUntil,
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, ca, public, caKey)
 	if err != nil {
 		return nil, err
@@ -110,14 +105,11 @@ func handshakeError(err error) error {
 		alert   tls.AlertError
 	)
 	switch {
-	case err == nil:
-		return nil
 	case errors.As(err, &plain):
 		return fmt.Errorf("the peer does not use TLS, but this node has a secret key: %w: %w", errOtherKey, err)
 	case errors.As(err, &unknown), errors.As(err, &alert), strings.Contains(err.Error(), "remote error: tls:"):
 		return fmt.Errorf("handshake: %w: %w", errOtherKey, err)
-	}
-	if errors.Is(err, io.EOF) {
+	case errors.Is(err, io.EOF):
 		return fmt.Errorf("connection closed during the TLS handshake; the peer may have no secret key: %w", err)
 	}
 	return fmt.Errorf("handshake: %w", err)

@@ -14,6 +14,7 @@
 package storedcode
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -88,12 +89,7 @@ type Place struct {
 // AnyDatabase stands for all databases of the bucket.
 const AnyDatabase = "*"
 
-func (l *Library) cache() *Cache {
-	if l.Cache != nil {
-		return l.Cache
-	}
-	return &l.own
-}
+func (l *Library) cache() *Cache { return cmp.Or(l.Cache, &l.own) }
 
 // lock locks the library, and returns the function that unlocks it.
 func (l *Library) lock() (unlock func()) {
