@@ -29,8 +29,6 @@ type Options struct {
 	OnStatus func(Status)
 	// OnQuery is called for each query that is sent.
 	OnQuery func(roundtrip.Kind)
-	// OnAnswer is called for each question that becomes Empty or NotEmpty.
-	OnAnswer func(State)
 }
 
 // Inspector answers the questions about one bucket's transactions on one node. It has a goroutine only

@@ -40,10 +40,7 @@ func (in *Inspector) runRound() {
 		o.sharers = in.options.Sharers()
 	}
 	answered, changed := in.endRound(o)
-	for q, state := range answered {
-		if in.options.OnAnswer != nil {
-			in.options.OnAnswer(state)
-		}
+	for q := range answered {
 		if q.wake != nil {
 			q.wake()
 		}

@@ -38,14 +38,6 @@ func Batch(q Query) string {
 // scope, so that XACT_ABORT is already off when it is compiled.
 func BatchInTransaction(q Query) string { return scoped(batchOptions + scoped(q.Text, q.Params...)) }
 
-// SQL returns the query as a text that needs no parameters.
-func (q Query) SQL() string {
-	if len(q.Params) == 0 {
-		return q.Text
-	}
-	return scoped(q.Text, q.Params...)
-}
-
 const batchOptions = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 SET NO_BROWSETABLE OFF "
 
 // scoped returns a call of sp_executesql.

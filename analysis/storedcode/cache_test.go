@@ -183,3 +183,15 @@ func TestSetLimit(t *testing.T) {
 		r.between("bytes under a lower limit", cache.Bytes(), 1, small)
 	})
 }
+
+// Len returns the number of cached summaries. Shared ones count for each database.
+func (l *Library) Len() (n int) {
+	defer l.lock()()
+	for _, c := range l.catalogs {
+		n += len(c.entries)
+		if c.shared.current {
+			l.cache().withLock(func() { n += len(c.shared.set.analyses) })
+		}
+	}
+	return n
+}

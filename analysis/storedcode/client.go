@@ -127,9 +127,6 @@ func (k *Client) Event() uint64 { return k.event }
 // request need not see later changes.
 func (k *Client) Rewind(event uint64) { k.event = event }
 
-// Version returns a number that changes whenever a request must be analyzed again.
-func (k *Client) Version() uint64 { return k.version + k.event }
-
 // Known returns the summary of code that has been read, else nil.
 func (k *Client) Known(ref statement.Reference) *statement.Module { return k.view.known(ref, k.event) }
 

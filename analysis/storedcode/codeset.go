@@ -210,15 +210,6 @@ func (m *codeSetRef) get(c *Cache, key []byte) *analysis {
 	return m.set.analyses[string(key)]
 }
 
-func (m *codeSetRef) len(c *Cache) int {
-	if !m.current {
-		return 0
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(m.set.analyses)
-}
-
 func (m *codeSetRef) leave(c *Cache) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

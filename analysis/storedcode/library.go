@@ -249,15 +249,6 @@ func (l *Library) SetLogin(login Login) {
 // HasLogin reports whether the bucket has a login.
 func (l *Library) HasLogin() bool { return l.login.Load() != nil }
 
-// Len returns the number of cached summaries. Shared ones count for each database.
-func (l *Library) Len() (n int) {
-	defer l.lock()()
-	for _, c := range l.catalogs {
-		n += len(c.entries) + c.shared.len(l.cache())
-	}
-	return n
-}
-
 // Clear drops everything that the library has cached.
 func (l *Library) Clear() {
 	defer l.lock()()

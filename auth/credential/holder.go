@@ -130,10 +130,3 @@ func (hs *Holders) drop(key holderKey) {
 		delete(hs.live, key)
 	}
 }
-
-// Len returns the number of Holders, including unreferenced ones that have not been collected yet.
-func (hs *Holders) Len() int {
-	hs.mu.Lock()
-	defer hs.mu.Unlock()
-	return len(hs.live)
-}

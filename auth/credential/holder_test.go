@@ -66,3 +66,10 @@ func TestRetireAt(t *testing.T) {
 		}
 	}
 }
+
+// Len returns the number of Holders, including unreferenced ones that have not been collected yet.
+func (hs *Holders) Len() int {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	return len(hs.live)
+}
