@@ -25,10 +25,13 @@ type move struct {
 	Version int64     `json:"version"` // the serial number of the RESUME that recorded the move
 	By      string    `json:"by"`
 	At      time.Time `json:"at"`
-	// Inherited marks a move that was stored without its server, before release 0.4. It is part of the order and the
-	// digest of moves, which all nodes must compute alike.
+	// Inherited marks a move that a RESUME of release 0.3 has stored. That release stored the
+	// bucket even if nothing had moved, and did not enforce it, so the bucket may be out of date.
 	Inherited bool `json:"inherited,omitempty"`
 }
+
+// unsettled reports whether a move from release 0.3 (see Inherited) has been neither confirmed nor cleared.
+func (m move) unsettled() bool { return m.Inherited && m.Bucket != "" }
 
 // compareMoves orders two records of one tenant; the greater one wins a merge. The version decides
 // first. A cleared record has the same version as the move that it clears, and wins only that tie. So

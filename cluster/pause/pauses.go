@@ -233,6 +233,9 @@ func (p *Pauses) poll(ctx context.Context) error {
 		peers = p.exchange(ctx, storeTimeout, nil).peers()
 	}
 	_ = p.saveBuckets(ctx) // it logs a failure
+	if member {
+		p.settleInherited(ctx)
+	}
 	p.quarantines.logChanges(p.o.Log, p.quarantinedTenants())
 	for _, e := range p.snapshot().pauses {
 		if !e.Resumed && e.Kind == session.PauseDatabase {

@@ -1,6 +1,7 @@
 package pause
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"sync"
@@ -189,4 +190,49 @@ func (p *Pauses) Moves() []Move {
 		}
 	}
 	return append(held, others...)
+}
+
+// settleInherited confirms or clears the moves that release 0.3 has stored. That release let a mapping
+// change after RESUME, so a stored bucket may be obsolete. Upgrading must not leave such a tenant in
+// quarantine.
+//
+// If every node routes the tenant to the stored bucket, the move becomes an ordinary one, which from
+// then on overrides an outdated mapping. If no node does, the move is cleared. Otherwise it stays as
+// it is.
+func (p *Pauses) settleInherited(ctx context.Context) {
+	r, routing := p.snapshot(), p.o.Sessions.Routing.Load()
+	if r.moves.inherited == 0 {
+		return
+	}
+	var open []move
+	var logins []session.Client
+	for _, m := range r.moves.all() {
+		if m.unsettled() && len(open) < MaxPauses && !r.pauses.inForce(m.Pause) {
+			open, logins = append(open, m.move), append(logins, session.LoginOf(m.Pause))
+		}
+	}
+	if len(open) == 0 {
+		return
+	}
+	routes, silent := p.routes(ctx, logins)
+	if silent != "" {
+		return
+	}
+	var settled []move
+	for i, m := range open {
+		replies := routes[logins[i]]
+		agrees := func(r route) bool { return r.bucket == m.Bucket }
+		differs := func(r route) bool { return !agrees(r) }
+		switch home := routing.HomeOf(m.Pause); {
+		case home.Bucket == m.Bucket && !slices.ContainsFunc(replies, differs):
+			m.Home, m.Inherited = home, false
+		case routing.Misroutes(m.Pause, m.Home) != "" && !slices.ContainsFunc(replies, agrees):
+			m.Home = session.Home{}
+			p.o.Log.Warn("cleared a move of release 0.3 because no node's mapping agrees with it", string(m.Kind), m.Name, "bucket", home.Bucket, "fleet_bucket", open[i].Bucket)
+		default:
+			continue
+		}
+		settled = append(settled, m)
+	}
+	p.adopt(ctx, record{moves: moves{}.with(settled...)})
 }

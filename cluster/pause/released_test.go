@@ -44,6 +44,10 @@ func TestReleasedMovesAreInherited(t *testing.T) {
 	wantWrites(t, "", n.routeTo("old").polled())
 	w = &world{t: t, pauses: stored}
 	wantWrites(t, "", w.startOn("a", n.disk, everythingOn("old")).polled())
+
+	w = &world{t: t, pauses: stored} // the mapping has changed since, without a pause
+	a, b := w.start("a"), w.start("b")
+	wantWrites(t, "old", a.polled(), b.polled(), a.polled())
 }
 
 // Version 0.4.0 wrote this test's data file. Never regenerate it. The file's field "moves" is the

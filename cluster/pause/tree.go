@@ -64,9 +64,10 @@ func search(items []*item, key session.Pause) (int, bool) {
 
 // totals summarizes some records.
 type totals struct {
-	count    int
-	recorded int    // records with a bucket
-	digest   uint64 // the sum of the records' hashes
+	count     int
+	recorded  int    // records with a bucket
+	inherited int    // records from release 0.3 that are neither confirmed nor cleared
+	digest    uint64 // the sum of the records' hashes
 }
 
 // tree is a branch or a leaf. The empty tree is nil.
@@ -96,6 +97,9 @@ func newLeaf(items []*item) *tree {
 		if it.Bucket != "" {
 			t.recorded++
 		}
+		if it.unsettled() {
+			t.inherited++
+		}
 	}
 	return t
 }
@@ -105,7 +109,7 @@ func newBranch(child func(i int) *tree) *tree {
 	for i := range fanout {
 		if c := child(i); c != nil {
 			t.children[i] = c
-			t.totals = totals{t.count + c.count, t.recorded + c.recorded, t.digest + c.digest}
+			t.totals = totals{t.count + c.count, t.recorded + c.recorded, t.inherited + c.inherited, t.digest + c.digest}
 		}
 	}
 	if t.count == 0 {
