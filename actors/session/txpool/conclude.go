@@ -84,6 +84,8 @@ func (w *conclusion) conclude() txstate.Decision {
 		sent = r.describeSent()
 	case r.attempt.wrongValue != nil:
 		r.markWrongValue()
+	case w.Response.Cancelled && c.shadow() == nil:
+		c.conn.LogTimeoutOnServer()
 	}
 	missed := w.missedSavepoint() // before the response changes the transaction
 	w.record()

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"database/sql"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
@@ -58,4 +60,27 @@ func TestRunbookListsEveryLostWrite(t *testing.T) {
 		}
 		return true
 	})
+}
+
+func TestWriteThatTimesOutOnTheServerIsLogged(t *testing.T) {
+	t.Parallel()
+	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
+		t.Run(string(pooling), nodetest.Virtual(func(t *testing.T) {
+			s := nodetest.Server(t, sandbox.Options{})
+			mustExec(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1")), "CREATE TABLE visits (id int)")
+			n := nodetest.Start(t, procedureConfig(s, pooling, 3))
+			for host, request := range map[string]string{"WRITER": "INSERT visits VALUES (1)", "READER": "SELECT id FROM visits"} {
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				_, err := n.Conn(t, "app1", "workstation id", host).ExecContext(ctx, "WAITFOR DELAY '00:01' "+request)
+				cancel()
+				if err == nil {
+					t.Fatal("the request has not timed out")
+				}
+			}
+			lines := regexp.MustCompile(`lost write.*`).FindAllString(n.Log.String(), -1)
+			if len(lines) != 1 || !strings.Contains(lines[0], "host=WRITER user="+nodetest.User+" table=visits outcome=unknown") {
+				t.Errorf("logged %q", lines)
+			}
+		}))
+	}
 }

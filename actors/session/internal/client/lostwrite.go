@@ -46,7 +46,7 @@ func (c *Conn) logLostWrite(w lostWrite, reason string) {
 		from = loglimit.Rare
 	}
 	tables := slices.Compact(slices.Sorted(slices.Values(w.tables)))
-	if slices.Contains(tables, moreTables) || len(tables) > maxLoggedTables {
+	if len(tables) == 0 || len(tables) > maxLoggedTables || slices.Contains(tables, moreTables) {
 		tables = slices.DeleteFunc(tables, func(name string) bool { return name == moreTables })
 		tables = append(tables[:min(len(tables), maxLoggedTables)], moreTables)
 	}
@@ -74,6 +74,18 @@ func (c *Conn) logSkip(s *unserved.Skip) {
 		reason = s.Err.Error()
 	}
 	c.logLostWrite(w, reason)
+}
+
+// LogTimeoutOnServer logs a write that its client has canceled while it ran on the server, without a wait in the node. An
+// early cancel is no timeout: drivers send one to discard results.
+func (c *Conn) LogTimeoutOnServer() {
+	text, sent, unanswered := c.Usage.Unanswered()
+	if !unanswered || !sent || c.Usage.SinceSent() <= unserved.BlameAfter {
+		return
+	}
+	if tables, writes := c.unansweredTables(text); writes {
+		c.logLostWrite(lostWrite{writeUnknown, tables}, "the client canceled the request while it ran on the server")
+	}
 }
 
 // uncommittedTables returns what the open transaction may have written. Only transaction pooling records that.

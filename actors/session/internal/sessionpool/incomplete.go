@@ -171,6 +171,8 @@ type sentRequest struct {
 func (p *Pool) markIfTimedOut() {
 	if r := p.sentRequest.Swap(nil); r != nil && r.timeout != nil {
 		p.conn.RecordSkip(*r.timeout)
+	} else {
+		p.conn.LogTimeoutOnServer()
 	}
 }
 

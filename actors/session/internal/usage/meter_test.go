@@ -100,7 +100,7 @@ func TestCostOfAStatement(t *testing.T) {
 	}
 	u := m.EndStatement(8*time.Second, 7, false, true)
 	m.Publish(&u)
-	m.Park()
+	m.Park(false)
 	if want := (workload.Cost{Waited: 2 * time.Second, Served: 5 * time.Second, Rows: 7, Pinned: true}); a.last != want || a.calls != 1 {
 		t.Errorf("got %+v in %d calls, want %+v", a.last, a.calls, want)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"time"
 
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/tds"
@@ -108,6 +109,9 @@ func (m *Meter) Unanswered() (text string, sent, ok bool) {
 	}
 	return text, m.SentAt() >= s.since, true
 }
+
+// SinceSent returns how long ago the last request was sent to a server.
+func (m *Meter) SinceSent() time.Duration { return m.now() - m.SentAt() }
 
 // CountLoss counts a lost write, and returns how many the client has had, up to 255.
 func (m *Meter) CountLoss() uint8 {
