@@ -21,7 +21,8 @@ type loginTrial struct {
 	bucket configs.EffectiveBucket
 	keytab *credential.Holder
 	pool   *runningBucket // see poolFor
-	// postponed means that only other nodes use the server so far. The test then needs a slot, so it follows the reload.
+	// postponed means that the test follows the reload, because it lacks a slot and no working login is at stake: only
+	// other nodes use the server so far, or the server rejects the login in use.
 	postponed bool
 
 	accepted  bool
@@ -93,6 +94,9 @@ func (n *Node) runLoginTrial(cfg *configs.Config, t *loginTrial) {
 	}
 	if refused != nil {
 		t.rejection = refused
+	}
+	if t.untested != nil && t.pool.pool.code.Status().RejectedUser != "" { // the rejected login may be why the pool is full
+		t.untested, t.postponed = nil, true
 	}
 }
 

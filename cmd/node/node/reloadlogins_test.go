@@ -129,6 +129,24 @@ func TestReloadTestsALoginWithinTheLimit(t *testing.T) {
 	})
 }
 
+func TestFullPoolDoesNotPreventTheRepairOfALogin(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		s := nodetest.Server(t, sandbox.Options{})
+		wrong := inspectingConfig(s, 1, false)
+		wrong.Buckets[0].Password = "wrong"
+		n := nodetest.Start(t, wrong)
+		holder := n.Conn(t, "app1")
+		code := n.Status().Buckets()[0].Code
+		nodetest.Eventually(t, "the login is rejected", func() bool {
+			return code.TestLogin(t.Context(), "app1") != nil && code.Status().RejectedUser != ""
+		})
+		executeAll(t, holder, "CREATE TABLE #left (a int)"+nodetest.KeepingPin)
+		n.ReloadWith(t, inspectingConfig(s, 1, false))
+		executeAll(t, holder, "DROP TABLE #left")
+		nodetest.Eventually(t, "the new login works", func() bool { return code.TestLogin(t.Context(), "app1") == nil })
+	})
+}
+
 // The node gives up its slots during a pause, and must ask the fleet for one.
 func TestReloadTestsTheLoginOfAPausedBucket(t *testing.T) {
 	t.Parallel()
