@@ -9,6 +9,8 @@ import "sluice.internal/sluice.git/internal/wait"
 //   - in blockedBy, if it keeps a request from any connection, even an idle one;
 //   - in loginBlockedBy, if it only keeps a request from opening a connection.
 //
+// The rule applies to logins too, but not to a client that has its connection already, as in a transaction, or resumes it.
+//
 // The first case that applies is reported. The cases run for each waiter at each release, so they must be
 // cheap and must not allocate. Waiters are tried again at each release and each tick. A reason that ends at
 // a known time can also start a timer in scheduleNextLogin.

@@ -91,7 +91,7 @@ type Request struct {
 	// Process identifies the client's process, 0 if it is unknown. See reserve.go.
 	Process uint32
 	// Tenant is the request's group for fair queuing. User is a second group, which
-	// only has a connection limit.
+	// only has a connection limit, and is empty without one. For the login's name, use logins.FoldName(Key.User).
 	Tenant, User Tenant
 	// Limits, if set, returns the current values of Tenant and User, so that a request in the queue
 	// follows a change of its limits within a second. It must not block.

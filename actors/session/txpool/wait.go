@@ -62,7 +62,8 @@ var errMemoryFull = wait.Memory.Explain().Refusal(0)
 // the console, the trace and the metrics, and ends with a cancel or a disconnect. To add a reason to wait, describe it in
 // package wait, and call this method. A delay allocates, so build it only if the request may have to wait.
 //
-// The error is errExpired, errMemoryFull, or that of d.over or request.pause.
+// The error is errExpired, errMemoryFull, or that of d.over or request.pause. The reason's row sets neither the deadline
+// nor the refusal, so the caller does, and sets d.extends if ignores_errors must lift the deadline.
 func (r *request) wait(d delay) error {
 	if d.over != nil {
 		if over, err := d.over(false); over || err != nil {
