@@ -20,7 +20,7 @@ type Diff struct {
 	Restart []string
 }
 
-// BucketChange is a bucket that is in both configurations and differs. Only some differences have a flag.
+// BucketChange is a bucket that is in both configurations and differs.
 type BucketChange struct {
 	Old, New EffectiveBucket
 
@@ -29,6 +29,8 @@ type BucketChange struct {
 	TLS       bool // backend_tls, or the contents of its ca_file: open backends keep their old TLS settings
 	Databases bool // the listed databases
 	Limit     bool // max_connections
+	Pooling   bool // pooling or pins
+	Timing    bool // timeouts, lifetimes, min_idle, queue size and other settings that take effect when next used
 }
 
 // Reconnect reports whether backends that are open no longer fit the bucket and
@@ -91,6 +93,11 @@ func bucketChange(was, b EffectiveBucket) BucketChange {
 		TLS:       was.BackendTLS != b.BackendTLS || was.authorities != b.authorities,
 		Databases: !slices.Equal(was.Databases, b.Databases),
 		Limit:     was.MaxConnections != b.MaxConnections,
+		Pooling:   was.Pooling != b.Pooling || !reflect.DeepEqual(was.Pins, b.Pins),
+		Timing: was.MinIdle != b.MinIdle || was.MaxIdleTime != b.MaxIdleTime || was.MaxLifetime != b.MaxLifetime ||
+			was.ConnectionTimeout != b.ConnectionTimeout || was.QueueTimeout != b.QueueTimeout || was.LoginWait != b.LoginWait || was.MaxQueueSize != b.MaxQueueSize || was.LoginRate != b.LoginRate ||
+			was.ReserveConnections != b.ReserveConnections || was.Timeouts != b.Timeouts || was.IgnoresErrors != b.IgnoresErrors ||
+			was.InspectTransactions != b.InspectTransactions || was.IdleBlockerTimeout != b.IdleBlockerTimeout,
 	}
 }
 

@@ -21,9 +21,9 @@ func TestCompareBuckets(t *testing.T) {
 		{"password", "id: b1, host: db, max_connections: 5, username: u, password: q", BucketChange{Login: true}, false, true},
 		{"tls", start + ", backend_tls: {mode: strict}", BucketChange{TLS: true}, false, true},
 		{"database", start + ", database: x", BucketChange{Databases: true}, false, false},
-		{"pooling", start + ", pooling: transaction", BucketChange{}, false, false},
-		{"pins", start + ", pins: {silence: [cursor]}", BucketChange{}, false, false},
-		{"timing", start + ", queue_timeout: 1s", BucketChange{}, false, false},
+		{"pooling", start + ", pooling: transaction", BucketChange{Pooling: true}, false, false},
+		{"pins", start + ", pins: {silence: [cursor]}", BucketChange{Pooling: true}, false, false},
+		{"timing", start + ", queue_timeout: 1s", BucketChange{Timing: true}, false, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -95,7 +95,7 @@ admin: {token: 0123456789abcdef}
 	if want := []string{"proxy.listen_port", "log.format", "gossip.join"}; !slices.Equal(d.Restart, want) {
 		t.Errorf("restart %q, want %q", d.Restart, want)
 	}
-	if len(d.Changed) != 1 || d.Changed[0].Old.QueueTimeout == d.Changed[0].New.QueueTimeout {
+	if len(d.Changed) != 1 || !d.Changed[0].Timing {
 		t.Errorf("the bucket that inherits the default: %+v", d.Changed)
 	}
 	c := mustParse(t, oneBucket)
@@ -104,7 +104,7 @@ admin: {token: 0123456789abcdef}
 	}
 }
 
-// LimitOnly reports whether no flag but Limit is set.
+// LimitOnly reports whether nothing but max_connections changed.
 func (c BucketChange) LimitOnly() bool {
-	return c.Limit && !c.Address && !c.Login && !c.TLS && !c.Databases
+	return c.Limit && !c.Address && !c.Login && !c.TLS && !c.Databases && !c.Timing && !c.Pooling
 }

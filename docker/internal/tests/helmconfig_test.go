@@ -137,8 +137,8 @@ func TestPlainConfigurationMatchesTheChart(t *testing.T) {
 	t.Parallel()
 	want := loadRelease(t, renderManifests(t, "sluice", "sluice", "-f", plainValues))
 	got := settings(loadFiles(t, "SLUICE_LIMITS_STATE_DIR="+want.Limits.StateDir+"\n", "kubernetes/proxy.yaml", "kubernetes/buckets.yaml"))
-	if len(got) != len(want.Values()) {
-		t.Errorf("docker/kubernetes has %d keys, the chart %d", len(got), len(want.Values()))
+	if len(got) != len(want.ShortValues()) {
+		t.Errorf("docker/kubernetes has %d keys, the chart %d", len(got), len(want.ShortValues()))
 	}
 	for key, v := range settings(want) {
 		if got[key].Value != v.Value {

@@ -28,7 +28,6 @@ func limitsFor(bucketIDs, series int) statedLimits {
 		"codeevents.journal.index":             16384,
 		"dnscache.Cache.names":                 4096,                                  // dnscache.maxNames
 		"history.UseSeries.Periods":            20 * int(history.Length/history.Step), // history.useSize bytes for each step of a day
-		"logins.Lockout.uses":                  16384,                                 // logins.maxProofs
 		"onlookers.Registry.surveys":           16384,                                 // onlookers.maxEntries
 		"readiness.period.apps":                readiness.MaxApps,
 		"readiness.period.other":               1,
@@ -39,7 +38,7 @@ func limitsFor(bucketIDs, series int) statedLimits {
 		"reclaim.Clients.habits":               1024, // reclaim.maxApplications
 		"serverstate.Cache.known":              2048, // serverstate.cacheSize
 		"statement.textSlot.text":              1,    // in an array of statement.textSlots
-		"status.cachedOverview.last":           1,
+		"status.cached.value":                  1,
 		"storedcode.Library.popular":           28, // storedcode.maxPopular
 		"storedcode.Library.views":             cachedCode,
 		"storedcode.partition.lru":             cachedCode,
