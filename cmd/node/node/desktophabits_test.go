@@ -111,6 +111,11 @@ type habitRig struct {
 
 func habitNode(t *testing.T, inspects bool, moreObjects ...string) (n habitRig, direct *sql.Conn) {
 	t.Helper()
+	return habitNodeWith(t, inspects, func(*configs.Config) {}, moreObjects...)
+}
+
+func habitNodeWith(t *testing.T, inspects bool, edit func(*configs.Config), moreObjects ...string) (n habitRig, direct *sql.Conn) {
+	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "reader": {Password: nodetest.Password}}})
 	direct = nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1", "user", "reader"))
 	executeAll(t, direct, habitObjects...)
@@ -120,6 +125,7 @@ func habitNode(t *testing.T, inspects bool, moreObjects ...string) (n habitRig, 
 		config := readerConfig(s, map[bool]int{false: 1, true: 2}[inspects], nodetest.Password)
 		config.Pool.InspectTransactions = inspects
 		config.Proxy.QueueTimeout = queueTimeout
+		edit(config)
 		return config
 	}
 	n.server = s

@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
@@ -20,7 +21,11 @@ func TestUnreadCodeIsAwaitedOnlyAfterAnUnknownSavepoint(t *testing.T) {
 		"hung lookup": {time.Hour, false},
 	} {
 		t.Run(name, nodetest.Virtual(func(t *testing.T) {
-			c := newInspectedClient(t, tds.V71)
+			// With a shared name, unread code would wait because it may read that name.
+			n, direct := habitNodeWith(t, true, func(c *configs.Config) { c.Pool.MatchHostName = true }, inspectedObjects...)
+			l := login("app1")
+			l.Version = tds.V71
+			c := inspectedClient{loginTo(t, n.Node, l), n, direct, n.Conn(t, "app1")}
 			c.runThenShare(t, true, implicitOn, "EXEC built 1")
 			run(t, c.Client, "DELETE stock")
 			catalog := c.node.server.SetCatalogFault(sandbox.CatalogFault{Block: true})
