@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/loglimit"
 	"sluice.internal/sluice.git/tds"
@@ -93,13 +94,13 @@ func (c *Conn) uncommittedTables() (tables []string) {
 	if !c.tran.wrote() {
 		return nil
 	}
-	tables, _ = c.notedTables()
+	tables, _ = notedTables(&c.Usage)
 	return tables
 }
 
 // notedTables parses the texts of Usage.NoteWrite. lasting means that they may write more than #tables.
-func (c *Conn) notedTables() (tables []string, lasting bool) {
-	texts, partial := c.Usage.Writes()
+func notedTables(m *usage.Meter) (tables []string, lasting bool) {
+	texts, partial := m.Writes()
 	for _, text := range texts {
 		a := statement.ReadAccess(text)
 		tables, lasting = append(tables, a.Written...), lasting || !a.OnlyScratch
@@ -160,7 +161,7 @@ func (c *Conn) writeLostByClose(err error) lostWrite {
 // unansweredTables returns what the last request may write. text is its recorded statement.
 func (c *Conn) unansweredTables(text string) (tables []string, writes bool) {
 	if c.Usage.HasWritesOfLast() {
-		return c.notedTables()
+		return notedTables(&c.Usage)
 	}
 	a := accessOf(text)
 	return a.Written, !a.OnlyScratch
