@@ -83,10 +83,11 @@ func (p *program) beginAgain(q request) bool {
 	}
 }
 
-// needsItsTransaction reports whether later requests rely on something of q that the end of the transaction destroys.
+// needsItsTransaction reports whether later requests rely on something of q that the end of the transaction, or a new
+// BEGIN, destroys.
 func (p *program) needsItsTransaction(q request) bool {
 	usesCursor := slices.Contains([]string{rpcName(tds.ProcCursorOpen), rpcName(tds.ProcCursorFetch)}, q.name)
-	return usesCursor || p.effectOf(q) == nests || strings.Contains(q.name, "#")
+	return usesCursor || q.name == errorCheck || p.effectOf(q) == nests || strings.Contains(q.name, "#")
 }
 
 // abandon leaves a transfer behind that the program has not committed.

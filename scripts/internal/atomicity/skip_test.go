@@ -223,7 +223,7 @@ func (p *program) noteResult(q request, r result, sent time.Time) {
 	case e == commits && r.refusedForMark():
 		h.endTransaction(outlastCommits...)
 	case cause != "":
-		if r.refusedForMark() && e != reads {
+		if (r.refusedForMark() || r.discardedRefusal) && e != reads {
 			h.refusals++
 		}
 		p.noteSkip(skip{key: q.key, effect: e, cause: cause, sent: sent, certain: r.skipped()}, r)
