@@ -57,6 +57,7 @@ func (p *program) opaqueStep(form string, q request) {
 
 func (p *program) noteOpaque(form string) {
 	p.transfer.opaque = form
+	p.history.mayHideSavepoint = true
 	p.transfer.releasesBefore = p.releases.Load()
 }
 

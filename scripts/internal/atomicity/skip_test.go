@@ -84,15 +84,16 @@ func (s skip) losesState() bool { return s.effect == changesState || s.effect ==
 type history struct {
 	skips []skip // those whose mark may be in force, with distinct keys
 
-	mayHaveWritten bool // in the current transaction
-	upgraded       bool // the program may have passed to another process, which cannot recognize the retry of a transaction's write
-	mayBeNested    bool
-	mayHaveState   bool      // a change of session state may have run, so that a skipped one changes nothing
-	ended          bool      // a timeout under XACT_ABORT has ended the transaction, and no BEGIN has followed
-	lostWrite      bool      // that timeout may have rolled back a write
-	lacksIdentity  bool      // a write was skipped, and no write, rollback or reset has followed
-	refusals       int       // of writes, since the program last had no mark
-	lastSkip       time.Time // when the last skipped request was sent
+	mayHaveWritten   bool // in the current transaction
+	upgraded         bool // the program may have passed to another process, which cannot recognize the retry of a transaction's write
+	mayBeNested      bool
+	mayHideSavepoint bool      // the transaction has run code that the node cannot read
+	mayHaveState     bool      // a change of session state may have run, so that a skipped one changes nothing
+	ended            bool      // a timeout under XACT_ABORT has ended the transaction, and no BEGIN has followed
+	lostWrite        bool      // that timeout may have rolled back a write
+	lacksIdentity    bool      // a write was skipped, and no write, rollback or reset has followed
+	refusals         int       // of writes, since the program last had no mark
+	lastSkip         time.Time // when the last skipped request was sent
 }
 
 var outlastCommits = []effect{changesState, resetsSession, writesAlone, prepares, reads, locks}
@@ -158,6 +159,8 @@ func (h *history) ran(q request, e effect, succeeded, retried bool) {
 	case !succeeded:
 	case e == resetsSession:
 		*h = history{upgraded: h.upgraded}
+	case e == rollsBackAll && h.ended && h.mayHideSavepoint && namedRollback.MatchString(q.name):
+		// Without a transaction, no response shows whether the name was that of a savepoint.
 	case e == rollsBackAll:
 		h.endTransaction(changesState, resetsSession)
 		h.lacksIdentity = false
@@ -240,7 +243,8 @@ func (p *program) noteSkip(s skip, r result) {
 		return
 	}
 	h.lastSkip = s.sent
-	h.lacksIdentity = h.lacksIdentity || s.effect == writes || s.effect == writesAlone
+	mayInsert := s.effect == writes || s.effect == writesAlone || s.effect == prepares // a passed mark does not say which
+	h.lacksIdentity = h.lacksIdentity || mayInsert
 	switch s.effect {
 	case changesState:
 		s.certain = s.certain && !h.mayHaveState
