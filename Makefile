@@ -70,6 +70,9 @@ LONG_ORACLE_TESTS := ^TestLeakOracle(WithIdentities|WithAutocommitOff|WithTDS71|
 # time would only delay their nodes past the time limits of lookups and logins.
 RACE_LIMITS = -p $$(getconf _NPROCESSORS_ONLN) -parallel 5
 
+# With the race detector, package node alone needs over 20 minutes of one processor.
+test-race-short test-race-node: TIMEOUT = 60m
+
 # Simulated schedules of five minutes; real schedules, and their time for faults.
 SEEDS     ?= 2000
 DAYS      ?= 200
