@@ -260,7 +260,8 @@ func (p *player) resetCancelled() error {
 	if r := c.Recovery; r != nil { // like SqlClient, which does not wait for the acknowledgement
 		r.Data.Current.Database, r.Data.Current.Language = "", ""
 	}
-	if err := c.Batch(p.maybePad(text), tds.StatusReset); err != nil {
+	long := p.maybePad(text)
+	if err := c.Batch(long, tds.StatusReset); err != nil {
 		return p.connectionLostError(text, err)
 	}
 	p.pause()
@@ -277,6 +278,10 @@ func (p *player) resetCancelled() error {
 	}}
 	if _, err := p.sides[1].send(&alone, 1); err != nil {
 		return fmt.Errorf("%s: alone: %w", text, err)
+	}
+	// On a busy machine the cancel counts as a timeout, whose mark would refuse DBCC. A retry ends that mark.
+	if err := p.runUncompared(long); err != nil {
+		return err
 	}
 	return p.queryState()
 }
