@@ -146,8 +146,14 @@ func (s *Session) Has(settings *statement.Settings) bool {
 // Settings returns the settings as of the last response.
 func (s *Session) Settings() statement.Settings { return s.settings }
 
-// SetSettings records the settings that a request has left.
-func (s *Session) SetSettings(settings statement.Settings) { s.settings = settings }
+// SetSettings records the settings that a request has left. A level that OweLevel has recorded is not among them, because
+// the server does not have it yet. The next owner would inherit the real one, which a reset keeps.
+func (s *Session) SetSettings(settings statement.Settings) {
+	if s.pendingLevel != 0 {
+		settings = settings.Adopt(s.settings, 1<<statement.Isolation)
+	}
+	s.settings = settings
+}
 
 // NeedsReset reports whether the next message must carry the reset bit.
 func (s *Session) NeedsReset() bool { return s.needsReset }
