@@ -164,13 +164,14 @@ func opsWithout(names []string) (ops []op) {
 
 func (p *player) temp() string { return pickRandom(p.r, "#mine", "#other") }
 
+// selectState reads the state of a session that needs no DBCC.
+const selectState = "SELECT DB_NAME(), @@TRANCOUNT, XACT_STATE(), @@LOCK_TIMEOUT, @@TEXTSIZE, @@DATEFIRST, @@OPTIONS, @@LANGUAGE, CONTEXT_INFO(), " +
+	"SUSER_SNAME(), APP_NAME(), CAST('01/02/2024' AS datetime), CAST(SESSION_CONTEXT(N'k0') AS nvarchar(20)), CAST(SESSION_CONTEXT(N'k1') AS nvarchar(20)), " +
+	"CAST(SESSION_CONTEXT(N'k2') AS nvarchar(20)), APPLOCK_MODE('public', 'r0', 'Session'), APPLOCK_MODE('public', 'r1', 'Session'), APPLOCK_MODE('public', 'r2', 'Session') " +
+	"SELECT OBJECT_ID('tempdb..#mine') / NULLIF(OBJECT_ID('tempdb..#mine'), 0), OBJECT_ID('tempdb..#other') / NULLIF(OBJECT_ID('tempdb..#other'), 0)"
+
 // queryState queries all the state that a session can leave on a backend.
-func (p *player) queryState() error {
-	return p.batch("%s", "SELECT DB_NAME(), @@TRANCOUNT, XACT_STATE(), @@LOCK_TIMEOUT, @@TEXTSIZE, @@DATEFIRST, @@OPTIONS, @@LANGUAGE, CONTEXT_INFO(), "+
-		"SUSER_SNAME(), APP_NAME(), CAST('01/02/2024' AS datetime), CAST(SESSION_CONTEXT(N'k0') AS nvarchar(20)), CAST(SESSION_CONTEXT(N'k1') AS nvarchar(20)), "+
-		"CAST(SESSION_CONTEXT(N'k2') AS nvarchar(20)), APPLOCK_MODE('public', 'r0', 'Session'), APPLOCK_MODE('public', 'r1', 'Session'), APPLOCK_MODE('public', 'r2', 'Session') "+
-		"SELECT OBJECT_ID('tempdb..#mine') / NULLIF(OBJECT_ID('tempdb..#mine'), 0), OBJECT_ID('tempdb..#other') / NULLIF(OBJECT_ID('tempdb..#other'), 0) DBCC USEROPTIONS")
-}
+func (p *player) queryState() error { return p.batch("%s DBCC USEROPTIONS", selectState) }
 
 // set sets an option of the session.
 func (p *player) set() error {

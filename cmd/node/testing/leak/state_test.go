@@ -279,8 +279,13 @@ func (p *player) resetCancelled() error {
 	if _, err := p.sides[1].send(&alone, 1); err != nil {
 		return fmt.Errorf("%s: alone: %w", text, err)
 	}
-	// On a busy machine the cancel counts as a timeout, whose mark would refuse DBCC. A retry ends that mark.
-	if err := p.runUncompared(long); err != nil {
+	// On a busy machine the cancel counts as a timeout, whose mark would refuse DBCC. A retry ends that mark, but the
+	// first request must already see the reset.
+	if err := p.batch("%s", selectState); err != nil {
+		return err
+	}
+	retry := comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(long, 0) }}
+	if _, err := p.sendAndCompare(retry); err != nil {
 		return err
 	}
 	return p.queryState()
