@@ -142,3 +142,24 @@ func TestPipelinedRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestCompletesAsItsAttentionArrives(t *testing.T) {
+	arrived, answered := make(chan struct{}), make(chan struct{})
+	s := start(t, Options{RowLocks: true, OnAttention: func(int) {
+		close(arrived)
+		<-answered
+	}})
+	holder, c := connect(t, s, tds.Login7{Version: tds.V71}), connect(t, s, tds.Login7{})
+	holder.batch("CREATE TABLE t (n int) INSERT t VALUES (1) BEGIN TRAN SELECT n FROM t WITH (XLOCK)")
+	c.sendBatch("SELECT n FROM t", 0)
+	c.attention()
+	<-arrived
+	holder.batch("COMMIT")
+	if ts := c.readResponse(); find(ts, tds.TokenRow) == nil {
+		t.Errorf("response %v", ts)
+	}
+	close(answered)
+	if got := sprint(c.readResponse()); got != attentionAck {
+		t.Errorf("acknowledgement %s", got)
+	}
+}

@@ -13,7 +13,7 @@ type tsqlEngine struct{ *tsql.Engine }
 
 func newEngine(o Options, kill func(spid int)) (Engine, error) {
 	e, err := tsql.New(tsql.Options{
-		Databases: o.Databases, ServerName: o.ServerName, Kill: kill, SchemaLocks: o.SchemaLocks,
+		Databases: o.Databases, ServerName: o.ServerName, Kill: kill, SchemaLocks: o.SchemaLocks, RowLocks: o.RowLocks,
 		Product: o.Product, Logins: slices.Collect(maps.Keys(o.Logins)), OnRollback: o.OnRollback,
 	})
 	if err != nil {

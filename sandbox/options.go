@@ -136,6 +136,11 @@ type Options struct {
 	NoMARS bool
 	// SchemaLocks makes uncommitted DDL lock definitions; see tsql.Options.
 	SchemaLocks bool
+	// RowLocks makes reads, writes and ALTER TABLE wait for each other's locks; see tsql.Options.
+	RowLocks bool
+	// OnAttention, if set, is called when an attention arrives for a running request. The request continues until
+	// the call returns, so a test can let it complete first. Sessions call it concurrently.
+	OnAttention func(spid int)
 	// OnRollback reports what each rolled back transaction had done; see tsql.Options.
 	OnRollback func(batch string, effects []string)
 

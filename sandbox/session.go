@@ -75,10 +75,19 @@ func (s *session) handleInput(p watchResult) {
 	case p.err != nil:
 		s.interrupt(errGone)
 	case p.header.Type == tds.PacketAttention:
+		if hook := s.conn.srv.opts.OnAttention; hook != nil && s.isBusy() {
+			hook(s.spid)
+		}
 		if _, drop := s.conn.fault(DropAttention); !drop {
 			s.interrupt(errAttention)
 		}
 	}
+}
+
+func (s *session) isBusy() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.busy
 }
 
 func (s *session) interrupt(cause error) {

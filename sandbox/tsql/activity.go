@@ -79,6 +79,9 @@ func (a *activity) takeSnapshot() {
 
 // writeTable is like Session.write, for a statement that changes one table or its definition.
 func (s *Session) writeTable(ctx context.Context, t *table, fn func(st *store) error) error {
+	if err := s.lock(ctx, t, "", modeStability, true); err != nil {
+		return err
+	}
 	return s.change(ctx, !t.isPrivate(), func(st *store) error {
 		s.tran.lasting = s.tran.lasting || !t.session     // a new ##table is in the session's own store, but outlasts its request
 		if !t.session || strings.HasPrefix(t.name, "#") { // table variables are not part of a transaction

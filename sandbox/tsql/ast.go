@@ -156,9 +156,9 @@ type tableName struct {
 type tableRef interface{}
 
 type namedTable struct {
-	name       tableName
-	alias      string
-	keepsLocks bool // it has one of lastingHints
+	name  tableName
+	alias string
+	hints []string // the tokens of its table hints, in upper case
 }
 type derivedTable struct {
 	sel   *selectStmt

@@ -2,6 +2,7 @@ package tsql
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -87,7 +88,7 @@ func nullCols(list []*source) {
 }
 
 func (c *compiler) namedSQL(x *namedTable, sc *scope) (string, error) {
-	c.keepsLocks = c.keepsLocks || x.keepsLocks
+	c.keepsLocks = c.keepsLocks || slices.ContainsFunc(x.hints, func(h string) bool { return slices.Contains(lastingHints, h) })
 	name := x.name
 	if name.schema == "" && name.db == "" {
 		if info := sc.cte(strings.ToLower(name.name)); info != nil {
@@ -104,7 +105,9 @@ func (c *compiler) namedSQL(x *namedTable, sc *scope) (string, error) {
 	switch {
 	case t != nil:
 		c.tables = append(c.tables, t)
-		return c.addSource(sc, x.alias, name, t.store, t.scols(), t), nil
+		sql := c.addSource(sc, x.alias, name, t.store, t.scols(), t)
+		c.noteAccess(sc, x.hints)
+		return sql, nil
 	case v != nil:
 		return c.viewSQL(v, x, sc)
 	}

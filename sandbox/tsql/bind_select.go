@@ -166,6 +166,7 @@ func (c *compiler) specSQL(spec *querySpec, outer *scope, sel *selectStmt, exist
 			return nil, err
 		}
 		b.WriteString(" WHERE " + c.sqlOf(w))
+		c.noteSeeks(spec.where, sc)
 	}
 	if err := c.groupSQL(spec, sc, sel, &b); err != nil {
 		return nil, err

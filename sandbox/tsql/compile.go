@@ -69,6 +69,7 @@ type compiler struct {
 	virtual bool
 	// keepsLocks means that a table or view of the statement has one of lastingHints.
 	keepsLocks bool
+	accesses   []tableAccess // those whose locks the statement has yet to take
 	// hasFrom means that the statement or one of its subqueries has a FROM clause.
 	hasFrom bool
 	// sources holds the base table sources, by their names in the SQLite text.

@@ -38,6 +38,8 @@ type Options struct {
 	// SchemaLocks makes a transaction that defines a procedure, trigger or column default lock
 	// that definition instead of blocking all writers.
 	SchemaLocks bool
+	// RowLocks makes reads, writes and ALTER TABLE wait for each other's locks, as DESIGN.md describes.
+	RowLocks bool
 	// OnRollback, if not nil, is called before a whole transaction is rolled back, on the session's
 	// goroutine. batch is the running SQL batch, or empty. effects lists what distinguishes the
 	// transaction from an empty one: write, lock, snapshot, app_lock, transaction_id, savepoint,
@@ -87,6 +89,7 @@ type Engine struct {
 	schemaLocks    sync.Map      // lockedObject -> *schemaLock
 	schemaReleases atomic.Uint64 // counts released schema locks
 
+	rowLocks    lockTable
 	writerOwner atomic.Pointer[Session] // the session that has the write lock
 	lockWaits   sync.Map                // session ID -> lockWait
 

@@ -1,7 +1,6 @@
 package tsql
 
 import (
-	"slices"
 	"strings"
 )
 
@@ -171,7 +170,7 @@ func (p *parser) tablePrimary() (tableRef, error) {
 		return nil, err
 	}
 	for _, hint := range p.toks[hints:p.i] {
-		t.keepsLocks = t.keepsLocks || slices.Contains(lastingHints, hint.upper)
+		t.hints = append(t.hints, hint.upper)
 	}
 	return t, nil
 }

@@ -93,6 +93,7 @@ func (r *runner) statement(st stmt) (flow, error) {
 		return flowReturn, err
 	}
 	fl, err := r.dispatch(st)
+	r.s.releaseRowLocks()
 	if err == nil {
 		return fl, nil
 	}

@@ -8,6 +8,12 @@ import (
 // alterTable runs ALTER TABLE.
 func (r *runner) alterTable(x *alterTableStmt) error {
 	t, err := r.target(x.name)
+	if err == nil {
+		err = r.s.lock(r.ctx, t, "", modeSchema, true)
+	}
+	if err == nil {
+		t, err = r.target(x.name) // it may have changed during the wait
+	}
 	if err != nil {
 		if numberOf(err) == 208 {
 			return errf(4902, `Cannot find the object "%s" because it does not exist or you do not have permissions.`, x.name.full())

@@ -51,6 +51,7 @@ func (r *runner) bindTarget(c *compiler, ctes []cte, target tableName, from []ta
 		} else {
 			c.tables = append(c.tables, t)
 			text = c.addSource(sc, "", target, t.store, t.scols(), t)
+			c.noteAccess(sc, nil)
 		}
 		if err != nil {
 			return
@@ -171,6 +172,9 @@ func (r *runner) update(x *updateStmt) error {
 	c := r.s.newCompiler(r.f)
 	sc, src, with, from, err := r.bindTarget(c, x.ctes, x.target, x.from, "UPDATE")
 	if err != nil {
+		return err
+	}
+	if err := r.lockTarget(c, sc, src, x.where); err != nil {
 		return err
 	}
 	return r.withTriggers(src.table, func() error { return r.updateRows(x, c, sc, src, with, from) })
@@ -309,6 +313,9 @@ func (r *runner) delete(x *deleteStmt) error {
 	c := r.s.newCompiler(r.f)
 	sc, src, with, from, err := r.bindTarget(c, x.ctes, x.target, x.from, "DELETE")
 	if err != nil {
+		return err
+	}
+	if err := r.lockTarget(c, sc, src, x.where); err != nil {
 		return err
 	}
 	return r.withTriggers(src.table, func() error { return r.deleteRows(x, c, sc, src, with, from) })

@@ -29,6 +29,7 @@ type Session struct {
 	tempProcs   *database // see homeOf
 
 	schemaLocks []lockedObject // held until the transaction ends
+	hasRowLocks bool
 	activity    activity
 
 	globals  []*table // ##tables this session made
@@ -222,6 +223,7 @@ func (s *Session) request(ctx context.Context, sink Sink, work func(r *runner) e
 		s.dropTemps(1) // drop the batch's table variables
 	}
 	s.endUnneededStoreTransaction()
+	s.releaseRowLocks()
 	if err == nil && !r.rpc && (aborted || !r.anyDone) {
 		r.done(Done{CurCmd: cmdNone, Failed: aborted})
 	}

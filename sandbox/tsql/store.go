@@ -176,6 +176,9 @@ func (s *Session) newECtx(ctx context.Context, f *frame) *ectx {
 
 // runQuery executes q and calls the callback for every row, with values in their stored form.
 func (s *Session) runQuery(ctx context.Context, c *compiler, q *query, n int, row func(ex *execution, vals []driver.Value) error) error {
+	if err := s.lockAccesses(ctx, c); err != nil {
+		return err
+	}
 	s.recordRead(c)
 	if err := s.beforeRead(ctx, c.tables, c.virtual); err != nil {
 		return err

@@ -121,6 +121,9 @@ func prepare(r *runner, args []procArg) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	if err := r.awaitDefinitions(p); err != nil {
+		return 0, err
+	}
 	if options, _ := toInt(a[3].val); options&1 != 0 {
 		if err := r.describePrepared(p); err != nil {
 			return 0, err

@@ -269,6 +269,7 @@ func (s *Session) commit(sink Sink) error {
 	s.activity.restart(0)
 	s.eng.locks.releaseTransaction(s)
 	s.releaseSchemaLocks()
+	s.releaseRowLocks()
 	if err != nil {
 		sink.EnvChange(EnvChange{Kind: EnvRollback, Transaction: id})
 		return s.storeError(context.Background(), err)
@@ -290,6 +291,7 @@ func (s *Session) rollback(sink Sink) {
 	s.activity.restart(0)
 	s.eng.locks.releaseTransaction(s)
 	s.releaseSchemaLocks()
+	s.releaseRowLocks()
 	if sink != nil {
 		sink.EnvChange(EnvChange{Kind: EnvRollback, Transaction: id})
 	}

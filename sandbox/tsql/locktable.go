@@ -1,0 +1,123 @@
+package tsql
+
+import (
+	"slices"
+	"sync"
+)
+
+// lockMode is the mode of a lock under Options.RowLocks, as the wait types LCK_M_* spell it.
+type lockMode string
+
+const (
+	modeStability lockMode = "SCH_S" // conflicts only with modeSchema; it also serves as the intent lock
+	modeShared    lockMode = "S"
+	modeUpdate    lockMode = "U"
+	modeExclusive lockMode = "X"
+	modeSchema    lockMode = "SCH_M"
+)
+
+// rowLock is a lock on a table, or a request for one.
+type rowLock struct {
+	owner *Session
+	table lockedObject
+	key   string // empty: all rows
+	mode  lockMode
+}
+
+func (l rowLock) conflicts(o rowLock) bool {
+	switch {
+	case l.owner == o.owner || l.table != o.table:
+		return false
+	case l.mode == modeSchema || o.mode == modeSchema:
+		return true
+	case l.mode == modeStability || o.mode == modeStability || l.key != o.key && l.key != "" && o.key != "":
+		return false
+	}
+	return l.mode == modeExclusive || o.mode == modeExclusive || l.mode == modeUpdate && o.mode == modeUpdate
+}
+
+// lockRequest is a rowLock in the queue.
+type lockRequest struct {
+	rowLock
+	keep    bool // otherwise the lock is released as soon as it is granted
+	granted chan struct{}
+}
+
+// lockTable grants locks first in, first out.
+type lockTable struct {
+	mu      sync.Mutex
+	held    []rowLock
+	waiting []*lockRequest
+}
+
+// request grants a lock and returns nil, or returns its place in the queue.
+func (t *lockTable) request(l rowLock, keep bool) *lockRequest {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.firstConflict(l, t.waiting) == nil {
+		t.grant(l, keep)
+		return nil
+	}
+	r := &lockRequest{l, keep, make(chan struct{})}
+	t.waiting = append(t.waiting, r)
+	return r
+}
+
+func (t *lockTable) grant(l rowLock, keep bool) {
+	if keep && !slices.Contains(t.held, l) {
+		t.held = append(t.held, l)
+	}
+}
+
+// firstConflict returns the session for which l must wait: a holder, or else one of the earlier requests. A session
+// does not queue behind a request that waits for one of its own locks.
+func (t *lockTable) firstConflict(l rowLock, earlier []*lockRequest) *Session {
+	if at := slices.IndexFunc(t.held, l.conflicts); at >= 0 {
+		return t.held[at].owner
+	}
+	for _, r := range earlier {
+		if l.conflicts(r.rowLock) && !slices.ContainsFunc(t.held, func(h rowLock) bool { return h.owner == l.owner && h.conflicts(r.rowLock) }) {
+			return r.owner
+		}
+	}
+	return nil
+}
+
+// blocker returns the session for which a request waits, or nil if the wait has ended.
+func (t *lockTable) blocker(r *lockRequest) *Session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at := slices.Index(t.waiting, r)
+	if at < 0 {
+		return nil
+	}
+	return t.firstConflict(r.rowLock, t.waiting[:at])
+}
+
+// withdraw removes a request from the queue. If it has just been granted, its owner keeps the lock.
+func (t *lockTable) withdraw(r *lockRequest) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.waiting = slices.DeleteFunc(t.waiting, func(o *lockRequest) bool { return o == r })
+	t.grantWaiting()
+}
+
+func (t *lockTable) release(owner *Session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.held = slices.DeleteFunc(t.held, func(l rowLock) bool { return l.owner == owner })
+	t.grantWaiting()
+}
+
+func (t *lockTable) grantWaiting() {
+	var still []*lockRequest
+	for _, r := range t.waiting {
+		if t.firstConflict(r.rowLock, still) != nil {
+			still = append(still, r)
+			continue
+		}
+		t.grant(r.rowLock, r.keep)
+		close(r.granted)
+	}
+	t.waiting = still
+}
