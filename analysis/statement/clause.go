@@ -39,6 +39,8 @@ var roleWords = newWordTable(map[role]string{
 
 func (s *syntax) roleOf(t *token) role {
 	switch {
+	case s.lex.ordinary:
+		return noRole
 	case t.kind == tokWord && t.kw == noKeyword:
 		return s.roleOfWord(t.text)
 	case t.is(')'):

@@ -38,6 +38,7 @@ func eachRunText(batch []byte, whole bool, visit func(*runText) bool) {
 
 func (e *runText) walk(level int, visit func(*runText) bool) bool {
 	l := lexer{b: e.text, final: true}
+	e.toks = make([]token, 0, expectedTokens(e.text))
 	var t token
 	for l.next(&t); t.kind > tokCut; l.next(&t) {
 		e.toks = append(e.toks, t)

@@ -149,6 +149,15 @@ const (
 	hashSize  = 1024
 )
 
+// hashWord returns the hash that the lexer computes for an ASCII word, in any case.
+func hashWord(word string) uint32 {
+	h := uint32(hashSeed)
+	for i := range len(word) {
+		h = (h ^ uint32(upper[word[i]])) * hashPrime
+	}
+	return h
+}
+
 type keywordEntry struct {
 	hash uint32
 	kw   keyword
@@ -158,10 +167,7 @@ type keywordEntry struct {
 // keywordTable is an open-addressing hash table of keywordWords.
 var keywordTable = func() (t [hashSize]keywordEntry) {
 	for w, k := range keywordWords {
-		h := uint32(hashSeed)
-		for i := range len(w) {
-			h = (h ^ uint32(w[i])) * hashPrime
-		}
+		h := hashWord(w)
 		at := h % hashSize
 		for t[at].kw != noKeyword {
 			at = (at + 1) % hashSize

@@ -65,11 +65,14 @@ type lexer struct {
 	unterminated bool
 	// ambiguous means that servers may read some of the text in different ways.
 	ambiguous bool
+	// ordinary means that the latest token is a word that begins with a letter, and is neither a keyword nor among
+	// frequentLookups. Most names are.
+	ordinary bool
 }
 
 // next reads a token. On tokCut, pos is the offset from which to read it again.
 func (l *lexer) next(t *token) {
-	*t = token{}
+	*t, l.ordinary = token{}, false
 	if l.mode != modeNone && !l.resume(t) {
 		return
 	}
@@ -339,6 +342,8 @@ func (l *lexer) skipBlockComment(t *token) bool {
 	return false
 }
 
+func isASCIILetter(c byte) bool { return upper[c]-'A' <= 'Z'-'A' }
+
 // word reads a name, a keyword or a variable.
 func (l *lexer) word(t *token) {
 	b, i := l.b, l.pos
@@ -375,5 +380,6 @@ func (l *lexer) word(t *token) {
 	t.kind, t.text = tokWord, b[start:i]
 	if plain {
 		t.kw = lookup(h, t.text)
+		l.ordinary = t.kw == noKeyword && isASCIILetter(b[start]) && !frequentLookups.mayHave(h)
 	}
 }

@@ -76,7 +76,7 @@ type nameCalls struct {
 // replace returns nil if it has replaced nothing. level is the nesting of dynamic SQL.
 func (c nameCalls) replace(text []byte, level int) []byte {
 	toks, ends := allTokens(text)
-	if level == maxLevels || toks.definesModule() {
+	if level == maxLevels || toks.mayBeDefinition() {
 		return nil
 	}
 	var definition definitionFilter
@@ -131,8 +131,8 @@ func (toks tokenList) dotsBefore(i int) (dots int) {
 	return dots
 }
 
-// definesModule reports whether the text may be a definition that extends to its end, such as that of a procedure.
-func (toks tokenList) definesModule() bool {
+// mayBeDefinition reports whether the text may be a definition that extends to its end, such as that of a procedure.
+func (toks tokenList) mayBeDefinition() bool {
 	at := toks.skipSemicolons(0)
 	if toks.kw(at) != kwCreate && toks.kw(at) != kwAlter || at+1 == len(toks) {
 		return false

@@ -41,6 +41,13 @@ func (o *ownRow) noteName(t *token) {
 	o.list.note(t, w)
 }
 
+// awaitsNothing reports whether the previous token has no influence on the meaning of the next.
+func (o *ownRow) awaitsNothing() bool {
+	return !o.afterView && !o.afterAs && !o.afterStar && !o.afterExists && !o.list.afterView
+}
+
+func (o *ownRow) namesView() bool { return o.viewCount > 0 || o.list.views > 0 }
+
 // readColumns returns the login values among the columns that the query reads.
 func (o *ownRow) readColumns() LoginValues {
 	if o.allColumns {
@@ -102,6 +109,8 @@ const (
 
 func (f *sessionFilter) onlyOwnSession() bool { return f.hasCondition && !f.admitsOthers }
 
+func (f *sessionFilter) awaitsNothing() bool { return f.seen == noOperand && f.keys.seen == noID }
+
 var sessionColumns = newWordTable(map[bool]string{true: "SESSION_ID SPID MOST_RECENT_SESSION_ID"})
 
 func isSessionColumn(t *token) bool { return t.isName() && sessionColumns.find(t.text) }
@@ -145,7 +154,7 @@ func (f *sessionFilter) step(t *token, word role, parentheses int) {
 		f.beginCondition()
 	case t.kw == kwNot:
 		f.negated = true
-	case f.seen == noOperand && f.keys.seen == noID && t.isName() && !sessionColumns.find(t.text): // the usual name
+	case f.awaitsNothing() && t.isName() && !sessionColumns.find(t.text): // the usual name
 	case !f.negated:
 		f.stepComparison(t, depth)
 		if f.keys.step(t) && f.orDepths == 0 {

@@ -32,8 +32,9 @@ func ReadSessionIDs(utf16 []byte) (ids SessionIDs) {
 			compared = expected && (!t.is(',') || ids.Highest > 0)
 		case !t.is('('):
 			ids.Others = ids.Others || compared && !isSPID(t)
-			ids.System = ids.System || isSessionIDTaker(t)
-			expected = isSessionIDTaker(t) || isSessionColumn(t) || equalsWord(t.text, "REQUEST_SESSION_ID")
+			takesID := !s.lex.ordinary && isSessionIDTaker(t)
+			ids.System = ids.System || takesID
+			expected = takesID || isSessionColumn(t) || equalsWord(t.text, "REQUEST_SESSION_ID")
 			compared = false
 		}
 	}

@@ -127,6 +127,10 @@ func isSPID(t *token) bool { return t.kind == tokVar && equalsWord(t.text, "@@SP
 // step consumes the next token. stored is true if the statement does not return its rows
 // to the client.
 func (u *spidUse) step(at *syntax, t *token, stored bool) {
+	if u.canSkip(at, t) {
+		u.opensCTE, u.itemStart = false, false
+		return
+	}
 	derived, isCTE := u.n > 0 && at.position.isRead(), u.opensCTE
 	u.opensCTE = u.n == 0 && at.prev == kwAs && t.is('(')
 	if u.n > 0 {
@@ -137,7 +141,7 @@ func (u *spidUse) step(at *syntax, t *token, stored bool) {
 			u.reads |= takesSessionID
 		}
 		u.outsideQueries.noteName(t)
-		if u.outsideQueries.viewCount > 0 || u.outsideQueries.list.views > 0 {
+		if u.outsideQueries.namesView() {
 			u.outsideQueries.filter.step(t, at.role, at.depth)
 		}
 	}
@@ -159,6 +163,17 @@ func (u *spidUse) step(at *syntax, t *token, stored bool) {
 		u.itemStart = true
 		u.unionStored = false
 	}
+}
+
+// canSkip reports whether a token only separates the ones around it, as most do.
+func (u *spidUse) canSkip(at *syntax, t *token) bool {
+	if u.n > 0 {
+		row := &u.queries[u.n-1].row
+		return at.lex.ordinary && !u.afterItem && row.awaitsNothing() && row.filter.awaitsNothing()
+	}
+	row := &u.outsideQueries
+	isPlain := at.lex.ordinary || t.kind == tokNumber || t.kind == tokPunct && t.punct != '*' && at.prev != kwAs
+	return isPlain && row.awaitsNothing() && !row.namesView()
 }
 
 // stepInQuery consumes a token of the innermost query.

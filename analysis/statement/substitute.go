@@ -26,11 +26,12 @@ type lastValueRead struct {
 
 // ReadFirstStatement parses a whole text.
 func ReadFirstStatement(utf16 []byte) FirstStatement {
-	toks, ends := allTokens(utf16)
+	s := newSyntax(utf16)
+	toks, ends := s.rest()
 	start := toks.firstRunning()
 	f := FirstStatement{text: utf16, takesArguments: toks.kw(start) == kwExec || toks.kw(start) == kwRaiserror || toks.startsWithBareCall()}
 	end, known := toks.statementEnd(start)
-	known = known && isBalanced(utf16)
+	known = known && s.isBalanced()
 	for i := start + 1; known && i < end; i++ {
 		read := lastValueRead{from: ends[i] - len(toks[i].text), to: ends[i], value: NeedsRowCount, typ: "int"}
 		switch t := &toks[i]; {

@@ -37,6 +37,12 @@ var metadataFunctions = newWordTable(map[bool]string{true: `OBJECT_ID OBJECT_NAM
 	IDENT_CURRENT IDENT_INCR IDENT_SEED HAS_PERMS_BY_NAME PERMISSIONS TEXTVALID`})
 
 func (s *tempdbScan) step(sc *scope, t *token) {
+	if s.awaits != awaitsNothing || t.kind != tokPunct && (!sc.lex.ordinary || hasShortPrefix(t)) {
+		s.follow(sc, t)
+	}
+}
+
+func (s *tempdbScan) follow(sc *scope, t *token) {
 	if s.awaits == awaitsNothing && !isNotable(t) {
 		return
 	}
@@ -81,11 +87,14 @@ func mayReachTempTable(t *token) bool {
 
 // isMetadataName includes the dynamic management views, and system functions that do the same.
 func isMetadataName(t *token) bool {
-	if len(t.text) > 4 && t.text[4] == '_' {
+	if hasShortPrefix(t) {
 		return utf16word.HasPrefix(t.text, "DM_") || utf16word.HasPrefix(t.text, "FN_MY_") || utf16word.HasPrefix(t.text, "FN_LISTEXT")
 	}
 	return metadataFunctions.find(t.text)
 }
+
+// hasShortPrefix reports whether a name begins like dm_ or fn_.
+func hasShortPrefix(t *token) bool { return len(t.text) > 4 && t.text[4] == '_' }
 
 // mentionsTempdb reports whether a string may name tempdb or a temporary object. Half of another character may
 // pass for a number sign.

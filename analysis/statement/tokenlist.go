@@ -10,6 +10,13 @@ const maxListedTokens = 32 << 10
 // more than maxListedTokens.
 func allTokens(utf16 []byte) (toks tokenList, ends []int) {
 	s := newSyntax(utf16)
+	return s.rest()
+}
+
+// rest is allTokens for the tokens that s has not read.
+func (s *syntax) rest() (toks tokenList, ends []int) {
+	size := expectedTokens(s.lex.b)
+	toks, ends = make(tokenList, 0, size), make([]int, 0, size)
 	for s.next() {
 		if len(toks) == maxListedTokens {
 			return nil, nil
@@ -22,6 +29,9 @@ func allTokens(utf16 []byte) (toks tokenList, ends []int) {
 	}
 	return toks, ends
 }
+
+// expectedTokens is the capacity for a text's tokens. A long text may be a single string.
+func expectedTokens(utf16 []byte) int { return min(4+len(utf16)/7, 512) }
 
 // kw returns the keyword at index i, which may be past the end.
 func (toks tokenList) kw(i int) keyword {
@@ -64,10 +74,5 @@ func (toks tokenList) skipSemicolons(i int) int {
 	return i
 }
 
-// isBalanced reports whether each parenthesis and CASE of a whole text has its end.
-func isBalanced(text []byte) bool {
-	s := newSyntax(text)
-	for s.next() {
-	}
-	return !s.malformed && s.depth == 0 && s.cases == 0
-}
+// isBalanced reports whether each parenthesis and CASE so far has its end.
+func (s *syntax) isBalanced() bool { return !s.malformed && s.depth == 0 && s.cases == 0 }

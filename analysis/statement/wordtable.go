@@ -1,12 +1,16 @@
 package statement
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // wordTable maps ASCII words to values, in any case. It rejects most other words without a comparison, so a pass can
 // look up every name of a text.
 type wordTable[V comparable] struct {
 	lengths [32]uint64 // for the low five bits of a first letter, one bit for the length of each word
 	entries [32][]wordEntry[V]
+	words   []string
 }
 
 type wordEntry[V comparable] struct {
@@ -19,6 +23,7 @@ func newWordTable[V comparable](words map[V]string) *wordTable[V] {
 	t := new(wordTable[V])
 	for value, list := range words {
 		for w := range strings.FieldsSeq(list) {
+			t.words = append(t.words, w)
 			t.lengths[w[0]%32] |= 1 << len(w)
 			t.entries[w[0]%32] = append(t.entries[w[0]%32], wordEntry[V]{w, value})
 		}
@@ -38,3 +43,21 @@ func (t *wordTable[V]) find(text []byte) (value V) {
 	}
 	return value
 }
+
+// frequentLookups has the words of the tables that passes would otherwise search for each name. The lexer tests a word
+// against all of them at once, and those passes skip an ordinary one.
+var frequentLookups = newWordFilter(roleWords.words, sessionWords.words, sessionColumns.words, sessionIDTakers.words,
+	tempdbWords.words, metadataFunctions.words)
+
+// wordFilter is a Bloom filter of words, with the lexer's hash.
+type wordFilter [4096]bool
+
+func newWordFilter(lists ...[]string) *wordFilter {
+	f := new(wordFilter)
+	for _, w := range slices.Concat(lists...) {
+		f[hashWord(w)%uint32(len(f))] = true
+	}
+	return f
+}
+
+func (f *wordFilter) mayHave(hash uint32) bool { return f[hash%uint32(len(f))] }
