@@ -76,6 +76,7 @@ var rules = []rule{
 	{folder: "analysis/statement", only: []string{"tds", "internal/passed", "analysis/utf16word", "internal/sqlquote", "analysis/readonly", "analysis/statement"}},
 	{folder: "actors/session/conversion", only: []string{"actors/session/conversion"}, stdOnly: true},
 	{folder: "analysis/inspect/blocking", only: []string{"analysis/inspect/blocking"}, stdOnly: true},
+	{folder: "analysis/inspect/lockqueue/policy", only: []string{"analysis/inspect/blocking"}, stdOnly: true},
 	{folder: "internal/panics", only: []string{"internal/panics"}, stdOnly: true},
 	{folder: "actors/queue/patience", only: []string{"actors/queue/patience"}, stdOnly: true},
 	{folder: "internal/retry", only: []string{"internal/retry"}, stdOnly: true},

@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket/holding"
+	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/coderisk"
 )
@@ -27,6 +28,8 @@ type Lease struct {
 	Code coderisk.LeaseRisk
 	// Holding shows what the client holds the connection for. The session updates it.
 	Holding holding.Entry
+	// Run shows the request on the connection, if it might be set aside. The session updates it.
+	Run lockqueue.Run
 
 	session actor.ID
 	charge

@@ -1,9 +1,11 @@
 package bucket
 
 import (
+	"context"
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
 	"sluice.internal/sluice.git/backend"
 )
 
@@ -26,6 +28,23 @@ type ListedConnection struct {
 	Database string   // the database of its login
 	Session  actor.ID // the client that uses it; 0 if none does
 	Held     time.Duration
+	Run      *lockqueue.Run // nil if no client uses it
+}
+
+// List sends ListConnections, and waits for the reply.
+func List(ctx context.Context, governor Ref) (Listing, error) {
+	reply := make(chan Listing, 1)
+	if err := governor.Tell(ListConnections{Reply: func(l Listing) { reply <- l }}); err != nil {
+		return Listing{}, err
+	}
+	select {
+	case l := <-reply:
+		return l, nil
+	case <-governor.Done():
+		return Listing{}, errClosed
+	case <-ctx.Done():
+		return Listing{}, ctx.Err()
+	}
 }
 
 func (g *governor) listConnections(now time.Time) (all Listing) {
@@ -45,6 +64,7 @@ func (g *governor) listConnections(now time.Time) (all Listing) {
 		if l := inUse[conn]; l != nil {
 			since, _ := l.Held()
 			listed.Session = l.session
+			listed.Run = &l.Run
 			listed.Held = now.Sub(since)
 		}
 		all.Connections = append(all.Connections, listed)

@@ -55,15 +55,12 @@ func (m *Monitor) ServeCensus(ctx context.Context, requests map[string]censusReq
 	parts := map[string]blocking.Occupancy{}
 	for _, b := range m.Buckets() {
 		r, asked := requests[b.ID]
-		reply := make(chan bucket.Listing, 1)
-		if !asked || b.Governor.Tell(bucket.ListConnections{Reply: func(l bucket.Listing) { reply <- l }}) != nil {
+		if !asked {
 			continue
 		}
-		select {
-		case l := <-reply:
+		if l, err := bucket.List(ctx, b.Governor); err == nil {
 			parts[b.ID] = m.censusOf(l, r)
-		case <-b.Governor.Done():
-		case <-ctx.Done():
+		} else if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}

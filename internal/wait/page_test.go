@@ -24,6 +24,8 @@ func markdownTable() string {
 		number := "The server's"
 		if d.Error != 0 {
 			number = fmt.Sprintf("%d", d.Error)
+		} else if d.Limit == noLimit {
+			number = "None"
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", d.Reason, text, d.Limit, number, code.ReplaceAllString(d.Remedy, "`$0`"))
 	}

@@ -10,6 +10,9 @@ const (
 	Lookup       Reason = "code_lookup"
 )
 
+// Lock is the reason of a request that is set aside, because it would wait for a lock on the server.
+const Lock Reason = "lock"
+
 // Reasons that apply to a whole queue.
 const (
 	BucketPaused        Reason = "bucket_paused"
@@ -53,6 +56,7 @@ const (
 	atOwnLimitText  = "the tenant or user has reached its connection limit"
 	notReadyText    = "a connection must first be reset, replaced or allowed to log in"
 
+	noLimit        = "None"
 	queueWaitLimit = "`queue_timeout`"
 	codeWaitLimit  = "`queue_timeout`, but at least 3 seconds if the reason applies on arrival"
 
@@ -92,6 +96,12 @@ var table = [...]Description{
 		Limit:  "2 seconds, without an error. If the request cannot run without the result, `queue_timeout`, but at least 2 seconds.",
 		Error:  refusal.CodeUnread,
 		Remedy: lookupRemedy,
+	},
+	{
+		Reason: Lock,
+		Text:   "the request is set aside until a lock on the server is free",
+		Limit:  noLimit,
+		Remedy: "SHOW BLOCKERS names the blocker.",
 	},
 	{
 		Reason:       BucketPaused,

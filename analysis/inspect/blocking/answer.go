@@ -30,6 +30,9 @@ type Wait struct {
 	For             time.Duration
 }
 
+// changesSchema allows for a suffix of the type, such as _LOW_PRIORITY.
+func (w Wait) changesSchema() bool { return strings.HasPrefix(w.Type, "LCK_M_SCH_M") }
+
 // Session is the server's description of a session.
 type Session struct {
 	User          string        `json:"user"`
@@ -69,6 +72,8 @@ type Answer struct {
 	Scope    Scope            `json:"scope"`
 	Chains   []Chain          `json:"chains"`
 	Sessions map[SPID]Session `json:"sessions"` // the heads and schema changes, unless they have ended
+
+	waits graph // all waits; empty in the answers of other processes
 }
 
 // ValidAt reports whether there is an answer that is not stale.
@@ -76,7 +81,8 @@ func (a *Answer) ValidAt(now time.Time) bool { return a != nil && now.Sub(a.Aske
 
 // NewAnswer follows each wait to its head blocker.
 func NewAnswer(waits []Wait, sessions map[SPID]Session) *Answer {
-	a := &Answer{Chains: newGraph(waits).chains(), Sessions: map[SPID]Session{}}
+	g := newGraph(waits)
+	a := &Answer{Chains: g.chains(), Sessions: map[SPID]Session{}, waits: g}
 	for _, spid := range a.Named() {
 		if s, exists := sessions[spid]; exists {
 			a.Sessions[spid] = s
@@ -160,8 +166,8 @@ func (g graph) chainOf(head SPID) Chain {
 	for _, spid := range c.Waiters {
 		for _, w := range g.byWaiter[spid] {
 			c.Longest = max(c.Longest, w.For)
-			switch { // the types can have a suffix, such as _LOW_PRIORITY
-			case strings.HasPrefix(w.Type, "LCK_M_SCH_M") && w.For >= modification.For:
+			switch {
+			case w.changesSchema() && w.For >= modification.For:
 				modification = w
 			case strings.HasPrefix(w.Type, "LCK_M_SCH_S") && w.For >= stability.For:
 				stability = w

@@ -70,10 +70,13 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	rb.setPauseFields(b)
 	m.RegisterUse(rb.currentUse)
 	gc.Check = prelogin.CheckLogin()
-	gc.OnWaiting = rb.pool.inspector.SetOthersWait
+	governor := new(atomic.Pointer[bucket.Ref])
+	p.lockQueue = p.newLockQueue(governor)
+	gc.OnWaiting = p.setOthersWait
 	gc.AwaitsInspection = rb.pool.inspector.Awaited
 	n.fleet.ConfigureGovernor(&gc, b)
 	rb.Governor = bucket.Spawn(n.sessions.System, gc, &n.workers, n.poller)
+	governor.Store(new(rb.Governor))
 	if n.pauses.BucketPaused(pause.BucketName{ID: rb.ID, FormerID: rb.FormerID}) { // a reload has added a bucket that the fleet has paused
 		_ = rb.Governor.Tell(bucket.Pause{})
 	}

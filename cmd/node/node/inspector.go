@@ -79,5 +79,6 @@ func (p *pool) configureInspector(c *configs.Config, b configs.EffectiveBucket, 
 // close ends the bucket's background work.
 func (p *pool) close() {
 	p.inspector.Close()
+	p.lockQueue.Close()
 	p.code.Close()
 }

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/admin/telemetry"
 	"sluice.internal/sluice.git/analysis/inspect"
+	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
 	"sluice.internal/sluice.git/analysis/prepared"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
@@ -31,6 +32,7 @@ type pool struct {
 	code       storedcode.Library
 	inspector  *inspect.Inspector
 	blockers   blockers.Watch
+	lockQueue  *lockqueue.Queue
 	checks     codeChecks
 	failures   catalogFailures
 	changes    session.CodeChanges

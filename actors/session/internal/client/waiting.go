@@ -35,9 +35,9 @@ func (m *BucketMetrics) PausedWaits() int64 {
 }
 
 // BeginDelay counts a request that waits outside the bucket's queue, and reports whether EndDelay must follow. Waits for CPU
-// time and for a pause have their own counts. A request that has its backend counts only while the server fails it.
+// time, a pause or a lock have their own counts. A request that has its backend counts only while the server fails it.
 func (m *BucketMetrics) BeginDelay(why wait.Reason, hasBackend bool) bool {
-	if why == wait.CPU || why == wait.ClientPaused || hasBackend && why != wait.ServerError {
+	if why == wait.CPU || why == wait.ClientPaused || why == wait.Lock || hasBackend && why != wait.ServerError {
 		return false
 	}
 	m.delayed.Add(1)

@@ -1,0 +1,223 @@
+// Package policy decides which blocked requests of one bucket and node are set aside, and when they return. It is pure:
+// package lockqueue does the I/O, and its DESIGN.md has the reasons.
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
+)
+
+const (
+	// MinWait is the time below which a wait for a lock is ignored, because it would probably end before a cancel.
+	MinWait = 50 * time.Millisecond
+	// maxRequests limits the requests that are set aside. Further ones keep their connections.
+	maxRequests = 10_000
+)
+
+// Waiter is a session of this node that the server reports as waiting for a lock. T identifies a request.
+type Waiter[T comparable] struct {
+	blocking.Block
+	SPID    blocking.SPID
+	Request T             // the zero value if the request cannot be set aside
+	Arrived time.Time     // when its client sent the request
+	Running time.Duration // the time since the request was last sent to the server
+}
+
+// mayCancel reports whether the request has spent most of its time in this wait. A cancel then wastes little work, so
+// that a long report cannot starve.
+func (w Waiter[T]) mayCancel() bool {
+	var none T
+	return w.Request != none && !w.ChangesSchema && w.Waited >= MinWait && 2*w.Waited > w.Running
+}
+
+// Observation is one answer of the server.
+type Observation[T comparable] struct {
+	Waiters []Waiter[T]
+	Waits   func(blocking.SPID) bool // whether any session of the server waits for a lock
+	Short   bool                     // the pool is short of connections
+}
+
+// line is the requests that are set aside for one blocker. It ends with the wait of the request that remains on the
+// server, because nothing else shows that a lock is free.
+type line struct {
+	blocker blocking.SPID
+	watched blocking.SPID // the waiter that remains
+	waited  time.Duration // the duration of its wait in the last answer
+	ended   bool
+	size    int // the requests that are aside
+}
+
+// request is a request that is aside, or has returned and is not over yet.
+type request[T comparable] struct {
+	id      T
+	arrived time.Time
+	line    *line
+	direct  blocking.SPID // the blocker that the server named
+	repeats int           // how often it has returned
+	trialAt time.Time     // when it may return although its line has not ended
+
+	returnedAt time.Time // zero while it is aside
+}
+
+// Policy holds the requests that are set aside. The zero value is ready to use.
+type Policy[T comparable] struct {
+	requests map[T]*request[T]
+	aside    []*request[T]           // in the order of their arrival
+	lines    map[blocking.SPID]*line // those that have not ended, by blocker
+	returns  returns[T]
+}
+
+// Observe applies an answer, and returns the requests to cancel. They count as set aside until Remove or Release.
+func (p *Policy[T]) Observe(o Observation[T], now time.Time) (cancel []T) {
+	waiters := slices.DeleteFunc(slices.Clone(o.Waiters), func(w Waiter[T]) bool { return p.isAside(w.Request) })
+	slices.SortStableFunc(waiters, func(x, y Waiter[T]) int { return x.Arrived.Compare(y.Arrived) })
+	p.renewLines(waiters)
+	for _, w := range waiters {
+		if r := p.requests[w.Request]; r != nil && w.Waited >= MinWait {
+			p.blockedAgain(r, p.lines[w.Blocker], now)
+		}
+	}
+	for _, r := range p.aside {
+		// A waiter in the middle of the chain may have owned the lock.
+		if r.direct != r.line.blocker && !o.Waits(r.direct) {
+			r.direct = r.line.blocker
+			r.doubt(now)
+		}
+	}
+	for _, w := range waiters {
+		// A newcomer joins an existing line in any case, because the pool has room only thanks to that line.
+		if l := p.lines[w.Blocker]; w.SPID != l.watched && w.mayCancel() && (o.Short || l.size > 0) && len(p.aside) < maxRequests {
+			p.setAside(w, l, now)
+			cancel = append(cancel, w.Request)
+		}
+	}
+	return cancel
+}
+
+// renewLines ends the lines whose watched wait is over, and gives each blocker a line that watches its oldest waiter.
+// waiters are in the order of their arrival.
+func (p *Policy[T]) renewLines(waiters []Waiter[T]) {
+	lines := map[blocking.SPID]*line{}
+	for _, w := range waiters {
+		// A shorter wait is another one: session IDs are reused, and a blocker can begin its next transaction at once.
+		if l := p.lines[w.Blocker]; l != nil && l.watched == w.SPID && w.Waited >= l.waited {
+			lines[w.Blocker] = l
+		}
+	}
+	for blocker, l := range p.lines {
+		l.ended = lines[blocker] == nil
+	}
+	for _, w := range slices.Backward(waiters) {
+		l := lines[w.Blocker]
+		if l == nil {
+			l = &line{blocker: w.Blocker}
+			lines[w.Blocker] = l
+		}
+		l.watched, l.waited = w.SPID, w.Waited
+	}
+	p.lines = lines
+}
+
+// blockedAgain stops the return of the requests that were in line with r. They now wait for r's blocker, although
+// the locks that they need may be free.
+func (p *Policy[T]) blockedAgain(r *request[T], next *line, now time.Time) {
+	p.returns.blocked(r, now)
+	former := r.line
+	if former == nil {
+		return
+	}
+	r.line = nil
+	if !former.ended {
+		return
+	}
+	for _, other := range p.aside {
+		if other.line != former {
+			continue
+		}
+		if other.line = next; next.blocker != former.blocker {
+			other.direct = next.blocker
+			other.doubt(now)
+		}
+	}
+	next.size += former.size
+	former.size = 0
+}
+
+func (p *Policy[T]) setAside(w Waiter[T], l *line, now time.Time) {
+	r := p.requests[w.Request]
+	if r == nil {
+		if p.requests == nil {
+			p.requests = map[T]*request[T]{}
+		}
+		r = &request[T]{id: w.Request, arrived: w.Arrived}
+		p.requests[r.id] = r
+	}
+	r.line, r.direct, r.returnedAt = l, w.Direct, time.Time{}
+	r.scheduleTrial(now)
+	l.size++
+	at := len(p.aside)
+	for at > 0 && p.aside[at-1].arrived.After(r.arrived) {
+		at--
+	}
+	p.aside = slices.Insert(p.aside, at, r)
+}
+
+func (p *Policy[T]) takeOut(r *request[T]) {
+	at := slices.Index(p.aside, r)
+	p.aside = slices.Delete(p.aside, at, at+1)
+	r.line.size--
+}
+
+// EndLines lets all requests return, because the server's answers are missing.
+func (p *Policy[T]) EndLines() {
+	for _, l := range p.lines {
+		l.ended = true
+	}
+	p.lines = nil
+}
+
+// Clear forgets all requests, and returns those that were aside.
+func (p *Policy[T]) Clear() (aside []T) {
+	for _, r := range p.aside {
+		aside = append(aside, r.id)
+	}
+	*p = Policy[T]{}
+	return aside
+}
+
+// Remove forgets a request that is over, or that has declined to be set aside.
+func (p *Policy[T]) Remove(id T) {
+	r := p.requests[id]
+	if r == nil {
+		return
+	}
+	if r.returnedAt.IsZero() {
+		p.takeOut(r)
+	}
+	p.returns.remove(r)
+	delete(p.requests, id)
+}
+
+func (p *Policy[T]) isAside(id T) bool {
+	r := p.requests[id]
+	return r != nil && r.returnedAt.IsZero()
+}
+
+// Blocked reports whether a request is aside, and the wait that stands for it has not ended.
+func (p *Policy[T]) Blocked(id T) bool { return p.isAside(id) && !p.requests[id].line.ended }
+
+// Len returns the number of requests that are aside.
+func (p *Policy[T]) Len() int { return len(p.aside) }
+
+// Behind returns how many requests are aside for each waiter that remains on the server.
+func (p *Policy[T]) Behind() map[blocking.SPID]int {
+	counts := map[blocking.SPID]int{}
+	for _, l := range p.lines {
+		if l.size > 0 {
+			counts[l.watched] = l.size
+		}
+	}
+	return counts
+}

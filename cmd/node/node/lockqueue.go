@@ -1,0 +1,36 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
+)
+
+// newLockQueue returns the queue of the bucket's requests that are set aside. It lasts across reloads. The governor
+// reports to the queue from its first turn, so governor is set later.
+func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref]) *lockqueue.Queue {
+	return lockqueue.New(lockqueue.Options{
+		Enabled: func() bool { // the queue of a paused bucket shows no shortage
+			return p.inspector.Enabled() && p.metrics.Governor.Gauges.Paused.Load() == 0 && governor.Load() != nil
+		},
+		List: func(ctx context.Context) (inUse []lockqueue.Conn, err error) {
+			listing, err := bucket.List(ctx, *governor.Load())
+			for _, c := range listing.Connections {
+				if c.Run != nil {
+					inUse = append(inUse, lockqueue.Conn{SPID: blocking.SPID(c.SPID), Address: c.Address, Database: c.Database, Run: c.Run})
+				}
+			}
+			return inUse, err
+		},
+		Ask: p.inspector.AskBlockers,
+	})
+}
+
+// setOthersWait is bucket.Config.OnWaiting.
+func (p *pool) setOthersWait(waiting bool) {
+	p.inspector.SetOthersWait(waiting)
+	p.lockQueue.SetWaiting(waiting)
+}
