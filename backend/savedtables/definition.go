@@ -22,6 +22,7 @@ type column struct {
 	typ        columnType
 	collation  string
 	notNull    bool
+	unpadded   bool // created with ANSI_PADDING OFF
 	isIdentity bool
 	defaultSQL string
 }
@@ -66,6 +67,9 @@ func (d *definition) createSQL(name string) string {
 	sql := "CREATE TABLE " + table + " (" + strings.Join(columns, ", ") + ")\n"
 	if d.ansiNullsOff {
 		sql = "SET ANSI_NULLS OFF\n" + sql + "SET ANSI_NULLS ON\n"
+	}
+	if d.features()&noPadding != 0 {
+		sql = "SET ANSI_PADDING OFF\n" + sql + "SET ANSI_PADDING ON\n"
 	}
 	if d.identity.last != "" {
 		sql += d.counterSQL(table)

@@ -61,6 +61,9 @@ func (r *run) describe(tables []object) ([]*table, error) {
 	described := make([]*table, len(tables))
 	for i, t := range tables {
 		d, err := readDefinition(t, sets[describeSets*i:])
+		if err == nil {
+			err = r.disabled.Allow(d.features())
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -87,6 +90,8 @@ func readDefinition(t object, sets []tds.ResultSet) (definition, error) {
 		return definition{}, fail(Unsupported, t.name, d.refusal)
 	case !ok || sets[3].Len() == 0 || !d.complete(): // even a heap has a row in sys.indexes
 		return definition{}, fail(Unreadable, t.name, "tempdb's catalog does not fully describe the table")
+	case d.mixesPadding():
+		return definition{}, fail(Unsupported, t.name, "columns with different settings of ANSI_PADDING")
 	}
 	return d.definition, nil
 }
@@ -134,7 +139,7 @@ func (d *describer) readColumn(f *fields) {
 		d.refuse(f, strings.HasSuffix(strings.ToUpper(collation), "_UTF8"), "a UTF-8 collation")
 	}
 	c.notNull = !f.flag()
-	d.refuse(f, !f.flag() && t.form == bytesType && c.typ.size != unlimited, "a column with ANSI_PADDING OFF")
+	c.unpadded = !f.flag() && c.typ.hasPadding()
 	c.isIdentity = f.flag()
 	d.refuse(f, f.flag(), "a computed column")
 	d.refuse(f, f.flag(), "a sparse column")

@@ -198,6 +198,10 @@ func TestSelfCheckNoticesAHiddenCatalog(t *testing.T) {
 		"sys.indexes":       "is_unique is_primary_key is_unique_constraint ignore_dup_key fill_factor is_disabled has_filter allow_row_locks",
 		"sys.index_columns": "key_ordinal is_descending_key is_included_column",
 	}
+	// The feature that may be disabled instead, because the catalog still reveals it.
+	parts := map[string]Features{
+		"sys.columns": identities, "sys.identity_columns": identities, "sys.key_constraints": indexes, "sys.indexes": indexes, "sys.index_columns": indexes,
+	}
 	for view, columns := range hidden {
 		faults := []sandbox.CatalogFault{{Database: "tempdb", View: view, HideRows: true}}
 		for column := range strings.FieldsSeq(columns) {
@@ -205,13 +209,71 @@ func TestSelfCheckNoticesAHiddenCatalog(t *testing.T) {
 		}
 		for _, f := range faults {
 			fault := server.SetCatalogFault(f)
-			err := s.conn().SelfCheck(t.Context(), new(Progress))
+			var p Progress
+			err := s.conn().SelfCheck(t.Context(), &p)
 			fault.Release()
-			if failure, ok := errors.AsType[*Failure](err); !ok || failure.Reason != SelfCheckFailed {
-				t.Errorf("%s %v: got %v", view, f.HideColumns, err)
+			failure, failed := errors.AsType[*Failure](err)
+			if disabled := err == nil && p.Disabled != 0 && p.Disabled == parts[view]; !disabled && (!failed || failure.Reason != SelfCheckFailed) {
+				t.Errorf("%s %v: got %v, and disabled %q", view, f.HideColumns, err, p.Disabled)
 			}
 			checkUnchanged()
 		}
+	}
+}
+
+func TestFailedSampleDisablesOnlyItsFeature(t *testing.T) {
+	t.Parallel()
+	server, e := embedded(t)
+	tables := map[Features]string{
+		0: "CREATE TABLE #t (a varchar(3))", newerDates: "CREATE TABLE #t (a date)", maxTypes: "CREATE TABLE #t (a varchar(max))", textTypes: "CREATE TABLE #t (a ntext)",
+		identities: "CREATE TABLE #t (a int IDENTITY)", indexes: "CREATE TABLE #t (a int UNIQUE)", defaults: "CREATE TABLE #t (a int DEFAULT 3)",
+		noPadding: "SET ANSI_PADDING OFF CREATE TABLE #t (a varchar(3))",
+	}
+	for feature, r := range map[Features]*strings.Replacer{
+		newerDates: strings.NewReplacer("] time(7)", "] time(3)"),
+		maxTypes:   strings.NewReplacer("] varbinary(max)", "] varbinary(20)"),
+		textTypes:  strings.NewReplacer("] image", "] no_such_type"),
+		identities: strings.NewReplacer("CAST(last_value AS", "CAST(last_value + 1 AS"),
+		indexes:    strings.NewReplacer("i.has_filter", "0"),
+		defaults:   strings.NewReplacer("DEFAULT ((7))", "DEFAULT ((8))"),
+		noPadding:  strings.NewReplacer("SET ANSI_PADDING OFF", ""), // the server ignores the option
+	} {
+		s := connect(t, e, tds.V71)
+		var p Progress
+		fault := server.SetRequestFault(sandbox.RequestFault{Rewrite: r.Replace})
+		err := s.conn().SelfCheck(t.Context(), &p)
+		fault.Release()
+		if err != nil || p.Disabled != feature || p.Cause == nil {
+			t.Fatalf("%v: got %v, and disabled %q for %v", feature, err, p.Disabled, p.Cause)
+		}
+		for has, sql := range tables {
+			s.exec(sql)
+			switch saved, err := s.save(Options{Disabled: p.Disabled}); {
+			case has == feature:
+				wantFailure(t, err, Unsupported, feature.String())
+			case err != nil || saved.Features() != has:
+				t.Errorf("without %v: %s: got %v", feature, sql, err)
+			}
+			s.exec("DROP TABLE #t")
+		}
+	}
+}
+
+// A table in which the catalog hides a disabled feature would be saved without it.
+func TestInvisibleFeatureFailsTheWholeSelfCheck(t *testing.T) {
+	t.Parallel()
+	server, e := embedded(t)
+	for detail, r := range map[string]*strings.Replacer{
+		"a key or an index": strings.NewReplacer("WHERE i.object_id = @id", "WHERE i.object_id = @id AND i.index_id < 2", "AND column_id > 0", "AND index_id < 2"),
+		"a default":         strings.NewReplacer("c.rule_object_id, c.default_object_id", "c.rule_object_id, 0"),
+		"an identity":       strings.NewReplacer("c.is_identity", "0", "identity_columns WITH (NOLOCK) WHERE", "identity_columns WHERE 1 = 0 AND"),
+		// The embedded server does not trim blanks, so the test of that is changed too.
+		"ANSI_PADDING OFF": strings.NewReplacer("c.is_ansi_padded", "1", "DATALENGTH(a) = 2", "1 = 2"),
+	} {
+		fault := server.SetRequestFault(sandbox.RequestFault{Rewrite: r.Replace})
+		err := connect(t, e, tds.V71).conn().SelfCheck(t.Context(), new(Progress))
+		fault.Release()
+		wantFailure(t, err, SelfCheckFailed, "does not reveal "+detail)
 	}
 }
 

@@ -46,6 +46,9 @@ func features() []feature {
 		one("clustered index with equal keys", "CREATE TABLE #t (a int, b int) CREATE CLUSTERED INDEX x ON #t (a) INSERT #t VALUES (2, 1) INSERT #t VALUES (1, 3) INSERT #t VALUES (1, 2)"),
 		{"dropped and added columns", []string{"CREATE TABLE #t (a int, b int, c int) INSERT #t VALUES (1, 2, 3)", "ALTER TABLE #t DROP COLUMN b", "ALTER TABLE #t ADD d char(2)"}, []string{all}},
 		{"ANSI_NULLS OFF", []string{"SET ANSI_NULLS OFF CREATE TABLE #t (a int) INSERT #t VALUES (NULL) SET ANSI_NULLS ON"}, []string{all}},
+		one("ANSI_PADDING OFF", "SET ANSI_PADDING OFF CREATE TABLE #t (a char(4) NULL, b varchar(9), c varbinary(9), d char(2) NOT NULL, e nchar(2)) "+
+			"INSERT #t VALUES ('a ', 'b ', 0x0100, 'd', N'e')", "INSERT #t VALUES ('c ', ' ', 0x00, '', N'')",
+			"SELECT is_ansi_padded FROM tempdb.sys.columns WHERE object_id = OBJECT_ID('tempdb..#t') ORDER BY column_id"),
 		{"client options", []string{fill("#t", 5), "SET ROWCOUNT 2 SET NOCOUNT ON SET NO_BROWSETABLE ON SET DATEFORMAT ydm SET IMPLICIT_TRANSACTIONS ON"}, []string{all}},
 		{"odd names", []string{"CREATE TABLE [#a]] 'b__] ([x]]y'] int, [select] int) INSERT [#a]] 'b__] VALUES (1, 2)"}, []string{"SELECT * FROM [#a]] 'b__]"}},
 		{"several chunks", []string{fill("#t", 12000), fill("#u", 3)}, []string{all + " ORDER BY id", "SELECT * FROM #u"}},
@@ -81,8 +84,9 @@ func TestFeatures(t *testing.T) {
 			s := connect(t, e, v)
 			s.exec(fill("#t", 3))
 			before := s.answer(tableCount + "SELECT * FROM #t")
-			if err := s.conn().SelfCheck(t.Context(), new(Progress)); err != nil {
-				t.Fatal(err, s.direct.lastError)
+			var p Progress
+			if err := s.conn().SelfCheck(t.Context(), &p); err != nil || p.Disabled != 0 {
+				t.Fatal(err, p.Cause, s.direct.lastError)
 			}
 			if s.answer(tableCount+"SELECT * FROM #t") != before {
 				t.Error("the session has changed")
@@ -135,17 +139,17 @@ func TestColumnEncryptionFeature(t *testing.T) {
 func TestExcludedFeaturesAreRefused(t *testing.T) {
 	_, e := embedded(t)
 	for sql, detail := range map[string]string{
-		"CREATE TABLE #t (a int CHECK (a > 0))":                                        "CHECK",
-		"CREATE TABLE #t (a int, b AS a + 1)":                                          "computed",
-		"CREATE TABLE #t (a int, b rowversion)":                                        "rowversion",
-		"CREATE TABLE #t (a int CONSTRAINT k PRIMARY KEY)":                             "named constraint",
-		"CREATE TABLE #t (a int CONSTRAINT d DEFAULT 1)":                               "named constraint",
-		"SET ANSI_PADDING OFF CREATE TABLE #t (a varchar(3))":                          "ANSI_PADDING",
-		"CREATE TABLE #t (a int) CREATE INDEX x ON #t (a) WHERE a > 0":                 "filtered",
-		"CREATE PROCEDURE #p AS RETURN":                                                "procedure",
-		"CREATE TABLE #t (a int) USE tempdb":                                           "tempdb",
-		"BEGIN TRAN CREATE TABLE #t (a int)":                                           "transaction",
-		"CREATE TABLE #t (a varchar(max) DEFAULT '" + strings.Repeat("x", 4000) + "')": "long default",
+		"CREATE TABLE #t (a int CHECK (a > 0))":                                                 "CHECK",
+		"CREATE TABLE #t (a int, b AS a + 1)":                                                   "computed",
+		"CREATE TABLE #t (a int, b rowversion)":                                                 "rowversion",
+		"CREATE TABLE #t (a int CONSTRAINT k PRIMARY KEY)":                                      "named constraint",
+		"CREATE TABLE #t (a int CONSTRAINT d DEFAULT 1)":                                        "named constraint",
+		"CREATE TABLE #t (a char(3) NULL) SET ANSI_PADDING OFF ALTER TABLE #t ADD b varchar(3)": "ANSI_PADDING",
+		"CREATE TABLE #t (a int) CREATE INDEX x ON #t (a) WHERE a > 0":                          "filtered",
+		"CREATE PROCEDURE #p AS RETURN":                                                         "procedure",
+		"CREATE TABLE #t (a int) USE tempdb":                                                    "tempdb",
+		"BEGIN TRAN CREATE TABLE #t (a int)":                                                    "transaction",
+		"CREATE TABLE #t (a varchar(max) DEFAULT '" + strings.Repeat("x", 4000) + "')":          "long default",
 	} {
 		t.Run(detail, func(t *testing.T) {
 			s := connect(t, e, tds.V71)

@@ -28,6 +28,8 @@ type run struct {
 	prefix string   // of the names of trial tables
 	trials []string // the trial tables that may exist
 
+	disabled Features // no table may have them
+
 	inserts    Inserts // the most that any request so far may have done
 	expected   []batch // see prefetch.go
 	prefetched []tds.ResultSet

@@ -70,6 +70,7 @@ func sampleValues() []sampleValue {
 
 // sample is a table with allowed features.
 type sample struct {
+	of         Features // the feature under test; 0 if every table depends on the test
 	feature    string
 	definition definition
 	rows       string // the list after VALUES; may be ""
@@ -90,11 +91,14 @@ func (s *sample) createSQL(name string) string {
 	return sql
 }
 
-// allTypes returns nullable columns of every allowed type, and rows with the first literals, the second ones, and
-// NULLs.
-func allTypes() (columns []column, a, b, nulls string) {
+// typesOf returns nullable columns of the allowed types that belong to a feature, and rows with the first literals, the
+// second ones, and NULLs.
+func typesOf(f Features) (columns []column, a, b, nulls string) {
 	var first, second []string
 	for i, v := range sampleValues() {
+		if v.typ.feature() != f {
+			continue
+		}
 		c := column{name: fmt.Sprint("c", i), typ: v.typ}
 		if v.typ.characters {
 			c.collation = usualCollation
@@ -105,38 +109,59 @@ func allTypes() (columns []column, a, b, nulls string) {
 	return columns, clause("", first), clause("", second), clause("", slices.Repeat([]string{"NULL"}, len(columns)))
 }
 
-// samples returns tables that have every allowed feature between them.
-func samples() []sample {
+// typeFeatures are the values of columnType.feature.
+var typeFeatures = []Features{0, newerDates, maxTypes, textTypes}
+
+// samples returns tables that have every allowed feature between them. Each has at most one of Features, except that
+// the test of the identity counter uses all types that are not disabled.
+func samples(disabled Features) (all []sample) {
 	integer, text := typeNamed("int", 0, 0, 0), typeNamed("varchar", 10, 0, 0)
-	types, a, b, nulls := allTypes()
-	required := []column{{name: "id", typ: integer, notNull: true, isIdentity: true}}
-	for _, c := range types {
-		c.notNull = true
-		required = append(required, c)
+	id := column{name: "id", typ: integer, notNull: true}
+	odd, n := column{name: "a] 'b", typ: text, collation: binaryCollation}, column{name: "n", typ: integer}
+	counter := id
+	counter.isIdentity = true
+	required := []column{counter}
+	for _, f := range typeFeatures {
+		columns, a, b, nulls := typesOf(f)
+		all = append(all, sample{of: f, feature: "data types", definition: definition{columns: columns}, rows: strings.Join([]string{b, a, nulls, a}, ", ")})
+		for _, c := range columns {
+			if c.notNull = true; f&disabled == 0 {
+				required = append(required, c)
+			}
+		}
 	}
-	return []sample{
-		{feature: "data types", definition: definition{columns: types}, rows: strings.Join([]string{b, a, nulls, a}, ", ")},
-		{feature: "the identity counter of an empty table", definition: definition{columns: required, identity: identity{"5", "2", "41"}}},
-		{feature: "an unused identity", definition: definition{columns: required[:1], identity: identity{"-1", "-1", ""}}, mayBeRefused: true},
+	var unpadded []column
+	for _, name := range []string{"char", "varchar", "binary", "varbinary"} {
+		c := column{name: "c_" + name, typ: typeNamed(name, 3, 0, 0), unpadded: true}
+		if c.typ.characters {
+			c.collation = usualCollation
+		}
+		unpadded = append(unpadded, c)
+	}
+	return append(all, []sample{
+		{feature: "NOT NULL and collations", definition: definition{columns: []column{id, odd}}, rows: "(1, 'x'), (2, 'X')"},
+		{of: identities, feature: "the identity counter of an empty table", definition: definition{columns: required, identity: identity{"5", "2", "41"}}},
+		{of: identities, feature: "identity values", definition: definition{columns: []column{counter, n}, identity: identity{"7", "3", "10"}}, rows: "(2), (1)"},
+		{of: identities, feature: "an unused identity", definition: definition{columns: required[:1], identity: identity{"-1", "-1", ""}}, mayBeRefused: true},
 		{
-			feature: "keys and indexes",
+			of: indexes, feature: "keys and indexes",
 			definition: definition{
-				columns:  []column{required[0], {name: "a] 'b", typ: text, collation: binaryCollation}, {name: "n", typ: integer}},
-				identity: identity{"1", "1", "2"},
+				columns: []column{id, odd, n},
 				indexes: []index{
 					{constraint: primaryKey, clustered: true, unique: true, fillFactor: 90, keys: []string{"[id] DESC"}},
 					{constraint: uniqueKey, unique: true, ignoreDups: true, fillFactor: 90, keys: []string{"[n] ASC", "[id] ASC"}},
 					{name: "ix", fillFactor: 80, keys: []string{"[a]] 'b] ASC"}, included: []string{"[n]"}},
 				},
 			},
-			rows: "('x', 2), ('X', 1)",
+			rows: "(1, 'x', 2), (2, 'X', 1)",
 		},
 		{
-			feature:    "defaults",
+			of: defaults, feature: "defaults",
 			definition: definition{columns: []column{{name: "n", typ: integer, defaultSQL: "((7))"}, {name: "s", typ: text, collation: usualCollation, defaultSQL: "('x')"}}},
 			rows:       "(NULL, NULL), (1, 'y')", mayBeRefused: true,
 		},
-	}
+		{of: noPadding, feature: "ANSI_PADDING OFF", definition: definition{columns: unpadded}, rows: "('a ', 'a ', 0x0100, 0x0100), (' ', ' ', 0x00, 0x00)"},
+	}...)
 }
 
 // filteredIndexOptions are required for a filtered index, beside Settings. They end with the dynamic SQL that sets them.
@@ -146,26 +171,31 @@ const filteredIndexOptions = "SET QUOTED_IDENTIFIER ON SET ANSI_WARNINGS ON SET 
 // for another unique name.
 type exclusion struct{ feature, sql string }
 
-var exclusions = []exclusion{
-	{"a CHECK constraint", "CREATE TABLE {table} (a int CHECK (a > 0))"},
-	{"a computed column", "CREATE TABLE {table} (a int, b AS a + 1)"},
-	{"rowversion", "CREATE TABLE {table} (a int, b rowversion)"},
-	{"sql_variant", "CREATE TABLE {table} (a sql_variant)"},
-	{"xml", "CREATE TABLE {table} (a xml)"},
-	{"hierarchyid", "CREATE TABLE {table} (a hierarchyid)"},
-	{"a named key", "CREATE TABLE {table} (a int CONSTRAINT {name} PRIMARY KEY)"},
-	{"a named default", "CREATE TABLE {table} (a int CONSTRAINT {name} DEFAULT 1)"},
-	{"ANSI_PADDING OFF", "SET ANSI_PADDING OFF CREATE TABLE {table} (a varchar(10))"},
-	{"a sparse column", "CREATE TABLE {table} (a int, b int SPARSE NULL)"},
-	{"ROWGUIDCOL", "CREATE TABLE {table} (a uniqueidentifier ROWGUIDCOL)"},
-	{"NOT FOR REPLICATION", "CREATE TABLE {table} (a int IDENTITY(1, 1) NOT FOR REPLICATION)"},
-	{"a UTF-8 collation", "CREATE TABLE {table} (a varchar(10) COLLATE Latin1_General_100_CI_AS_SC_UTF8)"},
-	{"a masked column", "CREATE TABLE {table} (a int MASKED WITH (FUNCTION = 'default()'))"},
-	{"a filtered index", "CREATE TABLE {table} (a int) EXEC (N'" + filteredIndexOptions + "CREATE INDEX ix ON {table} (a) WHERE a > 0')"},
-	{"a disabled index", "CREATE TABLE {table} (a int) CREATE INDEX ix ON {table} (a) ALTER INDEX ix ON {table} DISABLE"},
-	{"an index option", "CREATE TABLE {table} (a int) CREATE INDEX ix ON {table} (a) WITH (ALLOW_ROW_LOCKS = OFF)"},
-	{"a columnstore index", "CREATE TABLE {table} (a int) CREATE NONCLUSTERED COLUMNSTORE INDEX ix ON {table} (a)"},
-	{"statistics", "CREATE TABLE {table} (a int) CREATE STATISTICS st ON {table} (a)"},
-	{"data compression", "CREATE TABLE {table} (a int) WITH (DATA_COMPRESSION = ROW)"},
-	{"LOCK_ESCALATION", "CREATE TABLE {table} (a int) ALTER TABLE {table} SET (LOCK_ESCALATION = DISABLE)"},
+// exclusions are listed under the feature that is disabled if the catalog hides them.
+var exclusions = map[Features][]exclusion{
+	0: {
+		{"a CHECK constraint", "CREATE TABLE {table} (a int CHECK (a > 0))"},
+		{"a computed column", "CREATE TABLE {table} (a int, b AS a + 1)"},
+		{"rowversion", "CREATE TABLE {table} (a int, b rowversion)"},
+		{"sql_variant", "CREATE TABLE {table} (a sql_variant)"},
+		{"xml", "CREATE TABLE {table} (a xml)"},
+		{"hierarchyid", "CREATE TABLE {table} (a hierarchyid)"},
+		{"a sparse column", "CREATE TABLE {table} (a int, b int SPARSE NULL)"},
+		{"ROWGUIDCOL", "CREATE TABLE {table} (a uniqueidentifier ROWGUIDCOL)"},
+		{"a UTF-8 collation", "CREATE TABLE {table} (a varchar(10) COLLATE Latin1_General_100_CI_AS_SC_UTF8)"},
+		{"a masked column", "CREATE TABLE {table} (a int MASKED WITH (FUNCTION = 'default()'))"},
+		{"a columnstore index", "CREATE TABLE {table} (a int) CREATE NONCLUSTERED COLUMNSTORE INDEX ix ON {table} (a)"},
+		{"statistics", "CREATE TABLE {table} (a int) CREATE STATISTICS st ON {table} (a)"},
+		{"data compression", "CREATE TABLE {table} (a int) WITH (DATA_COMPRESSION = ROW)"},
+		{"LOCK_ESCALATION", "CREATE TABLE {table} (a int) ALTER TABLE {table} SET (LOCK_ESCALATION = DISABLE)"},
+	},
+	identities: {{"NOT FOR REPLICATION", "CREATE TABLE {table} (a int IDENTITY(1, 1) NOT FOR REPLICATION)"}},
+	indexes: {
+		{"a named key", "CREATE TABLE {table} (a int CONSTRAINT {name} PRIMARY KEY)"},
+		{"a filtered index", "CREATE TABLE {table} (a int) EXEC (N'" + filteredIndexOptions + "CREATE INDEX ix ON {table} (a) WHERE a > 0')"},
+		{"a disabled index", "CREATE TABLE {table} (a int) CREATE INDEX ix ON {table} (a) ALTER INDEX ix ON {table} DISABLE"},
+		{"an index option", "CREATE TABLE {table} (a int) CREATE INDEX ix ON {table} (a) WITH (ALLOW_ROW_LOCKS = OFF)"},
+	},
+	defaults:  {{"a named default", "CREATE TABLE {table} (a int CONSTRAINT {name} DEFAULT 1)"}},
+	noPadding: {{"mixed settings of ANSI_PADDING", "SET ANSI_PADDING OFF CREATE TABLE {table} (a varchar(10)) SET ANSI_PADDING ON ALTER TABLE {table} ADD b varchar(10)"}},
 }

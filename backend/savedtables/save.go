@@ -32,6 +32,11 @@ type Options struct {
 	Timeout time.Duration
 	// Proved is the Proof of the client's previous copy. Tables that have not changed are not proved again.
 	Proved Proof
+	// Disabled are the features that have failed the self-check.
+	Disabled Features
+	// Reserve, if set, is called before the rows are exported, with an estimate of their size. If it returns false, the
+	// save is Interrupted.
+	Reserve func(bytes int64) bool
 }
 
 // Proof is what a save remembers for the next one. It keeps no rows in memory.
@@ -46,6 +51,7 @@ type provedTable struct {
 	// The results of measureSQL, sourceSQL and maxFirstRound; see prefetch.go.
 	measure, source string
 	maxSize         int64
+	features        Features
 }
 
 func (p Proof) covers(t *table) bool {
@@ -73,6 +79,7 @@ type table struct {
 	name string
 	definition
 	rows     int64        // as the server has counted them
+	strings  int64        // the total length of the strings in those rows
 	exported []tds.Column // the columns as the server has sent them
 	size     int          // of the encoded rows
 	chunks   []chunk
@@ -90,6 +97,7 @@ func (c Conn) Save(ctx context.Context, o Options) (*Copy, error) {
 // save is Save without its time limit.
 func (c Conn) save(ctx context.Context, o Options) (*Copy, error) {
 	r := c.begin(ctx, roundtrip.SaveTables)
+	r.disabled = o.Disabled
 	saved, err := r.save(o)
 	if err = r.finish(err); err != nil {
 		return nil, err
@@ -125,6 +133,9 @@ func (r *run) copyTables(tables []*table, o Options) (*Copy, error) {
 	}
 	if err := r.measure(tables, int64(limit)); err != nil {
 		return nil, err
+	}
+	if o.Reserve != nil && !o.Reserve(min(estimateExport(tables), int64(limit))) {
+		return nil, fail(Interrupted, "", "")
 	}
 	if err := r.export(tables, limit, o.Proved); err != nil {
 		return nil, err
@@ -180,13 +191,21 @@ func (r *run) measure(tables []*table, limit int64) error {
 // readMeasure returns a lower bound for the size of the rows: every row and every value takes at least a byte.
 func (t *table) readMeasure(set *tds.ResultSet) (size int64, ok bool) {
 	ok = oneRow(set, func(f *fields) {
-		t.rows = f.number()
-		size = t.rows * int64(1+len(t.columns))
+		t.rows, t.strings = f.number(), 0
 		for len(f.values) > 0 {
-			size += f.optionalNumber()
+			t.strings += f.optionalNumber()
 		}
 	})
-	return size, ok
+	return t.rows*int64(1+len(t.columns)) + t.strings, ok
+}
+
+// estimateExport returns the likely size of the rows of measured tables.
+func estimateExport(tables []*table) (size int64) {
+	const usualValue = 9 // a datetime with its length
+	for _, t := range tables {
+		size += t.rows*int64(usualValue*len(t.columns)) + t.strings
+	}
+	return size
 }
 
 // export reads and compresses the rows.
@@ -263,7 +282,7 @@ func (r *run) encode(t *table, set *tds.ResultSet, add func(rows []byte, count i
 // savedAs returns what is needed to restore the table under a name.
 func (t *table) savedAs(name string, f Format) savedTable {
 	s := savedTable{create: t.createSQL(name), index: t.indexSQL(name), chunks: t.chunks, inserts: PlainInserts}
-	s.provedTable = provedTable{name, t.digest, t.measureSQL(name, firstRound), t.sourceSQL(name), t.maxFirstRound()}
+	s.provedTable = provedTable{name, t.digest, t.measureSQL(name, firstRound), t.sourceSQL(name), t.maxFirstRound(), t.features()}
 	if t.identity.seed != "" {
 		s.inserts = IdentityInserts
 	}

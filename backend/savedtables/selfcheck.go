@@ -17,6 +17,10 @@ const exclusionsPerStep = 3
 
 // Progress records the steps that a self-check has passed. The zero value is its beginning.
 type Progress struct {
+	// Disabled are the features that have failed, and Cause is the first of those failures.
+	Disabled Features
+	Cause    *Failure
+
 	steps           int
 	createdExcluded bool // the server has accepted a table with an excluded feature
 }
@@ -25,7 +29,7 @@ type Progress struct {
 // server hides about both the original and the copy, so SelfCheck uses tables whose features it knows.
 //
 // The session may have tables of its own. Only the Reason SelfCheckFailed is a verdict about the server. After
-// any other, the check can continue from p, also in another session.
+// any other, the check can continue from p, also in another session. After a success, Save must get p.Disabled.
 func (c Conn) SelfCheck(ctx context.Context, p *Progress) error {
 	r := c.begin(ctx, roundtrip.CheckTables)
 	r.inserts = IdentityInserts
@@ -37,16 +41,16 @@ func (r *run) checkFrom(p *Progress) error {
 	if _, err := r.list(nil); err != nil { // refuses an open transaction before anything is created
 		return err
 	}
-	var steps []func() error
-	for _, s := range samples() {
-		steps = append(steps, func() error { return r.checkSample(&s) })
-	}
-	steps = append(steps, r.checkComparison)
-	for some := range slices.Chunk(exclusions, exclusionsPerStep) {
-		steps = append(steps, func() error { return r.checkExclusions(some, p) })
-	}
-	for ; p.steps < len(steps); p.steps++ {
-		if err := steps[p.steps](); err != nil {
+	for steps := r.checkSteps(p); p.steps < len(steps); p.steps++ {
+		step := steps[p.steps]
+		if step.of&p.Disabled != 0 {
+			continue
+		}
+		err := verdict(step.run())
+		if f, ok := errors.AsType[*Failure](err); ok && f.Reason == SelfCheckFailed && step.of != 0 {
+			err = r.disable(step.of, f, p)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -54,6 +58,48 @@ func (r *run) checkFrom(p *Progress) error {
 		return fail(SelfCheckFailed, "", "the server has refused every test table")
 	}
 	return nil
+}
+
+// checkStep is a test that only the tables with one feature depend on, or all tables if that is 0.
+type checkStep struct {
+	of  Features
+	run func() error
+}
+
+func (r *run) checkSteps(p *Progress) (steps []checkStep) {
+	for _, o := range slices.Concat([]optionalFeature{{}}, optionalFeatures) {
+		add := func(run func() error) { steps = append(steps, checkStep{o.bit, run}) }
+		for i, s := range samples(0) {
+			if s.of == o.bit {
+				add(func() error { return r.checkSample(&samples(p.Disabled)[i]) })
+			}
+		}
+		if slices.Contains(typeFeatures, o.bit) {
+			add(func() error { return r.checkComparison(o.bit) })
+		}
+		for some := range slices.Chunk(exclusions[o.bit], exclusionsPerStep) {
+			add(func() error { return r.checkExclusions(some, 0, p) })
+		}
+	}
+	return steps
+}
+
+// disable excludes a feature that has failed. Like any excluded feature, the catalog must reveal it: a table in which
+// it is hidden would be saved without it.
+func (r *run) disable(feature Features, cause *Failure, p *Progress) error {
+	var forms []exclusion
+	for _, o := range optionalFeatures {
+		for _, sql := range o.forms {
+			if o.bit == feature {
+				forms = append(forms, exclusion{o.name, sql})
+			}
+		}
+	}
+	err := r.checkExclusions(forms, feature, p)
+	if err == nil {
+		p.Disabled, p.Cause = p.Disabled|feature, cmp.Or(p.Cause, cause)
+	}
+	return err
 }
 
 // verdict turns the failures that the server is to blame for into SelfCheckFailed.
@@ -68,7 +114,7 @@ func verdict(err error) error {
 // checkSample tests that a table with allowed features is listed, is described as it was created, and survives a restore.
 func (r *run) checkSample(s *sample) error {
 	name := r.newTrialName()
-	if err := r.exec(s.createSQL(name)); err != nil {
+	if err := r.exec(Settings + s.createSQL(name)); err != nil {
 		return err
 	}
 	listed, err := r.list([]string{name})
@@ -102,10 +148,10 @@ func isUnsupported(err error) bool {
 	return ok && f.Reason == Unsupported
 }
 
-// checkComparison tests that the server's comparison notices a small change to a value of each type, and a
-// missing duplicate in either table.
-func (r *run) checkComparison() error {
-	columns, a, b, _ := allTypes()
+// checkComparison tests that the server's comparison notices a small change to a value of each type of a
+// feature, and a missing duplicate in either table.
+func (r *run) checkComparison(f Features) error {
+	columns, a, b, _ := typesOf(f)
 	var sql strings.Builder
 	create := func(rows string) string {
 		name, s := r.newTrialName(), sample{definition: definition{columns: columns}, rows: rows}
@@ -134,7 +180,7 @@ func (r *run) checkComparison() error {
 
 // checkExclusions tests that the description reveals each excluded feature. If the server refuses to create a
 // feature, then clients cannot have it either.
-func (r *run) checkExclusions(some []exclusion, p *Progress) error {
+func (r *run) checkExclusions(some []exclusion, disabled Features, p *Progress) error {
 	var created []object
 	var features []string
 	for _, e := range some {
@@ -158,7 +204,7 @@ func (r *run) checkExclusions(some []exclusion, p *Progress) error {
 		return err
 	}
 	for i := range created {
-		if _, err := readDefinition(created[i], sets[describeSets*i:]); err == nil {
+		if d, err := readDefinition(created[i], sets[describeSets*i:]); err == nil && disabled.Allow(d.features()) == nil {
 			return fail(SelfCheckFailed, "", "tempdb's catalog does not reveal "+features[i])
 		}
 	}

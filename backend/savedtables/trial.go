@@ -19,7 +19,10 @@ func Try(ctx context.Context, conn *backend.Conn, kind roundtrip.Kind, timings *
 	var err error
 	switch kind {
 	case roundtrip.CheckTables:
-		err = server.open().SelfCheck(ctx, new(Progress))
+		var p Progress
+		if err = server.open().SelfCheck(ctx, &p); err == nil && p.Disabled != 0 {
+			err = fmt.Errorf("only tables with %v are affected: %w", p.Disabled, p.Cause)
+		}
 	case roundtrip.SaveTables, roundtrip.RestoreTables, roundtrip.DropTrialTables:
 		err = server.trySamples(ctx)
 	default:
@@ -31,13 +34,40 @@ func Try(ctx context.Context, conn *backend.Conn, kind roundtrip.Kind, timings *
 	return err
 }
 
+// TryOtherSession tests that a save does not list the tables of another session, whether or not its own have the same
+// names. Both connections must be new, and must be closed afterwards.
+func TryOtherSession(ctx context.Context, own, other *backend.Conn) error {
+	begin := func(conn *backend.Conn) *run {
+		return (&directServer{conn: conn, timings: new(roundtrip.Timings)}).open().begin(ctx, roundtrip.CheckTables)
+	}
+	const shared = "CREATE TABLE #shared (a int)\n"
+	r := begin(own)
+	if err := begin(other).exec(shared + "CREATE TABLE #other (a int)"); err != nil {
+		return err
+	}
+	if err := r.exec(shared); err != nil {
+		return err
+	}
+	listed, err := r.list([]string{"#shared", "#other"})
+	if err == nil && len(listed) != 1 {
+		err = fmt.Errorf("a session with one table has %d in its list", len(listed))
+	}
+	return err
+}
+
+// ContinueCheck is Conn.SelfCheck on a connection that no client uses, and that must be closed afterwards. It is
+// Interrupted as soon as yield returns true, which is called before each request.
+func ContinueCheck(ctx context.Context, conn *backend.Conn, p *Progress, yield func() bool) error {
+	return (&directServer{conn: conn, timings: new(roundtrip.Timings), yield: yield}).open().SelfCheck(ctx, p)
+}
+
 // trySamples saves the samples, and restores them after a reset. Saving them again must give the same copy.
 func (s *directServer) trySamples(ctx context.Context) error {
 	c, sql := s.open(), Settings
 	var names []string
-	for i, sample := range samples() {
-		if !sample.mayBeRefused {
-			names = append(names, fmt.Sprint("#sample", i))
+	for i, sample := range samples(0) {
+		if !sample.mayBeRefused && sample.of != noPadding { // a server may ignore that option
+			names = append(names, fmt.Sprintf("#sample%02d", i))
 			sql += sample.createSQL(names[len(names)-1])
 		}
 	}
@@ -72,6 +102,7 @@ type directServer struct {
 	timings   *roundtrip.Timings
 	status    tds.Status // for the next request
 	lastError *tds.ServerError
+	yield     func() bool // may be nil
 }
 
 func (s *directServer) open() Conn {
@@ -81,6 +112,9 @@ func (s *directServer) open() Conn {
 
 // Run implements Server.
 func (s *directServer) Run(ctx context.Context, r Request) (payload []byte, truncated bool, err error) {
+	if s.yield != nil && r.Type != tds.PacketBulkLoad && s.yield() {
+		return nil, false, ErrInterrupted
+	}
 	defer s.timings.Add(r.Kind, time.Now())
 	stop := context.AfterFunc(ctx, s.conn.Abort)
 	payload, err = s.exchange(r)

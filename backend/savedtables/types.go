@@ -85,6 +85,9 @@ func (t dataType) withArguments(size, precision, scale int64) columnType {
 // hasLength reports whether the type is a string of characters or bytes.
 func (t columnType) hasLength() bool { return t.form >= bytesType }
 
+// hasPadding reports whether a column of the type has a setting of ANSI_PADDING.
+func (t columnType) hasPadding() bool { return t.form == bytesType && t.size != unlimited }
+
 // String returns the type as CREATE TABLE declares it.
 func (t columnType) String() string {
 	switch {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/serversession"
@@ -62,8 +61,6 @@ func (l restoreLink) Run(_ context.Context, r savedtables.Request) (payload []by
 	return result.Payload, result.Truncated, err
 }
 
-var errNoTableMemory = errors.New("pool.saved_table_memory is used up")
-
 // saveLink is the savedtables.Server of an idle client. It cancels a request when its context ends. It then waits for the
 // server as long as the client's own request would, because the backend has the only copy of the tables.
 type saveLink struct {
@@ -72,8 +69,7 @@ type saveLink struct {
 
 	client *Client
 	walker tds.Walker
-	memory *tablestore.Reservation // is charged for the responses; may be nil
-	stop   context.CancelCauseFunc // ends the save
+	memory *saveMemory // is charged for the responses; may be nil
 
 	ctx     context.Context // of the request in progress
 	room    int             // how many more bytes of its response are kept
@@ -83,8 +79,8 @@ type saveLink struct {
 	cancelable bool // the end of ctx may move the read deadline
 }
 
-func (c *Client) newSaveLink(stop context.CancelCauseFunc) *saveLink {
-	l := &saveLink{client: c, stop: stop}
+func (c *Client) newSaveLink() *saveLink {
+	l := &saveLink{client: c}
 	c.openLink(&l.Link, &l.walker, l)
 	l.Wire, l.Link.Wire = l.Link.Wire, l
 	return l
@@ -114,11 +110,10 @@ func (l *saveLink) Next() (tds.Header, []byte, error) {
 
 // Take implements serversession.Wire.
 func (l *saveLink) Take(n int) {
-	const copies = 2 // a response grows by doubling, and its rows are then converted
 	kept := min(n, l.room)
 	l.room -= kept
-	if l.memory != nil && !l.memory.Resize(l.memory.Bytes()+copies*int64(kept)) {
-		l.stop(errNoTableMemory)
+	if l.memory != nil {
+		l.memory.receive(kept)
 	}
 	l.Wire.Take(n)
 }

@@ -136,14 +136,19 @@ func (w preparation) checkServer(server savedtables.Server) error {
 	if subject == w.c.state.Tables().ProvedFor {
 		return nil
 	}
-	standing, _ := checks.Begin(subject, time.Now())
-	if standing == tablestore.Passed {
+	needed := w.c.state.SavedTables().Copy.Features()
+	standing, verdict := checks.Begin(subject, time.Now())
+	if standing == tablestore.Passed && verdict.Disabled&needed == 0 {
 		return nil
 	}
 	if standing == tablestore.Due {
 		defer checks.Abandon(subject)
 	}
-	return w.c.runSelfCheck(context.Background(), server, subject)
+	disabled, err := w.c.runSelfCheck(context.Background(), server, subject)
+	if err != nil {
+		return err
+	}
+	return disabled.Allow(needed)
 }
 
 // dropSQL returns a batch that drops what an incomplete restore has left.

@@ -61,7 +61,7 @@ type tableSave struct {
 	tables  *clientstate.Tables
 	ctx     context.Context // ends when a request arrives, or memory runs out
 	link    *saveLink
-	memory  tablestore.Reservation
+	memory  saveMemory
 	queried bool // the attempt has reached the server
 	// advanced means that the attempt has passed steps of the self-check, so an interruption has not made it useless.
 	advanced bool
@@ -83,21 +83,27 @@ func (c *Client) saveTables() error {
 	ctx, stop := context.WithCancelCause(context.Background())
 	defer stop(nil)
 	c.owner.interruptWith(func() { stop(nil) })
-	s := tableSave{c: c, tables: c.state.Tables(), ctx: ctx, link: c.newSaveLink(stop), memory: c.login.Policy.TableMemory.Reserve()}
+	s := tableSave{c: c, tables: c.state.Tables(), ctx: ctx, link: c.newSaveLink()}
+	s.memory = saveMemory{Reservation: c.login.Policy.TableMemory.Reserve(), stop: stop}
 	defer s.memory.Free()
 	saved, err := s.copyTables()
 	if err == nil {
 		s.releaseBackend(saved)
 		return nil
 	}
-	if failure := s.failureOf(err); failure != nil {
+	switch failure := s.failureOf(err); {
+	case errors.Is(err, errCheckRunning):
+		s.postpone(clientstate.AwaitsSelfCheck)
+		return nil
+	case errors.Is(err, errAwaitsMemory):
+		s.postpone(clientstate.AwaitsMemory)
+		return nil
+	case failure != nil && errors.Is(context.Cause(ctx), errAwaitsMemory):
+		s.postpone(clientstate.AwaitsMemory)
+		err = c.revertIdleSession()
+	case failure != nil:
 		s.recordFailure(failure)
 		err = c.revertIdleSession() // after a server error, the next request tries again
-	}
-	if errors.Is(err, errCheckRunning) {
-		s.tables.Delay = clientstate.AwaitsSelfCheck
-		s.tables.History.Postponed(c.conn.Age())
-		return nil
 	}
 	if !query.Answered(err) {
 		c.lease.Conn.Abort() // rows may be unread
@@ -112,12 +118,15 @@ func (s *tableSave) copyTables() (*savedtables.Copy, error) {
 	if !c.login.Policy.TableMemory.HasRoom() || c.conn.Host().Sends.Spent() {
 		return nil, errNoTableMemory
 	}
-	standing, failure := checks.Begin(subject, time.Now())
+	if s.memory.Work(s.tables.WorkingMemory) == tablestore.Later { // after NoRoom, the tables are measured again
+		return nil, errAwaitsMemory
+	}
+	standing, verdict := checks.Begin(subject, time.Now())
 	switch standing {
 	case tablestore.Running:
 		return nil, errCheckRunning
 	case tablestore.Failed:
-		return nil, failure
+		return nil, verdict.Failure
 	case tablestore.Due:
 		defer checks.Abandon(subject)
 	case tablestore.Passed:
@@ -129,7 +138,8 @@ func (s *tableSave) copyTables() (*savedtables.Copy, error) {
 		ctx, cancel := context.WithTimeout(s.ctx, selfCheckTimeout)
 		defer cancel()
 		before := checks.Progress(subject)
-		err := c.runSelfCheck(ctx, s.link, subject)
+		var err error
+		verdict.Disabled, err = c.runSelfCheck(ctx, s.link, subject)
 		s.advanced = err == nil || checks.Progress(subject) != before
 		if err != nil {
 			return nil, err
@@ -141,7 +151,10 @@ func (s *tableSave) copyTables() (*savedtables.Copy, error) {
 	names, _ := c.state.TableNames()
 	s.link.memory = &s.memory
 	timeout := s.tables.History.Timeout(savedtables.MaxDuration)
-	saved, err := c.tableConn(s.link).Save(s.ctx, savedtables.Options{Names: names, Proved: s.tables.Proof, Timeout: timeout})
+	saved, err := c.tableConn(s.link).Save(s.ctx, savedtables.Options{
+		Names: names, Proved: s.tables.Proof, Timeout: timeout, Disabled: verdict.Disabled, Reserve: s.memory.expect,
+	})
+	s.tables.WorkingMemory = s.memory.wanted
 	if err == nil && !s.memory.Resize(int64(saved.Size()+bytesPerTable*len(names)+bytesPerClient)) {
 		return nil, errNoTableMemory
 	}
@@ -193,6 +206,12 @@ func queryFailure(err error) *savedtables.Failure {
 	return &savedtables.Failure{Reason: savedtables.Unreadable, Detail: "the session's options or identity values"}
 }
 
+// postpone makes the client try again soon, without counting a failure.
+func (s *tableSave) postpone(why clientstate.TableObstacle) {
+	s.tables.Delay = why
+	s.tables.History.Postponed(s.c.conn.Age())
+}
+
 func (s *tableSave) recordFailure(f *savedtables.Failure) {
 	history, age := &s.tables.History, s.c.conn.Age()
 	if s.queried || s.tables.Failure != f.Error() {
@@ -222,8 +241,8 @@ func (s *tableSave) recordFailure(f *savedtables.Failure) {
 // unless another client is about to reset it.
 func (s *tableSave) releaseBackend(saved *savedtables.Copy) {
 	c, memory := s.c, s.c.login.Policy.TableMemory
-	c.state.TablesSaved(&clientstate.SavedTables{ID: memory.NewCopyID(), Copy: saved, Memory: s.memory})
-	s.memory = tablestore.Reservation{}
+	c.state.TablesSaved(&clientstate.SavedTables{ID: memory.NewCopyID(), Copy: saved, Memory: s.memory.Reservation})
+	s.memory.Reservation = tablestore.Reservation{}
 	c.conn.Bucket().Metrics.SavedTables.Saves.Add(1)
 	c.publishTables() // before the pins end, so that a drain or an upgrade never sees a client without state
 	var err error

@@ -2,7 +2,6 @@ package txpool
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/tablestore"
@@ -104,20 +103,21 @@ func (c *Client) checkSubject() tablestore.Subject {
 	return tablestore.Subject{Address: b.Net.RemoteAddr().String(), Product: b.Answer.Ack.ProgVersion, Login: b.Key.User, Format: c.tableConn(nil).Format}
 }
 
-// runSelfCheck runs the self-check in the borrowed session, and records its progress and any verdict.
-func (c *Client) runSelfCheck(ctx context.Context, server savedtables.Server, subject tablestore.Subject) error {
-	checks := &c.login.Policy.Server.TableChecks
-	progress := checks.Progress(subject)
-	err := c.tableConn(server).SelfCheck(ctx, &progress)
-	checks.Advance(subject, progress)
-	if failure, _ := errors.AsType[*savedtables.Failure](err); err == nil || failure != nil && failure.Reason == savedtables.SelfCheckFailed {
-		checks.End(subject, failure, time.Now())
-		if failure != nil {
-			c.conn.Host().Log.Warn("self-check for saved tables failed; temporary tables pin this login's clients",
-				"bucket", c.conn.Bucket().ID, "user", subject.Login, "err", failure)
-		}
+// runSelfCheck runs the self-check in the borrowed session, and returns the features that it has disabled.
+func (c *Client) runSelfCheck(ctx context.Context, server savedtables.Server, subject tablestore.Subject) (savedtables.Features, error) {
+	var cause *savedtables.Failure
+	v, err := c.login.Policy.Server.TableChecks.Run(subject, func(p *savedtables.Progress) error {
+		defer func() { cause = p.Cause }()
+		return c.tableConn(server).SelfCheck(ctx, p)
+	})
+	switch log, bucket := c.conn.Host().Log, c.conn.Bucket().ID; {
+	case v.Failure != nil:
+		log.Warn("self-check for saved tables failed; temporary tables pin this login's clients", "bucket", bucket, "user", subject.Login, "err", v.Failure)
+	case v.Disabled != 0:
+		log.Warn("self-check for saved tables failed for some features; temporary tables with them pin this login's clients",
+			"bucket", bucket, "user", subject.Login, "features", v.Disabled.String(), "err", cause)
 	}
-	return err
+	return v.Disabled, err
 }
 
 // publishTables shows operators whether the client's tables are saved, or why they are not.

@@ -1,6 +1,7 @@
 package tablestore
 
 import (
+	"errors"
 	"hash/maphash"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 const (
 	// maxChecks bounds the results of one bucket, at about 150 bytes each. Each tenant may have its own login.
 	maxChecks = 8192
-	// RecheckAfter is how long a failed self-check stands, so that a later GRANT or patch takes effect.
+	// RecheckAfter is how long a failed self-check or feature stands, so that a later GRANT or patch takes effect.
 	RecheckAfter = 10 * time.Minute
 )
 
@@ -36,8 +37,14 @@ type result struct {
 	running  bool
 	paused   bool // it has ended without a verdict
 	progress savedtables.Progress
-	failure  *savedtables.Failure // nil if the self-check has passed, or has no verdict yet
-	failedAt time.Time
+	verdict  Verdict
+	endedAt  time.Time
+}
+
+// Verdict is the outcome of a self-check. The zero value allows all tables.
+type Verdict struct {
+	Failure  *savedtables.Failure // why no table may be saved, or nil
+	Disabled savedtables.Features
 }
 
 // Standing is what is known about a Subject.
@@ -45,38 +52,53 @@ type Standing uint8
 
 // The standings.
 const (
-	Due     Standing = iota // the caller must run the self-check, and then call End or Abandon
+	Due     Standing = iota // the caller must call Run if it can, and then Abandon
 	Running                 // another client runs it
 	Passed
 	Failed
 )
 
-// Begin returns the standing of a subject, with the failure if it is Failed.
-func (c *Checks) Begin(s Subject, now time.Time) (Standing, *savedtables.Failure) {
+// Begin returns the standing of a subject, with the verdict if it is Passed or Failed.
+func (c *Checks) Begin(s Subject, now time.Time) (Standing, Verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := c.keyOf(s)
-	switch r, known := c.results.Get(key); {
-	case !known, r.failure != nil && now.Sub(r.failedAt) >= RecheckAfter:
+	r, known := c.results.Get(key)
+	switch {
+	case !known, r.verdict != (Verdict{}) && now.Sub(r.endedAt) >= RecheckAfter:
 		c.results.Add(key, result{running: true})
-		return Due, nil
+		return Due, Verdict{}
 	case r.paused:
 		c.results.Add(key, result{running: true, progress: r.progress})
-		return Due, nil
+		return Due, Verdict{}
 	case r.running:
-		return Running, nil
-	case r.failure != nil:
-		return Failed, r.failure
+		return Running, Verdict{}
+	case r.verdict.Failure != nil:
+		return Failed, r.verdict
 	}
-	return Passed, nil
+	return Passed, r.verdict
 }
 
-// End records the verdict of a self-check. failure is nil if it has passed.
-func (c *Checks) End(s Subject, failure *savedtables.Failure, now time.Time) {
+// Run continues a self-check with a function such as savedtables.Conn.SelfCheck, and records its progress and any verdict.
+// It returns the error of that function.
+func (c *Checks) Run(s Subject, check func(*savedtables.Progress) error) (Verdict, error) {
+	progress := c.Progress(s)
+	err := check(&progress)
+	c.advance(s, progress)
+	failure, _ := errors.AsType[*savedtables.Failure](err)
+	if err != nil && (failure == nil || failure.Reason != savedtables.SelfCheckFailed) {
+		return Verdict{}, err
+	}
+	v := Verdict{Failure: failure, Disabled: progress.Disabled}
+	c.end(s, v, time.Now())
+	return v, err
+}
+
+func (c *Checks) end(s Subject, v Verdict, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := c.keyOf(s)
-	c.results.Add(key, result{failure: failure, failedAt: now})
+	c.results.Add(key, result{verdict: v, endedAt: now})
 }
 
 // Progress returns the point from which a self-check continues.
@@ -88,8 +110,8 @@ func (c *Checks) Progress(s Subject) savedtables.Progress {
 	return r.progress
 }
 
-// Advance records the progress of a running self-check.
-func (c *Checks) Advance(s Subject, p savedtables.Progress) {
+// advance records the progress of a running self-check.
+func (c *Checks) advance(s Subject, p savedtables.Progress) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := c.keyOf(s)
@@ -98,7 +120,7 @@ func (c *Checks) Advance(s Subject, p savedtables.Progress) {
 	}
 }
 
-// Abandon lets another client continue a self-check that has ended without a verdict. After End it does nothing.
+// Abandon lets another client continue a self-check that has ended without a verdict. After a verdict it does nothing.
 func (c *Checks) Abandon(s Subject) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -22,8 +22,39 @@ func TestLargeCopiesLeaveRoomForSmallOnes(t *testing.T) {
 	for _, r := range []*Reservation{&first, &second, &small, &small, new(Reservation)} {
 		r.Free()
 	}
-	if used := m.used.Load(); used != 0 {
+	if used := m.used; used != 0 {
 		t.Errorf("%d bytes are still used", used)
+	}
+}
+
+func TestSavesTakeTurns(t *testing.T) {
+	t.Parallel()
+	var m Memory
+	m.SetLimit(16 << 20)
+	first, second, third, small := m.Reserve(), m.Reserve(), m.Reserve(), m.Reserve()
+	expect := func(r *Reservation, bytes int64, want Admission) {
+		t.Helper()
+		if got := r.Work(bytes); got != want {
+			t.Fatalf("%d bytes: got %d, want %d", bytes, got, want)
+		}
+	}
+	expect(&first, 13<<20, NoRoom)
+	expect(&first, 2<<20, Admitted)
+	expect(&second, 2<<20, Admitted)
+	expect(&third, 2<<20, Later) // large saves have a quarter of the budget
+	expect(&small, 1<<20, Admitted)
+	expect(&first, 8<<20, Admitted) // one that has begun may finish
+	expect(&first, 10<<20, Later)
+	second.Free()
+	small.Free()
+	expect(&first, 11<<20, Admitted)
+	first.Resize(6 << 20)
+	expect(&third, 7<<20, NoRoom) // a copy does not end by itself
+	expect(&third, 6<<20, Admitted)
+	first.Free()
+	third.Free()
+	if m.used != 0 || m.working != 0 || m.large != 0 {
+		t.Errorf("%d, %d and %d bytes are still counted", m.used, m.working, m.large)
 	}
 }
 
@@ -33,8 +64,8 @@ func TestOneClientRunsEachSelfCheck(t *testing.T) {
 	s, now := Subject{Login: "a"}, time.Now()
 	expect := func(s Subject, at time.Time, want Standing) {
 		t.Helper()
-		if got, failure := c.Begin(s, at); got != want || (failure != nil) != (want == Failed) {
-			t.Errorf("got %d, %v, want %d", got, failure, want)
+		if got, v := c.Begin(s, at); got != want || (v.Failure != nil) != (want == Failed) {
+			t.Errorf("got %d, %v, want %d", got, v, want)
 		}
 	}
 	expect(s, now, Due)
@@ -42,14 +73,17 @@ func TestOneClientRunsEachSelfCheck(t *testing.T) {
 	expect(Subject{Login: "a", Address: "standby"}, now, Due)
 	c.Abandon(s)
 	expect(s, now, Due)
-	c.End(s, &savedtables.Failure{Reason: savedtables.SelfCheckFailed}, now)
+	c.end(s, Verdict{Failure: &savedtables.Failure{Reason: savedtables.SelfCheckFailed}}, now)
 	c.Abandon(s)
 	expect(s, now.Add(RecheckAfter-1), Failed)
 	expect(s, now.Add(RecheckAfter), Due)
-	c.End(s, nil, now)
+	c.end(s, Verdict{Disabled: 1}, now)
+	expect(s, now.Add(RecheckAfter-1), Passed)
+	expect(s, now.Add(RecheckAfter), Due)
+	c.end(s, Verdict{}, now)
 	expect(s, now.Add(24*time.Hour), Passed)
 	for i := range 2 * maxChecks {
-		c.End(Subject{Login: strconv.Itoa(i)}, nil, now)
+		c.end(Subject{Login: strconv.Itoa(i)}, Verdict{}, now)
 	}
 	if n := c.results.Len(); n != maxChecks {
 		t.Errorf("%d results are kept", n)

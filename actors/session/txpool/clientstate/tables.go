@@ -31,6 +31,8 @@ type Tables struct {
 	Delay     TableObstacle // what has last put off a save without a failure, or ""
 	Saving    bool          // a goroutine has been started to save the tables
 	Yielded   bool          // see idlepolicy.YieldTables
+	// WorkingMemory is what the last attempt has asked for, in bytes. The next one waits until that is free.
+	WorkingMemory int64
 }
 
 // Options are the options that a save or a restore changes, as the server has last reported them.
@@ -170,6 +172,7 @@ const (
 const (
 	Interrupted     TableObstacle = "interrupted: a request arrived during the last attempt"
 	AwaitsSelfCheck TableObstacle = "self_check: the last attempt had to wait for the test of the server"
+	AwaitsMemory    TableObstacle = "busy: the last attempt had to wait for the memory of other saves"
 )
 
 // TableNames returns the names of the #tables that pin the client, or else why they cannot be saved.

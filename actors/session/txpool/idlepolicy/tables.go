@@ -106,7 +106,7 @@ func (h *TableHistory) minIdle(last LastValue) time.Duration {
 	return MinIdle << h.interruptions
 }
 
-// Postponed records a save that has to wait for another client's self-check.
+// Postponed records a save that has to wait for another client's self-check or save.
 func (h *TableHistory) Postponed(age time.Duration) { h.retryAt = age + MinIdle }
 
 // Refused records a save that has failed without a query. Such an attempt is cheap, so the pause does not grow.
