@@ -70,17 +70,21 @@ func (t *lockTable) grant(l rowLock, keep bool) {
 }
 
 // firstConflict returns the session for which l must wait: a holder, or else one of the earlier requests. A session
-// does not queue behind a request that waits for one of its own locks.
+// passes the whole queue if one of those waits for it, as a conversion does on SQL Server.
 func (t *lockTable) firstConflict(l rowLock, earlier []*lockRequest) *Session {
 	if at := slices.IndexFunc(t.held, l.conflicts); at >= 0 {
 		return t.held[at].owner
 	}
+	var first *Session
 	for _, r := range earlier {
-		if l.conflicts(r.rowLock) && !slices.ContainsFunc(t.held, func(h rowLock) bool { return h.owner == l.owner && h.conflicts(r.rowLock) }) {
-			return r.owner
+		if slices.ContainsFunc(t.held, func(h rowLock) bool { return h.owner == l.owner && h.conflicts(r.rowLock) }) {
+			return nil
+		}
+		if first == nil && l.conflicts(r.rowLock) {
+			first = r.owner
 		}
 	}
-	return nil
+	return first
 }
 
 // blocker returns the session for which a request waits, or nil if the wait has ended.

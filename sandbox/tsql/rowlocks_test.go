@@ -3,7 +3,6 @@ package tsql
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -66,7 +65,7 @@ func TestRowLockQueue(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			got := valuesOf(t, observer, "SELECT CONCAT_WS(' ', session_id, blocking_session_id, wait_type, wait_duration_ms) FROM sys.dm_os_waiting_tasks")
-			if strings.Join(slices.Sorted(strings.SplitSeq(got, "; ")), "; ") != strings.Join(want, "; ") {
+			if got != strings.Join(want, "; ") {
 				t.Errorf("the waits are %q, want %q", got, want)
 			}
 		}
@@ -75,14 +74,14 @@ func TestRowLockQueue(t *testing.T) {
 		abandon, altered := start(54, "ALTER TABLE t ADD m int")
 		_, read := start(55, "SELECT n FROM t WHERE id = 2")
 		waits("53 51 LCK_M_X 3000", "54 51 LCK_M_SCH_M 2000", "55 54 LCK_M_SCH_S 1000")
-		expect(t, editor, "UPDATE t SET n = n + 1 WHERE id = 1", "") // the holder passes its waiters
 		abandon()
 		if err := <-altered; !errors.Is(err, context.Canceled) || <-read != nil {
 			t.Errorf("ALTER TABLE ended with %v, or the read failed", err)
 		}
-		waits("53 51 LCK_M_X 3000")
-		expect(t, editor, "COMMIT", "")
-		if err := <-written; err != nil {
+		_, read = start(56, "SELECT n FROM t WHERE id = 1")
+		waits("53 51 LCK_M_X 4000", "56 53 LCK_M_S 1000")
+		expect(t, editor, "UPDATE t SET n = n + 1 WHERE id = 1 COMMIT", "") // the holder passes the queue
+		if err := errors.Join(<-written, <-read); err != nil {
 			t.Error(err)
 		}
 		waits()
