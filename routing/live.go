@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/directory"
 	"sluice.internal/sluice.git/routing/rules"
@@ -24,8 +25,8 @@ type Options struct {
 	Sessions *session.Server
 	Clients  Clients
 	Log      *slog.Logger
-	Names    Store // shares the directory's names with the fleet; nil without a fleet
-	Unlisted Store // likewise, for the names that have used a fallback
+	Names    register.Value // shares the directory's names with the fleet; nil without a fleet
+	Unlisted register.Value // likewise, for the names that have used a fallback
 	// LookupHost resolves the buckets' hosts. If it is nil, addresses are compared only by their spelling.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// NoStateDir is why the node has no state directory. If it is nil, a node without one saves nothing by design.

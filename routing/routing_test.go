@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/routing/directory"
 )
 
@@ -26,12 +27,12 @@ func (s *memoryStore) Swap(_ context.Context, _, next []byte) (bool, error) {
 }
 
 // start opens a node's routing with an empty state directory.
-func start(t *testing.T, tenants string, names Store, change func(*configs.Config)) *Table {
+func start(t *testing.T, tenants string, names register.Value, change func(*configs.Config)) *Table {
 	t.Helper()
 	return startLive(t, tenants, names, change).Table()
 }
 
-func startLive(t *testing.T, tenants string, names Store, change func(*configs.Config)) *Live {
+func startLive(t *testing.T, tenants string, names register.Value, change func(*configs.Config)) *Live {
 	t.Helper()
 	c := configs.Defaults()
 	c.DefaultBucket, c.CombineRoutes, c.Limits.StateDir = "sql1", new(true), t.TempDir()

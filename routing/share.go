@@ -10,9 +10,6 @@ import (
 	"sluice.internal/sluice.git/routing/directory"
 )
 
-// Store reads and writes one value that the nodes of a fleet share.
-type Store = register.Value
-
 // shareNames keeps the fleet's copy of the directory current until ctx ends.
 func (l *Live) shareNames(ctx context.Context) {
 	var shared weak.Pointer[directory.Mapping]
@@ -36,7 +33,7 @@ func (l *Live) shareNames(ctx context.Context) {
 
 // storeNames writes the names if they have changed, or if the store has lost them. It reports
 // whether the store now has the changed names.
-func storeNames(ctx context.Context, store Store, s *directory.State, changed bool, now time.Time) (bool, error) {
+func storeNames(ctx context.Context, store register.Value, s *directory.State, changed bool, now time.Time) (bool, error) {
 	old, err := register.Load(ctx, store)
 	if err != nil || len(old) > 0 && !changed {
 		return false, err

@@ -31,7 +31,7 @@ func (l *Live) keepUnlisted(ctx context.Context) {
 }
 
 // mergeUnlisted exchanges the names with a store, which may be nil.
-func (l *Live) mergeUnlisted(ctx context.Context, store Store) error {
+func (l *Live) mergeUnlisted(ctx context.Context, store register.Value) error {
 	if store == nil || !l.Table().Router.Config().Directory.Enabled() {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (l *Live) mergeUnlisted(ctx context.Context, store Store) error {
 }
 
 // unlistedFile returns nil if the node has no state directory.
-func (l *Live) unlistedFile() Store {
+func (l *Live) unlistedFile() register.Value {
 	c := l.Table().Router.Config()
 	if c.StateDir() == "" {
 		return nil

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"sluice.internal/sluice.git/internal/register"
 )
 
 func TestBucketOrdersMergeInAnyOrder(t *testing.T) {
@@ -61,6 +63,6 @@ func TestBucketPauseNeedsNoRedis(t *testing.T) {
 	}
 }
 
-type failingStore struct{ Store }
+type failingStore struct{ register.Value }
 
 func (failingStore) Load(context.Context) ([]byte, error) { return nil, errors.New("unreachable") }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/internal/register"
 )
 
 // This file keeps the pauses of buckets. They are stored apart from the record, which has the pauses of clients.
@@ -15,8 +17,8 @@ import (
 // BucketOptions connects the pauses of buckets to a node. The zero value keeps them only in memory, and enforces none.
 type BucketOptions struct {
 	Node   string
-	File   Store // the node's own copy; its Swap ignores the old value
-	Shared Store // nil on a standalone node
+	File   register.Value // the node's own copy; its Swap ignores the old value
+	Shared register.Value // nil on a standalone node
 	// Enforce pauses the buckets for which paused returns true, and resumes the others. unconfirmed means that the
 	// node is catching up, so that a pause may have begun without it.
 	Enforce func(paused func(BucketName) bool, unconfirmed bool)
@@ -31,7 +33,7 @@ type bucketPauses struct {
 	failure atomic.Pointer[string] // the error of the last attempt to save
 }
 
-// orderStore is a Store of bucketOrders. An unchanged value is not decoded again.
+// orderStore is a register of bucketOrders. An unchanged value is not decoded again.
 type orderStore struct {
 	mu     sync.Mutex
 	value  sharedValue

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"sluice.internal/sluice.git/internal/register"
 )
 
 // localCopy saves the moves, and the active pauses of tenants, on the node's own disk. They then
@@ -14,7 +16,7 @@ import (
 // Both files have the pauses of the time when they were written. One that has ended since does not
 // return, because its end is recorded as a move.
 type localCopy struct {
-	checkpoint, journal Store
+	checkpoint, journal register.Value
 	failure             atomic.Pointer[string] // the error of the last save
 
 	mu           sync.Mutex

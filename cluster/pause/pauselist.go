@@ -6,12 +6,14 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"sluice.internal/sluice.git/internal/register"
 )
 
 // pauseList saves the pauses of applications and addresses, which the node's saved record (localCopy) omits. Their
 // ends are eventually forgotten, so the list is merged only once the node knows what the fleet remembers.
 type pauseList struct {
-	store Store // nil on a standalone node, which keeps all pauses
+	store register.Value // nil on a standalone node, which keeps all pauses
 
 	mu       sync.Mutex
 	restored bool  // the list from before the restart has been read

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/routing/rules"
 )
@@ -31,15 +32,15 @@ type Options struct {
 	Sessions *session.Server
 	Fleet    Fleet
 	// Store holds the pauses.
-	Store Store
+	Store register.Value
 	// MovesStore and MovesJournal hold the fleet's moves: a checkpoint, and the moves that the checkpoint lacks. They
 	// are nil on a standalone node.
-	MovesStore, MovesJournal Store
+	MovesStore, MovesJournal register.Value
 	// Copy and CopyJournal are the node's own copy of the moves. Their Swap ignores the old value.
-	Copy, CopyJournal Store
+	Copy, CopyJournal register.Value
 	// List is the file that lists the pauses of applications and addresses, which Copy omits. It is
 	// nil on a standalone node.
-	List    Store
+	List    register.Value
 	Buckets BucketOptions
 	Log     *slog.Logger
 	// Vacate closes the node's idle connections in a database, and returns when they are closed.

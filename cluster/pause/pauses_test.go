@@ -11,6 +11,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/fleet"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
@@ -125,7 +126,7 @@ func TestStateIsBounded(t *testing.T) {
 }
 
 func TestFileKeepsItsValue(t *testing.T) {
-	f := File(filepath.Join(t.TempDir(), "pauses"))
+	f := register.File(filepath.Join(t.TempDir(), "pauses"))
 	for _, want := range []string{"", "[]"} {
 		if got, err := f.Load(t.Context()); err != nil || string(got) != want {
 			t.Errorf("got %q, %v", got, err)

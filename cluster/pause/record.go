@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/internal/register"
 )
 
 // record is a node's copy of the fleet's pauses and moves. It is never changed in place.
@@ -102,7 +103,7 @@ func decodeRecord(b []byte) (record, error) {
 	return e.decode()
 }
 
-func loadRecord(ctx context.Context, s Store) (record, error) {
+func loadRecord(ctx context.Context, s register.Value) (record, error) {
 	b, err := s.Load(ctx)
 	if err != nil {
 		return record{}, err

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"sluice.internal/sluice.git/internal/register"
 )
 
 // Release 0.3.1 wrote this test's data file, and stores the same value in Redis. Never regenerate
 // it. It has a pause of each kind, and the database app1, which was resumed on the bucket "new".
 func TestReleasedPausesApply(t *testing.T) {
-	stored, err := File("testdata/0.3.1/node-1.pauses").Load(t.Context())
+	stored, err := register.File("testdata/0.3.1/node-1.pauses").Load(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +33,7 @@ func TestReleasedPausesApply(t *testing.T) {
 }
 
 func TestReleasedMovesAreInherited(t *testing.T) {
-	stored, err := File("testdata/0.3.1/node-1.pauses").Load(t.Context())
+	stored, err := register.File("testdata/0.3.1/node-1.pauses").Load(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +55,7 @@ func TestReleasedMovesAreInherited(t *testing.T) {
 // Version 0.4.0 wrote this test's data file. Never regenerate it. The file's field "moves" is the
 // value that Redis stores.
 func TestReleasedRecordOpens(t *testing.T) {
-	saved, err := File("testdata/0.4.0/node-1.moves").Load(t.Context())
+	saved, err := register.File("testdata/0.4.0/node-1.moves").Load(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

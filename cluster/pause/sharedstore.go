@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"sluice.internal/sluice.git/internal/register"
 )
 
 const (
@@ -16,9 +18,9 @@ const (
 
 var errContended = errors.New("other nodes keep changing the pauses")
 
-// sharedValue is a Store with the value that was last read or written.
+// sharedValue is a register with the value that was last read or written.
 type sharedValue struct {
-	store Store
+	store register.Value
 	last  []byte
 }
 

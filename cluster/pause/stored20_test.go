@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/internal/register"
 )
 
 // Never regenerate the files in testdata; internal/testing/releasetest/DESIGN.md says how they were made.
@@ -73,7 +74,7 @@ func TestReleasedServerNamesOpen(t *testing.T) {
 
 func TestReleasedListKeepsEndedPauses(t *testing.T) {
 	var log bytes.Buffer
-	list := pauseList{store: File(release20 + "sluice-fleet-node-1.pause-list")}
+	list := pauseList{store: register.File(release20 + "sluice-fleet-node-1.pause-list")}
 	wantEntries(t, list.restore(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), nil), entriesOf20[2:])
 	if log.Len() > 0 {
 		t.Errorf("the log is:\n%s", &log)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/internal/register"
 )
 
 // Never regenerate the files in testdata; internal/testing/releasetest/DESIGN.md says how they were made.
@@ -70,7 +71,7 @@ func TestReleasedValuesInRedisOpen(t *testing.T) {
 
 func TestReleasedMovesAndJournalOpen(t *testing.T) {
 	const path = "testdata/0.19.0/sluice-fleet-node-1.moves"
-	files := localCopy{checkpoint: File(path), journal: File(path + "-journal")}
+	files := localCopy{checkpoint: register.File(path), journal: register.File(path + "-journal")}
 	r, err := files.load(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +93,7 @@ func TestReleasedPausesOfASingleNodeOpen(t *testing.T) {
 
 func TestReleasedPauseListOpens(t *testing.T) {
 	var log bytes.Buffer
-	list := pauseList{store: File("testdata/0.19.0/sluice-fleet-node-1.pause-list")}
+	list := pauseList{store: register.File("testdata/0.19.0/sluice-fleet-node-1.pause-list")}
 	wantStoredPauses(t, list.restore(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), nil), releasedPauses[2:])
 	if log.Len() > 0 {
 		t.Errorf("the log is:\n%s", &log)

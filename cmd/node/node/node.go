@@ -51,6 +51,7 @@ import (
 	"sluice.internal/sluice.git/internal/platform/crashes"
 	"sluice.internal/sluice.git/internal/platform/sockets"
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/internal/sleep"
 	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/routing"
@@ -238,7 +239,7 @@ func (n *Node) assemble(o Options) error {
 	n.habits = habitsync.New(n.fleet.CallAll)
 	n.fleet.HandlePublic(habitsync.Topic, n.habits.Serve)
 	n.changes = codeevents.New(n.fleet, n.applyCodeChange, n.log.Logger)
-	var names, unlisted routing.Store
+	var names, unlisted register.Value
 	if !n.fleet.Alone() {
 		names, unlisted = n.fleet.Register("directory"), n.fleet.Register("unlisted")
 	}

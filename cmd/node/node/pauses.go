@@ -9,16 +9,17 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cluster/pause"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/register"
 	"sluice.internal/sluice.git/routing/rules"
 )
 
 // attachPauses connects the node's pauses to its sessions and its fleet. noStateDir is Options.NoStateDir.
 func (n *Node) attachPauses(noStateDir error) error {
-	stateFile := func(name string) pause.Store {
+	stateFile := func(name string) register.Value {
 		if n.cfg.StateDir() == "" {
 			return pause.NoFile{Err: noStateDir}
 		}
-		return pause.File(filepath.Join(n.cfg.StateDir(), "sluice-"+name))
+		return register.File(filepath.Join(n.cfg.StateDir(), "sluice-"+name))
 	}
 	name := url.PathEscape(n.cfg.Proxy.InstanceID)
 	o := pause.Options{
