@@ -27,6 +27,7 @@ type bucketState struct {
 	protected    int  // the part of claimed that the node does not lend as idle; see division.addStandby
 	withHeadroom int  // the claim with the free slots that the node asks for in advance, or 0; see headroom.go
 	lendsReserve bool // see division.lendsReserve
+	lastSlot     bool // see division.sharesLastSlot
 	urgency      urgency
 	claimExpiry  time.Duration
 

@@ -41,6 +41,7 @@ func (n *Node) updateClaim(b *bucketState) {
 		b.claimed, b.protected = 0, 0
 		b.withHeadroom = 0
 		b.lendsReserve = false
+		b.lastSlot = false
 		b.urgency = ordinary
 		return
 	}
@@ -49,6 +50,7 @@ func (n *Node) updateClaim(b *bucketState) {
 	forKeys := d.shareForKeys()
 	b.protected = d.addStandby()
 	b.claimed, b.lendsReserve = max(d.shareForRequests(), forKeys), d.lendsReserve()
+	b.lastSlot = d.sharesLastSlot()
 	b.urgency = d.urgencies()(d.nodes[0])
 }
 

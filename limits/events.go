@@ -137,6 +137,8 @@ type Entitle struct {
 	Force   bool
 	// LendReserve tells the governor not to retain any slot, because a peer needs one more urgently.
 	LendReserve bool
+	// LastSlot tells the governor that it may serve requests with an added slot, instead of reserving it for inspection.
+	LastSlot bool
 }
 
 // Began means that the process has a new session.

@@ -21,3 +21,9 @@ func (d division) lendsInspectionSlot() bool {
 	lendsFirst := func(p nodeNeed) bool { return p.Reserve == InspectionRetained && p.process < mine.process }
 	return slices.ContainsFunc(peers, starves) && slices.ContainsFunc(peers, nodeNeed.retainsSlot) && !slices.ContainsFunc(peers, lendsFirst)
 }
+
+// sharesLastSlot reports whether the nodes take turns with a single slot, while a peer can still ask the server what
+// blocks the requests. This node must then serve requests with that slot, because it cannot expect a second one.
+func (d division) sharesLastSlot() bool {
+	return d.sharedSlots() <= 1 && slices.ContainsFunc(d.nodes[1:], nodeNeed.retainsSlot)
+}

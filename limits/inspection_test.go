@@ -105,6 +105,30 @@ func TestWhoGetsAnInspectionSlot(t *testing.T) {
 	}
 }
 
+func TestWhenTheLastSlotServesRequests(t *testing.T) {
+	for _, c := range []struct {
+		what       string
+		slots      int
+		mine, peer ReserveState
+		want       bool
+	}{
+		{"one slot turns over", 14, ReserveNone, InspectionRetained, true},
+		{"a peer still reports that slot as kept", 13, ReserveNone, InspectionRetained, true},
+		{"the peer's reserve hides its inspection slot", 14, ReserveNone, ReserveFree, true},
+		{"a second slot can follow", 15, ReserveNone, InspectionRetained, false},
+		{"no node could inspect", 14, ReserveNone, ReserveNone, false},
+		{"only this node can inspect", 14, InspectionRetained, InspectionLacking, false},
+	} {
+		d := division{slots: c.slots}
+		d.add("n0", Need{Slots: 5, Kept: 1, Reserve: c.mine})
+		d.add("n1", Need{Slots: 15, Kept: 12, Reserve: c.peer})
+		d.add("n2", Need{Slots: 4})
+		if got := d.sharesLastSlot(); got != c.want {
+			t.Errorf("%s: got %t", c.what, got)
+		}
+	}
+}
+
 // TestSimulationProgressWithInspection takes the flags of TestSimulationProgress.
 func TestSimulationProgressWithInspection(t *testing.T) {
 	checkProgress(t, func(w *world) {

@@ -149,7 +149,7 @@ func (n *Node) updateEntitlement(b *bucketState, retire int) {
 	b.forced = force
 	b.reserveLent = b.lendsReserve
 	b.committed = max(b.committed, want)
-	n.emit(Entitle{b.name, b.version, want, force, b.lendsReserve})
+	n.emit(Entitle{b.name, b.version, want, force, b.lendsReserve, b.lastSlot})
 }
 
 // applyUsage applies a governor's report of its slot usage.

@@ -14,9 +14,9 @@ import (
 // so no second one is reserved.
 
 // backgroundSlots returns how many slots are reserved for background requests: 0 or 1. A node's only slot
-// is never reserved.
+// is never reserved, and neither is an open turnSlot.
 func (s *state) backgroundSlots() int {
-	if s.settings.BackgroundSlot && s.limit() > 1 {
+	if s.settings.BackgroundSlot && s.limit() > 1 && !s.turnSlot.isOpen(s.slots()) {
 		return 1
 	}
 	return 0

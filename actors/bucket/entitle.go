@@ -19,6 +19,7 @@ type Entitle struct {
 	Slots       int
 	Force       bool
 	LendReserve bool
+	LastSlot    bool // a slot that this message adds may serve clients instead of inspection; see turnSlot
 }
 
 func (Entitle) bucketMsg() {}
@@ -92,7 +93,11 @@ func (s *state) entitle(e Entitle) []effect {
 		next.retained = s.slots()
 		next.retainsReserve = next.retained > 0 && s.keepsLastReserved()
 	}
+	raised := next.slots > s.slots()
 	s.entitlement = next
+	if raised {
+		s.turnSlot = newTurnSlot(s, e)
+	}
 	s.sampleBackgroundNeed()
 	s.trimRetained()
 	// The connections that remain must fit within the slots at every server, so none

@@ -55,6 +55,8 @@ func (s *state) slotsToRetain() int {
 		return clients + s.backgroundSlots() + 1
 	case s.backgroundSlots() > 0 && s.backgroundNeed.exists():
 		return clients + 1
+	case s.turnSlot.awaitsFirstRequest(s):
+		return s.turnSlot.slots
 	}
 	return 0
 }

@@ -201,6 +201,7 @@ type state struct {
 	vacancies vacancies
 
 	backgroundNeed backgroundNeed
+	turnSlot       turnSlot
 }
 
 // effect is an action, such as a dial or a reply, that a method of state returns

@@ -76,6 +76,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.queue.groups.purge()
 	s.logins.Expire(now)
 	out = append(out, s.reviewPasswordChecks()...)
+	s.turnSlot.review(s)
 	return append(out, s.serveNext()...) // in case a wake-up message was lost to a full mailbox
 }
 

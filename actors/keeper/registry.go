@@ -177,7 +177,7 @@ func (s *Registry) entitle(e limits.Entitle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(e.Bucket)
-	st.lastEntitle = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force, LendReserve: e.LendReserve}
+	st.lastEntitle = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force, LendReserve: e.LendReserve, LastSlot: e.LastSlot}
 	st.sendEntitlement()
 	if !st.registered { // without a governor, nothing is open
 		s.report(bucket.Usage{Bucket: e.Bucket, Version: e.Version})
