@@ -16,7 +16,12 @@ const (
 	Selects Access = iota + 1 // a table, a view or a synonym
 	Applies                   // a function, or a table with a hint in the old syntax
 	Calls                     // a procedure
+	Changes                   // the target of a write that adds no row and uses no default; only in statement.Undo
+	Inserts                   // the target of any other write; only in statement.Undo
 )
+
+// Writes reports whether the object is the target of a write.
+func (a Access) Writes() bool { return a >= Changes }
 
 // Object is a name as the SQL text spells it. Omitted parts are empty.
 type Object struct {
@@ -41,6 +46,8 @@ type Footprint struct {
 	Impersonates bool
 	// BeyondLocks means that there is an obstacle other than LockHint, even if that was the first.
 	BeyondLocks bool
+	// Irreversible means that there is an obstacle other than LockHint and those of NoteReversible.
+	Irreversible bool
 	// TempTables means that the text may depend on the session's #tables. It is complete only without an obstacle.
 	TempTables bool
 	Cursors    Cursors
@@ -71,12 +78,19 @@ func (f *Footprint) Settled() bool { return f.BeyondLocks && (!f.Full || f.Obsta
 // Note records an obstacle.
 func (f *Footprint) Note(o Obstacle) {
 	if o != None {
+		f.Irreversible = f.Irreversible || o.BeyondLocks()
 		f.note(o, o.BeyondLocks())
 	}
 }
 
+// NoteReversible records an obstacle that a rollback and a reset may undo. statement.Undo decides whether they do.
+func (f *Footprint) NoteReversible(o Obstacle) { f.note(o, true) }
+
 // NoteAppLock records a call that takes or releases an application lock. It is no plain read, but it writes nothing.
-func (f *Footprint) NoteAppLock() { f.note(OtherStatement, false) }
+func (f *Footprint) NoteAppLock() {
+	f.Irreversible = true // the call may have a timeout, and the lock may belong to the session
+	f.note(OtherStatement, false)
+}
 
 func (f *Footprint) note(o Obstacle, beyondLocks bool) {
 	if f.Settled() {
@@ -86,7 +100,7 @@ func (f *Footprint) note(o Obstacle, beyondLocks bool) {
 	f.BeyondLocks = f.BeyondLocks || beyondLocks
 	f.Hazards |= o.Hazards()
 	if f.Settled() {
-		*f = Footprint{Obstacle: f.Obstacle, Full: f.Full, Partial: f.Partial || !f.Full, Impersonates: f.Impersonates, BeyondLocks: true}
+		*f = Footprint{Obstacle: f.Obstacle, Full: f.Full, Partial: f.Partial || !f.Full, Impersonates: f.Impersonates, BeyondLocks: true, Irreversible: true}
 	}
 }
 
@@ -142,6 +156,7 @@ func (f *Footprint) Merge(o *Footprint) {
 	f.Partial = f.Partial || o.Partial
 	f.Impersonates = f.Impersonates || o.Impersonates
 	f.TempTables = f.TempTables || o.TempTables
+	f.Irreversible = f.Irreversible || o.Irreversible
 	f.Hazards |= o.Hazards
 	f.note(o.Obstacle, o.BeyondLocks)
 	f.Cursors.Add(o.Cursors)

@@ -32,6 +32,8 @@ type Judge struct {
 	// Blind analyzes every request as an empty batch. Tests set it to show that
 	// isolation between clients does not depend on analysis.
 	Blind bool
+
+	forUndo bool // see ForUndo
 }
 
 // Batch analyzes the text of a SQL batch (UTF-16LE, after ALL_HEADERS) of a client

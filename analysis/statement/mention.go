@@ -133,7 +133,7 @@ func (m *tableMentions) touchInInitialDatabase(sc *scope, schema, name []byte) {
 
 // touch records a table that the text may write.
 func (m *tableMentions) touch(sc *scope, n ObjectName) {
-	if _, never := sc.j.Code.(Unread); never {
+	if _, never := sc.j.Code.(Unread); never && !sc.j.forUndo {
 		return
 	}
 	if len(n.Schema) == 0 && sc.defaultSchemaUnknown() {

@@ -14,6 +14,8 @@ type readAnalysis struct {
 	readonly.Footprint
 	complete bool // the request was analyzed to its end
 	withCode bool // Judge.Code was set
+
+	undo *undoScan // nil except with Judge.ForUndo
 }
 
 func (a *readAnalysis) finish(j *Judge) {
@@ -54,8 +56,14 @@ func (v *Verdict) FullFootprint() bool { return v.reads.Full && v.reads.complete
 // cannot write: the definition of a view or function, or an expression. The analysis uses
 // Judge.FullFootprint, and reports @@SPID as the hazard readonly.ReadsSPID.
 func FootprintOf(definition string, procedure bool) readonly.Footprint {
+	f, _ := FootprintAndUndoOf(definition, procedure)
+	return f
+}
+
+// FootprintAndUndoOf is FootprintOf, and also returns the definition's Undo. A trigger counts as a procedure.
+func FootprintAndUndoOf(definition string, procedure bool) (readonly.Footprint, Undo) {
 	var r reader
-	r.beginStored(Judge{Code: Unread{}, FullFootprint: true})
+	r.beginStored(Judge{}.ForUndo())
 	r.lex.b = toUTF16(definition)
 	r.lex.final = true
 	if procedure {
@@ -64,7 +72,7 @@ func FootprintOf(definition string, procedure bool) readonly.Footprint {
 		r.text = r.lex.b[r.lex.pos:]
 		r.run()
 		r.end()
-		return r.v.reads.Footprint
+		return r.v.reads.Footprint, r.v.Undo()
 	}
 	r.v.reads.Impersonates = impersonates(r.lex.b)
 	for t := &r.tok; r.nextInDefinition(); {
@@ -75,7 +83,7 @@ func FootprintOf(definition string, procedure bool) readonly.Footprint {
 		r.tempdb.step(&r.scope, t)
 	}
 	r.reads.endReads(&r.scope, true)
-	return r.v.reads.Footprint
+	return r.v.reads.Footprint, r.v.Undo()
 }
 
 // followReads checks a token for obstacles, after the reader has handled it.
@@ -87,12 +95,20 @@ func (p *readScan) followReads(sc *scope, t *token) {
 		return
 	}
 	if !sc.v.reads.BeyondLocks && !p.scratch.followWrites(sc, t) {
-		sc.v.reads.Note(readonly.Writes)
+		sc.v.reads.NoteReversible(readonly.Writes)
+	}
+	undo := sc.v.reads.undo
+	if undo != nil {
+		undo.step(sc, t)
 	}
 	if sc.stmt == kwExec && p.queries.lastPunct == ')' && equalsWord(t.text, "AT") {
 		noteRemoteCall(sc)
 	}
-	sc.v.reads.Note(p.statements.step(t, sc.prev, sc.stmt == kwExec))
+	if o := p.statements.step(t, sc.prev, sc.stmt == kwExec); o == readonly.OtherStatement && undo.usesOwnCursor(t) {
+		sc.v.reads.NoteReversible(o)
+	} else {
+		sc.v.reads.Note(o)
+	}
 	p.followQuery(sc, t)
 }
 
@@ -107,7 +123,7 @@ func (p *readScan) followQuery(sc *scope, t *token) {
 // endReads completes the analysis of a text. balanced means that it ends each transaction that it begins.
 func (p *readScan) endReads(sc *scope, balanced bool) {
 	if !p.scratch.endWrites(sc) {
-		sc.v.reads.Note(readonly.Writes)
+		sc.v.reads.NoteReversible(readonly.Writes)
 	}
 	sc.v.reads.Note(p.statements.end())
 	sc.v.reads.Hazards |= p.transactionHazards(sc, balanced)
@@ -168,6 +184,7 @@ func noteUserCall(sc *scope, n ObjectName, m *Module) {
 
 // addToFootprint records a name, unless dynamic SQL computes a part of it.
 func addToFootprint(sc *scope, a readonly.Access, n ObjectName) {
+	sc.v.reads.undo.noteAccess(a == readonly.Calls)
 	if !sc.placeholderIn(n.Database, n.Schema, n.Name) {
 		sc.v.reads.Add(a, n.Database, n.Schema, n.Name)
 	}

@@ -64,6 +64,9 @@ func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
 	r.level = level
 	r.v.Settings, r.v.initial = s, s
 	r.v.reads.Full = j.FullFootprint
+	if j.forUndo {
+		r.v.reads.undo = new(undoScan)
+	}
 	r.beforeFirstStatement = true
 	r.lex.maxRetryBytes = maxPartialTokenBytes
 }
@@ -183,6 +186,9 @@ func (r *reader) end() {
 	r.spid.pinForSPID(&r.scope)
 	r.reads.endReads(&r.scope, r.transactions.balancesTransactions(&r.scope))
 	r.tables.endTargets(&r.scope)
+	if u := r.v.reads.undo; u != nil {
+		u.end(&r.scope, &r.tables, r.reads.statements.hasLoop)
+	}
 	r.values.end(&r.scope)
 	r.analyzeIndirect()
 	if r.tables.namesIndirectCode { // an INSTEAD OF trigger may insert nothing

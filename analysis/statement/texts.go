@@ -163,7 +163,7 @@ func (j *Judge) cachedVerdict(text []byte, s *Settings, nested bool) (v Verdict,
 // The cache is bypassed under options such as NOEXEC, and if the text runs in another database. Those
 // results would be wrong for other requests.
 func (r *reader) analyzeCached(text []byte, p *PreparedText) {
-	if r.noExecOptions() != 0 || r.databaseOverride.set {
+	if r.noExecOptions() != 0 || r.databaseOverride.set || r.j.forUndo {
 		r.analyzeWhole(text)
 		return
 	}

@@ -43,11 +43,13 @@ func definitionsQuery(database string, batch []*node, policies bool, part lookup
 		query.Kind = roundtrip.CatalogMaster
 	}
 	var selects []string
-	switch first := batch[0]; { // queryFootprints and querySummary never share a batch with other kinds
+	switch first := batch[0]; { // footprints and querySummary never share a batch with other kinds
 	case first.isDDL():
 		selects = append(selects, q.ddlTriggersSelect())
 	case first.kind == queryFootprints:
 		selects = append(q.sourceSelects(), nothingHiddenSelect(database))
+	case first.kind == writeFootprints:
+		selects = append(slices.Concat(q.writeSelects(), q.undoSelects()), nothingHiddenSelect(database))
 	case first.kind == querySummary:
 		q.indirect = true
 		selects = append(q.sourceSelects(), q.columnDefaultsSelect())
@@ -144,18 +146,23 @@ func (q definitionSelects) sourceSelects() []string {
 
 // writeSelects returns the selects for all code that a write to a table may run.
 func (q definitionSelects) writeSelects() []string {
-	sys := q.sys
-	indexes, where := q.matchClauses("p", "d")
 	return []string{
-		q.objectsSelect("p", " JOIN "+sys+"objects p ON p.object_id = o.parent_object_id", "('TR', 'TA')"), // a trigger has its table's schema
+		q.objectsSelect("p", " JOIN "+q.sys+"objects p ON p.object_id = o.parent_object_id", "('TR', 'TA')"), // a trigger has its table's schema
 		q.objectsSelect("o", "", "('V', 'SN')"),
-		"SELECT CONCAT(N'FK1', c.name" + collateBinary + indexes + ", NCHAR(1), o.name" + collateBinary + ") FROM " + sys + "foreign_keys f" +
-			" JOIN " + sys + "objects o ON o.object_id = f.parent_object_id JOIN " + sys + "schemas c ON c.schema_id = o.schema_id" +
-			" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
-			" WHERE " + cascadeCondition + where,
+		q.cascadesSelect("FK", cascadeCondition),
 		q.columnDefaultsSelect(),
 		q.rulesSelect(),
 	}
+}
+
+// cascadesSelect returns the select for the tables whose foreign key f to a written table meets a condition.
+func (q definitionSelects) cascadesSelect(kind, condition string) string {
+	sys := q.sys
+	indexes, where := q.matchClauses("p", "d")
+	return "SELECT CONCAT(N'" + kind + "1', c.name" + collateBinary + indexes + ", NCHAR(1), o.name" + collateBinary + ") FROM " + sys + "foreign_keys f" +
+		" JOIN " + sys + "objects o ON o.object_id = f.parent_object_id JOIN " + sys + "schemas c ON c.schema_id = o.schema_id" +
+		" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
+		" WHERE " + condition + where
 }
 
 // columnDefaultsSelect returns the select for the column defaults of a table.

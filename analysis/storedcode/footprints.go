@@ -34,6 +34,7 @@ type footprint struct {
 	beyondLocks bool // see readonly.Footprint.BeyondLocks
 	tempTables  bool // see readonly.Footprint.TempTables
 	uses        []readonly.Object
+	undo        *statement.Undo // nil if it is the zero value
 	// impersonates means that the module, or a part of it, may run as another user than its caller.
 	impersonates bool
 }
@@ -44,6 +45,9 @@ func (f *footprints) size() (n int) {
 	if f != nil {
 		for _, o := range f.objects {
 			n += int(unsafe.Sizeof(o)) + textBytes + useBytes*len(o.uses)
+			if o.undo != nil {
+				n += int(unsafe.Sizeof(*o.undo)) + useBytes*len(o.undo.Targets)
+			}
 		}
 	}
 	return n
@@ -53,7 +57,7 @@ func (f *footprints) size() (n int) {
 // procedures, views and functions that were fetched for their summaries.
 func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []string, sent time.Time) {
 	end, _ := findTaggedRow(rows, rowEnd)
-	hidden := end != string(rowPermission) || batch[0].kind == queryFootprints && g.source.reader.hasHiddenObjects(rows)
+	hidden := end != string(rowPermission) || batch[0].kind >= queryFootprints && g.source.reader.hasHiddenObjects(rows)
 	for i, n := range batch {
 		if !n.wantsFootprints() {
 			if n.kind == writeSummary || n.database != "" || n.systemScope() != 0 || len(found[i]) == 0 {
@@ -72,7 +76,7 @@ func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []st
 			continue
 		}
 		n.knowledge = codeRead
-		if !g.guardAnalyzer(n, func() { n.footprints = newFootprints(found[i], n.kind == callFootprints, sent) }) {
+		if !g.guardAnalyzer(n, func() { n.footprints = newFootprints(found[i], n.kind, sent) }) {
 			n.hide()
 			continue
 		}
@@ -82,11 +86,15 @@ func (g *graphRead) addFootprints(batch []*node, found [][]definition, rows []st
 
 // newFootprints returns nil if a row is malformed, or an object is so new that another change could get the
 // same date.
-func newFootprints(found []definition, called bool, sent time.Time) *footprints {
+func newFootprints(found []definition, kind lookupKind, sent time.Time) *footprints {
 	const layout = "2006-01-02T15:04:05"
 	f, received := &footprints{readAt: sent}, time.Now()
 	for _, d := range found {
-		if d.kind == "D" { // a read runs no column default
+		if d.kind == "D" && kind != writeFootprints { // a read runs no column default
+			continue
+		}
+		if o, ok := tablePartFootprint(d); ok {
+			f.objects = append(f.objects, o)
 			continue
 		}
 		fields := strings.Fields(d.version)
@@ -104,7 +112,7 @@ func newFootprints(found []definition, called bool, sent time.Time) *footprints 
 			o.modifiedAfter = sent.Add(-age).Add(-dateResolution)
 			o.modifiedBefore = received.Add(-age).Add(dateResolution)
 		}
-		o.analyze(d.text, called)
+		o.analyze(d.text, kind == callFootprints || d.kind == "TR")
 		f.objects = append(f.objects, o)
 	}
 	return f
@@ -113,20 +121,25 @@ func newFootprints(found []definition, called bool, sent time.Time) *footprints 
 // analyze finds the obstacle in a text, or else the names that it uses.
 func (o *footprint) analyze(text string, called bool) {
 	var f readonly.Footprint
+	var undo statement.Undo
 	switch {
 	case o.kind == "ET":
 		f.Note(readonly.Remote)
 	case text == "": // encrypted, CLR or extended
 		f.Note(readonly.UnreadableCode)
 	case o.kind == "SN" && called:
-		f = statement.FootprintOf("AS EXEC "+text, true)
+		f, undo = statement.FootprintAndUndoOf("AS EXEC "+text, true)
 	case o.kind == "SN":
-		f = statement.FootprintOf("FROM "+text, false)
+		f, undo = statement.FootprintAndUndoOf("FROM "+text, false)
 	default:
-		f = statement.FootprintOf(text, called && o.kind != "FN")
+		f, undo = statement.FootprintAndUndoOf(text, called && o.kind != "FN")
 	}
 	if f.Cursors.Fetched {
 		f.Note(readonly.OtherStatement)
+	}
+	undo.Irreversible = undo.Irreversible || f.Irreversible
+	if !undo.IsZero() {
+		o.undo = &undo
 	}
 	o.obstacle = f.Obstacle
 	o.hazards = f.Hazards

@@ -30,12 +30,13 @@ const (
 	querySummary                        // the code that a query of an object runs; see unsearched.go and byname.go
 	callFootprints
 	queryFootprints
+	writeFootprints // all that a write to a table runs or changes; see undo.go
 )
 
 // indirect reports whether the lookup summarizes code that runs without an EXEC.
 func (l *lookup) indirect() bool { return l.kind == writeSummary || l.kind == querySummary }
 
-func (l *lookup) wantsFootprints() bool { return l.kind == callFootprints || l.kind == queryFootprints }
+func (l *lookup) wantsFootprints() bool { return l.kind >= callFootprints }
 
 // lookup is a name to be resolved.
 type lookup struct {

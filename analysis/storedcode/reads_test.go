@@ -319,7 +319,9 @@ func FuzzFootprints(f *testing.F) {
 	f.Add("SN1\x03\x01", false)
 	f.Fuzz(func(_ *testing.T, row string, called bool) {
 		if found, ok := parseDefinitions([]string{row}, 1); ok {
-			newFootprints(found[0], called, time.Now())
+			for _, kind := range map[bool][]lookupKind{true: {callFootprints}, false: {queryFootprints, writeFootprints}}[called] {
+				newFootprints(found[0], kind, time.Now())
+			}
 		}
 	})
 }

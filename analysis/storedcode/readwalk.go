@@ -48,6 +48,8 @@ type readWalk struct {
 	pending         progress
 	procedures      []usedModule // for the server to confirm
 	sources         []usedModule // views, functions and synonyms, also for the server to confirm
+
+	undo *undoFindings // nil except for Client.Undo
 }
 
 type usedModule struct {
@@ -84,6 +86,9 @@ func (w *readWalk) visit(name nameUse, database string) {
 		w.submit(view, &c.read)
 		c.checkDue, known = c.checkDue || w.mode != requestNothing, codeUnknown
 	}
+	if w.awaitsCheckForUndo(view, name) && known == codeRead {
+		known = codeUnknown
+	}
 	unconfirmed := c.databases[""].isPollable() && !c.turn.confirmed.After(w.read.ended)
 	if known == codeHidden && w.mode == requestAll { // a permission may have changed since
 		w.renew(view, view.lib.now())
@@ -98,6 +103,8 @@ func (w *readWalk) visit(name nameUse, database string) {
 	case known == codeHidden:
 		w.refused = true
 		w.noteIn(readonly.UnreadableCode, name)
+	case name.Access.Writes():
+		w.visitWritten(name, objects)
 	case called:
 		w.visitCall(view, name, objects)
 	default: // without a schema, any of the objects may be meant
@@ -125,7 +132,7 @@ func (c *catalog) predates(objects []footprint) bool {
 // visitCall follows the procedure that a name probably resolves to. The server verifies that choice
 // later (callCondition).
 func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
-	schema := name.moduleSchema
+	schema, written := name.moduleSchema, name
 	if known := view.schema.Load(); known != nil && schema == "" {
 		schema = *known
 	}
@@ -141,6 +148,9 @@ func (w *readWalk) visitCall(view *View, name nameUse, objects []footprint) {
 	if o.modifiedBefore.After(w.read.firstUse) { // an earlier version may have run, and written
 		w.noteIn(readonly.CodeUnconfirmed, name)
 	}
+	if w.undo != nil && len(objects) > 1 { // no confirmation follows, so the name may mean any of them
+		w.visitCall(view, written, slices.Delete(slices.Clone(objects), max(i, 0), max(i, 0)+1))
+	}
 }
 
 // visitUses follows the names in o, which is the object that the name "from" resolves to.
@@ -152,6 +162,9 @@ func (w *readWalk) visitUses(o *footprint, from nameUse) {
 	w.hazards |= o.hazards
 	w.beyondLocks = w.beyondLocks || o.beyondLocks
 	w.tempTables = w.tempTables || o.tempTables
+	if w.undo != nil {
+		w.visitUndo(o, from)
+	}
 	for _, name := range o.uses {
 		next := nameUse{name, o.schema, from.impersonated || o.impersonates}
 		if name.Schema != statement.AnyName || next.impersonated || o.kind == "SN" && name.Access == readonly.Calls {
@@ -191,7 +204,10 @@ func (w *readWalk) find(v *View, name nameUse) ([]footprint, knowledge) {
 	l := newLookup(statement.Reference{Schema: name.Schema, Name: name.Name}, home)
 	l.kind = callFootprints
 	names, notBefore := dependencies{}.with(l), w.read.refutedAt
-	if name.Access != readonly.Calls {
+	switch {
+	case name.Access.Writes(): // checks see neither identity columns nor sequences in defaults
+		l.kind, notBefore = writeFootprints, w.read.firstUse.Add(-uncheckedLifetime)
+	case name.Access != readonly.Calls:
 		s := c.ensureSources()
 		list, encoded := s.list, utf16Of(name.Name)
 		listed := list.has(encoded)

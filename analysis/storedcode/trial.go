@@ -207,15 +207,17 @@ func (t trial) ddlTriggers() error {
 	return err
 }
 
-// reads tests the queries for releasing a transaction: the source list, a footprint lookup, and a Confirmation.
+// reads tests the queries for releasing a transaction: the source list, the footprint lookups, and a Confirmation.
 func (t trial) reads() error {
 	list, err := readSources(t.ask, t.database, reader{partial: true})
 	if err != nil {
 		return err
 	}
-	source := &node{lookup: lookup{kind: queryFootprints, scope: inDefault, schema: "dbo", name: absentName}}
-	if err := t.expect(definitionsQuery(t.database, []*node{source}, list.policies, allParts), rowEnd); err != nil {
-		return err
+	for _, kind := range []lookupKind{queryFootprints, writeFootprints} {
+		source := &node{lookup: lookup{kind: kind, scope: inDefault, schema: "dbo", name: absentName}}
+		if err := t.expect(definitionsQuery(t.database, []*node{source}, list.policies, allParts), rowEnd); err != nil {
+			return err
+		}
 	}
 	call := callCondition(readonly.Object{Database: t.database, Name: absentName}, &footprint{id: "0", schemaID: "0"})
 	text := Confirmation(append(tableConditions(t.database, absentName), call)...) + " SELECT CONCAT(N'.', " + readonly.Unconfirmed + ")"
