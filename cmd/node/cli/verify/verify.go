@@ -152,5 +152,5 @@ func allChecks() []check {
 }
 
 func behaviorChecks() []check {
-	return slices.Concat(resetChecks(), requestChecks(), []check{lastValuesCheck(), commentCheck()}, readTransactionChecks(), tds71Checks(), inspectionChecks(), []check{blockerCheck()}, scratchChecks())
+	return slices.Concat(resetChecks(), requestChecks(), []check{lastValuesCheck(), commentCheck(), otherTablesCheck()}, readTransactionChecks(), tds71Checks(), inspectionChecks(), []check{blockerCheck()}, scratchChecks())
 }

@@ -180,7 +180,8 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 			{violation{request: rewrite("\r", " ")}, `in a batch: got "1"`},
 			{violation{request: rewrite("CHAR(13)", "CHAR(32)")}, `in dynamic SQL: got "1"`},
 		},
-		"identity-restore": {{violation{request: replaceBatch("IDENTITY(9,1)", setIdentity)}, `got "7, 7"`}},
+		"other-session-tables": {{violation{request: rewrite("OBJECT_ID(N'tempdb..' + QUOTENAME(name)) = object_id", "1 = 1")}, "in its list"}},
+		"identity-restore":     {{violation{request: replaceBatch("IDENTITY(9,1)", setIdentity)}, `got "7, 7"`}},
 	}
 	_, s := embedded(t, sandbox.Options{})
 	for _, c := range behaviorChecks() {
