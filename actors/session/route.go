@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/console"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
+	"sluice.internal/sluice.git/actors/session/internal/tablecheck"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/auth/credential"
@@ -34,9 +35,10 @@ type pendingLogin struct {
 	unpooled    string // why no pooling mode can share this login's connection; "" if it can be pooled
 	// serverRecovery means that the client may get the server's own session recovery.
 	serverRecovery bool
-	recoveryKeys   recovery.Bound // keys for the node's own session recovery in transaction pooling; may be nil
-	password       string         // kept in case the client turns out to need a dedicated connection
-	logonChecked   bool           // the logon triggers see the client's host name
+	recoveryKeys   recovery.Bound  // keys for the node's own session recovery in transaction pooling; may be nil
+	password       string          // kept in case the client turns out to need a dedicated connection
+	logonChecked   bool            // the logon triggers see the client's host name
+	asPooled       *bucket.Request // in observe mode, the login and key that transaction pooling would use; may be nil
 	key            backend.Key
 	digest         bucket.Digest
 }
@@ -196,6 +198,12 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 		s.srv.identify(req, b.ID, p.identified)
 		req.Outlast = p.transaction == nil && p.identified.EndsSessions
 	}
+	if p.observing != nil && (p.identified == nil || p.mapped) { // session pooling keeps no ticket or token
+		pooled, key := backend.Request(l, s.srv.Match)
+		backend.ForTransactionPooling(&pooled, &key)
+		key.Holder = configured
+		p.asPooled = &bucket.Request{Key: key, Login: &pooled, Digest: req.Digest}
+	}
 	if backend.MayUseEnclaves(l) {
 		p.password = l.Password
 	}
@@ -307,6 +315,8 @@ func (s *Session) handleGrant(c *actor.Context[Msg], g *granted) bool {
 		l.Match = s.srv.Match
 		if g.Lease.Conn == nil {
 			l.CheckServer = s.checkEncryption
+		} else if r := p.asPooled; r != nil {
+			l.ForTableCheck = tablecheck.Store(s.conn.Bucket().Governor, r.Login, r.Key, r.Digest)
 		}
 		s.conn.Serve(sessionpool.New(s.conn, g.Lease, l))
 	}

@@ -83,6 +83,7 @@ type Example struct {
 const (
 	ReasonUnread          = "unread_procedure" // no login was available to read the procedure
 	ReasonSavedTables     = "saved_tables"
+	ReasonTableCheck      = "table_self_check" // Cause.Object says how the self-check for saved tables has ended
 	ReasonHostName        = "host_name"
 	ReasonSPIDReturned    = "spid_returned"
 	ReasonEarlierValue    = "earlier_batch"       // @@ERROR or @@ROWCOUNT of the previous request

@@ -83,6 +83,22 @@ func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedc
 	}
 }
 
+// UseOnce gets a connection like Lease, gives use a clean session there, and then closes the connection.
+func UseOnce(ctx context.Context, governor bucket.Ref, r *bucket.Request, use func(*bucket.Lease) error) error {
+	c, err := acquire(ctx, governor, r)
+	if err != nil {
+		return err
+	}
+	c.broken = true
+	defer c.Release()
+	if c.backend.Session.Owner != 0 {
+		if err := c.backend.Clean(ctx); err != nil {
+			return err
+		}
+	}
+	return use(c.lease)
+}
+
 type withoutWaitingKey struct{}
 
 // WithoutWaiting returns a context with which Lease never queues, and so never asks the fleet for a slot. Lease fails

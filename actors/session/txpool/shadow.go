@@ -51,6 +51,8 @@ type Observer interface {
 	Called()
 	// Unread reports a procedure that is assumed to have no effect, because it could not be read.
 	Unread(statement.Reference)
+	// TablesRefused reports whether the self-check for saved tables has failed for the client's login.
+	TablesRefused() bool
 }
 
 // NewShadow returns the Shadow of a client that has logged in. conn is from client.StandIns. No client

@@ -8,7 +8,7 @@ import (
 )
 
 // A Shadow predicts what a client needs in a full pool, where its #tables are saved as soon as it is idle. It assumes
-// that each save succeeds, unless the client's requests show an obstacle. So it sets the tables' pins aside between
+// that each save succeeds, unless the client's requests or the self-check show an obstacle. So it sets the tables' pins aside between
 // requests.
 
 // shadowTables are the #tables that a Shadow assumes to be saved.
@@ -19,6 +19,10 @@ type shadowTables struct {
 
 // saveTables reports whether it has set the pins of the client's #tables aside. It adds its findings to h.
 func (s *Shadow) saveTables(h *IdleState) bool {
+	if s.observer.TablesRefused() {
+		s.restoreTables()
+		return false
+	}
 	var pins []statement.Pin
 	if pins, h.WhyNotSaved = s.client.state.AssumeTablesSaved(); len(pins) == 0 {
 		return false

@@ -91,9 +91,10 @@ func TestObserve(t *testing.T) {
 	if v, _ := n.Metric(t, `proxy_observed_requests_total{bucket_id="bucket-001",app="shop"}`); v < 3 {
 		t.Errorf("%v requests were counted", v)
 	}
-	if leased, _ := n.Metric(t, `proxy_connections_active{bucket_id="bucket-001"}`); leased != 1 {
-		t.Errorf("%v backends are held", leased)
-	}
+	nodetest.Eventually(t, "only the client holds a backend, once the self-check for its #table has ended", func() bool {
+		leased, _ := n.Metric(t, `proxy_connections_active{bucket_id="bucket-001"}`)
+		return leased == 1
+	})
 }
 
 // The next batch can read the identity value of an inserted row.

@@ -136,6 +136,11 @@ func (r *Registry) reusable(c *backend.Conn) bool {
 	return reads&OtherSessions == 0 && (reads&ProcessID == 0 || c.ProcessID == c.Key.ProcessID) && !r.mayHaveCalledLister(c)
 }
 
+// Watched reports whether anything is known to look at the sessions that have the login or database of c.
+func (r *Registry) Watched(c *backend.Conn) bool {
+	return r.known(&c.Key, c.Answer.Database)&OtherSessions != 0
+}
+
 // mayHaveCalledLister reports whether c has run requests before they were searched for its listers.
 func (r *Registry) mayHaveCalledLister(c *backend.Conn) bool {
 	defer r.lock()()

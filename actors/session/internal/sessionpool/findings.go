@@ -1,6 +1,7 @@
 package sessionpool
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ type findings struct {
 	config   *Observing
 	app      string
 	refusals txpool.Refusals
+	tables   tableFindings
 	record   *readiness.Client
 	timer    *time.Timer // calls observer.review
 
@@ -66,18 +68,22 @@ func (f *findings) Ran(v *statement.Verdict) {
 
 // recordIdle records what the client would hold after a request.
 func (f *findings) recordIdle(h txpool.IdleState) {
+	if due := f.recordTables(h.NewTables); due > 0 {
+		h.Due = min(due, cmp.Or(h.Due, due))
+	}
 	if h.Due > 0 {
 		f.timer.Reset(h.Due)
 	}
 	if h.Queries > 0 {
 		f.record.Queried(h.Queries)
 	}
-	for _, p := range h.NewTables {
-		f.record.Note(readiness.Cause{Reason: readiness.ReasonSavedTables, Object: p.Name, Statement: p.Digest})
-	}
 	pins := f.countPins(h.Pins)
 	for i := range pins {
-		if h.WhyNotSaved != 0 && pins[i].Reason == statement.TempTable.String() {
+		switch {
+		case pins[i].Reason != statement.TempTable.String():
+		case f.tables.refused:
+			pins[i].Object += " is not saved: the server has failed the self-check"
+		case h.WhyNotSaved != 0:
 			pins[i].Object += " is not saved: " + h.WhyNotSaved.String()
 		}
 	}

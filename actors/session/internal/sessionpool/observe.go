@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/tablecheck"
 	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/prepared"
@@ -40,6 +41,8 @@ type Observing struct {
 	once     sync.Once
 	settings *txpool.Settings
 	standIns client.StandIns
+
+	tableChecks tablecheck.Bucket
 }
 
 // shadowSettings returns the settings with which transaction pooling would serve the observed clients.

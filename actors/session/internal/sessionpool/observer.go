@@ -10,10 +10,12 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
+	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/backend"
+	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/observation/readiness"
 	"sluice.internal/sluice.git/tds"
 )
@@ -69,12 +71,13 @@ type packetCopy struct {
 
 func newObserver(conn *client.Conn, l *Login) *observer {
 	w := &observer{conn: conn, findings: findings{config: l.Observing, app: l.Login7.AppName}}
+	w.findings.tables = tableFindings{conn: conn, login: l.ForTableCheck}
 	w.findings.timer = time.AfterFunc(math.MaxInt64, func() { w.update(w.review) })
 	return w
 }
 
-// recordLogin records an accepted login.
-func (w *observer) recordLogin(l *Login, answer *backend.Answer) {
+// recordLogin records an accepted login. pooled is nil for a dedicated connection.
+func (w *observer) recordLogin(l *Login, pooled *backend.Conn, answer *backend.Answer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
@@ -93,6 +96,8 @@ func (w *observer) recordLogin(l *Login, answer *backend.Answer) {
 	}
 	w.shadow = txpool.NewShadow(config.standIns.For(w.conn), config.shadowSettings(), l.Login7, &l.Match, answer, &w.findings)
 	w.findings.refusals.Shadow = w.shadow
+	w.findings.tables.backend = pooled
+	w.findings.tables.subject = tablestore.Subject{Product: answer.Ack.ProgVersion, Login: l.Login7.UserName, Format: savedtables.Format{Version: w.conn.Version()}}
 }
 
 // NoteUnreadResults records for the report that a MARS request of an observed client has got error 50028.
@@ -327,5 +332,6 @@ func (w *observer) close() {
 	w.closed = true
 	w.closeShadow()
 	w.findings.timer.Stop()
+	w.findings.tables.login.Close()
 	w.findings.record.Close()
 }

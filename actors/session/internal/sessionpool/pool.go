@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/tablecheck"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/auth/credential"
@@ -30,6 +31,8 @@ type Login struct {
 	Recovery bool
 	// Observing counts what transaction pooling would pin; nil: nothing is counted.
 	Observing *Observing
+	// ForTableCheck is set only with Observing, and may be nil. The Pool closes it.
+	ForTableCheck *tablecheck.Login
 	// Unpooled is the reason why transaction pooling would not pool this login, or "" if it would.
 	Unpooled string
 	// Match is the names that a backend would have to match in transaction pooling.
@@ -158,7 +161,7 @@ func (p *Pool) accept(login *Login, features []tds.Feature, a client.Acceptance)
 		if pooled := p.lease.Conn; pooled != nil {
 			answer = pooled.Answer
 		}
-		p.observer.recordLogin(login, answer)
+		p.observer.recordLogin(login, p.lease.Conn, answer)
 	}
 	p.mu.Lock()
 	p.busy, p.login = false, nil
