@@ -281,9 +281,10 @@ func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 			p.replaced, now = replacedHandle{k, real}, real
 		}
 	}
-	if old > 0 || now > 0 {
-		setHandle(payload, c.Handle, now)
+	if old < 0 && now == 0 {
+		now = old
 	}
+	setHandle(payload, c.Handle, now) // even if unchanged: an earlier attempt may have written another connection's handle
 }
 
 // clearOptions clears the flags with which a call asks the server to omit column metadata. The

@@ -25,7 +25,7 @@ type checkout struct{ *request }
 func (r checkout) acquire() txstate.Decision {
 	c := r.client
 	c.admissionUnused = false
-	r.err = runSteps(r, checkout.awaitNextSetup, checkout.finishAdmission, checkout.passGate, checkout.awaitSPIDUsers, checkout.awaitCode)
+	r.err = runSteps(r, checkout.awaitNextSetup, checkout.finishAdmission, checkout.passGate, checkout.awaitTicket, checkout.awaitSPIDUsers, checkout.awaitCode)
 	if r.err != nil {
 		return r.handleFailedWait()
 	}
@@ -49,7 +49,7 @@ func (r checkout) acquire() txstate.Decision {
 			req := &bucket.Request{Print: c.setupFingerprint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
 			req.Pins = r.willPin()
 			req.Code = risk
-			req.AtOnce = c.conn.Host().Admission.Full(c.memoryOwner())
+			req.AtOnce = r.waits.lock.repeats == 0 && c.conn.Host().Admission.Full(c.memoryOwner())
 			req.Since = r.msg.start
 			req.Begins = c.machine.Deferred() || r.effects()&(statement.Begins|statement.Implicit) != 0
 			if declared := &r.waits.risk; declared.lastBucket == c.conn.Bucket() && (declared.changedBackend || declared.requeued || r.waits.extension.Active()) {

@@ -37,7 +37,7 @@ func (r *request) newConclusion() conclusion {
 		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.attempt.resetsFirst, Dropped: r.resetWasDiscarded(),
 		OutsideDatabase: r.attempt.outsideDatabase, Commits: r.commitsInHold, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
 		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil || r.marked.HasRollback(),
-		Rejected: rejected,
+		Rejected: rejected, FailedRead: aside{r}.isFailedRead(),
 	}}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/txpool/txstate"
+	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
 	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/internal/refusal"
 )
@@ -115,10 +116,12 @@ func (c *control) interrupt(kind txstate.Kind, grace time.Duration) (d txstate.D
 			c.setDeadline(longAgo)
 		}
 		c.waiting.wake()
-	case txstate.ActDiscard:
-		c.setDeadline(time.Now().Add(grace))
-		fallthrough
-	case txstate.ActForward:
+	case txstate.ActDiscard, txstate.ActForward:
+		if d.Act == txstate.ActDiscard {
+			c.setDeadline(time.Now().Add(grace))
+		} else if !c.attentionPending {
+			c.setDeadline(time.Time{}) // that of an offer
+		}
 		if c.sent && !c.attentionPending { // one acknowledgement answers repeated attentions
 			cancel = c.backend()
 		}
@@ -148,6 +151,40 @@ func (c *control) timeOut(grace time.Duration) *backend.Conn {
 	c.attentionPending = true
 	c.setDeadline(time.Now().Add(grace))
 	return c.backend()
+}
+
+// offer stores t in slot and interrupts the read of the response, unless the running message is over or being canceled.
+func (c *control) offer(slot **lockqueue.Ticket, t *lockqueue.Ticket) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	running := c.machine.Stage() == txstate.Running && !c.attentionPending || c.machine.Stage() == txstate.Preparing && c.querying
+	if !running || !c.machine.Wanted() {
+		return false
+	}
+	*slot = t
+	c.setDeadline(longAgo)
+	return true
+}
+
+// takeOffer empties the slot, and lets the read of the response continue. The result is nil if there was no offer.
+func (c *control) takeOffer(slot **lockqueue.Ticket) (t *lockqueue.Ticket) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t, *slot = *slot, nil
+	if t != nil && c.machine.Stage() == txstate.Running && !c.attentionPending { // otherwise the deadline has been replaced
+		c.setDeadline(time.Time{})
+	}
+	return t
+}
+
+// acceptOffer applies EvSetAside. It reports false if the running message is already being canceled.
+func (c *control) acceptOffer() (accepted bool, m txstate.Machine) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.machine.Stage() == txstate.Running && c.attentionPending {
+		return false, c.machine
+	}
+	return c.machine.Step(txstate.Event{Kind: txstate.EvSetAside}).Act == txstate.ActSetAside, c.machine
 }
 
 // requestSent records that the request has been sent. It returns true if an attention arrived

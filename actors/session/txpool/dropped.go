@@ -20,6 +20,9 @@ import (
 // the session has ended.
 func (r *request) cancelUnsent() []byte {
 	c, failed := r.client, tds.Done{Status: tds.DoneError}
+	if response := (aside{r}).timeOutAsOnServer(); response != nil {
+		return response
+	}
 	if !r.delayedByNode(c.conn.Now()) {
 		return failed.Append(r.applyCancel(), c.conn.Version())
 	}

@@ -97,18 +97,26 @@ func (w preparation) abandonTransaction(cause error) txstate.Decision {
 		c.closeWithError(r, bucket.Broken, c.transactionLost(cause))
 		return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 	}
-	if descriptor := c.machine.Transaction(); !c.machine.Free() {
-		c.tran.Release(descriptor)
-		c.state.TransactionEnded(false)
-		c.stepKind(txstate.EvDeferred)
-		c.stepKind(txstate.EvAbandoned)
-		if descriptor != 0 {
-			r.restoreDescriptor()
-		}
-	}
+	w.deferAgain()
 	w.logAbandoned(cause)
 	r.recordFailedSetup(cause)
 	return c.stepKind(txstate.EvUnready)
+}
+
+// deferAgain lets the client's transaction, if it has one, begin again on the request's next backend. The current backend
+// must then be cleaned or closed.
+func (w preparation) deferAgain() {
+	c, descriptor := w.c, w.c.machine.Transaction()
+	if c.machine.Free() { // the state machine defers a transaction that was begun for this request
+		return
+	}
+	c.tran.Release(descriptor)
+	c.state.TransactionEnded(false)
+	c.stepKind(txstate.EvDeferred)
+	c.stepKind(txstate.EvAbandoned)
+	if descriptor != 0 {
+		w.r.restoreDescriptor()
+	}
 }
 
 // transactionLost logs why a failed query disconnects the client, and returns the client's error.

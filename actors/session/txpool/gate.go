@@ -73,6 +73,7 @@ func (r checkout) passGate() error {
 	}
 	c.conn.Pass.Locate(r.analysis.want.Database(), r.usedDatabases(), c.machine.Open())
 	for v := c.conn.Pass.Check(); v != nil; v = c.conn.Pass.Check() {
+		aside(r).leave() // the request could not take its turn, and may go to another server
 		if l := c.resume(c.conn.Now()); l != nil {
 			c.giveBack(l, bucket.Known)
 		}

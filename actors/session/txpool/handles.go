@@ -55,7 +55,10 @@ func (w preparation) prepareMissing(payload []byte, rpc *prepared.Request) error
 	if r.msg.reset { // the reset would free the statements that are prepared now
 		return errResetOfHandles
 	}
+	r.attempt.sent = w.c.conn.Now()
+	aside{r}.expectOffers(r.attempt.sent) // preparing waits for a schema change
 	result, err := w.link.Run(query.Request{Kind: roundtrip.PrepareStatements, Type: tds.PacketRPC, Body: b, Token: r.plan.BeforeToken})
+	aside{r}.endOffers()
 	if err != nil {
 		return err
 	}

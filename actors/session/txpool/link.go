@@ -96,6 +96,9 @@ func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 	if !ok {
 		return false, errServerUnresponsive
 	}
+	if r := (aside{(*request)(s)}); !cancel && !cancelled && r.takeOffer() {
+		return r.accept(), nil
+	}
 	return cancel, nil
 }
 

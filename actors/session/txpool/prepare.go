@@ -26,6 +26,8 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	w := preparation{c, r, c.session(), r.link()}
 	err := w.makeReady()
 	switch {
+	case r.waits.lock.waiting:
+		return aside{r}.prepareCanceled(err)
 	case c.state.Aborted():
 		return w.abandonTransaction(errAborted)
 	case errors.Is(err, errNoTranCount):

@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"errors"
+	"os"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
@@ -30,6 +31,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	c.session().SetUser(c.resets.count) // a pinned client may have asked for a reset
 	c.offerBranches(r)
 	c.login.Format.Begin(&f.walker, f)
+	defer aside{r}.endResponse()
 	switch clientErr, serverErr := r.transmit(); {
 	case clientErr != nil: // the server has received an incomplete request
 		c.conn.Close(bucket.Broken, client.ClientLost(clientErr))
@@ -45,6 +47,13 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	}
 	f.summary.Transaction.Nesting = r.nestingBefore()
 	again := relay.Run(c.serverWire(), f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
+	for f.offered {
+		f.offered = false
+		if (aside{r}).accept() {
+			return aside{r}.cancelRequest(), false
+		}
+		again = relay.Resume(c.serverWire(), f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
+	}
 	return f.nextDecision, !again
 }
 
@@ -105,6 +114,7 @@ func (r *request) Sent() {
 	c := r.client
 	attention := c.control.requestSent(false) // do this first, so that a request shown as running can be cancelled
 	c.conn.Usage.RequestSent(r.attempt.sent)
+	aside{r}.expectOffers(r.attempt.sent)
 	if attention {
 		c.sendAttention(c.lease.Conn)
 	}
@@ -117,7 +127,7 @@ func (r *request) Sent() {
 var errNotRun = errors.New("session: the server did not run the request")
 
 // handleNotRun handles a request that the server has not started, so that another backend may serve it.
-// It is the only way to send a request a second time. DESIGN.md lists the proofs that its callers must have.
+// Only it and aside.go send a request a second time. DESIGN.md lists the proofs that its callers must have.
 func (c *Client) handleNotRun(r *request, err error) (d txstate.Decision) {
 	c.stopBranches()
 	r.err = c.conn.Loss(c.lease, err)
@@ -153,6 +163,9 @@ type responseState struct {
 	last            packets.Held     // the last packets of the response, withheld until sendLast
 	writtenAt       time.Time        // when the end of the response was written to the client
 	forwardedBytes  int              // bytes passed to the client
+	began           bool             // the server has sent a packet
+	timedOut        bool             // the request was canceled before its client had any of the response
+	offered         bool             // the relay has stopped for an offer to set the request aside
 	unparsable      bool             // the tokens cannot be parsed any more
 	hasTrailingData bool             // the server has sent data after the end of the response
 	nextDecision    txstate.Decision // the action to take when the relay has stopped
@@ -254,6 +267,7 @@ func (f *relayedResponse) resetAcknowledged() (hidden bool) {
 // sendLast, and stops the relay.
 func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.Chunk, error) {
 	c := f.r.client
+	f.began = true
 	c.notifyQueuesOfResponse()
 	undecided, err := f.checkReset(chunk.EOM)
 	if err == nil && f.r.attempt.identityDoubt != 0 {
@@ -273,6 +287,7 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	var cancelled bool
 	cancelled, chunk.Stop, c.machine = c.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
 	f.summary.Cancelled = f.summary.Cancelled || cancelled
+	f.timedOut = f.timedOut || cancelled && f.forwardedBytes == 0
 	if chunk.Stop {
 		f.hasTrailingData = len(c.serverWire().Buffered()) > chunk.To
 		f.last, f.nextDecision = c.serverWire().Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}
@@ -360,6 +375,10 @@ func (f *relayedResponse) Sent() (done, again bool) { return false, true }
 // Broken implements relay.Follower.
 func (f *relayedResponse) Broken(started bool, err error) (again bool) {
 	c := f.r.client
+	if errors.Is(err, os.ErrDeadlineExceeded) && (aside{f.r}).takeOffer() {
+		f.offered = true
+		return true
+	}
 	if errors.Is(err, errNotRun) {
 		f.nextDecision = c.handleNotRun(f.r, serversession.ErrNotReset)
 		return true

@@ -135,6 +135,8 @@ func newRequest(c *Client, start time.Time) *request {
 
 // free recycles r. Its large parts are overwritten by their next use.
 func (r *request) free() {
+	aside{r}.endOffers()
+	aside{r}.leave()
 	r.plan.End()
 	r.freeScan()
 	if r.msg.typ != tds.PacketSQLBatch {

@@ -81,7 +81,7 @@ func (r *request) unservedClient() unserved.Client {
 // waitedInNode reports whether the request has waited so long, until the given time, that its cancel counts as a timeout
 // even after it is sent.
 func (r *request) waitedInNode(until time.Time) bool {
-	return until.Sub(r.msg.start) > unserved.BlameAfter
+	return until.Sub(r.msg.start) > unserved.BlameAfter || r.waits.lock.repeats > 0
 }
 
 // delayedByNode reports whether the cancel of a request that was never sent counts as a timeout. A stall counts only for

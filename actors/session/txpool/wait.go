@@ -25,6 +25,7 @@ type waits struct {
 	failed       *failedSetups         // nil unless the setup of a backend has failed
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
 	risk         declaredRisk
+	lock         lockWait
 }
 
 // delay describes a wait for request.wait.
@@ -72,7 +73,7 @@ func (r *request) wait(d delay) error {
 	}
 	c, begun := r.client, time.Now()
 	queue, metrics := c.conn.Host().Admission, c.conn.Bucket().Metrics
-	if !c.machine.Held() && queue.Full(c.memoryOwner()) {
+	if !c.machine.Held() && r.waits.lock.repeats == 0 && queue.Full(c.memoryOwner()) {
 		return errMemoryFull
 	}
 	defer queue.FreePlace(queue.TakePlace(c.memoryOwner()))

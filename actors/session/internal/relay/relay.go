@@ -59,6 +59,11 @@ const bulkReadThreshold = packets.BufferSize / 2
 // scratch space. The counter is incremented for each packet.
 func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (again bool) {
 	*m = Message{}
+	return Resume(server, f, m, count)
+}
+
+// Resume is Run for a response whose relay has stopped at a read deadline.
+func Resume(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (again bool) {
 	relayed := 0 // bytes of the response, up to bulkReadThreshold
 	for {
 		c, err := readChunk(server, f, m, count)

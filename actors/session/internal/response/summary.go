@@ -46,6 +46,7 @@ type Summary struct {
 	Fatal     bool             // the server closes the connection after one of the errors
 	RoleError int32            // the last error for which NotPrimary is true; 0 if there was none
 	Cancelled bool             // an attention was acknowledged
+	Completed bool             // a statement has ended without an error
 	Reset     bool             // a reset was acknowledged
 	// Raised means that a RAISERROR message arrived, and no row count followed it. If raised WITH SETERROR,
 	// such a message sets @@ERROR, although its severity is too low for an error.
@@ -160,6 +161,7 @@ func (s *Summary) recordDone(t tds.Token, d tds.Done) {
 	s.Cancelled = s.Cancelled || d.Status&tds.DoneAttention != 0
 	namesStatement := t != tds.TokenDoneProc && d.CurCmd != tds.CurCmdNone && d.CurCmd != 0
 	s.ranStatement = s.ranStatement || namesStatement || d.Status&tds.DoneError == 0
+	s.Completed = s.Completed || t != tds.TokenDoneProc && d.Status&(tds.DoneError|tds.DoneAttention) == 0
 	s.sawDoneProc = s.sawDoneProc || t == tds.TokenDoneProc
 	s.HidesCount = t != tds.TokenDone || d.CurCmd == tds.CurCmdExecute || d.CurCmd == tds.CurCmdSelect
 	s.Transaction.recordDone(d)

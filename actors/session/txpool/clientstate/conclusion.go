@@ -27,6 +27,7 @@ type Conclusion struct {
 	Reset, KeepsTransaction bool // whether the client requested a reset, and whether that reset keeps its transaction
 	NodeReset               bool // the request carried a reset that the node added
 	Rejected                bool // the server has rejected the request for its syntax, so Verdict is empty
+	FailedRead              bool // the request has only read or locked rows, and its client has seen none of it succeed
 	Dropped                 bool // the server has discarded both the request and the reset that it carried
 	OutsideDatabase         bool // the request is a USE that has run although the client's database is unavailable
 	Commits                 bool // the request is a COMMIT during an identity hold, as after an INSERT

@@ -35,7 +35,9 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 	s.recordTables()
 	reads := &s.server.Open.Reads
 	recordedAll := s.obstacle == readonly.None || reads.Full()
-	s.keepTransaction(c.obstacle(wasOpen, before))
+	o := c.obstacle(wasOpen, before)
+	c.recordBesideFailedLocks(o)
+	s.keepTransaction(o)
 	if s.obstacle == readonly.None || s.obstacle.Inspectable() && recordedAll && c.Verdict.FullFootprint() {
 		s.calls.code.RecordReads(reads, c.Verdict, c.Response.Error)
 		c.scanLiteralsForState()

@@ -11,6 +11,9 @@ import (
 type Transaction struct {
 	Reads   storedcode.Reads
 	Nesting response.Nesting // used only if the transaction is not announced
+	// BesideFailedLocks is nil unless a read has failed, and no other request has left an obstacle. It then has the reads
+	// that have succeeded since.
+	BesideFailedLocks *storedcode.Reads
 	// Question asks the server whether the transaction has written or holds locks (package inspect). It is
 	// nil if no such inspection has started since the last request.
 	Question *inspect.Question

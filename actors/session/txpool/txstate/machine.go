@@ -115,6 +115,7 @@ const (
 	EvClosed                    // the session was ended for a reason outside this machine
 	EvDiscarded                 // the client's attention has made the node tell the server to discard the request
 	EvAbandoned                 // the node ends the transaction by closing the backend, on which the client has no other state
+	EvSetAside                  // the node is to cancel a blocked message and give up its backend; EvPostponed or EvUnready follows
 )
 
 // Event is an input to the state machine.
@@ -157,6 +158,7 @@ const (
 	ActProtocol        // end the session: the client broke the protocol
 	ActEnd             // end the session
 	ActCut             // end the session: the backend is gone, and the client's state with it
+	ActSetAside        // cancel the running message, and discard its response
 )
 
 // Decision is the result of an event. The caller releases the backend if Release is set, and then

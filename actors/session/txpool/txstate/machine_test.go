@@ -48,13 +48,14 @@ var eventKinds = map[string]Kind{
 	"request": EvRequest, "granted": EvGranted, "refused": EvRefused, "ready": EvReady, "unready": EvUnready,
 	"answered": EvAnswered, "began": EvBegan, "ended": EvEnded, "done": EvDone, "written": EvWritten,
 	"attention": EvAttention, "left": EvLeft, "ask": EvResponseRead, "died": EvDied, "hold-over": EvHoldOver, "not-run": EvNotRun,
-	"late": EvDeferred, "forgotten": EvReset,
+	"late": EvDeferred, "forgotten": EvReset, "set-aside": EvSetAside, "postponed": EvPostponed,
 }
 
 var ActNames = map[Action]string{
 	ActNone: "nothing", ActAcquire: "acquire", ActWithdraw: "withdraw", ActPrepare: "prepare", ActSend: "send", ActForward: "forward the attention", ActBreakOff: "break off the node's own request",
 	ActAck: "acknowledge", ActDropped: "answer as dropped, acknowledge", ActIgnored: "answer as taken back", ActStray: "refuse a stray transaction",
 	ActRefuse: "refuse", ActDiscard: "cancel and read to the end", ActProtocol: "protocol error", ActEnd: "end", ActCut: "end, state lost",
+	ActSetAside: "cancel and discard",
 }
 
 var howNames = map[bucket.GiveBack]string{bucket.Unused: "unused", bucket.Used: "used", bucket.Known: "known", bucket.Broken: "broken"}

@@ -57,6 +57,8 @@ func (m *Machine) Step(e Event) Decision {
 		m.stage, m.clientGone = Over, true
 	case EvPostponed:
 		return m.onPostponed()
+	case EvSetAside:
+		return m.onSetAside()
 	case EvHoldOver, EvUnpinned:
 		return m.releaseIfUnneeded(e.Kind)
 	}
@@ -351,6 +353,16 @@ func (m *Machine) onPostponed() Decision {
 	}
 	m.stage, m.hadBackend = Waiting, false
 	return m.release(bucket.Used, ActAcquire)
+}
+
+// onSetAside returns to the prepare step, so that the client's own attention no longer reaches the server. The client
+// has nothing on the backend that it needs.
+func (m *Machine) onSetAside() Decision {
+	if m.stage != Preparing && m.stage != Running || !m.Wanted() {
+		return Decision{}
+	}
+	m.stage, m.hadBackend = Preparing, false
+	return Decision{Act: ActSetAside}
 }
 
 // releaseIfUnneeded releases the backend of an idle client once neither a pin nor the identity hold keeps

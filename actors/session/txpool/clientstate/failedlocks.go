@@ -1,0 +1,42 @@
+package clientstate
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/analysis/storedcode"
+)
+
+// A locking read that has failed or timed out may leave locks, so its idle transaction is not released. But its client does
+// not rely on those locks, and some libraries try again without a rollback. So a later request may still be set aside. For
+// that, the transaction has a second record of its reads, which omits the failed ones.
+
+// recordBesideFailedLocks updates Transaction.BesideFailedLocks. o is the request's obstacle, which is not recorded yet.
+func (c *Conclusion) recordBesideFailedLocks(o readonly.Obstacle) {
+	s, open := c.state, &c.state.server.Open
+	switch failedLock := c.FailedRead && !o.BeyondLocks(); {
+	case failedLock && open.BesideFailedLocks == nil && s.obstacle == readonly.None:
+		inCode, condition := s.calls.code.CheckReads(&open.Reads)
+		if inCode == readonly.None && (condition == "" || !open.Reads.NeedsProof()) {
+			open.BesideFailedLocks = new(storedcode.Reads)
+		}
+	case failedLock, open.BesideFailedLocks == nil:
+	case o == readonly.None:
+		s.calls.code.RecordReads(open.BesideFailedLocks, c.Verdict, c.Response.Error)
+	default:
+		open.BesideFailedLocks = nil
+	}
+}
+
+// SurvivesRollback reports whether the client would lose nothing if its open transaction began again on another backend.
+// That is the rule for a backend that has failed, except that failed locking reads do not count.
+func SurvivesRollback(s *State, age time.Duration) bool {
+	if open := &s.server.Open; open.BesideFailedLocks != nil && !s.obstacle.BeyondLocks() {
+		obstacle, reads := s.obstacle, open.Reads
+		defer func() { s.obstacle, open.Reads = obstacle, reads }()
+		s.obstacle, open.Reads = readonly.None, *open.BesideFailedLocks
+	}
+	c := s.Idle(age)
+	s.CheckCode(&c)
+	return c.SurvivesLoss
+}
