@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/admin/status"
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
+	"sluice.internal/sluice.git/internal/plural"
 )
 
 // maxConfirmed limits the confirmed blockers of one bucket in Snapshot.Holders.
@@ -16,13 +17,17 @@ const maxConfirmed = 3
 func findingOf(r status.Row) blocking.Finding { return blocking.Finding(r["finding"]) }
 
 // serverAnswers returns the rows of SHOW BLOCKERS for each bucket whose server has answered. Every node reports on the
-// whole fleet, so it keeps the rows of one node: preferably one that has identified a client, and then the newest.
+// whole fleet, so it keeps the rows of one node: preferably one that has counted requests that are set aside, then one
+// that has identified a client, and then the newest.
 func serverAnswers(rows []status.Row) map[string][]status.Row {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r status.Row) bool { return findingOf(r) == "" || findingOf(r) == blocking.NoAnswer })
 	best := map[string]status.Row{}
 	for _, r := range rows {
 		was := best[r["bucket"]]
-		if was == nil || cmp.Or(trueFirst(findingOf(r) == blocking.OwnClient, findingOf(was) == blocking.OwnClient), cmp.Compare(r.Int("age_ms"), was.Int("age_ms"))) < 0 {
+		if was == nil || cmp.Or(
+			trueFirst(r.Int("set_aside") > 0, was.Int("set_aside") > 0),
+			trueFirst(findingOf(r) == blocking.OwnClient, findingOf(was) == blocking.OwnClient), cmp.Compare(r.Int("age_ms"), was.Int("age_ms")),
+		) < 0 {
 			best[r["bucket"]] = r
 		}
 	}
@@ -39,7 +44,8 @@ func serverAnswers(rows []status.Row) map[string][]status.Row {
 
 // addConfirmedBlockers adds the head blockers in a bucket's rows of SHOW BLOCKERS, and reports whether there are any.
 func (s *summary) addConfirmedBlockers(b *Bucket, rows []status.Row) bool {
-	if b.Waiting == 0 { // the stall has ended since the server's answer
+	hasSetAside := slices.ContainsFunc(rows, func(r status.Row) bool { return r.Int("set_aside") > 0 })
+	if b.Waiting == 0 && !hasSetAside { // the stall has ended since the server's answer
 		return false
 	}
 	added := 0
@@ -54,6 +60,9 @@ func (s *summary) addConfirmedBlockers(b *Bucket, rows []status.Row) bool {
 			s.dropSymptoms(b.ID)
 			b.markStuck(statusBlocked)
 			text := fmt.Sprintf("spid %d blocks %d of %d connections", h.SPID, h.BlockedConnections, b.Limit)
+			if h.SetAside > 0 {
+				text += ", and " + plural.Count(h.SetAside, "request") + " set aside"
+			}
 			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: text})
 		}
 	}
@@ -84,7 +93,7 @@ func confirmedHolder(r status.Row) Holder {
 	h.InactiveMS = r.Int("idle_ms")
 	h.Confirmation = Confirmation{
 		Confirmed: true, Finding: findingOf(r), BlockedRequests: r.Int("blocked_requests"), BlockedConnections: r.Int("blocked_connections"),
-		SchemaChange: r["schema_change"], Remedy: r["what_helps"], KillCommand: r["kill_command"],
+		SetAside: r.Int("set_aside"), SchemaChange: r["schema_change"], Remedy: r["what_helps"], KillCommand: r["kill_command"],
 	}
 	if h.Phase == status.NotReading {
 		h.Phase = "busy"

@@ -133,6 +133,7 @@ type Confirmation struct {
 	Finding            blocking.Finding `json:"finding,omitempty"`
 	BlockedRequests    int64            `json:"blocked_requests,omitempty"`
 	BlockedConnections int64            `json:"blocked_connections,omitempty"`
+	SetAside           int64            `json:"set_aside,omitempty"` // the part of BlockedRequests that has no connection
 	SchemaChange       string           `json:"schema_change,omitempty"`
 	Remedy             string           `json:"remedy,omitempty"`
 	KillCommand        string           `json:"kill_command,omitempty"`

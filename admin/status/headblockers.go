@@ -14,7 +14,7 @@ import (
 func showBlockers(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "finding", "spid:i", "blocked_requests:i", "blocked_connections:i", "longest_wait_ms:i", "host", "user", "app", "database",
 		"phase", "in_transaction:b", "idle_ms:i", "client_node", "client:i", "address", "held_ms:i", "may_have_written:b", "pins", "schema_change",
-		"age_ms:i", "what_helps", "kill_command", "stalls_pool:b")
+		"age_ms:i", "what_helps", "kill_command", "stalls_pool:b", "set_aside:i")
 	addFinding := func(bucket string, f blocking.Finding, age any, help string) {
 		row := make([]any, len(t.Columns))
 		for name, value := range map[string]any{"bucket": bucket, "finding": string(f), "age_ms": age, "what_helps": help} {
@@ -24,7 +24,7 @@ func showBlockers(_ context.Context, n *Node, q Query) Table {
 	}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		switch r := b.Blockers.Report(); {
-		case r == nil && b.Health().Waiting == 0:
+		case r == nil && b.Health().Waiting == 0 && b.Sessions.SetAside() == 0:
 		case r == nil && !b.Inspector.Enabled() && n.appliedAdvice(b.ID).Inspection:
 			addFinding(b.ID, blocking.NoAnswer, nil, "Sluice asks the server only in transaction pooling. To find a blocker, "+FindBlocker)
 		case r == nil && !b.Inspector.Enabled():
@@ -47,8 +47,8 @@ func addBlockers(t *Table, b Bucket, r *blocking.Report) {
 	candidates := r.Candidates(limit)
 	for _, blocker := range r.Blockers {
 		help := blocker.Remedy() + r.DescribeTimeout(blocker, limit, b.Blockers.Timeout())
-		stalls := blocking.Stalls(blocker.Connections, limit) || slices.ContainsFunc(candidates, blocker.Is)
-		t.Add(append(blockerRow(b.ID, blocker, time.Since(r.AskedAt), help), stalls)...)
+		stalls := blocking.Stalls(blocker.Demand(), limit) || slices.ContainsFunc(candidates, blocker.Is)
+		t.Add(append(blockerRow(b.ID, blocker, time.Since(r.AskedAt), help), stalls, blocker.SetAside)...)
 	}
 }
 

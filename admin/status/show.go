@@ -89,7 +89,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{}
 	outside := false
 	for _, b := range n.bucketsNamed(q.Bucket) {
-		outside = outside || b.Sessions.WaitingOutsideQueue() > 0
+		outside = outside || b.Sessions.WaitingOutsideQueue() > 0 || b.Sessions.SetAside() > 0
 		if b.Gauges.Waiting.Load() == 0 {
 			continue
 		}

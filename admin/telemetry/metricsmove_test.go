@@ -166,6 +166,8 @@ var unchangedMetrics = map[string]string{
 	"proxy_inspected_transactions_total": "TestInspectorIsWired does",
 	"proxy_inspection_inactive":          "TestInactiveInspectionIsShown does",
 	"proxy_blocked_connections":          "TestHeadBlockerIsNamed does",
+	"proxy_set_aside_requests":           "TestSetAsideRequestsShowTheirBlocker does",
+	"proxy_set_aside_total":              "TestSetAsideRequestsShowTheirBlocker does",
 	"proxy_idle_blocker_timeouts_total":  "TestIdleBlockerTimeout does",
 
 	"proxy_saved_table_clients":          "TestSavedTablesAreVisible does",

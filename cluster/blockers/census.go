@@ -59,12 +59,30 @@ func (m *Monitor) ServeCensus(ctx context.Context, requests map[string]censusReq
 			continue
 		}
 		if l, err := bucket.List(ctx, b.Governor); err == nil {
-			parts[b.ID] = m.censusOf(l, r)
+			part := m.censusOf(l, r)
+			part.Add(b.setAside(r.Scope))
+			parts[b.ID] = part
 		} else if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}
 	return parts, nil
+}
+
+// setAside returns the part of the census about requests that are set aside. Like its queue, it is empty while the
+// bucket is paused.
+func (b Bucket) setAside(scope blocking.Scope) (c blocking.Occupancy) {
+	if b.Gauges.Paused.Load() != 0 {
+		return c
+	}
+	behind, ownScope := b.LockQueue.Behind()
+	for _, n := range behind {
+		c.SetAside += n
+	}
+	if ownScope == scope {
+		c.Behind = behind
+	}
+	return c
 }
 
 func (m *Monitor) censusOf(l bucket.Listing, r censusRequest) blocking.Occupancy {

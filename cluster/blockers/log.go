@@ -56,7 +56,7 @@ func (l *stallLog) observe(log *slog.Logger, bucket string, r *blocking.Report) 
 func blockerAttrs(bucket string, r *blocking.Report, b *blocking.Blocker) []any {
 	attrs := []any{
 		"bucket", bucket, "spid", int(b.SPID), "finding", string(b.Finding), "host", b.Host, "user", b.User, "app", b.App, "database", b.Database,
-		"idle", b.Idle.Round(time.Second), "blocked_requests", b.Requests, "blocked_connections", b.Connections, "waiting", r.Waiting,
+		"idle", b.Idle.Round(time.Second), "blocked_requests", b.Requests, "blocked_connections", b.Connections, "set_aside", b.SetAside, "waiting", r.Waiting,
 	}
 	if b.Finding == blocking.OwnClient {
 		attrs = append(attrs, "client_node", b.Node, "id", b.ID, "client", b.Address)

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
+	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
 	"sluice.internal/sluice.git/cluster/fleet"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/sleep"
@@ -28,10 +29,11 @@ const (
 
 // Bucket is a bucket that inspects transactions.
 type Bucket struct {
-	ID       string
-	Governor bucket.Ref
-	Gauges   *bucket.Gauges
-	Ask      func(context.Context) (*blocking.Answer, error) // as inspect.Inspector.AskBlockers
+	ID        string
+	Governor  bucket.Ref
+	Gauges    *bucket.Gauges
+	Ask       func(context.Context) (*blocking.Answer, error) // as inspect.Inspector.AskBlockers
+	LockQueue *lockqueue.Queue                                // may be nil
 	*Watch
 }
 
@@ -79,10 +81,10 @@ func (m *Monitor) runRound(ctx context.Context) {
 	}
 }
 
-// sampleQueue counts the consecutive rounds that have found a queue. The age of its requests would miss a stall in
-// which clients keep timing out and retrying.
+// sampleQueue counts the consecutive rounds that have found a queue, or requests that are set aside. The age of the
+// requests would miss a stall in which clients keep timing out and retrying.
 func (b Bucket) sampleQueue() {
-	if b.Gauges.Waiting.Load() > 0 && b.Gauges.Paused.Load() == 0 {
+	if b.Gauges.Waiting.Load() > 0 && b.Gauges.Paused.Load() == 0 || b.setAside(blocking.Scope{}).SetAside > 0 {
 		b.queuedRounds++
 	} else {
 		b.queuedRounds = 0
@@ -122,6 +124,9 @@ func (m *Monitor) askServers(ctx context.Context, due []Bucket) {
 // conclude publishes a report, and acts on it. r is nil if nobody waits.
 func (m *Monitor) conclude(b Bucket, r *blocking.Report) {
 	b.report.Store(r)
+	if r != nil && r.Waiting > r.AtOwnLimit { // the fleet may be asking another node for slots, not the one with the blocked requests
+		b.LockQueue.NoteShortage()
+	}
 	b.stallLog.observe(m.Log, b.ID, r)
 	expired := b.clock.Observe(r, int(b.Gauges.Limit.Load()), b.Timeout())
 	if expired != nil && m.Sessions.TerminateInactive(actor.ID(expired.ID), expired.InactiveSince, refusal.IdleBlockerTimeout) {

@@ -57,7 +57,7 @@ func (w *Watch) Report() *blocking.Report {
 
 // newReport returns nil if nobody waits.
 func (w *Watch) newReport(a *blocking.Answer, c blocking.Occupancy) *blocking.Report {
-	if c.Waiting == 0 {
+	if c.Waiting+c.SetAside == 0 {
 		return nil
 	}
 	r := blocking.NewReport(a, c, time.Now())

@@ -18,7 +18,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The pool of bucket {{ $labels.bucket_id }} is stalled'
-          description: 'Clients wait for a connection to {{ $labels.bucket_id }}. Run sluice status, which names the head blocker or what else holds the connections.'
+          description: 'Clients wait for a lock or a connection in {{ $labels.bucket_id }}. Run sluice status, which names the head blocker or what else holds the connections.'
           runbook_url: docs/runbook.md#sluicepoolstalled
 
       # A full pool can always have a queue, although each request waits only for a moment.

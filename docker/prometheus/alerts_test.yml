@@ -951,12 +951,12 @@ tests:
           - exp_labels: {bucket_id: b1, severity: critical}
             exp_annotations:
               summary: 'The pool of bucket b1 is stalled'
-              description: 'Clients wait for a connection to b1. Run sluice status, which names the head blocker or what else holds the connections.'
+              description: 'Clients wait for a lock or a connection in b1. Run sluice status, which names the head blocker or what else holds the connections.'
               runbook_url: docs/runbook.md#sluicepoolstalled
           - exp_labels: {bucket_id: b2, severity: critical}
             exp_annotations:
               summary: 'The pool of bucket b2 is stalled'
-              description: 'Clients wait for a connection to b2. Run sluice status, which names the head blocker or what else holds the connections.'
+              description: 'Clients wait for a lock or a connection in b2. Run sluice status, which names the head blocker or what else holds the connections.'
               runbook_url: docs/runbook.md#sluicepoolstalled
 
   - name: SluicePoolStalled does not fire

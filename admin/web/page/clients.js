@@ -16,10 +16,10 @@ const killColumn = mayKill && ["action", (c) => c.client > 0 && c.address && c.p
 // A guess gets no button.
 const killBlockerColumn = killColumn && ["action", (c) => c.kill_command && killButton(c), "act"];
 
-/** @param {{confirmed: boolean, likely_blocker: boolean, suspect?: boolean, isCandidate?: boolean, inactive_ms: number, blocked_requests?: number}} x */
+/** @param {{confirmed: boolean, likely_blocker: boolean, suspect?: boolean, isCandidate?: boolean, inactive_ms: number, blocked_requests?: number, set_aside?: number}} x */
 const holderFinding = (x) => {
   const inactive = x.inactive_ms > 0 ? ", inactive for " + time(x.inactive_ms) : "";
-  if (x.confirmed) return el("span", "hot", "head blocker" + inactive + "; blocked requests: " + x.blocked_requests);
+  if (x.confirmed) return el("span", "hot", "head blocker" + inactive + "; blocked requests: " + x.blocked_requests + (x.set_aside ? " (" + x.set_aside + " set aside)" : ""));
   if (x.likely_blocker) return el("span", "hot", "likely blocker (a guess)" + inactive);
   if (x.suspect) return "may hold locks" + inactive;
   return x.isCandidate ? "other candidate" + inactive : "held longest";

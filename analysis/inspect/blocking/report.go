@@ -39,12 +39,23 @@ type Occupancy struct {
 	Partial     bool         `json:"-"` // a process has not responded
 	// AtOwnLimit counts those of Waiting whose tenant or user has reached its connection limit.
 	AtOwnLimit int `json:"at_own_limit,omitempty"`
+	// SetAside counts the requests that wait for a lock without a connection. They are not part of Waiting.
+	SetAside int `json:"set_aside,omitempty"`
+	// Behind counts those of SetAside that are in the Scope, by their Block.Blocker.
+	Behind map[SPID]int `json:"behind,omitempty"`
 }
 
 // Add adds the census of another process.
 func (c *Occupancy) Add(other Occupancy) {
 	c.Waiting += other.Waiting
 	c.AtOwnLimit += other.AtOwnLimit
+	c.SetAside += other.SetAside
+	for blocker, n := range other.Behind {
+		if c.Behind == nil {
+			c.Behind = map[SPID]int{}
+		}
+		c.Behind[blocker] += n
+	}
 	c.Inactive += other.Inactive
 	c.Running += other.Running
 	c.Elsewhere += other.Elsewhere
@@ -84,6 +95,7 @@ type Owner struct {
 type Blocker struct {
 	Owner
 	Requests     int // all blocked requests
+	SetAside     int // the bucket's requests among them that have no connection
 	Connections  int // the bucket's connections among them
 	Longest      time.Duration
 	SchemaChange *Owner // nil if no request waits for a schema lock
@@ -97,31 +109,34 @@ type Blocker struct {
 // Is reports whether two blockers of a Report are the same.
 func (b Blocker) Is(other Blocker) bool { return b.SPID == other.SPID }
 
+// Demand returns how many of the bucket's connections the chain would hold if no request were set aside.
+func (b Blocker) Demand() int { return b.Connections + b.SetAside }
+
 // isRoutine reports whether a chain is brief and small. Short waits alone do not show that, because requests that
 // have spent most of their command timeout in the queue are canceled soon.
 func (b Blocker) isRoutine(running int) bool {
-	return max(b.Longest, b.Idle) < MinWait && 2*b.Connections <= running
+	return max(b.Longest, b.Idle) < MinWait && 2*b.Demand() <= running
 }
 
 // Report says why the clients of a bucket wait.
 type Report struct {
 	At, AskedAt                time.Time
 	Waiting, Inactive, Running int
-	AtOwnLimit                 int       // as in Occupancy
-	Blockers                   []Blocker // the one with the most connections first
+	AtOwnLimit, SetAside       int       // as in Occupancy
+	Blockers                   []Blocker // the one with the largest Demand first
 	Partial                    bool      // a process has not responded
 	Problem                    string    // why it is unknown whether anything is blocked; else ""
 }
 
 // NewReport matches an answer with a census that was taken after it, and before now.
 func NewReport(a *Answer, c Occupancy, now time.Time) *Report {
-	r := &Report{At: now, Waiting: c.Waiting, AtOwnLimit: c.AtOwnLimit, Inactive: c.Inactive, Running: c.Running, Partial: c.Partial}
+	r := &Report{At: now, Waiting: c.Waiting, AtOwnLimit: c.AtOwnLimit, SetAside: c.SetAside, Inactive: c.Inactive, Running: c.Running, Partial: c.Partial}
 	if !a.ValidAt(now) {
 		r.Problem = "no node has a recent answer from the server"
 		return r
 	}
 	r.AskedAt = a.AskedAt
-	m := matcher{answer: a, age: now.Sub(a.AskedAt), complete: !c.Partial && c.Elsewhere == 0, bySPID: map[SPID][]Connection{}}
+	m := matcher{answer: a, age: now.Sub(a.AskedAt), complete: !c.Partial && c.Elsewhere == 0, bySPID: map[SPID][]Connection{}, behind: c.Behind}
 	for _, conn := range c.Connections {
 		m.bySPID[conn.SPID] = append(m.bySPID[conn.SPID], conn)
 	}
@@ -129,15 +144,17 @@ func NewReport(a *Answer, c Occupancy, now time.Time) *Report {
 	for _, chain := range a.Chains {
 		switch b := m.blockerOf(chain); {
 		case b.isRoutine(c.Running):
-		case b.Connections > 0, b.Finding == OwnClient && !m.complete:
+		case b.Demand() > 0, b.Finding == OwnClient && !m.complete:
 			r.Blockers = append(r.Blockers, b)
 		default:
 			unrelated++
 		}
 	}
-	slices.SortStableFunc(r.Blockers, func(x, y Blocker) int { return cmp.Compare(y.Connections, x.Connections) })
+	slices.SortStableFunc(r.Blockers, func(x, y Blocker) int { return cmp.Compare(y.Demand(), x.Demand()) })
 	switch {
 	case len(r.Blockers) > 0:
+	case c.SetAside > 0:
+		r.Problem = "requests are set aside, and their blocker is changing or has just finished"
 	case c.Elsewhere > 0:
 		r.Problem = "some connections are not to the server that was asked"
 	case unrelated > 0 && c.Partial, unrelated == maxChains:
@@ -146,7 +163,7 @@ func NewReport(a *Answer, c Occupancy, now time.Time) *Report {
 	return r
 }
 
-// Head returns the blocker with the most connections that still blocks, or nil. r may be nil.
+// Head returns the blocker with the largest Demand that still blocks, or nil. r may be nil.
 func (r *Report) Head() *Blocker {
 	if r == nil {
 		return nil
@@ -166,6 +183,7 @@ type matcher struct {
 	age      time.Duration // a state that the census found to be older than this began before the query
 	complete bool          // bySPID has every connection that is in use
 	bySPID   map[SPID][]Connection
+	behind   map[SPID]int
 }
 
 func (m matcher) blockerOf(c Chain) Blocker {
@@ -174,12 +192,17 @@ func (m matcher) blockerOf(c Chain) Blocker {
 		b.Finding = Deadlock
 	}
 	b.Unchanged = b.Finding == OwnClient && b.InactiveSince != 0 && b.Idle > m.age
+	if !c.Cycle { // the head of a cycle is also a waiter
+		b.SetAside = m.behind[c.Head]
+	}
 	for _, spid := range c.Waiters {
+		b.SetAside += m.behind[spid] // such as a schema change
 		if slices.ContainsFunc(m.bySPID[spid], func(conn Connection) bool { return conn.InUse }) {
 			b.blocked = append(b.blocked, spid)
 		}
 	}
 	b.Connections = len(b.blocked)
+	b.Requests += b.SetAside
 	if c.SchemaChange != 0 {
 		b.SchemaChange = new(m.ownerOf(c.SchemaChange))
 	}

@@ -17,14 +17,14 @@ func (b Blocker) mayTimeOut() bool {
 // max_connections. The blocker that has been idle longest is first, because that order does not change with the load.
 // r may be nil.
 func (r *Report) Candidates(limit int) []Blocker {
-	if r == nil || r.Waiting == 0 {
+	if r == nil || r.Waiting+r.SetAside == 0 {
 		return nil
 	}
 	idle := selectBlockers(r.Blockers, Blocker.mayTimeOut)
-	all := selectBlockers(idle, func(b Blocker) bool { return Stalls(b.Connections, limit) })
+	all := selectBlockers(idle, func(b Blocker) bool { return Stalls(b.Demand(), limit) })
 	if len(all) == 0 && !r.allWaitForOwnLimits() && r.isStalledBy(idle) {
-		longest := idle[0].Connections
-		all = selectBlockers(idle, func(b Blocker) bool { return 2*b.Connections >= longest })
+		longest := idle[0].Demand()
+		all = selectBlockers(idle, func(b Blocker) bool { return 2*b.Demand() >= longest })
 	}
 	slices.SortFunc(all, func(x, y Blocker) int {
 		return cmp.Or(cmp.Compare(x.InactiveSince, y.InactiveSince), cmp.Compare(x.SPID, y.SPID))
@@ -32,8 +32,8 @@ func (r *Report) Candidates(limit int) []Blocker {
 	return all
 }
 
-// allWaitForOwnLimits reports whether every waiting client is at its tenant's or user's limit. The pool may then be
-// nearly empty, and one blocked request may be the only one that runs.
+// allWaitForOwnLimits reports whether every client that waits for a connection, if any, is at its tenant's or user's
+// limit. The pool may then be nearly empty, and one blocked request may be the only one that runs.
 func (r *Report) allWaitForOwnLimits() bool { return r.AtOwnLimit >= r.Waiting }
 
 // isStalledBy reports whether the blockers together block three quarters of the running requests. That needs every

@@ -46,6 +46,28 @@ func (s *scene) candidates() (places []int) {
 
 func atOwnLimit(s *scene) { s.census.AtOwnLimit = s.census.Waiting }
 
+// setAside adds requests to the first chain, and empties the queue.
+func setAside(n int) func(*scene) {
+	return func(s *scene) {
+		s.census.Waiting = 0
+		s.census.Add(Occupancy{SetAside: n, Behind: map[SPID]int{firstHead: n}})
+	}
+}
+
+func TestRequestsBehindASchemaChangeBelongToItsChain(t *testing.T) {
+	s := newStall(0, 2, 3)
+	s.waits[0].Type = "LCK_M_SCH_M"
+	var peer Occupancy
+	if err := json.Unmarshal([]byte(`{"set_aside": 9, "behind": {"51": 5, "1000": 3, "7": 1}}`), &peer); err != nil {
+		t.Fatal(err)
+	}
+	s.census.Add(peer)
+	r := s.report(0)
+	if head := r.Head(); head.SPID != firstHead || head.SetAside != 8 || head.Requests != 10 || head.Connections != 2 || r.Blockers[1].SetAside != 0 {
+		t.Errorf("%+v", r.Blockers)
+	}
+}
+
 func TestCandidates(t *testing.T) {
 	silent := func(s *scene) { s.census.Partial = true }
 	for name, tc := range map[string]struct {
@@ -64,6 +86,8 @@ func TestCandidates(t *testing.T) {
 		"a silent node":                       {newStall(0, 10, 12).with(silent), nil},
 		"a silent node, and a quarter":        {newStall(0, 13).with(silent), []int{0}},
 		"nobody waits":                        {newStall(0, 10, 12).with(func(s *scene) { s.census.Waiting = 0 }), nil},
+		"a quarter, mostly set aside":         {newStall(30, 1).with(setAside(12)), []int{0}},
+		"few set aside, in a quiet pool":      {newStall(0, 1).with(setAside(11)), nil},
 		"a tenant's limit":                    {newStall(0, 10, 12).with(atOwnLimit), nil},
 		"a tenant's limit, and a quarter":     {newStall(0, 13).with(atOwnLimit), []int{0}},
 		"one blocker is working":              {newStall(0, 10, 12).with(func(s *scene) { s.head().Client.InactiveSince = 0 }), nil},

@@ -62,6 +62,8 @@ func (r *Report) DescribeTimeout(b Blocker, limit int, timeout time.Duration) st
 	switch place := slices.IndexFunc(candidates, b.Is); {
 	case !b.mayTimeOut():
 		return ""
+	case len(candidates) == 0 && r.Waiting == 0:
+		return " idle_blocker_timeout does not apply below a quarter of max_connections while no client waits for a connection."
 	case len(candidates) == 0 && r.Partial:
 		return " idle_blocker_timeout does not apply below a quarter of max_connections while a node does not respond."
 	case len(candidates) == 0 && r.allWaitForOwnLimits():

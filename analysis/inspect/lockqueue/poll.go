@@ -1,11 +1,9 @@
 package lockqueue
 
 import (
-	"errors"
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/analysis/inspect/lockqueue/policy"
 )
@@ -20,9 +18,9 @@ type candidate struct {
 func (q *Queue) poll() {
 	began := time.Now()
 	conns, err := q.options.List(q.ctx)
-	if err == nil && (q.Len() > 0 || mayHaveQueue(conns, began)) {
+	if err == nil && (q.isActive() || mayHaveQueue(conns, began)) {
 		var a *blocking.Answer
-		if a, err = q.options.Ask(q.ctx); err == nil {
+		if a, err = q.options.Ask(q.ctx); a != nil {
 			began = a.AskedAt // without the wait for the connection
 			q.apply(a, conns)
 		}
@@ -30,7 +28,7 @@ func (q *Queue) poll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	if err != nil && !errors.Is(err, inspect.ErrNotAsked) { // that is routine while another query has the connection
+	if err != nil {
 		q.policy.EndLines()
 		q.release(now)
 	}
@@ -49,9 +47,7 @@ func mayHaveQueue(conns []Conn, now time.Time) bool {
 func (q *Queue) apply(a *blocking.Answer, conns []Conn) {
 	waiters, candidates := q.waitersOf(a, conns)
 	for _, t := range q.observe(a, waiters) {
-		if c := candidates[t]; c.run.offerSentAt(c.sent, t) {
-			q.total.Add(1)
-		} else {
+		if c := candidates[t]; !c.run.offerSentAt(c.sent, t) {
 			t.Leave()
 		}
 	}
@@ -62,7 +58,7 @@ func (q *Queue) observe(a *blocking.Answer, waiters []policy.Waiter[*Ticket]) []
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	q.answeredAt = now
+	q.answeredAt, q.scope = now, a.Scope
 	cancel := q.policy.Observe(policy.Observation[*Ticket]{Waiters: waiters, Waits: a.Waits, Short: q.isShort(now) && q.options.Enabled()}, now)
 	for _, t := range cancel {
 		t.mayReturn.Store(false)

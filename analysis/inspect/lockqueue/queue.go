@@ -5,7 +5,6 @@ package lockqueue
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
@@ -17,8 +16,8 @@ const (
 	// interval is the time between the server's queries.
 	interval = 100 * time.Millisecond
 	// shortageMemory is how long a pool counts as short after a wait for a connection. A nearly full pool has brief
-	// waits that a sample would miss.
-	shortageMemory = time.Second
+	// waits that a sample would miss, and other nodes report theirs only every second.
+	shortageMemory = 2 * time.Second
 )
 
 // Conn is a server connection that a client uses.
@@ -34,7 +33,8 @@ type Options struct {
 	Enabled func() bool
 	// List returns the connections that clients use.
 	List func(context.Context) ([]Conn, error)
-	// Ask is like inspect.Inspector.AskBlockers.
+	// Ask returns the server's lock waits. It returns nil without an error if it cannot ask now, as while another query has
+	// the connection.
 	Ask func(context.Context) (*blocking.Answer, error)
 }
 
@@ -45,7 +45,6 @@ type Queue struct {
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
-	total   atomic.Uint64
 
 	mu         sync.Mutex
 	policy     policy.Policy[*Ticket]
@@ -55,6 +54,7 @@ type Queue struct {
 	polling    bool
 	nextPoll   time.Time
 	answeredAt time.Time
+	scope      blocking.Scope // of the last answer
 }
 
 // New returns an empty Queue.
@@ -86,8 +86,11 @@ func (q *Queue) SetWaiting(waiting bool) {
 	q.waiting = waiting
 }
 
-// NoteShortage reports that a client of another process waits for a connection.
+// NoteShortage reports that a client of any process has a lasting wait for a connection. q may be nil.
 func (q *Queue) NoteShortage() {
+	if q == nil {
+		return
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.noteShortage()
@@ -123,12 +126,12 @@ func (q *Queue) step(now time.Time) bool {
 		q.policy.EndLines()
 	}
 	q.release(now)
-	if q.watching = q.isShort(now) || q.policy.Len() > 0 || q.polling; q.watching && !q.polling && !now.Before(q.nextPoll) {
-		q.polling = q.policy.Len() > 0 || q.isShort(now) && q.options.Enabled()
-		if q.polling {
-			q.workers.Go(q.poll)
-		}
+	needed := q.policy.Active() || q.isShort(now) && q.options.Enabled()
+	if needed && !q.polling && !now.Before(q.nextPoll) {
+		q.polling = true
+		q.workers.Go(q.poll)
 	}
+	q.watching = needed || q.polling || q.waiting
 	return q.watching
 }
 
@@ -153,25 +156,18 @@ func (q *Queue) isBlocked(t *Ticket) bool {
 	return q.policy.Blocked(t)
 }
 
-// Len returns the number of requests that are aside. q may be nil.
-func (q *Queue) Len() int {
+func (q *Queue) isActive() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.policy.Active()
+}
+
+// Behind returns how many requests are aside for each blocker, and the scope of these session IDs. q may be nil.
+func (q *Queue) Behind() (map[blocking.SPID]int, blocking.Scope) {
 	if q == nil {
-		return 0
+		return nil, blocking.Scope{}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.policy.Len()
+	return q.policy.Behind(), q.scope
 }
-
-// Behind returns how many requests are aside for each waiter that remains on the server. q may be nil.
-func (q *Queue) Behind() map[blocking.SPID]int {
-	if q == nil {
-		return nil
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.policy.Behind()
-}
-
-// Total returns how often a request has been set aside.
-func (q *Queue) Total() uint64 { return q.total.Load() }

@@ -28,10 +28,13 @@ func (t *Ticket) Return() {
 	sleep.Wake(t.wake)
 }
 
-// Blocked reports whether the request is aside, and the server's last answer has shown that its blocker still blocks. t
-// may be nil.
+// Blocked reports whether the request still waits for a lock according to the server's last answer, either aside or
+// after its return. t may be nil.
 func (t *Ticket) Blocked() bool {
-	return t.isAside() && (t.queue == nil || t.queue.isBlocked(t))
+	if t == nil || t.queue == nil {
+		return t.isAside()
+	}
+	return t.queue.isBlocked(t)
 }
 
 func (t *Ticket) isAside() bool { return t != nil && !t.MayReturn() }

@@ -10,7 +10,9 @@ func attachBlockers(n *Node) {
 	inspected := func() (all []blockers.Bucket) {
 		for _, b := range n.bucketList() {
 			if p := b.pool; p.inspector.Enabled() {
-				all = append(all, blockers.Bucket{ID: b.ID, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Ask: p.inspector.AskBlockers, Watch: &p.blockers})
+				all = append(all, blockers.Bucket{
+					ID: b.ID, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Ask: p.inspector.AskBlockers, LockQueue: p.lockQueue, Watch: &p.blockers,
+				})
 			}
 		}
 		return all

@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
 )
@@ -25,7 +27,13 @@ func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref]) *lockqueue.Que
 			}
 			return inUse, err
 		},
-		Ask: p.inspector.AskBlockers,
+		Ask: func(ctx context.Context) (*blocking.Answer, error) {
+			a, err := p.inspector.AskBlockers(ctx)
+			if errors.Is(err, inspect.ErrNotAsked) {
+				return nil, nil
+			}
+			return a, err
+		},
 	})
 }
 

@@ -190,6 +190,7 @@ type BucketMetrics struct {
 
 	paused        pausedWaits
 	delayed       atomic.Int64 // see BeginDelay
+	lockWaits     lockWaits
 	extendedWaits atomic.Int64 // requests that wait beyond queue_timeout outside the bucket's queue
 }
 

@@ -3,6 +3,7 @@ package client
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/internal/wait"
@@ -35,9 +36,14 @@ func (m *BucketMetrics) PausedWaits() int64 {
 }
 
 // BeginDelay counts a request that waits outside the bucket's queue, and reports whether EndDelay must follow. Waits for CPU
-// time, a pause or a lock have their own counts. A request that has its backend counts only while the server fails it.
+// time and for a pause have their own counts. A request that has its backend counts only while the server fails it.
 func (m *BucketMetrics) BeginDelay(why wait.Reason, hasBackend bool) bool {
-	if why == wait.CPU || why == wait.ClientPaused || why == wait.Lock || hasBackend && why != wait.ServerError {
+	if why == wait.Lock {
+		m.lockWaits.current.Add(1)
+		m.lockWaits.total.Add(1)
+		return true
+	}
+	if why == wait.CPU || why == wait.ClientPaused || hasBackend && why != wait.ServerError {
 		return false
 	}
 	m.delayed.Add(1)
@@ -46,11 +52,25 @@ func (m *BucketMetrics) BeginDelay(why wait.Reason, hasBackend bool) bool {
 
 // EndDelay ends a wait that BeginDelay has counted.
 func (m *BucketMetrics) EndDelay(why wait.Reason, begun time.Time) {
+	if why == wait.Lock {
+		m.lockWaits.current.Add(-1)
+		return
+	}
 	m.delayed.Add(-1)
 	if why == wait.Lookup && m.CodeWait != nil {
 		m.CodeWait.Update(time.Since(begun).Seconds())
 	}
 }
+
+// lockWaits counts the requests that are set aside. They are not waiting clients, because more connections would not
+// help them.
+type lockWaits struct{ current, total atomic.Int64 }
+
+// SetAside returns the number of requests that are set aside until a lock is free.
+func (m *BucketMetrics) SetAside() int64 { return m.lockWaits.current.Load() }
+
+// SetAsideTotal returns how often a request has been set aside.
+func (m *BucketMetrics) SetAsideTotal() int64 { return m.lockWaits.total.Load() }
 
 // WaitingOutsideQueue returns the number of waiting requests that the bucket's governor does not count.
 func (m *BucketMetrics) WaitingOutsideQueue() int64 { return m.delayed.Load() + m.PausedWaits() }

@@ -183,7 +183,7 @@ func (s Status) Standing() (st Standing, ok bool) {
 // Doing returns why the client holds or awaits a backend; ok is false if it does neither.
 func (s Status) Doing() (d Doing, ok bool) {
 	u := &s.Usage
-	if s.Tenant.Bucket == "" || s.Phase == phase.Done || !u.Attached && u.Statement.Shape == nil {
+	if s.Tenant.Bucket == "" || s.Phase == phase.Done || !u.Attached && (u.Statement.Shape == nil || u.Reason == wait.Lock) {
 		return d, false
 	}
 	d = Doing{

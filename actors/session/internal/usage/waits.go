@@ -60,7 +60,7 @@ func (m *Meter) EndWait(g bucket.Grant, at time.Time) {
 	m.waits.end(now, g)
 }
 
-// EndWaitFor ends the wait that BeginWaitFor began, which counts as time in the queue.
+// EndWaitFor ends the wait that BeginWaitFor began, which counts as time in the queue unless it was for a lock.
 func (m *Meter) EndWaitFor() {
 	now := m.now()
 	m.mu.Lock()
@@ -92,7 +92,8 @@ func (m *Meter) Settle() (longest time.Duration) {
 // end splits the current wait into time in the queue and time for a server login. It returns the
 // whole wait, and the part in the queue.
 func (w *waits) end(now time.Duration, g bucket.Grant) (took, queued time.Duration) {
-	if w.since == 0 {
+	if w.since == 0 || w.why.Reason() == wait.Lock { // a direct connection would wait for the lock too
+		w.since, w.why = 0, 0
 		return 0, 0
 	}
 	took, login := now-w.since, w.login

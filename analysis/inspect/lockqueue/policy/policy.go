@@ -66,6 +66,7 @@ type Policy[T comparable] struct {
 	requests map[T]*request[T]
 	aside    []*request[T]           // in the order of their arrival
 	lines    map[blocking.SPID]*line // those that have not ended, by blocker
+	blocked  map[T]bool              // the returned requests that wait on the server
 	returns  returns[T]
 }
 
@@ -74,8 +75,10 @@ func (p *Policy[T]) Observe(o Observation[T], now time.Time) (cancel []T) {
 	waiters := slices.DeleteFunc(slices.Clone(o.Waiters), func(w Waiter[T]) bool { return p.isAside(w.Request) })
 	slices.SortStableFunc(waiters, func(x, y Waiter[T]) int { return x.Arrived.Compare(y.Arrived) })
 	p.renewLines(waiters)
+	p.blocked = map[T]bool{}
 	for _, w := range waiters {
 		if r := p.requests[w.Request]; r != nil && w.Waited >= MinWait {
+			p.blocked[r.id] = true
 			p.blockedAgain(r, p.lines[w.Blocker], now)
 		}
 	}
@@ -155,6 +158,7 @@ func (p *Policy[T]) setAside(w Waiter[T], l *line, now time.Time) {
 		p.requests[r.id] = r
 	}
 	r.line, r.direct, r.returnedAt = l, w.Direct, time.Time{}
+	delete(p.blocked, r.id)
 	r.scheduleTrial(now)
 	l.size++
 	at := len(p.aside)
@@ -175,7 +179,7 @@ func (p *Policy[T]) EndLines() {
 	for _, l := range p.lines {
 		l.ended = true
 	}
-	p.lines = nil
+	p.lines, p.blocked = nil, nil
 }
 
 // Clear forgets all requests, and returns those that were aside.
@@ -198,6 +202,7 @@ func (p *Policy[T]) Remove(id T) {
 	}
 	p.returns.remove(r)
 	delete(p.requests, id)
+	delete(p.blocked, id)
 }
 
 func (p *Policy[T]) isAside(id T) bool {
@@ -205,19 +210,21 @@ func (p *Policy[T]) isAside(id T) bool {
 	return r != nil && r.returnedAt.IsZero()
 }
 
-// Blocked reports whether a request is aside, and the wait that stands for it has not ended.
-func (p *Policy[T]) Blocked(id T) bool { return p.isAside(id) && !p.requests[id].line.ended }
+// Blocked reports whether the last answer has shown a wait of the request, or the wait that stands for it.
+func (p *Policy[T]) Blocked(id T) bool {
+	return p.isAside(id) && !p.requests[id].line.ended || p.blocked[id]
+}
 
-// Len returns the number of requests that are aside.
-func (p *Policy[T]) Len() int { return len(p.aside) }
+// Active reports whether further answers are needed, even in a pool with room.
+func (p *Policy[T]) Active() bool {
+	return len(p.aside) > 0 || len(p.blocked) > 0 || len(p.returns.inOrder) > 0 || p.returns.trial != nil
+}
 
-// Behind returns how many requests are aside for each waiter that remains on the server.
+// Behind returns how many requests are aside for each blocker.
 func (p *Policy[T]) Behind() map[blocking.SPID]int {
 	counts := map[blocking.SPID]int{}
-	for _, l := range p.lines {
-		if l.size > 0 {
-			counts[l.watched] = l.size
-		}
+	for _, r := range p.aside {
+		counts[r.line.blocker]++
 	}
 	return counts
 }

@@ -18,8 +18,12 @@ func (v view) headBlockers(s Snapshot) *section {
 		if !h.Confirmed {
 			return "", nil
 		}
-		details = v.indented(fmt.Sprintf("The server confirms that it blocks %s, on %d of the bucket's connections. %s",
-			plural.Count(h.BlockedRequests, "request"), h.BlockedConnections, h.Remedy))
+		setAside := ""
+		if h.SetAside > 0 {
+			setAside = fmt.Sprintf(" Sluice has set aside %d of the requests, to free their connections.", h.SetAside)
+		}
+		details = v.indented(fmt.Sprintf("The server confirms that it blocks %s, on %d of the bucket's connections.%s %s",
+			plural.Count(h.BlockedRequests, "request"), h.BlockedConnections, setAside, h.Remedy))
 		if h.KillCommand != "" {
 			details = append(details, v.indented("This console command disconnects it, unless it has continued since:")...)
 			details = append(details, indent+status.Printable(h.KillCommand)) // not wrapped, so that it can be copied

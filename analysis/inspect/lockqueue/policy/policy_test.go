@@ -1,0 +1,142 @@
+package policy
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/analysis/inspect/blocking"
+)
+
+// scene numbers its requests in the order of their arrival. A request's number is also its session ID.
+type scene struct {
+	*testing.T
+	Policy[int]
+	now time.Time
+}
+
+const editor, otherEditor blocking.SPID = 900, 901
+
+func behind(blocker blocking.SPID, waited time.Duration, ids ...int) (all []Waiter[int]) {
+	for _, id := range ids {
+		all = append(all, Waiter[int]{
+			Block: blocking.Block{Blocker: blocker, Direct: blocker, Waited: waited},
+			SPID:  blocking.SPID(id), Request: id, Arrived: time.Unix(0, int64(id)), Running: waited,
+		})
+	}
+	return all
+}
+
+// newLine returns a scene in which request 1 has waited for a second, and 2 to 9 are aside.
+func newLine(t *testing.T) *scene {
+	s := &scene{T: t, now: time.Unix(1, 0)}
+	s.expectCancels(true, behind(editor, time.Second, 9, 8, 7, 6, 5, 4, 3, 2, 1), 2, 3, 4, 5, 6, 7, 8, 9)
+	s.expectReturns()
+	return s
+}
+
+func (s *scene) expectCancels(short bool, waiters []Waiter[int], want ...int) {
+	s.Helper()
+	waits := func(spid blocking.SPID) bool {
+		return slices.ContainsFunc(waiters, func(w Waiter[int]) bool { return w.SPID == spid })
+	}
+	if got := s.Observe(Observation[int]{waiters, waits, short}, s.now); !slices.Equal(got, want) {
+		s.Fatalf("canceled %v, want %v", got, want)
+	}
+}
+
+func (s *scene) expectReturns(want ...int) {
+	s.Helper()
+	if got := s.Release(s.now); !slices.Equal(got, want) {
+		s.Fatalf("%v returned, want %v", got, want)
+	}
+}
+
+func TestWhatStaysOnTheServer(t *testing.T) {
+	s := &scene{T: t}
+	s.expectCancels(false, behind(editor, time.Second, 1, 2))
+	waiters := slices.Concat(behind(editor, time.Second, 1, 2, 3, 4, 5), behind(editor, MinWait-1, 6), behind(otherEditor, time.Second, 7))
+	waiters[0].Request = 0
+	waiters[2].Request = 0
+	waiters[3].Running = 2 * time.Second
+	waiters[4].ChangesSchema = true
+	s.expectCancels(true, waiters, 2)
+	s.expectCancels(false, slices.Concat(behind(editor, 2*time.Second, 1, 2, 8), behind(otherEditor, time.Second, 7, 9)), 8)
+}
+
+func TestEndOfTheWatchedWait(t *testing.T) {
+	for name, waiters := range map[string][]Waiter[int]{
+		"it has ended":             nil,
+		"only a newcomer waits":    behind(editor, time.Second, 10),
+		"its session ID is reused": behind(editor, time.Millisecond, 1),
+		"it has another blocker":   behind(otherEditor, 2*time.Second, 1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newLine(t)
+			s.expectCancels(true, waiters)
+			if s.Blocked(9) {
+				t.Error("a request still counts as blocked")
+			}
+			s.expectReturns(2, 3, 4, 5)
+			s.Remove(3)
+			s.Remove(6)
+			s.expectReturns(7)
+			s.now = s.now.Add(settleTime)
+			s.expectReturns(8, 9)
+		})
+	}
+}
+
+func TestReturnStopsWhenOneBlocksAgain(t *testing.T) {
+	s := newLine(t)
+	s.EndLines()
+	s.expectReturns(2, 3, 4, 5)
+	s.Remove(2)
+	s.expectCancels(false, slices.Concat(behind(editor, time.Second, 10), behind(editor, MinWait, 3, 4, 5)), 4, 5, 10)
+	s.expectReturns()
+	if !s.Blocked(3) || !s.Blocked(9) || s.Behind()[editor] != 7 {
+		t.Errorf("blocked: %t and %t; aside: %v", s.Blocked(3), s.Blocked(9), s.Behind())
+	}
+	s.expectCancels(false, nil)
+	s.expectReturns(4, 5, 6, 7)
+}
+
+func TestAnotherBlockerDoesNotDetainTheRest(t *testing.T) {
+	s := newLine(t)
+	s.EndLines()
+	s.expectReturns(2, 3, 4, 5)
+	s.expectCancels(false, behind(otherEditor, MinWait, 2))
+	s.expectReturns(6)
+	s.Remove(6)
+	s.expectReturns(7)
+	s.expectCancels(false, behind(otherEditor, MinWait, 2, 7), 7)
+	s.expectReturns()
+	s.now = s.now.Add(trialPause)
+	s.expectReturns(8)
+}
+
+func TestLockOfAWaiterInTheChain(t *testing.T) {
+	s := &scene{T: t, now: time.Unix(1, 0)}
+	waiters := behind(editor, time.Second, 1, 2, 3)
+	waiters[1].Request = 0
+	waiters[2].Direct = 2
+	s.expectCancels(true, waiters, 3)
+	s.expectCancels(true, waiters[:2])
+	s.expectReturns()
+	s.expectCancels(true, waiters[:1])
+	s.expectReturns(3)
+}
+
+func TestRequestsAreLimited(t *testing.T) {
+	var p Policy[int]
+	ids := make([]int, maxRequests+10)
+	for i := range ids {
+		ids[i] = i + 1
+	}
+	if canceled := p.Observe(Observation[int]{Waiters: behind(-2, time.Second, ids...), Short: true}, time.Unix(1, 0)); len(canceled) != maxRequests {
+		t.Errorf("canceled %d", len(canceled))
+	}
+	if aside := p.Clear(); len(aside) != maxRequests || p.Active() {
+		t.Errorf("%d were aside; active: %t", len(aside), p.Active())
+	}
+}
