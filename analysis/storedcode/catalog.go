@@ -52,7 +52,8 @@ type catalog struct {
 	otherSearches  []*otherSearch       // the searches of other databases that the catalog uses or has used
 	prefetch       prefetchState        // when to prefetch names used in other databases; reset by a code change
 	evicted        bool
-	checkDue       bool // the read task's next run also checks for code changes
+	checkDue       bool          // the read task's next run also checks for code changes
+	checkAskedAt   time.Duration // when Client.Undo last set checkDue, since clockStart
 
 	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run
 	preload      preload

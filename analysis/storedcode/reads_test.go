@@ -49,6 +49,7 @@ type readRig struct {
 	lookupTime  time.Duration
 	rewrite     *strings.Replacer        // changes the queries of workers; may be nil
 	fetched     func(definitions string) // may be nil
+	onQuery     func(Query)              // may be nil
 }
 
 type readConn struct {
@@ -80,6 +81,9 @@ func (c readConn) Query(ctx context.Context, q Query) ([]string, error) {
 				return nil, ctx.Err()
 			}
 		}
+	}
+	if c.rig.onQuery != nil {
+		c.rig.onQuery(q)
 	}
 	if c.rig.rewrite != nil {
 		q.Text = c.rig.rewrite.Replace(q.Text)

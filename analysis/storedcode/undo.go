@@ -149,7 +149,9 @@ func (w *readWalk) awaitsCheckForUndo(v *View, name nameUse) bool {
 	if w.undo == nil || name.Access != readonly.Calls && !name.Access.Writes() || c.turn.confirmed.After(w.read.firstUse) {
 		return false
 	}
-	c.checkDue = true
+	if !c.read.running() || !clockStart.Add(c.checkAskedAt).After(w.read.firstUse) { // the requests of one stall share a check
+		c.checkDue, c.checkAskedAt = true, time.Since(clockStart)
+	}
 	w.submit(v, &c.read)
 	return true
 }

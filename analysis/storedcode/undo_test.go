@@ -1,10 +1,13 @@
 package storedcode
 
 import (
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 var undoObjects = []string{
@@ -112,6 +115,37 @@ func TestUndoSeesChangesThatBypassSluice(t *testing.T) {
 		r.change("DROP TABLE late", "CREATE TABLE late (id int IDENTITY, a int)")
 		advanceTime(uncheckedLifetime)
 		expect("its new identity column", "INSERT late (a) VALUES (1)", Undo{})
+	})
+}
+
+func TestBlockedWritesShareACheck(t *testing.T) {
+	withReadRig(t, func(r *readRig) {
+		r.undo("DELETE t")
+		var checks atomic.Int32
+		var all sync.WaitGroup
+		sent, v := time.Now(), statement.Judge{}.ForUndo().Batch(utf16Of("DELETE t"), true, statement.Settings{})
+		advanceTime(100 * time.Millisecond)
+		r.onQuery = func(q Query) {
+			if q.Kind == roundtrip.CatalogStamp {
+				checks.Add(1)
+				<-time.After(20 * time.Millisecond)
+			}
+		}
+		for i := range 10 {
+			all.Go(func() {
+				k := &readTransaction{rig: r}
+				k.analyze("DELETE t")
+				defer k.Close()
+				<-time.After(time.Duration(i) * time.Millisecond)
+				if got := k.Undo(&v, sent, time.Now().Add(time.Second)); got != writesOnce {
+					t.Errorf("request %d: %+v", i, got)
+				}
+			})
+		}
+		all.Wait()
+		if n := checks.Load(); n != 1 {
+			t.Errorf("%d checks", n)
+		}
 	})
 }
 
