@@ -14,6 +14,9 @@ const headBlocker = "head-blocker"
 
 const riskOfGuessedBlocker = "sluice status cannot confirm a head blocker, and idle_blocker_timeout does not work."
 
+// How often and how many times a check asks for a lock wait that it has caused.
+const lockWaitPoll, maxLockWaitPolls = 50 * time.Millisecond, 40
+
 func blockerCheck() check {
 	c := inspectionCheck(headBlocker, "", riskOfGuessedBlocker, checkHeadBlocker)
 	c.title = "The server names the session for whose lock a request waits"
@@ -23,7 +26,6 @@ func blockerCheck() check {
 
 // checkHeadBlocker makes the probe wait for an application lock of the inspecting connection.
 func checkHeadBlocker(o inspectionProbe) {
-	const poll, maxPolls = 50 * time.Millisecond, 40
 	name, holder := newTable().name, o.inspector
 	lock := fmt.Sprintf("EXEC sp_getapplock '%s', 'Exclusive', 'Session', %d", name, (o.timeout / 2).Milliseconds())
 	o.batch("USE master") // as the holder has, because each database has its own application locks
@@ -39,11 +41,11 @@ func checkHeadBlocker(o inspectionProbe) {
 	}()
 	var err error
 	named := false
-	for polls := 0; polls < maxPolls && !named && err == nil; polls++ {
+	for polls := 0; polls < maxLockWaitPolls && !named && err == nil; polls++ {
 		select {
 		case <-ended:
-			polls = maxPolls
-		case <-time.After(poll):
+			polls = maxLockWaitPolls
+		case <-time.After(lockWaitPoll):
 			named, err = namesBlocker(holder, head, waiter)
 		}
 	}
@@ -61,6 +63,10 @@ func namesBlocker(asker *client, head, waiter blocking.SPID) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	found := slices.ContainsFunc(a.Chains, func(c blocking.Chain) bool { return c.Head == head && slices.Contains(c.Waiters, waiter) })
-	return found && a.Sessions[head].User != "", nil
+	return slices.ContainsFunc(a.Chains, blocks(head, waiter)) && a.Sessions[head].User != "", nil
+}
+
+// blocks returns a test for the chain in which waiter waits for head.
+func blocks(head, waiter blocking.SPID) func(blocking.Chain) bool {
+	return func(c blocking.Chain) bool { return c.Head == head && slices.Contains(c.Waiters, waiter) }
 }

@@ -20,7 +20,7 @@ const (
 // inspectionChecks test whether the query of pool.inspect_transactions correctly detects another session's writes
 // and locks.
 func inspectionChecks() []check {
-	return []check{
+	checks := []check{
 		inspectionCheck("inspect-read", "finds nothing after reads of a ##table", riskOfHeldConnection, onGlobalTable(checkInspectedReads)),
 		inspectionCheck("inspect-update-lock", "detects UPDLOCK on a ##table", riskOfLostWork, onGlobalTable(checkInspectedLock)),
 		inspectionCheck("inspect-global-table", "detects a write to a ##table", riskOfLostWork, onGlobalTable(func(o inspectionProbe, table object) {
@@ -37,6 +37,7 @@ func inspectionChecks() []check {
 		}),
 		inspectionCheck("inspect-confirmation", "is confirmed only in the inspected transaction", riskOfLostWork, onGlobalTable(checkInspectionConfirmed)),
 	}
+	return append(checks, blockedRequestChecks()...)
 }
 
 // scratchInspectionChecks are the inspection checks that need permanent objects.
@@ -70,7 +71,7 @@ type inspectionProbe struct {
 
 func inspectionCheck(id, title, consequence string, run func(inspectionProbe)) check {
 	return check{id: id, title: "Transaction inspection " + title, consequence: consequence, remedy: noInspection, run: func(p *probe) {
-		other, err := p.dial(p.conn.Answer.Database)
+		other, err := p.dialInspector()
 		if err != nil {
 			p.err = err
 			return

@@ -42,6 +42,8 @@ type probe struct {
 	warningRemedy remedy
 	// dial opens another connection, with the same login, to a database.
 	dial func(database string) (*client, error)
+	// dialInspector opens one like that of a bucket's login, which never uses TDS 7.1.
+	dialInspector func() (*client, error)
 }
 
 func (p *probe) hasOutcome() bool { return p.status != "" || p.err != nil }
@@ -124,6 +126,7 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 		other.Database = database
 		return dial(ctx, other, version, o.Timeout)
 	}}
+	p.dialInspector = func() (*client, error) { return dial(ctx, s, tds.V74, o.Timeout) }
 	c.run(&p)
 	p.decide(Passed, "")
 	if p.status == "" {

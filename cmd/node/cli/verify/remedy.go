@@ -40,9 +40,11 @@ var (
 	pauseForMoves      = remedy{"Pause a database before you move it.", Safe, Safe, "", ""}
 	setUpKerberos      = remedy{"Correct the setup as the finding says. SQL logins are not affected.", Safe, Safe, "", ""}
 	noInspection       = remedy{"Leave pool.inspect_transactions off.", Safe, Safe, "pool.inspect_transactions", "false"}
-	limitedInspection  = remedy{"You can set pool.inspect_transactions. Allow a connection for each such transaction that stays open.", Safe, Safe, "", ""}
-	noBlockerTimeout   = remedy{"Leave proxy.idle_blocker_timeout off, and confirm blockers on the server.", Safe, Safe, "proxy.idle_blocker_timeout", "0"}
-	listProcedures     = remedy{
+	// noInspectionForTDS71 differs from noInspection in that a server without TDS 7.1 still gets a verdict.
+	noInspectionForTDS71 = remedy{"Leave pool.inspect_transactions off if any program uses TDS 7.1.", Safe, Safe, "pool.inspect_transactions", "false"}
+	limitedInspection    = remedy{"You can set pool.inspect_transactions. Allow a connection for each such transaction that stays open.", Safe, Safe, "", ""}
+	noBlockerTimeout     = remedy{"Leave proxy.idle_blocker_timeout off, and confirm blockers on the server.", Safe, Safe, "proxy.idle_blocker_timeout", "0"}
+	listProcedures       = remedy{
 		"List the modules that leave no session state in pool.stateless_procedures.",
 		Safe, Limited, "", "",
 	}

@@ -68,7 +68,7 @@ func verdictOn(results []Result) *Verdict {
 	for _, r := range results {
 		switch {
 		case r.Status == Passed:
-		case r.remedy == noInspection:
+		case r.remedy == noInspection, r.remedy == noInspectionForTDS71 && r.Status != Skipped:
 			v.Inspection.lower(Unsafe, r)
 		case r.remedy == limitedInspection:
 			v.Inspection.lower(Limited, r)

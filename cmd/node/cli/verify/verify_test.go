@@ -109,7 +109,13 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		inspecting("entity_id >= 100", "entity_id <> 0", `expected "empty"`),
 		{violation{request: chain(noLocks.request, rewrite("database_transaction_log_record_count", "0"))}, `expected "not empty"`},
 	}
+	repeats := []failure{
+		{violation{request: ignoreReset}, "@@TRANCOUNT after the reset"},
+		{violation{request: replaceBatch(setImplicitTranOn, "SET NOCOUNT ON")}, "the rows after the reset"},
+		inspecting("MAX(wait_duration_ms)", "7", "growing duration"),
+	}
 	failures := map[string][]failure{
+		"inspect-blocked-request": repeats, "blocked-request-tds71": repeats[:2],
 		"inspect-read": {extraLocks}, "inspect-read-table": {extraLocks},
 		"inspect-update-lock": {noLocks}, "inspect-update-lock-table": {noLocks}, "inspect-global-table": {noLocks},
 		"inspect-temp-table": tempReports, "inspect-procedure-temp-table": tempReports,
