@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Runs the leak oracle, the test of whole transactions, the test of saved tables and the driver suites
-# against one external server. See "Testing against your own server" in docs/dev/testing.md.
+# Runs the leak oracle, the tests of whole transactions, saved tables and blocked requests, and the driver
+# suites against one external server. See "Testing against your own server" in docs/dev/testing.md.
 #
-#   external.sh                                               # all
-#   external.sh oracle|transactions|tables|drivers [GO-TEST-FLAG...]
+#   external.sh                                                       # all
+#   external.sh oracle|transactions|tables|blocked|drivers [GO-TEST-FLAG...]
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit
 
@@ -33,6 +33,10 @@ tables() {
   go_test "$@" -run '^TestFeatures$' ./backend/savedtables -tables.external
 }
 
+blocked() {
+  go_test "$@" ./cmd/node/testing/blocked -blocked.external
+}
+
 drivers() {
   local suites pattern
   read -ra suites <<<"${SUITES:-}"
@@ -41,17 +45,18 @@ drivers() {
 }
 
 case ${1:-} in
-  oracle | transactions | tables | drivers) "$@" ;;
+  oracle | transactions | tables | blocked | drivers) "$@" ;;
   '')
     status=0
     oracle || status=1
     transactions || status=1
     tables || status=1
+    blocked || status=1
     drivers || status=1
     exit $status
     ;;
   *)
-    echo "usage: external.sh [oracle|transactions|tables|drivers [GO-TEST-FLAG...]]" >&2
+    echo "usage: external.sh [oracle|transactions|tables|blocked|drivers [GO-TEST-FLAG...]]" >&2
     exit 2
     ;;
 esac

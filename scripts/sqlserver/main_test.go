@@ -235,9 +235,10 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 		need(t, "/usr/bin/python3")
 		// Skip the variants of the leak oracle and of whole transactions, which take most of the time and have their own tests.
 		x := newTrial(t, emulator, "STATEMENTS=50", "SEEDS=1", "CASES=login/second tran/api-isolation-snapshot",
-			"GOFLAGS="+os.Getenv("GOFLAGS")+" -skip=LeakOracle.|LeakCancelled|ScarcePool|AccentInsensitive|WholeTransactions/=false,|WholeTransactions/=true$")
+			"GOFLAGS="+os.Getenv("GOFLAGS")+" -skip=LeakOracle.|LeakCancelled|ScarcePool|AccentInsensitive|WholeTransactions/=false,|WholeTransactions/=true$"+
+				"|OnlyItsWaiters/^[^w]") // this emulator blocks only writers
 		x.start()
-		x.finish(0, "**PASSED. Steps: 9 passed.**", "cases, no difference after a restore",
+		x.finish(0, "**PASSED. Steps: 10 passed.**", "2 scenarios passed, 0 skipped", "cases, no difference after a restore",
 			"| sluice verify with the AWS guide's grants | passed |", "inspection: safe",
 			"| sluice verify as app | passed |", "never succeeded: CREATE", "| Sluice | 1.2.3 |", "| Server | Microsoft SQL Server 2022",
 			"| Image | example/sql:2025 |", "sha256:1234", `STATEMENTS="50"`,

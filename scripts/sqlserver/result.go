@@ -181,6 +181,24 @@ func savedTablesResult(run *testRun) result {
 	return res
 }
 
+// blockedResult is inconclusive if a scenario was skipped, because the server did not block its requests.
+func blockedResult(run *testRun) result {
+	res := run.resultFor("TestLockDelaysOnlyItsWaiters")
+	if res.Status != passed {
+		return res
+	}
+	counts := map[status]int{}
+	for _, t := range run.tests[1:] {
+		counts[t.status]++
+		if t.status == skipped {
+			res.Status = inconclusive
+			res.attach(t.name, t.skipReason())
+		}
+	}
+	res.Summary = fmt.Sprintf("%d scenarios passed, %d skipped", counts[passed], counts[skipped])
+	return res
+}
+
 var caseCounts = regexp.MustCompile(`drivers: (\d+ passed, \d+ failed, \d+ skipped(?:, \d+ inconclusive)?)`)
 
 func suiteResult(suite string, run *testRun) result {

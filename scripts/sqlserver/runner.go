@@ -17,6 +17,7 @@ const (
 	oracleTimeout       = 2 * time.Hour
 	transactionsTimeout = time.Hour
 	tablesTimeout       = 20 * time.Minute
+	blockedTimeout      = 30 * time.Minute
 	suiteTimeout        = 45 * time.Minute
 )
 
@@ -49,6 +50,7 @@ func (r *runner) run(ctx context.Context) {
 		{"Leak oracle", r.oracle},
 		{"Whole transactions", r.transactions},
 		{"Saved tables", r.savedTables},
+		{"Blocked requests", r.blockedRequests},
 	}
 	for _, name := range r.suites {
 		tests = append(tests, step{suitePrefix + name, func(ctx context.Context) result { return r.suite(ctx, name) }})
@@ -184,6 +186,10 @@ func (r *runner) transactions(ctx context.Context) result {
 
 func (r *runner) savedTables(ctx context.Context) result {
 	return savedTablesResult(r.external(ctx, "tables", tablesTimeout))
+}
+
+func (r *runner) blockedRequests(ctx context.Context) result {
+	return blockedResult(r.external(ctx, "blocked", blockedTimeout))
 }
 
 func (r *runner) suite(ctx context.Context, name string) result {
