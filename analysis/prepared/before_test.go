@@ -72,3 +72,24 @@ func TestBeforeChangesTransaction(t *testing.T) {
 
 // Garbage returns the number of handles that are waiting to be freed with sp_unprepare.
 func (c *Cache) Garbage() int { return len(c.handlesToFree) }
+
+// sp_prepexec frees the handle that it is given, so one connection's handle must not reach the next.
+func TestRepeatedPrepExecHasNoHandleOfAnotherConnection(t *testing.T) {
+	s, one, two := rig(t, Limits{})
+	c := newClient(t, s)
+	oneHandle(t, c.do(one, prepExec("SELECT 1", nil)))
+	payload := message(c.v, 0, prepExec("SELECT 1", ptr(int32(0))))
+	original := bytes.Clone(payload)
+	r, err := Inspect(payload, true, c.v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	Decide(&r, &c.handles, nil)
+	for _, b := range []*backend{one, two} {
+		c.plan.Prepare(payload, &r, &c.handles, b.cache, c.scope, 0)
+		if hasHandle := !bytes.Equal(payload, original); hasHandle != (b == one) {
+			t.Errorf("the call has a server's handle: %t", hasHandle)
+		}
+		c.plan.NotRun()
+	}
+}

@@ -1,6 +1,7 @@
 package storedcode
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -42,6 +43,16 @@ type readSet struct {
 	// The lookups that the last resolve has requested.
 	unreadDatabases []string // the databases whose catalogs lack a footprint
 	attempt         progress
+}
+
+// Clone returns a copy that records further requests independently.
+func (r *Reads) Clone() *Reads {
+	if r.set == nil {
+		return new(Reads)
+	}
+	s := *r.set
+	s.pending, s.calls, s.unreadDatabases = slices.Clone(s.pending), maps.Clone(s.calls), slices.Clone(s.unreadDatabases)
+	return &Reads{&s}
 }
 
 // firstObstacle keeps the first obstacle that is noted. If full is set, analysis continues after an

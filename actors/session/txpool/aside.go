@@ -211,7 +211,7 @@ func (r checkout) awaitTicket() error {
 // still held. It returns nil if the request must count as skipped.
 func (r aside) timeOutAsOnServer() []byte {
 	c, w, want := r.client, &r.waits.lock, &r.analysis.want
-	if !w.waiting || !w.ticket.Blocked() || w.partway || want.MayBe(statement.XactAbort, false) {
+	if !w.ticket.Blocked() || w.partway || want.MayBe(statement.XactAbort, false) {
 		return nil
 	}
 	c.conn.LogTimeoutOnServer()

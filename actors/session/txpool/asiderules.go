@@ -20,8 +20,11 @@ type asideVerdict struct {
 
 // judge decides whether the running message may be set aside. That is the request, or the node's sp_prepare for it.
 func (r aside) judge() asideVerdict {
-	if !r.canSendAgain() || r.hasLockTimeout() || !r.keepsValues() || !r.mayLeaveBackend() {
+	if !r.canSendAgain() || r.hasLockTimeout() || !r.keepsValues() {
 		return asideVerdict{}
+	}
+	if may, pending := r.mayLeaveBackend(); !may {
+		return asideVerdict{pending: pending}
 	}
 	undo := undoOf(r.request)
 	if r.client.machine.Stage() == txstate.Preparing { // the request itself has not been sent
@@ -62,17 +65,17 @@ func (r aside) keepsValues() bool {
 }
 
 // mayLeaveBackend reports whether the client could have released its backend and its transaction before the request.
-func (r aside) mayLeaveBackend() bool {
+func (r aside) mayLeaveBackend() (may, pending bool) {
 	c := r.client
 	switch {
 	case !c.login.ReleasesTransactions(), c.state.OutOfStep(), c.state.PinnedBeyondTransaction(), c.state.MayBeAborted():
-		return false
+		return false, false
 	case c.machine.Free():
-		return true
+		return true, false
 	case !c.machine.Open(), r.msg.reset, r.resetAhead:
-		return false
+		return false, false
 	case c.state.InDoubt() && !r.beginsImplicitly(): // beginning again could create a transaction that the client does not have
-		return false
+		return false, false
 	}
 	return clientstate.SurvivesRollback(&c.state, c.conn.Age())
 }

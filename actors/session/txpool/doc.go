@@ -21,7 +21,8 @@
 //     that is uncertain. txstate.Machine.Fate then decides whether the client keeps the backend.
 //  7. Release (release.go) returns the backend. Only then does the client get the last packets.
 //
-// Steps 3 to 7 are one attempt, and a request that has not run may need several. To add to a step:
+// Steps 3 to 7 are one attempt, and a request that has not run, or that is set aside while it waits for
+// a lock (aside.go), needs several. To add to a step:
 //
 //   - Keep what describes a backend in type attempt, which starts empty each time.
 //   - Call request.analyze after anything that may have changed the text, the settings or stored code.

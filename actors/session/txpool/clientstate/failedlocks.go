@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/analysis/readonly"
-	"sluice.internal/sluice.git/analysis/storedcode"
 )
 
 // A locking read that has failed or timed out may leave locks, so its idle transaction is not released. But its client does
@@ -16,10 +15,7 @@ func (c *Conclusion) recordBesideFailedLocks(o readonly.Obstacle) {
 	s, open := c.state, &c.state.server.Open
 	switch failedLock := c.FailedRead && !o.BeyondLocks(); {
 	case failedLock && open.BesideFailedLocks == nil && s.obstacle == readonly.None:
-		inCode, condition := s.calls.code.CheckReads(&open.Reads)
-		if inCode == readonly.None && (condition == "" || !open.Reads.NeedsProof()) {
-			open.BesideFailedLocks = new(storedcode.Reads)
-		}
+		open.BesideFailedLocks = open.Reads.Clone()
 	case failedLock, open.BesideFailedLocks == nil:
 	case o == readonly.None:
 		s.calls.code.RecordReads(open.BesideFailedLocks, c.Verdict, c.Response.Error)
@@ -29,8 +25,9 @@ func (c *Conclusion) recordBesideFailedLocks(o readonly.Obstacle) {
 }
 
 // SurvivesRollback reports whether the client would lose nothing if its open transaction began again on another backend.
-// That is the rule for a backend that has failed, except that failed locking reads do not count.
-func SurvivesRollback(s *State, age time.Duration) bool {
+// That is the rule for a backend that has failed, except that failed locking reads do not count. pending means that a
+// lookup may still change the answer.
+func SurvivesRollback(s *State, age time.Duration) (survives, pending bool) {
 	if open := &s.server.Open; open.BesideFailedLocks != nil && !s.obstacle.BeyondLocks() {
 		obstacle, reads := s.obstacle, open.Reads
 		defer func() { s.obstacle, open.Reads = obstacle, reads }()
@@ -38,5 +35,5 @@ func SurvivesRollback(s *State, age time.Duration) bool {
 	}
 	c := s.Idle(age)
 	s.CheckCode(&c)
-	return c.SurvivesLoss
+	return c.SurvivesLoss, !c.SurvivesLoss && (c.Obstacle == readonly.CodeNotYetRead || c.Obstacle == readonly.None && c.AwaitsLookup)
 }

@@ -11,8 +11,8 @@ import (
 type Transaction struct {
 	Reads   storedcode.Reads
 	Nesting response.Nesting // used only if the transaction is not announced
-	// BesideFailedLocks is nil unless a read has failed, and no other request has left an obstacle. It then has the reads
-	// that have succeeded since.
+	// BesideFailedLocks is nil unless a read has failed, and no other request has left an obstacle. It is then Reads
+	// without the failed ones.
 	BesideFailedLocks *storedcode.Reads
 	// Question asks the server whether the transaction has written or holds locks (package inspect). It is
 	// nil if no such inspection has started since the last request.
