@@ -75,6 +75,14 @@ func (w *Watch) ownAnswer() *blocking.Answer {
 	return w.own
 }
 
+// Record takes an answer that this process has got for another purpose, in place of the next query.
+func (w *Watch) Record(a *blocking.Answer) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.own, w.err = a, nil
+	w.nextQuery = a.AskedAt.Add(interval)
+}
+
 func (w *Watch) adopt(a *blocking.Answer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

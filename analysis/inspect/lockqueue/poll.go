@@ -59,7 +59,7 @@ func (q *Queue) observe(a *blocking.Answer, waiters []policy.Waiter[*Ticket]) []
 	defer q.mu.Unlock()
 	now := time.Now()
 	q.answeredAt, q.scope = now, a.Scope
-	cancel := q.policy.Observe(policy.Observation[*Ticket]{Waiters: waiters, Waits: a.Waits, Short: q.isShort(now) && q.options.Enabled()}, now)
+	cancel := q.policy.Observe(policy.Observation[*Ticket]{Waiters: waiters, Waits: a.Waits, Short: q.isShort(now)}, now)
 	for _, t := range cancel {
 		t.mayReturn.Store(false)
 	}

@@ -12,13 +12,8 @@ import (
 	"sluice.internal/sluice.git/internal/sleep"
 )
 
-const (
-	// interval is the time between the server's queries.
-	interval = 100 * time.Millisecond
-	// shortageMemory is how long a pool counts as short after a wait for a connection. A nearly full pool has brief
-	// waits that a sample would miss, and other nodes report theirs only every second.
-	shortageMemory = 2 * time.Second
-)
+// interval is the time between the server's queries.
+const interval = 100 * time.Millisecond
 
 // Conn is a server connection that a client uses.
 type Conn struct {
@@ -31,6 +26,10 @@ type Conn struct {
 type Options struct {
 	// Enabled reports whether requests may be set aside now. It must not block.
 	Enabled func() bool
+	// AtLimit reports whether the current wait for a connection, if any, is due to the node's slots. It must not block.
+	AtLimit func() bool
+	// NearlyFull reports whether the whole fleet has few free connections.
+	NearlyFull func() bool
 	// List returns the connections that clients use.
 	List func(context.Context) ([]Conn, error)
 	// Ask returns the server's lock waits. It returns nil without an error if it cannot ask now, as while another query has
@@ -48,9 +47,8 @@ type Queue struct {
 
 	mu         sync.Mutex
 	policy     policy.Policy[*Ticket]
-	waiting    bool      // the argument of SetWaiting
-	shortUntil time.Time // the pool also counts as short until then
-	watching   bool      // the goroutine of watch exists
+	shortage   shortage
+	watching   bool // the goroutine of watch exists
 	polling    bool
 	nextPoll   time.Time
 	answeredAt time.Time
@@ -80,10 +78,10 @@ func (q *Queue) Close() {
 func (q *Queue) SetWaiting(waiting bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if waiting || q.waiting {
-		q.noteShortage()
+	q.shortage.setWaiting(waiting, q.options.AtLimit(), time.Now())
+	if waiting {
+		q.beginWatch()
 	}
-	q.waiting = waiting
 }
 
 // NoteShortage reports that a client of any process has a lasting wait for a connection. q may be nil.
@@ -93,45 +91,44 @@ func (q *Queue) NoteShortage() {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.noteShortage()
+	q.shortage.renew(time.Now())
+	q.beginWatch()
 }
 
-// noteShortage starts the watch. mu is held.
-func (q *Queue) noteShortage() {
-	if !q.options.Enabled() || q.ctx.Err() != nil {
-		return
-	}
-	q.shortUntil = time.Now().Add(shortageMemory)
-	if !q.watching {
+// beginWatch is called with mu held.
+func (q *Queue) beginWatch() {
+	if !q.watching && q.options.Enabled() && q.ctx.Err() == nil {
 		q.watching = true
 		q.workers.Go(q.watch)
 	}
 }
 
-// isShort reports whether the pool is short of connections. mu is held.
-func (q *Queue) isShort(now time.Time) bool { return q.waiting || now.Before(q.shortUntil) }
+// isShort reports whether further requests may be set aside. mu is held.
+func (q *Queue) isShort(now time.Time) bool { return q.shortage.existsAt(now) && q.options.Enabled() }
 
 func (q *Queue) watch() {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	for q.step(time.Now()) && sleep.Until(q.ctx, tick.C) {
+	for q.step(q.options.NearlyFull()) && sleep.Until(q.ctx, tick.C) {
 	}
 }
 
 // step reports whether the watch continues. A poll has its own goroutine, so that requests return while the server hangs.
-func (q *Queue) step(now time.Time) bool {
+func (q *Queue) step(nearlyFull bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	now := time.Now()
+	sampling := q.shortage.sample(q.options.AtLimit(), nearlyFull, now)
 	if now.Sub(q.answeredAt) > blocking.MaxAge {
 		q.policy.EndLines()
 	}
 	q.release(now)
-	needed := q.policy.Active() || q.isShort(now) && q.options.Enabled()
+	needed := q.policy.Active() || q.isShort(now)
 	if needed && !q.polling && !now.Before(q.nextPoll) {
 		q.polling = true
 		q.workers.Go(q.poll)
 	}
-	q.watching = needed || q.polling || q.waiting
+	q.watching = needed || q.polling || sampling
 	return q.watching
 }
 

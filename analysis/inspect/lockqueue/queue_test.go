@@ -38,6 +38,8 @@ type rig struct {
 	requests [3]request
 	queries  atomic.Int64
 
+	belowLimit, fleetHasRoom atomic.Bool
+
 	mu    sync.Mutex
 	fault func(context.Context) error // replaces the answer
 }
@@ -51,9 +53,11 @@ func inRig(t *testing.T, test func(*rig)) {
 			conns = append(conns, Conn{SPID: blocking.SPID(51 + i), Address: address, Run: &r.requests[i].Run})
 		}
 		r.Queue = New(Options{
-			Enabled: func() bool { return true },
-			List:    func(context.Context) ([]Conn, error) { return conns, nil },
-			Ask:     func(ctx context.Context) (*blocking.Answer, error) { return r.ask(ctx, conns, time.Since(began)) },
+			Enabled:    func() bool { return true },
+			AtLimit:    func() bool { return !r.belowLimit.Load() },
+			NearlyFull: func() bool { return !r.fleetHasRoom.Load() },
+			List:       func(context.Context) ([]Conn, error) { return conns, nil },
+			Ask:        func(ctx context.Context) (*blocking.Answer, error) { return r.ask(ctx, conns, time.Since(began)) },
 		})
 		defer r.Close()
 		test(r)
@@ -120,6 +124,27 @@ func TestQueriesOnlyWhileNeeded(t *testing.T) {
 		if n := queriesIn(time.Minute); n != 0 {
 			r.t.Errorf("%d queries, although no request could be set aside", n)
 		}
+	})
+}
+
+func TestWaitsThatAreNoShortage(t *testing.T) {
+	inRig(t, func(r *rig) {
+		expectQueries := func(wait time.Duration, want bool) {
+			r.t.Helper()
+			r.SetWaiting(true)
+			r.pause(wait)
+			r.SetWaiting(false)
+			r.pause(time.Minute)
+			if asked := r.queries.Load() > 0; asked != want {
+				r.t.Errorf("after a wait of %v, the server was asked: %t", wait, asked)
+			}
+		}
+		r.belowLimit.Store(true)
+		expectQueries(time.Minute, false)
+		r.belowLimit.Store(false)
+		r.fleetHasRoom.Store(true)
+		expectQueries(lastingWait-interval, false)
+		expectQueries(lastingWait+interval, true)
 	})
 }
 

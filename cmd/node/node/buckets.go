@@ -71,7 +71,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	m.RegisterUse(rb.currentUse)
 	gc.Check = prelogin.CheckLogin()
 	governor := new(atomic.Pointer[bucket.Ref])
-	p.lockQueue = p.newLockQueue(governor)
+	p.lockQueue = p.newLockQueue(governor, n.fleet)
 	gc.OnWaiting = p.setOthersWait
 	gc.AwaitsInspection = rb.pool.inspector.Awaited
 	n.fleet.ConfigureGovernor(&gc, b)

@@ -9,14 +9,23 @@ import (
 	"sluice.internal/sluice.git/analysis/inspect"
 	"sluice.internal/sluice.git/analysis/inspect/blocking"
 	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
+	"sluice.internal/sluice.git/cluster/fleet"
 )
 
 // newLockQueue returns the queue of the bucket's requests that are set aside. It lasts across reloads. The governor
 // reports to the queue from its first turn, so governor is set later.
-func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref]) *lockqueue.Queue {
+func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref], f *fleet.Fleet) *lockqueue.Queue {
+	g := &p.metrics.Governor.Gauges
 	return lockqueue.New(lockqueue.Options{
 		Enabled: func() bool { // the queue of a paused bucket shows no shortage
-			return p.inspector.Enabled() && p.metrics.Governor.Gauges.Paused.Load() == 0 && governor.Load() != nil
+			return p.inspector.Enabled() && g.Paused.Load() == 0 && governor.Load() != nil
+		},
+		AtLimit: func() bool { // without a queue, it is the fleet that waits
+			return g.WaitingAtLimit.Load() > 0 || g.Waiting.Load() == 0
+		},
+		NearlyFull: func() bool {
+			limit := g.Limit.Load()
+			return g.Slots.Load() >= limit || 3*(g.InUse()+int64(f.InUseElsewhere(p.bucketID()))) >= 2*limit
 		},
 		List: func(ctx context.Context) (inUse []lockqueue.Conn, err error) {
 			listing, err := bucket.List(ctx, *governor.Load())
@@ -29,7 +38,9 @@ func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref]) *lockqueue.Que
 		},
 		Ask: func(ctx context.Context) (*blocking.Answer, error) {
 			a, err := p.inspector.AskBlockers(ctx)
-			if errors.Is(err, inspect.ErrNotAsked) {
+			if err == nil {
+				p.blockers.Record(a)
+			} else if errors.Is(err, inspect.ErrNotAsked) {
 				return nil, nil
 			}
 			return a, err
