@@ -43,7 +43,7 @@ except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
 
 # `make test` leaves these to `make test-rest`: packages whose tests start many whole nodes, and what
 # is not the product. Package command stays, and runs the demo through a node.
-REST := $(addprefix ./cmd/node/,node testing/brief testing/churn testing/leak testing/mishap cli/verify cli/admincmd) \
+REST := $(addprefix ./cmd/node/,node testing/blocked testing/brief testing/churn testing/leak testing/mishap cli/verify cli/admincmd) \
 	./cluster/fleet ./cluster/availability ./admin/console ./admin/telemetry ./admin/web \
 	./docker/... ./scripts/...
 
@@ -287,7 +287,7 @@ sqlserver: ## test against SQL Server in Docker and write a report to bin (ACCEP
 ##@ Benchmarks
 
 # The workloads of docs/results/mission.md.
-ONLY ?= all-guide,all-tables,all-day,realistic
+ONLY ?= all-guide,all-tables,all-locks,all-day,realistic
 
 mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY selects workloads, as in ONLY=all-guide
 	$(GO) run ./scripts/mission --runs 3 --document docs/results/mission.md$(if $(ONLY), --only $(ONLY))

@@ -44,7 +44,7 @@ func (p *program) performDaily(ctx context.Context, c call) error {
 	}
 	first := p.randomAccount()
 	text := fmt.Sprintf(selectFrom+accountView+" WHERE id BETWEEN %d AND %d ORDER BY id", first, first+pageRows-1)
-	_, err := p.read(batchMessage(text), first, pageRows)
+	_, err := p.read(batchMessage(p.table.sql(text)), first, pageRows)
 	return err
 }
 
@@ -58,7 +58,7 @@ func (p *program) search() error { return p.callReader("dbo.search", 1) }
 // callReader calls a procedure that returns n consecutive accounts.
 func (p *program) callReader(name string, n int) error {
 	first := p.randomAccount()
-	_, err := p.read(rpcMessage(tds.RPCHeader{Name: name}, intParam(first)), first, n)
+	_, err := p.read(rpcMessage(tds.RPCHeader{Name: p.table.sql(name)}, intParam(first)), first, n)
 	return err
 }
 

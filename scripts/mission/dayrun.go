@@ -32,6 +32,7 @@ type dayLoad struct {
 	builtEvery int
 	deployer   *deployer
 	tables     *tableLoad // may be nil
+	locks      *lockLoad  // may be nil
 
 	reports, habits, missedView atomic.Int64
 }
@@ -44,9 +45,10 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 		builtEvery: r.day.builtEvery,
 		deployer:   &deployer{engine: r.engine.Engine},
 		tables:     newTableLoad(r.legacyVariant, len(r.programs)),
+		locks:      r.lockLoad,
 	}
 	defer func() { r.tableCounts = d.tables.result() }()
-	if err := errors.Join(d.deployer.install(ctx), d.tables.install(ctx, r.engine.Engine)); err != nil {
+	if err := errors.Join(d.deployer.install(ctx), d.tables.install(ctx, r.engine.Engine), d.locks.install(ctx, r.engine.Engine, d.habitOf)); err != nil {
 		return err
 	}
 	if !r.forEach(ctx, "start: ", d.tables.start) {
@@ -56,7 +58,7 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	go func() {
 		deployed <- d.deployer.run(ctx, r.slowed(r.day.deployEvery), r.slowed(r.day.viewGap), r.measured())
 	}()
-	err := r.offer(ctx, workload{dropsOverdueCalls: r.hasFaults(), call: func(t *tenant, c call) error {
+	err := r.offer(ctx, workload{dropsOverdueCalls: r.hasFaults() || r.locks != nil, call: func(t *tenant, c call) error {
 		p := d.programs[t.id]
 		return r.watch.call(p, func() error { return d.call(ctx, p, c) })
 	}})
@@ -103,7 +105,7 @@ func (d *dayLoad) call(ctx context.Context, p *program, c call) error {
 		return err
 	}
 	viewWasMissing := d.deployer.watchView()
-	err := d.perform(ctx, p, c)
+	err := d.perform(ctx, d.locks.programFor(p, c), c)
 	if errorNumber(err) == invalidObjectName && viewWasMissing() {
 		d.missedView.Add(1)
 		return nil

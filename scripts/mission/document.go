@@ -26,7 +26,8 @@ const (
 // sentence outside the table.
 func (o options) replacesSection(heading string) bool {
 	group := map[string]string{
-		guideHeading: allGuide, tablesHeading: allTables, legacyHeading: allLegacy, dayHeading: allDay, realisticHeading: allRealistic, simpleHeading: allSimple,
+		guideHeading: allGuide, tablesHeading: allTables, locksHeading: allLocks,
+		legacyHeading: allLegacy, dayHeading: allDay, realisticHeading: allRealistic, simpleHeading: allSimple,
 	}[heading]
 	return o.only == "" || slices.Contains(strings.Split(o.only, ","), group) || heading == realisticHeading && o.compare != ""
 }
@@ -51,7 +52,7 @@ func updatePage(o options, path, title, heading, text string, replace bool) erro
 		return err
 	}
 	sections := map[string]string{}
-	headings := []string{guideHeading, tablesHeading, legacyHeading, dayHeading, realisticHeading, simpleHeading}
+	headings := []string{guideHeading, tablesHeading, locksHeading, legacyHeading, dayHeading, realisticHeading, simpleHeading}
 	rest := string(old)
 	for _, h := range slices.Backward(headings) {
 		rest, sections[h], _ = strings.Cut(rest, h)

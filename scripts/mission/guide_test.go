@@ -217,8 +217,8 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := func(t *testing.T, args string, adjust func(*dayPlan)) guideResult {
-		v := guideVariant(t, "--tenants 60 --connections 15 --rate 20 --warm-up 1s --login-time 0s --grace 2m "+args)
+	const small = "--tenants 60 --connections 15 --rate 20 --warm-up 1s --login-time 0s --grace 2m "
+	runVariant := func(t *testing.T, v legacyVariant, adjust func(*dayPlan)) guideResult {
 		v.sluice = sluice
 		v.day.acquireTimeout = maxReleaseDelay()
 		adjust(v.day)
@@ -232,6 +232,16 @@ func TestProgramServesRecommendedSetup(t *testing.T) {
 		}
 		return r
 	}
+	run := func(t *testing.T, args string, adjust func(*dayPlan)) guideResult {
+		return runVariant(t, guideVariant(t, small+args), adjust)
+	}
+	t.Run("guide-locks", func(t *testing.T) {
+		t.Parallel()
+		r := runVariant(t, locksVariant(t, small+"--block-time 1s --duration 3s --nodes 1 --skip-direct --only guide-locks-x5"), func(*dayPlan) {})
+		if calls := r.lockCalls(); len(calls.queues) != 2 || len(calls.unrelated) == 0 {
+			t.Errorf("%d unrelated calls, and the queues %+v", len(calls.unrelated), calls.queues)
+		}
+	})
 	t.Run("guide-built", func(t *testing.T) {
 		t.Parallel()
 		r := run(t, "--duration 3s --nodes 3 --only guide-built", func(day *dayPlan) {

@@ -21,13 +21,14 @@ type legacyVariant struct {
 	day    *dayPlan   // nil unless the variant is a working day
 	guide  *guidePlan // nil unless the variant follows the AWS guide; it then also has day
 	tables *tablePlan // nil unless the programs keep #tables; it then also has guide
+	locks  *lockPlan  // nil unless the variant has lock queues; it then also has guide
 }
 
 func (v legacyVariant) layout() layout {
 	return layout{
 		nodes: v.nodes, console: true, serverTLS: v.guide != nil && !v.direct,
 		bucketLogin: v.day != nil, inspect: v.day != nil && v.day.inspect, guide: v.guide != nil, editedAccounts: v.longEdits(),
-		tables: v.tables != nil,
+		tables: v.tables != nil, lockQueues: v.locks != nil,
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -37,7 +38,8 @@ type program struct {
 	requests *legacyDriver
 	expected expectedBalances
 	random   *rand.Rand
-	handle   int // of the prepared statement; 0 before its first use
+	table    tableCopy // the table that the calls use
+	handle   int       // of the prepared statement; 0 before its first use
 
 	slowEditPause time.Duration
 
@@ -45,7 +47,9 @@ type program struct {
 	openBrowse bool      // the rest of a result is unread
 }
 
-func (p *program) pageText(first int) string { return fmt.Sprintf(selectPage, first, first+pageRows-1) }
+func (p *program) pageText(first int) string {
+	return p.table.sql(fmt.Sprintf(selectPage, first, first+pageRows-1))
+}
 
 // connect opens the program's connection, and logs in before the deadline.
 func (p *program) connect(deadline time.Time) error {
@@ -75,7 +79,10 @@ func (p *program) logIn() error {
 	return p.sendAll(p.requests.start...)
 }
 
-func (p *program) randomAccount() int { return p.random.IntN(len(p.expected) - pageRows + 1) }
+// randomAccount returns the first account of a page.
+func (p *program) randomAccount() int {
+	return p.table.first + p.random.IntN(cmp.Or(p.table.used, len(p.expected))-pageRows+1)
+}
 
 // A call browses if call.permille is below browsePermille, and only reads if it is below readPermille. Below
 // lookUpPermille, it uses no cursor.
@@ -125,7 +132,7 @@ func (p *program) prepare(id int) error {
 	if p.requests.prepareExecutes {
 		rows = 1
 	}
-	r, err := p.read(p.requests.prepare(selectAccount, id), id, rows)
+	r, err := p.read(p.requests.prepare(p.table.sql(selectAccount), id), id, rows)
 	if err != nil {
 		return err
 	}
@@ -183,17 +190,17 @@ func (p *program) abandonEdit(id int) error {
 
 // lock reads a record under UPDLOCK, and returns the request that increments its balance.
 func (p *program) lock(id int) (update message, err error) {
-	r, err := p.read(batchMessage(fmt.Sprintf(lockAccount, id)), id, 1)
+	r, err := p.read(batchMessage(p.table.sql(fmt.Sprintf(lockAccount, id))), id, 1)
 	if err != nil {
 		return nil, err
 	}
-	return batchMessage(fmt.Sprintf(updateAccount, r.records[0].balance+1, id)), nil
+	return batchMessage(p.table.sql(fmt.Sprintf(updateAccount, r.records[0].balance+1, id))), nil
 }
 
 // post calls a procedure that adds 1 to a balance, and commits.
 func (p *program) post(id, procedure int) error {
 	return p.expected.increment(id, func() error {
-		if _, err := p.read(rpcMessage(tds.RPCHeader{Name: fmt.Sprintf(postProcedure, procedure)}, intParam(id)), id, 1); err != nil {
+		if _, err := p.read(rpcMessage(tds.RPCHeader{Name: p.table.sql(fmt.Sprintf(postProcedure, procedure))}, intParam(id)), id, 1); err != nil {
 			return err
 		}
 		return p.sendAll(p.requests.commit)

@@ -35,6 +35,8 @@ type legacyResult struct {
 
 	dayCounts   dayCounts
 	tableCounts tableCounts
+	lockHistory lockHistory
+	blocked     blockedRequests
 
 	// In the variants of the AWS guide:
 	connectionTime connectionTime

@@ -22,6 +22,7 @@ type legacyRun struct {
 	fleet    *fleet     // has no nodes if programs connect directly
 	programs []*program // includes those of the editors
 	editors  []editor
+	lockLoad *lockLoad        // nil unless the variant has lock queues
 	watch    *disconnectWatch // nil unless the variant follows the AWS guide
 }
 
@@ -49,11 +50,14 @@ func runLegacy(ctx context.Context, v legacyVariant, dir string) (_ legacyResult
 		addresses = r.fleet.addresses()
 	}
 	expected := make(expectedBalances, len(engine.accounts))
-	r.programs = newPrograms(v, l, addresses, expected[:len(expected)-v.longEdits()])
-	r.editors = newEditors(v, addresses, expected)
+	uncontended := expected[:len(expected)-l.contendedAccounts()]
+	r.programs = newPrograms(v, l, addresses, uncontended[:len(uncontended)-v.longEdits()])
+	r.editors = newEditors(v, addresses, uncontended)
 	for _, e := range r.editors {
 		r.programs = append(r.programs, e.programs...)
 	}
+	r.lockLoad = newLockLoad(v, addresses, expected, len(r.programs))
+	r.programs = append(r.programs, r.lockLoad.programs()...)
 	defer r.closePrograms()
 	if v.guide != nil {
 		r.watch = newDisconnectWatch()
@@ -64,6 +68,8 @@ func runLegacy(ctx context.Context, v legacyVariant, dir string) (_ legacyResult
 		err = r.measure(ctx)
 	}
 	r.disconnects = r.watch.counts()
+	r.lockHistory = r.lockLoad.history()
+	r.blocked = engine.requests.blockedRequests()
 	r.updates = expected.verify(engine)
 	r.peak = server.Stats().PeakConnections
 	return r.legacyResult, err
@@ -187,7 +193,7 @@ func (r *legacyRun) offer(ctx context.Context, w workload) (err error) {
 		l := load{o, w, tenants, r.byVersion[version], start}
 		wg.Go(func() { l.offer(ctx) })
 	}
-	for _, task := range []func(context.Context, time.Time) error{r.runEdits, r.injectFaults, r.runOperator, r.sampleConnections} {
+	for _, task := range []func(context.Context, time.Time) error{r.runEdits, r.lockLoad.run, r.injectFaults, r.runOperator, r.sampleConnections} {
 		ended := make(chan error, 1)
 		go func() { ended <- task(ctx, start) }()
 		defer func() { err = errors.Join(err, <-ended) }()

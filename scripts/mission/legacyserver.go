@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +23,7 @@ type legacyEngine struct {
 	tables   *tableCatalog // nil unless the programs may keep #tables
 	// inspected means that pool.inspect_transactions is on, so a node may query the embedded engine's locks.
 	inspected bool
+	rowLocks  bool          // the embedded engine has tsql.Options.RowLocks
 	workTime  time.Duration // added to each request that returns accounts
 
 	unlocked, autocommitted atomic.Int64 // see updateCheck
@@ -35,10 +35,10 @@ type accountRow struct {
 	balance atomic.Int64  // committed
 }
 
-// legacyObjects returns the batches that create the database's objects and rows.
-func legacyObjects(accounts int) []string {
+// legacyObjects returns the batches that create the database's objects, and the accounts from first.
+func legacyObjects(first, accounts int) []string {
 	batches := []string{"CREATE TABLE dbo.accounts " + accountColumns}
-	for id := range accounts {
+	for id := first; id < first+accounts; id++ {
 		batches = append(batches, fmt.Sprintf("INSERT dbo.accounts VALUES (%d, N'%s', 0)", id, accountName(id)))
 	}
 	for i := range postProcedures {
@@ -53,13 +53,14 @@ IF @amount <> 0 UPDATE dbo.accounts SET balance = balance + @amount WHERE id = @
 func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Server, *legacyEngine, error) {
 	// With few accounts, programs sometimes compete for a lock.
 	const programsPerAccount = 5
-	accounts := make([]accountRow, max(2*pageRows, o.tenants/programsPerAccount)+l.editedAccounts)
+	rows := max(2*pageRows, o.tenants/programsPerAccount) + l.editedAccounts
+	accounts := make([]accountRow, rows+l.contendedAccounts())
 	for id := range accounts {
 		accounts[id].lock = make(chan struct{}, 1)
 	}
-	e := &legacyEngine{accounts: accounts, inspected: l.inspect, workTime: o.workTime}
+	e := &legacyEngine{accounts: accounts, inspected: l.inspect, rowLocks: l.lockQueues, workTime: o.workTime}
 	config := serverOptions(o, l)
-	inner, err := newDatabases(ctx, config.Databases, map[string][]string{database: legacyObjects(len(accounts))})
+	inner, err := newDatabases(ctx, tsql.Options{Databases: config.Databases, RowLocks: e.rowLocks}, map[string][]string{database: legacyObjects(0, rows)})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -77,7 +78,7 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 		config.Encryption = sandbox.EncryptionOn
 	}
 	if l.guide {
-		e.requests = &requestLog{linkDelay: delay, bySPID: map[int][]serverRequest{}}
+		e.requests = &requestLog{linkDelay: delay, bySPID: map[int][]serverRequest{}, canceled: map[string]int{}, long: map[string]int{}}
 		config.OnLogin7 = func(user string, _ time.Time) {
 			if user == catalogUser {
 				e.bucketLogins.Add(1)
@@ -130,41 +131,41 @@ func (s *legacySession) Run(ctx context.Context, sql string, sink tsql.Sink) err
 	sink = s.wrap(sink)
 	defer s.work(ctx, s.accountRows)
 	var id, balance int64
-	switch {
-	case s.matches(sql, lockAccount, &id):
-		return s.withLock(ctx, id, func() error { return s.Session.Run(ctx, sql, sink) })
-	case s.matches(sql, updateAccount, &balance, &id):
-		return s.update(ctx, id, balance, sink)
+	switch table, plain := cutCopyPrefix(sql); {
+	case s.matches(plain, lockAccount, &id):
+		return s.withLock(ctx, table, id, sink, func() error { return s.Session.Run(ctx, sql, sink) })
+	case s.matches(plain, updateAccount, &balance, &id):
+		return s.update(ctx, table, id, balance, sink)
 	default:
 		return s.Session.Run(ctx, sql, sink)
 	}
 }
 
-func (s *legacySession) update(ctx context.Context, id, balance int64, sink tsql.Sink) error {
+func (s *legacySession) update(ctx context.Context, table copyPrefix, id, balance int64, sink tsql.Sink) error {
 	if _, held := s.locked[id]; !held {
 		s.engine.unlocked.Add(1)
 	}
-	return s.withLock(ctx, id, func() error {
+	return s.withLock(ctx, table, id, sink, func() error {
 		s.locked[id] = balance
 		// Like the UPDATE, this read begins an implicit transaction and sets @@ROWCOUNT to 1.
-		changes := changeSink{to: sink}
-		err := s.Session.Run(ctx, fmt.Sprintf(lockAccount, id), &changes)
+		err := s.runHidden(ctx, table.updateLock(id), sink)
 		const cmdUpdate = 0xC5
 		sink.Done(tsql.Done{CurCmd: cmdUpdate, Count: 1, HasCount: true})
-		return errors.Join(err, changes.err)
+		return err
 	})
 }
 
 func (s *legacySession) Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error {
 	sink = s.wrap(sink)
 	defer s.work(ctx, s.accountRows)
-	if !s.matches(proc, postProcedure, new(int)) || len(params) != 1 {
+	table, plain := cutCopyPrefix(proc)
+	if !s.matches(plain, postProcedure, new(int)) || len(params) != 1 {
 		return s.Session.Execute(ctx, proc, params, sink)
 	}
 	id, _ := params[0].Value.(int64)
-	return s.withLock(ctx, id, func() error {
+	return s.withLock(ctx, table, id, sink, func() error {
 		s.locked[id]++
-		if err := s.showLock(ctx, id, sink); err != nil {
+		if err := s.showLock(ctx, table, id, sink); err != nil {
 			return err
 		}
 		noAmount := params[0] // makes the embedded engine skip the procedure's UPDATE
@@ -174,22 +175,34 @@ func (s *legacySession) Execute(ctx context.Context, proc string, params []tsql.
 }
 
 // showLock makes the embedded engine list the lock of a procedure's UPDATE, which it does not run.
-func (s *legacySession) showLock(ctx context.Context, id int64, sink tsql.Sink) error {
+func (s *legacySession) showLock(ctx context.Context, table copyPrefix, id int64, sink tsql.Sink) error {
 	if !s.engine.inspected {
 		return nil
 	}
+	return s.runHidden(ctx, table.updateLock(id), sink)
+}
+
+// runHidden runs a read in the embedded engine. The client sees only what it does to the transaction.
+func (s *legacySession) runHidden(ctx context.Context, sql string, sink tsql.Sink) error {
 	changes := changeSink{to: sink}
-	err := s.Session.Run(ctx, fmt.Sprintf(lockAccount, id), &changes)
-	return errors.Join(err, changes.err)
+	if err := s.Session.Run(ctx, sql, &changes); err != nil {
+		return err
+	}
+	return changes.err
 }
 
 // withLock locks an account until the end of the transaction, and runs a statement.
-func (s *legacySession) withLock(ctx context.Context, id int64, statement func() error) error {
+func (s *legacySession) withLock(ctx context.Context, table copyPrefix, id int64, sink tsql.Sink, statement func() error) error {
 	if id < 0 || id >= int64(len(s.engine.accounts)) {
 		return fmt.Errorf("no account %d", id)
 	}
 	row := &s.engine.accounts[id]
 	if _, held := s.locked[id]; !held {
+		if s.engine.rowLocks { // waits in the embedded engine, which reports the wait and its blocker
+			if err := s.runHidden(ctx, table.sql(fmt.Sprintf(lockAccount, id)), sink); err != nil {
+				return err
+			}
+		}
 		select {
 		case row.lock <- struct{}{}:
 			s.locked[id] = row.balance.Load()
@@ -207,7 +220,7 @@ func (s *legacySession) withLock(ctx context.Context, id int64, statement func()
 	return err
 }
 
-// balance returns a balance as this session sees it. Readers do not wait for locks.
+// balance returns a balance as this session sees it.
 func (s *legacySession) balance(id int64) int64 {
 	if own, held := s.locked[id]; held {
 		return own

@@ -35,6 +35,10 @@ func measure(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	locks, err := selectLocks(o)
+	if err != nil {
+		return err
+	}
 	legacy, err := selectLegacy(o)
 	if err != nil {
 		return err
@@ -48,13 +52,16 @@ func measure(ctx context.Context, args []string) error {
 		return err
 	}
 	defer cleanUp()
-	pooled := len(guide)+len(tables)+len(legacy)+len(days)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct })
+	pooled := len(guide)+len(tables)+len(locks)+len(legacy)+len(days)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct })
 	if o.sluice == "" && pooled {
 		if o.sluice, err = rig.Build(ctx, dir, false); err != nil {
 			return err
 		}
 	}
-	failed := []error{measureGuide(ctx, o, guide, dir), measureTables(ctx, o, tables, dir), measureLegacy(ctx, o, legacy, dir), measureDays(ctx, o, days, dir)}
+	failed := []error{
+		measureGuide(ctx, o, guide, dir), measureTables(ctx, o, tables, dir), measureLocks(ctx, o, locks, dir),
+		measureLegacy(ctx, o, legacy, dir), measureDays(ctx, o, days, dir),
+	}
 	// finish writes a section as soon as it is measured, so that a later error does not lose it.
 	finish := func(heading, text string) { failed = append(failed, writeSection(o, heading, text)) }
 	check := func(name string, f faults) {

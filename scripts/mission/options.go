@@ -27,6 +27,7 @@ type options struct {
 	document, keep       string
 	details              string
 	failoverTime         time.Duration
+	blockTime            time.Duration
 	skipDirect           bool
 	runs, slowdown       int
 	tableOptions
@@ -64,7 +65,7 @@ func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("mission", flag.ContinueOnError)
 	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
 	f.StringVar(&o.nodeFlags, "node-flags", "", "additional flags for the node")
-	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allTables+", "+allLegacy+", "+allDay+", "+allRealistic+" or "+allSimple+" (default: all)")
+	f.StringVar(&o.only, "only", "", "comma-separated workloads of README.md, "+allGuide+", "+allTables+", "+allLocks+", "+allLegacy+", "+allDay+", "+allRealistic+" or "+allSimple+" (default: all)")
 	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
 	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
 	f.IntVar(&o.edits, "edits", halfOfPool, "variants with long edits: how many are open at all times (-1: half of --connections)")
@@ -79,6 +80,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
 
 	f.DurationVar(&o.failoverTime, "failover-time", time.Minute, "guide-faults: how long the server is unreachable; the other faults and the duration are in proportion")
+	f.DurationVar(&o.blockTime, "block-time", 20*time.Second, "guide-locks: how long each lock is held; the row is locked for a third of the time")
 	f.IntVar(&o.runs, "runs", 1, "guide, guide-slow and guide-share: number of runs, of which the README gives the range")
 	f.IntVar(&o.slowdown, "slowdown", 1, "guide and legacy: multiplies the times of round trips, edits and deployments")
 	f.BoolVar(&o.skipDirect, "skip-direct", false, "guide: omit the direct runs, and the targets that need them")
@@ -163,7 +165,7 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 				simple = append(simple, w)
 			}
 		}
-		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isGuideName(name) && !isTablesName(name) {
+		if len(realistic)+len(simple) == before && !isLegacyName(name) && !isDayName(name) && !isGuideName(name) && !isTablesName(name) && !isLocksName(name) {
 			return nil, nil, fmt.Errorf("unknown workload %q", name)
 		}
 	}

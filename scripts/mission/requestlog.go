@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
@@ -28,6 +29,45 @@ type requestLog struct {
 
 	mu     sync.Mutex
 	bySPID map[int][]serverRequest
+	// The requests that were canceled, and those that took over slowCall, by their text without numbers.
+	canceled, long map[string]int
+}
+
+// blockedRequests shows which kinds of request Sluice has set aside, and which have kept their connections.
+type blockedRequests struct{ canceled, long faults }
+
+// noteBlocked counts a request if it was canceled or long.
+func (l *requestLog) noteBlocked(text string, canceled bool, took time.Duration) {
+	if !canceled && took <= slowCall {
+		return
+	}
+	const maxLength = 60
+	kind := strings.Map(func(r rune) rune {
+		if unicode.IsDigit(r) || unicode.IsControl(r) {
+			return -1
+		}
+		return r
+	}, strings.Replace(text, selectFrom, "", 1))
+	kind = kind[:min(len(kind), maxLength)]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if canceled {
+		l.canceled[kind]++
+	}
+	if took > slowCall {
+		l.long[kind]++
+	}
+}
+
+func (l *requestLog) blockedRequests() (b blockedRequests) {
+	if l == nil {
+		return b
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b.canceled.addErrors(l.canceled)
+	b.long.addErrors(l.long)
+	return b
 }
 
 func (l *requestLog) add(spid int, r serverRequest) {
@@ -58,19 +98,21 @@ type loggedSession struct {
 }
 
 func (s loggedSession) Run(ctx context.Context, sql string, sink tsql.Sink) error {
-	fromProgram := strings.Contains(sql, "FROM dbo.account") || strings.Contains(sql, "UPDATE dbo.accounts") || strings.Contains(sql, "EXEC sp_who")
-	return s.log(fromProgram, func() error { return s.legacySession.Run(ctx, sql, sink) })
+	_, plain := cutCopyPrefix(sql)
+	fromProgram := strings.Contains(plain, "FROM dbo.account") || strings.Contains(plain, "UPDATE dbo.accounts") || strings.Contains(plain, "EXEC sp_who")
+	return s.log(ctx, sql, fromProgram, func() error { return s.legacySession.Run(ctx, sql, sink) })
 }
 
 func (s loggedSession) Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error {
 	fromProgram := !slices.Contains([]string{"sp_executesql", "sp_prepare", "sp_unprepare"}, proc)
-	return s.log(fromProgram, func() error { return s.legacySession.Execute(ctx, proc, params, sink) })
+	return s.log(ctx, proc, fromProgram, func() error { return s.legacySession.Execute(ctx, proc, params, sink) })
 }
 
 // log runs a request. Whatever its text, it is a program's if it returns accounts or ends an edit.
-func (s loggedSession) log(fromProgram bool, run func() error) error {
+func (s loggedSession) log(ctx context.Context, text string, fromProgram bool, run func() error) error {
 	began, rows, locks := time.Now(), s.accountRows, len(s.locked)
 	err := run()
+	s.engine.requests.noteBlocked(text, ctx.Err() != nil, time.Since(began))
 	s.engine.requests.add(s.spid, serverRequest{
 		began: began, ended: time.Now(), leftLocks: len(s.locked) > 0,
 		fromProgram: fromProgram || s.accountRows > rows || len(s.locked) < locks,

@@ -42,7 +42,7 @@ func startScriptedServer(ctx context.Context, o options, l layout) (*sandbox.Ser
 	for revision, name := range templates() {
 		objects[name] = tenantObjects(revision)
 	}
-	inner, err := newDatabases(ctx, slices.Concat(config.Databases, templates()), objects)
+	inner, err := newDatabases(ctx, tsql.Options{Databases: slices.Concat(config.Databases, templates())}, objects)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -22,7 +22,7 @@ type server struct {
 
 func startServer(ctx context.Context, o options, l layout) (*server, error) {
 	config := serverOptions(o, l)
-	inner, err := newDatabases(ctx, config.Databases, map[string][]string{database: setup(o.tenants)})
+	inner, err := newDatabases(ctx, tsql.Options{Databases: config.Databases}, map[string][]string{database: setup(o.tenants)})
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +54,9 @@ func serverOptions(o options, l layout) sandbox.Options {
 
 // newDatabases returns an engine with the given databases. fill maps a database's name to the
 // batches that create its contents.
-func newDatabases(ctx context.Context, databases []string, fill map[string][]string) (*tsql.Engine, error) {
-	e, err := tsql.New(tsql.Options{Databases: databases, ServerName: "mission"})
+func newDatabases(ctx context.Context, o tsql.Options, fill map[string][]string) (*tsql.Engine, error) {
+	o.ServerName = "mission"
+	e, err := tsql.New(o)
 	if err != nil {
 		return nil, err
 	}

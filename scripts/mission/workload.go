@@ -46,6 +46,7 @@ type layout struct {
 	console       bool // the nodes accept console commands with adminToken
 	guide         bool // the nodes have the configuration of docs/aws.md
 	tables        bool // see tableSession
+	lockQueues    bool // the server has the contended tables, blocks their readers, and reports lock waits
 
 	editedAccounts int // additional accounts of the legacy workload, for long edits
 }
