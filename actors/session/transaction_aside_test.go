@@ -308,7 +308,8 @@ func TestTimeoutOfARequestThatIsSetAside(t *testing.T) {
 				r.cancel(c)
 				leave()
 				r.unlock()
-				if r.expectMarks(test.marks); test.marks == 0 {
+				r.expectMarks(test.marks)
+				if test.marks == 0 {
 					expectTrue(t, c, "@@TRANCOUNT = 1")
 					query(t, c, updateFree)
 					m.end(t, c, tds.TMCommit)
@@ -589,7 +590,8 @@ func TestRepeatsAreBounded(t *testing.T) {
 		for ; repeats < 200 && r.offer(); repeats++ {
 			r.ticket.Return()
 		}
-		if r.finish(c); repeats != 100 {
+		r.finish(c)
+		if repeats != 100 {
 			t.Errorf("the request was set aside %d times", repeats)
 		}
 	})
