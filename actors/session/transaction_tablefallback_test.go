@@ -67,7 +67,7 @@ func TestTablesAreRestoredInATransactionThatCannotBeReleased(t *testing.T) {
 func TestRequestThatCouldLoseItsTablesInARollbackIsSkipped(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
-		for _, text := range []string{"EXEC undo", "ROLLBACK SELECT * FROM #cart", "INSERT #cart VALUES ('advances the counter')"} {
+		for _, text := range []string{"EXEC undo", "ROLLBACK SELECT * FROM #cart", "INSERT #cart VALUES ('advances the counter') ROLLBACK"} {
 			r, c := lockWithoutTables(t, m)
 			expectTrue(t, c, cartIsIntact)
 			query(t, c, "DELETE #cart DELETE stock")

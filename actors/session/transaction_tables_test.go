@@ -75,8 +75,9 @@ func TestPlainReadsNeedNoRestore(t *testing.T) {
 			r.displace()
 		}
 		r.expectCounts(1, 1, 0)
+		pause(time.Second)
 		expectTrue(t, r.c, cartIsIntact)
-		r.expectCounts(0, 1, 1)
+		r.expectCounts(1, 1, 1)
 	})
 }
 
@@ -138,7 +139,7 @@ func TestRollbackKeepsSavedTables(t *testing.T) {
 	}))
 }
 
-func TestTransactionThatCannotBeReleasedBeginsWithTheTables(t *testing.T) {
+func TestSerializableTransactionGetsTheTablesWhenItNamesThem(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		r := startTables(t, m.version, 1)
@@ -149,8 +150,9 @@ func TestTransactionThatCannotBeReleasedBeginsWithTheTables(t *testing.T) {
 		m.end(t, c, tds.TMCommit)
 		r.displace()
 		query(t, c, "SELECT n FROM stock")
-		r.expectCounts(0, 1, 1)
+		r.expectCounts(1, 1, 0)
 		expectTrue(t, c, cartIsIntact)
+		r.expectCounts(0, 1, 1)
 	}))
 }
 
@@ -250,7 +252,7 @@ func TestOwnBackendNeedsNoRestore(t *testing.T) {
 			t.Error("the originals of the saved tables pin the client")
 		}
 		expectTrue(t, r.c, "SCOPE_IDENTITY() = 20 AND @@IDENTITY = 20 AND "+cartIsIntact)
-		r.expectCounts(0, 1, 0)
+		r.expectCounts(1, 1, 0)
 	})
 }
 
@@ -273,7 +275,7 @@ func TestBusyClientKeepsItsConnectionUnlessOthersWait(t *testing.T) {
 			pause(6 * time.Second)
 			query(t, r.c, "SELECT 1")
 		}
-		expectTrue(t, r.c, cartIsIntact)
+		query(t, r.c, "UPDATE #cart SET item = item")
 		r.expectPinnedFor("busy: the client has not yet paused")
 		pause(2 * idlepolicy.MinIdle) // the client is no longer busy, so it is saved although nothing waits
 		r.expectCounts(1, 2, 1)
@@ -353,7 +355,7 @@ func TestTableMemoryIsBoundedAndFreed(t *testing.T) {
 			memory.SetLimit(1 << 20)
 		}
 		expectFree(false)
-		expectTrue(t, r.c, cartIsIntact)
+		query(t, r.c, "DELETE #cart DELETE #big")
 		expectFree(true)
 		r.displace()
 		expectFree(false)

@@ -106,6 +106,7 @@ func (j Judge) MayWrite(text string) *Module {
 		r.noteBackendUse(r.tables.step(&r.scope, t))
 		r.values.noteIdentityUse(&r.scope, r.values.identityUse(t).inDefinition(text), true)
 		r.spid.step(&r.syntax, t, true)
+		r.reach.step(&r.scope, t)
 	}
 	r.spid.pinForSPID(&r.scope)
 	r.analyzeIndirect()
@@ -124,6 +125,7 @@ func (r *reader) nextInDefinition() bool {
 // beginStored prepares r to analyze a module. The module's caller may have any CONTEXT_INFO. So r
 // starts with a dummy value that no literal equals, and every SET CONTEXT_INFO counts as a change.
 func (r *reader) beginStored(j Judge) {
+	j.FollowsTables = !j.forUndo
 	r.begin(j, Settings{contextInfo: "the caller's"}, true, 0)
 	r.isModule = true
 }

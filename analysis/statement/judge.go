@@ -23,6 +23,8 @@ type Judge struct {
 	// FullFootprint makes the analysis continue after a readonly.Obstacle that is not Final, to find
 	// further obstacles and the objects that are read; see Verdict.FullFootprint.
 	FullFootprint bool
+	// FollowsTables finds what a request may do to #tables; see ReachOf. It bypasses Texts.
+	FollowsTables bool
 	// Completes predicts a text that no statement fails in, on SQL Server. It is for a text that no server will run,
 	// so that no probe can show the result. Do not combine it with Texts.
 	Completes bool

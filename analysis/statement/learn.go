@@ -95,7 +95,7 @@ func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 // as one reason, because a computed name may mean either.
 func (st *State) markUncertain(r Reason) {
 	for i := range st.pins {
-		if p := &st.pins[i]; (p.Reason == r || p.Reason.transactional() && r.transactional()) && p.unread == nil {
+		if p := &st.pins[i]; (p.Reason == r || p.Reason.transactional() && r.transactional()) && p.unread == nil && !p.firm {
 			p.uncertain = true
 		}
 	}

@@ -30,6 +30,7 @@ type Module struct {
 	lastingWrites    bool            // the module writes to more than scratch tables (scratch.go), or writes and has another obstacle
 
 	sessionInfo sessionInfoReads
+	tables      *TableReach // nil if it is empty
 }
 
 // Unread lists the stored code that the module runs and that has not been analyzed yet, sorted and
@@ -43,7 +44,7 @@ func (m *Module) Harmless() bool {
 
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
-	sameEffects := m.effects == o.effects && m.sessionInfo == o.sessionInfo && m.lastingWrites == o.lastingWrites
+	sameEffects := m.effects == o.effects && m.sessionInfo == o.sessionInfo && m.lastingWrites == o.lastingWrites && m.tables.same(o.tables)
 	sameContext := m.setsContextInfo == o.setsContextInfo && m.context == o.context && slices.Equal(m.assignments, o.assignments)
 	sameDDL := m.defines == o.defines && m.replacesDatabase == o.replacesDatabase
 	sameTransactions := m.tranControl == o.tranControl && m.tranNames.same(&o.tranNames)
@@ -67,7 +68,7 @@ func (m *Module) Size() int {
 		a := &m.assignments[i]
 		n += int(unsafe.Sizeof(*a)) + len(a.key) + len(a.literal) + len(a.value.contextInfo) + len(a.parameter.name) + len(a.parameter.typ)
 	}
-	return n + len(m.context.contextInfo) + m.tranNames.size()
+	return n + len(m.context.contextInfo) + m.tranNames.size() + m.tables.size()
 }
 
 // Nothing returns a module that changes nothing.
@@ -104,6 +105,7 @@ func Join(a, b *Module) *Module {
 	m.tranNames = a.tranNames
 	m.tranNames.add(b.tranNames)
 	m.lastingWrites = a.lastingWrites || b.lastingWrites
+	m.tables = joinReaches(a.tables, b.tables)
 	m.sessionInfo, m.replacesDatabase = a.sessionInfo|b.sessionInfo, a.replacesDatabase || b.replacesDatabase
 	if m.setsContextInfo {
 		m.context = m.context.Forget(1 << ContextInfo)
@@ -201,7 +203,7 @@ func (r *reader) module() *Module {
 	}
 	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity | replacesValues), unread: r.v.unread, sessionInfo: r.v.sessionInfo}
 	m.tranControl = r.v.TransactionControl()
-	m.tranNames = r.v.tranNames
+	m.tranNames, m.tables = r.v.tranNames, joinReaches(r.v.tables, nil)
 	m.lastingWrites = m.effects&Writes != 0 && r.v.reads.Obstacle != readonly.None
 	m.changes = summarize(r.v.events, r.v.Effects)
 	m.assignments, m.textParameters = lastingAssignments(&r.scope), textParameters
@@ -229,6 +231,9 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 	}
 	r.values.noteModuleReads(&r.scope, m.effects, n, triggers)
 	r.noteSessionInfoReads(m.sessionInfo)
+	if m.tables != nil && r.v.tables != nil {
+		r.reach.noteCallee(&r.scope, m.tables.inDatabase(n.Database), triggers)
+	}
 	r.v.Effects |= m.effects &^ (NeedsEarlier | dependsOnOrder)
 	r.v.tranControl.inner |= m.tranControl
 	names := m.tranNames

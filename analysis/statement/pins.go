@@ -22,6 +22,7 @@ type Pin struct {
 	probed         bool // a probe query has tried to read the context value, and the pin remains
 	plainArguments bool // for an unread-code pin, no call had an argument that may be code
 	inCurrentDB    bool // a lock that APPLOCK_MODE can check in the current database
+	firm           bool // only Release ends the pin
 	tableObstacle  TableObstacle
 	// principals lists the names that an ExecuteAs pin may stand for, as SQL literals that each follow ", ".
 	principals string

@@ -1,7 +1,6 @@
 package statement
 
 import (
-	"slices"
 	"strings"
 
 	"sluice.internal/sluice.git/analysis/readonly"
@@ -227,9 +226,7 @@ func noteSystemCall(sc *scope, p procedure, name string, args []argument) {
 	if !allowed {
 		reads.Note(readonly.OtherStatement)
 	}
-	if !reads.Settled() && !slices.Contains([]procedure{procUser, procText, procHandle, procSessionContext}, p) { // an argument may name a #table
-		reads.TempTables = true
-	}
+	noteCallReach(sc, p, name)
 	if p == procBind || strings.EqualFold(name, "sp_getbindtoken") { // another session may share the transaction
 		reads.Note(readonly.TransactionID)
 	}
@@ -241,6 +238,7 @@ func noteRPCObstacles(sc *scope, q *rpcCall) {
 	case procCursorUse, procCursorClose, procCursorWrite:
 	case procPrepare, procCursorOpen:
 		if !q.textAnalyzed {
+			sc.v.tables.setUnknown()
 			sc.v.reads.Note(readonly.UnreadableCode)
 		}
 		if q.opensCursor() {

@@ -217,5 +217,6 @@ func addSource(sc *scope, a readonly.Access, o ObjectName) {
 		o.Schema = []byte(anyName)
 	}
 	o.Database = database
+	sc.v.tables.addSource(o, sc.isModule, known)
 	addToFootprint(sc, a, o)
 }

@@ -30,6 +30,7 @@ type readerState struct {
 	tempdb    tempdbScan
 	seed      randSeed
 	setConfig setConfigCall
+	reach     tableScan
 
 	// These run only if Judge.Code is set; see analyzeIndirect.
 	tables    tableMentions
@@ -68,6 +69,9 @@ func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
 		r.v.reads.undo = new(undoScan)
 	}
 	r.beforeFirstStatement = true
+	if j.FollowsTables {
+		r.v.tables = new(TableReach)
+	}
 	r.lex.maxRetryBytes = maxPartialTokenBytes
 }
 
@@ -79,6 +83,9 @@ func (r *reader) run() {
 			return
 		}
 		r.step(&r.tok)
+		if r.v.tables != nil {
+			r.reach.step(&r.scope, &r.tok)
+		}
 	}
 	r.skipModuleBody()
 }
@@ -144,7 +151,7 @@ func (r *reader) endName() {
 	}
 	r.spid.endName(&r.syntax)
 	r.useLoginValues(calledLoginValue(&r.syntax))
-	if !r.v.reads.Settled() {
+	if !r.v.reads.Settled() || r.v.tables != nil {
 		noteSource(sc)
 	}
 }
@@ -191,6 +198,7 @@ func (r *reader) end() {
 	}
 	r.values.end(&r.scope)
 	r.analyzeIndirect()
+	r.reach.end(&r.scope)
 	if r.tables.namesIndirectCode { // an INSTEAD OF trigger may insert nothing
 		r.v.Effects &^= ReplacesIdentity | ReplacesScopeIdentity
 	}

@@ -154,7 +154,7 @@ func (c *rpc) endParam() {
 	r := &c.call
 	switch {
 	case c.param.text && r.name == "sp_prepare":
-		c.outer.v.reads.TempTables = true // it runs nothing, but the server compiles the text and returns its columns
+		c.outer.reach.notePrepared(&c.outer.scope, &c.inner.v)
 	case c.param.text:
 		if c.param.unicode() && !c.resolvePrepExecRPC() {
 			c.applyText()

@@ -24,6 +24,9 @@ func (st *State) ReturnTables(pins []Pin, now time.Time) {
 	}
 }
 
+// PinMarker adds the pin of a #table that the node has created. No probe ends it.
+func (st *State) PinMarker(name string, now time.Time) { st.pin(TempTable, name, "", now).firm = true }
+
 // ReadBackOf returns a query for those of the options o that a server can report. See RevertSQL.
 func ReadBackOf(o Options) string { return readBackOf(o & readableOptions) }
 

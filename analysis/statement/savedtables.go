@@ -1,10 +1,6 @@
 package statement
 
-import (
-	"strings"
-
-	"sluice.internal/sluice.git/analysis/readonly"
-)
+import "strings"
 
 // TableObstacle is a reason, found in a client's requests, why its #tables cannot be saved. The zero value is none.
 type TableObstacle uint8
@@ -30,14 +26,6 @@ var tableObstacleTexts = [...]string{
 
 // String explains the obstacle to an operator.
 func (o TableObstacle) String() string { return tableObstacleTexts[o] }
-
-// NeedsTables reports whether the request's own text may depend on the client's #tables, or may keep its backend.
-// If not, the views, functions and synonyms of its Footprint remain to be checked.
-func (v *Verdict) NeedsTables() bool {
-	const others = Unseen | Resets | Bulk | OpensCursor | Cut
-	mayReachTables := v.reads.TempTables || v.reads.Partial || v.reads.Cursors != (readonly.Cursors{}) || v.Settings.mayBeInTempdb()
-	return v.Obstacle() != readonly.None || mayReachTables || v.Effects&others != 0 || v.Pins()
-}
 
 // TempTables returns the names of the client's #tables, or else why they cannot be saved. A table whose creation
 // may have failed is included. loginDatabase is the database in which the session began.

@@ -2,51 +2,9 @@ package statement
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
-
-	"sluice.internal/sluice.git/tds"
 )
-
-func TestWhichRequestsNeedTables(t *testing.T) {
-	for want, texts := range map[bool][]string{
-		false: {
-			"SELECT a FROM t WHERE b = 'order 5'", "SELECT t.a FROM dbo.t t JOIN v ON v.a = dbo.f(t.a) -- #t",
-			"SET NOCOUNT ON SET TEXTSIZE 100", "SELECT @@TRANCOUNT, GETDATE()", "SELECT part#, name FROM sys.tables",
-			"DECLARE @t TABLE (a int) INSERT @t SELECT a FROM t SELECT a FROM @t",
-		},
-		true: {
-			"SELECT a FROM #t", "SELECT a FROM [#t]", `SELECT a FROM "#t"`, "SELECT a FROM ##t", "SELECT a INTO #u FROM t",
-			"SELECT 1 FROM TempDB.sys.objects", "SELECT 1 FROM [tempdb]..sysobjects", "USE tempdb", "SELECT DB_ID('tempdb')",
-			"SELECT OBJECT_ID(name) FROM t", "SELECT col_length(a, b) FROM t", "SELECT IDENT_CURRENT(@p)", "SELECT dbo.f('#t')",
-			"SELECT * FROM sys.dm_exec_describe_first_result_set(@p, NULL, 0)", "SELECT * FROM sys.dm_db_session_space_usage",
-			"EXEC ('SELECT a FROM #t')", "EXEC (@q)", "EXEC p", "EXEC sp_columns @p", "EXEC sp_describe_first_result_set @p",
-			"UPDATE t SET a = 1", "SELECT a FROM t WITH (UPDLOCK)", "BEGIN TRAN", "DECLARE c CURSOR FOR SELECT a FROM t",
-			"SELECT RAND(1)", "SELECT 'unterminated", "DBCC CHECKIDENT (@p)",
-		},
-	} {
-		for _, text := range texts {
-			inEveryForm(text, func(form string, v *Verdict) {
-				if got := v.NeedsTables(); got != (want || strings.Contains(form, "cursor")) {
-					t.Errorf("%s, as %s: %t", text, form, got)
-				}
-			})
-		}
-	}
-	for name, v := range map[string]Verdict{
-		"an incomplete text": Judge{}.Batch(u16("SELECT a FROM t"), false, Settings{}),
-		"an unknown handle":  Judge{}.RPC(rpcOf(tds.ProcExecute, 1), true, Settings{}),
-		"sp_prepare":         Judge{}.RPC(rpcOf(tds.ProcPrepare, 0, "", "SELECT a FROM #t", 1), true, Settings{}),
-		"a cursor fetch":     Judge{}.RPC(rpcOf(tds.ProcCursorFetch, 1), true, Settings{}),
-		"a catalog call":     Judge{}.RPC(byName("sp_columns"), true, Settings{}),
-		"no analysis":        Judge{Blind: true}.Batch(u16("SELECT 1"), true, Settings{}),
-	} {
-		if !v.NeedsTables() {
-			t.Errorf("%s runs without the tables", name)
-		}
-	}
-}
 
 func TestUsesThatKeepTablesPinned(t *testing.T) {
 	const id = "OBJECT_ID('tempdb..#t')"

@@ -251,6 +251,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.values.noteInnerScope(&r.scope, n.v.Effects)
 	r.v.reads.Merge(&n.v.reads.Footprint)
 	r.v.reads.undo = r.v.reads.undo.with(n.v.reads.undo)
+	r.reach.noteInnerScope(&r.scope, &n.scope)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | dependsOnOrder)
 	r.v.tranControl.inner |= n.v.TransactionControl()
 	r.v.tranNames.add(n.v.tranNames)

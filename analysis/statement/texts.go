@@ -145,7 +145,7 @@ func dependsOnNames(e Effects, names *Names) bool {
 // cachedVerdict returns the analysis of a cached text. It avoids a reader,
 // whose setup costs as much as the lookup.
 func (j *Judge) cachedVerdict(text []byte, s *Settings, nested bool) (v Verdict, ok bool) {
-	if j.Texts == nil || s.noExecOptions() != 0 {
+	if j.Texts == nil || j.FollowsTables || s.noExecOptions() != 0 {
 		return v, false
 	}
 	p, _ := j.Texts.find(text)
@@ -163,7 +163,7 @@ func (j *Judge) cachedVerdict(text []byte, s *Settings, nested bool) (v Verdict,
 // The cache is bypassed under options such as NOEXEC, and if the text runs in another database. Those
 // results would be wrong for other requests.
 func (r *reader) analyzeCached(text []byte, p *PreparedText) {
-	if r.noExecOptions() != 0 || r.databaseOverride.set || r.j.forUndo {
+	if r.noExecOptions() != 0 || r.databaseOverride.set || r.j.forUndo || r.j.FollowsTables {
 		r.analyzeWhole(text)
 		return
 	}

@@ -128,7 +128,8 @@ type Verdict struct {
 	tranNames         controlNames
 	cursor            cursorUse
 	reads             readAnalysis
-	initial           Settings // the settings before the request
+	tables            *TableReach // nil without Judge.FollowsTables
+	initial           Settings    // the settings before the request
 }
 
 // Harmless reports whether the request leaves settings and pins unchanged.

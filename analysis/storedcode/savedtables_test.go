@@ -7,26 +7,42 @@ import (
 	"sluice.internal/sluice.git/analysis/statement"
 )
 
+// needsTable reports whether a request needs its client's table #t.
+func needsTable(k *Client, text string, code statement.Code) (bool, *Lookup) {
+	v := statement.Judge{Code: code, FollowsTables: true}.Batch(utf16Of(text), true, statement.Settings{})
+	reach := statement.ReachOf(&v, new(statement.State))
+	if reach.Unknown || reach.Named.Has("#t") {
+		return true, nil
+	}
+	return k.ReachesTables(&reach, &v)
+}
+
 func TestWhichStoredCodeNeedsTables(t *testing.T) {
 	withReadRig(t, func(r *readRig) {
 		r.change("CREATE SYNONYM scratch FOR #t", "CREATE VIEW ids AS SELECT OBJECT_ID('x') AS a", "CREATE VIEW outer_ids AS SELECT a FROM ids",
-			"CREATE FUNCTION width(@n sysname) RETURNS int AS BEGIN RETURN COL_LENGTH(@n, 'a') END")
+			"CREATE FUNCTION width(@n sysname) RETURNS int AS BEGIN RETURN COL_LENGTH(@n, 'a') END", "CREATE PROC measures AS SELECT dbo.width('x')",
+			"CREATE TABLE noted (a int)", "CREATE TRIGGER notes ON noted AFTER INSERT AS INSERT scratch VALUES (1)",
+			"CREATE TABLE tested (a int)", "CREATE TRIGGER tests ON tested AFTER INSERT AS SELECT a FROM outer_ids",
+			"CREATE TABLE copied (a int)", "CREATE TRIGGER copies ON copied AFTER INSERT AS INSERT t (a) SELECT a FROM plain")
 		for text, want := range map[string]bool{
 			"SELECT a FROM t": false, "SELECT a FROM plain, sums": false, "SELECT a FROM dbo.list()": false, "SELECT a FROM other.dbo.t": false,
 			"SELECT a FROM scratch": true, "SELECT a FROM t, outer_ids": true, "SELECT dbo.width(@p)": true,
-			"SELECT a FROM outer_view": true, "SELECT a FROM linked": true, "EXEC reader": true,
+			"SELECT a FROM outer_view": false, "SELECT a FROM linked": true, "EXEC reader": false, "EXEC measures": true,
+			"DELETE t": false, "DELETE scratch": true, "INSERT noted VALUES (1)": true, "INSERT tested VALUES (1)": true, "INSERT copied VALUES (1)": false,
 		} {
 			k := r.read("SELECT 1")
 			if summaries := k.Request(k.analyze(text), false); summaries != nil {
 				summaries.Wait(time.Now().Add(MaxWait), nil)
 			}
-			needs, lookup := k.NeedsTables(k.analyze(text))
+			k.analyze(text)
+			needs, lookup := needsTable(&k.Client, text, &k.Client)
 			if lookup != nil {
 				if !needs {
 					t.Errorf("%s runs without the tables before its code is read", text)
 				}
 				lookup.Wait(time.Now().Add(MaxWait), nil)
-				needs, lookup = k.NeedsTables(k.analyze(text))
+				k.analyze(text)
+				needs, lookup = needsTable(&k.Client, text, &k.Client)
 			}
 			if needs != want || lookup != nil {
 				t.Errorf("%s: needs the tables: %t; awaits a lookup: %t", text, needs, lookup != nil)
@@ -37,8 +53,7 @@ func TestWhichStoredCodeNeedsTables(t *testing.T) {
 
 func TestNamesNeedTablesWithoutALibrary(t *testing.T) {
 	for text, want := range map[string]bool{"SELECT 1": false, "SET NOCOUNT ON": false, "SELECT a FROM t": true, "SELECT dbo.f()": true} {
-		v := statement.Judge{}.Batch(utf16Of(text), true, statement.Settings{})
-		if needs, _ := new(Client).NeedsTables(&v); needs != want {
+		if needs, _ := needsTable(new(Client), text, nil); needs != want {
 			t.Errorf("%s: %t", text, needs)
 		}
 	}

@@ -2,12 +2,11 @@ package savedtables
 
 import (
 	"fmt"
-	"slices"
 	"unsafe"
 	"weak"
 )
 
-// Copy holds proved copies of all tables of a session. It is immutable.
+// Copy holds proved copies of tables of a session. It is immutable.
 type Copy struct {
 	format Format
 	tables []savedTable
@@ -20,20 +19,17 @@ type savedTable struct {
 	columns             string // the COLMETADATA of each load
 	chunks              []chunk
 	inserts             Inserts
+	// counter is SQL that advances the identity counter to anyCount, or "". advance is its result in WithCounters.
+	counter, advance string
 }
 
 // Names returns the names of the tables. There may be none.
 func (c *Copy) Names() []string {
-	names := make([]string, len(c.tables))
-	for i := range c.tables {
+	names := make([]string, c.Len())
+	for i := range names {
 		names[i] = c.tables[i].name
 	}
 	return names
-}
-
-// HasIdentity reports whether a table has an identity column.
-func (c *Copy) HasIdentity() bool {
-	return slices.ContainsFunc(c.tables, func(t savedTable) bool { return t.inserts == IdentityInserts })
 }
 
 // Size returns the memory that the copy uses, in bytes.
@@ -42,6 +38,7 @@ func (c *Copy) Size() int {
 	for i := range c.tables {
 		t := &c.tables[i]
 		size += int(unsafe.Sizeof(*t)) + len(t.name) + len(t.create) + len(t.load) + len(t.index) + len(t.columns) + len(t.measure) + len(t.source)
+		size += len(t.counter) + len(t.advance)
 		for _, k := range t.chunks {
 			size += int(unsafe.Sizeof(k)) + len(k.data)
 		}
@@ -51,8 +48,8 @@ func (c *Copy) Size() int {
 
 // Proof returns the value for Options.Proved.
 func (c *Copy) Proof() Proof {
-	p := Proof{make([]provedTable, len(c.tables)), weak.Make(c)}
-	for i := range c.tables {
+	p := Proof{make([]provedTable, c.Len()), weak.Make(c)}
+	for i := range p.tables {
 		p.tables[i] = c.tables[i].provedTable
 	}
 	return p

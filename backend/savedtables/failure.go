@@ -33,8 +33,6 @@ type Failure struct {
 	// Number and Class identify the server's error, if there was one. Its text is omitted, because it can quote a row.
 	Number int32
 	Class  byte
-	// Cleanup is a batch that drops trial tables, if the server has failed to run it. Otherwise it is "".
-	Cleanup string
 }
 
 func (f *Failure) Error() string {

@@ -48,11 +48,11 @@ func TestSaveFailsCleanlyAtEachStep(t *testing.T) {
 		_, err := s.save(Options{})
 		fault.Release()
 		f := failureOf(t, err, ServerError, "")
-		if f.Number != 50000 || strings.Contains(f.Error(), "injected") || strings.Contains(f.Table, "sluice") || (f.Cleanup != "") != (step == last) {
+		if f.Number != 50000 || strings.Contains(f.Error(), "injected") || strings.Contains(f.Table, "sluice") {
 			t.Errorf("step %d: %+v", step, *f)
 		}
-		if f.Cleanup != "" {
-			s.exec(f.Cleanup)
+		if step == last { // the trial tables remain until the next save
+			s.mustSave(Options{})
 		}
 		checkUnchanged()
 	}

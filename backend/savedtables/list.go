@@ -14,12 +14,10 @@ import (
 // maxListed bounds the list. It leaves room for trial tables beside MaxTables.
 const maxListed = 200
 
-// listSets is the number of result sets of listSQL.
-const listSets = 3
+const sessionSQL = Settings + "SELECT @@TRANCOUNT, CASE WHEN DB_NAME() = N'tempdb' THEN 1 ELSE 0 END\n"
 
-// ownObjectsSQL finds the session's own objects: only their names resolve.
-var ownObjectsSQL = Settings + `SELECT @@TRANCOUNT, CASE WHEN DB_NAME() = N'tempdb' THEN 1 ELSE 0 END
-SELECT TOP (` + strconv.Itoa(maxListed) + `) object_id, name, CASE WHEN type = 'U' THEN 1 ELSE 0 END FROM tempdb.sys.objects WITH (NOLOCK)
+// ownObjectsSQL finds the session's own objects: only their names resolve. It scans those of all sessions.
+var ownObjectsSQL = `SELECT TOP (` + strconv.Itoa(maxListed) + `) object_id, name, CASE WHEN type = 'U' THEN 1 ELSE 0 END FROM tempdb.sys.objects WITH (NOLOCK)
 WHERE name LIKE N'#%' AND name NOT LIKE N'##%' AND OBJECT_ID(N'tempdb..' + QUOTENAME(name)) = object_id ORDER BY object_id
 `
 
@@ -29,39 +27,76 @@ type object struct {
 	id   int64 // 0 if unknown
 }
 
-func listSQL(known []string) string {
+// listing is a way to find the tables of a session.
+type listing struct {
+	known []string
+	scans bool // otherwise the known names are all that count
+}
+
+func listingFor(o Options) listing {
+	if o.Listed {
+		return listing{known: o.Names}
+	}
+	known := slices.Concat(o.Kept.Names(), o.Names)
+	return listing{known: known[:min(len(known), maxListed)], scans: true}
+}
+
+func (l listing) batch() batch {
 	lookups := []string{"0"}
-	for _, name := range known {
+	for _, name := range l.known {
 		lookups = append(lookups, "OBJECT_ID("+inTempdb(name)+")")
 	}
-	return ownObjectsSQL + "SELECT " + strings.Join(lookups, ", ") + "\n"
+	ids := "SELECT " + strings.Join(lookups, ", ") + "\n"
+	if l.scans {
+		return batch{sessionSQL + ownObjectsSQL + ids, 3}
+	}
+	return batch{sessionSQL + ids, 2}
+}
+
+// listUnsaved returns the tables that a save must copy.
+func (r *run) listUnsaved(o Options) ([]object, error) {
+	tables, err := r.listBy(listingFor(o))
+	kept := o.Kept.Names()
+	return slices.DeleteFunc(tables, func(t object) bool { return slices.Contains(kept, t.name) }), err
 }
 
 // list returns the tables of the session, sorted by name. Each of the known names that exists must be among them.
 func (r *run) list(known []string) ([]object, error) {
-	known = known[:min(len(known), maxListed)]
-	sets, err := r.query(listSQL(known), listSets, keepShort)
+	return r.listBy(listingFor(Options{Names: known}))
+}
+
+func (r *run) listBy(l listing) (tables []object, err error) {
+	b := l.batch()
+	sets, err := r.query(b.sql, b.sets, keepShort)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkSession(&sets[0]); err != nil {
 		return nil, err
 	}
-	if sets[1].Len() >= maxListed {
-		return nil, fail(TooManyTables, "", "")
-	}
 	knownByID := map[int64]string{}
-	ok := oneRow(&sets[2], func(f *fields) {
+	ok := oneRow(&sets[b.sets-1], func(f *fields) {
 		f.number()
-		for _, name := range known {
-			knownByID[f.optionalNumber()] = name
+		for _, name := range l.known {
+			id := f.optionalNumber()
+			knownByID[id] = cmp.Or(knownByID[id], name)
 		}
 	})
 	delete(knownByID, 0)
-	if !ok {
+	switch {
+	case !ok:
 		return nil, fail(Unreadable, "", "the IDs of the tables are unreadable")
+	case !l.scans:
+		for id, name := range knownByID {
+			tables = append(tables, object{name, id})
+		}
+	case sets[1].Len() >= maxListed:
+		return nil, fail(TooManyTables, "", "")
+	default:
+		tables, err = r.readList(&sets[1], knownByID)
 	}
-	return r.readList(&sets[1], knownByID)
+	slices.SortFunc(tables, func(a, b object) int { return cmp.Compare(a.name, b.name) })
+	return tables, err
 }
 
 func checkSession(set *tds.ResultSet) error {
@@ -102,7 +137,6 @@ func (r *run) readList(set *tds.ResultSet, knownByID map[int64]string) (tables [
 	for _, name := range knownByID {
 		return nil, fail(Unreadable, name, "tempdb's catalog does not list the table")
 	}
-	slices.SortFunc(tables, func(a, b object) int { return cmp.Compare(a.name, b.name) })
 	return tables, nil
 }
 

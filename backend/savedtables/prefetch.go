@@ -22,10 +22,11 @@ func (r *run) prefetch(o Options) error {
 	isUnknown := func(p provedTable) bool {
 		return !slices.ContainsFunc(o.Names, func(name string) bool { return strings.EqualFold(name, p.name) })
 	}
-	if previous := o.Proved.tables; len(previous) == 0 || len(previous) != len(o.Names) || slices.ContainsFunc(previous, isUnknown) {
+	previous := Proof{tables: slices.DeleteFunc(slices.Clone(o.Proved.tables), isUnknown)}
+	if len(previous.tables) == 0 || len(previous.tables) != len(o.Names) {
 		return nil
 	}
-	steps, sql := o.Proved.steps(o.Names)
+	steps, sql := previous.steps(listingFor(o))
 	count := 0
 	for _, step := range steps {
 		count += step.sets
@@ -40,7 +41,7 @@ func (r *run) prefetch(o Options) error {
 
 // steps returns the batches of a save that finds the same definitions, and a text that has their results. The rows are
 // included only if no change to them could make their transfer long.
-func (p Proof) steps(known []string) (steps []batch, sql string) {
+func (p Proof) steps(list listing) (steps []batch, sql string) {
 	n := len(p.tables)
 	objects := make([]object, n)
 	var measure, export, limited strings.Builder
@@ -52,7 +53,7 @@ func (p Proof) steps(known []string) (steps []batch, sql string) {
 		limited.WriteString(selectFirstRound + t.source)
 		size += t.maxSize
 	}
-	steps = []batch{{listSQL(known), listSets}, {describeSQL(objects), describeSets * n}, {measure.String(), n}}
+	steps = []batch{list.batch(), {describeSQL(objects), describeSets * n}, {measure.String(), n}}
 	sql = steps[0].sql + "IF @@TRANCOUNT > 0 RETURN\n" + steps[1].sql + steps[2].sql
 	if size > MaxBytes {
 		return steps, sql

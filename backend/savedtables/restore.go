@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Restore creates the tables in a session that has none. After an error, the session must be reset. The error is a
+// Restore creates the tables in a session that has none of them. After an error, some may exist. The error is a
 // *Failure unless the connection is unusable.
 func (c Conn) Restore(ctx context.Context, saved *Copy) error {
 	if saved.format != c.Format {
@@ -22,7 +22,7 @@ func (c Conn) Restore(ctx context.Context, saved *Copy) error {
 func (r *run) restore(tables []savedTable) error {
 	var create, index strings.Builder
 	for i := range tables {
-		create.WriteString(tables[i].create)
+		create.WriteString(tables[i].create + tables[i].advance)
 		index.WriteString(tables[i].index)
 		r.inserts = max(r.inserts, tables[i].inserts)
 	}

@@ -128,9 +128,7 @@ func (r *run) finish(err error) error {
 	if !usable(dropErr) {
 		return dropErr
 	}
-	f, _ := errors.AsType[*Failure](cmp.Or(err, dropErr))
-	f.Cleanup = sql.String()
-	return f
+	return cmp.Or(err, dropErr) // the next save drops them
 }
 
 // usable reports whether the connection can still be used after err, which may be nil.

@@ -10,6 +10,7 @@ import (
 	"time"
 	"weak"
 
+	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
@@ -26,6 +27,10 @@ type Options struct {
 	// Names are the tables that the client may have created, with their # and without brackets. They only
 	// cross-check the server's list, so they may be incomplete or include dropped tables.
 	Names []string
+	// Listed means that Names has the exact name of every table to save, so that tempdb need not be scanned.
+	Listed bool
+	// Kept are the client's tables that are saved already. They are skipped, but count toward the limits. It may be nil.
+	Kept *Copy
 	// MaxBytes lowers the limit of the same name, if it is positive.
 	MaxBytes int
 	// Timeout replaces MaxDuration, if it is positive.
@@ -86,7 +91,7 @@ type table struct {
 	digest   [sha256.Size]byte
 }
 
-// Save copies and proves all local temporary tables of the session, and never changes them. An error is a *Failure
+// Save copies and proves the session's local temporary tables, except for Options.Kept. It never changes them. An error is a *Failure
 // unless the connection is unusable.
 func (c Conn) Save(ctx context.Context, o Options) (*Copy, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(max(o.Timeout, 0), MaxDuration))
@@ -109,11 +114,11 @@ func (r *run) save(o Options) (*Copy, error) {
 	if err := r.prefetch(o); err != nil {
 		return nil, err
 	}
-	listed, err := r.list(o.Names)
+	listed, err := r.listUnsaved(o)
 	switch {
 	case err != nil:
 		return nil, err
-	case len(listed) > MaxTables:
+	case len(listed)+o.Kept.Len() > MaxTables:
 		return nil, fail(TooManyTables, "", "")
 	case len(listed) == 0:
 		return &Copy{format: r.Format}, nil
@@ -127,7 +132,7 @@ func (r *run) save(o Options) (*Copy, error) {
 
 // copyTables exports and proves tables that have been described.
 func (r *run) copyTables(tables []*table, o Options) (*Copy, error) {
-	limit := MaxBytes
+	limit := MaxBytes - o.Kept.rowBytes()
 	if o.MaxBytes > 0 {
 		limit = min(limit, o.MaxBytes)
 	}
@@ -284,7 +289,7 @@ func (t *table) savedAs(name string, f Format) savedTable {
 	s := savedTable{create: t.createSQL(name), index: t.indexSQL(name), chunks: t.chunks, inserts: PlainInserts}
 	s.provedTable = provedTable{name, t.digest, t.measureSQL(name, firstRound), t.sourceSQL(name), t.maxFirstRound(), t.features()}
 	if t.identity.seed != "" {
-		s.inserts = IdentityInserts
+		s.inserts, s.counter = IdentityInserts, t.counterTemplate(sqlquote.Name(name))
 	}
 	if len(t.chunks) > 0 {
 		s.load = t.loadSQL(name, t.exported)

@@ -24,11 +24,11 @@ type analysis struct {
 	streamed         bool         // the request is too long to buffer, so scan analyzes it while it is sent
 	unresolvedHandle bool         // request.Runs has found no statement for a call
 
-	hasNeeds    bool               // decideNeeds has set request.needs and the following fields
-	aliased     bool               // the client's alias takes the place of the @@SPID that the request fetches
-	named       bool               // the client's names take the place of HOST_NAME() and APP_NAME()
-	needsTables bool               // the request may use its client's #tables; see tablerestore.go
-	tableLookup *storedcode.Lookup // may show that needsTables is not true after all; usually nil
+	hasNeeds    bool       // decideNeeds has set request.needs and the following fields
+	aliased     bool       // the client's alias takes the place of the @@SPID that the request fetches
+	named       bool       // the client's names take the place of HOST_NAME() and APP_NAME()
+	needsTables bool       // the request may use its client's #tables
+	tables      *tablePlan // nil unless its client has any
 }
 
 // analysisInputs is what an analysis depends on, apart from the client's settings and the version of its stored code.
@@ -285,8 +285,8 @@ func (r *request) decideNeeds() {
 	a.hasNeeds = true
 	r.planSPID()
 	r.planNames()
-	a.tableLookup = nil
-	a.needsTables = r.client.state.Tables() != nil && r.mayNeedTables()
+	a.tables = planTables(r)
+	a.needsTables = a.tables.uses(r.client)
 	r.needs = r.client.state.Plan(r.planned())
 	if a.needsTables {
 		r.needs |= clientstate.NeedsStateUpdate

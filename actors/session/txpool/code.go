@@ -27,6 +27,7 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 	j.Lasting = c.login.Traits.Lasting
 	j.LastingInside = c.login.Traits.LastingInside
 	j.Version = c.conn.Version()
+	j.FollowsTables = c.state.Tables() != nil
 	// Even while inspection is off, the console must know whether it would help.
 	j.FullFootprint = c.settings.Inspector != nil && (c.machine.Open() || c.machine.Deferred() || s.MayBe(statement.ImplicitTransactions, false))
 	if library == nil || j.Unseen == statement.PinUnseen {
@@ -174,8 +175,8 @@ func (r checkout) awaitCode() error {
 		return nil
 	}
 	err := r.awaitOwnCode(c.conn.Now().Add(storedcode.MaxWait))
-	if err == nil && c.state.SavedTables() != nil { // unread names may be the only reason for a restore
-		err = r.awaitLookup(r.analysis.tableLookup, time.Now().Add(tableLookupWait))
+	if err == nil {
+		err = r.analysis.tables.awaitLookup(r.request)
 	}
 	if err == nil {
 		r.attempt.assumed = clientstate.Assumed(r.analysisGaps()) | r.verdictSoFar().SessionColumns()
@@ -221,14 +222,14 @@ func (w preparation) readBeforeRunning() error {
 
 // mustKnowCode reports whether the request has unread code that must not run. That is so if a transaction or pin ties the
 // client to its backend, and the code might use a login value that is wrong there, such as HOST_NAME(). It is also so if
-// the code must only read, or must not use @@SPID.
+// the code must only read, must not use @@SPID, or decides which #tables are restored inside a transaction.
 func (w preparation) mustKnowCode() bool {
 	c, r := w.c, w.r
 	if !r.attempt.analysisGaps.Unread || !r.analysis.want.Executes() {
 		return false
 	}
 	mayBeWrong := !c.machine.Free() && c.state.AwaitsLookup(r.attempt.analysisGaps)
-	return mayBeWrong || r.codeInDoubt || r.awaitsCodeForAlias()
+	return mayBeWrong || r.analysis.tables.dependsOnTransaction(c) || r.codeInDoubt || r.awaitsCodeForAlias()
 }
 
 // lendBackendWhile waits for lookups without which the request cannot run. pending reports whether one is in progress,

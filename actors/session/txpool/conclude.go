@@ -64,9 +64,7 @@ func (r *request) levelBeforeReset() uint8 {
 // conclude records the session state after the response, and returns what to do with the backend.
 func (w *conclusion) conclude() txstate.Decision {
 	c, r := w.c, w.r
-	if r.analysis.needsTables && c.state.SavedTables() != nil {
-		c.state.TablesUsed(w.Now)
-	}
+	r.analysis.tables.conclude(r, w.Now)
 	wasOpen := c.machine.Open() && (!w.Reset || w.KeepsTransaction || w.Dropped)
 	if !wasOpen {
 		c.state.ForgetTransaction()

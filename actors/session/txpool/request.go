@@ -42,13 +42,13 @@ type requestState struct {
 	next     nextTransaction
 	trace    requestTrace
 
-	marked        *unserved.Action // nil unless the client has a mark
-	codeInDoubt   bool             // the mark admits the request only if its procedures only read
-	accepted      bool             // see request.accept
-	commitsInHold bool             // the request is a COMMIT during an identity hold, as after an INSERT
-	tablesInDoubt bool             // the server has not shown whether a rollback has removed the client's #tables
-	resetAhead    bool             // the client's reset was sent before the request; see finishReset
-	needsPrefix   bool             // the response must start with the tokens of resets.responsePrefix
+	marked           *unserved.Action // nil unless the client has a mark
+	codeInDoubt      bool             // the mark admits the request only if its procedures only read
+	accepted         bool             // see request.accept
+	commitsInHold    bool             // the request is a COMMIT during an identity hold, as after an INSERT
+	fallbacksChecked bool             // the server has shown whether a rollback has removed #tables of the client
+	resetAhead       bool             // the client's reset was sent before the request; see finishReset
+	needsPrefix      bool             // the response must start with the tokens of resets.responsePrefix
 }
 
 // attempt is the state of one try to get a backend, prepare it and run the request there. Whatever describes a

@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"errors"
+	"slices"
 
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
@@ -11,38 +12,43 @@ import (
 	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/internal/wait"
-	"sluice.internal/sluice.git/tds"
 )
 
-// A transaction that has run without the client's tables may prove impossible to release, for example because a view
-// has just gained a lock hint. The tables are then restored inside it. It has not changed them so far, so their copy
-// is what a rollback must leave, and is kept as a fallback. An empty marker table shows whether a rollback has come.
+// A transaction that has written or locked cannot be released, so the tables that it needs later are restored inside it.
+// It has not changed them so far, so their copy is what a rollback must leave, and is kept as a fallback. An empty marker
+// table shows whether a rollback has undone the restore.
 
 // createMarker ends a restore inside a transaction.
-func (w preparation) createMarker() error {
+func (w preparation) createMarker(restored []string) error {
 	name := savedtables.NewMarkerName()
 	if err := w.tableProber().Exec(roundtrip.RestoreTables, "CREATE TABLE "+sqlquote.Name(name)+" (n int NULL)"); err != nil {
 		return err
 	}
-	w.s.Tables.Marker = name
+	w.s.Tables.Marker, w.s.Tables.Marked = name, restored
 	return nil
 }
 
-// checkFallback asks the server how the transaction of the fallback has ended, if it has.
-func (c *Client) checkFallback() error {
-	if !c.state.CanCheckFallback() {
+// checkFallbacks asks the server how the transactions of the fallbacks have ended, if they have.
+func (c *Client) checkFallbacks() error {
+	if !c.state.OwnTables().CanCheckFallbacks() {
 		return nil
 	}
 	link := c.untimedLink()
 	defer link.close()
-	return c.state.CheckFallback(&link.prober)
+	return c.state.OwnTables().CheckFallbacks(&link.prober)
 }
 
-// awaitFallbackCheck precedes a request that needs its client's tables.
+// needsFallback reports whether the request needs a table that a rollback may have removed.
+func (p *tablePlan) needsFallback(c *Client) bool {
+	own := c.state.OwnTables()
+	return p != nil && own.CanCheckFallbacks() && slices.ContainsFunc(own.Fallbacks().Names(), p.Needed.Has)
+}
+
+// awaitFallbackCheck brings the client's fallbacks up to date before a request.
 func (r arrival) awaitFallbackCheck() error {
 	c := r.client
 	err := r.wait(delay{reason: wait.ServerError, until: r.queueDeadline(), poll: askAgainAfter, over: func(bool) (bool, error) {
-		err := c.checkFallback()
+		err := c.checkFallbacks()
 		if query.Answered(err) {
 			return err == nil, nil
 		}
@@ -51,33 +57,44 @@ func (r arrival) awaitFallbackCheck() error {
 		}
 		return true, nil
 	}})
-	r.tablesInDoubt = errors.Is(err, errExpired)
-	return unlessExpired(err)
+	r.fallbacksChecked = err == nil
+	if errors.Is(err, errExpired) {
+		return nil
+	}
+	return err
 }
 
 // refuseIfTablesMayVanish refuses a request for which a fallback is no substitute for tables that a rollback keeps.
-func (w preparation) refuseIfTablesMayVanish() error {
-	c, r, saved := w.c, w.r, w.c.state.Tables().Fallback
-	if r.restoresTables() {
-		saved = c.state.SavedTables()
+func (w preparation) refuseIfTablesMayVanish(p *tablePlan) error {
+	c, r := w.c, w.r
+	if !r.fallbacksChecked && p.needsFallback(c) { // the check has failed, or the request's code has changed since it arrived
+		switch err := c.state.OwnTables().CheckFallbacks(w.tableProber()); {
+		case err == nil:
+		case query.Answered(err):
+			return tablesMayVanish(c)
+		default:
+			return err
+		}
 	}
-	atRisk := saved != nil && r.analysis.needsTables
-	if !atRisk || !r.tablesInDoubt && !(c.machine.Open() && r.outlastsRollback(saved.Copy)) {
+	if !c.machine.Open() {
 		return nil
 	}
+	atRisk := c.state.OwnTables().Fallbacks().With(p.missing(c, true))
+	late := slices.DeleteFunc(atRisk.Names(), func(name string) bool { return !p.Named.Has(name) })
+	t := c.state.Tables()
+	t.UsedLate = t.UsedLate.With(statement.TablesNamed(late...))
+	// An identity counter can be read only between requests, and a rollback does not undo it.
+	const insertsAndRollsBack = statement.Identity | statement.RollsBack
+	losesCounter := r.effects()&insertsAndRollsBack == insertsAndRollsBack && slices.ContainsFunc(atRisk.Counted(), p.Changed.Has)
+	if losesCounter || slices.ContainsFunc(late, p.AfterRollback.Has) {
+		return tablesMayVanish(c)
+	}
+	return nil
+}
+
+func tablesMayVanish(c *Client) error {
 	why := c.conn.Error(refusal.ValueLost, nil, "the transaction could not be released before they were restored")
 	why.Text = "the request was not run, because a rollback could remove or change the client's saved temporary tables"
 	why.Remedy = "Roll back, and then repeat the whole transaction."
 	return refusedError{why}
-}
-
-// outlastsRollback reports whether the request may continue after a rollback, or may advance an identity counter of the
-// tables, which a rollback does not undo.
-func (r *request) outlastsRollback(saved *savedtables.Copy) bool {
-	if _, onlyTransaction := r.transactionRequest(); onlyTransaction || r.msg.typ == tds.PacketBulkLoad {
-		return false
-	}
-	v := &r.analysis.verdict
-	advancesCounter := saved.HasIdentity() && v.Effects&(statement.Identity|statement.Bulk) != 0
-	return !r.fullyAnalyzed() || v.RunsUnknownCode() || v.Effects&statement.RollsBack != 0 || advancesCounter
 }

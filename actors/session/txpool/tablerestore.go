@@ -3,87 +3,73 @@ package txpool
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/tablestore"
-	"sluice.internal/sluice.git/actors/session/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
-	"sluice.internal/sluice.git/actors/session/txpool/serversession"
+	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
-	"sluice.internal/sluice.git/tds"
 )
 
-// A request gets its client's saved tables, unless it cannot reach them and leaves the client free to get them later. A
-// rollback would remove tables that were restored in a transaction. So a transaction without them may only read, and is
-// released before they are restored. If that proves impossible, see tablefallback.go.
-
-// mayNeedTables reports whether the analyzed request must run with its client's #tables.
-func (r *request) mayNeedTables() bool {
-	c, a := r.client, &r.analysis
-	if r.msg.reset || r.msg.ignored || r.next.wanted {
-		return false
-	}
-	if m, ok := r.transactionRequest(); ok {
-		ends := m.Type == tds.TMCommit || m.Type == tds.TMRollback && m.Name == "" // a wrong name leaves the transaction open
-		return !ends || m.BeginNext && c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded) == deferred.Forward
-	}
-	v := &a.verdict
-	if !r.fullyAnalyzed() || c.state.MayKeepBackend() || v.Settings.Unfollowed() != 0 || v.Changes().Unreadable() != 0 {
-		return true
-	}
-	inTransaction := c.machine.Open() || c.machine.Deferred() || v.Effects&statement.Transactions != 0
-	if inTransaction && !(c.defersApplicationBegin() && c.state.MayReleaseReads(&a.want) && c.state.MayReleaseReads(&v.Settings)) {
-		return true
-	}
-	needs, lookup := c.code.NeedsTables(v)
-	r.analysis.tableLookup = lookup
-	return needs
-}
-
-// tableLookupWait is how long a read waits for the lookup that may spare it a restore, and the server another save.
-const tableLookupWait = 50 * time.Millisecond
+// This file restores the tables that a tablePlan lacks.
 
 // restoresTables reports whether the request needs saved tables that its backend does not have.
 func (r *request) restoresTables() bool {
-	return r.analysis.needsTables && r.client.state.LacksTables()
+	return r.analysis.tables.missing(r.client, r.client.machine.Open()).Len() > 0
 }
 
-// releaseForTables releases a transaction that keeps a new request from getting its client's tables.
+// releaseForTables releases a transaction that keeps a new request from getting its client's tables outside it.
 func (r arrival) releaseForTables() error {
-	c := r.client
-	blocked := func() bool { return c.machine.Open() && c.state.LacksTables() }
-	if c.state.Tables() == nil || r.msg.givenUp() || !blocked() && !c.state.CanCheckFallback() {
+	c, own := r.client, r.client.state.OwnTables()
+	blocked := func() bool { return c.machine.Open() && own.Missing(statement.AllTables()).Len() > 0 }
+	if c.state.Tables() == nil || r.msg.givenUp() || r.msg.reset || !blocked() && !own.CanCheckFallbacks() {
 		return nil
 	}
 	r.analyze()
-	if !r.mayNeedTables() {
+	if err := planTables(r.request).awaitLookup(r.request); err != nil {
+		return err
+	}
+	p := planTables(r.request)
+	if p.needsFallback(c) || own.CanCheckFallbacks() && own.FallbacksAreStale() && !r.queryWouldInterfere() {
+		if err := r.awaitFallbackCheck(); err != nil {
+			return err
+		}
+	}
+	if !blocked() {
 		return nil
 	}
-	if err := r.awaitFallbackCheck(); err != nil || !blocked() {
-		return err
+	own.AllowRelease(true)
+	defer own.AllowRelease(false)
+	o := c.state.SessionObstacle()
+	if mayRelease := o.Temporary() || o == readonly.Failed; p.missing(c, !mayRelease).Len() == 0 {
+		return nil
 	}
 	return r.releaseTransaction()
 }
 
-// provideTables restores the client's saved tables if the request needs them. It also completes the cleanup of an earlier
-// save or restore.
+// provideTables restores the saved tables that the request needs. It also completes the cleanup of an earlier save or
+// restore.
 func (w preparation) provideTables() error {
-	c, r := w.c, w.r
-	if c.state.Tables() == nil || r.msg.reset {
+	c, p, left := w.c, w.r.analysis.tables, &w.s.Tables
+	left.Restored, left.Marker, left.Marked = false, "", nil
+	if p == nil || c.state.Tables() == nil {
 		return nil
 	}
-	if err := w.refuseIfTablesMayVanish(); err != nil {
+	if err := w.refuseIfTablesMayVanish(p); err != nil {
 		return err
 	}
-	if !r.restoresTables() {
+	missing := p.missing(c, c.machine.Open())
+	if missing.Len() == 0 {
 		return w.revertForRequest()
 	}
-	err := w.restoreTables()
+	err := w.restoreTables(missing)
 	if err == nil {
+		left.Restored = true
 		c.conn.Bucket().Metrics.SavedTables.Restores.Add(1)
 		return w.revertForRequest()
 	}
@@ -105,38 +91,38 @@ func (w preparation) revertForRequest() error {
 	return w.retryAfter(c.revertSession(w.tableProber()))
 }
 
-func (w preparation) restoreTables() error {
-	c, saved, server := w.c, w.c.state.SavedTables(), restoreLink{w}
+func (w preparation) restoreTables(missing *savedtables.Copy) error {
+	c, server, left := w.c, restoreLink{w}, &w.s.Tables
 	if err := c.borrowSession(w.tableProber()); err != nil {
 		return err
 	}
-	if w.s.Tables.Copy != 0 {
-		if err := w.tableProber().Exec(roundtrip.RestoreTables, dropSQL(saved.Copy.Names())); err != nil {
+	wasPartial := left.Partial
+	if wasPartial {
+		if err := w.tableProber().Exec(roundtrip.RestoreTables, dropSQL(missing.Names())); err != nil {
 			return err
 		}
 	}
-	w.s.Tables.Copy, w.s.Tables.Marker = serversession.PartialCopy, ""
-	if err := w.checkServer(server); err != nil {
+	left.Copy, left.Partial = c.state.SavedTables().ID, true
+	if err := w.checkServer(server, missing.Features()); err != nil {
 		return err
 	}
-	if err := c.tableConn(server).Restore(context.Background(), saved.Copy); err != nil {
+	if err := c.tableConn(server).Restore(context.Background(), missing); err != nil {
 		return err
 	}
 	if c.machine.Open() { // the copy stays partial, because a rollback may follow even if the request never runs
-		return w.createMarker()
+		return w.createMarker(missing.Names())
 	}
-	w.s.Tables.Copy = saved.ID
+	left.Present, left.Partial = slices.Concat(left.Present, missing.Names()), wasPartial
 	return nil
 }
 
 // checkServer runs the self-check on a server that has not passed it, as after a failover. The request has no other way
 // to run, so it neither waits for another client's check nor accepts an earlier failure.
-func (w preparation) checkServer(server savedtables.Server) error {
+func (w preparation) checkServer(server savedtables.Server, needed savedtables.Features) error {
 	subject, checks := w.c.checkSubject(), &w.c.login.Policy.Server.TableChecks
-	if subject == w.c.state.Tables().ProvedFor {
+	if subject == w.c.state.Tables().ProvedFor || w.c.machine.Open() { // the check cannot run in a transaction
 		return nil
 	}
-	needed := w.c.state.SavedTables().Copy.Features()
 	standing, verdict := checks.Begin(subject, time.Now())
 	if standing == tablestore.Passed && verdict.Disabled&needed == 0 {
 		return nil

@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/txstate"
+	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/tds"
 )
@@ -20,12 +21,8 @@ import (
 // This file performs the step idlepolicy.SaveTables. The client's tables are never changed, so after any failure it
 // simply stays pinned.
 
-const (
-	// selfCheckTimeout limits a self-check on an idle client's backend.
-	selfCheckTimeout = 30 * time.Second
-	// bytesPerTable and bytesPerClient estimate the memory of the pins and records that accompany a copy.
-	bytesPerTable, bytesPerClient = 256, 384
-)
+// selfCheckTimeout limits a self-check on an idle client's backend.
+const selfCheckTimeout = 30 * time.Second
 
 // The reasons for a failed save that package savedtables does not know.
 const (
@@ -69,11 +66,11 @@ type tableSave struct {
 
 // saveTables saves the client's tables, and releases its backend. An error means that the backend is unusable.
 func (c *Client) saveTables() error {
-	switch err := c.checkFallback(); {
+	switch err := c.checkFallbacks(); {
 	case err != nil:
 		c.state.Tables().History.Failed(c.conn.Age(), false)
 		return err
-	case c.state.SavedTables() != nil:
+	case !c.state.PinnedBy(statement.TempTable): // a rollback has removed them
 		c.publishTables()
 		return nil
 	}
@@ -152,10 +149,11 @@ func (s *tableSave) copyTables() (*savedtables.Copy, error) {
 	s.link.memory = &s.memory
 	timeout := s.tables.History.Timeout(savedtables.MaxDuration)
 	saved, err := c.tableConn(s.link).Save(s.ctx, savedtables.Options{
-		Names: names, Proved: s.tables.Proof, Timeout: timeout, Disabled: verdict.Disabled, Reserve: s.memory.expect,
+		Names: names, Listed: s.tables.Listed, Kept: c.state.OwnTables().Copy(),
+		Proved: s.tables.Proof, Timeout: timeout, Disabled: verdict.Disabled, Reserve: s.memory.expect,
 	})
-	s.tables.WorkingMemory = s.memory.wanted
-	if err == nil && !s.memory.Resize(int64(saved.Size()+bytesPerTable*len(names)+bytesPerClient)) {
+	s.tables.WorkingMemory, s.tables.Listed = s.memory.wanted, err == nil && s.tables.Listed // trial tables may remain
+	if err == nil && !s.memory.Resize(clientstate.SavedBytes(saved)) {
 		return nil, errNoTableMemory
 	}
 	return saved, err
@@ -240,8 +238,8 @@ func (s *tableSave) recordFailure(f *savedtables.Failure) {
 // releaseBackend makes the copy the client's tables. The backend keeps the originals in case the client gets it back,
 // unless another client is about to reset it.
 func (s *tableSave) releaseBackend(saved *savedtables.Copy) {
-	c, memory := s.c, s.c.login.Policy.TableMemory
-	c.state.TablesSaved(&clientstate.SavedTables{ID: memory.NewCopyID(), Copy: saved, Memory: s.memory.Reservation})
+	c := s.c
+	c.state.OwnTables().Saved(&clientstate.SavedTables{Copy: saved, Memory: s.memory.Reservation})
 	s.memory.Reservation = tablestore.Reservation{}
 	c.conn.Bucket().Metrics.SavedTables.Saves.Add(1)
 	c.publishTables() // before the pins end, so that a drain or an upgrade never sees a client without state

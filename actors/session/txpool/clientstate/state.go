@@ -109,7 +109,7 @@ func (s *State) Attach(server *serversession.Session, id uint64, resets uint32, 
 	server.Open = serversession.Transaction{}
 	s.values.Acquired()
 	server.Claim(serversession.Owner{ID: id, User: resets, Database: s.login.Key.Database, Login: &s.login.Login, Values: &s.values}, want)
-	s.resetIfTablesAreStale()
+	s.OwnTables().resetIfStale(&server.Tables)
 }
 
 // Detach records that the client releases its backend. If abandoned is true, the client leaves

@@ -1,50 +1,99 @@
 package clientstate
 
 import (
+	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/txpool/query"
-	"sluice.internal/sluice.git/actors/session/txpool/serversession"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/backend/savedtables"
 )
 
-// This file keeps the copy of tables that were restored inside a transaction; see tablefallback.go in package txpool.
-
-// keepFallback keeps the client's copy until CheckFallback has seen the end of the transaction. The marker's pin keeps the
-// backend until then, even if the client drops its tables.
-func (s *State) keepFallback(now time.Time) {
-	t := s.Tables()
-	t.Fallback = t.Saved
-	t.Fallback.marker = s.server.Tables.Marker
-	s.session.Pin(statement.TempTable, t.Fallback.marker, "", now)
+// fallback is the copy of tables that one restore has created inside a transaction; see tablefallback.go in package txpool.
+type fallback struct {
+	SavedTables
+	marker string
+	// A rollback keeps identity counters, so they are read after each request that may advance them.
+	counted  []string // the tables whose counters are followed
+	counters map[string]string
+	advanced bool // a request may have advanced them since
 }
 
-// CanCheckFallback reports whether the client has a fallback, and its backend would answer a query.
-func (s *State) CanCheckFallback() bool {
-	t := s.Tables()
-	hasFallback := t != nil && t.Fallback != nil
-	return hasFallback && s.server != nil && s.session.Settings.Executes() && !s.PinnedBy(statement.BulkLoad)
+// keepFallback keeps a copy until CheckFallbacks has seen the end of the transaction. The marker's pin keeps the backend
+// until then, even if the client drops its tables.
+func (o OwnTables) keepFallback(taken SavedTables, now time.Time) {
+	t, left := o.s.Tables(), &o.s.server.Tables
+	f := &fallback{SavedTables: taken, marker: left.Marker, counted: taken.Copy.Counted(), counters: map[string]string{}}
+	f.Memory = o.s.login.Policy.TableMemory.Reserve()
+	f.Memory.Resize(SavedBytes(f.Copy))
+	t.fallbacks, t.Listed = append(t.fallbacks, f), false
+	left.Marker, left.Marked = "", nil
+	o.s.session.PinMarker(f.marker, now)
 }
 
-// CheckFallback frees the fallback after a commit. After a rollback, it makes the fallback the client's tables.
-func (s *State) CheckFallback(server *query.Prober) error {
-	t, transaction := s.Tables(), s.machine.Transaction()
-	if _, err := s.values.SaveAll(&s.server.Values, server, transaction); err != nil {
+func (f *fallback) noteUse(use *TableUse) {
+	f.counted = slices.DeleteFunc(f.counted, use.Emptied.Has) // a rollback brings back the earlier counter
+	f.advanced = f.advanced || slices.ContainsFunc(f.counted, func(name string) bool { return use.Unknown || use.Changed.Has(name) })
+}
+
+// Fallbacks returns the tables that a rollback would remove from the backend. It may return nil.
+func (o OwnTables) Fallbacks() (all *savedtables.Copy) {
+	for _, f := range o.s.Tables().fallbacks {
+		all = all.With(f.Copy)
+	}
+	return all
+}
+
+// CanCheckFallbacks reports whether the client has a fallback, and its backend would answer a query.
+func (o OwnTables) CanCheckFallbacks() bool {
+	s, t := o.s, o.s.Tables()
+	return t != nil && len(t.fallbacks) > 0 && s.server != nil && s.session.Settings.Executes() && !s.PinnedBy(statement.BulkLoad)
+}
+
+// FallbacksAreStale reports whether CheckFallbacks is useful even before a request that needs no table.
+func (o OwnTables) FallbacksAreStale() bool {
+	return !o.s.machine.Open() || slices.ContainsFunc(o.s.Tables().fallbacks, func(f *fallback) bool { return f.advanced })
+}
+
+// CheckFallbacks frees the fallbacks after a commit. After a rollback, even to a savepoint, their tables are saved again.
+func (o OwnTables) CheckFallbacks(server *query.Prober) error {
+	s, t := o.s, o.s.Tables()
+	if _, err := s.values.SaveAll(&s.server.Values, server, s.machine.Transaction()); err != nil {
 		return err
 	}
-	exists, open, err := server.TableExists(t.Fallback.marker, &s.session.Settings, transaction)
-	if err != nil || exists && open {
+	for _, f := range slices.Clone(t.fallbacks) {
+		if err := o.check(f, server); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o OwnTables) check(f *fallback, server *query.Prober) error {
+	s, t := o.s, o.s.Tables()
+	found, err := server.Marker(f.marker, f.counted, &s.session.Settings, s.machine.Transaction())
+	if err != nil {
 		return err
 	}
-	fallback := t.Fallback
-	t.Fallback = nil
-	if !exists {
-		s.session.TakeTables()
-		t.Saved = fallback
-		s.server.Tables.Copy = serversession.PartialCopy // the rollback may have brought back the rest of an earlier attempt
+	if found.Exists && found.InTransaction {
+		for i, name := range f.counted {
+			if last := found.Counters[i]; last != "" {
+				f.counters[name] = last
+			}
+		}
+		f.advanced = false
 		return nil
 	}
-	fallback.Memory.Free()
-	s.session.Release(statement.TempTable, fallback.marker)
-	return server.DropTable(fallback.marker, &s.session.Settings) // after an error, the next save drops it
+	t.fallbacks = slices.DeleteFunc(t.fallbacks, func(other *fallback) bool { return other == f })
+	s.session.Release(statement.TempTable, f.marker)
+	if found.Exists {
+		f.Memory.Free()
+		return server.DropTable(f.marker, &s.session.Settings) // after an error, the next save drops it
+	}
+	for _, name := range f.Copy.Names() {
+		s.session.Release(statement.TempTable, name)
+	}
+	f.Copy = f.Copy.WithCounters(f.counters)
+	o.add(&f.SavedTables)
+	return nil
 }

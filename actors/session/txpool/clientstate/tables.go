@@ -1,29 +1,27 @@
 package clientstate
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/tablestore"
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
-	"sluice.internal/sluice.git/actors/session/txpool/serversession"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend/savedtables"
 	"sluice.internal/sluice.git/internal/stats/savedstats"
 )
 
-// A client's #tables are either pinned or saved. While they are saved, their pins are set aside, and the copy counts even
-// if a backend has the tables too. The pins return only once a request that may use the tables has run.
-
 // Tables is the record of a client that has #tables.
 type Tables struct {
 	History idlepolicy.TableHistory
-	Saved   *SavedTables // nil while the tables pin the client
-	// Fallback replaces the tables if the transaction in which they were restored is rolled back. It is usually nil.
-	Fallback *SavedTables
-	Options  Options
+	Saved   *SavedTables // the tables that are not in use (tableuse.go); nil if there are none
+	// UsedLate has the tables that the client has named in a transaction that could not be released.
+	UsedLate statement.TableNames
+	// Listed means that no request may have created a temporary object since the last save.
+	Listed    bool
+	fallbacks []*fallback // usually nil
+	Options   Options
 	// Proof is that of the last copy, which was made with the self-check of ProvedFor.
 	Proof     savedtables.Proof
 	ProvedFor tablestore.Subject
@@ -41,13 +39,12 @@ type Options struct {
 	SQL     string             // the batch that sets them; "" before the first save
 }
 
-// SavedTables is a proved copy of all #tables of a client.
+// SavedTables is a proved copy of #tables of a client. A client without pins has all of them there.
 type SavedTables struct {
 	ID     uint64
 	Copy   *savedtables.Copy
 	Memory tablestore.Reservation
 	pins   []statement.Pin
-	marker string // of a fallback; see serversession.Tables
 }
 
 // Tables returns the record of the client's #tables, or nil if it has none. The caller may update it.
@@ -58,7 +55,7 @@ func (s *State) Tables() *Tables {
 	return s.calls.rare.tables
 }
 
-// SavedTables returns the copy of the client's #tables, or nil if they are not saved.
+// SavedTables returns the copy of the client's #tables, or nil if none is saved.
 func (s *State) SavedTables() *SavedTables {
 	if t := s.Tables(); t != nil {
 		return t.Saved
@@ -84,62 +81,14 @@ func (s *State) DiscardTables() {
 	if s.Tables() == nil {
 		return
 	}
-	if saved := cmp.Or(s.SavedTables(), s.Tables().Fallback); saved != nil {
+	if saved := s.SavedTables(); saved != nil {
 		saved.Memory.Free()
+	}
+	for _, f := range s.Tables().fallbacks {
+		f.Memory.Free()
 	}
 	s.calls.rare.tables = nil
 	s.calls.trimRare()
-}
-
-// TablesSaved replaces the pins of the client's #tables with their copy. Its backend still has the tables.
-func (s *State) TablesSaved(saved *SavedTables) {
-	t := s.Tables()
-	saved.pins = s.session.TakeTables()
-	t.Saved = saved
-	t.Proof = saved.Copy.Proof()
-	t.Failure, t.Delay = "", ""
-	t.History.Saved()
-	s.values.Expect(statement.NeedsRowCount) // the pin would have kept it, even for a first read
-	s.server.Tables.Copy = saved.ID
-	if len(saved.Copy.Names()) == 0 { // the pins were for tables that do not exist
-		s.DiscardTables()
-	}
-}
-
-// TablesUsed pins the client again, after a request has run on a backend with its saved tables.
-func (s *State) TablesUsed(now time.Time) {
-	t := s.Tables()
-	s.session.ReturnTables(t.Saved.pins, now)
-	if s.server.Tables.Marker != "" {
-		s.keepFallback(now)
-	} else {
-		t.Saved.Memory.Free()
-	}
-	t.Saved = nil
-	s.server.Tables.Copy, s.server.Tables.Marker = 0, ""
-	s.server.Open.BeganPinned = true
-	s.recordTables()
-}
-
-// LacksTables reports whether the client has saved tables that its backend does not have.
-func (s *State) LacksTables() bool {
-	saved := s.SavedTables()
-	return saved != nil && (s.server == nil || s.server.Tables.Copy != saved.ID)
-}
-
-// resetIfTablesAreStale keeps a client from finding an older state of its tables on a backend that it gets back.
-func (s *State) resetIfTablesAreStale() {
-	left := &s.server.Tables
-	if *left != (serversession.Tables{}) && (left.Revert != "" || s.SavedTables() == nil || s.LacksTables()) {
-		s.server.RequireReset()
-	}
-}
-
-// MayKeepBackend reports whether any request could tie the client to its backend, for another cause than #tables or a
-// transaction. Such a client must not be without its tables, because it could not get them there without a loss.
-func (s *State) MayKeepBackend() bool {
-	const pinsAnyRequest = 1<<statement.SessionPooling | 1<<statement.SetOption | 1<<statement.Prepared
-	return s.parseFailed || s.raised&pinsAnyRequest != 0 || s.values.ReadsErrorOnServer() || s.hasPinBesideTables()
 }
 
 func (s *State) hasPinBesideTables() bool {
@@ -205,7 +154,7 @@ func outlastsProbes(p statement.Pin) bool {
 
 // tablesAreSavable reports whether #tables pin the client, and a save is worth an attempt.
 func (s *State) tablesAreSavable() bool {
-	if t := s.Tables(); t == nil || t.Saved != nil || s.server == nil || !s.PinnedBy(statement.TempTable) {
+	if s.Tables() == nil || s.server == nil || !s.PinnedBy(statement.TempTable) {
 		return false
 	}
 	_, obstacle := s.TableNames()
@@ -245,12 +194,10 @@ func (s *State) SettleBesideTables(server *query.Prober, now time.Time) (TableOb
 // TableStatus describes the client's #tables for operators.
 func (s *State) TableStatus() (status savedstats.Client) {
 	t := s.Tables()
-	switch {
-	case t == nil:
-		return status
-	case t.Saved != nil:
-		return savedstats.Client{Tables: len(t.Saved.Copy.Names()), Bytes: t.Saved.Memory.Bytes()}
-	case s.server == nil:
+	if saved := s.SavedTables(); saved != nil {
+		status = savedstats.Client{Tables: saved.Copy.Len(), Bytes: saved.Memory.Bytes()}
+	}
+	if t == nil || s.server == nil || t.Saved != nil && !s.PinnedBy(statement.TempTable) {
 		return status
 	}
 	switch _, obstacle := s.TableNames(); {

@@ -17,7 +17,7 @@ func TestEarlierTablesAreReset(t *testing.T) {
 		"current copy":   {serversession.Tables{Copy: 2}, &SavedTables{ID: 2}, false},
 		"older copy":     {serversession.Tables{Copy: 1}, &SavedTables{ID: 2}, true},
 		"dropped since":  {serversession.Tables{Copy: 1}, nil, true},
-		"partial copy":   {serversession.Tables{Copy: serversession.PartialCopy}, &SavedTables{ID: 2}, true},
+		"partial copy":   {serversession.Tables{Copy: 2, Partial: true}, &SavedTables{ID: 2}, true},
 		"node's options": {serversession.Tables{Copy: 2, Revert: "SET NOCOUNT ON"}, &SavedTables{ID: 2}, true},
 	} {
 		s := newShell()
@@ -27,8 +27,8 @@ func TestEarlierTablesAreReset(t *testing.T) {
 		s.Detach(false)
 		server.Tables, s.Tables().Saved = test.left, test.saved
 		s.Attach(server, 1, 0, s.Settings())
-		if server.NeedsReset() != test.resets || test.resets && test.saved != nil && !s.LacksTables() {
-			t.Errorf("%s: reset: %t, lacks the tables: %t", name, server.NeedsReset(), s.LacksTables())
+		if server.NeedsReset() != test.resets || test.resets && test.saved != nil && server.Tables.Copy != 0 {
+			t.Errorf("%s: reset: %t, copy: %d", name, server.NeedsReset(), server.Tables.Copy)
 		}
 	}
 }

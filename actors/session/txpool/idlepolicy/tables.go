@@ -80,6 +80,9 @@ func (h *TableHistory) Request(age, pause time.Duration, usedTables bool) {
 	h.awaitsUse = false
 }
 
+// JustUsed reports whether an earlier request has used the tables less than rapidUse ago.
+func (h *TableHistory) JustUsed(age time.Duration) bool { return age-h.lastUse < rapidUse }
+
 // Busy reports whether the client uses its tables for almost every request.
 func (h *TableHistory) Busy() bool { return bits.OnesCount8(h.spared) < minSpared }
 

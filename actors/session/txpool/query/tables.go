@@ -16,15 +16,31 @@ func (p Prober) Options(o statement.Options) (string, error) {
 	return p.queryValue(roundtrip.ReadBackNarrow, statement.ReadBackOf(o))
 }
 
-// TableExists reports whether a session with the given settings has a #table, and whether a transaction is open.
-func (p Prober) TableExists(name string, s *statement.Settings, transaction uint64) (exists, open bool, err error) {
-	text := "DECLARE @n int SET @n = @@TRANCOUNT SELECT CONCAT(@n, '|', OBJECT_ID(" + sqlquote.Unicode("tempdb.."+sqlquote.Name(name)) + "))"
-	answer, err := p.queryValueIn(roundtrip.ReadBackNarrow, transaction, withImplicitCommit(text, s))
-	count, id, ok := strings.Cut(answer, "|")
-	if err == nil && !ok {
-		err = fmt.Errorf("%w: no transaction count and object ID", tds.ErrNotScalar)
+// Marker is what the server reports about a #table that marks a point in a transaction.
+type Marker struct {
+	Exists, InTransaction bool
+	Counters              []string // the last identity values of other #tables; "" if there is none
+}
+
+// Marker looks up a #table, and the identity counters of others, in a session with the given settings.
+func (p Prober) Marker(name string, counted []string, s *statement.Settings, transaction uint64) (Marker, error) {
+	id := func(table string) string {
+		return "OBJECT_ID(" + sqlquote.Unicode("tempdb.."+sqlquote.Name(table)) + ")"
 	}
-	return id != "", count != "0", err
+	values := []string{"@n", id(name)}
+	for _, table := range counted {
+		values = append(values, "(SELECT CAST(last_value AS nvarchar(40)) FROM tempdb.sys.identity_columns WITH (NOLOCK) WHERE object_id = "+id(table)+")")
+	}
+	text := "DECLARE @n int SET @n = @@TRANCOUNT SELECT CONCAT(" + strings.Join(values, ", '|', ") + ")"
+	answer, err := p.queryValueIn(roundtrip.ReadBackNarrow, transaction, withImplicitCommit(text, s))
+	if err != nil {
+		return Marker{}, err
+	}
+	fields := strings.Split(answer, "|")
+	if len(fields) != len(values) {
+		return Marker{}, fmt.Errorf("%w: no transaction count and object ID", tds.ErrNotScalar)
+	}
+	return Marker{Exists: fields[1] != "", InTransaction: fields[0] != "0", Counters: fields[2:]}, nil
 }
 
 // DropTable drops a #table in a session with the given settings, outside a transaction.

@@ -1,8 +1,6 @@
 package serversession
 
 import (
-	"math"
-
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/serverstate"
 	"sluice.internal/sluice.git/tds"
@@ -10,23 +8,25 @@ import (
 
 // Tables is what a save or a restore of the owner's #tables has left in a session. A reset clears it.
 type Tables struct {
-	// Copy identifies the saved copy whose tables the session has, unchanged. It is 0 if the session has only the tables
-	// that its owner's pins show.
-	Copy uint64
+	// Copy identifies the saved copy from which the session has tables, and Present lists those that it has, unchanged.
+	// Copy is 0 if the session has only the tables that its owner's pins show.
+	Copy    uint64
+	Present []string
+	// Partial means that other tables of that copy may exist in any state, as after a restore that has failed.
+	Partial bool
 	// Revert is a batch that gives the session its owner's options again. Unless it is "", the options are the node's,
 	// and no request may run.
 	Revert string
 	// Inserted means that the node may have changed the identity values. It is set only with Revert.
 	Inserted bool
-	// Marker is the table that the last restore has created to detect a rollback. It is "" unless that restore ran in a
-	// transaction.
+	Restored bool // the running request has needed a restore
+	// Marker is the table that detects a rollback of that restore, and Marked lists the restored tables.
+	// Marker is "" unless that restore ran in a transaction.
 	Marker string
+	Marked []string
 	// Reports is Session.Reports from before the node changed the options. It is set with Revert.
 	Reports *serverstate.Tracker
 }
-
-// PartialCopy is the Tables.Copy of a session that may have only some of the tables.
-const PartialCopy = math.MaxUint64
 
 // RunEndingSpare is Run for a batch that rolls back any spare transaction itself, which saves a round trip.
 func (l *Link) RunEndingSpare(q query.Request) (query.Result, error) {

@@ -16,6 +16,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/testing/testnet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
@@ -36,6 +37,9 @@ const (
 	// tableTimeout bounds every wait, in virtual time. Pinned programs may pause for many minutes in all.
 	tableTimeout = 6 * time.Hour
 )
+
+// errSkipped ends a script, because the direct connection has run the request.
+var errSkipped = errors.New("the request was skipped, as the manual allows")
 
 // disturbance is what goes wrong on the server behind the node.
 type disturbance int
@@ -76,6 +80,7 @@ type tableTrial struct {
 	t              *testing.T
 	node           *nodetest.Node
 	compared, lost atomic.Int64
+	skipped        atomic.Int64
 
 	pooled     *sandbox.Server
 	bypassTurn chan struct{} // full while a connection bypasses the node
@@ -102,6 +107,7 @@ func (x *tableTrial) run(t *testing.T) {
 	c.Log.Level, c.Recovery.Key = "info", recoveryKey
 	x.node = nodetest.Start(t, c)
 	x.pooled, x.bypassTurn = pooled, make(chan struct{}, 1)
+	x.readIdentities()
 	// Requests take time, so that others arrive in the middle of a save or a restore.
 	pooled.SetFault(sandbox.Fault{Kind: sandbox.LateAnswer, Delay: 2 * time.Millisecond})
 	faults := x.disturb(pooled)
@@ -117,11 +123,24 @@ func (x *tableTrial) run(t *testing.T) {
 	x.check(pooled, faults)
 }
 
+// readIdentities shows the node that the application reads identity values, so that it restores them before an insert.
+// Unlike SQL Server, the emulator keeps the earlier values after an insert into a table without an identity.
+func (x *tableTrial) readIdentities() {
+	c, err := x.connect(x.node.TDS(), nil, nil)
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	if _, err := c.Query("SELECT @@IDENTITY, SCOPE_IDENTITY()"); err != nil {
+		x.t.Fatal(err)
+	}
+}
+
 // check requires that the trial has tested what it is meant to, and that the node has kept nothing.
 func (x *tableTrial) check(pooled *sandbox.Server, faults *sandbox.ActiveRequestFault) {
 	t, m := x.t, &x.node.Status().Buckets()[0].Sessions.SavedTables
-	t.Logf("%d responses compared, %d connections lost; %d saves, %d restores, %d failed restores; not saved: %v",
-		x.compared.Load(), x.lost.Load(), m.Saves.Load(), m.Restores.Load(), m.RestoreFailures.Load(), m.Failures())
+	t.Logf("%d responses compared, %d connections lost, %d requests skipped; %d saves, %d restores, %d failed restores; not saved: %v",
+		x.compared.Load(), x.lost.Load(), x.skipped.Load(), m.Saves.Load(), m.Restores.Load(), m.RestoreFailures.Load(), m.Failures())
 	if t.Failed() {
 		return
 	}
@@ -282,6 +301,9 @@ func (x *tableTrial) bypassNode(text string) {
 
 func (x *tableTrial) compare(s *tableScript, c *tdstest.Client, step *tableStep) error {
 	got, err := s.send(c, step, 0)
+	if err == nil && step.mayBeSkipped && slices.ContainsFunc(got.Errors(), isTableRefusal) {
+		return errSkipped
+	}
 	if err != nil || endsWithAbort(&got, &step.comparedRequest) {
 		return errors.Join(errConnectionLost, err, got.Err())
 	}
@@ -306,8 +328,16 @@ func (x *tableTrial) compare(s *tableScript, c *tdstest.Client, step *tableStep)
 		at, through[from:], got.Rows, got.Errors(), alone[from:], want.Rows, want.Errors())
 }
 
+func isTableRefusal(e *tds.ServerError) bool {
+	return e.Number == int32(refusal.ValueLost) && strings.Contains(e.Text, "saved temporary tables")
+}
+
 // fail reports the error of step i with the requests that led to it, unless the trial's fault explains it.
 func (x *tableTrial) fail(s *tableScript, i int, err error) {
+	if errors.Is(err, errSkipped) {
+		x.skipped.Add(1)
+		return
+	}
 	if x.disturbance == cutConnections && errors.Is(err, errConnectionLost) {
 		x.lost.Add(1)
 		return

@@ -21,13 +21,16 @@ var tableSchema = []string{
 	"CREATE PROCEDURE shadow @p int AS CREATE TABLE #log (n int) INSERT #log VALUES (@p) SELECT n FROM #log",
 	"CREATE PROCEDURE undo @p int AS BEGIN TRAN SAVE TRAN mark DELETE #log ROLLBACK TRAN mark COMMIT",
 	"CREATE PROCEDURE unrelated @p int AS SELECT COUNT(*) FROM numbers WHERE n < @p",
+	"CREATE PROCEDURE raiseA @p int AS UPDATE #a SET v = v + 1 WHERE k % 3 = @p % 3",
+	"CREATE PROCEDURE giveUp @p int AS UPDATE #log SET n = n + 1 IF @p < 15 AND @@TRANCOUNT > 0 BEGIN ROLLBACK RETURN END SELECT COUNT(*) FROM #a",
+	"CREATE PROCEDURE viaFunction @p int AS SELECT dbo.hasLog()",
 	"CREATE SYNONYM logged FOR #log",
 	"CREATE VIEW logState AS SELECT CASE WHEN OBJECT_ID('tempdb..#log') IS NULL THEN 0 ELSE 1 END AS present",
 	"CREATE FUNCTION hasLog() RETURNS int AS BEGIN RETURN (SELECT present FROM logState) END",
 }
 
 var (
-	tableProcedures = []string{"readLog", "writeLog", "nested", "assembled", "shadow", "undo", "unrelated"}
+	tableProcedures = []string{"readLog", "writeLog", "nested", "assembled", "shadow", "undo", "unrelated", "raiseA", "giveUp", "viaFunction"}
 	tableNames      = []string{"#a", "#Report", "[#odd name]"}
 
 	// tablePauses end before, during and after the shorter delays with which a node saves tables.
@@ -48,6 +51,8 @@ type tableStep struct {
 	slot  int // the prepared statement that the request returns, if its handle is set
 
 	behindNode string // a batch that another connection sends directly to the server before the request
+	// mayBeSkipped means that the request may use a table after a rollback, which a restore in its transaction forbids.
+	mayBeSkipped bool
 
 	direct tdstest.Response
 }
@@ -93,19 +98,22 @@ func newTableScript(r *rand.Rand, number, actions int, version tds.Version) *tab
 	return s
 }
 
-// schema creates the script's ordinary table.
+// schema creates the script's ordinary tables. The trigger of one reaches only #log, that of another only #Report.
 func (s *tableScript) schema() []string {
 	name := strings.TrimPrefix(s.orders, "app1.dbo.")
 	return []string{
 		"CREATE TABLE " + name + " (id int IDENTITY(1000, 1) PRIMARY KEY, v int)",
 		"CREATE VIEW " + name + "view AS SELECT v FROM " + name,
 		"CREATE TRIGGER log_" + name + " ON " + name + " AFTER INSERT, UPDATE AS IF OBJECT_ID('tempdb..#log') IS NOT NULL INSERT #log SELECT v FROM inserted",
+		"CREATE TABLE " + name + "plain (v int)",
+		"CREATE TABLE " + name + "report (v int)",
+		"CREATE TRIGGER report_" + name + " ON " + name + "report AFTER INSERT AS IF OBJECT_ID('tempdb..#Report') IS NOT NULL UPDATE #Report SET v = v + 1",
 	}
 }
 
 // dump returns a batch that reads every table.
 func (s *tableScript) dump() string {
-	text := "SELECT * FROM " + s.orders
+	text := fmt.Sprintf("SELECT * FROM %[1]s SELECT * FROM %[1]splain SELECT * FROM %[1]sreport", s.orders)
 	for _, name := range append([]string{"#log", "#copy"}, tableNames...) {
 		text += fmt.Sprintf(" IF OBJECT_ID('tempdb..%[1]s') IS NOT NULL SELECT * FROM %[1]s", name)
 	}
@@ -146,7 +154,7 @@ var tableActions = []func(*tableScript){
 	(*tableScript).readElsewhere, (*tableScript).readElsewhere, (*tableScript).readElsewhere,
 	(*tableScript).write, (*tableScript).write, (*tableScript).write,
 	(*tableScript).lastValues, (*tableScript).lastValues, (*tableScript).lastError, (*tableScript).lockThroughView,
-	(*tableScript).transaction, (*tableScript).transaction,
+	(*tableScript).transaction, (*tableScript).transaction, (*tableScript).lateUse, (*tableScript).lateUse, (*tableScript).lateUse,
 	(*tableScript).fill, (*tableScript).recreate, (*tableScript).alter, (*tableScript).copyTable, (*tableScript).explicitIdentity,
 	(*tableScript).indirect, (*tableScript).indirect, (*tableScript).call, (*tableScript).dynamic,
 	(*tableScript).prepare, (*tableScript).execute, (*tableScript).execute,
@@ -200,6 +208,8 @@ func (s *tableScript) change() string {
 		fmt.Sprintf("INSERT #log VALUES (%d), (%[1]d), (NULL)", n),
 		fmt.Sprintf("INSERT %s (v) VALUES (%d)", s.orders, n),
 		fmt.Sprintf("UPDATE %s SET v = v + %d", s.orders, n),
+		fmt.Sprintf("INSERT %s%s VALUES (%d)", s.orders, pickRandom(s.r, "plain", "report"), n),
+		fmt.Sprintf("INSERT %s SELECT MAX(v) FROM %s", pickRandom(s.r, "#log", s.orders+"plain"), t.name),
 	)
 }
 
@@ -278,7 +288,35 @@ func (s *tableScript) transaction() {
 	if s.mode != nil {
 		s.endTransaction(false)
 	} else {
-		s.batch("IF @@TRANCOUNT > 0 ROLLBACK %s", pickRandom(s.r, "", s.query()))
+		query := pickRandom(s.r, "", s.query())
+		s.batch("IF @@TRANCOUNT > 0 ROLLBACK %s", query)
+		s.steps[len(s.steps)-1].mayBeSkipped = query != ""
+	}
+	s.readTable()
+}
+
+// lateUse begins with a write that needs no #table. Savepoints and rollbacks then undo some of the node's restores.
+func (s *tableScript) lateUse() {
+	if s.mode == nil {
+		s.batch("BEGIN TRAN")
+	}
+	s.batch("INSERT %splain VALUES (1)", s.orders)
+	use := func() {
+		for range s.r.IntN(3) {
+			pickRandom(s.r, s.write, s.write, s.fill, s.readTable, s.readElsewhere, s.call, s.execute, s.lastValues, s.recreate, s.indirect)()
+		}
+	}
+	use()
+	if s.r.IntN(2) == 0 {
+		s.batch("IF @@TRANCOUNT > 0 SAVE TRAN late")
+		use()
+		s.batch("IF @@TRANCOUNT > 0 ROLLBACK TRAN late")
+		use()
+	}
+	if commit := s.r.IntN(2) == 0; s.mode != nil {
+		s.endTransaction(commit)
+	} else {
+		s.batch("IF @@TRANCOUNT > 0 %s", map[bool]string{true: "COMMIT", false: "ROLLBACK"}[commit])
 	}
 	s.readTable()
 }
@@ -320,7 +358,9 @@ func (s *tableScript) dynamic() {
 		return
 	}
 	quoted := "N'" + strings.ReplaceAll(text, "'", "''") + "'"
-	s.batch(pickRandom(s.r, "EXEC (%s)", "DECLARE @text nvarchar(max) = REPLACE(%s, '#', CHAR(35)) EXEC (@text)"), quoted)
+	form := pickRandom(s.r, "EXEC (%s)", "DECLARE @text nvarchar(max) = REPLACE(%s, '#', CHAR(35)) EXEC (@text)")
+	s.batch(form, quoted)
+	s.steps[len(s.steps)-1].mayBeSkipped = strings.Contains(form, "REPLACE") // code that cannot be read may roll back
 }
 
 func (s *tableScript) prepare() {

@@ -1,0 +1,123 @@
+package txpool
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
+	"sluice.internal/sluice.git/actors/session/txpool/deferred"
+	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/storedcode"
+	"sluice.internal/sluice.git/backend/savedtables"
+	"sluice.internal/sluice.git/tds"
+)
+
+// A request gets the saved tables that it can reach. A rollback would remove tables that were restored in a transaction,
+// so one that has only read is released first. For any other, see tablefallback.go. A client that has needed a table
+// there gets it in advance from then on.
+
+// tablePlan is what a request needs of its client's #tables.
+type tablePlan struct {
+	clientstate.TableUse
+	lookup *storedcode.Lookup // may show that fewer tables are needed; usually nil
+}
+
+// tableLookupWait is how long a request waits for the lookup that may spare it a restore, and the server another save.
+const tableLookupWait = 50 * time.Millisecond
+
+// planTables returns the plan for an analyzed request, or nil if its client has no #tables.
+func planTables(r *request) *tablePlan {
+	c, v := r.client, &r.analysis.verdict
+	if c.state.Tables() == nil || r.msg.reset {
+		return nil
+	}
+	p := new(tablePlan)
+	if r.msg.ignored || r.next.wanted || r.msg.typ == tds.PacketBulkLoad {
+		return p
+	}
+	if m, ok := r.transactionRequest(); ok {
+		p.planTransactionRequest(r, &m)
+		return p
+	}
+	own := c.state.OwnTables()
+	p.TableReach, p.Makes = own.Reach(v), statement.MakesTables(v)
+	p.Unknown = p.Unknown || !r.fullyAnalyzed() || r.analysis.unresolvedHandle || own.MayBeObstructed()
+	if !p.Unknown {
+		p.Unknown, p.lookup = c.code.ReachesTables(&p.TableReach, v)
+	}
+	if p.Needed = p.Named; p.Unknown || statement.MayObstructRestore(v) {
+		p.Needed = statement.AllTables()
+	}
+	if c.machine.Open() || c.machine.Deferred() || v.Effects&statement.Transactions != 0 {
+		p.planTransaction(r)
+	}
+	return p
+}
+
+// planTransactionRequest plans a request that only begins, saves or ends a transaction.
+func (p *tablePlan) planTransactionRequest(r *request, m *statement.TransactionText) {
+	c := r.client
+	ends := m.Type == tds.TMCommit || m.Type == tds.TMRollback && m.Name == "" // a wrong name leaves the transaction open
+	switch {
+	case ends && (!m.BeginNext || c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded) != deferred.Forward):
+	case !ends && m.Type != tds.TMBegin && m.Type != tds.TMSave && m.Type != tds.TMRollback: // a distributed transaction
+		p.Needed = statement.AllTables()
+	case mayBeSnapshot(new(r.analysis.want.WithIsolation(m.Isolation))), mayBeSnapshot(&r.analysis.want):
+		p.Early = statement.AllTables()
+	default:
+		p.Early = c.state.Tables().UsedLate
+	}
+}
+
+// planTransaction adds the tables that a transaction should have before it becomes impossible to release.
+func (p *tablePlan) planTransaction(r *request) {
+	c, a, late := r.client, &r.analysis, r.client.state.Tables().UsedLate
+	switch {
+	case mayBeSnapshot(&a.want), mayBeSnapshot(&a.verdict.Settings):
+		p.Early = statement.AllTables()
+	case late.Empty():
+	case !c.defersApplicationBegin(), !c.state.MayReleaseReads(&a.want), !c.state.MayReleaseReads(&a.verdict.Settings), !c.code.ReadsPlainly(&a.verdict):
+		p.Early = late
+	}
+}
+
+// mayBeSnapshot reports whether a transaction may run under snapshot isolation, which forbids CREATE INDEX (error 3964).
+func mayBeSnapshot(s *statement.Settings) bool {
+	return s.Level() == statement.Snapshot || s.Unknown().Has(statement.Isolation)
+}
+
+// uses reports whether the request may use a table that exists, or create one. p may be nil, as for the following methods.
+func (p *tablePlan) uses(c *Client) bool {
+	return p != nil && (p.Makes || c.state.OwnTables().Have(p.Needed))
+}
+
+// missing returns the saved tables that must be restored before the request.
+func (p *tablePlan) missing(c *Client, inTransaction bool) *savedtables.Copy {
+	switch {
+	case p == nil:
+		return nil
+	case inTransaction:
+		return c.state.OwnTables().Missing(p.Needed)
+	}
+	return c.state.OwnTables().Missing(p.Needed.With(p.Early))
+}
+
+// dependsOnTransaction reports whether the request needs tables that a rollback of the open transaction would remove.
+func (p *tablePlan) dependsOnTransaction(c *Client) bool {
+	return p != nil && c.machine.Open() && (p.missing(c, true).Len() > 0 || p.needsFallback(c))
+}
+
+// awaitLookup waits briefly for unread names, if they may be the only reason for a restore.
+func (p *tablePlan) awaitLookup(r *request) error {
+	if p == nil || r.client.state.SavedTables() == nil {
+		return nil
+	}
+	return r.awaitLookup(p.lookup, time.Now().Add(tableLookupWait))
+}
+
+// conclude brings the tables into use that the request may have changed. A client that needs a restore again within a
+// second keeps them too, or else each of its reads could need one.
+func (p *tablePlan) conclude(r *request, now time.Time) {
+	if c := r.client; p != nil && c.state.Tables() != nil {
+		c.state.OwnTables().Used(&p.TableUse, c.session().Tables.Restored && c.state.Tables().History.JustUsed(c.conn.Age()), now)
+	}
+}

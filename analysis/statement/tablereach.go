@@ -1,0 +1,235 @@
+package statement
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/tds"
+)
+
+// The limits of a TableReach. Beyond them, it covers every table.
+const (
+	maxReachedNames   = 64
+	maxReachedSources = 256
+)
+
+// TableReach describes what a request, or a module, may do to its session's #tables. It includes the procedures and
+// triggers that may run.
+type TableReach struct {
+	// Unknown means that any table may be used and changed, although nothing shows that one is.
+	Unknown bool
+	Named   TableNames
+	// The following are subsets of Named.
+	Changed       TableNames
+	Emptied       TableNames // by DROP or TRUNCATE, which also discards an identity counter
+	AfterRollback TableNames // the tables that may be used after a ROLLBACK
+
+	sources   []string // see Sources; each has a database, a schema and a name, with a zero between them
+	rollsBack bool     // the caller may continue after a ROLLBACK
+	aborts    bool     // a trigger may roll back, after which only a CATCH block runs
+}
+
+// TableNames is a set of names of #tables. It has every name that a collation could consider equal to one of its own.
+type TableNames struct {
+	sorted []string // in lower case; never modified
+	all    bool
+}
+
+// AllTables has every name.
+func AllTables() TableNames { return TableNames{all: true} }
+
+// TablesNamed returns a set with the given names.
+func TablesNamed(names ...string) (n TableNames) {
+	for _, name := range names {
+		key, isASCII := tableKey(name)
+		n = n.With(TableNames{sorted: []string{key}, all: !isASCII})
+	}
+	return n
+}
+
+func tableKey(name string) (key string, isASCII bool) {
+	return strings.ToLower(strings.TrimRight(name, " ")), utf8.RuneCountInString(name) == len(name)
+}
+
+// Empty reports whether the set has no name.
+func (n TableNames) Empty() bool { return !n.all && len(n.sorted) == 0 }
+
+// Has reports whether one of the names may mean the table.
+func (n TableNames) Has(table string) bool {
+	if n.all || len(n.sorted) == 0 {
+		return n.all
+	}
+	key, isASCII := tableKey(table)
+	return !isASCII || slices.Contains(n.sorted, key)
+}
+
+// With returns the union of two sets.
+func (n TableNames) With(o TableNames) TableNames {
+	if n.sorted = sortedUnion(n.sorted, o.sorted); n.all || o.all || len(n.sorted) > maxReachedNames {
+		return AllTables()
+	}
+	return n
+}
+
+func (n TableNames) same(o TableNames) bool {
+	return n.all == o.all && slices.Equal(n.sorted, o.sorted)
+}
+
+// sortedUnion modifies neither list, but may return one of them.
+func sortedUnion(a, b []string) []string {
+	isNew := func(s string) bool { _, found := slices.BinarySearch(a, s); return !found }
+	switch {
+	case len(a) == 0:
+		return b
+	case !slices.ContainsFunc(b, isNew):
+		return a
+	}
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Sources returns the names that may be views, functions or synonyms. Their definitions remain to be checked.
+func (t *TableReach) Sources() iter.Seq[readonly.Object] {
+	return func(yield func(readonly.Object) bool) {
+		for _, source := range t.sources {
+			o := readonly.Object{Access: readonly.Selects}
+			o.Database, source, _ = strings.Cut(source, "\x00")
+			o.Schema, o.Name, _ = strings.Cut(source, "\x00")
+			if !yield(o) {
+				return
+			}
+		}
+	}
+}
+
+// addSource records a name that the text may query or write. t may be nil.
+func (t *TableReach) addSource(o ObjectName, inModule, inKnownDatabase bool) {
+	if t == nil || t.Unknown || equalsWord(o.Database, "tempdb") { // tableScan has judged such a name
+		return
+	}
+	schema := tds.DecodeUTF16(o.Schema)
+	if inModule {
+		schema = cmp.Or(schema, AnyName)
+	}
+	source := tds.DecodeUTF16(o.Database) + "\x00" + schema + "\x00" + tds.DecodeUTF16(o.Name)
+	t.add(&TableReach{sources: []string{source}, Unknown: !inKnownDatabase || strings.Count(source, "\x00") != 2})
+}
+
+// setUnknown accepts a nil t.
+func (t *TableReach) setUnknown() {
+	if t != nil {
+		t.Unknown, t.sources = true, nil
+	}
+}
+
+// add makes t the union of both. o may be nil.
+func (t *TableReach) add(o *TableReach) {
+	if o == nil {
+		return
+	}
+	t.Named, t.Changed = t.Named.With(o.Named), t.Changed.With(o.Changed)
+	t.Emptied, t.AfterRollback = t.Emptied.With(o.Emptied), t.AfterRollback.With(o.AfterRollback)
+	t.rollsBack, t.aborts = t.rollsBack || o.rollsBack, t.aborts || o.aborts
+	if t.sources = sortedUnion(t.sources, o.sources); t.Unknown || o.Unknown || len(t.sources) > maxReachedSources {
+		t.setUnknown()
+	}
+}
+
+// inDatabase returns the reach of a module of the given database, as its caller sees it.
+func (t TableReach) inDatabase(database []byte) TableReach {
+	if name := tds.DecodeUTF16(database); name != "" {
+		t.sources = slices.Clone(t.sources)
+		for i, source := range t.sources {
+			if source[0] == 0 {
+				t.sources[i] = name + source
+			}
+		}
+		slices.Sort(t.sources)
+		t.sources = slices.Compact(t.sources)
+	}
+	return t
+}
+
+// joinReaches returns the union for a Module, which is nil if it is empty.
+func joinReaches(a, b *TableReach) *TableReach {
+	var t TableReach
+	t.add(a)
+	t.add(b)
+	t.Changed = t.Named // a deployment may have made the code write, before the node has noticed
+	if t.same(nil) {
+		return nil
+	}
+	return &t
+}
+
+// same accepts nil for an empty reach, like size.
+func (t *TableReach) same(o *TableReach) bool {
+	var none TableReach
+	t, o = cmp.Or(t, &none), cmp.Or(o, &none)
+	sameNames := t.Named.same(o.Named) && t.Changed.same(o.Changed) && t.Emptied.same(o.Emptied) && t.AfterRollback.same(o.AfterRollback)
+	return sameNames && t.Unknown == o.Unknown && t.rollsBack == o.rollsBack && t.aborts == o.aborts && slices.Equal(t.sources, o.sources)
+}
+
+func (t *TableReach) size() int {
+	const fixedBytes, stringBytes = 176, 16
+	if t == nil {
+		return 0
+	}
+	n := fixedBytes
+	for _, s := range slices.Concat(t.sources, t.Named.sorted, t.Emptied.sorted, t.AfterRollback.sorted) {
+		n += stringBytes + len(s)
+	}
+	return n
+}
+
+// ownReach returns what the request may do to #tables. Without Judge.FollowsTables, that is unknown.
+func ownReach(v *Verdict) (t TableReach) {
+	t.add(v.tables)
+	hasGap := slices.ContainsFunc(v.events, func(e event) bool { return SetOf(UnseenCode, NotUnderstood, TooLong).Has(e.reason) })
+	runsOtherCode := v.tranNames.unknownCode || len(v.unread) > 0 || v.Effects&Private != 0 || !v.reads.withCode && v.Effects&Writes != 0
+	if v.tables == nil || !v.reads.complete || hasGap || runsOtherCode || v.Effects&(Resets|Bulk|Cut) != 0 {
+		t.setUnknown()
+	}
+	if v.Settings.mayBeInTempdb() || v.initial.mayBeInTempdb() {
+		t.setUnknown()
+	}
+	if v.Effects&(exposesTempdb|usesTextPointer|OpensCursor) != 0 { // the client may keep something that refers to the tables
+		t.Changed = t.Named
+	}
+	if v.RunsUnknownCode() {
+		t.AfterRollback = t.Named
+	}
+	return t
+}
+
+// ReachOf returns what a request may do to the client's #tables, with the triggers that its API cursors may fire.
+func ReachOf(v *Verdict, st *State) TableReach {
+	t := ownReach(v)
+	if v.cursor.writes {
+		m := cmp.Or(st.cursorTriggers, unknownCursor())
+		t.add(m.tables)
+		if m.tranNames.unknownCode || len(m.unread) > 0 {
+			t.setUnknown()
+		}
+	}
+	return t
+}
+
+// MakesTables reports whether the request's own text creates or drops a temporary object.
+func MakesTables(v *Verdict) bool {
+	return slices.ContainsFunc(v.events, func(e event) bool { return e.reason == TempTable })
+}
+
+// MayObstructRestore reports whether the request may leave session state in which saved tables cannot be restored.
+func MayObstructRestore(v *Verdict) bool {
+	harmless := SetOf(TempTable, GlobalTemp, Cursor, Prepared, AppLock, Transaction, SPID, SessionContext, RandSeed, XMLDocument, OpenKey)
+	obstructs := func(e event) bool {
+		return (e.kind == pinMade || e.kind == pinTransient || e.kind == pinWithStatus) && !harmless.Has(e.reason)
+	}
+	return slices.ContainsFunc(v.events, obstructs) || !v.Settings.Executes() || (v.Settings.Unfollowed()|v.Changes()).Unreadable()&^survivesScope != 0
+}
