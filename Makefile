@@ -149,7 +149,7 @@ test-race-short: ## run the short tests of the concurrent core with the race det
 	$(RACE_TEST) $(RACE_LIMITS) -short -skip '$(SEPARATE)' ./cmd/node/node \
 		$(filter-out $(shell $(GO) list $(SEQUENTIAL)),$(shell $(GO) list ./actors/... ./backend/... ./observation/workload ./internal/netio/... ./limits/... ./gossip/...))
 
-MAIN_PROGRAMS := StoresWholeTransactions|KeepsItsBudgets|FollowsTheAWSGuide|FollowsThePilot|ServesRecommendedSetup|KeepsItsLimit|PassesItsClientsThroughUpgrades
+MAIN_PROGRAMS := StoresWholeTransactions|KeepsItsBudgets|FollowsTheAWSGuide|FollowsThePilot|ServesRecommendedSetup|KeepsItsLimit|PassesItsClientsThroughUpgrades|PassesSavedTablesThroughUpgrades
 
 program-main: ## test the binary: whole transactions, the AWS guide's setup, the limit, upgrades and the latest release
 	$(TEST) -shuffle=on -p 2 -parallel 3 -run '^TestProgram($(MAIN_PROGRAMS))$$|^TestProgram.*EarlierRelease' \

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
@@ -19,6 +20,10 @@ const (
 
 	resumeRetryDelay  = time.Second      // delay before a client is offered again after Departure.Resume
 	declineRetryDelay = 30 * time.Second // the same delay after Departure.Decline; each futile offer stops the client
+
+	// maxTableBytes is the size of saved tables at which no further client with tables is stopped. Both processes need
+	// several times as much to encode and decode them.
+	maxTableBytes = 4 << 20
 )
 
 // Departures offers a Server's clients to another process of the node, in an upgrade. A client is first
@@ -29,6 +34,7 @@ type Departures struct {
 	ready         chan *Departure
 	quit          chan struct{}
 	scans         sync.WaitGroup
+	tableBytes    atomic.Int64 // of the stopped clients
 
 	mu       sync.Mutex
 	closed   bool
@@ -103,7 +109,7 @@ func (d *Departures) requestStop(m member) {
 		return
 	case d.stopSemaphore <- struct{}{}:
 	}
-	if m.conn.StopSoon() {
+	if hasRoom := savedBytes(m.conn) == 0 || d.tableBytes.Load() < maxTableBytes; hasRoom && m.conn.StopSoon() {
 		m.conn.Go(func() { (*collector)(d).Collect(m.conn) })
 	} else {
 		<-d.stopSemaphore
@@ -145,11 +151,15 @@ func (d *collector) Reserve() bool {
 
 // Collect implements client.Collector.
 func (d *collector) Collect(c *client.Conn) {
-	p := &Departure{departures: (*Departures)(d), conn: c}
+	p := &Departure{departures: (*Departures)(d), conn: c, tableBytes: savedBytes(c)}
+	if before := d.tableBytes.Add(p.tableBytes) - p.tableBytes; p.tableBytes > 0 && before >= maxTableBytes {
+		p.resumeAfterFailure("", "", 0)
+		return
+	}
 	switch err := p.export(); {
 	case errors.Is(err, txpool.ErrNeedsBackend):
 		c.Resume(true)
-		<-d.stopSemaphore
+		p.end()
 	case err != nil:
 		p.resumeAfterFailure(stayExportFailed, err.Error(), declineRetryDelay)
 	case !p.departures.offer(p):
@@ -160,13 +170,22 @@ func (d *collector) Collect(c *client.Conn) {
 // Departure is a stopped client. Nothing reads or writes its connection until exactly one of Commit,
 // Decline and Resume is called. The session has buffered none of the client's input, but the TLS connection may have.
 type Departure struct {
-	State  []byte   // the argument for Server.Arrive; it contains credentials
+	State  []byte   // the argument for Server.Arrive; it contains credentials and rows
 	Socket net.Conn // the connection that was passed to Server.Accept or Server.Arrive
 	TLS    net.Conn // the decrypted stream; nil if Socket carries plain TDS
 
 	departures *Departures
 	conn       *client.Conn
 	service    *txpool.Client
+	tableBytes int64
+}
+
+func savedBytes(c *client.Conn) int64 { return c.Pins.Snapshot().Tables().Bytes }
+
+// end lets another client be stopped.
+func (p *Departure) end() {
+	p.departures.tableBytes.Add(-p.tableBytes)
+	<-p.departures.stopSemaphore
 }
 
 func (p *Departure) export() error {
@@ -193,7 +212,7 @@ func (p *Departure) export() error {
 // then may the other process read. Commit returns false if the session was killed, drained or timed
 // out meanwhile. The client then stays, and the other process must abort.
 func (p *Departure) Commit() bool {
-	defer func() { <-p.departures.stopSemaphore }()
+	defer p.end()
 	return p.conn.Depart(p.service)
 }
 
@@ -209,5 +228,5 @@ func (p *Departure) resumeAfterFailure(reason, detail string, pause time.Duratio
 	d.failures[p.conn.Owner().ID()] = departureFailure{reason, detail, time.Now().Add(pause)}
 	d.mu.Unlock()
 	p.conn.Resume(false)
-	<-d.stopSemaphore
+	p.end()
 }

@@ -77,7 +77,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending completes clientGone",
 	},
 
-	"clientstate.State":         {"login machine session values announces doubt inferred own reclaimed raised", "readPauses", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},
+	"clientstate.State":         {"login machine session values announces doubt inferred own reclaimed raised calls", "readPauses", "server idleSince identityHoldEnd revision obstacle parseFailed"},
 	"clientstate.announcements": {"seen missed", "", ""},
 	"statement.State":           {"Settings", "", "pins cursorTriggers"},
 	"statement.Settings": {
@@ -89,6 +89,18 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"deferred.Transaction":     {"client began requested", "", "server"},
 	"deferred.options":         {"isolation name released inspected", "", ""},
 	"clientrecovery.Session":   {"key sentSettings seq unrecoverable recovered resend pendingReset", "", ""},
+
+	"clientstate.calls":       {"rare", "code", ""},
+	"clientstate.rareState":   {"tables", "", "calls"},
+	"clientstate.Tables":      {"Saved UsedLate ProvedFor", "History Listed Options Proof WorkingMemory", "fallbacks Failure Delay Saving Yielded"},
+	"clientstate.SavedTables": {"Copy", "ID Memory pins", ""}, // of each pin, only the name and the digest pass
+	"statement.TableNames":    {"sorted all", "", ""},
+	"tablestore.Subject":      {"Address Product Login Format", "", ""},
+	"savedtables.Format":      {"Version Encryption", "", ""},
+	"savedtables.Copy":        {"format tables", "", ""},
+	"savedtables.savedTable":  {"provedTable create load index columns chunks inserts counter advance", "", ""},
+	"savedtables.provedTable": {"name digest measure source maxSize features", "", ""},
+	"savedtables.chunk":       {"rows size data digest", "", ""},
 
 	"prepared.Handles":       {"Server held last detail", "store", "bound"},
 	"prepared.heldHandle":    {"number bound stmt copies", "", ""},

@@ -16,6 +16,12 @@ func (n *node) receiveReleased(t *testing.T, name string, v tds.Version) *tdstes
 	if err != nil {
 		t.Fatal(err)
 	}
+	return n.receive(t, state, v)
+}
+
+// receive continues a client that has the given state.
+func (n *node) receive(t *testing.T, state []byte, v tds.Version) *tdstest.Client {
+	t.Helper()
 	port, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -19,7 +19,6 @@ const (
 	stayDraining          = "draining"
 	stayTransaction       = "transaction"
 	stayPinned            = "pinned"
-	staySavedTables       = "saved_tables"
 	stayBusy              = "busy"
 	stayDeclined          = "declined" // by the other process
 	stayExportFailed      = "state"    // the state cannot be exported
@@ -67,8 +66,6 @@ func (s *Server) reasonToStay(m member) (reason, detail string) {
 		return stayDraining, ""
 	case m.conn.Pins.Any(): // checked first, because a pin outlasts the transaction
 		return stayPinned, ""
-	case m.conn.Pins.HasState():
-		return staySavedTables, ""
 	case status.Transaction > 0:
 		return stayTransaction, ""
 	case last.reason == "" && (status.Phase == phase.Busy || m.conn.Lane().Busy()):

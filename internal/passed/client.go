@@ -133,6 +133,7 @@ type Session struct {
 	Reclaimed                                bool
 
 	Unconverted *Unconverted `json:",omitzero"` // nil: the receiver's configuration applies
+	Tables      *Tables      `json:",omitzero"`
 }
 
 // Unconverted describes a client to which a reload's stricter pooling settings do not apply yet.

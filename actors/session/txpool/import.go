@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/txpool/clientrecovery"
+	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/txpool/serversession"
 	"sluice.internal/sluice.git/actors/session/txpool/txstate"
@@ -51,6 +52,9 @@ func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Log
 	c.recovery, err = clientrecovery.Import(p.Recovery, login.Recovery)
 	err = errors.Join(err, c.login.importResponse(&p.Login, conn.Version()), c.state.Import(&p.Session), c.handles.Import(&p.Handles))
 	if err == nil {
+		err = importTables(c, p.Session.Tables)
+	}
+	if err == nil {
 		err = c.storeLogin(stored)
 	}
 	if err == nil {
@@ -68,7 +72,20 @@ func Import(conn *client.Conn, settings *Settings, login *Login, stored *tds.Log
 func (c *Client) Discard() {
 	c.handles.Close()
 	c.moveAlias(nil)
+	c.state.DiscardTables()
+	c.publishTables()
 	c.login.dropStoredLogin(c.conn.Bucket())
+}
+
+func importTables(c *Client, p *passed.Tables) error {
+	if p == nil {
+		return nil
+	}
+	if c.conn.Host().Sends.Spent() {
+		return clientstate.ErrNoRoomForTables
+	}
+	defer c.publishTables()
+	return c.state.OwnTables().Import(p, c.tableConn(nil).Format)
 }
 
 func (l *backendLogin) importResponse(p *passed.Login, v tds.Version) error {

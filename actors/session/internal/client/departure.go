@@ -43,7 +43,7 @@ func (h *Host) SetCollector(c Collector) { h.collector.Store(&c) }
 // caller must hold mu.
 func (c *Conn) mayStop() bool {
 	switch {
-	case c.phase != phase.Idle, c.parking.departure > stopRequested, c.isEnding(), c.Pins.Snapshot().Tables().Tables > 0:
+	case c.phase != phase.Idle, c.parking.departure > stopRequested, c.isEnding():
 		return false
 	case c.tran.state() == OpenTransaction:
 		return c.obstacle.Temporary()
@@ -98,6 +98,16 @@ func (c *Conn) stopIfWanted() bool {
 		(*collector).Collect(c)
 	}
 	return stops
+}
+
+// Awaited reports whether another process would take the client as soon as it has no pin.
+func (c *Conn) Awaited() bool {
+	if collector := c.host.collector.Load(); collector == nil || *collector == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.parking.departure == stopRequested
 }
 
 // IdleFor returns how long an idle client has been idle.

@@ -56,6 +56,19 @@ type Reservation struct {
 // Reserve returns an empty Reservation.
 func (m *Memory) Reserve() Reservation { return Reservation{memory: m} }
 
+// Adopt reserves memory for a copy from another process, if it fits. Large copies may fill the budget, because the clients
+// arrive in another order than they were saved in.
+func (m *Memory) Adopt(bytes int64) (r Reservation, fits bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.used+bytes > m.limit {
+		return r, false
+	}
+	r.memory = m
+	r.set(bytes, false)
+	return r, true
+}
+
 // Bytes returns the size of the reservation.
 func (r *Reservation) Bytes() int64 { return r.bytes }
 

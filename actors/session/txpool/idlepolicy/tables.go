@@ -37,6 +37,7 @@ type Tables struct {
 	Yielded bool // the step YieldTables has been taken since the last request
 	Called  bool // the open transaction has called a procedure
 	Scarce  bool // a request has recently waited for a save
+	Leaving bool // an upgrade waits for the client
 	Age     time.Duration
 	History TableHistory
 }
@@ -145,7 +146,7 @@ func untilSave(c *Client, demand Demand, idle time.Duration) (wait time.Duration
 	}
 	wait = max(h.retryAt-age, h.minIdle(c.LastValue)-idle)
 	switch {
-	case demand >= Awaited:
+	case demand >= Awaited, c.Tables.Leaving && c.LastValue != ExpectedLastValue:
 	case h.Busy() && !c.Tables.Scarce, c.LastValue != NoLastValue:
 		wait = max(wait, QuietHold-idle)
 	case h.rapid:

@@ -29,6 +29,7 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 				p.installBinary(earlier)
 				p.start()
 				upgradesKeepClients(t, p, port, current, earlier)
+				tablesOutlastVersions(t, p, port, current, earlier)
 				upgradesOverlap(t, p, port, current, earlier)
 				pausesOutlastRestarts(t, p, current, earlier)
 				movesOutlastRollbacks(t, p, current, earlier)
