@@ -48,7 +48,7 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 		locks:      r.lockLoad,
 	}
 	defer func() { r.tableCounts = d.tables.result() }()
-	if err := errors.Join(d.deployer.install(ctx), d.tables.install(ctx, r.engine.Engine), d.locks.install(ctx, r.engine.Engine, d.habitOf)); err != nil {
+	if err := errors.Join(d.deployer.install(ctx), d.tables.install(ctx, r.engine.tables), d.locks.install(ctx, r.engine.Engine, d.habitOf)); err != nil {
 		return err
 	}
 	if !r.forEach(ctx, "start: ", d.tables.start) {
@@ -130,7 +130,7 @@ func (d *dayLoad) perform(ctx context.Context, p *program, c call) error {
 		return p.searchInAnyWay()
 	}
 	if p.random.IntN(reportEvery) == 0 {
-		return count(&d.reports, d.tables.restoring(p, c, func() error { return p.report(c.procedure % reportProcedures) }))
+		return count(&d.reports, p.report(c.procedure%reportProcedures))
 	}
 	return d.tables.performDaily(ctx, p, c)
 }

@@ -30,6 +30,7 @@ func (o *tableOptions) register(f *flag.FlagSet) {
 // A tablePlan adds calls that name a #table to a working day.
 type tablePlan struct {
 	absent bool // the programs create no tables, and those calls read accounts instead
+	each   int  // the number of tables of every program; 0: at random
 }
 
 // tableVariants are the recommended setup, with programs that keep committed #tables.
@@ -40,7 +41,9 @@ func tableVariants() []legacyVariant {
 			day: workingDay(true), guide: new(guidePlan), tables: new(tablePlan),
 		}
 	}
-	return []legacyVariant{variant("guide-tables", ""), variant("guide-tables-half", "--rate 208 "), variant("guide-tables-share", shareFlags)}
+	leftovers := variant("guide-tables-leftovers", shareFlags)
+	leftovers.tables.each = leftoverTables
+	return []legacyVariant{variant("guide-tables", ""), variant("guide-tables-half", "--rate 208 "), variant("guide-tables-share", shareFlags), leftovers}
 }
 
 func isTablesName(name string) bool {
@@ -83,7 +86,7 @@ func measureTables(ctx context.Context, o options, selected []legacyVariant, dir
 		}
 	}
 	if len(results) > 0 && o.document != "" {
-		failed = append(failed, updatePage(o, o.document, pageHeading, tablesHeading, tablesSection(o, results), o.replacesSection(tablesHeading)))
+		failed = append(failed, updatePage(o, o.document, pageHeading, tablesHeading, tablesSection(o, results), len(selected) > 1))
 	}
 	return errors.Join(failed...)
 }

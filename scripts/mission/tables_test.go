@@ -42,18 +42,27 @@ func TestTablesHaveTheStatedSizes(t *testing.T) {
 	}
 }
 
+func TestEveryProgramHasTenLeftovers(t *testing.T) {
+	v := tablesVariant(t, "--only guide-tables-leftovers")
+	for id, p := range newTableLoad(v, v.tenants).programs {
+		if len(p.all) != leftoverTables {
+			t.Fatalf("program %d has %d tables", id, len(p.all))
+		}
+	}
+}
+
 func TestCostOfTablesIsPublished(t *testing.T) {
 	v := tablesVariant(t, "--warm-up 0s --only guide-tables")
 	ms := func(n int) []time.Duration { return []time.Duration{time.Duration(n) * time.Millisecond} }
 	with, without := resultWith(v, 9*time.Millisecond, 0), resultWith(v, 6*time.Millisecond, 0)
-	with.tableCounts = tableCounts{started: 2500, plain: ms(6), timed: ms(25)}
+	with.tableCounts = tableCounts{started: 2500, named: 10, restored: 12, plain: ms(6), timed: ms(25)}
 	with.last.nodes = rig.Metrics{"proxy_saved_table_clients": 2000, "proxy_saved_table_bytes": 30e6, "process_resident_memory_bytes": 200e6}
 	without.tableCounts = tableCounts{plain: ms(5), timed: ms(5)}
 	without.last.nodes = rig.Metrics{"process_resident_memory_bytes": 100e6}
 	page := tablesSection(v.options, []tablesResult{{with, &without}})
 	for _, want := range []string{
 		"| `guide-tables` | 2500 / 50 / 25 | 417 | 2500 | 1000 | 0 | 9.0 / 6.0 | 9.0 / 6.0 | passed |",
-		"| `guide-tables` | 6.0 / 5.0 | 1.20 (target missed) | 25.0 / 5.0 | 20.0 (target met) | 15.0 | 40 |",
+		"| `guide-tables` | 1.50 (target missed) | 1.20 (target met) | 6.0 / 5.0 | 1.20 (target missed) | 25.0 / 5.0 | 20.0 (target met) | 15.0 | 40 |",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("%s\nwant the row %s", page, want)

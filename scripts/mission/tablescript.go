@@ -61,6 +61,9 @@ func (s *tableSession) runStatement(ctx context.Context, line, name string, sink
 	case begins("SELECT 0, OBJECT_ID("):
 		return s.lookUpIDs(line, sink)
 	case begins("CREATE TABLE"):
+		if strings.HasPrefix(name, tablePrefix) {
+			s.catalog.restored.Add(1)
+		}
 		return s.create(name, strings.Replace(line, name, modelName, 1), nil)
 	case begins("SELECT id, name,"):
 		return s.fill(ctx, line, sink)

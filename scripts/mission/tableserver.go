@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/sandbox/tsql"
@@ -36,8 +37,9 @@ const modelName = "#model"
 
 // A tableCatalog has the embedded engine answer each query about a definition once. It is safe for concurrent use.
 type tableCatalog struct {
-	engine  *tsql.Engine
-	answers sync.Map // from [2]string{ddl, query} to []resultSet
+	engine   *tsql.Engine
+	answers  sync.Map     // from [2]string{ddl, query} to []resultSet
+	restored atomic.Int64 // the programs' tables that Sluice has created again
 }
 
 func (c *tableCatalog) query(ctx context.Context, ddl, query string) ([]resultSet, error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -25,6 +25,7 @@ const (
 	minRows, maxSmallRows      = 10, 200
 	timedRows, maxLargeRows    = 1000, 5000
 	maxTables, firstStockCount = 3, 8
+	leftoverTables             = 10
 
 	// tableStream is the first of the random sequences for the programs' tables, beyond those of their calls.
 	tableStream = 1 << 32
@@ -61,6 +62,8 @@ type keptTables struct {
 // tableCounts are the results that only a variant with #tables has.
 type tableCounts struct {
 	started int // programs that have created their tables
+	// The calls that have named a table, and the tables that the server has restored, from the start to the end of the load.
+	named, restored int
 	// The sorted durations of the reads that need no restore, and of those that need one of timedRows rows.
 	plain, timed []time.Duration
 }
@@ -72,6 +75,8 @@ type tableLoad struct {
 	options
 	programs []keptTables
 	started  atomic.Int64
+	named    atomic.Int64
+	restored func() int64 // the server's count at the time of the first call
 
 	stockOnce sync.Once
 	stock     []string // the result of readStock, which the first program that needs it sends
@@ -95,7 +100,7 @@ func newTableLoad(v legacyVariant, programs int) *tableLoad {
 		case id/2%largeEvery == 0:
 			least, most = maxSmallRows, maxLargeRows
 		}
-		tables := make([]keptTable, count*v.tableFactor)
+		tables := make([]keptTable, cmp.Or(l.each, count)*v.tableFactor)
 		for i := range tables {
 			rows := (least + random.IntN(most-least+1)) * v.rowFactor
 			tables[i] = keptTable{name: fmt.Sprint(tablePrefix, i), rows: rows, indexed: random.IntN(indexEvery) == 0}
@@ -109,10 +114,11 @@ func newTableLoad(v legacyVariant, programs int) *tableLoad {
 func isTimed(id int) bool { return id/2%timedEvery == 0 }
 
 // install creates the table from which the programs fill theirs.
-func (l *tableLoad) install(ctx context.Context, engine *tsql.Engine) error {
+func (l *tableLoad) install(ctx context.Context, catalog *tableCatalog) error {
 	if l == nil {
 		return nil
 	}
+	l.restored = sync.OnceValue(catalog.restored.Load)
 	batches := []string{"CREATE TABLE dbo.stock (id int NOT NULL PRIMARY KEY, name nvarchar(20) NOT NULL, price numeric(19,4), due datetime)"}
 	for id := range firstStockCount {
 		batches = append(batches, fmt.Sprintf("INSERT dbo.stock VALUES (%d, N'item %[1]d', %[1]d.95, '20270105')", id))
@@ -121,7 +127,7 @@ func (l *tableLoad) install(ctx context.Context, engine *tsql.Engine) error {
 		batches = append(batches, fmt.Sprintf("INSERT dbo.stock SELECT id + %d, CONCAT(N'item ', (id + %[1]d) %% 100003 * 7919 %% 100003), "+
 			"(id + %[1]d) %% 99991 * 4729 %% 99991 / 100.0, DATEADD(minute, id + %[1]d, due) FROM dbo.stock", n))
 	}
-	return runBatches(ctx, engine, database, batches)
+	return runBatches(ctx, catalog.engine, database, batches)
 }
 
 // start starts a program, which creates its tables and commits.
@@ -155,6 +161,7 @@ func (l *tableLoad) namesTable(p *program) bool {
 // useTable reads one of the program's tables, or updates it and commits.
 func (l *tableLoad) useTable(p *program, c call) error {
 	own := l.programs[p.id]
+	l.named.Add(1)
 	t, edits := &own.all[own.random.IntN(len(own.all))], own.random.IntN(editsTableEvery) == 0
 	read := func() error { return t.verify(p) }
 	if l.absent {
@@ -164,12 +171,7 @@ func (l *tableLoad) useTable(p *program, c call) error {
 		t.edits++
 		return p.sendAll(batchMessage("UPDATE "+t.name+" SET amount = amount + 1 WHERE id = 0"), p.requests.commit)
 	}
-	return l.restoring(p, c, read)
-}
-
-// restoring makes a read that needs the program's tables, and times it if they have timedRows rows.
-func (l *tableLoad) restoring(p *program, c call, read func() error) error {
-	if l == nil || !isTimed(p.id) {
+	if !isTimed(p.id) {
 		return read()
 	}
 	return l.record(&l.counts.timed, c, read)
@@ -209,6 +211,7 @@ func (p *program) eachRow(query string, n int, isRight func(i int, row []tds.Val
 
 // verifyAll reads every table of a program after the load, and checks each value.
 func (l *tableLoad) verifyAll(p *program) error {
+	l.restored() // the restores that follow are not part of the load
 	if err := lastRead(p); err != nil {
 		return err
 	}
@@ -267,5 +270,10 @@ func (l *tableLoad) result() tableCounts {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return tableCounts{int(l.started.Load()), slices.Sorted(slices.Values(l.counts.plain)), slices.Sorted(slices.Values(l.counts.timed))}
+	counts := tableCounts{started: int(l.started.Load()), named: int(l.named.Load())}
+	counts.plain, counts.timed = slices.Sorted(slices.Values(l.counts.plain)), slices.Sorted(slices.Values(l.counts.timed))
+	if l.restored != nil {
+		counts.restored = int(l.restored())
+	}
+	return counts
 }

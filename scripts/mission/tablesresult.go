@@ -11,8 +11,12 @@ import (
 // Upper limits for the medians, compared with the same calls without tables.
 const (
 	plainReadTarget = 1.05 // relative; two runs of the same setup differ by about that much
+	allCallsTarget  = 1.15 // relative
 	restoreTarget   = 25   // further milliseconds
 )
+
+// restoredTarget is the upper limit for the tables that the server restores, for each call that names one.
+const restoredTarget = 2
 
 // A tablesResult is a run with #tables, and the run of the same calls without them.
 type tablesResult struct {
@@ -50,24 +54,30 @@ func (r tablesResult) service() []figure {
 }
 
 func (r tablesResult) cost() []figure {
-	var relative, added, resident, copies string
+	var all, relative, added, restored, resident, copies string
 	if r.baseline != nil {
 		median := func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.5) }
+		all = r.againstTarget(median(r.measuredLatencies())/median(r.baseline.measuredLatencies()), allCallsTarget, true)
 		relative = r.againstTarget(median(r.tableCounts.plain)/median(r.baseline.tableCounts.plain), plainReadTarget, true)
 		if len(r.tableCounts.timed) > 0 {
 			more := median(r.tableCounts.timed) - median(r.baseline.tableCounts.timed)
-			added = fmt.Sprintf("%.1f", more) + r.verdict(more, restoreTarget*float64(r.rowFactor*r.tableFactor))
+			added = fmt.Sprintf("%.1f", more) + r.verdict(more, restoreTarget*float64(r.rowFactor))
 		}
 		const metric = "process_resident_memory_bytes"
 		resident = fmt.Sprintf("%.0f", (r.last.nodes.Sum(metric)-r.baseline.last.nodes.Sum(metric))/float64(r.tenants)/1000)
+	}
+	if n := r.tableCounts; n.named > 0 {
+		restored = r.againstTarget(float64(n.restored)/float64(n.named), restoredTarget, true)
 	}
 	if clients := r.last.nodes.Sum("proxy_saved_table_clients"); clients > 0 {
 		copies = fmt.Sprintf("%.1f", r.last.nodes.Sum("proxy_saved_table_bytes")/clients/1000)
 	}
 	return []figure{
+		{"All calls: relative median", all},
+		{"Restored tables per call that names one", restored},
 		{"Reads without a restore: median (ms), with / without tables", r.compared(plainReads, 0.5)},
 		{"Relative", relative},
-		{fmt.Sprintf("Reads that restore %d rows: median (ms), with / without tables", timedRows*r.rowFactor*r.tableFactor), r.compared(timedReads, 0.5)},
+		{fmt.Sprintf("Reads that restore %d rows: median (ms), with / without tables", timedRows*r.rowFactor), r.compared(timedReads, 0.5)},
 		{"Added (ms)", added},
 		{"Saved copy per program (KB)", copies},
 		{"Further resident memory per program (KB)", resident},
@@ -88,6 +98,7 @@ func (r tablesResult) text() string {
 	increase := func(metric string) float64 { return r.last.nodes.Sum(metric) - r.first.nodes.Sum(metric) }
 	return figureText(r.name, slices.Concat(r.service(), r.cost(), []figure{
 		{"Timed reads: without / with a restore", fmt.Sprintf("%d / %d", len(r.tableCounts.plain), len(r.tableCounts.timed))},
+		{"Calls that name a table / restored tables", fmt.Sprintf("%d / %d", r.tableCounts.named, r.tableCounts.restored)},
 		{"Saves / restores", fmt.Sprintf("%.0f / %.0f", increase("proxy_table_saves_total"), increase("proxy_table_restores_total"))},
 		{"Idle holders after the load", fmt.Sprint(r.dayCounts.holders)},
 		{"Failed saves", r.increases("proxy_table_save_failures_total", "reason")},
@@ -99,17 +110,17 @@ func (r tablesResult) text() string {
 func tablesSection(o options, results []tablesResult) string {
 	return strings.Join([]string{
 		fmt.Sprintf("In [the recommended setup](#the-recommended-setup), every program keeps one to three committed `#tables`, which Sluice [saves](../reference/saved-tables.md). "+
-			"Nine programs in ten have %d to %d rows in each, and the others up to %d. One call in %d names a table. Writes, procedures and cursors restore the tables too. "+
+			"Nine programs in ten have %d to %d rows in each, and the others up to %d. One call in %d names a table. "+
 			"The emulated server is not Microsoft SQL Server, whose time for a restore is unmeasured; it waits for assumed times. "+
 			"[scripts/mission](../../scripts/mission/README.md#programs-with-temporary-tables) explains the method.",
 			minRows*o.rowFactor, maxSmallRows*o.rowFactor, maxLargeRows*o.rowFactor, namesTableEvery),
 		provenance(o),
 		"Each variant is compared with the same calls through Sluice without tables. The whole load of `guide-tables` needs more than two cores, " +
 			"so `guide-tables-half` makes only half as many calls. `guide-tables-share` is one node with its share of the programs, connections and calls, which fills its pool as much as the whole load. " +
-			"A name that ends with a release number is that release. If each table pins its program, the pool is full once a few programs have started.",
+			"In `guide-tables-leftovers`, each of those programs has ten tables.",
 		legacyTable(results, tablesResult.service),
-		fmt.Sprintf("The targets are at most %g times the median for reads that need no restore, and at most %d ms more for each %d rows that a call restores.",
-			plainReadTarget, restoreTarget, timedRows),
+		fmt.Sprintf("The targets are at most %g times the median for all calls, %g times for reads that need no restore, %d restored tables "+
+			"for each call that names one, and %d ms more for each %d rows that it restores.", allCallsTarget, plainReadTarget, restoredTarget, restoreTarget, timedRows),
 		legacyTable(results, tablesResult.cost),
 	}, "\n\n") + "\n"
 }
