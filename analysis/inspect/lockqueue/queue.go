@@ -150,7 +150,7 @@ func (q *Queue) remove(t *Ticket) {
 func (q *Queue) isBlocked(t *Ticket) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.policy.Blocked(t)
+	return q.policy.Blocked(t, time.Now())
 }
 
 func (q *Queue) isActive() bool {

@@ -28,7 +28,7 @@ func (t *Ticket) Return() {
 	sleep.Wake(t.wake)
 }
 
-// Blocked reports whether the request still waits for a lock according to the server's last answer, either aside or
+// Blocked reports whether the request still waits for a lock according to the server's recent answers, either aside or
 // after its return. t may be nil.
 func (t *Ticket) Blocked() bool {
 	if t == nil || t.queue == nil {

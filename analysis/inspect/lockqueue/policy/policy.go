@@ -12,6 +12,9 @@ import (
 const (
 	// MinWait is the time below which a wait for a lock is ignored, because it would probably end before a cancel.
 	MinWait = 50 * time.Millisecond
+	// blockedMemory is how long a request counts as blocked after the last answer that has shown it. The watched waiter
+	// usually times out just before the others, which then need some answers to show that the lock is still held.
+	blockedMemory = 500 * time.Millisecond
 	// maxRequests limits the requests that are set aside. Further ones keep their connections.
 	maxRequests = 10_000
 )
@@ -59,6 +62,7 @@ type request[T comparable] struct {
 	trialAt time.Time     // when it may return although its line has not ended
 
 	returnedAt time.Time // zero while it is aside
+	blockedAt  time.Time // the last answer that has shown its wait, or the wait that stands for it
 }
 
 // Policy holds the requests that are set aside. The zero value is ready to use.
@@ -78,11 +82,14 @@ func (p *Policy[T]) Observe(o Observation[T], now time.Time) (cancel []T) {
 	p.blocked = map[T]bool{}
 	for _, w := range waiters {
 		if r := p.requests[w.Request]; r != nil && w.Waited >= MinWait {
-			p.blocked[r.id] = true
+			p.blocked[r.id], r.blockedAt = true, now
 			p.blockedAgain(r, p.lines[w.Blocker], now)
 		}
 	}
 	for _, r := range p.aside {
+		if !r.line.ended {
+			r.blockedAt = now
+		}
 		// A waiter in the middle of the chain may have owned the lock.
 		if r.direct != r.line.blocker && !o.Waits(r.direct) {
 			r.direct = r.line.blocker
@@ -157,7 +164,7 @@ func (p *Policy[T]) setAside(w Waiter[T], l *line, now time.Time) {
 		r = &request[T]{id: w.Request, arrived: w.Arrived}
 		p.requests[r.id] = r
 	}
-	r.line, r.direct, r.returnedAt = l, w.Direct, time.Time{}
+	r.line, r.direct, r.returnedAt, r.blockedAt = l, w.Direct, time.Time{}, now
 	delete(p.blocked, r.id)
 	r.scheduleTrial(now)
 	l.size++
@@ -178,6 +185,9 @@ func (p *Policy[T]) takeOut(r *request[T]) {
 func (p *Policy[T]) EndLines() {
 	for _, l := range p.lines {
 		l.ended = true
+	}
+	for _, r := range p.requests {
+		r.blockedAt = time.Time{}
 	}
 	p.lines, p.blocked = nil, nil
 }
@@ -210,9 +220,10 @@ func (p *Policy[T]) isAside(id T) bool {
 	return r != nil && r.returnedAt.IsZero()
 }
 
-// Blocked reports whether the last answer has shown a wait of the request, or the wait that stands for it.
-func (p *Policy[T]) Blocked(id T) bool {
-	return p.isAside(id) && !p.requests[id].line.ended || p.blocked[id]
+// Blocked reports whether the last answer, or a recent one, has shown a wait of the request or the wait that stands for it.
+func (p *Policy[T]) Blocked(id T, now time.Time) bool {
+	r := p.requests[id]
+	return r != nil && (p.isAside(id) && !r.line.ended || p.blocked[id] || now.Sub(r.blockedAt) < blockedMemory)
 }
 
 // Active reports whether further answers are needed, even in a pool with room.

@@ -74,8 +74,8 @@ func TestEndOfTheWatchedWait(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newLine(t)
 			s.expectCancels(true, waiters)
-			if s.Blocked(9) {
-				t.Error("a request still counts as blocked")
+			if !s.Blocked(9, s.now.Add(blockedMemory-1)) || s.Blocked(9, s.now.Add(blockedMemory)) {
+				t.Error("a request does not count as blocked for exactly blockedMemory")
 			}
 			s.expectReturns(2, 3, 4, 5)
 			s.Remove(3)
@@ -94,8 +94,8 @@ func TestReturnStopsWhenOneBlocksAgain(t *testing.T) {
 	s.Remove(2)
 	s.expectCancels(false, slices.Concat(behind(editor, time.Second, 10), behind(editor, MinWait, 3, 4, 5)), 4, 5, 10)
 	s.expectReturns()
-	if !s.Blocked(3) || !s.Blocked(9) || s.Behind()[editor] != 7 {
-		t.Errorf("blocked: %t and %t; aside: %v", s.Blocked(3), s.Blocked(9), s.Behind())
+	if later := s.now.Add(time.Minute); !s.Blocked(3, later) || !s.Blocked(9, later) || s.Behind()[editor] != 7 {
+		t.Errorf("blocked: %t and %t; aside: %v", s.Blocked(3, later), s.Blocked(9, later), s.Behind())
 	}
 	s.expectCancels(false, nil)
 	s.expectReturns(4, 5, 6, 7)
