@@ -270,8 +270,8 @@ atomicity: ## check that commits store whole transactions, for SEEDS programs st
 mishaps: ## cross mishaps of the server with habits of programs, for ROUNDS seeds starting at SEED
 	$(GO) test -count=1 -timeout 0 -run '^TestMishapsAndHabits$$' ./cmd/node/testing/mishap -mishap.seeds=$(ROUNDS) -mishap.seed=$(or $(SEED),1)
 
-differential: ## compare ordinary programs through a node and directly, for SEEDS seeds starting at SEED
-	$(GO) test -count=1 -timeout 0 -run '^TestOrdinaryPrograms$$' -v ./cmd/node/testing/mishap -ordinary.seeds=$(SEEDS) -mishap.seed=$(or $(SEED),1)
+differential: ## compare programs through a node and directly, for SEEDS seeds, and ROUNDS with lock queues, starting at SEED
+	$(GO) test -count=1 -timeout 0 -run '^Test(OrdinaryPrograms|LockQueues)$$' -v ./cmd/node/testing/mishap -ordinary.seeds=$(SEEDS) -locks.seeds=$(ROUNDS) -mishap.seed=$(or $(SEED),1)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)

@@ -37,4 +37,14 @@
 //   - Cheap: plain reads and work tables cause no server login.
 //
 // The test logs how many programs have violated each property. -ordinary.seeds sets the number of seeds.
+//
+// # Lock queues
+//
+// TestLockQueues is a differential test of requests that are set aside. In each round, a blocker locks a row, sometimes
+// with an ALTER TABLE behind it, and up to 20 programs run their errands (errand_test.go) through a pool of 10. Neighbors
+// make that pool short. The round then runs on direct connections to another server, and every response and stored row
+// must be the same. The exception is a timeout that counts as a skipped request, after which nothing may be stored.
+//
+// The errands take turns as the featured one, which must be set aside if a rollback undoes it. In each seed's last round,
+// the lock ends as a cancel arrives, and the canceled requests complete. -locks.seeds sets the number of seeds.
 package mishap
