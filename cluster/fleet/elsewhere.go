@@ -1,31 +1,20 @@
 package fleet
 
-// InUseElsewhere returns how many connections of a bucket other processes use, according to gossip.
-func (f *Fleet) InUseElsewhere(bucketID string) (inUse int) {
-	if f.standalone {
-		return 0
-	}
-	for _, buckets := range f.gossipedStatuses() {
-		for name, s := range buckets {
-			if s.status.InUse > 0 && f.names.id(name) == bucketID {
-				inUse += s.status.InUse
-			}
-		}
-	}
-	return inUse
-}
+// Connections counts a bucket's server connections.
+type Connections struct{ Open, InUse int }
 
-// OpenElsewhere reports whether gossip shows another node with connections in a bucket, which this node need not have.
-func (f *Fleet) OpenElsewhere(bucketID string) bool {
+// Elsewhere returns the connections that gossip shows for other processes in a bucket, which this node need not have.
+func (f *Fleet) Elsewhere(bucketID string) (c Connections) {
 	if f.standalone {
-		return false
+		return c
 	}
 	for _, buckets := range f.gossipedStatuses() {
 		for name, s := range buckets {
 			if s.status.Open > 0 && f.names.id(name) == bucketID {
-				return true
+				c.Open += s.status.Open
+				c.InUse += s.status.InUse
 			}
 		}
 	}
-	return false
+	return c
 }

@@ -25,7 +25,7 @@ func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref], f *fleet.Fleet
 		},
 		NearlyFull: func() bool {
 			limit := g.Limit.Load()
-			return g.Slots.Load() >= limit || 3*(g.InUse()+int64(f.InUseElsewhere(p.bucketID()))) >= 2*limit
+			return g.Slots.Load() >= limit || 3*(g.InUse()+int64(f.Elsewhere(p.bucketID()).InUse)) >= 2*limit
 		},
 		List: func(ctx context.Context) (inUse []lockqueue.Conn, err error) {
 			listing, err := bucket.List(ctx, *governor.Load())

@@ -73,7 +73,7 @@ func (n *Node) planLoginTrials(cfg *configs.Config, accounts *keytabs.Set) (tria
 			continue
 		}
 		t := &loginTrial{bucket: b, keytab: accounts.Bucket(b), pool: poolFor(pools, b)}
-		t.postponed = t.pool == nil && n.fleet.OpenElsewhere(b.ID)
+		t.postponed = t.pool == nil && n.fleet.Elsewhere(b.ID).Open > 0
 		trials = append(trials, t)
 	}
 	return trials
