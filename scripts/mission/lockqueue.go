@@ -26,13 +26,17 @@ type lockPlan struct {
 
 // lockVariants are the recommended setup with lock queues.
 func lockVariants() []legacyVariant {
-	variant := func(name string, plan lockPlan) legacyVariant {
+	variant := func(name, flags string, plan lockPlan) legacyVariant {
 		return legacyVariant{
-			name: name, flags: guideFlags + "--duration 1m --grace 30s ", drivers: []*legacyDriver{freeTDS(), jTDS()},
+			name: name, flags: guideFlags + "--duration 1m --grace 30s " + flags, drivers: []*legacyDriver{freeTDS(), jTDS()},
 			day: workingDay(true), guide: new(guidePlan), locks: &plan,
 		}
 	}
-	return []legacyVariant{variant("guide-locks", lockPlan{factor: 1, hasTargets: true}), variant("guide-locks-x5", lockPlan{factor: 5})}
+	return []legacyVariant{
+		variant("guide-locks", "", lockPlan{factor: 1, hasTargets: true}),
+		variant("guide-locks-x5", "--skip-direct", lockPlan{factor: 5}),
+		variant("guide-locks-share", shareFlags+"--skip-direct", lockPlan{factor: 1, hasTargets: true}),
+	}
 }
 
 func isLocksName(name string) bool {

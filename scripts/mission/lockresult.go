@@ -167,12 +167,13 @@ func locksSection(o options, results []locksResult) string {
 	return strings.Join([]string{
 		fmt.Sprintf("In [the recommended setup](#the-recommended-setup), a row that %d%% of the calls need is locked for %g s in every %g s. "+
 			"Once, an `ALTER TABLE` waits %[2]g s behind an edit, on a second table that %[4]d%% of the calls use. A waiting program omits its further calls. "+
-			"In `guide-locks-x5`, five times as many calls need each lock. The emulated server is not Microsoft SQL Server. "+
+			"In `guide-locks-x5`, five times as many calls need each lock. `guide-locks-share` is one node with its share of the connections and the load, which needs less CPU time. "+
+			"The emulated server is not Microsoft SQL Server. "+
 			"[scripts/mission](../../scripts/mission/README.md#lock-queues) explains the method.",
 			hotPercent, r.blockTime.Seconds(), r.lockCycle().Seconds(), alteredPercent),
 		provenance(o),
-		fmt.Sprintf("Each pair of figures is Sluice / direct. The first table shows the calls that did not need a lock. "+
-			"The targets of `guide-locks` are that none of them fails or takes over %d s, and that their p99 is at most %d ms.", unrelatedMaxTarget/1000, unrelatedP99Target),
+		fmt.Sprintf("A pair of figures is Sluice / direct; only `guide-locks` has a direct run. The first table shows the calls that did not need a lock. "+
+			"Except in `guide-locks-x5`, the targets are that none of them fails or takes over %d s, and that their p99 is at most %d ms.", unrelatedMaxTarget/1000, unrelatedP99Target),
 		legacyTable(results, locksResult.unrelated),
 		"The second table shows how many calls waited for each lock, and how long after its end the last of them was served.",
 		legacyTable(results, locksResult.queues),
