@@ -1,6 +1,7 @@
 package blocked
 
 import (
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -77,11 +78,14 @@ type waiter struct {
 	want string
 }
 
+// fillPool repeats the waiters, so that any form that is not set aside takes every connection.
+func fillPool(waiters []waiter) []waiter { return slices.Repeat(waiters, poolSize) }
+
 func readers(n string, waitsToPrepare bool) []waiter {
-	return []waiter{
-		{batch(read), n}, {batch(read), n}, {batch(lock), n}, {batch("EXEC report"), n}, {call(tds.ProcExecuteSQL, read), n},
+	return fillPool([]waiter{
+		{batch(read), n}, {batch(lock), n}, {batch("EXEC report"), n}, {call(tds.ProcExecuteSQL, read), n},
 		{call(tds.ProcPrepExec, output(0), "", read), n}, {prepared(read, waitsToPrepare), n}, {cursor, "1 row"},
-	}
+	})
 }
 
 func TestLockDelaysOnlyItsWaiters(t *testing.T) {
@@ -155,10 +159,10 @@ func (s *site) expect(query, want string) {
 }
 
 func writers() []waiter {
-	return []waiter{
+	return fillPool([]waiter{
 		{batch(add), ""}, {batch(add + " SELECT @@ROWCOUNT"), "1"}, {batch("EXEC post"), ""}, {call(tds.ProcExecuteSQL, add), ""},
 		{call(tds.ProcPrepExec, output(0), "", add), ""}, {prepared(add, false), ""},
-	}
+	})
 }
 
 func writersBehindAnEdit(s *site) {
