@@ -71,7 +71,7 @@ func FootprintAndUndoOf(definition string, procedure bool) (readonly.Footprint, 
 		r.text = r.lex.b[r.lex.pos:]
 		r.run()
 		r.end()
-		return r.v.reads.Footprint, r.v.Undo()
+		return r.v.reads.Footprint, UndoOf(&r.v)
 	}
 	r.v.reads.Impersonates = impersonates(r.lex.b)
 	for t := &r.tok; r.nextInDefinition(); {
@@ -82,7 +82,7 @@ func FootprintAndUndoOf(definition string, procedure bool) (readonly.Footprint, 
 		r.tempdb.step(&r.scope, t)
 	}
 	r.reads.endReads(&r.scope, true)
-	return r.v.reads.Footprint, r.v.Undo()
+	return r.v.reads.Footprint, UndoOf(&r.v)
 }
 
 // followReads checks a token for obstacles, after the reader has handled it.

@@ -34,8 +34,8 @@ func (j Judge) ForUndo() Judge {
 	return j
 }
 
-// Undo returns the result of Judge.ForUndo. The verdict of any other analyzer is irreversible.
-func (v *Verdict) Undo() Undo {
+// UndoOf returns the result of Judge.ForUndo. The verdict of any other analyzer is irreversible.
+func UndoOf(v *Verdict) Undo {
 	f, p := &v.reads, v.reads.undo
 	if p == nil || !v.FullFootprint() || f.Irreversible || f.Cursors.Fetched || f.Cursors.Closed > 0 {
 		return Undo{Irreversible: true}

@@ -107,7 +107,7 @@ func TestUndoOfTexts(t *testing.T) {
 			j := cachingJudge(text)
 			inFormsOf(j, text, func(string, *Verdict) {}) // fills the caches, which must not be used
 			inFormsOf(j.ForUndo(), text, func(form string, v *Verdict) {
-				if got := describeUndo(v.Undo()); got != want {
+				if got := describeUndo(UndoOf(v)); got != want {
 					t.Errorf("%s, %s: %q, want %q", strings.TrimSpace(text), form, got, want)
 				}
 			})
@@ -132,7 +132,7 @@ func TestUndoOfCalls(t *testing.T) {
 	} {
 		for i, body := range bodies {
 			v := Judge{}.ForUndo().RPC(body, true, Settings{})
-			if got := describeUndo(v.Undo()); got != want {
+			if got := describeUndo(UndoOf(&v)); got != want {
 				t.Errorf("call %d: %q, want %q", i, got, want)
 			}
 		}
@@ -164,7 +164,7 @@ func TestUndoNeedsItsOwnCompleteAnalysis(t *testing.T) {
 		"a part":           Judge{}.ForUndo().Batch(text, false, Settings{}),
 		"a blind analyzer": Judge{Blind: true}.ForUndo().Batch(text, true, Settings{}),
 	} {
-		if !v.Undo().Irreversible {
+		if !UndoOf(&v).Irreversible {
 			t.Errorf("%s: reversible", name)
 		}
 	}

@@ -26,7 +26,7 @@ type Undo struct {
 // Undo answers for a request that was sent at the given time, and is still running. v must come from
 // statement.Judge.ForUndo. Undo waits for lookups until the deadline.
 func (k *Client) Undo(v *statement.Verdict, sent, deadline time.Time) Undo {
-	own := v.Undo()
+	own := statement.UndoOf(v)
 	footprint, _ := v.Footprint()
 	if own.Irreversible || k.view == nil || k.UncommittedCode() {
 		return Undo{}
