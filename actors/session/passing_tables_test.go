@@ -40,7 +40,8 @@ func TestSavedTablesPassWithTheirClient(t *testing.T) {
 		p.pass()
 		checks := p.server.SetRequestFault(sandbox.RequestFault{Match: regexp.MustCompile(`#sluice_[0-9a-f]{16}_`).MatchString})
 		expectTrue(t, c, cartIsIntact)
-		if checks.Release(); checks.Requests() > 0 {
+		checks.Release()
+		if checks.Requests() > 0 {
 			t.Error("the request has waited for a self-check")
 		}
 		query(t, c, "INSERT #cart VALUES ('new') INSERT #empty DEFAULT VALUES")

@@ -68,7 +68,7 @@ func (v *review) next() idlepolicy.Decision {
 	state.LookupDue = c.code.SessionQueryDue() && c.mayRunLookup(nil, c.machine.Open())
 	state.CanSave = state.CanSave && c.resets.pending == 0 && v.err == nil
 	state.Tables.Savable = state.Tables.Savable && c.resets.pending == 0
-	state.Tables.Leaving = state.Tables.Savable && c.conn.Awaited()
+	state.Tables.Leaving = state.Tables.Savable && c.conn.Host().Awaits(c.conn)
 	maySave := state.MaySave(age - since)
 	if state.Reason != idlepolicy.InTransaction && state.LastValue == idlepolicy.NoLastValue && !maySave {
 		return v.decide(&state, idlepolicy.Quiet, age-since)

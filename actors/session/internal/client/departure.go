@@ -100,9 +100,9 @@ func (c *Conn) stopIfWanted() bool {
 	return stops
 }
 
-// Awaited reports whether another process would take the client as soon as it has no pin.
-func (c *Conn) Awaited() bool {
-	if collector := c.host.collector.Load(); collector == nil || *collector == nil {
+// Awaits reports whether the Collector would take a client as soon as it has no pin.
+func (h *Host) Awaits(c *Conn) bool {
+	if collector := h.collector.Load(); collector == nil || *collector == nil {
 		return false
 	}
 	c.mu.Lock()
