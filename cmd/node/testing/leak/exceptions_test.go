@@ -15,6 +15,7 @@ const (
 	exceptUncompared  = "not-compared"
 	exceptIdentity    = "identity-lost"
 	exceptStatusOnly  = "status-only"
+	exceptStalled     = "stalled"
 	exceptNumberOnly  = "number-only"
 	exceptChained     = "one-done"
 	exceptReread      = "reread"
@@ -34,7 +35,7 @@ const (
 )
 
 var (
-	oracleExceptions = []string{exceptFault, exceptNodeEnded, exceptNoRecovery, exceptCancelled, exceptUncompared, exceptIdentity, exceptStatusOnly, exceptNumberOnly, exceptChained}
+	oracleExceptions = []string{exceptFault, exceptNodeEnded, exceptNoRecovery, exceptCancelled, exceptUncompared, exceptIdentity, exceptStatusOnly, exceptStalled, exceptNumberOnly, exceptChained}
 	dayExceptions    = []string{exceptReread, exceptNewPassword, exceptUnreadable, exceptSmallPool, exceptPoolOfOne, exceptDefaults, exceptLatePeer, exceptChained}
 	pinExceptions    = []string{pinUnread, pinUnreadable, pinRanUnread}
 )

@@ -17,6 +17,7 @@ import (
 
 // start starts the nodes, the server behind them and the servers for direct connections.
 func (x *trial) start(t *testing.T) *nodetest.Fleet {
+	x.stalls.start(t)
 	x.t = t
 	var b configs.Bucket
 	if *flagExternal {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -257,8 +258,14 @@ func (p *player) idleAttention() error {
 }
 
 // withdrawRequest aborts a request by setting the IGNORE bit in its last packet.
+// After a stall, a node takes that for a timeout and refuses later writes, so the player reconnects.
 func (p *player) withdrawRequest() error {
+	sent := time.Now()
 	_, err := p.sendAndCompare(comparedRequest{what: "ignored", nodeResponds: true, send: func(c *tdstest.Client, _ int) error { return c.Batch("SET LOCK_TIMEOUT 13", tds.StatusIgnore) }})
+	if err == nil && p.run.stalls.mayHaveDelayed(sent) {
+		p.run.exceptions.add(exceptStalled)
+		return p.reconnect()
+	}
 	return err
 }
 

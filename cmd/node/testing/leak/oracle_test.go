@@ -64,10 +64,11 @@ type trial struct {
 	faultRestarts     atomic.Int64    // player restarts caused by a fault
 	playerStarts      atomic.Int64    // player starts, including restarts
 	responsesCompared atomic.Int64    // responses compared
-	failed            atomic.Bool     // a difference was found: stop
-	mu                sync.Mutex      // guards the counts below
-	counts            map[string]int  // steps done, by name
-	faultCounts       map[string]int  // faults, by name
+	stalls            stallWatch
+	failed            atomic.Bool    // a difference was found: stop
+	mu                sync.Mutex     // guards the counts below
+	counts            map[string]int // steps done, by name
+	faultCounts       map[string]int // faults, by name
 	locked            holders
 	partsLocker       sync.Mutex // see mayLockParts
 	releases          nodetest.Releases
