@@ -164,6 +164,9 @@ func (r *reader) callStored(n ObjectName) bool {
 	if n, ok := r.qualifyName(n); ok {
 		m := r.j.Code.Procedure(n)
 		noteUserCall(&r.scope, n, m)
+		if !r.isModule {
+			r.v.tables.addCall(n)
+		}
 		r.applyModule(m, n, false)
 		r.dynamic.passToModule(r, m, n)
 	} else {

@@ -29,6 +29,7 @@ type TableReach struct {
 	AfterRollback TableNames // the tables that may be used after a ROLLBACK
 
 	sources   []string // see Sources; each has a database, a schema and a name, with a zero between them
+	calls     []string // see Calls; in the same form
 	rollsBack bool     // the caller may continue after a ROLLBACK
 	aborts    bool     // a trigger may roll back, after which only a CATCH block runs
 }
@@ -95,15 +96,29 @@ func sortedUnion(a, b []string) []string {
 
 // Sources returns the names that may be views, functions or synonyms. Their definitions remain to be checked.
 func (t *TableReach) Sources() iter.Seq[readonly.Object] {
+	return objectsOf(t.sources, readonly.Selects)
+}
+
+// Calls returns the procedures that a request calls itself. The reach is wrong if they have changed since they were read.
+func (t *TableReach) Calls() iter.Seq[readonly.Object] { return objectsOf(t.calls, readonly.Calls) }
+
+func objectsOf(names []string, a readonly.Access) iter.Seq[readonly.Object] {
 	return func(yield func(readonly.Object) bool) {
-		for _, source := range t.sources {
-			o := readonly.Object{Access: readonly.Selects}
-			o.Database, source, _ = strings.Cut(source, "\x00")
-			o.Schema, o.Name, _ = strings.Cut(source, "\x00")
+		for _, name := range names {
+			o := readonly.Object{Access: a}
+			o.Database, name, _ = strings.Cut(name, "\x00")
+			o.Schema, o.Name, _ = strings.Cut(name, "\x00")
 			if !yield(o) {
 				return
 			}
 		}
+	}
+}
+
+// addCall records a call of a user procedure. t may be nil.
+func (t *TableReach) addCall(o ObjectName) {
+	if t != nil {
+		t.add(&TableReach{calls: []string{tds.DecodeUTF16(o.Database) + "\x00" + tds.DecodeUTF16(o.Schema) + "\x00" + tds.DecodeUTF16(o.Name)}})
 	}
 }
 
@@ -123,7 +138,7 @@ func (t *TableReach) addSource(o ObjectName, inModule, inKnownDatabase bool) {
 // setUnknown accepts a nil t.
 func (t *TableReach) setUnknown() {
 	if t != nil {
-		t.Unknown, t.sources = true, nil
+		t.Unknown, t.sources, t.calls = true, nil, nil
 	}
 }
 
@@ -135,7 +150,8 @@ func (t *TableReach) add(o *TableReach) {
 	t.Named, t.Changed = t.Named.With(o.Named), t.Changed.With(o.Changed)
 	t.Emptied, t.AfterRollback = t.Emptied.With(o.Emptied), t.AfterRollback.With(o.AfterRollback)
 	t.rollsBack, t.aborts = t.rollsBack || o.rollsBack, t.aborts || o.aborts
-	if t.sources = sortedUnion(t.sources, o.sources); t.Unknown || o.Unknown || len(t.sources) > maxReachedSources {
+	t.sources, t.calls = sortedUnion(t.sources, o.sources), sortedUnion(t.calls, o.calls)
+	if t.Unknown || o.Unknown || len(t.sources)+len(t.calls) > maxReachedSources {
 		t.setUnknown()
 	}
 }
@@ -176,7 +192,7 @@ func (t *TableReach) same(o *TableReach) bool {
 }
 
 func (t *TableReach) size() int {
-	const fixedBytes, stringBytes = 176, 16
+	const fixedBytes, stringBytes = 200, 16
 	if t == nil {
 		return 0
 	}

@@ -1,43 +1,62 @@
 package storedcode
 
 import (
+	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
 )
 
-// ReachesTables reports whether a view, function or synonym that a request with verdict v uses, even through its
-// procedures and triggers, may depend on the client's #tables. It does not block.
-//
-// If the only doubt is code that has not been read, the Lookup is not nil. The caller may wait for it and ask again.
-func (k *Client) ReachesTables(reach *statement.TableReach, v *statement.Verdict) (bool, *Lookup) {
-	if _, withCode := v.Footprint(); !withCode || k.view == nil {
-		for range reach.Sources() {
-			return true, nil // any name may be a synonym
-		}
-		return false, nil
+// TableCheck completes a statement.TableReach.
+type TableCheck struct {
+	// Unknown means that a view, function or synonym may depend on the client's #tables, or that some code is not read.
+	Unknown bool
+	Lookup  *Lookup // if not nil, the caller may wait for it and ask again
+	// Confirm is a Confirmation that the request's procedures are those that were read, or "". Without it, the reach may
+	// be outdated.
+	Confirm string
+}
+
+// CheckTables follows the names that a request with verdict v uses, also through its procedures and triggers. It does
+// not block.
+func (k *Client) CheckTables(reach *statement.TableReach, v *statement.Verdict) TableCheck {
+	names := slices.AppendSeq(slices.Collect(reach.Sources()), reach.Calls())
+	if _, withCode := v.Footprint(); !withCode || k.view == nil { // any name may be a synonym
+		return TableCheck{Unknown: len(names) > 0}
 	}
 	if k.callsPartial { // another database may hide a trigger
-		return true, nil
+		return TableCheck{Unknown: true}
 	}
 	read := k.newNameRead(k.event)
 	read.firstUse = time.Now().Add(dateResolution) // the request has not run, so no earlier version of the code has either
-	var pending progress
-	var unread readonly.Footprint
-	unknown := false
-	for read.Object = range reach.Sources() {
-		w := read.walk(requestAll, true)
-		if w.beyondLocks || w.tempTables {
-			return true, nil
+	var (
+		pending    progress
+		unread     readonly.Footprint
+		conditions []Query
+		unknown    bool
+	)
+	for _, read.Object = range names {
+		mode, called := requestAll, read.Access == readonly.Calls
+		if called {
+			mode = requestCalls
 		}
-		if w.unknown {
+		switch w := read.walk(mode, true); {
+		case !called && (w.beyondLocks || w.tempTables):
+			return TableCheck{Unknown: true}
+		case w.unknown:
 			unread.Add(read.Access, utf16Of(read.Database), utf16Of(read.Schema), utf16Of(read.Name))
 			unknown, pending = true, pending.or(w.pending)
+		case called && len(w.procedures) == 0: // it may have been created since
+			return TableCheck{Unknown: true}
+		default:
+			for _, p := range w.procedures {
+				conditions = append(conditions, callCondition(p.name, p.code))
+			}
 		}
 	}
 	if pending.done == nil {
-		return unknown, nil
+		return TableCheck{Unknown: unknown, Confirm: Confirmation(conditions...)}
 	}
-	return true, &Lookup{view: k.view, event: k.event, pending: pending, footprint: unread, read: read, mode: requestAll}
+	return TableCheck{Unknown: true, Lookup: &Lookup{view: k.view, event: k.event, pending: pending, footprint: unread, read: read, mode: requestAll}}
 }

@@ -14,7 +14,8 @@ func needsTable(k *Client, text string, code statement.Code) (bool, *Lookup) {
 	if reach.Unknown || reach.Named.Has("#t") {
 		return true, nil
 	}
-	return k.ReachesTables(&reach, &v)
+	check := k.CheckTables(&reach, &v)
+	return check.Unknown, check.Lookup
 }
 
 func TestWhichStoredCodeNeedsTables(t *testing.T) {

@@ -46,6 +46,7 @@ type requestState struct {
 	codeInDoubt      bool             // the mark admits the request only if its procedures only read
 	accepted         bool             // see request.accept
 	commitsInHold    bool             // the request is a COMMIT during an identity hold, as after an INSERT
+	callsUnconfirmed bool             // the server has not confirmed the procedures from which the request's #tables were derived
 	fallbacksChecked bool             // the server has shown whether a rollback has removed #tables of the client
 	resetAhead       bool             // the client's reset was sent before the request; see finishReset
 	needsPrefix      bool             // the response must start with the tokens of resets.responsePrefix

@@ -1,10 +1,12 @@
 package txpool
 
 import (
+	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/txpool/deferred"
+	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/backend/savedtables"
@@ -18,7 +20,8 @@ import (
 // tablePlan is what a request needs of its client's #tables.
 type tablePlan struct {
 	clientstate.TableUse
-	lookup *storedcode.Lookup // may show that fewer tables are needed; usually nil
+	lookup  *storedcode.Lookup // may show that fewer tables are needed; usually nil
+	confirm string             // see storedcode.TableCheck
 }
 
 // tableLookupWait is how long a request waits for the lookup that may spare it a restore, and the server another save.
@@ -40,9 +43,10 @@ func planTables(r *request) *tablePlan {
 	}
 	own := c.state.OwnTables()
 	p.TableReach, p.Makes = own.Reach(v), statement.MakesTables(v)
-	p.Unknown = p.Unknown || !r.fullyAnalyzed() || r.analysis.unresolvedHandle || own.MayBeObstructed()
+	p.Unknown = p.Unknown || !r.fullyAnalyzed() || r.analysis.unresolvedHandle || own.MayBeObstructed() || r.callsUnconfirmed
 	if !p.Unknown {
-		p.Unknown, p.lookup = c.code.ReachesTables(&p.TableReach, v)
+		check := c.code.CheckTables(&p.TableReach, v)
+		p.Unknown, p.lookup, p.confirm = check.Unknown, check.Lookup, check.Confirm
 	}
 	if p.Needed = p.Named; p.Unknown || statement.MayObstructRestore(v) {
 		p.Needed = statement.AllTables()
@@ -112,6 +116,26 @@ func (p *tablePlan) awaitLookup(r *request) error {
 		return nil
 	}
 	return r.awaitLookup(p.lookup, time.Now().Add(tableLookupWait))
+}
+
+// confirmCalls asks the server whether the request's procedures have changed since they were read, as in a deployment
+// that has bypassed the node. If so, they may use any table.
+func (p *tablePlan) confirmCalls(w preparation) error {
+	if p.Unknown || p.confirm == "" || w.c.state.SavedTables() == nil {
+		return nil
+	}
+	if err := w.c.borrowSession(w.tableProber()); err != nil {
+		return err
+	}
+	confirmed, err := w.tableProber().Confirms(savedtables.Settings + p.confirm)
+	if errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+		return err
+	}
+	if !confirmed {
+		w.r.callsUnconfirmed = true
+		w.r.decideNeeds()
+	}
+	return nil
 }
 
 // conclude brings the tables into use that the request may have changed. A client that needs a restore again within a

@@ -60,6 +60,10 @@ func (w preparation) provideTables() error {
 	if p == nil || c.state.Tables() == nil {
 		return nil
 	}
+	if err := p.confirmCalls(w); err != nil {
+		return w.retryAfter(err)
+	}
+	p = w.r.analysis.tables
 	if err := w.refuseIfTablesMayVanish(p); err != nil {
 		return err
 	}

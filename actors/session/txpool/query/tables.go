@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"sluice.internal/sluice.git/analysis/readonly"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/internal/sqlquote"
 	"sluice.internal/sluice.git/internal/stats/roundtrip"
@@ -41,6 +42,12 @@ func (p Prober) Marker(name string, counted []string, s *statement.Settings, tra
 		return Marker{}, fmt.Errorf("%w: no transaction count and object ID", tds.ErrNotScalar)
 	}
 	return Marker{Exists: fields[1] != "", InTransaction: fields[0] != "0", Counters: fields[2:]}, nil
+}
+
+// Confirms runs a storedcode.Confirmation in a session without implicit transactions, and reports whether it has succeeded.
+func (p Prober) Confirms(confirmation string) (bool, error) {
+	answer, err := p.queryValue(roundtrip.ReadBackNarrow, confirmation+" SELECT "+readonly.Unconfirmed)
+	return err == nil && answer == "0", err
 }
 
 // DropTable drops a #table in a session with the given settings, outside a transaction.
