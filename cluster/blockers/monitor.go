@@ -121,11 +121,13 @@ func (m *Monitor) askServers(ctx context.Context, due []Bucket) {
 	}
 }
 
+func waitsForPool(r *blocking.Report) bool { return r != nil && r.Waiting > r.AtOwnLimit }
+
 // conclude publishes a report, and acts on it. r is nil if nobody waits.
 func (m *Monitor) conclude(b Bucket, r *blocking.Report) {
-	b.report.Store(r)
-	if r != nil && r.Waiting > r.AtOwnLimit { // the fleet may be asking another node for slots, not the one with the blocked requests
-		b.LockQueue.NoteShortage()
+	previous := b.report.Swap(r)
+	if waitsForPool(r) { // the fleet may be asking another node for slots, not the one with the blocked requests
+		b.LockQueue.NoteQueue(previous == nil || waitsForPool(previous)) // the first report follows a lasting queue
 	}
 	b.stallLog.observe(m.Log, b.ID, r)
 	expired := b.clock.Observe(r, int(b.Gauges.Limit.Load()), b.Timeout())

@@ -55,11 +55,12 @@ func (q *Queue) apply(a *blocking.Answer, conns []Conn) {
 
 // observe returns the requests to cancel.
 func (q *Queue) observe(a *blocking.Answer, waiters []policy.Waiter[*Ticket]) []*Ticket {
+	hasRoom := q.hasRoom()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
 	q.answeredAt, q.scope = now, a.Scope
-	cancel := q.policy.Observe(policy.Observation[*Ticket]{Waiters: waiters, Waits: a.Waits, Short: q.isShort(now)}, now)
+	cancel := q.policy.Observe(policy.Observation[*Ticket]{Waiters: waiters, Waits: a.Waits, Short: q.isShort(now), HasRoom: hasRoom}, now)
 	for _, t := range cancel {
 		t.mayReturn.Store(false)
 	}

@@ -30,6 +30,9 @@ type Options struct {
 	AtLimit func() bool
 	// NearlyFull reports whether the whole fleet has few free connections.
 	NearlyFull func() bool
+	// HasRoom reports whether the whole fleet would have room even with the requests that are set aside. aside is this
+	// Queue's part of those.
+	HasRoom func(aside int) bool
 	// List returns the connections that clients use.
 	List func(context.Context) ([]Conn, error)
 	// Ask returns the server's lock waits. It returns nil without an error if it cannot ask now, as while another query has
@@ -84,15 +87,24 @@ func (q *Queue) SetWaiting(waiting bool) {
 	}
 }
 
-// NoteShortage reports that a client of any process has a lasting wait for a connection. q may be nil.
-func (q *Queue) NoteShortage() {
-	if q == nil {
+// NoteQueue reports that a client of any process waits for a connection. In a pool with room, only a lasting queue is a
+// shortage, because a brief wait is usually for a login. q may be nil.
+func (q *Queue) NoteQueue(lasting bool) {
+	if q == nil || !lasting && q.hasRoom() {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.shortage.renew(time.Now())
 	q.beginWatch()
+}
+
+// hasRoom is called without mu.
+func (q *Queue) hasRoom() bool {
+	q.mu.Lock()
+	aside := q.policy.Aside()
+	q.mu.Unlock()
+	return q.options.HasRoom(aside)
 }
 
 // beginWatch is called with mu held.

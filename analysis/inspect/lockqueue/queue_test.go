@@ -56,6 +56,7 @@ func inRig(t *testing.T, test func(*rig)) {
 			Enabled:    func() bool { return true },
 			AtLimit:    func() bool { return !r.belowLimit.Load() },
 			NearlyFull: func() bool { return !r.fleetHasRoom.Load() },
+			HasRoom:    func(int) bool { return r.fleetHasRoom.Load() },
 			List:       func(context.Context) ([]Conn, error) { return conns, nil },
 			Ask:        func(ctx context.Context) (*blocking.Answer, error) { return r.ask(ctx, conns, time.Since(began)) },
 		})
@@ -146,6 +147,19 @@ func TestWaitsThatAreNoShortage(t *testing.T) {
 		expectQueries(lastingWait-interval, false)
 		expectQueries(lastingWait+interval, true)
 	})
+}
+
+func TestQueueOfAnyProcess(t *testing.T) {
+	for _, tc := range []struct{ hasRoom, lasting, short bool }{{true, false, false}, {true, true, true}, {false, false, true}} {
+		inRig(t, func(r *rig) {
+			r.fleetHasRoom.Store(tc.hasRoom)
+			r.NoteQueue(tc.lasting)
+			r.pause(3 * interval)
+			if offers := r.requests[1].offers.Load(); (offers > 0) != tc.short {
+				r.t.Errorf("%+v: %d offers", tc, offers)
+			}
+		})
+	}
 }
 
 func TestRequestsReturnWithoutAnswers(t *testing.T) {

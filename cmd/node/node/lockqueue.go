@@ -16,6 +16,9 @@ import (
 // reports to the queue from its first turn, so governor is set later.
 func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref], f *fleet.Fleet) *lockqueue.Queue {
 	g := &p.metrics.Governor.Gauges
+	hasRoomFor := func(more int) bool {
+		return 3*(g.InUse()+int64(f.Elsewhere(p.bucketID()).InUse+more)) < 2*g.Limit.Load()
+	}
 	return lockqueue.New(lockqueue.Options{
 		Enabled: func() bool { // the queue of a paused bucket shows no shortage
 			return p.inspector.Enabled() && g.Paused.Load() == 0 && governor.Load() != nil
@@ -23,9 +26,12 @@ func (p *pool) newLockQueue(governor *atomic.Pointer[bucket.Ref], f *fleet.Fleet
 		AtLimit: func() bool { // without a queue, it is the fleet that waits
 			return g.WaitingAtLimit.Load() > 0 || g.Waiting.Load() == 0
 		},
-		NearlyFull: func() bool {
-			limit := g.Limit.Load()
-			return g.Slots.Load() >= limit || 3*(g.InUse()+int64(f.Elsewhere(p.bucketID()).InUse)) >= 2*limit
+		NearlyFull: func() bool { return g.Slots.Load() >= g.Limit.Load() || !hasRoomFor(0) },
+		HasRoom: func(aside int) bool {
+			if r := p.blockers.Report(); r != nil { // it counts all nodes, but only once a second
+				aside = max(aside, r.SetAside)
+			}
+			return hasRoomFor(aside)
 		},
 		List: func(ctx context.Context) (inUse []lockqueue.Conn, err error) {
 			listing, err := bucket.List(ctx, *governor.Load())

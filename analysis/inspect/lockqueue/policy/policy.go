@@ -40,6 +40,7 @@ type Observation[T comparable] struct {
 	Waiters []Waiter[T]
 	Waits   func(blocking.SPID) bool // whether any session of the server waits for a lock
 	Short   bool                     // the pool is short of connections
+	HasRoom bool                     // the pool would have room even with the requests that are aside
 }
 
 // line is the requests that are set aside for one blocker. It ends with the wait of the request that remains on the
@@ -97,8 +98,9 @@ func (p *Policy[T]) Observe(o Observation[T], now time.Time) (cancel []T) {
 		}
 	}
 	for _, w := range waiters {
-		// A newcomer joins an existing line in any case, because the pool has room only thanks to that line.
-		if l := p.lines[w.Blocker]; w.SPID != l.watched && w.mayCancel() && (o.Short || l.size > 0) && len(p.aside) < maxRequests {
+		l := p.lines[w.Blocker]
+		needed := o.Short || l.size > 0 && !o.HasRoom // without the line, the pool would be short
+		if needed && w.SPID != l.watched && w.mayCancel() && len(p.aside) < maxRequests {
 			p.setAside(w, l, now)
 			cancel = append(cancel, w.Request)
 		}
@@ -230,6 +232,9 @@ func (p *Policy[T]) Blocked(id T, now time.Time) bool {
 func (p *Policy[T]) Active() bool {
 	return len(p.aside) > 0 || len(p.blocked) > 0 || len(p.returns.inOrder) > 0 || p.returns.trial != nil
 }
+
+// Aside returns how many requests are aside.
+func (p *Policy[T]) Aside() int { return len(p.aside) }
 
 // Behind returns how many requests are aside for each blocker.
 func (p *Policy[T]) Behind() map[blocking.SPID]int {

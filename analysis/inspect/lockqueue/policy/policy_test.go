@@ -12,7 +12,8 @@ import (
 type scene struct {
 	*testing.T
 	Policy[int]
-	now time.Time
+	now     time.Time
+	hasRoom bool
 }
 
 const editor, otherEditor blocking.SPID = 900, 901
@@ -40,7 +41,7 @@ func (s *scene) expectCancels(short bool, waiters []Waiter[int], want ...int) {
 	waits := func(spid blocking.SPID) bool {
 		return slices.ContainsFunc(waiters, func(w Waiter[int]) bool { return w.SPID == spid })
 	}
-	if got := s.Observe(Observation[int]{waiters, waits, short}, s.now); !slices.Equal(got, want) {
+	if got := s.Observe(Observation[int]{waiters, waits, short, s.hasRoom}, s.now); !slices.Equal(got, want) {
 		s.Fatalf("canceled %v, want %v", got, want)
 	}
 }
@@ -62,6 +63,16 @@ func TestWhatStaysOnTheServer(t *testing.T) {
 	waiters[4].ChangesSchema = true
 	s.expectCancels(true, waiters, 2)
 	s.expectCancels(false, slices.Concat(behind(editor, 2*time.Second, 1, 2, 8), behind(otherEditor, time.Second, 7, 9)), 8)
+}
+
+func TestPoolWithRoomForItsLine(t *testing.T) {
+	s := newLine(t)
+	s.hasRoom = true
+	s.expectCancels(false, behind(editor, 2*time.Second, 1, 10))
+	s.now = s.now.Add(minTrialDelay)
+	s.expectReturns(2)
+	s.expectCancels(false, behind(editor, time.Minute, 1, 2, 10))
+	s.expectCancels(true, behind(editor, time.Minute, 1, 2, 10), 2, 10)
 }
 
 func TestEndOfTheWatchedWait(t *testing.T) {
