@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"context"
 	"database/sql"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -70,6 +72,73 @@ func TestSetAsideRequestsShowTheirBlocker(t *testing.T) {
 			t.Errorf("the blocker's commit: %v", err)
 		}
 		expectMetrics(map[string]float64{"proxy_set_aside_requests": 0, "proxy_blocked_connections": 0})
+	})
+}
+
+// startLockQueue returns a node with 6 connections, which has set aside 9 of 10 blocked requests.
+func startLockQueue(t *testing.T) (n *nodetest.Node, c *configs.Config, others []*sql.Conn, finish func()) {
+	c = inspectingConfig(nodetest.Server(t, sandbox.Options{RowLocks: true}), 6, true)
+	n = nodetest.Start(t, c)
+	culprit, waiters, others := n.Conn(t, "app1"), connectMany(t, n, 10), connectMany(t, n, 2)
+	executeAll(t, culprit, createAccounts, lockAccount)
+	wait := startAll(t, waiters, readLocked)
+	testwait.Pause(t.Context(), 5*time.Second)
+	expectSetAside(t, n, 9)
+	return n, c, others, func() {
+		executeAll(t, culprit, "COMMIT")
+		wait()
+	}
+}
+
+func expectSetAside(t *testing.T, n *nodetest.Node, want int64) {
+	t.Helper()
+	if got := n.Status().Buckets()[0].Sessions.SetAside(); got != want {
+		t.Errorf("%d requests are set aside, want %d", got, want)
+	}
+}
+
+func TestLargerPoolStopsSettingAside(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, c, others, finish := startLockQueue(t)
+		startAll(t, others[:1], readLocked)
+		testwait.Pause(t.Context(), time.Second)
+		expectSetAside(t, n, 10) // the pool has room only thanks to the others
+
+		c.Buckets[0].MaxConnections = 100
+		n.ReloadWith(t, c)
+		startAll(t, others[1:], readLocked)
+		testwait.Pause(t.Context(), time.Second)
+		expectSetAside(t, n, 10)
+		testwait.Pause(t.Context(), 15*time.Second)
+		expectSetAside(t, n, 0)
+		finish()
+	})
+}
+
+func TestSetAsideRequestsWaitForTheServer(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		n, _, others, finish := startLockQueue(t)
+		console := n.Console(t, configs.RoleStats)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if _, err := others[0].ExecContext(ctx, readLocked); err == nil {
+			t.Error("the request has not timed out")
+		}
+		if row := nodetest.Rows(t, console, "SHOW TIMEOUTS")[0]; row["timed_out"] != "1" || row["timed_out_in_queue"] != "0" {
+			t.Errorf("SHOW TIMEOUTS returns %v", row)
+		}
+
+		testwait.Pause(t.Context(), 9*time.Second) // each request is repeated once
+		queue := nodetest.Rows(t, console, "SHOW QUEUE")
+		if total := n.Status().Buckets()[0].Sessions.SetAsideTotal(); len(queue) != 9 || total != 19 {
+			t.Errorf("%d requests are aside, and %d have been", len(queue), total)
+		}
+		for _, row := range queue {
+			if waited, _ := strconv.Atoi(row["waited_ms"]); waited < 16_000 {
+				t.Errorf("SHOW QUEUE returns %v", row)
+			}
+		}
+		finish()
 	})
 }
 

@@ -96,7 +96,8 @@ func (c *Conn) responseBegan() bool {
 
 // countTimeout counts a request that has ended without the server's response. The caller must hold mu.
 func (c *Conn) countTimeout() {
-	queued := !c.Usage.Attached()
+	u := c.Usage.Read(c.Age())
+	queued := !u.Attached && !u.SetAside // a request that is set aside waits for the server
 	if c.Age()-c.phaseStart < outcomes.MinClientTimeout || !queued && outcomes.IsListener(c.Usage.LastText()) {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/internal/stats/outcomes"
 	"sluice.internal/sluice.git/internal/testing/testwait"
+	waitreason "sluice.internal/sluice.git/internal/wait"
 	"sluice.internal/sluice.git/observation/workload"
 	"sluice.internal/sluice.git/tds"
 )
@@ -50,6 +51,8 @@ func TestOutcomeOfARequest(t *testing.T) {
 		refuse = func(c *Conn) { c.countRequestEnd(&Result{At: c.Now(), Failed: true}) }
 		login  = func(c *Conn) { c.phase = phase.Login }
 		queue  = func(c *Conn) { c.Usage.BeginWait(nil) }
+		aside  = func(c *Conn) { c.Usage.BeginWaitFor(waitreason.Lock) }
+		wake   = func(c *Conn) { c.Usage.EndWaitFor() }
 		leave  = (*Conn).countInterrupted
 
 		completed = outcomes.Counts{Completed: 1}
@@ -72,6 +75,9 @@ func TestOutcomeOfARequest(t *testing.T) {
 		"KILL":                   {steps: steps{batch, query, wait, terminate(refusal.Killed), end}},
 		"a cancel in the queue":  {steps: steps{batch, queue, wait, cancel, refuse}, want: inQueue},
 		"queue_timeout":          {steps: steps{batch, queue, wait, refuse}, want: inQueue},
+		"a cancel while aside":   {steps: steps{batch, aside, wait, cancel, wake, refuse}, want: timedOut},
+		"a disconnect if aside":  {steps: steps{batch, aside, wait, wake, leave}, want: timedOut},
+		"queued after a return":  {steps: steps{batch, aside, wake, queue, wait, cancel, refuse}, want: inQueue},
 		"the node's own answer":  {steps: steps{batch, end}},
 		"a commit":               {steps: steps{commit, query, end}},
 		"a commit that hangs":    {steps: steps{commit, query, wait, cancel, end}, want: timedOut},

@@ -102,8 +102,8 @@ func (s Status) Wait() Wait {
 		w.Reason, w.Why = wait.ClientPaused, wait.ClientPaused.Text()
 	case s.Terminated:
 		w.For, w.Why = WaitClient, "it was killed or has timed out; its next request gets the error, and disconnects it"
-	case s.Usage.Reason == wait.ServerError: // the wait consists of many pauses, so its time is the request's
-		w = Wait{For: WaitBackend, Time: s.PhaseFor, Reason: wait.ServerError, Why: wait.ServerError.Text()}
+	case s.Usage.Reason == wait.ServerError, s.Usage.Reason == wait.Lock: // the wait consists of many pauses, so its time is the request's
+		w = Wait{For: WaitBackend, Time: s.PhaseFor, Reason: s.Usage.Reason, Why: s.Usage.Reason.Text()}
 	case s.Usage.Waiting:
 		w = Wait{For: WaitBackend, Time: s.Usage.WaitingFor, Reason: s.Usage.Reason, Why: s.Usage.Reason.Text()}
 	case s.Unread >= blockedWriteThreshold:

@@ -73,6 +73,8 @@ type Reading struct {
 	Waiting    bool          // the client waits for a backend or for Reason
 	WaitingFor time.Duration // 0 unless Waiting
 	Reason     wait.Reason   // the reason for a wait that BeginWaitFor began
+	// SetAside means that the current or last wait is for a lock. A disconnect can end a wait before it is counted.
+	SetAside bool
 
 	Attached bool    // the client has a backend
 	Backend  Backend // zero unless Attached
@@ -100,7 +102,7 @@ func (m *Meter) Read(now time.Duration) (r Reading) {
 		r.Reason = w.why.Reason()
 	}
 	r.Waited, r.Held = b.pending.waited, b.pending.held
-	r.Attached = b.attached
+	r.Attached, r.SetAside = b.attached, w.forLock
 	r.Blamed = s.blamedText()
 	if r.Attached {
 		r.Backend = Backend{SPID: b.spid, Warm: b.warm, Waited: b.waited, Held: now - b.since}

@@ -25,6 +25,8 @@ type waits struct {
 	login *bucket.Request // set if the current wait is for the client's login
 	count uint32
 	why   wait.Compact // 0 in the queue, where the bucket knows the reason
+
+	forLock bool // the current or last wait is for a lock
 }
 
 // BeginWait records that the client has asked its bucket for a backend. login is the request if
@@ -34,6 +36,7 @@ func (m *Meter) BeginWait(login *bucket.Request) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.waits.since, m.waits.login = now, login
+	m.waits.forLock = false
 }
 
 // BeginWaitFor records that the client cannot ask its bucket yet, for the given reason.
@@ -43,6 +46,7 @@ func (m *Meter) BeginWaitFor(why wait.Reason) {
 	defer m.mu.Unlock()
 	m.waits.since = now
 	m.waits.why = why.Compact()
+	m.waits.forLock = why == wait.Lock
 }
 
 // DiscardWait ends the current wait without counting it, for a client that has no bucket yet.

@@ -44,6 +44,15 @@ func expect(t *testing.T, text string, inOrder ...string) {
 	}
 }
 
+func TestTitleCountsRequestsThatAreSetAside(t *testing.T) {
+	t.Parallel()
+	s := summarize(healthy(), time.Time{})
+	for _, n := range []int64{9, 2} {
+		s.Holders = append(s.Holders, fleetsummary.Holder{Confirmation: fleetsummary.Confirmation{Confirmed: true, SetAside: n}})
+	}
+	expect(t, s.Text(terminal.Screen{Width: 80}, 23), "30 clients, 0 waiting, 11 set aside")
+}
+
 func TestOneScreenWithProblemsFirst(t *testing.T) {
 	t.Parallel()
 	a := healthy()

@@ -92,9 +92,20 @@ const indent = "  "
 
 type view struct{ terminal.Screen }
 
+// countSetAside returns the number of requests that are set aside for the listed blockers. They do not count as waiting.
+func countSetAside(s Snapshot) (n int64) {
+	for _, h := range s.Holders {
+		n += h.SetAside
+	}
+	return n
+}
+
 func (v view) title(s Snapshot) []string {
 	text := fmt.Sprintf("%s at %s: %s, %s, %s, %d waiting", strings.ToUpper(s.Status), s.Time.Format(time.TimeOnly),
 		plural.Count(len(s.Nodes), "node"), plural.Count(len(s.Buckets), "bucket"), plural.Count(s.Clients, "client"), s.Waiting)
+	if n := countSetAside(s); n > 0 {
+		text += fmt.Sprintf(", %d set aside", n)
+	}
 	if n := s.UncheckedBuckets(); n > 0 {
 		text += "; " + plural.Count(n, "bucket") + " unchecked"
 	}
