@@ -58,7 +58,7 @@ func TestRowLockQueue(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			s, result := testSession(t, e, spid), make(chan error, 1)
 			go func() { result <- s.Run(ctx, sql, &recorder{}) }()
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			return cancel, result
 		}
 		waits := func(want ...string) {

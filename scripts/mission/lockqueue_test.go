@@ -124,7 +124,7 @@ func TestServerBlocksEveryCallOfAContendedTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close()
+	defer func() { _ = server.Close() }()
 	addresses, expected := []string{server.Addr().String()}, make(expectedBalances, len(engine.accounts))
 	programs := newPrograms(v, v.layout(), addresses, expected)
 	l := newLockLoad(v, addresses, expected, len(programs))

@@ -83,8 +83,13 @@ func fillPool(waiters []waiter) []waiter { return slices.Repeat(waiters, poolSiz
 
 func readers(n string, waitsToPrepare bool) []waiter {
 	return fillPool([]waiter{
-		{batch(read), n}, {batch(lock), n}, {batch("EXEC report"), n}, {call(tds.ProcExecuteSQL, read), n},
-		{call(tds.ProcPrepExec, output(0), "", read), n}, {prepared(read, waitsToPrepare), n}, {cursor, "1 row"},
+		{batch(read), n},
+		{batch(lock), n},
+		{batch("EXEC report"), n},
+		{call(tds.ProcExecuteSQL, read), n},
+		{call(tds.ProcPrepExec, output(0), "", read), n},
+		{prepared(read, waitsToPrepare), n},
+		{cursor, "1 row"},
 	})
 }
 
@@ -160,8 +165,12 @@ func (s *site) expect(query, want string) {
 
 func writers() []waiter {
 	return fillPool([]waiter{
-		{batch(add), ""}, {batch(add + " SELECT @@ROWCOUNT"), "1"}, {batch("EXEC post"), ""}, {call(tds.ProcExecuteSQL, add), ""},
-		{call(tds.ProcPrepExec, output(0), "", add), ""}, {prepared(add, false), ""},
+		{batch(add), ""},
+		{batch(add + " SELECT @@ROWCOUNT"), "1"},
+		{batch("EXEC post"), ""},
+		{call(tds.ProcExecuteSQL, add), ""},
+		{call(tds.ProcPrepExec, output(0), "", add), ""},
+		{prepared(add, false), ""},
 	})
 }
 
