@@ -14,14 +14,15 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// leftovers is a client with the saved tables #cart, #list and #notes, and a record of what the node does with them.
+// leftovers is a client with the saved tables #cart, #list, #notes and #spare, and a record of what the node does with
+// them. Only #spare has no identity and appears in no stored code.
 type leftovers struct {
 	*tableRig
 	mu   sync.Mutex
 	work []string
 }
 
-var tableWork = regexp.MustCompile(`(CREATE TABLE|FROM) \[(#cart|#list|#notes)\] (?:\(|WITH)|\(n int NULL\)|LIKE N'#%'`)
+var tableWork = regexp.MustCompile(`(CREATE TABLE|FROM) \[(#cart|#list|#notes|#spare)\] (?:\(|WITH)|\(n int NULL\)|LIKE N'#%'`)
 
 func startLeftovers(t *testing.T, v tds.Version, connect func(*tableRig) *tdstest.Client, commit func(*tdstest.Client)) *leftovers {
 	l := &leftovers{tableRig: startTables(t, v, 1)}
@@ -29,11 +30,13 @@ func startLeftovers(t *testing.T, v tds.Version, connect func(*tableRig) *tdstes
 	for _, text := range []string{
 		"CREATE TABLE noted (n int)", "CREATE TRIGGER note ON noted AFTER INSERT AS INSERT #notes SELECT n FROM inserted",
 		"CREATE PROCEDURE restock AS UPDATE stock SET n = n", "CREATE PROCEDURE tidy AS IF 1 = 0 BEGIN ROLLBACK RETURN END DELETE #list",
+		"CREATE PROCEDURE post AS BEGIN TRY INSERT stock SELECT n FROM #notes END TRY BEGIN CATCH ROLLBACK END CATCH DELETE #notes",
 	} {
 		query(t, admin, text)
 	}
+	pause(3 * time.Minute) // a new trigger may use any table
 	l.c = connect(l.tableRig)
-	query(t, l.c, createCart+" SELECT n INTO #list FROM stock SELECT 0 AS n INTO #notes")
+	query(t, l.c, createCart+" SELECT n INTO #list FROM stock SELECT 0 AS n INTO #notes SELECT 1 AS n INTO #spare")
 	commit(l.c)
 	pause(time.Second)
 	l.displace()
@@ -98,26 +101,94 @@ func TestClientThatReadsATableOftenKeepsIt(t *testing.T) {
 }
 
 func startManualLeftovers(t *testing.T, m manualCommit) *leftovers {
-	return startLeftovers(t, m.version, func(r *tableRig) *tdstest.Client { return m.connect(t, r.node) }, func(c *tdstest.Client) { m.end(t, c, tds.TMCommit) })
+	l := startLeftovers(t, m.version, func(r *tableRig) *tdstest.Client { return m.connect(t, r.node) }, func(c *tdstest.Client) { m.end(t, c, tds.TMCommit) })
+	query(t, l.c, "SELECT n FROM stock") // the node learns which tables the stored code names
+	m.end(t, l.c, tds.TMCommit)
+	pause(time.Second)
+	l.displace()
+	l.expectWork("a first read", "")
+	return l
 }
 
-func TestTablesAreRestoredInAdvanceOnlyAfterALateUse(t *testing.T) {
+const inAdvance = "restore #cart, restore #list, restore #notes"
+
+func TestSerializableTransactionGetsOtherTablesWhenItNamesThem(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
 		l := startManualLeftovers(t, m)
-		for _, want := range [][2]string{{"", "restore #list, marker"}, {"restore #list", ""}} {
+		query(t, l.c, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+		query(t, l.c, "SELECT n FROM stock")
+		l.expectWork("a read", inAdvance)
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM #spare)")
+		l.expectWork("a use", "restore #spare, marker")
+	}))
+}
+
+func TestErrorHandlersDoNotPreventALateUse(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		for _, text := range []string{"INSERT stock VALUES (9)", "INSERT #cart VALUES ('c') IF @@ERROR <> 0 ROLLBACK", "EXEC post EXEC post"} {
+			query(t, l.c, text)
+		}
+		m.end(t, l.c, tds.TMCommit)
+		l.displace()
+		expectTrue(t, l.c, "(SELECT COUNT(*) FROM #cart) = 3 AND NOT EXISTS (SELECT * FROM #notes)")
+	}))
+}
+
+func TestAbortedRequestUsesUpItsIdentityValues(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		query(t, l.c, "SET XACT_ABORT ON")
+		query(t, l.c, "INSERT stock VALUES (9)")
+		if response, err := l.c.Query("INSERT #cart VALUES ('c') SELECT 1 / 0"); err != nil || !slices.Equal(errorNumbers(response), []int32{8134}) {
+			t.Fatalf("%v, %v", errorNumbers(response), err)
+		}
+		query(t, l.c, "INSERT #cart VALUES ('d')")
+		expectTrue(t, l.c, "(SELECT MAX(id) FROM #cart) = 30")
+	}))
+}
+
+func TestCursorFindsItsTableAfterARollback(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		for _, toSavepoint := range []bool{false, true} {
+			l := startManualLeftovers(t, m)
+			for _, text := range []string{"INSERT stock VALUES (9)", "SAVE TRAN mark", "DECLARE k CURSOR FOR SELECT n FROM #spare"} {
+				query(t, l.c, text)
+			}
+			l.expectWork("a cursor", inAdvance+", restore #spare, marker")
+			if toSavepoint {
+				query(t, l.c, "ROLLBACK TRAN mark")
+			} else {
+				m.end(t, l.c, tds.TMRollback)
+			}
+			query(t, l.c, "OPEN k")
+			query(t, l.c, "FETCH k")
+			expectTrue(t, l.c, "@@FETCH_STATUS = 0")
+		}
+	}))
+}
+
+func TestOtherTablesAreRestoredInAdvanceOnlyAfterALateUse(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		for _, want := range [][2]string{{inAdvance, "restore #spare, marker"}, {inAdvance + ", restore #spare", ""}} {
 			pause(2 * time.Second)
 			query(t, l.c, "SELECT n FROM stock")
 			l.expectWork("a read", "")
 			query(t, l.c, "INSERT stock VALUES (9)")
 			l.expectWork("a write", want[0])
-			query(t, l.c, "EXEC tidy")
-			l.expectWork("a call", want[1])
+			query(t, l.c, "DELETE #spare")
+			l.expectWork("a use", want[1])
 			m.end(t, l.c, tds.TMRollback)
 			l.displace()
-			l.expectWork("a rollback", map[bool]string{true: "scan, export #list"}[want[0] != ""])
+			l.expectWork("a rollback", map[bool]string{true: "scan, export #spare"}[want[1] == ""])
 		}
-		expectTrue(t, l.c, "EXISTS (SELECT * FROM #list) AND NOT EXISTS (SELECT * FROM stock WHERE n = 9)")
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM #spare) AND NOT EXISTS (SELECT * FROM stock WHERE n = 9)")
 	}))
 }
 
@@ -127,11 +198,11 @@ func TestRollbacksUndoRestoresButNotIdentityCounters(t *testing.T) {
 		l := startManualLeftovers(t, m)
 		for _, text := range []string{
 			"INSERT stock VALUES (9)", "INSERT #notes VALUES (1)", "SAVE TRAN mark", "INSERT #cart VALUES ('c')", "DROP TABLE #list",
-			"INSERT #notes VALUES (2)", "ROLLBACK TRAN mark", "INSERT #cart VALUES ('d')",
+			"INSERT #notes VALUES (2)", "DROP TABLE #spare", "ROLLBACK TRAN mark", "INSERT #cart VALUES ('d')",
 		} {
 			query(t, l.c, text)
 		}
-		const state = "(SELECT MAX(id) FROM #cart) = 30 AND (SELECT SUM(n) FROM #notes) = 1 AND EXISTS (SELECT * FROM #list)"
+		const state = "(SELECT MAX(id) FROM #cart) = 30 AND (SELECT SUM(n) FROM #notes) = 1 AND EXISTS (SELECT * FROM #list, #spare)"
 		expectTrue(t, l.c, state)
 		m.end(t, l.c, tds.TMCommit)
 		l.displace()
@@ -145,9 +216,14 @@ func TestSkippedUseAfterARollbackSucceedsWhenItIsRepeated(t *testing.T) {
 		l := startManualLeftovers(t, m)
 		for _, want := range [][]int32{{int32(refusal.ValueLost)}, nil} {
 			query(t, l.c, "INSERT stock VALUES (9)")
-			response, err := l.c.Query("IF 1 = 0 ROLLBACK SELECT * FROM #cart")
+			response, err := l.c.Query("IF 1 = 0 ROLLBACK SELECT * FROM #spare")
 			if err != nil || !slices.Equal(errorNumbers(response), want) {
 				t.Fatalf("%v, %v; want %v", errorNumbers(response), err, want)
+			}
+			for _, e := range response.Errors() {
+				if strings.Contains(e.Text, "repeat this request") {
+					t.Errorf("the advice is %q", e.Text)
+				}
 			}
 			m.end(t, l.c, tds.TMRollback)
 			l.displace()
@@ -162,6 +238,6 @@ func TestSnapshotTransactionBeginsWithAllTables(t *testing.T) {
 		l := startManualLeftovers(t, m)
 		query(t, l.c, "SET TRANSACTION ISOLATION LEVEL SNAPSHOT")
 		query(t, l.c, "IF 1 = 0 SELECT n FROM stock")
-		l.expectWork("a read", "restore #cart, restore #list, restore #notes")
+		l.expectWork("a read", inAdvance+", restore #spare")
 	}))
 }

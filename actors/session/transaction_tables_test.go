@@ -139,23 +139,6 @@ func TestRollbackKeepsSavedTables(t *testing.T) {
 	}))
 }
 
-func TestSerializableTransactionGetsTheTablesWhenItNamesThem(t *testing.T) {
-	t.Parallel()
-	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
-		r := startTables(t, m.version, 1)
-		c := m.connect(t, r.node)
-		query(t, c, createCart)
-		query(t, c, "SELECT n FROM stock")
-		query(t, c, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
-		m.end(t, c, tds.TMCommit)
-		r.displace()
-		query(t, c, "SELECT n FROM stock")
-		r.expectCounts(1, 1, 0)
-		expectTrue(t, c, cartIsIntact)
-		r.expectCounts(0, 1, 1)
-	}))
-}
-
 func TestFailedRollbackToASavepointKeepsTheTables(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {

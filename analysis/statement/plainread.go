@@ -71,7 +71,8 @@ func FootprintAndUndoOf(definition string, procedure bool) (readonly.Footprint, 
 		r.text = r.lex.b[r.lex.pos:]
 		r.run()
 		r.end()
-		return r.v.reads.Footprint, UndoOf(&r.v)
+		undo := UndoOf(&r.v)
+		return r.v.reads.Footprint, undo
 	}
 	r.v.reads.Impersonates = impersonates(r.lex.b)
 	for t := &r.tok; r.nextInDefinition(); {
@@ -82,7 +83,8 @@ func FootprintAndUndoOf(definition string, procedure bool) (readonly.Footprint, 
 		r.tempdb.step(&r.scope, t)
 	}
 	r.reads.endReads(&r.scope, true)
-	return r.v.reads.Footprint, UndoOf(&r.v)
+	undo := UndoOf(&r.v)
+	return r.v.reads.Footprint, undo
 }
 
 // followReads checks a token for obstacles, after the reader has handled it.

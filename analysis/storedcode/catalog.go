@@ -57,9 +57,10 @@ type catalog struct {
 
 	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run
 	preload      preload
-	sources      *sourceLister // nil until a transaction needs the source list
-	side         *sideCheck    // nil until a check has been slow
-	watch        *watch        // nil until the first poll
+	sources      *sourceLister  // nil until a transaction needs the source list
+	mentions     *mentionLister // nil until a client with saved tables has a transaction
+	side         *sideCheck     // nil until a check has been slow
+	watch        *watch         // nil until the first poll
 	read, search task
 	readers      readerChoice
 	turn         turn
@@ -191,6 +192,7 @@ func (c *catalog) evict() {
 	c.leaveOtherSearches()
 	c.setIndex(nil)
 	c.discardSourceList()
+	c.mentions.discard()
 	c.databases = nil
 	c.wanted = nil
 	c.side, c.watch = nil, nil
@@ -240,7 +242,7 @@ func (c *catalog) updateSize() {
 	const mapsBytes = 600 // overhead of two small Go maps, with one slot group each
 	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.searchFindings.size()
 	size += len(c.otherSearches) * (mapsBytes/2 + int(unsafe.Sizeof(otherSearch{})))
-	size += c.objects.index.size() + c.objects.pending.size() + c.sources.size()
+	size += c.objects.index.size() + c.objects.pending.size() + c.sources.size() + c.mentions.size()
 	for name, d := range c.databases {
 		size += slotBytes + len(name) + len(d.stamp) + 16*len(d.uses)
 		if d.searchable != nil {

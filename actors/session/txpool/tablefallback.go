@@ -83,6 +83,9 @@ func (w preparation) refuseIfTablesMayVanish(p *tablePlan) error {
 	late := slices.DeleteFunc(atRisk.Names(), func(name string) bool { return !p.Named.Has(name) })
 	t := c.state.Tables()
 	t.UsedLate = t.UsedLate.With(statement.TablesNamed(late...))
+	if c.state.PinnedBy(statement.Cursor) { // dynamic SQL may have declared it on any of them
+		t.UsedLate = t.UsedLate.With(statement.TablesNamed(atRisk.Names()...))
+	}
 	// An identity counter can be read only between requests, and a rollback does not undo it.
 	const insertsAndRollsBack = statement.Identity | statement.RollsBack
 	losesCounter := r.effects()&insertsAndRollsBack == insertsAndRollsBack && slices.ContainsFunc(atRisk.Counted(), p.Changed.Has)

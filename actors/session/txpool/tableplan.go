@@ -14,8 +14,8 @@ import (
 )
 
 // A request gets the saved tables that it can reach. A rollback would remove tables that were restored in a transaction,
-// so one that has only read is released first. For any other, see tablefallback.go. A client that has needed a table
-// there gets it in advance from then on.
+// so one that has only read is released first. Any other gets some tables in advance (earlyTables), and the rest as
+// in tablefallback.go.
 
 // tablePlan is what a request needs of its client's #tables.
 type tablePlan struct {
@@ -51,6 +51,9 @@ func planTables(r *request) *tablePlan {
 	if p.Needed = p.Named; p.Unknown || statement.MayObstructRestore(v) {
 		p.Needed = statement.AllTables()
 	}
+	if c.state.PinnedBy(statement.Cursor) { // a cursor outlasts the rollback that removes its table, and OPEN names none
+		p.Needed = p.Needed.With(c.state.Tables().UsedLate)
+	}
 	if c.machine.Open() || c.machine.Deferred() || v.Effects&statement.Transactions != 0 {
 		p.planTransaction(r)
 	}
@@ -68,20 +71,31 @@ func (p *tablePlan) planTransactionRequest(r *request, m *statement.TransactionT
 	case mayBeSnapshot(new(r.analysis.want.WithIsolation(m.Isolation))), mayBeSnapshot(&r.analysis.want):
 		p.Early = statement.AllTables()
 	default:
-		p.Early = c.state.Tables().UsedLate
+		p.Early = earlyTables(c)
 	}
 }
 
 // planTransaction adds the tables that a transaction should have before it becomes impossible to release.
 func (p *tablePlan) planTransaction(r *request) {
-	c, a, late := r.client, &r.analysis, r.client.state.Tables().UsedLate
+	c, a, early := r.client, &r.analysis, earlyTables(r.client)
 	switch {
 	case mayBeSnapshot(&a.want), mayBeSnapshot(&a.verdict.Settings):
 		p.Early = statement.AllTables()
-	case late.Empty():
+	case early.Empty():
 	case !c.defersApplicationBegin(), !c.state.MayReleaseReads(&a.want), !c.state.MayReleaseReads(&a.verdict.Settings), !c.code.ReadsPlainly(&a.verdict):
-		p.Early = late
+		p.Early = early
 	}
+}
+
+// earlyTables returns the tables that are unsafe to restore inside a transaction, or likely to be needed there. An identity
+// counter is lost if its request rolls back, and stored code often continues after a ROLLBACK.
+func earlyTables(c *Client) statement.TableNames {
+	early, saved := c.state.Tables().UsedLate, c.state.OwnTables().Copy()
+	if saved.Len() == 0 {
+		return early
+	}
+	inCode, _ := saved.Split(storedcode.MentionedTables(&c.code).Has)
+	return early.With(statement.TablesNamed(inCode.Names()...)).With(statement.TablesNamed(saved.Counted()...))
 }
 
 // mayBeSnapshot reports whether a transaction may run under snapshot isolation, which forbids CREATE INDEX (error 3964).

@@ -39,5 +39,8 @@ func (m *Mark) Marking(err error) error {
 	if !ok || !m.has(lostWrite) || own.Cause == refusal.IncompleteTransaction {
 		return err
 	}
+	if own.Cause == refusal.ValueLost { // a repetition in the same transaction would be refused too
+		return withDetail(*own, "the transaction is incomplete, so roll back")
+	}
 	return withDetail(*own, "the transaction is incomplete, so repeat this request or roll back")
 }
