@@ -172,6 +172,18 @@ func TestCursorFindsItsTableAfterARollback(t *testing.T) {
 	}))
 }
 
+func TestTriggerThatBypassedTheNodeFindsItsTable(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		l := startLeftovers(t, v, func(r *tableRig) *tdstest.Client { return r.c }, func(*tdstest.Client) {})
+		query(t, l.c, "INSERT stock VALUES (8)")
+		l.displace()
+		query(t, connectDirectly(t, l.server), "CREATE TRIGGER late ON stock AFTER INSERT AS IF OBJECT_ID('tempdb..#spare') IS NOT NULL INSERT #spare VALUES (2)")
+		query(t, l.c, "INSERT stock VALUES (9)")
+		l.displace()
+		expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 3")
+	})
+}
+
 func TestOtherTablesAreRestoredInAdvanceOnlyAfterALateUse(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {

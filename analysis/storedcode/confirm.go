@@ -53,6 +53,18 @@ func sourceCondition(name readonly.Object, o *footprint) (q Query) {
 	return q
 }
 
+// triggersCondition returns a SQL condition that is false if a trigger of the named object is so new that the checks for
+// changes may not have seen it. An empty database means the current one.
+func triggersCondition(name readonly.Object) Query {
+	objects := "sys.objects"
+	if name.Database != "" {
+		objects = sqlquote.Name(name.Database) + "." + objects
+	}
+	text := "NOT EXISTS (SELECT 1 FROM " + objects + " p WITH (NOLOCK) JOIN " + objects + " o WITH (NOLOCK) ON o.parent_object_id = p.object_id" +
+		" WHERE p.name = @p0 AND o.type IN ('TR', 'TA') AND o.modify_date > DATEADD(minute, -2, GETDATE()))"
+	return Query{Text: text, Params: []string{name.Name}}
+}
+
 // tableConditions returns SQL conditions that are all true if reading the named object runs no code. An
 // empty database means the current one.
 func tableConditions(database, name string) []Query {

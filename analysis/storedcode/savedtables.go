@@ -13,8 +13,8 @@ type TableCheck struct {
 	// Unknown means that a view, function or synonym may depend on the client's #tables, or that some code is not read.
 	Unknown bool
 	Lookup  *Lookup // if not nil, the caller may wait for it and ask again
-	// Confirm is a Confirmation that the request's procedures are those that were read, or "". Without it, the reach may
-	// be outdated.
+	// Confirm is a Confirmation that the request's procedures and triggers are those that were read, or "". Without it,
+	// the reach may be outdated.
 	Confirm string
 }
 
@@ -40,6 +40,9 @@ func (k *Client) CheckTables(reach *statement.TableReach, v *statement.Verdict) 
 		mode, called := requestAll, read.Access == readonly.Calls
 		if called {
 			mode = requestCalls
+		}
+		if !called && v.Effects&statement.Writes != 0 {
+			conditions = append(conditions, triggersCondition(read.Object))
 		}
 		switch w := read.walk(mode, true); {
 		case !called && (w.beyondLocks || w.tempTables):

@@ -132,8 +132,8 @@ func (p *tablePlan) awaitLookup(r *request) error {
 	return r.awaitLookup(p.lookup, time.Now().Add(tableLookupWait))
 }
 
-// confirmCalls asks the server whether the request's procedures have changed since they were read, as in a deployment
-// that has bypassed the node. If so, they may use any table.
+// confirmCalls asks the server whether the request's procedures or triggers have changed since they were read, as in a
+// deployment that has bypassed the node. If so, they may use any table.
 func (p *tablePlan) confirmCalls(w preparation) error {
 	if p.Unknown || p.confirm == "" || w.c.state.SavedTables() == nil {
 		return nil
