@@ -36,7 +36,7 @@ func TestFullFootprint(t *testing.T) {
 			j := cachingJudge(test.text)
 			for _, j.FullFootprint = range []bool{false, true, false} { // both kinds share the caches
 				inFormsOf(j, test.text, func(form string, v *Verdict) {
-					got, objects := v.Obstacle(), objectsOf(&v.reads.Footprint)
+					got, objects := v.Obstacle(), describeObjects(&v.reads.Footprint)
 					switch {
 					case v.FullFootprint() != j.FullFootprint:
 						t.Fatalf("%s: full is %t", form, v.FullFootprint())

@@ -94,7 +94,7 @@ var obstacleTexts = map[readonly.Obstacle]string{
 		EXEC sp_columns_999`,
 }
 
-func objectsOf(f *readonly.Footprint) string {
+func describeObjects(f *readonly.Footprint) string {
 	var all []string
 	for o := range f.Objects() {
 		suffix := map[readonly.Access]string{readonly.Applies: "()", readonly.Calls: "!"}[o.Access]
@@ -222,7 +222,7 @@ func TestFootprintObjects(t *testing.T) {
 		"SELECT 1 FROM a, " + long: "a " + long,
 	} {
 		inEveryForm(text, func(form string, v *Verdict) {
-			if got := objectsOf(&v.reads.Footprint); got != want {
+			if got := describeObjects(&v.reads.Footprint); got != want {
 				t.Fatalf("%s as %s: %q, want %q", text, form, got, want)
 			}
 		})

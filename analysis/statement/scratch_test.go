@@ -162,7 +162,7 @@ func TestScratchWritesRecordTheirReads(t *testing.T) {
 	f := procedureFootprint(`DECLARE @t TABLE (a int DEFAULT dbo.f()) SELECT x INTO #t FROM a INSERT INTO @t (x) SELECT x FROM b
 		UPDATE #t SET x = (SELECT x FROM c) FROM d, e DELETE @t FROM g INSERT #t EXEC h
 		MERGE #t USING i ON 1 = 1 WHEN MATCHED THEN DELETE;`)
-	if got, want := objectsOf(f), "dbo.f() a b c d e g h! i"; f.Obstacle != readonly.None || got != want {
+	if got, want := describeObjects(f), "dbo.f() a b c d e g h! i"; f.Obstacle != readonly.None || got != want {
 		t.Errorf("%q with %q, want %q", f.Obstacle, got, want)
 	}
 }
