@@ -30,7 +30,10 @@ func (u *Undo) IsZero() bool {
 
 // ForUndo returns an analyzer whose verdicts have an Undo. It uses no cache and no summary, so it is for rare requests.
 func (j Judge) ForUndo() Judge {
-	j.Code, j.Texts, j.FullFootprint, j.forUndo = Unread{}, nil, true, true
+	j.Code = Unread{}
+	j.Texts = nil
+	j.FullFootprint = true
+	j.forUndo = true
 	return j
 }
 

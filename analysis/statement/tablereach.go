@@ -70,7 +70,8 @@ func (n TableNames) Has(table string) bool {
 
 // With returns the union of two sets.
 func (n TableNames) With(o TableNames) TableNames {
-	if n.sorted = sortedUnion(n.sorted, o.sorted); n.all || o.all || len(n.sorted) > maxReachedNames {
+	n.sorted = sortedUnion(n.sorted, o.sorted)
+	if n.all || o.all || len(n.sorted) > maxReachedNames {
 		return AllTables()
 	}
 	return n
@@ -138,7 +139,9 @@ func (t *TableReach) addSource(o ObjectName, inModule, inKnownDatabase bool) {
 // setUnknown accepts a nil t.
 func (t *TableReach) setUnknown() {
 	if t != nil {
-		t.Unknown, t.sources, t.calls = true, nil, nil
+		t.Unknown = true
+		t.sources = nil
+		t.calls = nil
 	}
 }
 

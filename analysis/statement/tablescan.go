@@ -59,7 +59,8 @@ func (p *tableScan) continues(sc *scope, t *token) bool {
 	p.awaits = noReachPart
 	switch {
 	case part == reachInTempdb && (t.is('.') || p.dots == 1):
-		if p.awaits = part; t.is('.') {
+		p.awaits = part
+		if t.is('.') {
 			p.dots++
 		}
 		return true
@@ -122,7 +123,9 @@ func (p *tableScan) followStatements(sc *scope, t *token) {
 		p.noteRollback(sc)
 	case kwReturn:
 		if p.straight && !sc.inTry() {
-			p.rolledBack, p.repeats, p.straight = false, false, false
+			p.rolledBack = false
+			p.repeats = false
+			p.straight = false
 		}
 	case kwGoto:
 		p.repeats, p.straight = p.rolledBack, false

@@ -51,7 +51,9 @@ func (r *Reads) Clone() *Reads {
 		return new(Reads)
 	}
 	s := *r.set
-	s.pending, s.calls, s.unreadDatabases = slices.Clone(s.pending), maps.Clone(s.calls), slices.Clone(s.unreadDatabases)
+	s.pending = slices.Clone(s.pending)
+	s.calls = maps.Clone(s.calls)
+	s.unreadDatabases = slices.Clone(s.unreadDatabases)
 	return &Reads{&s}
 }
 

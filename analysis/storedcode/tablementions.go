@@ -110,7 +110,9 @@ func (l *mentionLister) run(ctx context.Context, w *worker) error {
 	}
 	defer c.lib.lock()()
 	if c.mentions == l {
-		l.found, l.stamp, l.readAt = found, stamp, time.Now()
+		l.found = found
+		l.stamp = stamp
+		l.readAt = time.Now()
 		c.updateSize()
 	}
 	return nil

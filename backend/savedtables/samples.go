@@ -125,7 +125,8 @@ func samples(disabled Features) (all []sample) {
 		columns, a, b, nulls := typesOf(f)
 		all = append(all, sample{of: f, feature: "data types", definition: definition{columns: columns}, rows: strings.Join([]string{b, a, nulls, a}, ", ")})
 		for _, c := range columns {
-			if c.notNull = true; f&disabled == 0 {
+			c.notNull = true
+			if f&disabled == 0 {
 				required = append(required, c)
 			}
 		}

@@ -177,7 +177,7 @@ func (r aside) release(descriptor uint64, err error) txstate.Decision {
 	return c.stepKind(txstate.EvPostponed)
 }
 
-// restartWaits starts the limits of the request's other waits anew, and extends them: the server has had the request, so
+// restartWaits restarts the timeouts of the request's other waits, and extends them: the server has had the request, so
 // its client does not expect an error from a queue.
 func (r aside) restartWaits() {
 	r.msg.start = r.client.conn.Now()

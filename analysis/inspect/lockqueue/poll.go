@@ -82,7 +82,9 @@ func (q *Queue) waitersOf(a *blocking.Answer, conns []Conn) (waiters []policy.Wa
 		case s.sent.After(a.AskedAt), s.runner == nil && s.ticket.isAside():
 			continue // the wait is over, or is being canceled
 		case s.runner != nil:
-			w.Request, w.Arrived, w.Running = s.ticket, s.arrived, a.AskedAt.Sub(s.sent)
+			w.Request = s.ticket
+			w.Arrived = s.arrived
+			w.Running = a.AskedAt.Sub(s.sent)
 			if w.Request == nil || w.Request.queue != q { // a client can move to another bucket
 				w.Request.Leave()
 				w.Request = NewTicket()

@@ -166,7 +166,10 @@ func (p *Policy[T]) setAside(w Waiter[T], l *line, now time.Time) {
 		r = &request[T]{id: w.Request, arrived: w.Arrived}
 		p.requests[r.id] = r
 	}
-	r.line, r.direct, r.returnedAt, r.blockedAt = l, w.Direct, time.Time{}, now
+	r.line = l
+	r.direct = w.Direct
+	r.returnedAt = time.Time{}
+	r.blockedAt = now
 	delete(p.blocked, r.id)
 	r.scheduleTrial(now)
 	l.size++

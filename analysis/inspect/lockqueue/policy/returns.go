@@ -82,7 +82,8 @@ func (p *Policy[T]) Release(now time.Time) (released []T) {
 		release(p.aside[at])
 	}
 	if s.trial == nil && !now.Before(s.nextTrial) {
-		if s.trial = p.dueForTrial(now); s.trial != nil {
+		s.trial = p.dueForTrial(now)
+		if s.trial != nil {
 			release(s.trial)
 		}
 	}
