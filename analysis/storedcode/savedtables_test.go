@@ -1,10 +1,13 @@
 package storedcode
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // needsTable reports whether a request needs its client's table #t.
@@ -47,6 +50,24 @@ func TestWhichStoredCodeNeedsTables(t *testing.T) {
 			}
 			if needs != want || lookup != nil {
 				t.Errorf("%s: needs the tables: %t; awaits a lookup: %t", text, needs, lookup != nil)
+			}
+		}
+	})
+}
+
+func TestTrialSendsTheQueriesForSavedTables(t *testing.T) {
+	withReadRig(t, func(r *readRig) {
+		session := r.login(false)
+		for _, part := range []string{"CHARINDEX(N'#'", "DATEADD(minute, -2"} {
+			refused := errors.New("refused")
+			err := Try(roundtrip.CatalogReads, "db", func(q Query) ([]string, error) {
+				if strings.Contains(q.Text, part) {
+					return nil, refused
+				}
+				return session(Batch(q))
+			}, new(roundtrip.Timings))
+			if !errors.Is(err, refused) {
+				t.Errorf("a failure of the query with %s gives %v", part, err)
 			}
 		}
 	})

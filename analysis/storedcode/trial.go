@@ -207,7 +207,8 @@ func (t trial) ddlTriggers() error {
 	return err
 }
 
-// reads tests the queries for releasing a transaction: the source list, the footprint lookups, and a Confirmation.
+// reads tests the queries for releasing a transaction and for saved tables: the source list, the footprint lookups, the
+// scan for mentions, and a Confirmation.
 func (t trial) reads() error {
 	list, err := readSources(t.ask, t.database, reader{partial: true})
 	if err != nil {
@@ -219,8 +220,16 @@ func (t trial) reads() error {
 			return err
 		}
 	}
+	if _, err := readMentions(t.ask, t.database); err != nil && !errors.Is(err, ErrTooLong) { // then every name counts
+		return err
+	}
+	triggers := triggersCondition(readonly.Object{Database: t.database, Name: absentName})
+	text := Confirmation(triggers) + " SELECT CONCAT(N'.', " + readonly.Unconfirmed + ")"
+	if err := t.expect(Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd, "0"); err != nil {
+		return err
+	}
 	call := callCondition(readonly.Object{Database: t.database, Name: absentName}, &footprint{id: "0", schemaID: "0"})
-	text := Confirmation(append(tableConditions(t.database, absentName), call)...) + " SELECT CONCAT(N'.', " + readonly.Unconfirmed + ")"
+	text = Confirmation(append(tableConditions(t.database, absentName), call)...) + " SELECT CONCAT(N'.', " + readonly.Unconfirmed + ")"
 	return t.expect(Query{Kind: roundtrip.CatalogReads, Text: text}, rowEnd, "1", "2") // the call fails; a policy or a DENY adds one
 }
 
