@@ -103,7 +103,18 @@ func (r tablesResult) text() string {
 		{"Idle holders after the load", fmt.Sprint(r.dayCounts.holders)},
 		{"Failed saves", r.increases("proxy_table_save_failures_total", "reason")},
 		{"Sluice's own round trips", r.increases("proxy_node_round_trips_total", "purpose")},
+		{"Of those, with a waiting call", waitedTrips(&r.legacyResult)},
+		{"The same without tables", waitedTrips(r.baseline)},
 	}))
+}
+
+// waitedTrips lists the round trips that have delayed calls, by purpose. r may be nil.
+func waitedTrips(r *legacyResult) string {
+	var list faults
+	if r != nil {
+		list.addErrors(r.waited())
+	}
+	return strings.Join(list, ", ")
 }
 
 // tablesSection returns the part of the page about programs that keep #tables.
