@@ -92,7 +92,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 
 	"clientstate.calls":       {"rare", "code", ""},
 	"clientstate.rareState":   {"tables", "", "calls"},
-	"clientstate.Tables":      {"Saved UsedLate ProvedFor", "History Listed Options Proof WorkingMemory", "fallbacks Failure Delay Saving Yielded"},
+	"clientstate.Tables":      {"Saved UsedLate ProvedFor", "History Listed Options Proof WorkingMemory", "UnderCursors fallbacks Failure Delay Saving Yielded"},
 	"clientstate.SavedTables": {"Copy", "ID Memory pins", ""}, // of each pin, only the name and the digest pass
 	"statement.TableNames":    {"sorted all", "", ""},
 	"tablestore.Subject":      {"Address Product Login Format", "", ""},

@@ -18,7 +18,7 @@ func lockWithoutTables(t *testing.T, m manualCommit) (*tableRig, *tdstest.Client
 	r := startTables(t, m.version, 1)
 	admin, c := connectDirectly(t, r.server), m.connect(t, r.node)
 	query(t, admin, "CREATE VIEW shelf AS SELECT n FROM stock")
-	query(t, admin, "CREATE PROCEDURE undo AS ROLLBACK SELECT * FROM #cart")
+	query(t, admin, "CREATE PROCEDURE undo AS ROLLBACK TRUNCATE TABLE #cart")
 	query(t, c, createCart)
 	m.end(t, c, tds.TMCommit)
 	for range 3 {
@@ -67,7 +67,7 @@ func TestTablesAreRestoredInATransactionThatCannotBeReleased(t *testing.T) {
 func TestRequestThatCouldLoseItsTablesInARollbackIsSkipped(t *testing.T) {
 	t.Parallel()
 	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
-		for _, text := range []string{"EXEC undo", "ROLLBACK SELECT * FROM #cart", "INSERT #cart VALUES ('advances the counter') ROLLBACK"} {
+		for _, text := range []string{"EXEC undo", "PRINT 1 ROLLBACK DROP TABLE #cart", "INSERT #cart VALUES ('advances the counter') ROLLBACK"} {
 			r, c := lockWithoutTables(t, m)
 			expectTrue(t, c, cartIsIntact)
 			query(t, c, "DELETE #cart DELETE stock")

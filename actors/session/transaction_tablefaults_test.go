@@ -261,30 +261,76 @@ func TestRequestIsSkippedRatherThanRunWithoutItsTables(t *testing.T) {
 	})
 }
 
-func TestSavedTablesSurviveAFailover(t *testing.T) {
-	inBothVersions(t, func(t *testing.T, v tds.Version) {
-		standby := startSandbox(t, sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
-		var failedOver atomic.Bool
-		r := startTables(t, v, 1, func(o *setup) {
-			dial := o.target.DialContext
-			o.target.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-				if failedOver.Load() {
-					address = standby.Addr().String()
-				}
-				return dial(ctx, network, address)
+// startWithStandby returns a rig whose client has saved tables, and a function that fails over to the standby.
+func startWithStandby(t *testing.T, v tds.Version, fill func(*tableRig)) (r *tableRig, standby *sandbox.Server, failOver func()) {
+	standby = startSandbox(t, sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
+	var failedOver atomic.Bool
+	r = startTables(t, v, 1, func(o *setup) {
+		dial := o.target.DialContext
+		o.target.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if failedOver.Load() {
+				address = standby.Addr().String()
 			}
-		})
-		r.fillSession()
-		r.displace()
-		checks := standby.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool { return strings.Contains(text, "hierarchyid") }})
+			return dial(ctx, network, address)
+		}
+	})
+	fill(r)
+	r.displace()
+	return r, standby, func() {
 		failedOver.Store(true)
 		r.server.KillAll()
 		synctest.Wait()
+	}
+}
+
+func countSelfChecks(server *sandbox.Server) *sandbox.ActiveRequestFault {
+	return server.SetRequestFault(sandbox.RequestFault{Match: func(text string) bool { return strings.Contains(text, "hierarchyid") }})
+}
+
+func TestSavedTablesSurviveAFailover(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		r, standby, failOver := startWithStandby(t, v, (*tableRig).fillSession)
+		checks := countSelfChecks(standby)
+		failOver()
 		expectTrue(t, r.c, sessionIntact)
 		if checks.Requests() != 1 {
 			t.Errorf("the new server got %d self-checks", checks.Requests())
 		}
 		standby.KillAll() // the copy is stale now
 		expectClosed(t, r.c)
+	})
+}
+
+func TestRestoreInATransactionFollowsASelfCheck(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		for _, passes := range []bool{true, false} {
+			r, standby, failOver := startWithStandby(t, v, func(r *tableRig) { query(t, r.c, "SELECT 1 AS n INTO #spare") })
+			query(t, connectDirectly(t, standby), createStock)
+			failOver()
+			for range 2 { // the node reads the code of the new server
+				query(t, r.c, "DELETE stock WHERE n = 9")
+				pause(time.Second)
+			}
+			var checks, restores atomic.Int64
+			standby.SetRequestFault(sandbox.RequestFault{Error: 229, Match: func(text string) bool {
+				if strings.Contains(text, "CREATE TABLE [#spare]") {
+					restores.Add(1)
+				}
+				if strings.Contains(text, "hierarchyid") {
+					checks.Add(1)
+				}
+				return !passes && strings.Contains(text, "tempdb.sys.")
+			}})
+			query(t, r.c, "BEGIN TRAN")
+			query(t, r.c, "INSERT stock VALUES (9)")
+			if err := r.c.Batch("SELECT n FROM #spare", 0); err != nil {
+				t.Fatal(err)
+			}
+			pause(5 * time.Second)
+			want := map[bool]int64{true: 1}[passes]
+			if checks.Load() != want || restores.Load() != want {
+				t.Errorf("passes: %t; %d complete self-checks and %d restores", passes, checks.Load(), restores.Load())
+			}
+		}
 	})
 }

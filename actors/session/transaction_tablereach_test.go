@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -173,15 +172,64 @@ func TestCursorFindsItsTableAfterARollback(t *testing.T) {
 }
 
 func TestTriggerThatBypassedTheNodeFindsItsTable(t *testing.T) {
-	inBothVersions(t, func(t *testing.T, v tds.Version) {
-		l := startLeftovers(t, v, func(r *tableRig) *tdstest.Client { return r.c }, func(*tdstest.Client) {})
-		query(t, l.c, "INSERT stock VALUES (8)")
-		l.displace()
-		query(t, connectDirectly(t, l.server), "CREATE TRIGGER late ON stock AFTER INSERT AS IF OBJECT_ID('tempdb..#spare') IS NOT NULL INSERT #spare VALUES (2)")
-		query(t, l.c, "INSERT stock VALUES (9)")
-		l.displace()
-		expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 3")
-	})
+	for name, write := range map[string]string{"table": "DELETE lines", "view": "DELETE listed", "synonym": "DELETE aliased", "cascade": "DELETE orders"} {
+		t.Run(name, func(t *testing.T) {
+			inBothVersions(t, func(t *testing.T, v tds.Version) {
+				l := startLeftovers(t, v, func(r *tableRig) *tdstest.Client { return r.c }, func(*tdstest.Client) {})
+				admin := connectDirectly(t, l.server)
+				query(t, admin, "CREATE TABLE orders (id int PRIMARY KEY) CREATE TABLE lines (id int REFERENCES orders (id) ON DELETE CASCADE)")
+				query(t, admin, "CREATE VIEW listed AS SELECT id FROM lines")
+				query(t, admin, "CREATE SYNONYM aliased FOR lines")
+				pause(3 * time.Minute)
+				for range 2 { // the first write waits for its code
+					l.work = nil
+					query(t, l.c, write)
+					l.displace()
+					pause(time.Second)
+				}
+				l.expectWork("a write without a trigger", "")
+				query(t, admin, "INSERT orders VALUES (1) INSERT lines VALUES (1)")
+				query(t, admin, "CREATE TRIGGER late ON lines AFTER DELETE AS IF OBJECT_ID('tempdb..#spare') IS NOT NULL INSERT #spare VALUES (2)")
+				query(t, l.c, write)
+				l.expectWork("a write with a new trigger", inAdvance+", restore #spare")
+				l.displace()
+				if name != "cascade" { // in the emulator, a cascade fires no trigger
+					expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 3")
+				}
+			})
+		})
+	}
+}
+
+func TestConfirmationTakesOneRoundTrip(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		r := startTables(t, m.version, 1)
+		query(t, connectDirectly(t, r.server), "CREATE PROCEDURE restock AS UPDATE stock SET n = n")
+		plain, saved := m.connect(t, r.node), m.connect(t, r.node)
+		query(t, saved, "SELECT 1 AS n INTO #spare")
+		m.end(t, saved, tds.TMCommit)
+		tripsBefore := func(c *tdstest.Client, text string) (trips int) {
+			for range 3 { // until the code is read
+				pause(100 * time.Millisecond)
+				r.displace()
+				sent := false
+				requests := r.server.SetRequestFault(sandbox.RequestFault{Match: func(request string) bool {
+					sent = sent || request == text
+					return !sent
+				}})
+				query(t, c, text)
+				trips = requests.Requests()
+				m.end(t, c, tds.TMCommit)
+			}
+			return trips
+		}
+		for _, text := range []string{"INSERT stock VALUES (9)", "EXEC restock"} {
+			if without, with := tripsBefore(plain, text), tripsBefore(saved, text); with != without+1 {
+				t.Errorf("%s: %d round trips with a saved table, and %d without", text, with, without)
+			}
+		}
+	}))
 }
 
 func TestOtherTablesAreRestoredInAdvanceOnlyAfterALateUse(t *testing.T) {
@@ -219,27 +267,6 @@ func TestRollbacksUndoRestoresButNotIdentityCounters(t *testing.T) {
 		m.end(t, l.c, tds.TMCommit)
 		l.displace()
 		expectTrue(t, l.c, state)
-	}))
-}
-
-func TestSkippedUseAfterARollbackSucceedsWhenItIsRepeated(t *testing.T) {
-	t.Parallel()
-	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
-		l := startManualLeftovers(t, m)
-		for _, want := range [][]int32{{int32(refusal.ValueLost)}, nil} {
-			query(t, l.c, "INSERT stock VALUES (9)")
-			response, err := l.c.Query("IF 1 = 0 ROLLBACK SELECT * FROM #spare")
-			if err != nil || !slices.Equal(errorNumbers(response), want) {
-				t.Fatalf("%v, %v; want %v", errorNumbers(response), err, want)
-			}
-			for _, e := range response.Errors() {
-				if strings.Contains(e.Text, "repeat this request") {
-					t.Errorf("the advice is %q", e.Text)
-				}
-			}
-			m.end(t, l.c, tds.TMRollback)
-			l.displace()
-		}
 	}))
 }
 

@@ -65,6 +65,7 @@ func noteCursorWrite(sc *scope, optype *argument) {
 // events add the pins of the new cursors.
 func (st *State) useCursors(v *Verdict, o Outcome) {
 	if m := v.cursor.triggers; m != nil {
+		m = withSourcesOf(v.tables, m)
 		if st.cursorTriggers != nil && slices.ContainsFunc(st.pins, func(p Pin) bool { return p.Reason == Cursor }) {
 			m = Join(st.cursorTriggers, m)
 		}

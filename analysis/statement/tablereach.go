@@ -17,6 +17,9 @@ const (
 	maxReachedSources = 256
 )
 
+// TablesOfCursors is a name that stands for the tables on which earlier requests have declared cursors.
+const TablesOfCursors = "#\x00"
+
 // TableReach describes what a request, or a module, may do to its session's #tables. It includes the procedures and
 // triggers that may run.
 type TableReach struct {
@@ -27,11 +30,15 @@ type TableReach struct {
 	Changed       TableNames
 	Emptied       TableNames // by DROP or TRUNCATE, which also discards an identity counter
 	AfterRollback TableNames // the tables that may be used after a ROLLBACK
+	// SilentAfterRollback has those of them whose absence there might not end the request with error 208, as in a test of
+	// OBJECT_ID or a DROP. It may also have TablesOfCursors.
+	SilentAfterRollback TableNames
 
-	sources   []string // see Sources; each has a database, a schema and a name, with a zero between them
-	calls     []string // see Calls; in the same form
-	rollsBack bool     // the caller may continue after a ROLLBACK
-	aborts    bool     // a trigger may roll back, after which only a CATCH block runs
+	silent    TableNames // like SilentAfterRollback, anywhere in the code
+	sources   []string   // see Sources; each has a database, a schema and a name, with a zero between them
+	calls     []string   // see Calls; in the same form
+	rollsBack bool       // the caller may continue after a ROLLBACK
+	aborts    bool       // a trigger may roll back, after which only a CATCH block runs
 }
 
 // TableNames is a set of names of #tables. It has every name that a collation could consider equal to one of its own.
@@ -152,6 +159,8 @@ func (t *TableReach) add(o *TableReach) {
 	}
 	t.Named, t.Changed = t.Named.With(o.Named), t.Changed.With(o.Changed)
 	t.Emptied, t.AfterRollback = t.Emptied.With(o.Emptied), t.AfterRollback.With(o.AfterRollback)
+	t.silent = t.silent.With(o.silent)
+	t.SilentAfterRollback = t.SilentAfterRollback.With(o.SilentAfterRollback)
 	t.rollsBack, t.aborts = t.rollsBack || o.rollsBack, t.aborts || o.aborts
 	t.sources, t.calls = sortedUnion(t.sources, o.sources), sortedUnion(t.calls, o.calls)
 	if t.Unknown || o.Unknown || len(t.sources)+len(t.calls) > maxReachedSources {
@@ -191,7 +200,8 @@ func (t *TableReach) same(o *TableReach) bool {
 	var none TableReach
 	t, o = cmp.Or(t, &none), cmp.Or(o, &none)
 	sameNames := t.Named.same(o.Named) && t.Changed.same(o.Changed) && t.Emptied.same(o.Emptied) && t.AfterRollback.same(o.AfterRollback)
-	return sameNames && t.Unknown == o.Unknown && t.rollsBack == o.rollsBack && t.aborts == o.aborts && slices.Equal(t.sources, o.sources)
+	sameSilent := t.silent.same(o.silent) && t.SilentAfterRollback.same(o.SilentAfterRollback)
+	return sameNames && sameSilent && t.Unknown == o.Unknown && t.rollsBack == o.rollsBack && t.aborts == o.aborts && slices.Equal(t.sources, o.sources)
 }
 
 func (t *TableReach) size() int {
@@ -200,7 +210,7 @@ func (t *TableReach) size() int {
 		return 0
 	}
 	n := fixedBytes
-	for _, s := range slices.Concat(t.sources, t.Named.sorted, t.Emptied.sorted, t.AfterRollback.sorted) {
+	for _, s := range slices.Concat(t.sources, t.Named.sorted, t.Emptied.sorted, t.AfterRollback.sorted, t.silent.sorted, t.SilentAfterRollback.sorted) {
 		n += stringBytes + len(s)
 	}
 	return n
@@ -220,9 +230,6 @@ func ownReach(v *Verdict) (t TableReach) {
 	if v.Effects&(exposesTempdb|usesTextPointer|OpensCursor) != 0 { // the client may keep something that refers to the tables
 		t.Changed = t.Named
 	}
-	if v.RunsUnknownCode() {
-		t.AfterRollback = t.Named
-	}
 	return t
 }
 
@@ -239,9 +246,32 @@ func ReachOf(v *Verdict, st *State) TableReach {
 	return t
 }
 
+// MayFireTriggers reports whether the request may write. A cursor on a plain query writes only in a later request.
+func MayFireTriggers(v *Verdict) bool {
+	onlyQueries := v.ReadsOrLocks() && !v.reads.Footprint.Has(readonly.Calls) && !v.cursor.writes
+	onlyOpensCursor := v.Effects&OpensCursor != 0 && onlyQueries
+	return v.Effects&Writes != 0 && !onlyOpensCursor
+}
+
+// withSourcesOf returns the triggers of a cursor, with the names in the request that has opened it. A write through the
+// cursor names no table. t may be nil.
+func withSourcesOf(t *TableReach, triggers *Module) *Module {
+	if t == nil {
+		return triggers
+	}
+	with := *triggers
+	with.tables = joinReaches(triggers.tables, &TableReach{sources: t.sources})
+	return &with
+}
+
 // MakesTables reports whether the request's own text creates or drops a temporary object.
 func MakesTables(v *Verdict) bool {
 	return slices.ContainsFunc(v.events, func(e event) bool { return e.reason == TempTable })
+}
+
+// DeclaresCursor reports whether the request may leave a new cursor.
+func DeclaresCursor(v *Verdict) bool {
+	return slices.ContainsFunc(v.events, func(e event) bool { return e.reason == Cursor && e.kind != pinEnded && e.kind != pinMayHaveEnded })
 }
 
 // MayObstructRestore reports whether the request may leave session state in which saved tables cannot be restored.

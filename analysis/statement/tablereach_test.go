@@ -87,6 +87,29 @@ func TestWhichTablesARequestReaches(t *testing.T) {
 	}
 }
 
+func TestWhichUsesAfterARollbackCouldFailSilently(t *testing.T) {
+	for want, texts := range map[string][]string{
+		"": {
+			"BEGIN TRY DELETE t END TRY BEGIN CATCH ROLLBACK INSERT #a VALUES (1) END CATCH", "DROP TABLE #a ROLLBACK SELECT a FROM #a",
+			"ROLLBACK IF EXISTS (SELECT * FROM t JOIN #a ON 1 = 1) UPDATE #a SET a = 1", "ROLLBACK EXEC ('DELETE #a')", "OPEN k FETCH k ROLLBACK",
+			"DROP TABLE #a EXEC (@q)",
+		},
+		"#a": {
+			"ROLLBACK IF OBJECT_ID('tempdb..#a') IS NULL PRINT 1", "ROLLBACK DROP TABLE IF EXISTS #a", "ROLLBACK SELECT 1 AS a INTO #a",
+			"ROLLBACK CREATE TABLE #a (a int)", "ROLLBACK TRUNCATE TABLE #a", "ROLLBACK EXEC ('DROP TABLE #a')",
+			"ROLLBACK BEGIN TRY EXEC reads END TRY BEGIN CATCH END CATCH", "WHILE 1 = 1 BEGIN DROP TABLE #a ROLLBACK END",
+		},
+		TablesOfCursors: {"ROLLBACK OPEN k", "ROLLBACK TRAN s FETCH k", "EXEC undoes EXEC ('OPEN k')"},
+	} {
+		for _, text := range texts {
+			v := Judge{Code: reachingCode(), FollowsTables: true}.Batch(u16(text), true, Settings{})
+			if got, _ := ReachOf(&v, new(State)).SilentAfterRollback.Export(); strings.Join(got, " ") != want {
+				t.Errorf("%s: %q, want %q", text, got, want)
+			}
+		}
+	}
+}
+
 func TestWhichTablesACallReaches(t *testing.T) {
 	j := Judge{Code: reachingCode(), FollowsTables: true}
 	for name, test := range map[string]struct {
@@ -117,6 +140,22 @@ func TestReachHasTheSourcesOfCalledCode(t *testing.T) {
 	want := []readonly.Object{{Access: readonly.Selects, Schema: AnyName, Name: "v"}, {Access: readonly.Selects, Schema: "s", Name: "t"}}
 	if got := slices.Collect(reach.Sources()); !slices.Equal(got, want) {
 		t.Errorf("the sources are %v", got)
+	}
+}
+
+func TestCursorFiresTriggersOnlyWhenItWrites(t *testing.T) {
+	j := Judge{Code: reachingCode(), FollowsTables: true}
+	open := j.RPC(rpcOf(tds.ProcCursorOpen, 0, "SELECT a FROM s.t"), true, Settings{})
+	call := j.RPC(rpcOf(tds.ProcCursorOpen, 0, "EXEC plain"), true, Settings{})
+	write := j.RPC(rpcOf(tds.ProcCursor, 1, 2), true, Settings{})
+	if got := []bool{MayFireTriggers(&open), MayFireTriggers(&call), MayFireTriggers(&write)}; !slices.Equal(got, []bool{false, true, true}) {
+		t.Errorf("an open, the open of a procedure and a write may fire triggers: %v", got)
+	}
+	var st State
+	st.useCursors(&open, Outcome{})
+	reach := ReachOf(&write, &st)
+	if got, want := slices.Collect(reach.Sources()), []readonly.Object{{Access: readonly.Selects, Schema: "s", Name: "t"}}; !slices.Equal(got, want) {
+		t.Errorf("the sources of the write are %v", got)
 	}
 }
 

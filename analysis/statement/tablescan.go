@@ -65,7 +65,7 @@ func (p *tableScan) continues(sc *scope, t *token) bool {
 		}
 		return true
 	case part == reachInTempdb && (p.dots == 0 || !t.hasPrefix("#")):
-		p.note(sc, AllTables())
+		p.noteSilent(sc, AllTables())
 	case part == reachCall && t.is('('): // otherwise it is a column
 		p.awaits = reachArgument
 		return true
@@ -84,14 +84,19 @@ func (p *tableScan) continues(sc *scope, t *token) bool {
 func (p *tableScan) noteLiteral(sc *scope, value string) {
 	switch name := lastPart(value); {
 	case strings.Count(value, "#") == 1 && strings.HasPrefix(name, "#"):
-		p.note(sc, TablesNamed(name))
+		p.noteSilent(sc, TablesNamed(name))
 	case strings.Contains(value, "#") && !strings.HasPrefix(name, "##"):
 		sc.v.tables.setUnknown()
 	}
 }
 
 func (p *tableScan) noteTable(sc *scope, name TableNames) {
-	p.note(sc, name)
+	isQueried := sc.position.isRead() && sc.verb.in(kwSelect, kwIf, kwWhile, kwSet, kwDeclare)
+	if isQueried || sc.verb.in(kwInsert, kwUpdate, kwDelete, kwMerge) {
+		p.note(sc, name)
+	} else {
+		p.noteSilent(sc, name)
+	}
 	if !sc.position.isRead() {
 		p.outsideFrom = p.outsideFrom.With(name)
 	}
@@ -108,6 +113,20 @@ func (p *tableScan) note(sc *scope, names TableNames) {
 	}
 }
 
+// noteSilent is note for a use that need not end the request if the table is missing.
+func (p *tableScan) noteSilent(sc *scope, names TableNames) {
+	p.note(sc, names)
+	p.markSilent(sc, names)
+}
+
+func (p *tableScan) markSilent(sc *scope, names TableNames) {
+	t := sc.v.tables
+	t.silent = t.silent.With(names)
+	if p.rolledBack {
+		t.SilentAfterRollback = t.SilentAfterRollback.With(names)
+	}
+}
+
 // followStatements notes the keywords that may write, and the paths that lead from a ROLLBACK to other statements.
 func (p *tableScan) followStatements(sc *scope, t *token) {
 	p.hasCTE = p.hasCTE || sc.prev == kwAs && t.is('(')
@@ -116,6 +135,8 @@ func (p *tableScan) followStatements(sc *scope, t *token) {
 		p.inserts = true
 	case kwUpdate, kwDelete, kwMerge, kwTruncate, kwCreate, kwAlter, kwDrop, kwUpdatetext, kwWritetext, kwCursor, kwGrant, kwDeny, kwRevoke:
 		p.mayChangeNamed = true
+	case kwOpen, kwFetch:
+		p.markSilent(sc, TablesNamed(TablesOfCursors))
 	case kwDBCC:
 		sc.v.tables.setUnknown()
 	case kwRollback:
@@ -147,7 +168,12 @@ func (p *tableScan) noteCallee(sc *scope, callee TableReach, isTrigger bool) {
 	if isTrigger {
 		callee.aborts, callee.rollsBack = callee.aborts || callee.rollsBack, false
 	}
+	if sc.tries > 0 { // a CATCH block gets error 208 of an inner scope, though not that of its own
+		callee.silent = callee.silent.With(callee.Named)
+		callee.SilentAfterRollback = callee.SilentAfterRollback.With(callee.AfterRollback)
+	}
 	p.note(sc, callee.Named)
+	p.markSilent(sc, callee.silent)
 	sc.v.tables.add(&callee)
 	if callee.rollsBack {
 		p.straight = false
@@ -178,7 +204,7 @@ func (p *tableScan) end(sc *scope) {
 		return
 	}
 	if p.awaits == reachInTempdb {
-		p.note(sc, AllTables())
+		p.noteSilent(sc, AllTables())
 	}
 	switch {
 	case p.mayChangeNamed, p.inserts && p.hasCTE:
@@ -188,6 +214,7 @@ func (p *tableScan) end(sc *scope) {
 	}
 	if p.repeats || t.aborts && sc.tries > 0 {
 		t.AfterRollback = t.Named
+		t.SilentAfterRollback = t.silent
 	}
 }
 

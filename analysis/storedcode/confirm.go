@@ -20,7 +20,7 @@ func Confirmation(conditions ...Query) string {
 	var calls []string
 	for _, q := range conditions {
 		declarations, values := declareParams(q.Params)
-		text := "SET XACT_ABORT OFF SET LOCK_TIMEOUT 100 IF " + q.Text + " SET " + counter + " = " + counter + " - 1"
+		text := "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET LOCK_TIMEOUT 100 IF " + q.Text + " SET " + counter + " = " + counter + " - 1"
 		calls = append(calls, executeSQLCall(text, append(declarations, counter+" int OUTPUT"), append(values, counter+" OUTPUT")))
 	}
 	slices.Sort(calls)
@@ -53,15 +53,23 @@ func sourceCondition(name readonly.Object, o *footprint) (q Query) {
 	return q
 }
 
-// triggersCondition returns a SQL condition that is false if a trigger of the named object is so new that the checks for
-// changes may not have seen it. An empty database means the current one.
+// triggersCondition returns a SQL condition that is false if a write to the named object may run a trigger that is so new
+// that the checks for changes may not have seen it. A cascade counts as reaching every table, so only its start needs a scan
+// of the catalog. An empty database means the current one.
 func triggersCondition(name readonly.Object) Query {
-	objects := "sys.objects"
+	const isNew = " AND o.modify_date > DATEADD(minute, -2, GETDATE())"
+	sys := "sys."
 	if name.Database != "" {
-		objects = sqlquote.Name(name.Database) + "." + objects
+		sys = sqlquote.Name(name.Database) + ".sys."
 	}
-	text := "NOT EXISTS (SELECT 1 FROM " + objects + " p WITH (NOLOCK) JOIN " + objects + " o WITH (NOLOCK) ON o.parent_object_id = p.object_id" +
-		" WHERE p.name = @p0 AND o.type IN ('TR', 'TA') AND o.modify_date > DATEADD(minute, -2, GETDATE()))"
+	objects := sys + "objects o WITH (NOLOCK)"
+	exists := func(joined string) string {
+		return "EXISTS (SELECT 1 FROM " + sys + "objects p WITH (NOLOCK) JOIN " + joined + " AND p.name = @p0)"
+	}
+	own := exists(objects + " ON o.parent_object_id = p.object_id WHERE o.type IN ('TR', 'TA')" + isNew)
+	cascades := exists(sys + "foreign_keys f WITH (NOLOCK) ON f.referenced_object_id = p.object_id WHERE " + cascadeCondition)
+	anywhere := "EXISTS (SELECT 1 FROM " + objects + " WHERE o.type IN ('TR', 'TA', 'F')" + isNew + ")"
+	text := "CASE WHEN " + own + " THEN 0 WHEN NOT " + cascades + " THEN 1 WHEN " + anywhere + " THEN 0 ELSE 1 END = 1"
 	return Query{Text: text, Params: []string{name.Name}}
 }
 

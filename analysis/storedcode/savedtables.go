@@ -41,10 +41,13 @@ func (k *Client) CheckTables(reach *statement.TableReach, v *statement.Verdict) 
 		if called {
 			mode = requestCalls
 		}
-		if !called && v.Effects&statement.Writes != 0 {
-			conditions = append(conditions, triggersCondition(read.Object))
+		w := read.walk(mode, true)
+		if !called && statement.MayFireTriggers(v) {
+			for _, name := range w.seen { // with the tables behind views and synonyms
+				conditions = append(conditions, triggersCondition(name.Object))
+			}
 		}
-		switch w := read.walk(mode, true); {
+		switch {
 		case !called && (w.beyondLocks || w.tempTables):
 			return TableCheck{Unknown: true}
 		case w.unknown:

@@ -28,7 +28,7 @@ func (r arrival) await() error {
 	if r.dependsOnTransaction() && !r.client.survivesReview(idlepolicy.Dependent) {
 		return errEnded
 	}
-	return runSteps(r, arrival.awaitTranCount, arrival.releaseForTables, arrival.releaseForNames, arrival.awaitAdmission)
+	return runSteps(r, arrival.awaitTranCount, arrival.releaseForTables, arrival.rollBackForTables, arrival.releaseForNames, arrival.awaitAdmission)
 }
 
 // answerWithdrawn answers a request whose wait has ended with err. It returns false if the session has ended.

@@ -36,7 +36,7 @@ func (r *request) newConclusion() conclusion {
 		Outcome: r.valuesOutcome(), Verdict: &a.verdict, Payload: r.msg.payload(), Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
 		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.attempt.resetsFirst, Dropped: r.resetWasDiscarded(),
 		OutsideDatabase: r.attempt.outsideDatabase, Commits: r.commitsInHold, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
-		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil || r.marked.HasRollback(),
+		Holds: c.nextStartsIdentityHold, AsksAtOnce: r.next.wanted || c.machine.Deferred() || c.shadow() != nil || r.marked.HasRollback() || r.rollback.missed,
 		Rejected: rejected, FailedRead: aside{r}.isFailedRead(),
 	}}
 }

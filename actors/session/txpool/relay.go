@@ -276,6 +276,9 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	if err != nil {
 		return chunk, err
 	}
+	if f.summary.MissingTable != "" {
+		f.checkMissingTable()
+	}
 	chunk.Hold = (chunk.Hold || undecided) && !chunk.EOM
 	if chunk.Hold {
 		f.held = append(f.held, c.serverWire().Hold(chunk.From, chunk.To))

@@ -41,6 +41,7 @@ type requestState struct {
 	waits    waits
 	next     nextTransaction
 	trace    requestTrace
+	rollback rollbackRisk
 
 	marked           *unserved.Action // nil unless the client has a mark
 	codeInDoubt      bool             // the mark admits the request only if its procedures only read

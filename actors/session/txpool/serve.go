@@ -226,6 +226,7 @@ func (c *Client) endRequest(r *request) bool {
 	if r.msg.ackPending {
 		c.acknowledgeAttention()
 	}
+	r.rollback.markIfIncomplete(r)
 	c.inheritsExtension = r.nextInheritsExtension()
 	r.plan.End()
 	c.settleReset(r)

@@ -76,23 +76,37 @@ func (w preparation) refuseIfTablesMayVanish(p *tablePlan) error {
 			return err
 		}
 	}
+	t := c.state.Tables()
+	if !c.state.PinnedBy(statement.Cursor) {
+		t.UnderCursors = statement.TableNames{}
+	}
 	if !c.machine.Open() {
 		return nil
 	}
-	atRisk := c.state.OwnTables().Fallbacks().With(p.missing(c, true))
+	atRisk := p.atRisk(c)
 	late := slices.DeleteFunc(atRisk.Names(), func(name string) bool { return !p.Named.Has(name) })
-	t := c.state.Tables()
 	t.UsedLate = t.UsedLate.With(statement.TablesNamed(late...))
-	if c.state.PinnedBy(statement.Cursor) { // dynamic SQL may have declared it on any of them
-		t.UsedLate = t.UsedLate.With(statement.TablesNamed(atRisk.Names()...))
+	underCursors := slices.ContainsFunc(atRisk.Names(), t.UnderCursors.Has)
+	if statement.DeclaresCursor(r.verdictSoFar()) {
+		t.UnderCursors = t.UnderCursors.With(statement.TablesNamed(atRisk.Names()...))
 	}
 	// An identity counter can be read only between requests, and a rollback does not undo it.
 	const insertsAndRollsBack = statement.Identity | statement.RollsBack
 	losesCounter := r.effects()&insertsAndRollsBack == insertsAndRollsBack && slices.ContainsFunc(atRisk.Counted(), p.Changed.Has)
-	if losesCounter || slices.ContainsFunc(late, p.AfterRollback.Has) {
+	losesCursor := underCursors && p.SilentAfterRollback.Has(statement.TablesOfCursors)
+	if losesCounter || losesCursor || slices.ContainsFunc(late, p.SilentAfterRollback.Has) {
 		return tablesMayVanish(c)
 	}
+	r.rollback.exposed = slices.DeleteFunc(atRisk.Names(), func(name string) bool {
+		return !p.Unknown && !p.AfterRollback.Has(name) || c.state.OwnTables().Dropped(name)
+	})
 	return nil
+}
+
+// atRisk returns the tables that the request needs, and that a rollback of the open transaction would remove.
+func (p *tablePlan) atRisk(c *Client) *savedtables.Copy {
+	needed, _ := c.state.OwnTables().Fallbacks().Split(p.Needed.Has)
+	return needed.With(p.missing(c, true))
 }
 
 func tablesMayVanish(c *Client) error {

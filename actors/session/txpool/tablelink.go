@@ -46,6 +46,17 @@ func (w preparation) tableProber() *query.Prober {
 	return &query.Prober{Server: restoreRunner{w}, Format: w.c.login.Format}
 }
 
+// confirmRunner is restoreRunner for a confirmation, which leaves a spare transaction to the request.
+type confirmRunner struct{ w preparation }
+
+// Run implements query.Runner.
+func (l confirmRunner) Run(q query.Request) (query.Result, error) {
+	if l.w.c.machine.Open() {
+		return restoreRunner(l).Run(q)
+	}
+	return l.w.link.RunKeepingSpare(q)
+}
+
 // restoreLink is the savedtables.Server of a request that needs its client's tables.
 type restoreLink struct{ w preparation }
 

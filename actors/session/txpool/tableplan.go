@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session/internal/unserved"
 	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
@@ -22,6 +23,8 @@ type tablePlan struct {
 	clientstate.TableUse
 	lookup  *storedcode.Lookup // may show that fewer tables are needed; usually nil
 	confirm string             // see storedcode.TableCheck
+	// inTransaction means that the request may run in a transaction, or leave one.
+	inTransaction bool
 }
 
 // tableLookupWait is how long a request waits for the lookup that may spare it a restore, and the server another save.
@@ -52,7 +55,10 @@ func planTables(r *request) *tablePlan {
 		p.Needed = statement.AllTables()
 	}
 	if c.state.PinnedBy(statement.Cursor) { // a cursor outlasts the rollback that removes its table, and OPEN names none
-		p.Needed = p.Needed.With(c.state.Tables().UsedLate)
+		p.Needed = p.Needed.With(c.state.Tables().UnderCursors)
+	}
+	if r.transactionKind(v) != unserved.Autocommit {
+		own.NoteUseAfterRollback(p.AfterRollback)
 	}
 	if c.machine.Open() || c.machine.Deferred() || v.Effects&statement.Transactions != 0 {
 		p.planTransaction(r)
@@ -63,6 +69,7 @@ func planTables(r *request) *tablePlan {
 // planTransactionRequest plans a request that only begins, saves or ends a transaction.
 func (p *tablePlan) planTransactionRequest(r *request, m *statement.TransactionText) {
 	c := r.client
+	p.inTransaction = true
 	ends := m.Type == tds.TMCommit || m.Type == tds.TMRollback && m.Name == "" // a wrong name leaves the transaction open
 	switch {
 	case ends && (!m.BeginNext || c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded) != deferred.Forward):
@@ -78,6 +85,7 @@ func (p *tablePlan) planTransactionRequest(r *request, m *statement.TransactionT
 // planTransaction adds the tables that a transaction should have before it becomes impossible to release.
 func (p *tablePlan) planTransaction(r *request) {
 	c, a, early := r.client, &r.analysis, earlyTables(r.client)
+	p.inTransaction = true
 	switch {
 	case mayBeSnapshot(&a.want), mayBeSnapshot(&a.verdict.Settings):
 		p.Early = statement.AllTables()
@@ -88,14 +96,16 @@ func (p *tablePlan) planTransaction(r *request) {
 }
 
 // earlyTables returns the tables that are unsafe to restore inside a transaction, or likely to be needed there. An identity
-// counter is lost if its request rolls back, and stored code often continues after a ROLLBACK.
+// counter is lost if its request rolls back, stored code often continues after a ROLLBACK, and the clients of an
+// application send the same error handlers.
 func earlyTables(c *Client) statement.TableNames {
 	early, saved := c.state.Tables().UsedLate, c.state.OwnTables().Copy()
 	if saved.Len() == 0 {
 		return early
 	}
-	inCode, _ := saved.Split(storedcode.MentionedTables(&c.code).Has)
-	return early.With(statement.TablesNamed(inCode.Names()...)).With(statement.TablesNamed(saved.Counted()...))
+	inCode, own := storedcode.MentionedTables(&c.code), c.state.OwnTables()
+	likely, _ := saved.Split(func(name string) bool { return inCode.Has(name) || own.UsedAfterRollback(name) })
+	return early.With(statement.TablesNamed(likely.Names()...)).With(statement.TablesNamed(saved.Counted()...))
 }
 
 // mayBeSnapshot reports whether a transaction may run under snapshot isolation, which forbids CREATE INDEX (error 3964).
@@ -138,10 +148,12 @@ func (p *tablePlan) confirmCalls(w preparation) error {
 	if p.Unknown || p.confirm == "" || w.c.state.SavedTables() == nil {
 		return nil
 	}
-	if err := w.c.borrowSession(w.tableProber()); err != nil {
-		return err
+	if w.r.needs.Any(clientstate.NeedsEarlierValues) {
+		if err := saveAllValues(w.c, w.tableProber()); err != nil {
+			return err
+		}
 	}
-	confirmed, err := w.tableProber().Confirms(savedtables.Settings + p.confirm)
+	confirmed, err := query.Prober{Server: confirmRunner{w}, Format: w.c.login.Format}.Confirms(p.confirm)
 	if errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
 		return err
 	}

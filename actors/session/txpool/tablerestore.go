@@ -69,6 +69,9 @@ func (w preparation) provideTables() error {
 	}
 	missing := p.missing(c, c.machine.Open())
 	if missing.Len() == 0 {
+		if err := w.checkBeforeTransaction(p); err != nil {
+			return w.retryAfter(err)
+		}
 		return w.revertForRequest()
 	}
 	err := w.restoreTables(missing)
@@ -121,11 +124,15 @@ func (w preparation) restoreTables(missing *savedtables.Copy) error {
 }
 
 // checkServer runs the self-check on a server that has not passed it, as after a failover. The request has no other way
-// to run, so it neither waits for another client's check nor accepts an earlier failure.
+// to run, so it neither waits for another client's check nor accepts an earlier failure. The check cannot run in a
+// transaction, where the verdict of checkBeforeTransaction counts.
 func (w preparation) checkServer(server savedtables.Server, needed savedtables.Features) error {
 	subject, checks := w.c.checkSubject(), &w.c.login.Policy.Server.TableChecks
-	if subject == w.c.state.Tables().ProvedFor || w.c.machine.Open() { // the check cannot run in a transaction
+	if subject == w.c.state.Tables().ProvedFor {
 		return nil
+	}
+	if w.c.machine.Open() {
+		return checks.Allow(subject, needed)
 	}
 	standing, verdict := checks.Begin(subject, time.Now())
 	if standing == tablestore.Passed && verdict.Disabled&needed == 0 {
@@ -139,6 +146,34 @@ func (w preparation) checkServer(server savedtables.Server, needed savedtables.F
 		return err
 	}
 	return disabled.Allow(needed)
+}
+
+// checkBeforeTransaction runs a due self-check before a transaction that may need saved tables later. The request itself
+// needs none, so it runs whatever the outcome.
+func (w preparation) checkBeforeTransaction(p *tablePlan) error {
+	c, checks := w.c, &w.c.login.Policy.Server.TableChecks
+	if !p.inTransaction || c.machine.Open() || c.state.SavedTables() == nil {
+		return nil
+	}
+	subject := c.checkSubject()
+	if subject == c.state.Tables().ProvedFor {
+		return nil
+	}
+	switch standing, _ := checks.Begin(subject, time.Now()); standing {
+	case tablestore.Passed, tablestore.Failed:
+		return nil
+	case tablestore.Due:
+		defer checks.Abandon(subject)
+	case tablestore.Running:
+	}
+	if err := c.borrowSession(w.tableProber()); err != nil {
+		return err
+	}
+	_, err := c.runSelfCheck(context.Background(), restoreLink{w}, subject)
+	if f, ok := errors.AsType[*savedtables.Failure](err); ok && f.Reason != savedtables.Interrupted {
+		return nil
+	}
+	return err
 }
 
 // dropSQL returns a batch that drops what an incomplete restore has left.

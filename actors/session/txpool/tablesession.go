@@ -26,16 +26,22 @@ func (c *Client) borrowSession(server *query.Prober) error {
 	if s.Tables.Revert != "" {
 		return nil
 	}
-	saved, err := c.state.Values().SaveAll(&s.Values, server, 0)
-	if !saved && err == nil { // the row count is too large for the first query
-		_, err = c.state.Values().SaveAll(&s.Values, server, 0)
-	}
-	if err != nil {
+	if err := saveAllValues(c, server); err != nil {
 		return err
 	}
 	revert, err := c.optionsSQL(server)
 	if err == nil {
 		s.Tables.Revert, s.Tables.Reports = revert, s.Reports.Clone()
+	}
+	return err
+}
+
+// saveAllValues saves the values, such as @@ROWCOUNT, that only the client's session has.
+func saveAllValues(c *Client, server *query.Prober) error {
+	values, onServer := c.state.Values(), &c.session().Values
+	saved, err := values.SaveAll(onServer, server, 0)
+	if !saved && err == nil { // the row count is too large for the first query
+		_, err = values.SaveAll(onServer, server, 0)
 	}
 	return err
 }

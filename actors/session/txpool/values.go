@@ -97,10 +97,15 @@ func (f *relayedResponse) checkIdentityDoubt() error {
 		c.conn.SetCause(why)
 		return why
 	}
-	failed := client.FailedDone(r.msg.typ)
-	failed.Status |= tds.DoneMore
-	r.attempt.refusal = failed.Append(c.conn.Wire.ReportSurvivableError(why), c.conn.Version())
+	f.precedeWithError(why)
 	return nil
+}
+
+// precedeWithError gives the client an error before a response of which it has received nothing.
+func (f *relayedResponse) precedeWithError(why error) {
+	conn, failed := f.r.client.conn, client.FailedDone(f.r.msg.typ)
+	failed.Status |= tds.DoneMore
+	f.r.attempt.refusal = failed.Append(conn.Wire.ReportSurvivableError(why), conn.Version())
 }
 
 // markWrongValue marks the client of a request that has read a wrong identity value, as if a part of it had been skipped.

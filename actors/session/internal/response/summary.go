@@ -60,6 +60,8 @@ type Summary struct {
 	// UnknownSavepoints is the distinct texts of the errors for a ROLLBACK that named no savepoint or transaction.
 	// One empty text stands for all beyond maxUnknownSavepoints.
 	UnknownSavepoints []string
+	// MissingTable is the text of the last error for an invalid object name that may be that of a #table.
+	MissingTable string
 
 	Rows      uint64 // the sum of all row counts
 	LastCount uint64 // row count of the last statement; valid if Counted is set
@@ -84,6 +86,7 @@ type Summary struct {
 const fatalClass = 20
 
 const (
+	errorInvalidObject    = 208
 	errorOverflow         = 8115
 	infoIgnoredDuplicate  = 3604
 	infoOverflow          = 3606 // replaces errorOverflow under ANSI_WARNINGS OFF and ARITHABORT OFF
@@ -118,6 +121,9 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		s.Fatal = s.Fatal || e.Class >= fatalClass
 		if e.Number == errorUnknownSavepoint {
 			s.recordUnknownSavepoint(e.Text)
+		}
+		if e.Number == errorInvalidObject && strings.Contains(e.Text, "#") {
+			s.MissingTable = e.Text
 		}
 		s.ranStatement = s.ranStatement || e.Proc != ""
 		s.NoDocument = s.NoDocument || strings.HasSuffix(e.Proc, "sp_xml_preparedocument")

@@ -79,6 +79,21 @@ func (c *Checks) Begin(s Subject, now time.Time) (Standing, Verdict) {
 	return Passed, r.verdict
 }
 
+// Allow returns a *savedtables.Failure unless the subject has passed a self-check with the features, at whatever time.
+func (c *Checks) Allow(s Subject, needed savedtables.Features) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := c.keyOf(s)
+	switch r, _ := c.results.Get(key); {
+	case r.endedAt.IsZero():
+		return &savedtables.Failure{Reason: savedtables.SelfCheckFailed, Detail: "it has not ended on this server, and cannot run in a transaction"}
+	case r.verdict.Failure != nil:
+		return r.verdict.Failure
+	default:
+		return r.verdict.Disabled.Allow(needed)
+	}
+}
+
 // Run continues a self-check with a function such as savedtables.Conn.SelfCheck, and records its progress and any verdict.
 // It returns the error of that function.
 func (c *Checks) Run(s Subject, check func(*savedtables.Progress) error) (Verdict, error) {

@@ -23,6 +23,8 @@ type Habits struct {
 
 	ownNames        namehabits.Table
 	valuesReadByApp loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
+	// tablesAfterRollback has the #tables that an application may use after a ROLLBACK in the same request.
+	tablesAfterRollback loginvalues.Habits[applicationTable, uint8]
 }
 
 func (h *Habits) names() *namehabits.Table { return cmp.Or(h.Names, &h.ownNames) }

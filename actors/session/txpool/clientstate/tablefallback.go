@@ -2,6 +2,7 @@ package clientstate
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/txpool/query"
@@ -96,4 +97,45 @@ func (o OwnTables) check(f *fallback, server *query.Prober) error {
 	f.Copy = f.Copy.WithCounters(f.counters)
 	o.add(&f.SavedTables)
 	return nil
+}
+
+// applicationTable is the name of a #table, in lower case, in the clients of one application.
+type applicationTable struct {
+	application
+	table string
+}
+
+func (o OwnTables) inApplication(table string) applicationTable {
+	key := &o.s.login.Key
+	return applicationTable{application{key.User, key.AppName}, strings.ToLower(table)}
+}
+
+// NoteUseAfterRollback records for the client's application that a request may use these tables after a ROLLBACK.
+func (o OwnTables) NoteUseAfterRollback(used statement.TableNames) {
+	if used.Empty() {
+		return
+	}
+	names := o.Copy().Names()
+	for _, p := range o.s.Pins() {
+		if p.Reason == statement.TempTable {
+			names = append(names, p.Name)
+		}
+	}
+	for _, name := range names {
+		if used.Has(name) {
+			o.s.login.Policy.Habits.tablesAfterRollback.Add(o.inApplication(name), 1)
+		}
+	}
+}
+
+// UsedAfterRollback reports whether NoteUseAfterRollback has recorded the table for any client of the application.
+func (o OwnTables) UsedAfterRollback(table string) bool {
+	return o.s.login.Policy.Habits.tablesAfterRollback.Of(o.inApplication(table)) != 0
+}
+
+// Dropped reports whether the open transaction has dropped the table.
+func (o OwnTables) Dropped(table string) bool {
+	return slices.ContainsFunc(o.s.Pins(), func(p statement.Pin) bool {
+		return p.Reason == statement.TempTable && p.Dropped() && strings.EqualFold(p.Name, table)
+	})
 }

@@ -18,6 +18,8 @@ type Tables struct {
 	Saved   *SavedTables // the tables that are not in use (tableuse.go); nil if there are none
 	// UsedLate has the tables that the client has named in a transaction that could not be released.
 	UsedLate statement.TableNames
+	// UnderCursors has those on which it may have declared a cursor there.
+	UnderCursors statement.TableNames
 	// Listed means that no request may have created a temporary object since the last save.
 	Listed    bool
 	fallbacks []*fallback // usually nil

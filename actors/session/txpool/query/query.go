@@ -34,6 +34,8 @@ type Request struct {
 	Reset tds.Status
 	// EndsSpare means that the batch starts by rolling back the transaction that was begun in advance.
 	EndsSpare bool
+	// InSpare means that the batch runs in that transaction, and leaves it as it is.
+	InSpare bool
 	// MayBegin means that the batch may begin an implicit transaction, which it then commits.
 	MayBegin bool
 	// Keep is how many bytes of the response to return. It is 0 for requests without results.

@@ -14,30 +14,42 @@ import (
 const (
 	releaseComment    = "/* sluice: release read-only transaction */ "
 	incompleteComment = "/* sluice: roll back incomplete transaction */ "
+	aheadComment      = "/* sluice: roll back ahead of the client's request */ "
+)
+
+// The conditions for ending a transaction.
+const (
+	outermost = "IF @@TRANCOUNT = 1"
+	anyLevel  = "IF @@TRANCOUNT > 0"
 )
 
 // EndReadOnly rolls back a transaction that has only read, and reports whether the server did. The batch
 // rolls back only if the transaction is not nested. If confirmation is not "", the batch first runs that SQL,
 // which must leave the variable readonly.Unconfirmed at 0.
 func (p Prober) EndReadOnly(transaction uint64, confirmation string) (ended bool, err error) {
-	return p.endOutermost(releaseComment, transaction, confirmation)
+	return p.endIf(releaseComment, outermost, transaction, confirmation)
 }
 
 // EndIncomplete is EndReadOnly for a transaction whose commit must fail, and which may have written.
 func (p Prober) EndIncomplete(transaction uint64) (ended bool, err error) {
-	return p.endOutermost(incompleteComment, transaction, "")
+	return p.endIf(incompleteComment, outermost, transaction, "")
 }
 
-func (p Prober) endOutermost(comment string, transaction uint64, confirmation string) (ended bool, err error) {
+// RollBackAhead rolls back a transaction at any level, and reports whether there was one.
+func (p Prober) RollBackAhead(transaction uint64) (ended bool, err error) {
+	return p.endIf(aheadComment, anyLevel, transaction, "")
+}
+
+func (p Prober) endIf(comment, test string, transaction uint64, confirmation string) (ended bool, err error) {
 	if assumer, ok := p.Server.(Assumer); ok {
 		answer, err := assumer.Value(roundtrip.EndReadOnly)
 		return answer == "1", err
 	}
 	// The batch reports the outcome itself, because servers announce no rollback in TDS 7.1.
-	const outermost, end = "IF @@TRANCOUNT = 1", " BEGIN ROLLBACK TRANSACTION SELECT 1 END ELSE SELECT 0"
-	text := comment + outermost + end
-	if confirmation != "" { // outside a transaction, the confirmation could begin an implicit one
-		text = comment + outermost + " BEGIN " + confirmation + " " + outermost + " AND " + readonly.Unconfirmed + " = 0" + end + " END ELSE SELECT 0"
+	const end = " BEGIN ROLLBACK TRANSACTION SELECT 1 END ELSE SELECT 0"
+	text := comment + test + end
+	if confirmation != "" {
+		text = comment + test + " BEGIN " + confirmation + " " + test + " AND " + readonly.Unconfirmed + " = 0" + end + " END ELSE SELECT 0"
 	}
 	r, err := p.Server.Run(p.batchIn(roundtrip.EndReadOnly, transaction, text, maxResult))
 	if err != nil {

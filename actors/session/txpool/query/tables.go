@@ -44,7 +44,7 @@ func (p Prober) Marker(name string, counted []string, s *statement.Settings, tra
 	return Marker{Exists: fields[1] != "", InTransaction: fields[0] != "0", Counters: fields[2:]}, nil
 }
 
-// Confirms runs a storedcode.Confirmation in a session without implicit transactions, and reports whether it has succeeded.
+// Confirms runs a storedcode.Confirmation, and reports whether it has succeeded.
 func (p Prober) Confirms(confirmation string) (bool, error) {
 	answer, err := p.queryValue(roundtrip.ReadBackNarrow, confirmation+" SELECT "+readonly.Unconfirmed)
 	return err == nil && answer == "0", err

@@ -12,8 +12,8 @@ import (
 
 // A setup batch may end with a BEGIN, so that a deferred transaction costs no round trip of its
 // own. The transaction is then a spare: it belongs to no client yet. A request adopts it as the
-// last step before running. Any other message is preceded by its rollback, so nothing else ever
-// runs in a spare transaction. For TDS 7.1, see also reported.go.
+// last step before running. Any other message is preceded by its rollback, so nothing but the
+// query of RunKeepingSpare ever runs in a spare transaction. For TDS 7.1, see also reported.go.
 
 const rollbackSQL = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION" // a reset may have ended the transaction
 
@@ -83,7 +83,7 @@ func (l *Link) rollbackRequest(descriptor uint64) query.Request {
 
 // dropSpareBefore rolls back the spare transaction, if there is one, so that q does not run in it.
 func (l *Link) dropSpareBefore(q *query.Request) error {
-	if q.EndsSpare {
+	if q.EndsSpare || q.InSpare {
 		return nil
 	}
 	return l.DropSpare()

@@ -1,6 +1,7 @@
 package serversession
 
 import (
+	"sluice.internal/sluice.git/actors/session/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/serverstate"
 	"sluice.internal/sluice.git/tds"
@@ -45,5 +46,26 @@ func (l *Link) RunEndingSpare(q query.Request) (query.Result, error) {
 	if err == nil && !result.Failed && s.spare.Exists() {
 		err = ErrSpareUnknown
 	}
+	return result, err
+}
+
+// RunKeepingSpare is Run for a batch that only reads the catalog without locks. It runs in any spare transaction, which
+// the owner's request can then still adopt.
+func (l *Link) RunKeepingSpare(q query.Request) (query.Result, error) {
+	s := l.Session
+	spare := s.spare
+	savesFirst := s.owner.Values != nil && s.owner.Values.Unsaved(&s.Values) // Run would end the spare for that query
+	if !spare.Exists() || spare.Report == deferred.Unconfirmed || s.needsReset || savesFirst {
+		return l.RunEndingSpare(q)
+	}
+	if spare.Descriptor != 0 {
+		tds.SetTransaction(q.Body, spare.Descriptor)
+	}
+	q.InSpare = true
+	result, err := l.Run(q)
+	if err == nil && !result.Failed {
+		s.spare = spare
+	}
+	s.noteSpare(&result, 0)
 	return result, err
 }

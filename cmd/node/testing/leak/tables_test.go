@@ -301,7 +301,7 @@ func (x *tableTrial) bypassNode(text string) {
 
 func (x *tableTrial) compare(s *tableScript, c *tdstest.Client, step *tableStep) error {
 	got, err := s.send(c, step, 0)
-	if err == nil && step.mayBeSkipped && slices.ContainsFunc(got.Errors(), isTableRefusal) {
+	if err == nil && slices.ContainsFunc(got.Errors(), step.excuses) {
 		return errSkipped
 	}
 	if err != nil || endsWithAbort(&got, &step.comparedRequest) {
@@ -328,8 +328,8 @@ func (x *tableTrial) compare(s *tableScript, c *tdstest.Client, step *tableStep)
 		at, through[from:], got.Rows, got.Errors(), alone[from:], want.Rows, want.Errors())
 }
 
-func isTableRefusal(e *tds.ServerError) bool {
-	return e.Number == int32(refusal.ValueLost) && strings.Contains(e.Text, "saved temporary tables")
+func (step *tableStep) excuses(e *tds.ServerError) bool {
+	return step.excusedError != "" && e.Number == int32(refusal.ValueLost) && strings.Contains(e.Text, step.excusedError)
 }
 
 // fail reports the error of step i with the requests that led to it, unless the trial's fault explains it.

@@ -51,8 +51,8 @@ type tableStep struct {
 	slot  int // the prepared statement that the request returns, if its handle is set
 
 	behindNode string // a batch that another connection sends directly to the server before the request
-	// mayBeSkipped means that the request may use a table after a rollback, which a restore in its transaction forbids.
-	mayBeSkipped bool
+	// excusedError is a part of the text of the only error 50035 that the manual allows for the request, or "".
+	excusedError string
 
 	direct tdstest.Response
 }
@@ -155,6 +155,7 @@ var tableActions = []func(*tableScript){
 	(*tableScript).write, (*tableScript).write, (*tableScript).write,
 	(*tableScript).lastValues, (*tableScript).lastValues, (*tableScript).lastError, (*tableScript).lockThroughView,
 	(*tableScript).transaction, (*tableScript).transaction, (*tableScript).lateUse, (*tableScript).lateUse, (*tableScript).lateUse,
+	(*tableScript).lateRollback, (*tableScript).lateRollback,
 	(*tableScript).fill, (*tableScript).recreate, (*tableScript).alter, (*tableScript).copyTable, (*tableScript).explicitIdentity,
 	(*tableScript).indirect, (*tableScript).indirect, (*tableScript).call, (*tableScript).dynamic,
 	(*tableScript).prepare, (*tableScript).execute, (*tableScript).execute,
@@ -288,9 +289,7 @@ func (s *tableScript) transaction() {
 	if s.mode != nil {
 		s.endTransaction(false)
 	} else {
-		query := pickRandom(s.r, "", s.query())
-		s.batch("IF @@TRANCOUNT > 0 ROLLBACK %s", query)
-		s.steps[len(s.steps)-1].mayBeSkipped = query != ""
+		s.batch("IF @@TRANCOUNT > 0 ROLLBACK %s", pickRandom(s.r, "", s.query()))
 	}
 	s.readTable()
 }
@@ -318,6 +317,42 @@ func (s *tableScript) lateUse() {
 	} else {
 		s.batch("IF @@TRANCOUNT > 0 %s", map[bool]string{true: "COMMIT", false: "ROLLBACK"}[commit])
 	}
+	s.readTable()
+}
+
+// lateRollback begins like lateUse, and then sends a batch that uses a table after its ROLLBACK.
+func (s *tableScript) lateRollback() {
+	const (
+		rollback = "IF @@TRANCOUNT > 0 ROLLBACK "
+		handler  = "BEGIN TRY PRINT 1 / %d END TRY BEGIN CATCH " + rollback + "%s END CATCH"
+	)
+	if s.mode == nil {
+		s.batch("BEGIN TRAN")
+	}
+	s.batch("INSERT %splain VALUES (2)", s.orders)
+	if s.r.IntN(2) == 0 {
+		s.write()
+	}
+	name, excused := s.shape().name, ""
+	use := pickRandom(s.r, "SELECT * FROM "+name, "UPDATE "+name+" SET v = v + 1", "INSERT #log VALUES (7)")
+	guardedUse := "IF OBJECT_ID('tempdb.." + name + "') IS NOT NULL DELETE " + name
+	switch s.r.IntN(8) {
+	case 0, 1, 2:
+		s.batch(rollback+"%s", pickRandom(s.r, use, guardedUse, s.change(), "SELECT * FROM app1.dbo.logged", "EXEC app1.dbo.assembled 1"))
+	case 3, 4, 5:
+		s.batch(handler, 1, use)
+	case 6:
+		s.batch(handler, 0, use)
+		excused = "has run only in part, because its rollback has removed saved temporary tables"
+	case 7:
+		s.batch(handler, s.r.IntN(2), guardedUse)
+		excused = "was not run, because a rollback could remove or change the client's saved temporary tables"
+	}
+	s.steps[len(s.steps)-1].excusedError = excused
+	if s.mode == nil {
+		s.batch("IF @@TRANCOUNT > 0 COMMIT")
+	}
+	s.endTransaction(true)
 	s.readTable()
 }
 
@@ -360,7 +395,6 @@ func (s *tableScript) dynamic() {
 	quoted := "N'" + strings.ReplaceAll(text, "'", "''") + "'"
 	form := pickRandom(s.r, "EXEC (%s)", "DECLARE @text nvarchar(max) = REPLACE(%s, '#', CHAR(35)) EXEC (@text)")
 	s.batch(form, quoted)
-	s.steps[len(s.steps)-1].mayBeSkipped = strings.Contains(form, "REPLACE") // code that cannot be read may roll back
 }
 
 func (s *tableScript) prepare() {

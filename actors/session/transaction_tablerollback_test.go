@@ -1,0 +1,157 @@
+package session
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// The tests of this file send requests that may use #spare after a ROLLBACK, in a transaction that has written without it.
+
+const (
+	lateWrite     = "INSERT stock VALUES (9)"
+	nothingStored = "NOT EXISTS (SELECT * FROM stock WHERE n = 9)"
+
+	beforeCondition = "BEGIN TRY IF "
+	afterCondition  = " RAISERROR('failed', 16, 1) END TRY BEGIN CATCH ROLLBACK INSERT #spare VALUES (2) END CATCH"
+	handlerRuns     = beforeCondition + "1 = 1" + afterCondition
+	handlerIdles    = beforeCondition + "1 = 0" + afterCondition
+)
+
+func expectErrors(t *testing.T, c *tdstest.Client, text string, want ...int32) {
+	t.Helper()
+	response, err := c.Query(text)
+	if err != nil || !slices.Equal(errorNumbers(response), want) {
+		t.Fatalf("%s: %v, %v; want %v", text, errorNumbers(response), err, want)
+	}
+}
+
+func eachLateTransaction(t *testing.T, test func(*testing.T, manualCommit, func() *leftovers)) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		test(t, m, func() *leftovers {
+			l := startManualLeftovers(t, m)
+			query(t, l.c, lateWrite)
+			return l
+		})
+	}))
+}
+
+func TestBatchThatBeginsWithARollbackGetsItsTables(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, _ manualCommit, start func() *leftovers) {
+		for earlier, text := range map[string]string{
+			"BEGIN TRAN":        "ROLLBACK; UPDATE #spare SET n = 2",
+			"DROP TABLE #spare": "SET NOCOUNT ON IF @@TRANCOUNT > 0 ROLLBACK IF OBJECT_ID('tempdb..#spare') IS NOT NULL UPDATE #spare SET n = 2",
+			"DELETE #spare":     "ROLLBACK DECLARE @name char(6) = CHAR(35) + 'spare' EXEC ('UPDATE ' + @name + ' SET n = 2')",
+		} {
+			l := start()
+			query(t, l.c, earlier)
+			expectErrors(t, l.c, text)
+			query(t, l.c, "IF @@TRANCOUNT > 0 COMMIT")
+			l.displace()
+			expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 2 AND "+nothingStored+" AND "+cartIsIntact)
+		}
+	})
+}
+
+func TestCommitFailsIfALeadingRollbackHasNotCompiled(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, _ manualCommit, start func() *leftovers) {
+		l := start()
+		expectErrors(t, l.c, "ROLLBACK SELECT * FROM #spare WHERE WHERE", 156)
+		expectErrors(t, l.c, "IF @@TRANCOUNT > 0 COMMIT TRAN", int32(refusal.IncompleteTransaction))
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM #spare) AND "+nothingStored)
+	})
+}
+
+func TestCursorIsOpenedInTheBatchOfARollback(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, _ manualCommit, start func() *leftovers) {
+		const declare = "DECLARE k CURSOR FOR SELECT n FROM #spare"
+		l := start()
+		query(t, l.c, declare)
+		expectErrors(t, l.c, "ROLLBACK OPEN k FETCH k")
+		expectTrue(t, l.c, "@@FETCH_STATUS = 0")
+
+		l = start()
+		query(t, l.c, declare)
+		expectErrors(t, l.c, "PRINT 1 ROLLBACK OPEN k", int32(refusal.ValueLost))
+
+		l = start() // a cursor on another table
+		query(t, l.c, "DECLARE k CURSOR FOR SELECT n FROM stock")
+		query(t, l.c, "DELETE #spare")
+		expectErrors(t, l.c, "PRINT 1 ROLLBACK OPEN k")
+	})
+}
+
+func TestRequestsThatDoNotRollBackAreServed(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
+		for _, text := range []string{handlerIdles, "DECLARE @q char(9) = REVERSE('1 TNIRP') EXEC (@q) IF OBJECT_ID('tempdb..#spare') IS NULL DELETE stock"} {
+			l := start()
+			expectErrors(t, l.c, text)
+			m.end(t, l.c, tds.TMCommit)
+			expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 1 AND NOT "+nothingStored)
+		}
+	})
+}
+
+func TestErrorHandlerOfAnotherClientIsExpected(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		first := m.connect(t, l.node)
+		query(t, first, "CREATE TABLE #spare (n int)")
+		query(t, first, handlerIdles)
+		m.end(t, first, tds.TMRollback)
+		query(t, l.c, lateWrite)
+		expectErrors(t, l.c, handlerRuns)
+		expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 3 AND "+nothingStored)
+	}))
+}
+
+func TestUnexpectedErrorHandlerFailsOnlyOnce(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, _ manualCommit, start func() *leftovers) {
+		l := start()
+		expectErrors(t, l.c, handlerRuns, int32(refusal.ValueLost), 208)
+		pause(time.Second)
+		l.displace()
+		query(t, l.c, "BEGIN TRAN "+lateWrite)
+		expectErrors(t, l.c, handlerRuns)
+		expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 3 AND "+nothingStored)
+	})
+}
+
+func TestCommitFailsAfterATableWasMissed(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, _ manualCommit, start func() *leftovers) {
+		l := start()
+		query(t, l.c, "SAVE TRAN mark")
+		expectErrors(t, l.c, "ROLLBACK TRAN mark INSERT stock SELECT n FROM #spare", int32(refusal.ValueLost), 208)
+		expectErrors(t, l.c, "IF @@TRANCOUNT > 0 COMMIT TRAN", int32(refusal.IncompleteTransaction))
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM #spare) AND "+nothingStored)
+	})
+}
+
+func TestOwnMissingTableLeavesTheTransactionComplete(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
+		l := start()
+		expectErrors(t, l.c, "IF 1 = 0 ROLLBACK DELETE #spare DELETE #spare2", 208)
+		query(t, l.c, "DROP TABLE #spare")
+		expectErrors(t, l.c, "IF 1 = 0 ROLLBACK DELETE #spare", 208)
+		m.end(t, l.c, tds.TMCommit)
+		expectTrue(t, l.c, "NOT "+nothingStored)
+	})
+}
+
+func TestSkippedUseAfterARollbackSucceedsWhenItIsRepeated(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
+		const text = "IF 1 = 0 ROLLBACK IF OBJECT_ID('tempdb..#spare') IS NULL DELETE stock"
+		l := start()
+		expectErrors(t, l.c, text, int32(refusal.ValueLost))
+		m.end(t, l.c, tds.TMRollback)
+		l.displace()
+		query(t, l.c, lateWrite)
+		expectErrors(t, l.c, text)
+	})
+}
