@@ -42,7 +42,7 @@ func ReadAccess(utf16 []byte) Access {
 		part = r.tok.appendShape(part[:0])
 		_, _ = shape.Write(part) // a hash returns no error
 	}
-	if tokens == 0 || tokens > maxListedTokens || r.lex.unterminated || r.lex.ambiguous {
+	if tokens == 0 || tokens > maxListedTokens || !r.lex.isClear() {
 		return Access{Opaque: true, Queries: true}
 	}
 	r.endName()

@@ -59,7 +59,7 @@ var loginUses = [...]struct {
 // reads. If the definition names an object that n lists, that object's properties are included.
 func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 	var r reader
-	r.lex.b, r.lex.final = tds.AppendUTF16(nil, definition), true
+	r.lex = newLexer(toUTF16(definition))
 	for t := &r.tok; r.nextInDefinition(); {
 		if name := r.called(); name != nil {
 			use |= n.backendUse(name.last())

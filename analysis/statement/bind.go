@@ -108,7 +108,7 @@ func firstAssignment(text []byte, start int, name string) int {
 		case t.kind == tokWord && t.kw != noKeyword && t.kw != kwNull && t.kw != kwDefault:
 			inCall, inTargets = t.kw == kwExec || t.kw == kwCall, t.kw == kwInto
 			loops = loops || t.kw == kwWhile || t.kw == kwGoto
-		case t.kind != tokVar, at != neverAssigned, !equalFold(t.value(), name):
+		case at != neverAssigned, !t.isVariable(name):
 		case inTargets, mayAssign(&before, l, inCall):
 			at = l.pos
 		}

@@ -74,17 +74,6 @@ func asciiAt(b []byte, i int) byte {
 
 // equalFold compares two names without regard to case.
 func equalFold(a, b string) bool {
-	if len(a) == len(b) {
-		same := true
-		for i := 0; i < len(a) && same; i++ {
-			x, y := a[i], b[i]
-			ascii := x|y < 0x80
-			same = x == y || ascii && upper[x] != 0 && upper[x] == upper[y]
-		}
-		if same {
-			return true
-		}
-	}
 	for _, x := range a {
 		y, size := utf8.DecodeRuneInString(b)
 		if size == 0 || unicode.ToUpper(x) != unicode.ToUpper(y) {

@@ -39,7 +39,7 @@ var roleWords = newWordTable(map[role]string{
 
 func (s *syntax) roleOf(t *token) role {
 	switch {
-	case s.lex.ordinary:
+	case s.isOrdinary():
 		return noRole
 	case t.kind == tokWord && t.kw == noKeyword:
 		return s.roleOfWord(t.text)
@@ -219,7 +219,7 @@ func (s *syntax) roleInClause() {
 }
 
 func (s *syntax) followCondition(t *token) {
-	opens := s.role == roleFilter || s.role == roleWhen || t.kw != noKeyword && t.kw.in(kwIf, kwWhile, kwOn)
+	opens := s.role == roleFilter || s.role == roleWhen || t.kw == kwIf || t.kw == kwWhile || t.kw == kwOn
 	switch {
 	case !s.inCondition:
 		s.inCondition, s.conditionDepth = opens, s.depth

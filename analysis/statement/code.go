@@ -60,12 +60,10 @@ func (v *Verdict) Defines() bool { return v.defines }
 // Module analyzes the CREATE statement of a procedure, trigger, function or view. j.Code must
 // belong to the module's database.
 func (j Judge) Module(definition string) *Module {
-	text := tds.AppendUTF16(nil, definition)
 	var r reader
-	r.beginStored(j)
-	r.lex.b, r.lex.final = text, true
-	r.skipModuleHeader()
-	r.text, r.params = text[r.lex.pos:], parameters{declaration: text[:r.lex.pos], textStart: r.lex.pos}
+	r.beginStored(j, definition)
+	r.params = parameters{declaration: r.skipModuleHeader()}
+	r.params.textStart = r.lex.pos
 	r.run()
 	r.end()
 	m := r.module()
@@ -82,8 +80,7 @@ func (j Judge) Module(definition string) *Module {
 // synonym.
 func (j Judge) Call(name string) *Module {
 	var r reader
-	r.beginStored(j)
-	r.lex.b, r.lex.final = tds.AppendUTF16(nil, "EXEC "+name), true
+	r.beginStored(j, "EXEC "+name)
 	r.dynamic.forwards = true
 	r.run()
 	r.end()
@@ -98,10 +95,9 @@ func (j Judge) Call(name string) *Module {
 // too.
 func (j Judge) MayWrite(text string) *Module {
 	var r reader
-	r.beginStored(j)
+	r.beginStored(j, text)
 	r.tables.writes = true
 	r.nextPosition = asTarget // the text may consist of only a table's name
-	r.lex.b, r.lex.final = tds.AppendUTF16(nil, text), true
 	for t := &r.tok; r.nextInDefinition(); {
 		r.noteBackendUse(r.tables.step(&r.scope, t))
 		r.values.noteIdentityUse(&r.scope, r.values.identityUse(t).inDefinition(text), true)
@@ -124,15 +120,16 @@ func (r *reader) nextInDefinition() bool {
 
 // beginStored prepares r to analyze a module. The module's caller may have any CONTEXT_INFO. So r
 // starts with a dummy value that no literal equals, and every SET CONTEXT_INFO counts as a change.
-func (r *reader) beginStored(j Judge) {
+func (r *reader) beginStored(j Judge, text string) {
 	j.FollowsTables = !j.forUndo
 	r.begin(j, Settings{contextInfo: "the caller's"}, true, 0)
 	r.isModule = true
+	r.lex = newLexer(toUTF16(text))
 }
 
-// skipModuleHeader advances the lexer to the body of a module. The body starts after the first AS, not
-// counting "@p AS int" and EXECUTE AS. A function may omit the AS, and its body then starts at BEGIN.
-func (r *reader) skipModuleHeader() {
+// skipModuleHeader advances the lexer to the body of a module, and returns the header. The body starts after the first
+// AS, not counting "@p AS int" and EXECUTE AS. A function may omit the AS, and its body then starts at BEGIN.
+func (r *reader) skipModuleHeader() []byte {
 	s := syntax{lex: r.lex}
 	afterVariable := false
 	for s.next() {
@@ -147,6 +144,8 @@ func (r *reader) skipModuleHeader() {
 		afterVariable = t.kind == tokVar
 	}
 	r.lex = s.lex
+	r.text = s.lex.b[s.lex.pos:]
+	return s.lex.b[:s.lex.pos]
 }
 
 // callStored analyzes a call of a user procedure. It returns false if there is

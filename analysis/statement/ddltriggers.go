@@ -100,7 +100,9 @@ func (p *catalogChanges) noteCatalogChange(sc *scope) {
 	}
 }
 
-func isDefiningKeyword(k keyword) bool { return k.in(kwCreate, kwAlter, kwDrop, kwEnable, kwDisable) }
+func isDefiningKeyword(k keyword) bool {
+	return k == kwCreate || k == kwAlter || k == kwDrop || k == kwEnable || k == kwDisable
+}
 
 // noteDDLEvent records a statement that may fire DDL triggers in a database. An empty name means the database in
 // which the request started.

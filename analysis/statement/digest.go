@@ -8,23 +8,12 @@ const digestLength = 60
 // Digest returns the beginning of a statement with literals replaced by ?, and
 // without comments: enough to find it in an application, and nothing secret.
 func Digest(text []byte) string {
-	l := newDisplayLexer(text)
 	out := make([]byte, 0, 2*digestLength+8)
-	var (
-		t    token
-		call callPart
-	)
-	for len(out) < 2*digestLength {
-		before := l.pos
-		l.next(&t)
-		if t.kind == tokEnd {
-			break
-		}
-		value := call.value(&t, len(out) == 0)
-		if len(out) > 0 && l.pos-tokenSize(&t) > before {
+	for l := newDisplayLexer(text); len(out) < 2*digestLength && l.next(); {
+		if l.spaced {
 			out = append(out, ' ', 0)
 		}
-		out = t.append(out, value)
+		out = l.tok.append(out, l.isValue)
 	}
 	return truncateDigest(tds.DecodeUTF16(out))
 }

@@ -33,10 +33,7 @@ func (n *dottedName) object() ObjectName {
 
 func (n *dottedName) isRemote() bool { return n.parts >= maxNameParts }
 
-func (n *dottedName) isTemporary() bool {
-	last := token{text: n.last()}
-	return last.hasPrefix("#")
-}
+func (n *dottedName) isTemporary() bool { return isUnit(n.last(), 0, '#') }
 
 func (n *dottedName) add(text []byte) {
 	i := min(n.parts, maxNameParts-1)

@@ -76,7 +76,7 @@ func (l *variableLog) add(text *syntax) {
 		l.keeping = l.keeping || !l.compares && s.kind != kwIf && s.kind != kwWhile
 	}
 	isOperator := t.kind == tokPunct && !t.is(',') && !t.is(')')
-	l.compares = isOperator || t.isWord("ON", "OR", "NOT", "WHERE", "AND")
+	l.compares = isOperator || text.role.takesSubquery() && t.isWord("ON", "OR", "NOT", "WHERE", "AND")
 	if l.keeping {
 		l.keep(*t)
 	}

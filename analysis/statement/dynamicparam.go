@@ -152,10 +152,8 @@ func (d *dynamicPass) moduleTextParameters(r *reader) []textParameter {
 
 // declaredDefault returns the default value of a parameter in a module's header, or NULL.
 func declaredDefault(header []byte, name string) *token {
-	l := lexer{b: header, final: true}
+	l := afterParameter(header, name)
 	var t token
-	for l.next(&t); t.kind > tokCut && (t.kind != tokVar || !equalFold(t.value(), name)); l.next(&t) {
-	}
 	for l.next(&t); t.kind > tokCut && t.kind != tokVar; l.next(&t) {
 		if t.is('=') {
 			l.next(&t)
@@ -297,7 +295,7 @@ func passText(r *reader, text string, at insertion) (unbalanced bool) {
 		noteUnknownText(&r.scope, at.tentative)
 		return false
 	case !traced:
-		t, text = emptyTracer(), strings.Map(func(c rune) rune { return min(c, firstPlaceholder-1) }, text)
+		t, text = new(emptyTracer()), strings.Map(func(c rune) rune { return min(c, firstPlaceholder-1) }, text)
 	}
 	w := valueExpander{tracer: t, out: []byte(text)}
 	n := new(reader)

@@ -49,8 +49,8 @@ func isShortString(typ string, limit, omitted int) bool {
 	if base = strings.TrimPrefix(base, "n"); base != "char" && base != "varchar" {
 		return false
 	}
-	if !sized {
-		return omitted <= limit
+	if !sized || length == "max" {
+		return !sized && omitted <= limit
 	}
 	n, err := strconv.Atoi(length)
 	return err == nil && n <= limit

@@ -98,16 +98,16 @@ type tracer struct {
 	budget int       // remaining bytes for the expansion of variables
 }
 
-func emptyTracer() *tracer {
-	return &tracer{variables: []variable{externalValue: {mayBeExternal: true}, gapMarker: {}, inertValue: {mayBeExternal: true, inert: true}}}
+func emptyTracer() tracer {
+	reserved := []variable{externalValue: {mayBeExternal: true}, gapMarker: {}, inertValue: {mayBeExternal: true, inert: true}}
+	return tracer{variables: reserved}
 }
 
 // newTracer reads the assignments of a text, and queues the variables that it passes to other code. Those may have any
 // of their values.
 func newTracer(sc *scope, l *variableLog, passed []passedVariable) *tracer {
 	l.begin(noKeyword)
-	t := emptyTracer()
-	t.named = map[string]int{}
+	t := new(emptyTracer())
 	t.declaration = sc.params.declaration
 	t.outer = sc.tracer
 	t.overLimit, t.region = l.full, 1
@@ -267,9 +267,21 @@ func isBlank(value []part) bool {
 }
 
 func (t *tracer) variable(name *token) int {
-	id := t.variableNamed(strings.ToUpper(name.value()))
+	id := t.variableOf(name)
 	t.variables[id].traced++
 	return id
+}
+
+// variableOf is variableNamed for a token. It allocates nothing for a known ASCII name.
+func (t *tracer) variableOf(name *token) int {
+	key := make([]byte, 0, maxSysname)
+	for i := 0; i < len(name.text); i += 2 {
+		key = append(key, upper[asciiAt(name.text, i)])
+	}
+	if id, ok := t.named[string(key)]; ok {
+		return id
+	}
+	return t.variableNamed(strings.ToUpper(name.value()))
 }
 
 func (t *tracer) variableNamed(name string) int {
@@ -278,6 +290,9 @@ func (t *tracer) variableNamed(name string) int {
 		v := variable{name: name}
 		v.setType(declaredType(t.declaration, name))
 		id = t.newVariable(v)
+		if t.named == nil {
+			t.named = map[string]int{}
+		}
 		t.named[name] = id
 	}
 	return id

@@ -22,8 +22,7 @@ func (c *rpc) resolveCallEscape(text []byte) bool {
 	if !ok {
 		return false
 	}
-	var toks [12]token
-	parsed := parseName(toks[:lexInto(toks[:], bytes.Clone(escaped))])
+	parsed, _ := lexName(new([maxNameTokens]token), bytes.Clone(escaped))
 	callee := parsed.objectName()
 	name := tds.DecodeUTF16(callee.Name)
 	if procedureNamed(name) <= procHandle {

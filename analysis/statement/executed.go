@@ -37,12 +37,7 @@ func eachRunText(batch []byte, whole bool, visit func(*runText) bool) {
 }
 
 func (e *runText) walk(level int, visit func(*runText) bool) bool {
-	l := lexer{b: e.text, final: true}
-	e.toks = make([]token, 0, expectedTokens(e.text))
-	var t token
-	for l.next(&t); t.kind > tokCut; l.next(&t) {
-		e.toks = append(e.toks, t)
-	}
+	e.toks = newLexer(e.text).appendRest(make([]token, 0, expectedTokens(e.text)))
 	if definesModule(e.toks) {
 		return true
 	}
@@ -134,7 +129,7 @@ func (c *textCall) isExecuteSQL() bool {
 }
 
 func (c *textCall) arguments() []argument {
-	args, _ := parseArguments(nil, c.rest)
+	args, _ := parseArguments(make([]argument, 0, 8), c.rest)
 	return args
 }
 

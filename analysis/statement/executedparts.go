@@ -2,7 +2,6 @@ package statement
 
 import (
 	"slices"
-	"strings"
 	"unsafe"
 
 	"sluice.internal/sluice.git/tds"
@@ -14,15 +13,15 @@ import (
 
 // dynamicTexts returns the texts that e executes.
 func (e *runText) dynamicTexts() (texts []*runText) {
-	var t *exactTracer
-	var values [][]part
+	var t exactTracer
+	values := make([][]part, 0, 4)
 	for c := range e.calls() {
 		expression := c.executed()
 		if len(expression) == 0 {
 			continue
 		}
-		if t == nil {
-			t = newExactTracer(e.text)
+		if !t.exact {
+			t.begin(e.text)
 		}
 		if slices.ContainsFunc(expression, func(t token) bool { return t.kind == tokVar }) {
 			t.readUpTo(c.start)
@@ -30,10 +29,10 @@ func (e *runText) dynamicTexts() (texts []*runText) {
 		t.overLimit = false
 		values = append(values, t.resolved(t.expression(expression)))
 	}
-	if t == nil {
-		return nil
+	data := map[int32]bool{}
+	if t.done > 0 {
+		t.addLiteralsUsedAsData(data, e.toks)
 	}
-	data := t.literalsUsedAsData(e.toks)
 	for _, value := range values {
 		texts = append(texts, e.join(value, data))
 	}
@@ -42,27 +41,24 @@ func (e *runText) dynamicTexts() (texts []*runText) {
 
 // exactTracer is a tracer in exact mode, which reads a text as far as it is needed.
 type exactTracer struct {
-	*tracer
-	text  []byte
-	stage *syntax // nil until a variable is needed
+	tracer
+	stage syntax
 	log   variableLog
 	done  int // tokens read so far
 }
 
-func newExactTracer(text []byte) *exactTracer {
-	t := &exactTracer{tracer: emptyTracer(), text: text}
-	t.exact, t.named, t.budget = true, map[string]int{}, minExpansionBytes+len(text)
-	return t
+func (t *exactTracer) begin(text []byte) {
+	t.tracer = emptyTracer()
+	t.exact = true
+	t.budget = minExpansionBytes + len(text)
+	t.stage.lex = newLexer(text)
 }
 
 // readUpTo reads the assignments before the token at index end, which starts a statement. It ignores
 // branches, so that each assignment replaces the previous one.
 func (t *exactTracer) readUpTo(end int) {
-	if t.stage == nil {
-		t.stage = new(newSyntax(t.text))
-	}
 	for ; t.done < end && t.stage.next(); t.done++ {
-		t.log.add(t.stage)
+		t.log.add(&t.stage)
 	}
 	t.log.begin(noKeyword)
 	for _, s := range t.log.statements {
@@ -75,23 +71,19 @@ func (t *exactTracer) readUpTo(end int) {
 		for i := range toks {
 			isAssigned := s.kind == kwFetch || i+1 < len(toks) && isOutput(&toks[i+1])
 			if toks[i].kind == tokVar && isAssigned {
-				t.assign(t.variableNamed(strings.ToUpper(toks[i].value())), []part{{variable: externalValue}}, false)
+				t.assign(t.variableOf(&toks[i]), []part{{variable: externalValue}}, false)
 			}
 		}
 	}
 	t.log = variableLog{toks: t.log.toks[:0], statements: t.log.statements[:0]}
 }
 
-// literalsUsedAsData returns the sources of the literals that reach a variable which is not only assigned and executed.
-func (t *exactTracer) literalsUsedAsData(all []token) map[int32]bool {
-	data := map[int32]bool{}
-	if t.done == 0 {
-		return data
-	}
+// addLiteralsUsedAsData adds the sources of the literals that reach a variable which is not only assigned and executed.
+func (t *exactTracer) addLiteralsUsedAsData(data map[int32]bool, all []token) {
 	t.readUpTo(len(all))
 	for i := range all {
 		if all[i].kind == tokVar {
-			id := t.variableNamed(strings.ToUpper(all[i].value()))
+			id := t.variableOf(&all[i])
 			t.variables[id].traced--
 		}
 	}
@@ -102,7 +94,6 @@ func (t *exactTracer) literalsUsedAsData(all []token) map[int32]bool {
 			}
 		}
 	}
-	return data
 }
 
 // isExactOperand reports whether exact mode follows the operand that begins with a token.

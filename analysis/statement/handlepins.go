@@ -19,12 +19,19 @@ const (
 // handle.
 type handleSet struct{ names map[string]struct{} }
 
+// handleName returns the pin name for an API cursor, or else for a prepared one. Handle 0 is not known yet.
 func handleName(r Reason, handle int32) string {
+	name := "prepared cursor"
 	if r == Cursor {
-		return cursorName(handle)
+		name = "API cursor"
 	}
-	return preparedCursorName(handle)
+	if handle == 0 {
+		return name
+	}
+	return name + " " + itoa(int64(handle))
 }
+
+func cursorName(handle int32) string { return handleName(Cursor, handle) }
 
 // HoldHandle pins the client while it holds a server handle. r is Cursor or Prepared. why names the
 // pin of a prepared statement.

@@ -1,7 +1,5 @@
 package statement
 
-import "slices"
-
 // These enclose a read of an identity value. They keep its type, and any value of up to 37 digits.
 var guardBefore, guardAfter = toUTF16(" CAST(CAST("), toUTF16(" AS numeric(37, 0)) AS numeric(38, 0))")
 
@@ -14,26 +12,28 @@ var takesExpressions = []keyword{kwSelect, kwInsert, kwUpdate, kwDelete, kwMerge
 func GuardIdentity(utf16 []byte) []byte { return guardIdentity(utf16, 0) }
 
 func guardIdentity(text []byte, level int) []byte {
-	toks, ends := allTokens(text)
-	w := rewriter{text: text}
+	s, w := newSyntax(text), rewriter{text: text}
 	inExpression := false
-	for i := range toks {
-		last := i
-		switch k := toks.kw(i); {
-		case k == kwCreate, k == kwAlter:
-			return nil
-		case toks[i].isStarter(), toks[i].is(';'):
-			inExpression = slices.Contains(takesExpressions, k)
-		case toks.isExecutedLiteral(i) && level < maxLevels:
-			w.replaceInLiteral(&toks[i], ends[i], func(sql []byte) []byte { return guardIdentity(sql, level+1) })
-		case !inExpression:
-		case k == kwScopeIdentity && toks.hasEmptyArguments(i):
-			last += 2
-			fallthrough
-		case k == kwLastIdentity:
-			from := ends[i] - len(toks[i].text)
-			w.replace(from, ends[last], guardBefore, text[from:ends[last]], guardAfter)
+	for t := &s.tok; s.next(); {
+		if level < maxLevels {
+			w.replaceInExecuted(&s, func(sql []byte) []byte { return guardIdentity(sql, level+1) })
 		}
+		switch from := t.offsetIn(text); {
+		case t.kw == kwCreate, t.kw == kwAlter:
+			return nil
+		case t.isStarter(), t.is(';'):
+			inExpression = t.kw.in(takesExpressions...)
+		case !inExpression, from < w.copied:
+		case t.kw == kwScopeIdentity && s.ahead(make(tokenList, 3)).hasEmptyArguments(0):
+			s.next()
+			s.next()
+			fallthrough
+		case t.kw == kwLastIdentity:
+			w.replace(from, s.lex.pos, guardBefore, text[from:s.lex.pos], guardAfter)
+		}
+	}
+	if !s.lex.isClear() {
+		return nil
 	}
 	return w.changed()
 }

@@ -17,6 +17,8 @@ func TestGuardIdentity(t *testing.T) {
 		"EXEC ('SELECT ''a'', {@@IDENTITY}') EXEC sp_executesql @stmt = N'SELECT {@@IDENTITY}', N'@a int', @@IDENTITY",
 		"p @@IDENTITY",
 		"EXEC ('SELECT @@IDENTITY') AT other",
+		"EXEC @r = db..[sp_executesql] N'SELECT {@@IDENTITY}' EXEC other.db..sp_executesql N'SELECT @@IDENTITY'",
+		"SELECT @@IDENTITY, 'unterminated",
 		"EXEC p 'SELECT @@IDENTITY'",
 		"SELECT @@IDENTITY CREATE TABLE t (n int DEFAULT @@IDENTITY)",
 		"EXEC ('CREATE VIEW v AS SELECT @@IDENTITY AS n')",

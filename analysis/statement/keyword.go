@@ -98,14 +98,14 @@ const (
 	kwTry
 	kwValues
 	kwView
-	kwWith
+	kwWith // the first of canStartStatement
 	kwAdd
 	kwDisable
 	kwEnable
 	kwGet
 	kwMove
 	kwReceive
-	kwSend
+	kwSend // the last of canStartStatement
 	kwExists
 	kwIs
 	kwNot
@@ -143,45 +143,51 @@ var keywordWords = map[string]keyword{
 	"SCOPE_IDENTITY": kwScopeIdentity, "@@FETCH_STATUS": kwLastFetch, "@@CURSOR_ROWS": kwLastCursor, "RAND": kwRand,
 }
 
+// wordKey packs the last keyLength characters of an ASCII word, in upper case. It identifies a shorter word.
+type wordKey uint64
+
 const (
-	hashSeed  = 2166136261
-	hashPrime = 16777619
-	hashSize  = 1024
+	keyLength = 9
+	hashBits  = 12
 )
 
-// hashWord returns the hash that the lexer computes for an ASCII word, in any case.
-func hashWord(word string) uint32 {
-	h := uint32(hashSeed)
+func (k wordKey) with(upperCase byte) wordKey { return k<<7 | wordKey(upperCase) }
+
+func (k wordKey) hash() uint64 { return uint64(k) * 0x9E3779B97F4A7C15 >> (64 - hashBits) }
+
+// keyOf returns the key that the lexer computes for a word.
+func keyOf(word string) (k wordKey) {
 	for i := range len(word) {
-		h = (h ^ uint32(upper[word[i]])) * hashPrime
+		k = k.with(upper[word[i]])
 	}
-	return h
+	return k
 }
 
 type keywordEntry struct {
-	hash uint32
+	key  wordKey
 	kw   keyword
 	word string
 }
 
+const keywordSlots = 1024
+
 // keywordTable is an open-addressing hash table of keywordWords.
-var keywordTable = func() (t [hashSize]keywordEntry) {
+var keywordTable = func() (t [keywordSlots]keywordEntry) {
 	for w, k := range keywordWords {
-		h := hashWord(w)
-		at := h % hashSize
+		at := keyOf(w).hash() % keywordSlots
 		for t[at].kw != noKeyword {
-			at = (at + 1) % hashSize
+			at = (at + 1) % keywordSlots
 		}
-		t[at] = keywordEntry{h, k, w}
+		t[at] = keywordEntry{keyOf(w), k, w}
 	}
 	return t
 }()
 
-// lookup returns the keyword of an ASCII word with hash h, or noKeyword.
-func lookup(h uint32, text []byte) keyword {
-	for at := h % hashSize; keywordTable[at].kw != noKeyword; at = (at + 1) % hashSize {
+// lookup returns the keyword of an ASCII word, or noKeyword.
+func lookup(key wordKey, text []byte) keyword {
+	for at := key.hash() % keywordSlots; keywordTable[at].kw != noKeyword; at = (at + 1) % keywordSlots {
 		e := &keywordTable[at]
-		if e.hash == h && equalsWord(text, e.word) {
+		if e.key == key && (len(text) < 2*keyLength || equalsWord(text, e.word)) {
 			return e.kw
 		}
 	}

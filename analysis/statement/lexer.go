@@ -24,10 +24,10 @@ const (
 type token struct {
 	kind       kind
 	kw         keyword // set for keywords and for functions such as @@ROWCOUNT
-	punct      byte
-	doubled    bool // the delimiter occurs doubled inside text
-	unicode    bool // N'...'
-	incomplete bool // the text field holds only a part of the token, or nothing
+	punct      byte    // 0 unless kind is tokPunct
+	doubled    bool    // the delimiter occurs doubled inside text
+	unicode    bool    // N'...'
+	incomplete bool    // the text field holds only a part of the token, or nothing
 	origin     origin
 	starts     boundary // set by syntax
 	text       []byte
@@ -38,10 +38,8 @@ type token struct {
 type mode uint8
 
 const (
-	modeNone mode = iota
-	modeString
-	modeDouble
-	modeBracket
+	modeNone   mode = iota
+	modeQuoted      // a string or a delimited name
 	modeLine
 	modeComment
 	modeWord
@@ -51,11 +49,12 @@ const (
 // and tokens that are too long to keep are skipped incrementally (mode). Any
 // other unfinished token is read again from its start when more text arrives.
 type lexer struct {
-	b     []byte // the input; its length is even
-	pos   int
-	final bool // b is the last part of the text
-	mode  mode
-	depth int // nesting of block comments
+	b      []byte // the input; its length is even
+	pos    int
+	final  bool // b is the last part of the text
+	mode   mode
+	closer byte // the delimiter that ends modeQuoted
+	depth  int  // nesting of block comments
 	// maxRetryBytes is the maximum size, in bytes, of an unfinished token that is read again when
 	// more text arrives.
 	maxRetryBytes int
@@ -65,14 +64,20 @@ type lexer struct {
 	unterminated bool
 	// ambiguous means that servers may read some of the text in different ways.
 	ambiguous bool
-	// ordinary means that the latest token is a word that begins with a letter, and is neither a keyword nor among
-	// frequentLookups. Most names are.
-	ordinary bool
+	// unlisted means that the latest token is a word that begins with a letter, and is not among frequentLookups.
+	unlisted bool
 }
+
+// newLexer returns a lexer for a whole text.
+func newLexer(text []byte) lexer { return lexer{b: text[:len(text)&^1], final: true} }
+
+// isClear is Scanner.Clear.
+func (l *lexer) isClear() bool { return !l.unterminated && !l.ambiguous }
 
 // next reads a token. On tokCut, pos is the offset from which to read it again.
 func (l *lexer) next(t *token) {
-	*t, l.ordinary = token{}, false
+	*t = token{}
+	l.unlisted = false
 	if l.mode != modeNone && !l.resume(t) {
 		return
 	}
@@ -171,14 +176,11 @@ func (l *lexer) punct(t *token, c byte) bool {
 
 // quoted reads a string or a delimited name whose opening mark is at i.
 func (l *lexer) quoted(t *token, i int) {
-	m, k, end := modeString, tokString, byte('\'')
-	switch l.b[i] {
+	k, end := tokString, l.b[i]
+	switch end {
 	case '"':
-		m = modeDouble
 		k = tokDouble
-		end = '"'
 	case '[':
-		m = modeBracket
 		k = tokBracket
 		end = ']'
 	}
@@ -195,7 +197,8 @@ func (l *lexer) quoted(t *token, i int) {
 		if l.final {
 			l.unterminated = true
 		} else {
-			l.mode = m
+			l.mode = modeQuoted
+			l.closer = end
 			l.skippedFrom = start
 		}
 		t.kind, t.incomplete = k, true
@@ -254,13 +257,7 @@ func (l *lexer) resume(t *token) bool {
 			return false
 		}
 	default:
-		end := byte('\'')
-		if l.mode == modeDouble {
-			end = '"'
-		} else if l.mode == modeBracket {
-			end = ']'
-		}
-		stop, after, _ := findClosingDelimiter(l.b, l.pos, end, l.final)
+		stop, after, _ := findClosingDelimiter(l.b, l.pos, l.closer, l.final)
 		if after < 0 {
 			l.pos = stop
 			t.kind = tokCut
@@ -348,7 +345,7 @@ func isASCIILetter(c byte) bool { return upper[c]-'A' <= 'Z'-'A' }
 func (l *lexer) word(t *token) {
 	b, i := l.b, l.pos
 	start := i
-	h := uint32(hashSeed)
+	var key wordKey
 	plain := true
 	for i+1 < len(b) {
 		c := b[i]
@@ -364,7 +361,7 @@ func (l *lexer) word(t *token) {
 		if u == 0 {
 			break
 		}
-		h = (h ^ uint32(u)) * hashPrime
+		key = key.with(u)
 		i += 2
 	}
 	if i+1 >= len(b) && !l.final {
@@ -379,7 +376,7 @@ func (l *lexer) word(t *token) {
 	l.pos = i
 	t.kind, t.text = tokWord, b[start:i]
 	if plain {
-		t.kw = lookup(h, t.text)
-		l.ordinary = t.kw == noKeyword && isASCIILetter(b[start]) && !frequentLookups.mayHave(h)
+		t.kw = lookup(key, t.text)
+		l.unlisted = isASCIILetter(b[start]) && !frequentLookups[key.hash()]
 	}
 }

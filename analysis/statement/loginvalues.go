@@ -28,25 +28,13 @@ var LoginValueCalls = []string{
 	"original_db_name(", "original_db_name (",
 }
 
-var loginFunctions = [...]struct {
-	name  string
-	value LoginValues
-}{
-	{"HOST_NAME", LoginHostName},
-	{"APP_NAME", LoginAppName},
-	{"PROGRAM_NAME", LoginAppName},
-	{"HOST_ID", LoginProcessID},
-	{"ORIGINAL_DB_NAME", LoginDatabase},
-}
+var loginFunctions = newWordTable(map[LoginValues]string{
+	LoginHostName: "HOST_NAME", LoginAppName: "APP_NAME PROGRAM_NAME", LoginProcessID: "HOST_ID", LoginDatabase: "ORIGINAL_DB_NAME",
+})
 
 // LoginValueOf returns the value that an element of LoginValueCalls stands for.
 func LoginValueOf(call string) LoginValues {
-	for _, f := range loginFunctions {
-		if strings.EqualFold(strings.TrimRight(call, " ("), f.name) {
-			return f.value
-		}
-	}
-	return 0
+	return loginFunctions.find(toUTF16(strings.TrimRight(call, " (")))
 }
 
 // LoginValues returns the values that the request, or code that it runs, uses.
@@ -103,20 +91,11 @@ func (n *Names) Foreseen() Foreseen {
 	return Foreseen{n.foreseen.ForTransaction | n.loginValues, n.foreseen.ForPin | n.loginValues}
 }
 
-func loginValueNamed(function []byte) LoginValues {
-	for i := range loginFunctions {
-		if f := &loginFunctions[i]; equalsWord(function, f.name) {
-			return f.value
-		}
-	}
-	return 0
-}
-
 // calledLoginValue returns the value of the function that the current token calls, if it is among loginFunctions.
 // Without parentheses, such a name is a column.
 func calledLoginValue(at *syntax) LoginValues {
 	if n := at.called(); n != nil && n.bare {
-		return loginValueNamed(n.last())
+		return loginFunctions.find(n.last())
 	}
 	return 0
 }

@@ -16,7 +16,7 @@ type longLiteral struct {
 func (r *reader) beginLongLiteral() {
 	from := r.lex.skippedFrom
 	r.lex.skippedFrom = 0
-	inString := from != 0 && r.lex.mode != modeBracket
+	inString := from != 0 && r.lex.closer != ']'
 	if !inString || r.stmt != kwExec || r.truncated || r.level+1 >= maxLevels {
 		return
 	}
@@ -25,7 +25,7 @@ func (r *reader) beginLongLiteral() {
 		return
 	}
 	r.callee = callee
-	r.longLiteral = &longLiteral{inner: r.newInnerReader(), statementNumber: r.statements, quote: r.lex.b[from-2]}
+	r.longLiteral = &longLiteral{inner: r.newInnerReader(), statementNumber: r.statements, quote: r.lex.closer}
 	r.longLiteral.read(r.lex.b[from:], false)
 }
 

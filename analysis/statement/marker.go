@@ -28,7 +28,6 @@ type markerScan struct {
 	expression   []byte
 	toks         tokenList
 	syntax       syntax // at the token that take has
-	ends         []int
 	level        int
 	runs         bool // a statement has begun that certainly sets @@ERROR
 	hasCursor    bool // a query may be a part of a declaration
@@ -38,7 +37,7 @@ type markerScan struct {
 
 func replaceMarker(text, expression []byte, level int) (out []byte, ok bool) {
 	s := markerScan{rewriter: rewriter{text: text}, syntax: newSyntax(text), expression: expression, level: level}
-	s.toks, s.ends = allTokens(text)
+	s.toks, _ = allTokens(text)
 	if s.toks == nil || level == maxLevels || s.toks.startsWithBareCall() && !s.call(0) {
 		return nil, false
 	}
@@ -90,7 +89,7 @@ func (s *markerScan) replaceRead(at int) bool {
 	default:
 		return false
 	}
-	s.replace(s.ends[at]-len(s.toks[at].text), s.ends[at], s.expression)
+	s.replace(s.toks[at].offsetIn(s.text), s.syntax.lex.pos, s.expression)
 	return true
 }
 
@@ -114,7 +113,7 @@ func (s *markerScan) call(at int) bool {
 	}
 	ok := toks.isWholeString(literal)
 	if ok {
-		s.replaceInLiteral(&toks[literal], s.ends[literal], func(sql []byte) (out []byte) {
+		s.replaceInLiteral(&toks[literal], func(sql []byte) (out []byte) {
 			out, ok = replaceMarker(sql, s.expression, s.level+1)
 			return out
 		})

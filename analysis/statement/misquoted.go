@@ -8,23 +8,31 @@ import "strings"
 
 // displayLexer reads a text that operators will see. If its quotes may be wrong, it ends after the first quoted token.
 type displayLexer struct {
-	lexer
+	Scanner
+	isValue bool
+	spaced  bool // white space or a comment precedes the token
+	call    callPart
 	checked bool
 }
 
 func newDisplayLexer(text []byte) displayLexer {
-	return displayLexer{lexer: lexer{b: text[:min(len(text), ShapeReads)&^1], final: true}}
+	return displayLexer{Scanner: NewScanner(text[:min(len(text), ShapeReads)])}
 }
 
-func (l *displayLexer) next(t *token) {
-	l.lexer.next(t)
-	if l.checked || t.kind != tokString && t.kind != tokDouble {
-		return
+func (l *displayLexer) next() bool {
+	before := l.At()
+	if !l.Next() {
+		return false
 	}
-	l.checked = true
-	if mayBeMisquoted(l.b) {
-		l.b = l.b[:l.pos]
+	l.isValue = l.call.value(&l.tok, before == 0)
+	l.spaced = before > 0 && l.At()-tokenSize(&l.tok) > before
+	if !l.checked && l.tok.isText() {
+		l.checked = true
+		if mayBeMisquoted(l.lex.b) {
+			l.lex.b = l.lex.b[:l.At()]
+		}
 	}
+	return true
 }
 
 // The words that valid SQL commonly has next to a string. Any statement may also follow one.
@@ -38,22 +46,15 @@ AND OR NOT LIKE ESCAPE BETWEEN IN IS NULL COLLATE AT WHEN THEN ASC DESC JOIN INN
 // mayBeMisquoted reports whether a quote is unmatched, or a quoted token has an unusual neighbor. The result must not
 // depend on the content of literals, because texts that differ only in those share a cached shape.
 func mayBeMisquoted(text []byte) bool {
-	l := lexer{b: text, final: true}
-	var (
-		t     token
-		check quoteCheck
-	)
-	for {
-		before := l.pos
-		l.next(&t)
-		if t.kind == tokEnd {
-			return l.unterminated
-		}
-		if !check.accepts(&t, l.pos-tokenSize(&t) == before) {
+	var check quoteCheck
+	s := NewScanner(text)
+	for before := 0; s.Next(); before = s.At() {
+		if !check.accepts(&s.tok, s.At()-tokenSize(&s.tok) == before) {
 			return true
 		}
-		check.step(&t, before == 0)
+		check.step(&s.tok, before == 0)
 	}
+	return s.lex.unterminated
 }
 
 // quoteCheck is the context in which mayBeMisquoted checks a token.

@@ -3,6 +3,7 @@ package statement
 import (
 	"strings"
 
+	"sluice.internal/sluice.git/analysis/utf16word"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -21,11 +22,19 @@ func (t *token) startsName() bool { return t.isName() || t.is('.') }
 // isText reports whether a token can be a string.
 func (t *token) isText() bool { return t.kind == tokString || t.kind == tokDouble }
 
-func (t *token) is(punct byte) bool { return t.kind == tokPunct && t.punct == punct }
+func (t *token) is(punct byte) bool { return t.punct == punct }
 
 // isMark reports whether a token is one of the punctuation marks.
 func (t *token) isMark(marks string) bool {
 	return t.kind == tokPunct && strings.IndexByte(marks, t.punct) >= 0
+}
+
+// isVariable reports whether a token is the variable, in any case. It allocates nothing for ASCII names.
+func (t *token) isVariable(name string) bool {
+	if t.kind == tokVar && isPlainASCII(t.text) && isASCII(name) {
+		return equalsWord(t.text, name)
+	}
+	return t.kind == tokVar && equalFold(t.value(), name)
 }
 
 // isWholeText is isText for a token whose text was kept.
@@ -94,18 +103,8 @@ func (t *token) valueOr(known string) string {
 	return known
 }
 
-// hasPrefix reports whether a name or string begins with the ASCII prefix s.
-func (t *token) hasPrefix(s string) bool {
-	if len(t.text) < 2*len(s) {
-		return false
-	}
-	for i := range len(s) {
-		if t.text[2*i] != s[i] || t.text[2*i+1] != 0 {
-			return false
-		}
-	}
-	return true
-}
+// hasPrefix reports whether a name or string begins with the ASCII prefix s, in any case.
+func (t *token) hasPrefix(s string) bool { return utf16word.HasPrefix(t.text, s) }
 
 // truncateName truncates a name to maxName.
 func truncateName(s string) string {
@@ -164,47 +163,43 @@ func parseName(toks []token) (n name) {
 	return n
 }
 
-// lexInto fills toks with the first tokens of a text, and returns their number.
-func lexInto(toks []token, text []byte) int {
-	l := lexer{b: text, final: true}
-	return l.fill(toks)
-}
-
-// fill is lexInto for the rest of a whole text.
-func (l *lexer) fill(toks []token) int {
+// fill reads as many tokens of a whole text as fit in toks, and returns them.
+func (l *lexer) fill(toks tokenList) tokenList {
 	for n := range toks {
 		l.next(&toks[n])
 		if toks[n].kind == tokEnd {
-			return n
+			return toks[:n]
 		}
 	}
-	return len(toks)
+	return toks
+}
+
+// maxNameTokens suffice for a multi-part name and the number of a procedure.
+const maxNameTokens = 12
+
+// lexName reads the name at the start of a text into buf. rest are the further tokens that fit.
+func lexName(buf *[maxNameTokens]token, text []byte) (n name, rest []token) {
+	l := newLexer(text)
+	toks := l.fill(buf[:])
+	n = parseName(toks)
+	return n, toks[n.size:]
+}
+
+// appendRest appends the remaining tokens of a whole text.
+func (l lexer) appendRest(toks []token) []token {
+	var t token
+	for l.next(&t); t.kind > tokCut; l.next(&t) {
+		toks = append(toks, t)
+	}
+	return toks
 }
 
 // lastPart returns the last part of a procedure name in an RPC request, such
 // as [db].dbo.[name];1.
 func lastPart(s string) string {
-	b := tds.AppendUTF16(make([]byte, 0, 2*len(s)), s)
-	var toks [12]token
-	nm := parseName(toks[:lexInto(toks[:], b)])
+	nm, _ := lexName(new([maxNameTokens]token), tds.AppendUTF16(make([]byte, 0, 2*len(s)), s))
 	if t := nm.last(); t != nil {
 		return t.value()
 	}
 	return s
-}
-
-// cursorName returns the pin name for an API cursor.
-func cursorName(handle int32) string {
-	if handle == 0 {
-		return "API cursor"
-	}
-	return "API cursor " + itoa(int64(handle))
-}
-
-// preparedCursorName returns the pin name for a prepared API cursor.
-func preparedCursorName(handle int32) string {
-	if handle == 0 {
-		return "prepared cursor"
-	}
-	return "prepared cursor " + itoa(int64(handle))
 }

@@ -86,6 +86,8 @@ func (n *Names) has(name []byte) bool {
 // Size is the approximate memory that the names hold, in bytes.
 func (n *Names) Size() int { return 128 + 16*(len(n.objects)+len(n.backendUses)) }
 
+const hashSeed, hashPrime = 2166136261, 16777619 // FNV-1a
+
 // foldedHash hashes a name. It ignores case and trailing spaces, and optionally accents. It treats
 // all other non-ASCII characters as equal.
 func foldedHash(name []byte, ignoreAccents bool) uint32 {

@@ -13,9 +13,9 @@ type objectPosition struct {
 
 // step consumes the current token, and reports whether it is in such a place.
 func (p *objectPosition) step(at *syntax) bool {
-	if at.link == outsideName {
+	if k := at.tok.kw; at.link == outsideName {
 		p.isFirst = !p.begun
-		p.inCall = at.tok.kw.in(kwExec, kwCall) || p.inCall && at.tok.kw != kwSelect && !startsWrite(at.tok.kw)
+		p.inCall = k == kwExec || k == kwCall || p.inCall && k != kwSelect && !startsWrite(k)
 	}
 	p.isFirst, p.begun = p.isFirst || !p.begun, true
 	isTable := at.position != elsewhere && !at.reserved

@@ -7,22 +7,21 @@ import (
 
 // OnlySetsOptions reports whether a whole text has no statements but USE and SET of options.
 func OnlySetsOptions(utf16 []byte) bool {
-	l := lexer{b: utf16[:len(utf16)&^1], final: true}
+	s := NewScanner(utf16)
 	found, inStatement := false, false
-	var t token
-	for l.next(&t); t.kind > tokCut; l.next(&t) {
-		switch {
+	for s.Next() {
+		switch t := &s.tok; {
 		case t.kw == kwSet, t.kw == kwUse:
 			found, inStatement = true, true
 		case t.is(';'):
 			inStatement = false
 		case !inStatement, t.kind == tokVar, t.isStarter():
 			return false
-		case t.kind == tokPunct && !t.is(',') && !t.is('-') && !t.is('.'):
+		case t.kind == tokPunct && !t.isMark(",-."):
 			return false
 		}
 	}
-	return found && !l.unterminated && !l.ambiguous
+	return found && s.Clear()
 }
 
 // NetChanges returns the options whose values after the request differ from those before it. base holds the settings

@@ -90,8 +90,8 @@ func (c nameCalls) replace(text []byte, level int) []byte {
 		case value != 0 && !s.atTable():
 			from, to := ends[i]-len(t.text), ends[i+2]
 			w.replace(from, to, c.with(text[from:to], value, level))
-		case toks.isExecutedLiteral(i):
-			w.replaceInLiteral(t, ends[i], func(sql []byte) []byte { return c.replace(sql, level+1) })
+		default:
+			w.replaceInExecuted(&s, func(sql []byte) []byte { return c.replace(sql, level+1) })
 		}
 	}
 	return w.changed()
@@ -102,33 +102,7 @@ func (toks tokenList) calledName(i int) LoginValues {
 	if i == 0 || toks[i].kind != tokWord || toks.is(i-1, '.') || !toks.hasEmptyArguments(i) {
 		return 0
 	}
-	return loginValueNamed(toks[i].text) & LoginNames
-}
-
-// isExecutedLiteral reports whether the token at index i is the whole text of EXEC (...) or sp_executesql.
-func (toks tokenList) isExecutedLiteral(i int) bool {
-	if i == 0 || !toks.isWholeString(i) {
-		return false
-	}
-	if i >= 2 && toks[i-2].kw == kwExec && toks[i-1].is('(') {
-		return toks.enclosesLocalText(i)
-	}
-	name := i - 1
-	if i >= 3 && toks.isAssignment(i-2) {
-		name = i - 3
-	}
-	const dotsOfRemoteName = 3
-	return toks[name].isName() && equalsWord(toks[name].text, "SP_EXECUTESQL") && toks.dotsBefore(name) < dotsOfRemoteName
-}
-
-// dotsBefore counts the dots of the multi-part name that ends at index i.
-func (toks tokenList) dotsBefore(i int) (dots int) {
-	for i--; i >= 0 && (toks[i].is('.') || toks[i+1].is('.') && toks[i].isName()); i-- {
-		if toks[i].is('.') {
-			dots++
-		}
-	}
-	return dots
+	return loginFunctions.find(toks[i].text) & LoginNames
 }
 
 // mayBeDefinition reports whether the text may be a definition that extends to its end, such as that of a procedure.

@@ -8,16 +8,19 @@ import (
 // The server converts each parameter of sp_executesql from its wire type to its declared
 // type. That conversion may round, truncate or pad the value.
 
+// afterParameter returns a lexer for what follows a parameter's name in a declaration. That is nothing if it is missing.
+func afterParameter(declaration []byte, name string) lexer {
+	s := NewScanner(declaration)
+	for s.Next() && !s.tok.isVariable(name) {
+	}
+	return s.lex
+}
+
 // declaredType returns the type of a parameter in a declaration such as
 // @a int, @b decimal(5, 2) OUTPUT, in lower case and without spaces; "" if it has none.
 func declaredType(declaration []byte, name string) string {
-	l := lexer{b: declaration[:len(declaration)&^1], final: true}
+	l := afterParameter(declaration, name)
 	var t token
-	for l.next(&t); t.kind != tokVar || !equalFold(t.value(), name); l.next(&t) {
-		if t.kind <= tokCut {
-			return ""
-		}
-	}
 	l.next(&t)
 	if t.kw == kwAs {
 		l.next(&t)
@@ -94,24 +97,15 @@ func (t *token) binarySize() int { return (len(t.text)/2 - len("0x")) / 2 }
 // declaredParamName returns the name of parameter i of a declaration such as
 // @a int, @b decimal(5, 2) OUTPUT.
 func declaredParamName(text []byte, i int) []byte {
-	l := lexer{b: text, final: true}
-	var t token
-	depth, begins := 0, true
-	for l.next(&t); t.kind > tokCut; l.next(&t) {
-		switch {
-		case t.is('('):
-			depth++
-		case t.is(')'):
-			depth--
-		case t.is(',') && depth == 0:
+	begins := true
+	for s := newSyntax(text); s.next(); {
+		if begins && i == 0 && s.tok.kind == tokVar {
+			return s.tok.text
+		}
+		begins = s.tok.is(',') && s.depth == 0
+		if begins {
 			i--
-			begins = true
-			continue
 		}
-		if begins && i == 0 && t.kind == tokVar {
-			return t.text
-		}
-		begins = false
 	}
 	return nil
 }
@@ -119,20 +113,17 @@ func declaredParamName(text []byte, i int) []byte {
 // declaredPosition returns the position of a parameter in a declaration. It returns -1 if the
 // parameter is missing, or if another one differs from it only in case.
 func declaredPosition(declaration []byte, name string) int {
-	l := lexer{b: declaration[:len(declaration)&^1], final: true}
-	var t token
 	position, n := -1, 0
-	for l.next(&t); t.kind > tokCut; l.next(&t) {
-		if t.kind != tokVar {
-			continue
-		}
-		if equalFold(t.value(), name) {
+	for s := NewScanner(declaration); s.Next(); {
+		if s.tok.isVariable(name) {
 			if position >= 0 {
 				return -1
 			}
 			position = n
 		}
-		n++
+		if s.tok.kind == tokVar {
+			n++
+		}
 	}
 	return position
 }

@@ -62,35 +62,39 @@ func FootprintOf(definition string, procedure bool) readonly.Footprint {
 // FootprintAndUndoOf is FootprintOf, and also returns the definition's Undo. A trigger counts as a procedure.
 func FootprintAndUndoOf(definition string, procedure bool) (readonly.Footprint, Undo) {
 	var r reader
-	r.beginStored(Judge{}.ForUndo())
-	r.lex.b = toUTF16(definition)
-	r.lex.final = true
 	if procedure {
-		r.skipModuleHeader()
-		r.v.reads.Impersonates = impersonates(r.lex.b[:r.lex.pos])
-		r.text = r.lex.b[r.lex.pos:]
+		r.beginStored(Judge{}.ForUndo(), definition)
+		r.v.reads.Impersonates = impersonates(r.skipModuleHeader())
 		r.run()
 		r.end()
 		undo := UndoOf(&r.v)
 		return r.v.reads.Footprint, undo
 	}
-	r.v.reads.Impersonates = impersonates(r.lex.b)
+	r.begin(Judge{FullFootprint: true}, Settings{}, true, 0) // a text without writes needs no search for targets
+	r.isModule = true
+	r.lex = newLexer(toUTF16(definition))
 	for t := &r.tok; r.nextInDefinition(); {
 		if r.prev == kwExec && t.kw != kwAs { // a function may call an extended procedure
 			r.v.reads.Note(readonly.UnreadableCode)
 		}
+		r.reads.followImpersonation(&r.scope, t)
 		r.reads.followQuery(&r.scope, t)
 		r.tempdb.step(&r.scope, t)
 	}
 	r.reads.endReads(&r.scope, true)
-	undo := UndoOf(&r.v)
-	return r.v.reads.Footprint, undo
+	return r.v.reads.Footprint, Undo{Irreversible: !r.v.FullFootprint() || r.v.reads.Irreversible}
+}
+
+func (p *readScan) followImpersonation(sc *scope, t *token) {
+	if p.impersonation.step(t, sc.prev) {
+		sc.v.reads.Impersonates = true
+	}
 }
 
 // followReads checks a token for obstacles, after the reader has handled it.
 func (p *readScan) followReads(sc *scope, t *token) {
-	if sc.isModule && p.impersonation.step(t, sc.prev) {
-		sc.v.reads.Impersonates = true
+	if sc.isModule {
+		p.followImpersonation(sc, t)
 	}
 	if sc.v.reads.Settled() {
 		return
@@ -107,7 +111,7 @@ func (p *readScan) followReads(sc *scope, t *token) {
 	}
 	if o := p.statements.step(t, sc.prev, sc.stmt == kwExec); o == readonly.OtherStatement && undo.usesOwnCursor(t) {
 		sc.v.reads.NoteReversible(o)
-	} else {
+	} else if o != readonly.None {
 		sc.v.reads.Note(o)
 	}
 	p.followQuery(sc, t)
@@ -116,7 +120,7 @@ func (p *readScan) followReads(sc *scope, t *token) {
 func (p *readScan) followQuery(sc *scope, t *token) {
 	if o := p.queries.step(t, sc.prev, sc.depth); o == readonly.SessionID && sc.isModule {
 		sc.v.reads.Hazards |= readonly.ReadsSPID // clients with different settings share the footprint
-	} else {
+	} else if o != readonly.None {
 		sc.v.reads.Note(o)
 	}
 }
@@ -128,7 +132,7 @@ func (p *readScan) endReads(sc *scope, balanced bool) {
 	}
 	sc.v.reads.Note(p.statements.end())
 	sc.v.reads.Hazards |= p.transactionHazards(sc, balanced)
-	if !sc.fragment && (sc.malformed || sc.lex.unterminated || sc.lex.ambiguous) { // a fragment of dynamic SQL already counts as unreadable code
+	if !sc.fragment && (sc.malformed || !sc.lex.isClear()) { // a fragment of dynamic SQL already counts as unreadable code
 		sc.v.reads.NoteGap(readonly.OtherStatement)
 	}
 	sc.v.reads.finish(&sc.j)

@@ -39,10 +39,8 @@ func traitsOf(name string, schema []byte) procedureTraits {
 
 // traitsOfQualifiedName is traitsOf for a name in a string, such as [sys].sp_tables.
 func traitsOfQualifiedName(text string) procedureTraits {
-	var toks [12]token
-	n := lexInto(toks[:], toUTF16(text))
-	parsed := parseName(toks[:n])
-	if parsed.last() == nil || parsed.n > 3 || parsed.size != n {
+	parsed, rest := lexName(new([maxNameTokens]token), toUTF16(text))
+	if parsed.last() == nil || parsed.n > 3 || len(rest) > 0 {
 		return procedureTraits{}
 	}
 	return traitsOf(parsed.last().value(), parsed.objectName().Schema)

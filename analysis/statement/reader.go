@@ -55,11 +55,15 @@ type savedReader struct {
 	readerState
 }
 
-// begin resets r for a new text.
-func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
+// clear makes a used reader ready for begin.
+func (r *reader) clear() {
 	r.scopeState = scopeState{}
 	r.controlFlow = controlFlow{}
 	r.readerState = readerState{}
+}
+
+// begin prepares a new or cleared reader for a text.
+func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
 	r.j = j
 	r.nested = nested
 	r.level = level

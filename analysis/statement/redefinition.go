@@ -109,11 +109,7 @@ func (s *redefinitions) noteRename(sc *scope, args []argument) {
 	sc.v.Effects |= replacesProcedure
 	var toks []token
 	if old != nil && old.value.isText() && !old.value.incomplete && len(sc.callee.Database) == 0 {
-		l := lexer{b: tds.AppendUTF16(nil, old.value.value()), final: true}
-		var t token
-		for l.next(&t); t.kind > tokCut; l.next(&t) {
-			toks = append(toks, t)
-		}
+		toks = newLexer(toUTF16(old.value.value())).appendRest(nil)
 	}
 	s.noteAlias(sc, noKeyword, toks)
 }

@@ -16,11 +16,30 @@ func (w *rewriter) replace(from, to int, with ...[]byte) {
 	w.copied = to
 }
 
-// replaceInLiteral rewrites the dynamic SQL in a string that ends at the given offset, unless rewrite returns nil.
-func (w *rewriter) replaceInLiteral(t *token, end int, rewrite func(sql []byte) []byte) {
-	const quoteBytes = 2
+// replaceInLiteral rewrites the dynamic SQL in a string, unless rewrite returns nil.
+func (w *rewriter) replaceInLiteral(t *token, rewrite func(sql []byte) []byte) {
 	if sql := rewrite(replaceUnits(t.text, `''`, `'`)); sql != nil {
-		w.replace(end-quoteBytes-len(t.text), end-quoteBytes, replaceUnits(sql, `'`, `''`))
+		from := t.offsetIn(w.text)
+		w.replace(from, from+len(t.text), replaceUnits(sql, `'`, `''`))
+	}
+}
+
+// replaceInExecuted is replaceInLiteral for the whole text of an EXEC (...) or a local sp_executesql, if the current
+// token begins the arguments of such a call.
+func (w *rewriter) replaceInExecuted(s *syntax, rewrite func(sql []byte) []byte) {
+	inParentheses := s.prev == kwExec && s.tok.is('(')
+	isCall := s.nameEnded && !s.name.isRemote() && equalsWord(s.name.last(), "SP_EXECUTESQL")
+	if !inParentheses && !isCall {
+		return
+	}
+	toks, at := s.ahead(make(tokenList, 4)), 0
+	if inParentheses {
+		at = 1
+	} else if toks.isAssignment(0) {
+		at = 2
+	}
+	if toks.isWholeString(at) && (!inParentheses || toks.enclosesLocalText(at)) {
+		w.replaceInLiteral(&toks[at], rewrite)
 	}
 }
 

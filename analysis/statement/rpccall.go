@@ -77,9 +77,7 @@ func (c *rpc) beginCall(h *tds.RPCScan) {
 
 // resolveProcedure identifies the called procedure from a name such as [db].dbo.[p];1.
 func (c *rpc) resolveProcedure(text []byte) {
-	var toks [12]token
-	n := lexInto(toks[:], text)
-	parsed := parseName(toks[:n])
+	parsed, rest := lexName(new([maxNameTokens]token), text)
 	c.outer.callee = parsed.objectName()
 	noteTempdbCall(&c.outer.scope, c.outer.callee)
 	switch t := parsed.last(); {
@@ -88,7 +86,7 @@ func (c *rpc) resolveProcedure(text []byte) {
 	case parsed.n == 4:
 		noteRemoteCall(&c.outer.scope)
 		c.outer.noteUnseenCode("linked server")
-	case isNumberedProcedure(&c.outer.scope, t, toks[parsed.size:n]):
+	case isNumberedProcedure(&c.outer.scope, t, rest):
 		c.outer.noteUnseenCode("a numbered procedure")
 	case !t.isSystem():
 		c.outer.userProcedure(t)
@@ -133,7 +131,7 @@ func (c *rpc) endCall() {
 	case procPrepare:
 		r.v.Effects |= Handles
 		if q.name == "sp_cursorprepare" {
-			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursorName(0)})
+			r.addEvent(event{kind: pinMade, reason: Prepared, name: handleName(Prepared, 0)})
 		}
 	case procHandle:
 		r.v.Effects |= Handles // the call has only a handle; the statement's text is analyzed separately
@@ -146,7 +144,7 @@ func (c *rpc) endCall() {
 		}
 		r.addEvent(event{kind: pinMade, reason: Cursor, name: cursorName(0)})
 		if q.name == "sp_cursorprepexec" {
-			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursorName(0)})
+			r.addEvent(event{kind: pinMade, reason: Prepared, name: handleName(Prepared, 0)})
 		}
 	case procMetadataCursor:
 		r.v.Effects |= OpensCursor

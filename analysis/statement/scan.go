@@ -43,10 +43,12 @@ func (c *Scan) Restart(k Kind, s Settings) {
 	c.kind, c.done = k, false
 	c.head, c.textParts.carry = c.head[:0], c.textParts.carry[:0]
 	if k == RPCBody {
+		c.rpc.outer.clear()
 		c.rpc.begin(c.j, s)
 		c.walk.Reset(c.j.Version, false)
 		return
 	}
+	c.r.clear()
 	c.r.begin(c.j, s, k == ScopedText, 0)
 }
 

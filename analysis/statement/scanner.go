@@ -9,9 +9,7 @@ type Scanner struct {
 }
 
 // NewScanner returns a Scanner of text in UTF-16LE.
-func NewScanner(text []byte) Scanner {
-	return Scanner{lex: lexer{b: text[:len(text)&^1], final: true}}
-}
+func NewScanner(text []byte) Scanner { return Scanner{lex: newLexer(text)} }
 
 // Next reads the next token. It returns false at the end of the text.
 func (s *Scanner) Next() bool {
@@ -43,18 +41,18 @@ func (s *Scanner) Quoted() (inside []byte, at int) {
 
 // Name returns the token without its quotes if it is a name, else nil.
 func (s *Scanner) Name() []byte {
-	if s.tok.kind == tokWord || s.tok.kind == tokBracket || s.tok.kind == tokDouble {
+	if s.tok.isName() {
 		return s.tok.text
 	}
 	return nil
 }
 
 // Is reports whether the token is this punctuation mark.
-func (s *Scanner) Is(mark byte) bool { return s.tok.kind == tokPunct && s.tok.punct == mark }
+func (s *Scanner) Is(mark byte) bool { return s.tok.is(mark) }
 
 // At returns the offset just after the token.
 func (s *Scanner) At() int { return s.lex.pos }
 
 // Clear reports whether the text so far is unambiguous, and every string, name
 // and comment is terminated.
-func (s *Scanner) Clear() bool { return !s.lex.unterminated && !s.lex.ambiguous }
+func (s *Scanner) Clear() bool { return s.lex.isClear() }

@@ -40,7 +40,7 @@ func (f *scratchFilter) followWrites(sc *scope, t *token) bool {
 	if len(f.ownTables) > 0 && sc.stmt == kwCreate && t.isWord("CONSTRAINT") { // CREATE fails if another session uses the name
 		f.ownTables = nil
 	}
-	ok := f.followAlias(sc, t) && f.stepWrite(sc, t)
+	ok := (f.alias.name == nil || f.followAlias(sc, t)) && f.stepWrite(sc, t)
 	f.hasTable = f.hasTable || t.kw == kwTable
 	return ok
 }

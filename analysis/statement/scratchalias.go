@@ -13,11 +13,12 @@ type shadowFilter struct {
 }
 
 // step consumes a token. target means that it is the target of a write.
-func (f *shadowFilter) step(t *token, prev keyword, target, merging bool) {
+func (f *shadowFilter) step(at *syntax, target, merging bool) {
+	t := &at.tok
 	f.found = f.found || f.pending && !t.is('.') || mimicsScratch(t)
 	f.pending = !target && !f.nextIsNotAlias && t.isLocalTempTable()
-	f.hasWith = f.hasWith || prev == kwWith && t.isName()
-	f.nextIsNotAlias = t.kw == kwFrom || t.isWord("JOIN") || merging && t.isWord("USING") ||
+	f.hasWith = f.hasWith || at.prev == kwWith && t.isName()
+	f.nextIsNotAlias = t.kw == kwFrom || at.role == roleJoin || merging && at.role == roleUsing ||
 		t.is('.') || t.is('(') || t.is(',') && (!f.afterParen || !f.hasWith)
 	f.afterParen = t.is(')')
 }
@@ -75,12 +76,9 @@ func (f *scratchFilter) beginAlias(sc *scope, t *token) bool {
 	return true
 }
 
-// followAlias consumes a token. It returns false if the write's target may not be the alias of a scratch table.
+// followAlias consumes a token after beginAlias. It returns false if the write's target may not be the alias of a scratch table.
 func (f *scratchFilter) followAlias(sc *scope, t *token) bool {
 	a := &f.alias
-	if a.name == nil {
-		return true
-	}
 	if a.statementNumber != sc.statements {
 		ok := a.resolved()
 		*a = aliasTarget{}
@@ -101,7 +99,7 @@ func (f *scratchFilter) followAlias(sc *scope, t *token) bool {
 	case sc.depth > 0:
 	case t.isWord("DISTINCT"):
 		a.last = afterDistinct
-	case t.kw == kwFrom && last != afterDistinct, a.inFrom && (t.is(',') || t.isWord("JOIN")):
+	case t.kw == kwFrom && last != afterDistinct, a.inFrom && (t.is(',') || sc.role == roleJoin):
 		a.inFrom = true
 		a.last = beforeSource
 	case last == beforeSource && f.isScratch(t), last == afterScratch && t.kw == kwAs:

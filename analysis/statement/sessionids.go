@@ -32,7 +32,7 @@ func ReadSessionIDs(utf16 []byte) (ids SessionIDs) {
 			compared = expected && (!t.is(',') || ids.Highest > 0)
 		case !t.is('('):
 			ids.Others = ids.Others || compared && !isSPID(t)
-			takesID := !s.lex.ordinary && isSessionIDTaker(t)
+			takesID := isSessionIDTaker(t)
 			ids.System = ids.System || takesID
 			expected = takesID || isSessionColumn(t) || equalsWord(t.text, "REQUEST_SESSION_ID")
 			compared = false

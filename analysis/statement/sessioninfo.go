@@ -63,7 +63,7 @@ func (m *Module) SessionColumns() LoginValues { return m.sessionInfo.viaColumns(
 // dropTriggerLoginTimePin removes the pin for the login time if the header of the module's definition is a
 // trigger's. Audit triggers log that time, but the client never learns it.
 func (m *Module) dropTriggerLoginTimePin(header []byte) {
-	for s := NewScanner(header); s.Next(); {
+	for s := NewScanner(header); len(m.changes) > 0 && s.Next(); {
 		if s.tok.kw == kwTrigger {
 			m.changes = slices.DeleteFunc(m.changes, func(c change) bool { return c.stateKey == stateKey{SPID, loginTimePin} })
 			return

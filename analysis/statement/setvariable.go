@@ -35,7 +35,7 @@ func (p *optionStatements) variableValue(sc *scope, o Option, variable *token) s
 	var t, before, assigned token
 	for l.next(&t); t.kind > tokCut && (before.kw != kwSet || !equalsWord(t.text, optionNames[o])); l.next(&t) {
 		switch {
-		case t.is('=') && assigned.kind == tokVar && equalFold(assigned.value(), name):
+		case t.is('=') && assigned.isVariable(name):
 			if firstAssignment(text, l.pos, name) != neverAssigned {
 				return ""
 			}

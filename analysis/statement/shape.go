@@ -18,38 +18,27 @@ const (
 // normalized text before it is truncated for display, and is the same on every
 // node. A text whose quotes may be wrong ends at its first quoted token.
 func Shape(text []byte) (shown string, id uint64) {
-	l := newDisplayLexer(text)
-	var (
-		t    token
-		call callPart
-		out  []byte
-		list [2]int // output offsets of the last two tokens, if they are "?" and ","
-	)
-	for {
-		before := l.pos
-		l.next(&t)
-		if t.kind == tokEnd {
-			break
-		}
-		value := call.value(&t, len(out) == 0)
+	var out []byte
+	var list [2]int // output offsets of the last two tokens, if they are "?" and ","
+	for l := newDisplayLexer(text); l.next(); {
 		at := len(out)
-		if value && list[1] > list[0] { // a further literal in a list such as "?, ?"
+		if l.isValue && list[1] > list[0] { // a further literal in a list such as "?, ?"
 			out = append(out[:list[0]], "?\x00,\x00 \x00.\x00.\x00.\x00"...)
 			list[1] = 0
 			continue
 		}
-		if at > 0 && l.pos-tokenSize(&t) > before {
+		if l.spaced {
 			out = append(out, ' ', 0)
 		}
 		switch {
-		case value:
+		case l.isValue:
 			list = [2]int{len(out), 0}
-		case t.kind == tokPunct && t.punct == ',' && list[0] > 0:
+		case l.Is(',') && list[0] > 0:
 			list[1] = at
 		default:
 			list = [2]int{}
 		}
-		out = t.append(out, value)
+		out = l.tok.append(out, l.isValue)
 	}
 	s := tds.DecodeUTF16(out)
 	for _, rows := range []string{"(?, ...), (?, ...)", "(?, ...),(?, ...)", "(?), (?)", "(?),(?)"} {
@@ -81,19 +70,18 @@ func (a *callPart) value(t *token, first bool) bool {
 
 func (a *callPart) argument(t *token, first bool) bool {
 	word := t.kind == tokWord || t.kind == tokBracket
-	starts := t.isStarter()
 	switch {
-	case t.kind == tokWord && t.kw == kwExec:
+	case t.kw == kwExec:
 		*a = expectsName
-	case starts, t.kind == tokPunct && t.punct == ';':
+	case t.isStarter(), t.is(';'):
 		*a = noCall
 	case first && word && t.kw == noKeyword:
 		*a = afterName
 	case *a == expectsName && word:
 		*a = afterName
-	case *a == expectsName && t.kind == tokPunct && t.punct == '(': // EXEC (...) runs dynamic SQL
+	case *a == expectsName && t.is('('): // EXEC (...) runs dynamic SQL
 		*a = noCall
-	case *a == afterName && t.kind == tokPunct && t.punct == '.':
+	case *a == afterName && t.is('.'):
 		*a = expectsName
 	case *a == afterName, *a == inArguments:
 		*a = inArguments

@@ -167,12 +167,13 @@ func (u *spidUse) step(at *syntax, t *token, stored bool) {
 
 // canSkip reports whether a token only separates the ones around it, as most do.
 func (u *spidUse) canSkip(at *syntax, t *token) bool {
+	isPlain := at.isOrdinary() || t.kind == tokNumber || t.is('.')
 	if u.n > 0 {
 		row := &u.queries[u.n-1].row
-		return at.lex.ordinary && !u.afterItem && row.awaitsNothing() && row.filter.awaitsNothing()
+		return isPlain && !u.afterItem && row.awaitsNothing() && row.filter.awaitsNothing()
 	}
 	row := &u.outsideQueries
-	isPlain := at.lex.ordinary || t.kind == tokNumber || t.kind == tokPunct && t.punct != '*' && at.prev != kwAs
+	isPlain = isPlain || t.kind == tokPunct && t.punct != '*' && at.prev != kwAs
 	return isPlain && row.awaitsNothing() && !row.namesView()
 }
 

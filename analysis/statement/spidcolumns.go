@@ -30,16 +30,26 @@ func tableBit(name []byte) TableBits {
 func InsertTargets(utf16 []byte) (tables TableBits) {
 	s := newSyntax(utf16)
 	for more, inserts := true, false; more; {
-		more = s.next()
+		more = s.read()
+		k := s.tok.kw
+		beginsInsert := k == kwInsert || k == kwMerge || k == kwInto
+		switch {
+		case k == kwExec:
+			return AnyTables
+		case !more:
+			s.endText()
+		case beginsInsert, s.nextPosition == asTarget, s.name.position == asTarget, s.name.dot:
+			s.place()
+		default: // only targets need a place
+			continue
+		}
 		if inserts && s.nameEnded && s.name.position == asTarget {
 			tables |= tableBit(s.name.last())
 		}
-		switch k := s.tok.kw; {
-		case k == kwExec, inserts && s.position == asTarget && s.role == roleTop:
+		if inserts && s.position == asTarget && s.role == roleTop {
 			return AnyTables
-		case startsWrite(k), k == kwInto:
-			inserts = k != kwUpdate && k != kwDelete
 		}
+		inserts = beginsInsert || inserts && !startsWrite(k)
 	}
 	return tables
 }

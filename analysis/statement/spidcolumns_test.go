@@ -11,6 +11,8 @@ func TestInsertTargets(t *testing.T) {
 		"INSERT basket (item) VALUES ('x')":                    basket,
 		"insert into shop..[BASKET] select n from lines":       basket,
 		"INSERT dbo.basket DEFAULT VALUES INSERT lines SELECT": basket | lines,
+		"INSERT basket VALUES (t.a) UPDATE TOP (1) lines":      basket,
+		"INSERT basket DELETE lines MERGE ..basket":            basket,
 		"INSERT BULK basket":                                   basket,
 		"DELETE t OUTPUT deleted.n INTO lines (n)":             lines,
 		"UPDATE basket SET item = 'INSERT lines'":              0,

@@ -234,7 +234,7 @@ func (st *State) NameCursor(handle int32) {
 
 // NamePreparedCursor is like NameCursor, but for a prepared cursor.
 func (st *State) NamePreparedCursor(handle int32) {
-	st.rename(Prepared, preparedCursorName(0), preparedCursorName(handle))
+	st.rename(Prepared, handleName(Prepared, 0), handleName(Prepared, handle))
 }
 
 func (st *State) rename(r Reason, from, to string) {

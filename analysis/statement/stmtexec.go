@@ -1,7 +1,5 @@
 package statement
 
-import "sluice.internal/sluice.git/tds"
-
 // doExec analyzes EXECUTE of a procedure or dynamic SQL, and EXECUTE AS.
 func (r *reader) doExec() {
 	r.calls++
@@ -199,13 +197,9 @@ func (r *reader) analyzeLiteralScope(text *token, params parameters) {
 		r.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "EXEC inside EXEC"})
 		return
 	}
-	b := text.text
-	if text.doubled {
-		b = tds.AppendUTF16(nil, text.value())
-	}
 	n := r.newInnerReader()
 	n.params = params
-	n.analyzeWhole(b)
+	n.analyzeWhole(text.unescaped())
 	r.values.mayKeepRowCount = !n.values.didSetRowCount
 	list := n.dynamic.takeTextParameters()
 	r.applyInnerScope(n, r.j.LastingInside)
@@ -222,6 +216,7 @@ func (r *reader) newInnerReader() *reader {
 
 // initInnerReader prepares n for a text that is nested in r's text.
 func (r *reader) initInnerReader(n *reader) {
+	n.clear()
 	n.begin(r.j, r.v.Settings, true, r.level)
 	n.v.initial = r.v.initial
 	n.v.assignments = r.v.assignments

@@ -203,13 +203,7 @@ func (p *sessionObjects) doDeclare(sc *scope) {
 	if len(toks) < 2 || !toks[0].isName() {
 		return
 	}
-	at := 0
-	for i := 1; i < len(toks) && i < 4; i++ {
-		if toks[i].kw == kwCursor {
-			at = i
-			break
-		}
-	}
+	at := 1 + slices.IndexFunc(toks[1:min(len(toks), 4)], func(t token) bool { return t.kw == kwCursor })
 	if at == 0 {
 		return
 	}
@@ -245,8 +239,7 @@ func doOpen(sc *scope) {
 }
 
 func doClose(sc *scope) {
-	toks := sc.toks[:sc.n]
-	if len(toks) == 3 && equalsWord(toks[0].text, "ALL") && equalsWord(toks[1].text, "SYMMETRIC") && equalsWord(toks[2].text, "KEYS") {
+	if tokenList(sc.toks[:sc.n]).areWords("ALL", "SYMMETRIC", "KEYS") {
 		sc.notePinEnded(event{kind: pinsAllEnded, reason: OpenKey})
 		return
 	}
@@ -298,10 +291,8 @@ func doDBCC(sc *scope) {
 	}
 	on := equalsWord(toks[0].text, "TRACEON")
 	if !on && !equalsWord(toks[0].text, "TRACEOFF") {
-		for _, w := range harmlessDBCC {
-			if equalsWord(toks[0].text, w) {
-				return
-			}
+		if isAmong(toks[0].text, harmlessDBCC[:]...) {
+			return
 		}
 		if len(toks) == 4 && toks[1].is('(') && equalsWord(toks[2].text, "FREE") {
 			return // DBCC dllname (FREE) unloads a library of the server

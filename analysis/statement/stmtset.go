@@ -1,18 +1,27 @@
 package statement
 
-import "strconv"
+import (
+	"cmp"
+	"strconv"
+	"strings"
+)
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-// optionNamed finds an ON/OFF option.
-func optionNamed(text []byte) (Option, bool) {
-	for o := Option(0); o < OtherOption; o++ {
-		if equalsWord(text, optionNames[o]) {
-			return o, true
+// flagWords has the ON/OFF options that each word sets.
+var flagWords = func() *wordTable[Options] {
+	words := map[Options]string{ansiDefaults: "ANSI_DEFAULTS"}
+	for o := range OtherOption {
+		if !strings.Contains(optionNames[o], " ") {
+			words[1<<o] = optionNames[o]
 		}
 	}
-	return 0, false
-}
+	return newWordTable(words)
+}()
+
+var statisticsWords = newWordTable(map[Options]string{
+	1 << StatisticsIO: "IO", 1 << StatisticsTime: "TIME", 1 << StatisticsProfile: "PROFILE", 1 << StatisticsXML: "XML",
+})
 
 // oneWordValueOptions are the options that take a value and have a one-word name.
 var oneWordValueOptions = [...]Option{DateFirst, DateFormat, Language, LockTimeout, TextSize, RowCount, DeadlockPriority, CostLimit, ContextInfo}
@@ -68,15 +77,9 @@ func setFlags(sc *scope, toks []token) {
 	var set Options
 	bad := false
 	for len(toks) > 0 {
-		o, ok := optionNamed(toks[0].text)
-		switch {
-		case toks[0].kind != tokWord:
-			bad = true
-		case ok:
-			set |= 1 << o
-		case equalsWord(toks[0].text, "ANSI_DEFAULTS"):
-			set |= ansiDefaults
-		default:
+		if named := flagWords.find(toks[0].text); toks[0].kind == tokWord && named != 0 {
+			set |= named
+		} else {
 			bad = true
 		}
 		toks = toks[1:]
@@ -103,18 +106,7 @@ func setFlags(sc *scope, toks []token) {
 func setStatistics(sc *scope, toks []token) {
 	var set Options
 	for len(toks) >= 2 && toks[0].kind == tokWord {
-		switch t := toks[0].text; {
-		case equalsWord(t, "IO"):
-			set |= 1 << StatisticsIO
-		case equalsWord(t, "TIME"):
-			set |= 1 << StatisticsTime
-		case equalsWord(t, "PROFILE"):
-			set |= 1 << StatisticsProfile
-		case equalsWord(t, "XML"):
-			set |= 1 << StatisticsXML
-		default:
-			set |= 1 << OtherOption
-		}
+		set |= cmp.Or(statisticsWords.find(toks[0].text), 1<<OtherOption)
 		toks = toks[1:]
 		if toks[0].is(',') {
 			toks = toks[1:]
@@ -131,30 +123,20 @@ func setStatistics(sc *scope, toks []token) {
 
 // setIsolation analyzes SET TRANSACTION ISOLATION LEVEL.
 func setIsolation(sc *scope, toks []token) {
-	words := func(want ...string) bool {
-		if len(toks) != len(want)+2 {
-			return false
-		}
-		for i, w := range want {
-			if !equalsWord(toks[i+2].text, w) {
-				return false
-			}
-		}
-		return true
-	}
+	level := tokenList(toks[min(2, len(toks)):])
 	next := sc.v.Settings
 	switch {
 	case len(toks) < 3 || toks[1].kw != kwLevel:
 		next = next.Forget(1 << Isolation)
-	case words("READ", "COMMITTED"):
+	case level.areWords("READ", "COMMITTED"):
 		next.setIsolation(ReadCommitted)
-	case words("READ", "UNCOMMITTED"):
+	case level.areWords("READ", "UNCOMMITTED"):
 		next.setIsolation(ReadUncommitted)
-	case words("REPEATABLE", "READ"):
+	case level.areWords("REPEATABLE", "READ"):
 		next.setIsolation(RepeatableRead)
-	case words("SERIALIZABLE"):
+	case level.areWords("SERIALIZABLE"):
 		next.setIsolation(Serializable)
-	case words("SNAPSHOT"):
+	case level.areWords("SNAPSHOT"):
 		next.setIsolation(Snapshot)
 	default:
 		next = next.Forget(1 << Isolation)

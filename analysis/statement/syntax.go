@@ -50,9 +50,10 @@ const (
 )
 
 // newSyntax returns the stage for a whole text.
-func newSyntax(text []byte) syntax {
-	return syntax{lex: lexer{b: text[:len(text)&^1], final: true}}
-}
+func newSyntax(text []byte) syntax { return syntax{lex: newLexer(text)} }
+
+// isOrdinary reports whether the current token is an unlisted word and no keyword. Most names are.
+func (s *syntax) isOrdinary() bool { return s.lex.unlisted && s.tok.kw == noKeyword }
 
 // next reads and places a token. It returns false at the end of the available text.
 func (s *syntax) next() bool {
@@ -332,9 +333,7 @@ func (s *syntax) mayContinueQuery(k keyword) bool {
 }
 
 // canStartStatement reports whether k starts a statement only where the previous one has certainly ended.
-func canStartStatement(k keyword) bool {
-	return k.in(kwWith, kwAdd, kwDisable, kwEnable, kwGet, kwMove, kwReceive, kwSend)
-}
+func canStartStatement(k keyword) bool { return k >= kwWith && k <= kwSend }
 
 func startsWrite(k keyword) bool {
 	return k == kwInsert || k == kwUpdate || k == kwDelete || k == kwMerge

@@ -123,10 +123,17 @@ func objectsOf(names []string, a readonly.Access) iter.Seq[readonly.Object] {
 	}
 }
 
+// reachKey returns the name in the form of TableReach.sources.
+func (n ObjectName) reachKey() string {
+	key := append(make([]byte, 0, 2*maxSysname), n.Database...)
+	key = append(append(key, 0, 0), n.Schema...)
+	return tds.DecodeUTF16(append(append(key, 0, 0), n.Name...))
+}
+
 // addCall records a call of a user procedure. t may be nil.
 func (t *TableReach) addCall(o ObjectName) {
 	if t != nil {
-		t.add(&TableReach{calls: []string{tds.DecodeUTF16(o.Database) + "\x00" + tds.DecodeUTF16(o.Schema) + "\x00" + tds.DecodeUTF16(o.Name)}})
+		t.add(&TableReach{calls: []string{o.reachKey()}})
 	}
 }
 
@@ -135,11 +142,10 @@ func (t *TableReach) addSource(o ObjectName, inModule, inKnownDatabase bool) {
 	if t == nil || t.Unknown || equalsWord(o.Database, "tempdb") { // tableScan has judged such a name
 		return
 	}
-	schema := tds.DecodeUTF16(o.Schema)
-	if inModule {
-		schema = cmp.Or(schema, AnyName)
+	if inModule && len(o.Schema) == 0 {
+		o.Schema = []byte(anyName)
 	}
-	source := tds.DecodeUTF16(o.Database) + "\x00" + schema + "\x00" + tds.DecodeUTF16(o.Name)
+	source := o.reachKey()
 	t.add(&TableReach{sources: []string{source}, Unknown: !inKnownDatabase || strings.Count(source, "\x00") != 2})
 }
 
@@ -192,7 +198,7 @@ func joinReaches(a, b *TableReach) *TableReach {
 	if t.same(nil) {
 		return nil
 	}
-	return &t
+	return new(t)
 }
 
 // same accepts nil for an empty reach, like size.

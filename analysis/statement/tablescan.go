@@ -38,7 +38,7 @@ func (p *tableScan) step(sc *scope, t *token) {
 	}
 	p.followStatements(sc, t)
 	switch {
-	case !t.isName():
+	case !t.isName(), sc.lex.unlisted && !hasShortPrefix(t):
 	case t.incomplete:
 		sc.v.tables.setUnknown()
 	case t.hasPrefix("##"):

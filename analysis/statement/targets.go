@@ -26,7 +26,7 @@ func endsSpan(at *syntax, t *token) bool {
 	if startsWrite(t.kw) && !at.isMergeAction() && at.last != roleClose { // no common table expression precedes it
 		return true
 	}
-	return t.starts == startsYes || t.kw.in(kwSelect, kwValues, kwExec) || t.isWord("WHERE")
+	return t.starts == startsYes || t.kw == kwSelect || t.kw == kwValues || t.kw == kwExec || at.role == roleFilter && t.isWord("WHERE")
 }
 
 func (s *targetSpan) step(at *syntax, t *token) {
@@ -41,7 +41,7 @@ func (s *targetSpan) step(at *syntax, t *token) {
 		s.wantsTarget = false
 		s.afterTarget = true
 	}
-	s.shadowing.step(t, at.prev, s.afterTarget, false)
+	s.shadowing.step(at, s.afterTarget, false)
 }
 
 // endSpan forgets the tables of the current span, if it only reads them. A fragment of dynamic SQL keeps all its

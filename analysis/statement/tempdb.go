@@ -37,7 +37,7 @@ var metadataFunctions = newWordTable(map[bool]string{true: `OBJECT_ID OBJECT_NAM
 	IDENT_CURRENT IDENT_INCR IDENT_SEED HAS_PERMS_BY_NAME PERMISSIONS TEXTVALID`})
 
 func (s *tempdbScan) step(sc *scope, t *token) {
-	if s.awaits != awaitsNothing || t.kind != tokPunct && (!sc.lex.ordinary || hasShortPrefix(t)) {
+	if s.awaits != awaitsNothing || (t.isName() || t.isText()) && (!sc.lex.unlisted || hasShortPrefix(t)) {
 		s.follow(sc, t)
 	}
 }

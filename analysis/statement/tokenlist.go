@@ -1,5 +1,7 @@
 package statement
 
+import "slices"
+
 // tokenList is all the tokens of a text.
 type tokenList []token
 
@@ -24,10 +26,17 @@ func (s *syntax) rest() (toks tokenList, ends []int) {
 		toks = append(toks, s.tok)
 		ends = append(ends, s.lex.pos)
 	}
-	if s.lex.unterminated || s.lex.ambiguous {
+	if !s.lex.isClear() {
 		return nil, nil
 	}
 	return toks, ends
+}
+
+// ahead fills toks with the current token of a whole text and the next ones, which it does not place.
+func (s *syntax) ahead(toks tokenList) tokenList {
+	toks[0] = s.tok
+	l := s.lex
+	return toks[:1+len(l.fill(toks[1:]))]
 }
 
 // expectedTokens is the capacity for a text's tokens. A long text may be a single string.
@@ -60,6 +69,11 @@ func (toks tokenList) hasEmptyArguments(i int) bool { return toks.is(i+1, '(') &
 func (toks tokenList) enclosesLocalText(i int) bool {
 	isRemote := i+2 < len(toks) && toks[i+2].isWord("AT")
 	return toks.is(i-1, '(') && toks.is(i+1, ')') && !isRemote
+}
+
+// areWords reports whether the tokens spell exactly these words, in any case.
+func (toks tokenList) areWords(words ...string) bool {
+	return slices.EqualFunc(toks, words, func(t token, w string) bool { return equalsWord(t.text, w) })
 }
 
 // startsStatement reports whether the statement before index i certainly ends there.

@@ -52,7 +52,7 @@ func ReadTransactionBatch(utf16 []byte) (m TransactionText, ok bool) {
 		}
 		toks = append(toks, s.tok)
 	}
-	if s.malformed || s.depth > 0 || s.lex.unterminated || s.lex.ambiguous {
+	if s.malformed || s.depth > 0 || !s.lex.isClear() {
 		return m, false
 	}
 	return toks.transactionText(utf16)
@@ -60,11 +60,10 @@ func ReadTransactionBatch(utf16 []byte) (m TransactionText, ok bool) {
 
 // beginsWith reports whether the first token of a text, apart from semicolons, is one of the keywords.
 func beginsWith(utf16 []byte, keywords ...keyword) bool {
-	l := lexer{b: utf16[:len(utf16)&^1], final: true}
-	var t token
-	for l.next(&t); t.is(';'); l.next(&t) {
+	s := NewScanner(utf16)
+	for s.Next() && s.Is(';') {
 	}
-	return slices.Contains(keywords, t.kw)
+	return s.tok.kw.in(keywords...)
 }
 
 // transactionText parses the tokens of a whole text.

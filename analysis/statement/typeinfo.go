@@ -11,19 +11,17 @@ func OnlyDescribesServer(utf16 []byte) bool {
 	if len(utf16) > longest {
 		return false
 	}
-	l := lexer{b: utf16[:len(utf16)&^1], final: true}
-	var all [maxTokens]token
-	n := l.fill(all[:])
-	if n == len(all) {
+	l := newLexer(utf16)
+	toks := l.fill(make(tokenList, maxTokens))
+	if len(toks) == maxTokens {
 		return false
 	}
-	toks := all[:n]
-	if n > 0 && toks[0].kw == kwExec {
+	if toks.kw(0) == kwExec {
 		toks = toks[1:]
 	}
 	name := parseName(toks)
 	isSystemCall := name.last() != nil && name.last().isSystem() && name.n <= 3
-	if !isSystemCall || l.unterminated || l.ambiguous {
+	if !isSystemCall || !l.isClear() {
 		return false
 	}
 	for _, t := range toks[name.size:] {

@@ -1,10 +1,6 @@
 package statement
 
-import (
-	"slices"
-
-	"sluice.internal/sluice.git/tds"
-)
+import "slices"
 
 // Until all definitions of a database have been searched for dependencies on the backend, such as @@SPID,
 // Names does not list every object that has one. An object whose definition is still to be searched is
@@ -32,7 +28,7 @@ func (use BackendUse) module() *Module {
 		return Nothing()
 	}
 	var r reader
-	r.beginStored(Judge{})
+	r.beginStored(Judge{}, "")
 	r.noteBackendUse(use)
 	r.spid.pinForSPID(&r.scope)
 	return r.module()
@@ -42,9 +38,7 @@ func (use BackendUse) module() *Module {
 // table with such an expression. It requires Judge.Code.
 func (j Judge) Queried(definition string) *Module {
 	var r reader
-	r.beginStored(j)
-	r.lex.b = tds.AppendUTF16(nil, definition)
-	r.lex.final = true
+	r.beginStored(j, definition)
 	for r.nextInDefinition() {
 		r.noteBackendUse(r.tables.step(&r.scope, &r.tok))
 	}

@@ -45,19 +45,17 @@ func (t *wordTable[V]) find(text []byte) (value V) {
 }
 
 // frequentLookups has the words of the tables that passes would otherwise search for each name. The lexer tests a word
-// against all of them at once, and those passes skip an ordinary one.
+// against all of them at once, and those passes skip an unlisted one.
 var frequentLookups = newWordFilter(roleWords.words, sessionWords.words, sessionColumns.words, sessionIDTakers.words,
 	tempdbWords.words, metadataFunctions.words)
 
 // wordFilter is a Bloom filter of words, with the lexer's hash.
-type wordFilter [4096]bool
+type wordFilter [1 << hashBits]bool
 
 func newWordFilter(lists ...[]string) *wordFilter {
 	f := new(wordFilter)
 	for _, w := range slices.Concat(lists...) {
-		f[hashWord(w)%uint32(len(f))] = true
+		f[keyOf(w).hash()] = true
 	}
 	return f
 }
-
-func (f *wordFilter) mayHave(hash uint32) bool { return f[hash%uint32(len(f))] }

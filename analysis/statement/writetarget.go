@@ -35,13 +35,16 @@ func (p writePart) isTarget() bool { return p >= rowTarget }
 // step consumes the current token. It returns the kind of the target whose name the token begins, or else noWrite,
 // unknownWrite or lockedRows.
 func (f *writeFinder) step(s *syntax) writePart {
-	found := f.read(s)
+	found := noWrite
+	if f.expects != noWrite || s.tok.kw != noKeyword { // only a keyword begins a write
+		found = f.read(s)
+	}
 	if found.isTarget() {
 		f.expects = afterTarget
 	} else if found == unknownWrite {
 		f.expects = noWrite
 	}
-	f.shadowing.step(&s.tok, s.prev, f.expects == afterTarget, s.verb == kwMerge)
+	f.shadowing.step(s, f.expects == afterTarget, s.verb == kwMerge)
 	return found
 }
 
