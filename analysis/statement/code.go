@@ -132,8 +132,11 @@ func (r *reader) beginStored(j Judge, text string) {
 func (r *reader) skipModuleHeader() []byte {
 	s := syntax{lex: r.lex}
 	afterVariable := false
-	for s.next() {
+	for s.read() {
 		t := &s.tok
+		if t.kind == tokPunct { // only the depth matters
+			s.place()
+		}
 		if s.depth == 0 && t.kw == kwBegin {
 			s.lex.pos -= len(t.text)
 			break

@@ -27,8 +27,12 @@ type catalogChanges struct {
 }
 
 func (p *catalogChanges) step(sc *scope, t *token) {
-	p.noteDDL(sc, t)
-	p.noteDatabaseDDL(sc, t)
+	if p.inDDL || p.drops || t.isStarter() {
+		p.noteDDL(sc, t)
+	}
+	if p.databaseDDL != outsideDatabaseDDL || t.kw == kwDatabase || sc.prev == kwRestore {
+		p.noteDatabaseDDL(sc, t)
+	}
 	if t.kind != tokWord || sc.link != outsideName {
 		return
 	}

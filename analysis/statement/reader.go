@@ -133,7 +133,9 @@ func (r *reader) followCode(t *token) {
 		r.redefined.noteCascade(sc, r.objectDDL.object)
 	}
 	r.catalog.step(sc, t)
-	r.noteBackendUse(r.tables.step(sc, t))
+	if use := r.tables.step(sc, t); use != 0 {
+		r.noteBackendUse(use)
+	}
 	r.tables.followTargets(sc, t)
 }
 

@@ -15,8 +15,9 @@ type shadowFilter struct {
 // step consumes a token. target means that it is the target of a write.
 func (f *shadowFilter) step(at *syntax, target, merging bool) {
 	t := &at.tok
-	f.found = f.found || f.pending && !t.is('.') || mimicsScratch(t)
-	f.pending = !target && !f.nextIsNotAlias && t.isLocalTempTable()
+	mayBeScratch := !at.lex.unlisted && t.isName()
+	f.found = f.found || f.pending && !t.is('.') || mayBeScratch && mimicsScratch(t)
+	f.pending = mayBeScratch && !target && !f.nextIsNotAlias && t.isLocalTempTable()
 	f.hasWith = f.hasWith || at.prev == kwWith && t.isName()
 	f.nextIsNotAlias = t.kw == kwFrom || at.role == roleJoin || merging && at.role == roleUsing ||
 		t.is('.') || t.is('(') || t.is(',') && (!f.afterParen || !f.hasWith)
@@ -27,7 +28,7 @@ func (f *shadowFilter) mayShadow() bool { return f.found || f.pending }
 
 // mimicsScratch reports whether a name begins with @, or with a character that a collation may equate with @ or #.
 func mimicsScratch(t *token) bool {
-	if !t.isName() || len(t.text) == 0 {
+	if len(t.text) == 0 {
 		return false
 	}
 	switch utf16At(t.text, 0) {

@@ -16,7 +16,7 @@ type targetSpan struct {
 
 // followTargets consumes a token, after step.
 func (m *tableMentions) followTargets(sc *scope, t *token) {
-	if sc.depth == 0 && !sc.name.dot && endsSpan(&sc.syntax, t) {
+	if sc.depth == 0 && !sc.name.dot && !sc.isOrdinary() && endsSpan(&sc.syntax, t) {
 		m.endSpan(sc)
 	}
 	m.span.step(&sc.syntax, t)
