@@ -65,7 +65,7 @@ func (r arrival) awaitFallbackCheck() error {
 }
 
 // refuseIfTablesMayVanish refuses a request for which a fallback is no substitute for tables that a rollback keeps.
-func (w preparation) refuseIfTablesMayVanish(p *tablePlan) error {
+func (p *tablePlan) refuseIfTablesMayVanish(w preparation) error {
 	c, r := w.c, w.r
 	if !r.fallbacksChecked && p.needsFallback(c) { // the check has failed, or the request's code has changed since it arrived
 		switch err := c.state.OwnTables().CheckFallbacks(w.tableProber()); {

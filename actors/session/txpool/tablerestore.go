@@ -64,12 +64,12 @@ func (w preparation) provideTables() error {
 		return w.retryAfter(err)
 	}
 	p = w.r.analysis.tables
-	if err := w.refuseIfTablesMayVanish(p); err != nil {
+	if err := p.refuseIfTablesMayVanish(w); err != nil {
 		return err
 	}
 	missing := p.missing(c, c.machine.Open())
 	if missing.Len() == 0 {
-		if err := w.checkBeforeTransaction(p); err != nil {
+		if err := p.checkBeforeTransaction(w); err != nil {
 			return w.retryAfter(err)
 		}
 		return w.revertForRequest()
@@ -150,7 +150,7 @@ func (w preparation) checkServer(server savedtables.Server, needed savedtables.F
 
 // checkBeforeTransaction runs a due self-check before a transaction that may need saved tables later. The request itself
 // needs none, so it runs whatever the outcome.
-func (w preparation) checkBeforeTransaction(p *tablePlan) error {
+func (p *tablePlan) checkBeforeTransaction(w preparation) error {
 	c, checks := w.c, &w.c.login.Policy.Server.TableChecks
 	if !p.inTransaction || c.machine.Open() || c.state.SavedTables() == nil {
 		return nil
