@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"database/sql"
 	"regexp"
 	"slices"
@@ -64,6 +65,36 @@ func TestObserveModeRunsTheSelfCheckOnce(t *testing.T) {
 		if err := first.QueryRowContext(t.Context(), "SELECT @@IDENTITY, @@ROWCOUNT").Scan(&identity, &rows); err != nil || identity != 5 || rows != 1 {
 			t.Errorf("the program's values are %d and %d: %v", identity, rows, err)
 		}
+	})
+}
+
+func TestObservedSelfCheckOutwaitsALogin(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		o := observeTables(t, 5)
+		conn := o.Conn(t, "app1", "app name", "first")
+		o.server.SetFault(sandbox.Fault{Kind: sandbox.StallLogin, Connections: 1})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		db, ended := o.Open(t, "app1", "app name", "slow"), make(chan error, 1)
+		go func() { ended <- db.PingContext(ctx) }()
+		nodetest.Eventually(t, "a login waits", func() bool { return o.Gauges().Waiting.Load() == 1 })
+		mustRun(t, conn, "CREATE TABLE #t (a int)")
+		<-ended
+		o.expect("first", "saved_tables: #t")
+	})
+}
+
+func TestReportListsTheTablesOfAProgramThatLeavesBeforeTheSelfCheck(t *testing.T) {
+	nodetest.InVirtualTime(t, func(t *testing.T) {
+		o := observeTables(t, 1)
+		db := o.Open(t, "app1", "app name", "brief")
+		if _, err := db.ExecContext(t.Context(), "CREATE TABLE #t (a int)"); err != nil {
+			t.Fatal(err)
+		}
+		if err := db.Close(); err != nil {
+			t.Fatal(err)
+		}
+		o.expect("brief", "saved_tables: #t")
 	})
 }
 

@@ -332,6 +332,7 @@ func (w *observer) close() {
 	w.closed = true
 	w.closeShadow()
 	w.findings.timer.Stop()
+	w.findings.reportTables()
 	w.findings.tables.login.Close()
 	w.findings.record.Close()
 }

@@ -13,8 +13,13 @@ import (
 	"sluice.internal/sluice.git/observation/readiness"
 )
 
-// pendingCheckDelay is how soon a client asks again while a self-check is running.
-const pendingCheckDelay = time.Second
+const (
+	// pendingCheckDelay is how soon a client asks again while a self-check is running, or waits for a spare connection.
+	pendingCheckDelay = time.Second
+	// spareConnectionWait is how long a self-check waits for a spare connection before it is reported as not run. Every
+	// login makes the bucket busy for a moment.
+	spareConnectionWait = 5 * time.Second
+)
 
 // tableFindings follows the self-check that decides whether an observed client's #tables would be saved. The check begins
 // with a login's first table.
@@ -24,9 +29,10 @@ type tableFindings struct {
 	login   *tablecheck.Login
 	subject tablestore.Subject
 
-	wanted, decided, notedUntested bool
-	refused                        bool            // the verdict allows no table
-	unreported                     []statement.Pin // of new tables, until the check has ended or cannot run
+	wantedAt               time.Time // of the client's first table
+	decided, notedUntested bool
+	refused                bool            // the verdict allows no table
+	unreported             []statement.Pin // of new tables, until the check has ended or cannot run
 }
 
 // TablesRefused implements txpool.Observer.
@@ -36,21 +42,28 @@ func (f *findings) TablesRefused() bool { return f.tables.refused }
 // client must be reviewed again, or 0.
 func (f *findings) recordTables(added []statement.Pin) (due time.Duration) {
 	t := &f.tables
-	t.wanted = t.wanted || len(added) > 0
+	if len(added) > 0 && t.wantedAt.IsZero() {
+		t.wantedAt = time.Now()
+	}
 	t.unreported = append(t.unreported, added[:min(len(added), savedtables.MaxTables-len(t.unreported))]...)
-	if t.wanted && !t.decided {
+	if !t.wantedAt.IsZero() && !t.decided {
 		due = f.pollTableCheck()
 	}
-	if due == pendingCheckDelay {
-		return due
+	if due != pendingCheckDelay {
+		f.reportTables()
 	}
+	return due
+}
+
+// reportTables records the tables that have waited for the self-check, unless it has failed.
+func (f *findings) reportTables() {
+	t := &f.tables
 	for _, p := range t.unreported {
 		if !t.refused {
 			f.record.Note(readiness.Cause{Reason: readiness.ReasonSavedTables, Object: p.Name, Statement: p.Digest})
 		}
 	}
 	t.unreported = nil
-	return due
 }
 
 func (f *findings) pollTableCheck() (due time.Duration) {
@@ -66,6 +79,9 @@ func (f *findings) pollTableCheck() (due time.Duration) {
 		}
 		return pendingCheckDelay
 	case tablecheck.Untested:
+		if time.Since(t.wantedAt) < spareConnectionWait {
+			return pendingCheckDelay
+		}
 		if !t.notedUntested {
 			t.notedUntested = true
 			note("has not run")
