@@ -295,6 +295,7 @@ type comparedRequest struct {
 	fatal        bool  // the request ends the connection
 	nodeResponds bool  // the node generates the response: only the status of the DONE must be the same
 	chained      bool  // the request ends a transaction and begins the next: see chainedOutcome
+	lateRollback bool  // the response may begin with the rollback token of a canceled reset
 	number       int32 // only the error number is compared, and must have this value
 }
 
@@ -396,6 +397,9 @@ func (p *player) compare(a *comparedRequest, both *[2]tdstest.Response) error {
 		return nil
 	}
 	through, alone := maskResponse(both[0].Message.Payload, p.login.Version, a.handle), maskResponse(both[1].Message.Payload, p.login.Version, a.handle)
+	if a.lateRollback {
+		through.b = bytes.TrimPrefix(through.b, tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: make([]byte, 8)}.Append(nil))
+	}
 	if !bytes.Equal(through.b, alone.b) {
 		return fmt.Errorf("%s\nthrough the node %x %d rows, %v\nalone            %x %d rows, %v", a.what,
 			through.b, both[0].Rows, both[0].Errors(), alone.b, both[1].Rows, both[1].Errors())

@@ -117,7 +117,7 @@ func (p *player) insertNone() error {
 	}
 	if both[0].Err() != nil {
 		p.run.exceptions.add(exceptIdentity)
-		return nil
+		return p.reconnect() // a refused read marks the client, so its next write would be refused too
 	}
 	through, err := tds.Texts(both[0].Message.Payload, p.login.Version, false)
 	if err != nil {
@@ -256,6 +256,7 @@ func (p *player) resetCancelled() error {
 	p.note("reset, cancelled")
 	p.handles, p.cursors = nil, nil
 	c := p.sides[0].client
+	hadTransaction := c.Transaction != 0
 	c.Transaction = 0
 	if r := c.Recovery; r != nil { // like SqlClient, which does not wait for the acknowledgement
 		r.Data.Current.Database, r.Data.Current.Language = "", ""
@@ -280,8 +281,10 @@ func (p *player) resetCancelled() error {
 		return fmt.Errorf("%s: alone: %w", text, err)
 	}
 	// On a busy machine the cancel counts as a timeout, whose mark would refuse DBCC. A retry ends that mark, but the
-	// first request must already see the reset.
-	if err := p.batch("%s", selectState); err != nil {
+	// first request must already see the reset. If the node applied the reset after the cancel, that response reports the rollback.
+	state := p.maybePad(selectState)
+	first := comparedRequest{what: selectState, lateRollback: hadTransaction, send: func(c *tdstest.Client, _ int) error { return c.Batch(state, 0) }}
+	if _, err := p.sendAndCompare(first); err != nil {
 		return err
 	}
 	retry := comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(long, 0) }}
