@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/scripts/internal/loop"
@@ -41,11 +42,34 @@ func (t connectionTime) figures() (all []figure) {
 	return all
 }
 
-// A poolSample is a node's answer to SHOW BUCKETS and SHOW BACKENDS.
+// poolUse is the average of the fleet's samples.
+type poolUse struct {
+	connectionTime connectionTime
+	meanOpen       float64 // open server connections
+	waits          waitCounts
+}
+
+// addNode adds the average of one node's samples.
+func (u *poolUse) addNode(samples []poolSample, log *requestLog) {
+	weight := 1 / float64(len(samples))
+	if u.waits == nil {
+		u.waits = waitCounts{}
+	}
+	for _, s := range samples {
+		u.connectionTime.add(s, log, weight)
+		u.meanOpen += weight * float64(s.open())
+		for _, row := range s.queue {
+			u.waits[row.WaitType] += weight
+		}
+	}
+}
+
+// A poolSample is a node's answer to SHOW BUCKETS, SHOW BACKENDS and SHOW QUEUE.
 type poolSample struct {
 	at       time.Time
 	buckets  []bucketRow
 	backends []backendRow
+	queue    []queueRow
 }
 
 // open returns the node's server connections, including those that are being opened or closed.
@@ -61,6 +85,10 @@ type bucketRow struct {
 	InUse                               int `json:"in_use"`
 }
 
+type queueRow struct {
+	WaitType string `json:"wait_type"`
+}
+
 type backendRow struct {
 	State, Phase, Pins, User string
 	SPID                     int
@@ -71,7 +99,7 @@ type backendRow struct {
 // follow the nodes' timers.
 const meanSamplePause = 200 * time.Millisecond
 
-// sampleConnections measures connectionTime and meanOpen during a load that begins at start.
+// sampleConnections measures the use of the pool during a load that begins at start.
 func (r *legacyRun) sampleConnections(ctx context.Context, start time.Time) error {
 	if r.guide == nil || r.hasFaults() {
 		return nil
@@ -90,18 +118,17 @@ func (r *legacyRun) sampleConnections(ctx context.Context, start time.Time) erro
 			}
 		}
 	})
+	deploying := r.deploymentTest()
 	for _, ofNode := range samples {
-		for _, s := range ofNode {
-			r.connectionTime.add(s, r.engine.requests, 1/float64(len(ofNode)))
-			r.meanOpen += float64(s.open()) / float64(len(ofNode))
-		}
+		r.addNode(ofNode, r.engine.requests)
+		r.duringDeployments.addNode(slices.DeleteFunc(ofNode, func(s poolSample) bool { return !deploying(s.at.Sub(start)) }), r.engine.requests)
 	}
 	return err
 }
 
 func (n *node) samplePool(ctx context.Context) (s poolSample, err error) {
 	sent := time.Now()
-	err = rig.ConsoleTables(ctx, n.Addr(n.Ports.Health), adminToken, "SHOW BUCKETS; SHOW BACKENDS", &s.buckets, &s.backends)
+	err = rig.ConsoleTables(ctx, n.Addr(n.Ports.Health), adminToken, "SHOW BUCKETS; SHOW BACKENDS; SHOW QUEUE", &s.buckets, &s.backends, &s.queue)
 	s.at = sent.Add(time.Since(sent) / 2)
 	return s, err
 }

@@ -61,10 +61,13 @@ func (d *deployer) reports(verb string) (batches []string) {
 	return batches
 }
 
-// run deploys at regular intervals during p, a period that is measured from now.
-func (d *deployer) run(ctx context.Context, every, viewGap time.Duration, p period) error {
+// run deploys at the given times, which are measured from now.
+func (d *deployer) run(ctx context.Context, times []time.Duration, viewGap time.Duration) error {
 	start := time.Now()
-	for at := p.from + every/2; at < p.to && rig.Sleep(ctx, at-time.Since(start)); at += every {
+	for _, at := range times {
+		if !rig.Sleep(ctx, at-time.Since(start)) {
+			break
+		}
 		if err := d.deploy(ctx, viewGap); err != nil {
 			return fmt.Errorf("deployment %d: %w", d.version, err)
 		}

@@ -56,7 +56,7 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	}
 	deployed := make(chan error, 1)
 	go func() {
-		deployed <- d.deployer.run(ctx, r.slowed(r.day.deployEvery), r.slowed(r.day.viewGap), r.measured())
+		deployed <- d.deployer.run(ctx, r.deploymentStarts(), r.slowed(r.day.viewGap))
 	}()
 	err := r.offer(ctx, workload{dropsOverdueCalls: r.hasFaults() || r.locks != nil, call: func(t *tenant, c call) error {
 		p := d.programs[t.id]

@@ -17,13 +17,18 @@ type guideResult struct {
 
 func (r legacyResult) measuredLatencies() []time.Duration { return r.total().latencies(r.measured()) }
 
-// compared formats a figure of the run, followed by that of the direct run.
-func (r guideResult) compared(format string, of func(sorted []time.Duration) float64) string {
-	text := fmt.Sprintf(format, of(r.measuredLatencies()))
+// comparedRuns formats a figure of the run, followed by that of the direct run.
+func (r guideResult) comparedRuns(format string, of func(legacyResult) float64) string {
+	text := fmt.Sprintf(format, of(r.legacyResult))
 	if r.baseline != nil {
-		text += " / " + fmt.Sprintf(format, of(r.baseline.measuredLatencies()))
+		text += " / " + fmt.Sprintf(format, of(*r.baseline))
 	}
 	return text
+}
+
+// compared is comparedRuns for a figure of the measured latencies.
+func (r guideResult) compared(format string, of func(sorted []time.Duration) float64) string {
+	return r.comparedRuns(format, func(run legacyResult) float64 { return of(run.measuredLatencies()) })
 }
 
 func (r guideResult) speed() []figure {
@@ -73,13 +78,26 @@ func (r guideResult) details() []figure {
 		{"Inspected transactions", r.increases("proxy_inspected_transactions_total", "result")},
 		{"p90 (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.9) })},
 		{"Max (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 1) })},
+		{"Median during deployments (ms)", r.comparedRuns("%.1f", legacyResult.deploymentMedian)},
+		{"The slowest 1% of the calls", r.slowestCalls()},
+		{"Waiting requests on average", r.waits.String()},
+		{"The same during deployments", r.duringDeployments.waits.String()},
+		{"Own round trips per call", fmt.Sprintf("%.2f", r.ownRoundTripsPerCall())},
+		{"Node CPU per call (ms)", fmt.Sprintf("%.2f", r.total().cpuPerCall())},
 		{"Cores used", r.cpuUse()},
 		{"Measured peak / recommended limit", fmt.Sprintf("%d / %d", r.advice.Measured.Peak, r.advice.Recommended)},
 	}
 	if r.baseline != nil {
-		figures = append(figures, figure{"Cores used by the direct run", r.baseline.cpuUse()})
+		figures = append(figures, figure{"Cores used by the direct run", r.baseline.cpuUse()}, figure{"Its slowest 1%", r.baseline.slowestCalls()})
 	}
 	return figures
+}
+
+func (r legacyResult) ownRoundTripsPerCall() float64 {
+	total := func(c counters) int {
+		return sumContaining(sumByLabel(c.nodes, "proxy_node_round_trips_total", "purpose", ""), "")
+	}
+	return r.total().perCall(float64(total(r.last) - total(r.first)))
 }
 
 // waitedPerHundredCalls lists Sluice's own round trips that have delayed a call, by purpose.
@@ -109,7 +127,8 @@ func (r guideResult) text() string {
 		return figureText(r.name, r.survival())
 	}
 	return figureText(r.name, slices.Concat(r.speed(), r.poolSize(), r.details())) +
-		figureText("  Connections on average (of those, while a request waits on their node)", r.connectionTime.figures())
+		figureText("  Connections on average (of those, while a request waits on their node)", r.connectionTime.figures()) +
+		figureText("  The same during deployments", r.duringDeployments.connectionTime.figures())
 }
 
 // survival returns the figures of the variant with faults.

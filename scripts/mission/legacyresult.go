@@ -39,9 +39,9 @@ type legacyResult struct {
 	blocked     blockedRequests
 
 	// In the variants of the AWS guide:
-	connectionTime connectionTime
-	meanOpen       float64 // average number of open server connections, sampled like connectionTime
-	disconnects    disconnectCounts
+	poolUse
+	duringDeployments poolUse
+	disconnects       disconnectCounts
 }
 
 func newLegacyResult(v legacyVariant) legacyResult {
