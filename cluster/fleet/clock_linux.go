@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -10,7 +11,8 @@ import (
 // was suspended for longer than limits.hold_time has lost its slots.
 func monotonic() time.Duration {
 	var ts unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {
+	// Every request reads this clock several times. An ordinary system call would wake the runtime's monitor thread.
+	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); errno != 0 {
 		return time.Since(processStart)
 	}
 	return time.Duration(ts.Nano())
