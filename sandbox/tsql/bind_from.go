@@ -248,11 +248,7 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 		return sql, nil
 	}
 	if rows, ok := sysFunctions[x.name]; ok {
-		sql, err := c.rowsSQL(rows)
-		if err != nil {
-			return "", err
-		}
-		return c.addSource(sc, alias, tableName{}, sql, rows.scols(), nil), nil
+		return c.addRowSet(sc, alias, tableName{}, c.newRowSet(rows)), nil
 	}
 	if f := c.s.function(x.writtenName); f != nil && (f.query != nil || f.rows != nil) {
 		return c.tableCallSQL(f, x, args, sc)

@@ -58,11 +58,12 @@ type compiler struct {
 	sites   []callbackSite
 	nleaf   int
 	params  []*boundExpr
-	prefix  []string // common table expressions of the whole statement
+	prefix  []string // common table expressions of the whole statement, apart from rowSets
+	rowSets []*rowSet
 	nalias  int
 	tables  []*table // the tables that the statement reads
 	catalog []CatalogRead
-	// generated holds the system views that are already in prefix.
+	// generated holds the system views that are already in rowSets.
 	generated map[CatalogRead]generatedRows
 	// virtual means that the statement reads a SQLite virtual table, such as jsonb_each. Such a
 	// read makes SQLite take a snapshot of all tables.

@@ -59,34 +59,6 @@ func jsonRows(cols []sourceColumn, rows [][]Value) (string, error) {
 	return string(text), err
 }
 
-// rowsSQL generates a system view's rows, and adds them to the statement as a common table
-// expression (CTE). It returns the CTE's name.
-func (c *compiler) rowsSQL(of sysRows) (string, error) {
-	cols := of.cols
-	text, err := jsonRows(cols, of.rows(c.s))
-	if err != nil {
-		return "", err
-	}
-	p := c.sqlOf(constant(text, tNVarCharMax))
-	c.nalias++
-	name := "sys" + strconv.Itoa(c.nalias)
-	c.virtual = true
-	parts := make([]string, len(cols))
-	for i, col := range cols {
-		parts[i] = fromJSON(col.t, "value->>"+strconv.Itoa(i))
-	}
-	sql := "SELECT " + strings.Join(parts, ",") + " FROM jsonb_each(" + p + ")"
-	if of.more != nil {
-		next := strings.Split(colNames(len(cols)), ",")
-		for at, text := range of.more.next {
-			next[at-1] = text
-		}
-		sql += " UNION ALL SELECT " + strings.Join(next, ",") + " FROM " + name + " WHERE " + of.more.where
-	}
-	c.prefix = append(c.prefix, name+"("+colNames(len(cols))+") AS MATERIALIZED ("+sql+")")
-	return name, nil
-}
-
 // addRows adds a source of JSON rows to sc, and returns its text for the FROM clause. The text
 // argument is a SQLite expression that yields those rows.
 func (c *compiler) addRows(sc *scope, alias, text string, cols []sourceColumn) string {

@@ -187,9 +187,9 @@ func (s *Session) runQuery(ctx context.Context, c *compiler, q *query, n int, ro
 	if !q.hasLimit {
 		sql += " LIMIT -1"
 	}
-	head := ""
-	if len(c.prefix) > 0 {
-		head = "WITH RECURSIVE " + strings.Join(c.prefix, ",") + " "
+	head, err := c.withClause(sql)
+	if err != nil {
+		return err
 	}
 	// Both LIMITs keep SQLite from merging the queries, which would call sink
 	// before the rows are sorted.

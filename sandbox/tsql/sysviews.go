@@ -28,8 +28,6 @@ func (v sysRows) with(more series) sysRows {
 	return v
 }
 
-func (v sysRows) scols() []sourceColumn { return v.cols }
-
 // define creates a system view. The cols argument has colList's format, and may give a column a
 // default, as in "state:i=0". The rows function may omit trailing columns, which then get their
 // defaults. Without a default, a bit is false and any other column is NULL.
@@ -203,11 +201,8 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 		read.View += " of " + itoa(t.id)
 		v = v.onlyTemp(t)
 	}
-	rows, err := c.viewRows(read, v)
-	if err != nil {
-		return "", err
-	}
-	sql := c.addSource(sc, x.alias, n, rows.cte, v.cols, nil)
+	rows := c.viewRows(read, v)
+	sql := c.addRowSet(sc, x.alias, n, rows.set)
 	if s.eng.opts.SchemaLocks && definitionViews[strings.ToUpper(n.name)] {
 		sc.sources[len(sc.sources)-1].definitions = &definitionSource{v, s.db, rows.releases}
 	}
@@ -216,25 +211,21 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 
 // generatedRows are the rows of a system view in a statement.
 type generatedRows struct {
-	cte      string
+	set      *rowSet
 	releases uint64 // see definitionSource
 }
 
 // viewRows generates a view's rows once per statement, because catalog queries name the same view many times.
-func (c *compiler) viewRows(read CatalogRead, v sysRows) (generatedRows, error) {
+func (c *compiler) viewRows(read CatalogRead, v sysRows) generatedRows {
 	if rows, ok := c.generated[read]; ok {
-		return rows, nil
+		return rows
 	}
 	releases := c.s.eng.schemaReleases.Load()
-	cte, err := c.rowsSQL(v)
-	if err != nil {
-		return generatedRows{}, err
-	}
 	if c.generated == nil {
 		c.generated = map[CatalogRead]generatedRows{}
 	}
-	c.generated[read] = generatedRows{cte, releases}
-	return c.generated[read], nil
+	c.generated[read] = generatedRows{c.newRowSet(v), releases}
+	return c.generated[read]
 }
 
 func filterRows(rows [][]Value, col int, want string) (out [][]Value) {
