@@ -53,6 +53,7 @@ type catalog struct {
 	prefetch       prefetchState        // when to prefetch names used in other databases; reset by a code change
 	evicted        bool
 	checkDue       bool          // the read task's next run also checks for code changes
+	checkAfter     time.Time     // the same, unless a check has begun since this time; may be zero
 	checkAskedAt   time.Duration // when Client.Undo last set checkDue, since clockStart
 
 	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run

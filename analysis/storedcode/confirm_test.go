@@ -1,10 +1,12 @@
 package storedcode
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/analysis/readonly"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 )
 
 // settle is obstacle, repeated once after a refusal of the server, as in a session.
@@ -83,4 +85,29 @@ func TestHintInANewObjectIsNoticedInTwoSeconds(t *testing.T) {
 			r.read(read).expect(ddl, readonly.LockHint)
 		})
 	}
+}
+
+func TestReadersOfADeployedViewShareOneCheck(t *testing.T) {
+	withReadRig(t, func(r *readRig) {
+		const read = "SELECT a FROM plain"
+		var listings atomic.Int32
+		r.onQuery = func(q Query) {
+			if q.Kind == roundtrip.CatalogStamp {
+				listings.Add(1)
+				<-time.After(30 * ms)
+			}
+		}
+		r.lib.Budget = func() float64 { return 0 } // no routine check may notice the change
+		r.read(read).expect("at first", readonly.None)
+		r.change("ALTER VIEW plain AS SELECT a FROM t")
+		advanceTime(time.Second)
+		listings.Store(0)
+		if got := r.read(read).settle(); got != readonly.None { // it asks again every 10 ms
+			t.Errorf("after the deployment: %q", got)
+		}
+		advanceTime(time.Second)
+		if got := listings.Load(); got != 2 {
+			t.Errorf("%d queries, want one for the stamp and one for the objects", got)
+		}
+	})
 }

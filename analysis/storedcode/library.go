@@ -20,6 +20,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"sluice.internal/sluice.git/internal/panics"
 )
@@ -181,6 +182,7 @@ func (l *Library) Vacate(database string) {
 		}
 		c.recordChange(event)
 		c.checkDue = false
+		c.checkAfter = time.Time{}
 		c.used.Store(false)
 		l.rotation.remove(&c.turn)
 	})

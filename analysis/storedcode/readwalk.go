@@ -82,9 +82,9 @@ func (w *readWalk) visit(name nameUse, database string) {
 	unlock := view.lib.lock()
 	objects, known := w.find(view, name)
 	c := view.current.Load()
-	if !called && c.predates(objects) { // the new definition may name objects that the source list lacks
-		w.submit(view, &c.read)
-		c.checkDue, known = c.checkDue || w.mode != requestNothing, codeUnknown
+	if changed := lastChange(objects); !called && changed.After(c.turn.confirmed) {
+		w.requestCheckAfter(view, changed) // the new definition may name objects that the source list lacks
+		known = codeUnknown
 	}
 	if w.awaitsCheckForUndo(view, name) && known == codeRead {
 		known = codeUnknown
@@ -123,10 +123,24 @@ func (w *readWalk) visit(name nameUse, database string) {
 	}
 }
 
-// predates reports whether the catalog's last check began before one of the modules was changed. The caller holds the
-// library's lock.
-func (c *catalog) predates(objects []footprint) bool {
-	return slices.ContainsFunc(objects, func(o footprint) bool { return o.kind != "U" && o.modifiedAfter.After(c.turn.confirmed) })
+// lastChange returns a time after which one of the modules was changed, or the zero time.
+func lastChange(objects []footprint) (last time.Time) {
+	for i := range objects {
+		if o := &objects[i]; o.kind != "U" && o.modifiedAfter.After(last) {
+			last = o.modifiedAfter
+		}
+	}
+	return last
+}
+
+// requestCheckAfter requests a check that begins after the given time. One that is running may suffice, so the
+// readers of a deployed view share one check. The caller holds the library's lock.
+func (w *readWalk) requestCheckAfter(v *View, at time.Time) {
+	c := v.current.Load()
+	w.submit(v, &c.read)
+	if w.mode != requestNothing && at.After(c.checkAfter) {
+		c.checkAfter = at
+	}
 }
 
 // visitCall follows the procedure that a name probably resolves to. The server verifies that choice
