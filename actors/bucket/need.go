@@ -32,9 +32,26 @@ func (l *Lease) Contended(now time.Time) bool {
 	return l.Claim(now) == Revoking || l.rests != nil && l.rests.clientsWaiting.Load()
 }
 
-// publishContention updates the flag that Lease.Contended reads.
-func (s *state) publishContention() {
-	if wait := s.queue.waiting > len(s.queue.background); s.conns.rests.clientsWaiting.Load() != wait {
-		s.conns.rests.clientsWaiting.Store(wait)
+// busyMemory is how long a pool counts as busy after a client has found it full.
+const busyMemory = 5 * time.Second
+
+// InBusyPool reports whether a client has recently found no free connection, so that the next one probably will too.
+func (l *Lease) InBusyPool(now time.Time) bool {
+	if l.rests == nil {
+		return false
+	}
+	until := l.rests.busyUntil.Load()
+	return until != nil && now.Before(*until)
+}
+
+// publishContention updates what Lease.Contended and Lease.InBusyPool read.
+func (s *state) publishContention(now time.Time) {
+	rests, wait := s.conns.rests, s.queue.waiting > len(s.queue.background)
+	if rests.clientsWaiting.Load() != wait {
+		rests.clientsWaiting.Store(wait)
+	}
+	isFull := s.conns.open >= s.limit() && s.conns.idle.len() == 0 && len(s.conns.dials) == 0
+	if until := rests.busyUntil.Load(); wait && isFull && (until == nil || until.Sub(now) < busyMemory-time.Second) {
+		rests.busyUntil.Store(new(now.Add(busyMemory)))
 	}
 }

@@ -37,6 +37,7 @@ type restSignals struct {
 	stopped        atomic.Bool               // the bucket is paused or closed
 	retireBefore   atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
 	lifetime       atomic.Int64              // Settings.MaxLifetime
+	busyUntil      atomic.Pointer[time.Time] // see Lease.InBusyPool; may be nil
 	restingCount   *atomic.Int64             // number of resting leases
 	holdings       holding.Counts            // the leases by Lease.Holding
 	metrics        *Metrics                  // may be nil
@@ -261,7 +262,7 @@ func (s *state) updateResting(now time.Time) []effect {
 	wanted := !s.undisturbed() || opening || len(s.vacancies.vacant) > 0 || s.owesSlot()
 	s.conns.rests.publish(wanted, s.paused || s.closed, s.retireBefore, s.settings.MaxLifetime)
 	s.publishCrowding(0)
-	s.publishContention()
+	s.publishContention(now)
 	if wanted {
 		s.announceNeed()
 	}

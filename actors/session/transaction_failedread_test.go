@@ -1,6 +1,7 @@
 package session
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -81,6 +82,49 @@ func TestPinThatAFailedRequestEndsDelaysNoOtherClient(t *testing.T) {
 				expectServerError(t, c, text+" BEGIN TRAN COMMIT SELECT 1 / 0", 8134)
 				n.withQueueTimeout(2*idlepolicy.MinIdle, func() { query(t, other, "SELECT 1") })
 				expectTrue(t, c, "@@ERROR = 8134")
+			})
+		})
+	}
+}
+
+func TestBusyPoolReleasesAFailedReadAheadOfDemand(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		text       string
+		number     int32
+		sinceFull  time.Duration
+		keptBeyond time.Duration // 0 if the client releases its backend as after any read
+		freeAfter  time.Duration
+	}{
+		"usual error": {"SELECT n / 0 FROM stock", 8134, 0, 0, idlepolicy.MinIdle / 4},
+		"other error": {"SELECT no_function(n) FROM stock", 195, 0, idlepolicy.MinIdle / 2, 2 * idlepolicy.MinIdle},
+		"quiet pool":  {"SELECT n / 0 FROM stock", 8134, 10 * time.Second, idlepolicy.QuietHold / 2, idlepolicy.QuietHold},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				n, srv, _ := startPrepared(t, 1)
+				query(t, connectDirectly(t, srv), createStock)
+				reader, other := manualCommit{version: tds.V71, begin: "BEGIN TRAN"}.connect(t, n), n.connect(credentials())
+				for range 3 {
+					query(t, reader, readStock)
+					pause(2 * time.Second)
+				}
+				leave := n.occupy()
+				n.timesOutInQueue(other, "SELECT 1", 100*time.Millisecond)
+				leave()
+				pause(c.sinceFull + time.Second)
+				expectServerError(t, reader, c.text, c.number)
+				if c.keptBeyond > 0 {
+					pause(c.keptBeyond)
+					if n.governor.Gauges.InUse() != 1 {
+						t.Errorf("the client has released its backend within %v", c.keptBeyond)
+					}
+				}
+				pause(c.freeAfter)
+				if n.governor.Gauges.InUse() != 0 {
+					t.Errorf("the client has kept its backend for %v", c.keptBeyond+c.freeAfter)
+				}
+				expectTrue(t, reader, fmt.Sprint("@@ERROR = ", c.number, " AND @@TRANCOUNT = 1"))
 			})
 		})
 	}

@@ -129,14 +129,17 @@ func (c *Client) mayStillBeBusy(mayRelease bool) bool {
 	return idle < pauses.MinIdle() && (!mayRelease || idle < pauses.Grace()) && !c.state.InDoubt()
 }
 
-// demandForValue is demand for a backend that has the only copy of a value such as @@ERROR. Such a backend is not
-// released ahead of demand, because not every read can use the saved number.
+// demandForValue is demand for a backend that has the only copy of a value such as @@ERROR. Not every read can use the
+// saved number, so such a backend is released ahead of demand only in a busy pool. There, a burst of errors would
+// otherwise take all free connections, and every request would wait for a save and a release.
 func (c *Client) demandForValue(now time.Time) idlepolicy.Demand {
 	switch {
 	case c.lease.Needed(now, c.waker()):
 		return idlepolicy.Urgent
 	case c.conn.Draining():
 		return idlepolicy.Draining
+	case c.lease.InBusyPool(now):
+		return idlepolicy.Routine
 	}
 	return idlepolicy.Quiet
 }

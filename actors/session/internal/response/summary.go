@@ -43,6 +43,7 @@ func (f Format) Begin(w *tds.Walker, h tds.Handler) {
 type Summary struct {
 	Failed    bool             // there was an ERROR token, or a DONE with an error bit
 	Error     *tds.ServerError // the first error; nil if there was none
+	LastError int32            // the number of the last error; 0 if there was none
 	Fatal     bool             // the server closes the connection after one of the errors
 	RoleError int32            // the last error for which NotPrimary is true; 0 if there was none
 	Cancelled bool             // an attention was acknowledged
@@ -113,6 +114,7 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		if s.Error == nil {
 			s.Error = e
 		}
+		s.LastError = e.Number
 		s.Transaction.Nesting.Error(e)
 		if e.NotPrimary() {
 			s.RoleError = e.Number

@@ -186,6 +186,8 @@ func (s *State) tranCountDelay() idlepolicy.Delay {
 		return idlepolicy.Delay{InDemand: time.Hour, Quiet: time.Hour}
 	case destroysValue && (open && keptIfOpen || s.staysPinned()):
 		return idlepolicy.Delay{InDemand: keptDelay, Quiet: idlepolicy.QuietHold}
+	case open && s.isFailedRead():
+		return idlepolicy.Delay{InDemand: s.readPauses.MinIdle(), Quiet: idlepolicy.QuietHold}
 	case open && destroysValue:
 		return idlepolicy.Delay{InDemand: idlepolicy.MinIdle, Quiet: idlepolicy.QuietHold}
 	case open:
@@ -197,6 +199,13 @@ func (s *State) tranCountDelay() idlepolicy.Delay {
 		return idlepolicy.Delay{InDemand: hold, Quiet: max(hold, noTransactionDelay)}
 	}
 	return idlepolicy.Delay{Quiet: noTransactionDelay}
+}
+
+// isFailedRead reports whether the transaction has only read, and its last request has left an @@ERROR that can
+// be saved without loss. While a deployment replaces a view, all its readers fail, and must not fill the pool.
+func (s *State) isFailedRead() bool {
+	onlyRead := s.obstacle == readonly.None && !s.server.Open.BeyondReads
+	return onlyRead && s.values.CanRaiseAgain() && !s.values.IsReader()
 }
 
 // mayHaveCalledReader reports whether the query for @@TRANCOUNT is postponed only because stored code may have written.

@@ -20,6 +20,7 @@ type failure uint8
 
 const (
 	serverError failure = iota
+	usualError          // see query.IsUsualError
 	canceled            // without an error, so both values can probably be restored
 	refused             // the node has answered the request, and does not know its @@ERROR
 )
@@ -36,6 +37,8 @@ func (l lastStatement) afterRequest(o *Outcome) lastStatement {
 	switch {
 	case a.Cancelled && a.Error == nil && !a.Raised && a.Rows <= query.MaxRows:
 		return lastStatement{failed: true, failure: canceled}
+	case query.IsUsualError(a.LastError) && !a.Cancelled && !a.Raised && !o.Unparsed && a.Rows <= query.MaxRows:
+		return lastStatement{failed: true, failure: usualError}
 	case a.Failed || a.Cancelled || o.Unparsed:
 		return lastStatement{failed: true}
 	case o.Type == tds.PacketTransMgr, e&statement.Resets != 0 && o.OneCall:

@@ -40,6 +40,9 @@ func (c *Client) Unsaved(b *Backend) bool { return !c.SurvivesQuery() && c.isCur
 // AtRisk reports whether saving the Unsaved values would probably remove one from the server for good.
 func (c *Client) AtRisk(b *Backend) bool { return c.Unsaved(b) && c.last.failure != canceled }
 
+// CanRaiseAgain reports whether the last request has left an @@ERROR that every kind of read can still get after a save.
+func (c *Client) CanRaiseAgain() bool { return c.last.failure == usualError }
+
 // OnlyLastAtRisk is AtRisk for a client that is not expected to read an identity value, which would have to be saved.
 func (c *Client) OnlyLastAtRisk(b *Backend) bool {
 	return c.AtRisk(b) && c.pastEffects.among(readsIdentities) == 0

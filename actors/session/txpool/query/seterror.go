@@ -53,6 +53,12 @@ const truncates = "DECLARE @t TABLE (s varchar(1)) INSERT @t VALUES ('sluice')"
 // failureOptions make an error end only its statement, and begin no transaction. They end with their scope.
 const failureOptions = "SET XACT_ABORT OFF SET IMPLICIT_TRANSACTIONS OFF SET ANSI_WARNINGS ON SET ROWCOUNT 0 "
 
+// IsUsualError reports whether an ErrorBatch causes the given error with a failing statement, also in a transaction.
+func IsUsualError(number int32) bool {
+	failing, ok := failingStatements[number]
+	return ok && !failing.aborts
+}
+
 // ErrorBatch returns a batch that should leave the given @@ERROR, or "" if there is none for such a session.
 func ErrorBatch(number int32, s *statement.Settings, inTransaction bool) string {
 	failing := failingStatements[number]
