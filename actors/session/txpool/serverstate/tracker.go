@@ -92,10 +92,15 @@ func (t *Tracker) Expect(set statement.Options) {
 // Doubt records that options must be read back, whatever SESSIONSTATE reports.
 func (t *Tracker) Doubt(o statement.Options) { t.unverified |= o }
 
-// Reset records a reset of the session, which may keep the isolation level.
+// Reset records a reset of the session, which may keep the isolation level. An unchecked level must then be read back.
+// Its reported value proves nothing any more, because the server need not report a return to the login's level.
 func (t *Tracker) Reset() {
-	t.changes = slices.DeleteFunc(t.changes, func(c change) bool { return c.id != idIsolation })
-	t.unverified, t.expected = 0, false
+	unchecked := t.unverified & (1 << statement.Isolation)
+	if slices.ContainsFunc(t.changes, func(c change) bool { return c.id == idIsolation }) {
+		unchecked = 1 << statement.Isolation
+	}
+	t.Clear()
+	t.unverified = unchecked
 }
 
 // Clear records that the session is back in its login state.

@@ -288,3 +288,40 @@ func TestResetEndsATransactionWithoutADescriptor(t *testing.T) {
 		t.Errorf("after a reset: %d rows, %v, %v", r.Rows, r.Err(), err)
 	}
 }
+
+// A setup batch that is sent in advance makes the server report its isolation level. If another kind of client gets the
+// connection, that report must not count as the effect of its request.
+func TestUnusedSetupLeaksNoIsolationLevel(t *testing.T) {
+	needsEmbedded(t, "it relies on the server's SESSIONSTATE tokens")
+	cfg := nodetest.Config(nodetest.Bucket("bucket-001", ownedServer(t, 1, true), 1, "app1"))
+	cfg.Proxy.Pooling = configs.PoolingTransaction
+	cfg.BackendTLS.Mode = configs.BackendTLSOff
+	n := nodetest.Start(t, cfg, nodetest.BlindAnalyzer)
+	connect := func(first string) func(wantLevel string) {
+		c := &owningClient{side: side{addr: n.TDS().String()}}
+		t.Cleanup(c.close)
+		if err := c.reconnect(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.response(asBatch(c.client, first)); err != nil {
+			t.Fatal(err)
+		}
+		return func(wantLevel string) {
+			t.Helper()
+			show := selectAsText("transaction_isolation_level") + " FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
+			if err := c.expectOnly("isolation level", wantLevel, asBatch(c.client, show)); err != nil {
+				t.Fatal(err)
+			}
+			nodetest.Eventually(t, "the backend is released", func() bool { return n.InUse() == 0 })
+		}
+	}
+	const dirty = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED"
+	plain, first, second := connect("SELECT 1"), connect(dirty), connect(dirty)
+	for range 3 {
+		for range 8 {
+			first("1")
+			second("1")
+		}
+		plain("2")
+	}
+}
