@@ -73,7 +73,7 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 	// twice to a message with two calls, or with a commit and a begin.
 	config.Link = new(sandbox.Link)
 	delay, jitter := o.linkDelay()
-	config.Link.Set(sandbox.Shape{Delay: delay, Jitter: jitter, Streams: l.tables})
+	config.Link.Set(sandbox.Shape{Delay: delay, Jitter: jitter, Streams: l.tables || l.lockQueues})
 	if l.serverTLS { // the nodes encrypt; if the server forced that, they would reject the programs, which do not
 		config.Encryption = sandbox.EncryptionOn
 	}
