@@ -49,7 +49,7 @@ var combiningRules = map[string]combiningRule{
 	"health":    {grouped: true, sum: []string{"clients"}, mergeCells: status.MergeProblems},
 	"processes": groupBy("pid role", "clients", ""),
 	"lists":     groupBy("list", "items", ""),
-	"buckets": groupBy("bucket", "held in_use idle opening cleaning open waiting paused_waiting extended_waits clients "+
+	"buckets": groupBy("bucket", "held in_use idle opening cleaning open waiting paused_waiting extended_waits set_aside clients "+
 		"saved_clients saved_bytes table_saves table_restores restore_failures save_failures", "oldest_wait_ms active_keys").merging(status.MergeSaveFailures),
 	"databases": groupBy("name bucket", "current_connections waiting", ""),
 	"users":     groupBy("user", "clients waiting busy idle_in_transaction idle login", ""),

@@ -34,7 +34,8 @@ func showBuckets(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "status", "held:i", "in_use:i", "idle:i", "opening:i", "cleaning:i", "open:i", "waiting:i", "oldest_wait_ms:i", "limit:i",
 		"fleet_held:i", "fleet_in_use:i", "fleet_open:i", "fleet_waiting:i", "server", "error", "active_keys:i", "diagnosis", "extended_waits:i",
 		"clients:i", "pooling", "paused_waiting:i",
-		"saved_clients:i", "saved_bytes:i", "table_saves:i", "table_restores:i", "restore_failures:i", "save_failures:i", "save_failure_reasons", "unchecked_ms:i")
+		"saved_clients:i", "saved_bytes:i", "table_saves:i", "table_restores:i", "restore_failures:i", "save_failures:i", "save_failure_reasons", "unchecked_ms:i",
+		"set_aside:i")
 	all, clients, modes := n.Fleet.Buckets(), n.clientCounts.get(0, costFactor, n.Sessions.ClientsByBucket), map[string]string{}
 	for _, b := range n.Config().EffectiveBuckets() {
 		modes[b.ID] = string(b.Pooling)
@@ -51,7 +52,7 @@ func showBuckets(_ context.Context, n *Node, q Query) Table {
 			f.Owned, f.InUse, f.Open, f.Waiting, h.Address, h.Error, g.ActiveKeys.Load(), string(h.Diagnosis), b.Sessions.ExtendedWaits(), clients[b.ID], modes[b.ID],
 			b.Sessions.PausedWaits(),
 			saved.Clients.Load(), saved.Bytes.Load(), saved.Saves.Load(), saved.Restores.Load(), saved.RestoreFailures.Load(), sumCounts(failures), FormatCounts(failures),
-			ms(b.uncheckedFor(n.Started, time.Now())))
+			ms(b.uncheckedFor(n.Started, time.Now())), b.Sessions.SetAside())
 	}
 	return t
 }

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-var lockWaitRows = []string{"w52\t51\t3000\tLCK_M_X", "w53\t-2\t10\tLCK_M_S", "b51\t0\t1\t90\tdba\tpc 1\t\tshop", "d", ".a"}
+var lockWaitRows = []string{"w52\t51\t3000\tLCK_M_X\tkeylock id=lock1", "w53\t-2\t10\tLCK_M_S\t", "b51\t0\t1\t90\tdba\tpc 1\t\tshop", "d", ".a"}
 
 func TestParseLockWaits(t *testing.T) {
 	a, server, err := parseLockWaits(lockWaitRows)
@@ -21,7 +21,10 @@ func TestParseLockWaits(t *testing.T) {
 	if err != nil || server != "a" || !slices.Equal(a.Named(), []blocking.SPID{-2, 51}) || a.Sessions[51] != want || a.Chains[1].Longest != 3*time.Second {
 		t.Errorf("%+v on %q: %v", a, server, err)
 	}
-	for _, rows := range [][]string{nil, lockWaitRows[:4], {"", ".a"}, {"w52\t51", ".a"}, {"w52\t99999\t1\tLCK_M_X", ".a"}, {"x", ".a"}} {
+	if b, _ := a.BlockOf(52); b.Lock != (blocking.Lock{Type: "LCK_M_X", Resource: "keylock id=lock1"}) {
+		t.Errorf("session 52 waits for %+v", b.Lock)
+	}
+	for _, rows := range [][]string{nil, lockWaitRows[:4], {"", ".a"}, {"w52\t51", ".a"}, {"w52\t99999\t1\tLCK_M_X\t", ".a"}, {"x", ".a"}} {
 		if _, _, err := parseLockWaits(rows); !errors.Is(err, errMalformed) {
 			t.Errorf("%q: %v", rows, err)
 		}

@@ -11,7 +11,7 @@ import (
 
 // The rows of the query for lock waits, besides endRowTag. Tabs separate their values.
 const (
-	waitRowTag    = "w" // the waiter, its blocker, the milliseconds and the wait type
+	waitRowTag    = "w" // the waiter, its blocker, the milliseconds, the wait type and the resource
 	sessionRowTag = "b" // the session ID, whether it runs a request, its transactions, its idle seconds, and four names
 	scopeRowTag   = "d" // blocking.Scope.Database
 )
@@ -27,8 +27,8 @@ func nameValue(expr string) string {
 
 // lockWaitsText does not scan the lock manager. EngineEdition 5 is Azure SQL Database.
 var lockWaitsText = "/* sluice: lock waits */ " +
-	"SELECT CONCAT(N'" + waitRowTag + "', session_id, NCHAR(9), blocking_session_id, NCHAR(9), MAX(wait_duration_ms), NCHAR(9), wait_type) " +
-	lockWaitsSource + " GROUP BY session_id, blocking_session_id, wait_type " +
+	"SELECT CONCAT(N'" + waitRowTag + "', session_id, NCHAR(9), blocking_session_id, NCHAR(9), MAX(wait_duration_ms), NCHAR(9), wait_type" +
+	nameValue("MAX(resource_description)") + ") " + lockWaitsSource + " GROUP BY session_id, blocking_session_id, wait_type " +
 	"SELECT CONCAT(N'" + sessionRowTag + "', s.session_id, NCHAR(9), CASE WHEN s.status = N'sleeping' THEN 0 ELSE 1 END, " +
 	"NCHAR(9), ISNULL(s.open_transaction_count, 0), NCHAR(9), ISNULL(DATEDIFF_BIG(second, s.last_request_end_time, GETDATE()), 0)" +
 	nameValue("s.login_name") + nameValue("s.host_name") + nameValue("s.program_name") + nameValue("DB_NAME(s.database_id)") + ") " +
@@ -75,8 +75,9 @@ func parseLockWaits(rows []string) (a *blocking.Answer, server string, err error
 			return nil, "", errMalformed
 		}
 		switch tag, v := row[:1], strings.Split(row[1:], "\t"); {
-		case tag == waitRowTag && len(v) == 4:
-			waits = append(waits, blocking.Wait{Waiter: spid(v[0]), Blocker: spid(v[1]), For: time.Duration(number(v[2], 64)) * time.Millisecond, Type: v[3]})
+		case tag == waitRowTag && len(v) == 5:
+			waited := time.Duration(number(v[2], 64)) * time.Millisecond
+			waits = append(waits, blocking.Wait{Waiter: spid(v[0]), Blocker: spid(v[1]), For: waited, Type: v[3], Resource: v[4]})
 		case tag == sessionRowTag && len(v) == 8:
 			s := blocking.Session{Running: number(v[1], 32) > 0, InTransaction: number(v[2], 32) > 0, User: v[4], Host: v[5], App: v[6], Database: v[7]}
 			if !s.Running {

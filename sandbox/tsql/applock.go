@@ -50,7 +50,7 @@ func (l *appLocks) acquire(ctx context.Context, s *Session, key, mode, owner str
 			return -1, nil
 		}
 		if waited == 0 {
-			defer s.beginWait(lockWaitTypes[mode], func() *Session {
+			defer s.beginWait(lockWaitTypes[mode], "", func() *Session {
 				l.mu.Lock()
 				defer l.mu.Unlock()
 				return l.blocker(s, key, mode)

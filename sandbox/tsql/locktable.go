@@ -106,10 +106,28 @@ func (t *lockTable) withdraw(r *lockRequest) {
 	t.grantWaiting()
 }
 
-func (t *lockTable) release(owner *Session) {
+// count returns the number of a session's locks.
+func (t *lockTable) count(owner *Session) (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.held = slices.DeleteFunc(t.held, func(l rowLock) bool { return l.owner == owner })
+	for _, l := range t.held {
+		if l.owner == owner {
+			n++
+		}
+	}
+	return n
+}
+
+// release releases a session's locks, apart from the oldest ones that it keeps.
+func (t *lockTable) release(owner *Session, keep int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.held = slices.DeleteFunc(t.held, func(l rowLock) bool {
+		if l.owner == owner {
+			keep--
+		}
+		return l.owner == owner && keep < 0
+	})
 	t.grantWaiting()
 }
 

@@ -5,13 +5,14 @@ import "time"
 // lockWait is a session's wait for a lock.
 type lockWait struct {
 	waitType string
+	resource string // may be empty
 	since    time.Time
 	blocker  func() *Session // the lock's current owner; nil if it has just been released
 }
 
 // beginWait shows a wait in the system views, until its result is called.
-func (s *Session) beginWait(waitType string, blocker func() *Session) (end func()) {
-	s.eng.lockWaits.Store(s.spid, lockWait{waitType, time.Now(), blocker})
+func (s *Session) beginWait(waitType, resource string, blocker func() *Session) (end func()) {
+	s.eng.lockWaits.Store(s.spid, lockWait{waitType, resource, time.Now(), blocker})
 	return func() { s.eng.lockWaits.Delete(s.spid) }
 }
 
@@ -22,6 +23,10 @@ func (e *Engine) waitColumns(spid int) []Value {
 	if !waiting {
 		return nil
 	}
+	return w.columns()
+}
+
+func (w lockWait) columns() []Value {
 	blocker := w.blocker()
 	if blocker == nil {
 		return nil
@@ -30,9 +35,9 @@ func (e *Engine) waitColumns(spid int) []Value {
 }
 
 func waitingTaskRows(s *Session) (rows [][]Value) {
-	for spid := range s.eng.lockWaits.Range {
-		if wait := s.eng.waitColumns(spid.(int)); wait != nil {
-			rows = append(rows, append([]Value{int64(spid.(int))}, wait...))
+	for spid, w := range s.eng.lockWaits.Range {
+		if wait := w.(lockWait).columns(); wait != nil {
+			rows = append(rows, append([]Value{int64(spid.(int)), w.(lockWait).resource}, wait...))
 		}
 	}
 	return rows

@@ -140,7 +140,8 @@ func (s *Session) lock(ctx context.Context, t *table, key string, mode lockMode,
 	if ms := s.opts.lockTimeout; ms >= 0 {
 		timeout = time.After(time.Duration(ms) * time.Millisecond)
 	}
-	defer s.beginWait("LCK_M_"+string(mode), func() *Session { return locks.blocker(r) })()
+	resource := fmt.Sprintf("dbid=%d objid=%d key%s", t.db.id, t.id, key)
+	defer s.beginWait("LCK_M_"+string(mode), resource, func() *Session { return locks.blocker(r) })()
 	select {
 	case <-r.granted:
 		return nil
@@ -155,6 +156,6 @@ func (s *Session) lock(ctx context.Context, t *table, key string, mode lockMode,
 func (s *Session) releaseRowLocks() {
 	if s.hasRowLocks && s.tran.count == 0 {
 		s.hasRowLocks = false
-		s.eng.rowLocks.release(s)
+		s.eng.rowLocks.release(s, 0)
 	}
 }

@@ -65,7 +65,7 @@ func (s *Session) awaitSchemaAs(ctx context.Context, o lockedObject, waitType st
 	if ms := s.opts.lockTimeout; ms >= 0 {
 		timeout = time.After(time.Duration(ms) * time.Millisecond)
 	}
-	defer s.beginWait(waitType, func() *Session { return l.owner })()
+	defer s.beginWait(waitType, "", func() *Session { return l.owner })()
 	select {
 	case <-l.released:
 		return nil

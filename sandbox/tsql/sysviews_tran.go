@@ -8,7 +8,7 @@ import (
 // transactionViews are the system views of transactions and locks. They need VIEW SERVER STATE.
 func transactionViews() map[string]sysRows {
 	return map[string]sysRows{
-		"sys.dm_os_waiting_tasks": define("session_id:s blocking_session_id:s wait_type:n wait_duration_ms:l exec_context_id:i=0 resource_description:n", waitingTaskRows),
+		"sys.dm_os_waiting_tasks": define("session_id:s resource_description:n blocking_session_id:s wait_type:n wait_duration_ms:l exec_context_id:i=0", waitingTaskRows),
 		"sys.dm_tran_session_transactions": define("session_id:i transaction_id:l is_user_transaction:b=1 is_local:b=1 is_enlisted:b is_bound:b enlist_count:i=0",
 			transactionRows(func(s *Session, a *activity) [][]Value { return [][]Value{{int64(s.spid), int64(a.id)}} })),
 		"sys.dm_tran_active_transactions": define("transaction_id:l name:n=user_transaction transaction_begin_time:d transaction_type:i=1 transaction_state:i=2",

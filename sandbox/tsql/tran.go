@@ -31,9 +31,10 @@ type transaction struct {
 }
 
 type savepoint struct {
-	name string
-	sql  string // the savepoint's name in SQLite; empty if SQLite's transaction had not begun
-	undo int
+	name  string
+	sql   string // the savepoint's name in SQLite; empty if SQLite's transaction had not begun
+	undo  int
+	locks int // how many row locks the transaction had
 }
 
 // lockWriter waits for the engine's write lock, as long as LOCK_TIMEOUT allows.
@@ -56,7 +57,7 @@ func (s *Session) lockWriter(ctx context.Context) error {
 		defer t.Stop()
 		timeout = t.C
 	}
-	defer s.beginWait("LCK_M_X", s.eng.writerOwner.Load)()
+	defer s.beginWait("LCK_M_X", "", s.eng.writerOwner.Load)()
 	select {
 	case <-s.eng.writer:
 		s.tran.writer = true
@@ -315,7 +316,7 @@ func (s *Session) save(name string) error {
 	}
 	s.tran.record(effectSavepoint)
 	s.tran.lasting = true
-	sp := savepoint{name: name, undo: len(s.tran.undo)}
+	sp := savepoint{name: name, undo: len(s.tran.undo), locks: s.eng.rowLocks.count(s)}
 	if s.tran.begun {
 		s.tran.next++
 		sp.sql = "save" + strconv.Itoa(s.tran.next)
@@ -343,6 +344,7 @@ func (s *Session) rollbackTo(name string, sink Sink) error {
 		}
 		s.tran.saves = s.tran.saves[:i+1]
 		s.revert(sp.undo)
+		defer s.eng.rowLocks.release(s, sp.locks)
 		if sp.sql != "" {
 			return s.store.control("ROLLBACK TO " + sp.sql)
 		}

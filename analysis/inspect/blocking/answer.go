@@ -28,6 +28,7 @@ type Wait struct {
 	Waiter, Blocker SPID
 	Type            string // such as LCK_M_X
 	For             time.Duration
+	Resource        string // the server's description of what is locked; empty if it has none
 }
 
 // changesSchema allows for a suffix of the type, such as _LOW_PRIORITY.

@@ -14,8 +14,20 @@ type Block struct {
 	Blocker SPID
 	Direct  SPID          // the blocker that the server names
 	Waited  time.Duration // the longest current wait of the session's tasks
+	Lock    Lock          // of that wait
 	// ChangesSchema means that the session itself waits for a schema modification lock.
 	ChangesSchema bool
+}
+
+// Lock is a resource and the mode in which a session wants it. It is zero if the server does not describe the resource.
+type Lock struct{ Type, Resource string }
+
+// Inactive returns a time for which a session has certainly been idle or blocked, and so has released no lock.
+func (a *Answer) Inactive(spid SPID) time.Duration {
+	if waits := a.waits.byWaiter[spid]; len(waits) > 0 {
+		return slices.MinFunc(waits, func(x, y Wait) int { return cmp.Compare(x.For, y.For) }).For
+	}
+	return max(a.Sessions[spid].Idle-time.Second, 0) // DATEDIFF counts the boundaries between seconds
 }
 
 // Waits reports whether a session waits for a lock. It is false in the answers of other processes.
@@ -30,6 +42,9 @@ func (a *Answer) BlockOf(spid SPID) (b Block, blocked bool) {
 	g := a.waits
 	own := g.longestWait(spid)
 	b = Block{Blocker: own.Blocker, Direct: own.Blocker, Waited: own.For, ChangesSchema: g.changesSchema(spid)}
+	if own.Resource != "" {
+		b.Lock = Lock{own.Type, own.Resource}
+	}
 	for steps := 0; a.Waits(b.Blocker) && !g.changesSchema(b.Blocker); steps++ {
 		if steps == len(g.byWaiter) {
 			return Block{}, false

@@ -60,7 +60,7 @@ func (q *Queue) observe(a *blocking.Answer, waiters []policy.Waiter[*Ticket]) []
 	defer q.mu.Unlock()
 	now := time.Now()
 	q.answeredAt, q.scope = now, a.Scope
-	cancel := q.policy.Observe(policy.Observation[*Ticket]{Waiters: waiters, Waits: a.Waits, Short: q.isShort(now), HasRoom: hasRoom}, now)
+	cancel := q.policy.Observe(policy.Observation[*Ticket]{Waiters: waiters, Sessions: a, Short: q.isShort(now), HasRoom: hasRoom}, now)
 	for _, t := range cancel {
 		t.mayReturn.Store(false)
 	}

@@ -146,7 +146,7 @@ func (q *Queue) step(nearlyFull bool) bool {
 
 // release wakes the requests that may return. mu is held.
 func (q *Queue) release(now time.Time) {
-	for _, t := range q.policy.Release(now) {
+	for _, t := range q.policy.Release(q.shortage.isWaiting(), now) {
 		t.Return()
 	}
 }

@@ -77,7 +77,7 @@ func (r *rig) ask(ctx context.Context, conns []Conn, waited time.Duration) (*blo
 	for _, c := range conns {
 		waits = append(waits, blocking.Wait{Waiter: c.SPID, Blocker: blocker, For: waited})
 	}
-	a := blocking.NewAnswer(waits, nil)
+	a := blocking.NewAnswer(waits, map[blocking.SPID]blocking.Session{blocker: {Idle: time.Hour}})
 	a.AskedAt, a.Scope.Address = time.Now(), "a"
 	return a, nil
 }

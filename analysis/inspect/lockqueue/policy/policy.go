@@ -37,10 +37,16 @@ func (w Waiter[T]) mayCancel() bool {
 
 // Observation is one answer of the server.
 type Observation[T comparable] struct {
-	Waiters []Waiter[T]
-	Waits   func(blocking.SPID) bool // whether any session of the server waits for a lock
-	Short   bool                     // the pool is short of connections
-	HasRoom bool                     // the pool would have room even with the requests that are aside
+	Waiters  []Waiter[T]
+	Sessions Sessions
+	Short    bool // the pool is short of connections
+	HasRoom  bool // the pool would have room even with the requests that are aside
+}
+
+// Sessions describes all sessions of the server. A blocking.Answer implements it.
+type Sessions interface {
+	Waits(blocking.SPID) bool
+	Inactive(blocking.SPID) time.Duration
 }
 
 // line is the requests that are set aside for one blocker. It ends with the wait of the request that remains on the
@@ -59,8 +65,9 @@ type request[T comparable] struct {
 	arrived time.Time
 	line    *line
 	direct  blocking.SPID // the blocker that the server named
-	repeats int           // how often it has returned
-	trialAt time.Time     // when it may return although its line has not ended
+	lock    blocking.Lock
+	repeats int // how often it has returned
+	trial   trialTimes
 
 	returnedAt time.Time // zero while it is aside
 	blockedAt  time.Time // the last answer that has shown its wait, or the wait that stands for it
@@ -91,12 +98,8 @@ func (p *Policy[T]) Observe(o Observation[T], now time.Time) (cancel []T) {
 		if !r.line.ended {
 			r.blockedAt = now
 		}
-		// A waiter in the middle of the chain may have owned the lock.
-		if r.direct != r.line.blocker && !o.Waits(r.direct) {
-			r.direct = r.line.blocker
-			r.doubt(now)
-		}
 	}
+	p.scheduleTrials(waiters, o.Sessions, now)
 	for _, w := range waiters {
 		l := p.lines[w.Blocker]
 		needed := o.Short || l.size > 0 && !o.HasRoom // without the line, the pool would be short
@@ -168,10 +171,11 @@ func (p *Policy[T]) setAside(w Waiter[T], l *line, now time.Time) {
 	}
 	r.line = l
 	r.direct = w.Direct
+	r.lock = w.Lock
 	r.returnedAt = time.Time{}
 	r.blockedAt = now
 	delete(p.blocked, r.id)
-	r.scheduleTrial(now)
+	r.trial = trialTimes{confirmed: now, routine: now.Add(routineTrialDelay)}
 	l.size++
 	at := len(p.aside)
 	for at > 0 && p.aside[at-1].arrived.After(r.arrived) {

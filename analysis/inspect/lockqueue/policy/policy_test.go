@@ -12,9 +12,17 @@ import (
 type scene struct {
 	*testing.T
 	Policy[int]
-	now     time.Time
-	hasRoom bool
+	now                 time.Time
+	hasRoom, othersWait bool
+	editorRan           time.Time // when the editors last ran a request
+	waiters             []Waiter[int]
 }
+
+func (s *scene) Waits(spid blocking.SPID) bool {
+	return slices.ContainsFunc(s.waiters, func(w Waiter[int]) bool { return w.SPID == spid })
+}
+
+func (s *scene) Inactive(blocking.SPID) time.Duration { return s.now.Sub(s.editorRan) }
 
 const editor, otherEditor blocking.SPID = 900, 901
 
@@ -38,17 +46,15 @@ func newLine(t *testing.T) *scene {
 
 func (s *scene) expectCancels(short bool, waiters []Waiter[int], want ...int) {
 	s.Helper()
-	waits := func(spid blocking.SPID) bool {
-		return slices.ContainsFunc(waiters, func(w Waiter[int]) bool { return w.SPID == spid })
-	}
-	if got := s.Observe(Observation[int]{waiters, waits, short, s.hasRoom}, s.now); !slices.Equal(got, want) {
+	s.waiters = waiters
+	if got := s.Observe(Observation[int]{waiters, s, short, s.hasRoom}, s.now); !slices.Equal(got, want) {
 		s.Fatalf("canceled %v, want %v", got, want)
 	}
 }
 
 func (s *scene) expectReturns(want ...int) {
 	s.Helper()
-	if got := s.Release(s.now); !slices.Equal(got, want) {
+	if got := s.Release(s.othersWait, s.now); !slices.Equal(got, want) {
 		s.Fatalf("%v returned, want %v", got, want)
 	}
 }
@@ -69,7 +75,7 @@ func TestPoolWithRoomForItsLine(t *testing.T) {
 	s := newLine(t)
 	s.hasRoom = true
 	s.expectCancels(false, behind(editor, 2*time.Second, 1, 10))
-	s.now = s.now.Add(minTrialDelay)
+	s.now = s.now.Add(routineTrialDelay)
 	s.expectReturns(2)
 	s.expectCancels(false, behind(editor, time.Minute, 1, 2, 10))
 	s.expectCancels(true, behind(editor, time.Minute, 1, 2, 10), 2, 10)
@@ -136,6 +142,54 @@ func TestLockOfAWaiterInTheChain(t *testing.T) {
 	s.expectReturns()
 	s.expectCancels(true, waiters[:1])
 	s.expectReturns(3)
+}
+
+// forRow is behind, for requests whose lock the server describes.
+func forRow(row string, ids ...int) []Waiter[int] {
+	all := behind(editor, time.Hour, ids...)
+	for i := range all {
+		all[i].Lock = blocking.Lock{Type: "LCK_M_X", Resource: row}
+	}
+	return all
+}
+
+func TestBlockerReleasesOneOfItsLocks(t *testing.T) {
+	s := &scene{T: t, now: time.Unix(1, 0)}
+	watched := forRow("a", 1)
+	s.expectCancels(true, slices.Concat(watched, forRow("a", 2), forRow("b", 3, 4), forRow("c", 5, 6)), 2, 3, 4, 5, 6)
+	s.now = s.now.Add(routineTrialDelay / 2)
+	s.expectCancels(true, watched)
+	s.expectReturns() // an idle blocker has all its locks
+
+	s.editorRan = s.now
+	s.expectCancels(true, watched)
+	s.expectReturns(3)
+	s.expectCancels(true, slices.Concat(watched, forRow("b", 3)), 3) // that wait stands for request 4 too
+	s.expectReturns()
+	s.now = s.now.Add(trialPause)
+	s.expectReturns(5)
+	s.Remove(5)
+	s.expectReturns(6)
+	s.Remove(6)
+
+	s.editorRan = s.now
+	s.expectCancels(true, watched)
+	s.now = s.now.Add(maxDoubt - trialPause - 1)
+	s.expectReturns()
+	s.now = s.now.Add(1)
+	s.expectReturns(3)
+}
+
+func TestReturnsYieldToWaitingClients(t *testing.T) {
+	s := newLine(t)
+	s.othersWait = true
+	s.now = s.now.Add(maxYield)
+	s.EndLines()
+	s.expectReturns(2)
+	s.Remove(2)
+	s.expectReturns(3)
+	s.now = s.now.Add(maxYield)
+	s.expectReturns(4, 5, 6, 7)
 }
 
 func TestRequestsAreLimited(t *testing.T) {

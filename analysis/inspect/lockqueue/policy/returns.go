@@ -11,32 +11,15 @@ const (
 	// settleTime is how long a returned request delays the next, unless it ends or blocks sooner. That is enough for an
 	// answer to show a wait.
 	settleTime = 300 * time.Millisecond
-
-	// A trial is the return of a request whose line has not ended. A line does not prove that each of its requests is
-	// still blocked, because they may need different locks.
-
-	// trialPause follows a trial that has blocked.
-	trialPause = 250 * time.Millisecond
-	// A request's next trial is due when its total wait has doubled, within these limits.
-	minTrialDelay, maxTrialDelay = 10 * time.Second, time.Minute
+	// maxYield is how long requests return one at a time while other clients wait for connections. A pool that is
+	// always saturated must not delay them until their clients time out.
+	maxYield = 5 * time.Second
 )
-
-func (r *request[T]) scheduleTrial(now time.Time) {
-	r.trialAt = now.Add(min(max(now.Sub(r.arrived), minTrialDelay), maxTrialDelay))
-}
-
-// doubt advances the trial of a request whose lock may be free. The delay doubles with each repeat, because a long
-// queue for one row causes a doubt whenever the row passes to its next user.
-func (r *request[T]) doubt(now time.Time) {
-	const maxDoublings = 6
-	if at := now.Add(time.Second<<min(r.repeats, maxDoublings) - time.Second); at.Before(r.trialAt) {
-		r.trialAt = at
-	}
-}
 
 // returns holds the returned requests that have neither ended nor blocked, for up to settleTime.
 type returns[T comparable] struct {
 	inOrder   []*request[T]
+	began     time.Time // since when requests of ended lines have been aside; zero if none is
 	trial     *request[T]
 	nextTrial time.Time
 }
@@ -63,8 +46,17 @@ func (s *returns[T]) expire(now time.Time) {
 	}
 }
 
-// Release returns the requests that may be sent again now. Call it after any other change, and periodically.
-func (p *Policy[T]) Release(now time.Time) (released []T) {
+// limit returns how many requests of ended lines may be returning.
+func (s *returns[T]) limit(othersWait bool, now time.Time) int {
+	if othersWait && now.Sub(s.began) < maxYield {
+		return 1
+	}
+	return window
+}
+
+// Release returns the requests that may be sent again now. Call it after any other change, and periodically. othersWait
+// means that a client waits for a connection.
+func (p *Policy[T]) Release(othersWait bool, now time.Time) (released []T) {
 	s := &p.returns
 	s.expire(now)
 	release := func(r *request[T]) {
@@ -73,9 +65,16 @@ func (p *Policy[T]) Release(now time.Time) (released []T) {
 		r.repeats++
 		released = append(released, r.id)
 	}
-	for len(s.inOrder) < window {
+	if s.began.IsZero() {
+		s.began = now
+	}
+	for {
 		at := slices.IndexFunc(p.aside, func(r *request[T]) bool { return r.line.ended })
 		if at < 0 {
+			s.began = time.Time{}
+			break
+		}
+		if len(s.inOrder) >= s.limit(othersWait, now) {
 			break
 		}
 		s.inOrder = append(s.inOrder, p.aside[at])
@@ -88,14 +87,4 @@ func (p *Policy[T]) Release(now time.Time) (released []T) {
 		}
 	}
 	return released
-}
-
-// dueForTrial returns the request whose trial has been due longest, or nil.
-func (p *Policy[T]) dueForTrial(now time.Time) (due *request[T]) {
-	for _, r := range p.aside {
-		if !r.line.ended && !r.trialAt.After(now) && (due == nil || r.trialAt.Before(due.trialAt)) {
-			due = r
-		}
-	}
-	return due
 }

@@ -27,6 +27,7 @@ type simRequest struct {
 	sent, waitsSince time.Time
 	returned         time.Time // zero unless it has returned, and has not been seen waiting since
 	freeSince        time.Time // since when its lock has been free while it is aside
+	usedAt           time.Time // the last time that its lock had an owner, or that it was set aside
 	aside, over      bool
 	repeats          int
 }
@@ -47,7 +48,9 @@ type simulation struct {
 	start, now   time.Time
 	requests     []*simRequest
 	locks        [simLocks]simLock
-	namesWaiters bool // the server names the previous waiter instead of the owner
+	editorRan    time.Time // when the editor last released a lock
+	namesWaiters bool      // the server names the previous waiter instead of the owner
+	namesLocks   bool
 	canceled     int
 }
 
@@ -57,6 +60,8 @@ func (s *simulation) upTo(d time.Duration) time.Duration {
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
 	s := &simulation{t: t, rand: rand.New(rand.NewPCG(seed, 0)), start: time.Unix(1, 0), namesWaiters: seed%2 == 0}
+	s.namesLocks = seed%3 > 0
+	s.editorRan = s.start
 	s.now = s.start
 	for i := range s.locks { // one owner can have several locks, and release them at different times
 		s.locks[i] = simLock{owner: []blocking.SPID{-2, editor, editor}[s.rand.IntN(3)], until: s.now.Add(s.upTo(3 * time.Minute))}
@@ -105,8 +110,14 @@ func (s *simulation) finish(r *simRequest) {
 }
 
 func (s *simulation) advance(r *simRequest) {
-	// Trials are due within a minute, and each of those ahead may take its whole time.
-	const longestDelay = maxTrialDelay + simRequests*(settleTime+trialPause)
+	// Each of the trials ahead may take its whole time.
+	const longestDelay = maxDoubt + simRequests*(settleTime+trialPause)
+	if s.locks[r.lock].owner != 0 || !r.aside {
+		r.usedAt = s.now
+	}
+	if s.namesLocks && s.now.Sub(r.usedAt) > 2*maxDoubt {
+		s.fail(r, "stays aside, although its lock is free")
+	}
 	switch l := &s.locks[r.lock]; {
 	case r.over, l.user == r, s.now.Before(r.arrived):
 	case s.now.After(r.giveUp):
@@ -132,6 +143,9 @@ func (s *simulation) grant(l *simLock) {
 	if l.user != nil {
 		s.finish(l.user)
 	}
+	if l.owner == editor {
+		s.editorRan = s.now
+	}
 	l.owner, l.user = 0, nil
 	if len(l.queue) > 0 {
 		l.user, l.queue = l.queue[0], l.queue[1:]
@@ -141,17 +155,20 @@ func (s *simulation) grant(l *simLock) {
 
 func (s *simulation) poll(short bool) {
 	var waits []blocking.Wait
-	for _, l := range s.locks {
-		blocker := l.owner
+	for i, l := range s.locks {
+		blocker, resource := l.owner, ""
+		if s.namesLocks {
+			resource = fmt.Sprint("row ", i)
+		}
 		for _, r := range l.queue {
-			waits = append(waits, blocking.Wait{Waiter: r.spid, Blocker: blocker, For: s.now.Sub(r.waitsSince)})
+			waits = append(waits, blocking.Wait{Waiter: r.spid, Blocker: blocker, For: s.now.Sub(r.waitsSince), Resource: resource})
 			if s.namesWaiters {
 				blocker = r.spid
 			}
 		}
 	}
-	a := blocking.NewAnswer(waits, nil)
-	o := Observation[int]{Waits: a.Waits, Short: short}
+	a := blocking.NewAnswer(waits, map[blocking.SPID]blocking.Session{editor: {Idle: s.now.Sub(s.editorRan).Round(time.Second)}})
+	o := Observation[int]{Sessions: a, Short: short}
 	for _, r := range s.requests {
 		if block, blocked := a.BlockOf(r.spid); blocked {
 			w := Waiter[int]{Block: block, SPID: r.spid, Request: r.id, Arrived: r.arrived, Running: s.now.Sub(r.sent)}
@@ -191,11 +208,11 @@ func (s *simulation) cancel(r *simRequest, short bool) {
 	}
 }
 
-func (s *simulation) release() {
-	for _, id := range s.policy.Release(s.now) {
+func (s *simulation) release(othersWait bool) {
+	for _, id := range s.policy.Release(othersWait, s.now) {
 		r := s.requests[id-1]
 		r.repeats++
-		if !r.aside || r.repeats > simRequests {
+		if !r.aside || r.repeats > simRequests+int(s.now.Sub(r.arrived)/maxDoubt) {
 			s.fail(r, "returns for the %dth time; aside: %t", r.repeats, r.aside)
 		}
 		r.aside, r.returned = false, s.now
@@ -232,7 +249,7 @@ func (s *simulation) run() {
 		default:
 			s.poll(short)
 		}
-		s.release()
+		s.release(elapsed < roomFrom)
 	}
 	if s.policy.Active() || len(s.policy.requests) > 0 {
 		s.t.Errorf("the policy retains %d requests", len(s.policy.requests))

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"sluice.internal/sluice.git/tds"
 )
@@ -100,6 +101,7 @@ func TestLockDelaysOnlyItsWaiters(t *testing.T) {
 		"schema change": readersBehindASchemaChange,
 		"identity":      identityIsNotSpentTwice,
 		"snapshot":      snapshotIsKept,
+		"released lock": blockerReleasesOneLock,
 	} {
 		for version, v := range map[string]tds.Version{"7.1": tds.V71, "7.4": tds.V74} {
 			t.Run(name+", TDS "+version, func(t *testing.T) { scenario(startSite(t, v)) })
@@ -251,4 +253,31 @@ func snapshotIsKept(s *site) {
 		s.t.Errorf("the update of an outdated snapshot returned %q", got)
 	}
 	s.expect(read, "150")
+}
+
+// The oldest waiter keeps waiting, while a rollback to a savepoint frees the row of the others.
+func blockerReleasesOneLock(s *site) {
+	const (
+		lockOther    = "SELECT n FROM goods WITH (UPDLOCK) WHERE id = 2"
+		routineTrial = time.Minute // would let each waiter return anyway
+	)
+	s.dba.run("INSERT goods VALUES (2, 8)")
+	waiters := slices.Repeat([]waiter{{batch(lockOther), "8"}}, 2*poolSize)
+	programs, oldest, editor := s.programs(len(waiters)), s.program(), s.direct()
+	editor.run("BEGIN TRAN " + lock + " SAVE TRAN s " + lockOther)
+	s.requireWait(lockOther)
+	result := batch(lock)(oldest)
+	s.awaitServerWaits(1)
+	began := time.Now()
+	s.stall(waiters, programs, 1, func() {
+		s.awaitSetAside(len(waiters))
+		editor.run("ROLLBACK TRAN s")
+	})
+	if time.Since(began) >= routineTrial {
+		s.t.Error("the waiters have not returned after the blocker's request")
+	}
+	editor.run("COMMIT")
+	if got := result(); got != "100" {
+		s.t.Errorf("the oldest waiter got %q", got)
+	}
 }

@@ -53,7 +53,7 @@ func startSite(t *testing.T, v tds.Version) *site {
 	bucket := configs.Bucket{ID: "main", Host: host, MaxConnections: poolSize + 1, Username: s.user, Password: configs.Secret(s.password), IgnoresErrors: true}
 	bucket.Port, _ = strconv.Atoi(port)
 	bucket.Databases = []string{s.database}
-	c := nodetest.Config(bucket)
+	c := nodetest.ConsoleConfig(bucket)
 	c.Proxy.Pooling, c.Pool.InspectTransactions = "transaction", true
 	c.TLS.Mode, c.BackendTLS.Mode = "off", configs.BackendTLSOff
 	s.node = nodetest.Start(t, c)
@@ -111,6 +111,11 @@ func (s *site) awaitSetAside(n int) {
 				count++
 			}
 		}
+		return count >= n
+	})
+	console := s.node.Console(s.t, configs.RoleAdmin)
+	testwait.Until(s.t, "these requests in SHOW BUCKETS", func() bool {
+		count, _ := strconv.Atoi(nodetest.Rows(s.t, console, "SHOW BUCKETS")[0]["set_aside"])
 		return count >= n
 	})
 }
