@@ -104,10 +104,12 @@ func (s *Server) tlsPolicy() resident.Policy {
 // DrainResident starts to drain one client, with the given deadline. If the deadline has passed, it
 // disconnects the client immediately.
 func (s *Server) DrainResident(c resident.Client, deadline time.Time) {
-	if time.Now().After(deadline) {
-		s.Kill(actor.ID(c.ID), refusal.Draining)
-	} else if m, ok := s.sessions.get(actor.ID(c.ID)); ok {
+	switch m, ok := s.sessions.get(actor.ID(c.ID)); {
+	case !ok:
+	case !time.Now().After(deadline):
 		m.conn.Drain(refusal.Draining, deadline)
+	case !refuseWaiting(m, refusal.Draining):
+		s.kill(m.ref, refusal.Draining)
 	}
 }
 

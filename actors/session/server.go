@@ -195,8 +195,15 @@ func (s *Server) sessionOrBranch(id actor.ID) (member, bool) {
 	return s.branches.get(id)
 }
 
-// KillAll ends every session now.
+// KillAll ends every session now. Requests that wait for a backend first get the cause as their error.
 func (s *Server) KillAll(cause refusal.Cause) {
+	var refused []member
+	s.sessions.each(func(m member) {
+		if refuseWaiting(m, cause) {
+			refused = append(refused, m)
+		}
+	})
+	awaitClosed(refused)
 	s.sessions.each(func(m member) { s.kill(m.ref, cause) })
 }
 

@@ -1,7 +1,10 @@
 package session
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/internal/refusal"
 )
 
@@ -32,4 +35,26 @@ func (s *Server) TerminateAll(match func(Info) bool) (n int) {
 		}
 	})
 	return n
+}
+
+// refuseWaiting gives a fatal error to a request that is queued or set aside, and reports whether the client has one.
+func refuseWaiting(m member, cause refusal.Cause) bool {
+	pool, ok := m.conn.Service().(*txpool.Client)
+	if !ok {
+		return false
+	}
+	why := m.conn.Error(cause, nil, "")
+	why.Fatal = true
+	return pool.StopWaiting(why)
+}
+
+// awaitClosed waits briefly until the clients of refuseWaiting have their errors.
+func awaitClosed(refused []member) {
+	const longest, poll = time.Second, time.Millisecond
+	deadline := time.Now().Add(longest)
+	for _, m := range refused {
+		for !m.conn.Closed() && time.Now().Before(deadline) {
+			time.Sleep(poll)
+		}
+	}
 }

@@ -11,8 +11,10 @@ import (
 	"sluice.internal/sluice.git/actors/admission"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/queue/patience"
+	"sluice.internal/sluice.git/actors/session/resident"
 	"sluice.internal/sluice.git/analysis/inspect/lockqueue"
 	"sluice.internal/sluice.git/analysis/storedcode"
+	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -59,6 +61,10 @@ func startAside(t *testing.T, change ...func(*setup)) *asideRig {
 	r.blocker = connectDirectly(t, r.server)
 	query(t, r.blocker, "CREATE TABLE accounts (id int PRIMARY KEY, n int) INSERT accounts VALUES (1, 0), (2, 0) "+createStock)
 	query(t, r.blocker, "CREATE PROCEDURE read_locked AS "+readLocked)
+	query(t, r.blocker, "CREATE PROCEDURE read_free AS "+readFree)
+	query(t, r.blocker, "CREATE PROCEDURE report AS CREATE TABLE #r (n int) INSERT #r "+readFree+" SELECT n FROM #r")
+	query(t, r.blocker, "CREATE PROCEDURE update_free AS "+updateFree)
+	query(t, r.blocker, "CREATE PROCEDURE lock_free AS "+lockFree)
 	pause(time.Second) // the node does not trust the date of code that has only just changed
 	return r
 }
@@ -170,6 +176,11 @@ func TestWhatIsSetAsideInATransaction(t *testing.T) {
 		"two writes":           {request: updateFree + " " + updateLocked, sum: 101},
 		"procedure":            {request: "EXEC read_locked"},
 		"after a read":         {before: []string{readFree}, request: updateLocked, sum: 1},
+		"after a call":         {before: []string{"EXEC read_free"}, request: updateLocked, sum: 1},
+		"after reports":        {before: []string{"EXEC report", readFree, "EXEC dbo.report"}, request: "EXEC read_locked"},
+		"write after a report": {before: []string{"EXEC report"}, request: updateLocked, sum: 1},
+		"after a called write": {before: []string{"EXEC update_free"}, request: updateLocked, keeps: true, sum: 101},
+		"after a called lock":  {before: []string{"EXEC lock_free"}, request: readLocked, keeps: true},
 		"XACT_ABORT":           {before: []string{"SET XACT_ABORT ON", readFree}, request: updateLocked, sum: 1},
 		"no lock timeout":      {before: []string{"SET LOCK_TIMEOUT 9000", "SET LOCK_TIMEOUT -1"}, request: readLocked},
 		"lock timeout":         {before: []string{"SET LOCK_TIMEOUT 9000"}, request: readLocked, keeps: true},
@@ -254,6 +265,120 @@ func TestLockEndsAsTheCancelIsSent(t *testing.T) {
 		r.response(c)
 		m.end(r.t, c, tds.TMCommit)
 		r.expectSum(1)
+	})
+}
+
+// TDS 7.1 does not announce that the procedure has ended the transaction, so that the write commits by itself.
+func TestWriteAfterACalledCommitKeepsItsConnection(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		r := startAside(t)
+		query(t, r.blocker, "CREATE PROCEDURE finish AS SET NOCOUNT ON CREATE TABLE #r (n int) INSERT #r VALUES (1) COMMIT")
+		pause(time.Second)
+		r.lock()
+		c := r.connect(credentialsFor(tds.V71))
+		query(t, c, "BEGIN TRAN")
+		outcomeOf(t, c, tds.V71, "EXEC finish")
+		sendBatch(t, c, updateFree+" "+readLocked)
+		if r.offer() {
+			t.Error("the request was set aside")
+		}
+		r.finish(c)
+		r.expectSum(100)
+	})
+}
+
+// The node's analysis says that the procedure only reads.
+func TestWriteOfAnAlteredProcedureIsKept(t *testing.T) {
+	eachAside(t, func(r *asideRig, m manualCommit, c *tdstest.Client) {
+		t := r.t
+		query(t, c, "EXEC read_free")
+		m.end(t, c, tds.TMCommit)
+		pause(time.Second)
+		query(t, r.blocker, "ALTER PROCEDURE read_free AS "+updateFree)
+		r.lock()
+		query(t, c, "EXEC read_free")
+		sendBatch(t, c, readLocked)
+		if r.offer() {
+			t.Fatal("the request was set aside")
+		}
+		r.finish(c)
+		m.end(t, c, tds.TMCommit)
+		r.expectSum(100)
+	})
+}
+
+// A procedure gains a COMMIT between the decision and the cancel. A repeat would store its write twice.
+func TestDiscardedCommitDisconnects(t *testing.T) {
+	eachAside(t, func(r *asideRig, _ manualCommit, c *tdstest.Client) {
+		t, log := r.t, r.captureLog(0, 0)
+		r.lock()
+		sendBatch(t, c, updateLocked+" EXEC read_free")
+		r.onAttention.Store(new(func(int) {
+			_, _ = r.blocker.Query("ALTER PROCEDURE read_free AS COMMIT BEGIN TRAN")
+			_, _ = r.blocker.Query("COMMIT")
+			pause(time.Millisecond)
+		}))
+		defer r.onAttention.Store(nil)
+		if r.offer() {
+			t.Fatal("the request waits for its repeat")
+		}
+		r.expectDisconnect(c, refusal.BackendLost)
+		r.expectSum(1)
+		expectLostWrites(t, log, "accounts,read_free unknown")
+	})
+}
+
+func (r *asideRig) expectDisconnect(c *tdstest.Client, cause refusal.Cause) {
+	r.t.Helper()
+	response, err := c.Read()
+	if errs := response.Errors(); err != nil || len(errs) != 1 || errs[0].Number != int32(cause) {
+		r.t.Errorf("got %v and %v, want error %d", errs, err, cause)
+	}
+	if _, err := c.Read(); err == nil {
+		r.t.Error("the client is still connected")
+	}
+}
+
+func TestDrainDeadlineRefusesQueuedAndSetAsideRequests(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*Server){
+		"node": func(s *Server) { s.KillAll(refusal.Draining) },
+		"previous process": func(s *Server) {
+			waiting, _ := s.Find("", 0, 2, func(i Info) bool { return i.Request == "waiting" })
+			for _, i := range waiting {
+				s.DrainResident(resident.Client{ID: uint64(i.ID)}, time.Time{})
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachAside(t, func(r *asideRig, m manualCommit, c *tdstest.Client) {
+				t, log, queued := r.t, r.captureLog(0, 0), m.connect(r.t, r.node)
+				r.lock()
+				sendBatch(t, c, updateLocked)
+				r.setAside()
+				for range 2 {
+					sendBatch(t, r.connect(credentials()), "WAITFOR DELAY '01:00'")
+					pause(time.Millisecond)
+				}
+				sendBatch(t, queued, updateFree)
+				pause(time.Second)
+				end(r.srv)
+				r.expectDisconnect(c, refusal.Draining)
+				r.expectDisconnect(queued, refusal.Draining)
+				expectLostWrites(t, log, "accounts skipped", "accounts skipped")
+			})
+		})
+	}
+}
+
+func TestCanceledWriteThatIsSetAsideIsLoggedAsSkipped(t *testing.T) {
+	eachAside(t, func(r *asideRig, _ manualCommit, c *tdstest.Client) {
+		log := r.captureLog(0, 0)
+		r.lock()
+		sendBatch(r.t, c, updateLocked)
+		r.setAside()
+		r.cancel(c)
+		expectLostWrites(r.t, log, "accounts skipped")
 	})
 }
 
@@ -587,11 +712,11 @@ func TestRepeatsAreBounded(t *testing.T) {
 		r.lock()
 		c, repeats := r.connect(credentials()), 0
 		sendBatch(t, c, readLocked)
-		for ; repeats < 200 && r.offer(); repeats++ {
+		for ; repeats < 2000 && r.offer(); repeats++ {
 			r.ticket.Return()
 		}
 		r.finish(c)
-		if repeats != 100 {
+		if repeats != 1000 {
 			t.Errorf("the request was set aside %d times", repeats)
 		}
 	})

@@ -47,6 +47,60 @@ func (k *Client) Undo(v *statement.Verdict, sent, deadline time.Time) Undo {
 	}
 }
 
+// ConfirmCalls replaces the Confirmation from CheckReads for a transaction whose session is busy. It reports whether a
+// check that began after the last call shows that the procedures have only read. pending means that the answer depends
+// on a lookup, for which ConfirmCalls waits until the deadline.
+func (r *Reads) ConfirmCalls(deadline time.Time) (confirmed, pending bool) {
+	if r.set == nil || r.set.obstacle != readonly.None || r.set.refused {
+		return false, false
+	}
+	for _, p := range r.set.pending {
+		if confirmed, pending := p.confirm(deadline); !confirmed {
+			return false, pending
+		}
+	}
+	return true, false
+}
+
+func (p nameRead) confirm(deadline time.Time) (confirmed, pending bool) {
+	if p.view == nil {
+		return false, false
+	}
+	for stage := 0; ; stage++ {
+		w := readWalk{read: p, mode: requestAll, undo: new(undoFindings)}
+		w.visit(nameUse{Object: p.Object}, p.view.place.Database)
+		switch {
+		case !w.callsFirstSchemas(), w.obstacle != readonly.None, w.refused:
+			return false, false
+		case !w.unknown:
+			return true, false
+		case stage == maxStages || !w.pending.await(deadline):
+			return false, true
+		}
+	}
+}
+
+// callsFirstSchemas is the part of callCondition that a check cannot replace: a procedure that has run and was dropped
+// leaves no trace, so each must be in the first schema that the server tries. It requests an unknown default schema.
+func (w *readWalk) callsFirstSchemas() bool {
+	v := w.read.view
+	for _, called := range w.procedures {
+		switch schema := v.schema.Load(); {
+		case called.name.Schema != "":
+		case called.name.Database != v.place.Database:
+			return false
+		case schema == nil:
+			unlock := v.lib.lock()
+			w.submit(v, &v.schemaTask)
+			unlock()
+			w.unknown = true
+		case *schema != called.code.schema:
+			return false
+		}
+	}
+	return true
+}
+
 // await waits for the end of the attempt, and returns false if there is none or the deadline comes first.
 func (p progress) await(deadline time.Time) bool {
 	if p.done == nil {
@@ -141,15 +195,21 @@ func (w *readWalk) visitWritten(name nameUse, objects []footprint) {
 	}
 }
 
-// awaitsCheckForUndo requests a check that begins after the request was sent, unless there has been one. Only that
-// shows which procedures and triggers are running. Views and functions cannot write, so they need none. The caller
+// awaitsCheckForUndo requests a check that begins after the name's last request was sent, unless there has been one. Only
+// that shows which procedures and triggers have run. Views and functions cannot write, so they need none. The caller
 // holds the library's lock.
 func (w *readWalk) awaitsCheckForUndo(v *View, name nameUse) bool {
-	c := v.current.Load()
-	if w.undo == nil || name.Access != readonly.Calls && !name.Access.Writes() || c.turn.confirmed.After(w.read.firstUse) {
+	if w.undo == nil || name.Access != readonly.Calls && !name.Access.Writes() {
 		return false
 	}
-	if !c.read.running() || !clockStart.Add(c.checkAskedAt).After(w.read.firstUse) { // the requests of one stall share a check
+	c, used := v.current.Load(), w.read.firstUse
+	if w.read.ended.After(used) {
+		used = w.read.ended
+	}
+	if c.turn.confirmed.After(used) {
+		return false
+	}
+	if !c.read.running() || !clockStart.Add(c.checkAskedAt).After(used) { // the requests of one stall share a check
 		c.checkDue, c.checkAskedAt = true, time.Since(clockStart)
 	}
 	w.submit(v, &c.read)

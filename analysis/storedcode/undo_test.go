@@ -167,3 +167,33 @@ func TestUndoWithoutLookups(t *testing.T) {
 		}
 	})
 }
+
+func TestConfirmCalls(t *testing.T) {
+	const writes, reads = "ALTER PROC reader AS DELETE t", "ALTER PROC reader AS SELECT 2"
+	for name, test := range map[string]struct {
+		call          string
+		before, after []string // changes that the node does not see
+		want          bool
+	}{
+		"unchanged":             {call: "EXEC caller EXEC dbo.reader EXEC other.dbo.p", want: true},
+		"another is altered":    {call: "EXEC reader", after: []string{"ALTER PROC writer AS SELECT 1"}, want: true},
+		"writes":                {call: "EXEC writer"},
+		"writes now":            {call: "EXEC reader", before: []string{writes}},
+		"its callee writes now": {call: "EXEC caller", before: []string{writes}},
+		"has written":           {call: "EXEC reader", before: []string{writes}, after: []string{reads}},
+		"was dropped":           {call: "EXEC reader", before: []string{writes}, after: []string{"DROP PROC reader"}},
+		"unknown schema":        {call: "EXEC other..p"},
+	} {
+		withReadRig(t, func(r *readRig) {
+			r.lib.Budget = func() float64 { return 0 } // no routine check may notice the change
+			r.call(test.call).obstacle()
+			r.change(test.before...)
+			k := r.read(test.call)
+			advanceTime(100 * time.Millisecond)
+			r.change(test.after...)
+			if confirmed, pending := k.reads.ConfirmCalls(time.Now().Add(time.Second)); confirmed != test.want || pending {
+				t.Errorf("%s: confirmed: %t; pending: %t", name, confirmed, pending)
+			}
+		})
+	}
+}

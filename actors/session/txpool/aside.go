@@ -21,7 +21,7 @@ import (
 // to the bucket, whose reset rolls back the transaction. It then waits for its ticket, and starts a new attempt.
 
 // maxRepeats is how often one request is set aside. After that, it waits on the server. Package lockqueue spaces the repeats.
-const maxRepeats = 100
+const maxRepeats = 1000
 
 // lockWait is what a request keeps about being set aside.
 type lockWait struct {
@@ -161,6 +161,7 @@ func (r aside) prepareCanceled(err error) txstate.Decision {
 // The request cannot have committed, so a backend that has failed is closed, and the request is repeated all the same.
 func (r aside) release(descriptor uint64, err error) txstate.Decision {
 	c := r.client
+	c.conn.Usage.RequestUndone()
 	values := &c.session().Values
 	values.Queried(true) // @@ROWCOUNT and @@ERROR are now those of the canceled message
 	if query.Answered(err) && c.state.ShouldSave() {

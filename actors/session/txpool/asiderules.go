@@ -1,6 +1,8 @@
 package txpool
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/session/txpool/clientstate"
 	"sluice.internal/sluice.git/actors/session/txpool/txstate"
 	"sluice.internal/sluice.git/analysis/readonly"
@@ -74,15 +76,15 @@ func (r aside) mayLeaveBackend() (may, pending bool) {
 		return true, false
 	case !c.machine.Open(), r.msg.reset, r.resetAhead:
 		return false, false
-	case c.state.InDoubt() && !r.beginsImplicitly(): // beginning again could create a transaction that the client does not have
+	case !r.inTransaction(): // beginning again could create a transaction that the client does not have
 		return false, false
 	}
-	return clientstate.SurvivesRollback(&c.state, c.conn.Age())
+	return clientstate.SurvivesRollback(&c.state, c.conn.Age(), time.Now().Add(undoLookupWait))
 }
 
-// inTransaction reports whether the request's writes are certainly part of a transaction.
+// inTransaction reports whether the request's writes are certainly part of a transaction, provided that mayLeaveBackend is true.
 func (r aside) inTransaction() bool {
-	return r.client.machine.Open() && !r.client.state.InDoubt() || r.beginsImplicitly()
+	return clientstate.StillOpen(&r.client.state) || r.beginsImplicitly()
 }
 
 // beginsImplicitly reports whether the request begins a transaction unless one is open.

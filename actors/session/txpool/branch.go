@@ -91,8 +91,8 @@ func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 	return branch{b, b.setupFingerprint(&r.analysis.want), clientstate.Assumed(r.analysisGaps()) | r.verdictSoFar().SessionColumns()}
 }
 
-// StopWaiting refuses the client's request if it waits for other clients to release a backend.
-func (c *Client) StopWaiting(why *refusal.Error) { c.control.stopWaiting(why) }
+// StopWaiting refuses the client's request if it waits for other clients to release a backend, and reports whether it does.
+func (c *Client) StopWaiting(why *refusal.Error) bool { return c.control.stopWaiting(why) }
 
 type branch struct {
 	client      *Client

@@ -307,14 +307,17 @@ func (c *control) endWait() (refused *refusal.Error) {
 	return refused
 }
 
-// stopWaiting refuses the request if it waits for other clients to release a backend.
-func (c *control) stopWaiting(why *refusal.Error) {
+// stopWaiting refuses the request if it waits for other clients to release a backend, and reports whether it does.
+func (c *control) stopWaiting(why *refusal.Error) (stopped bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if a := c.waiting; c.machine.Stage() == txstate.Waiting && a != nil && a.request.Opening() == 0 {
-		a.refused = why
-		a.wake()
+	a := c.waiting
+	if c.machine.Stage() != txstate.Waiting || a == nil || a.request.Opening() != 0 {
+		return false
 	}
+	a.refused = why
+	a.wake()
+	return true
 }
 
 // unblock wakes a request that waits for the bucket, or is blocked writing to the server. stopped

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// undoLookupWait is how long undoOf waits for lookups. The response is not relayed meanwhile.
+// undoLookupWait is how long each test of a request waits for lookups. The response is not relayed meanwhile.
 const undoLookupWait = 50 * time.Millisecond
 
 // undoOf reports whether a cancel, a rollback and a reset undo a request that has been sent. It analyzes the request

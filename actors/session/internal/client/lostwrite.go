@@ -77,15 +77,21 @@ func (c *Conn) logSkip(s *unserved.Skip) {
 	c.logLostWrite(w, reason)
 }
 
-// LogTimeoutOnServer logs a write that its client has canceled while it ran on the server, without a wait in the node. An
+// LogTimeoutOnServer logs a write that its client has canceled while it ran on the server, or was set aside. An
 // early cancel is no timeout: drivers send one to discard results.
 func (c *Conn) LogTimeoutOnServer() {
 	text, sent, unanswered := c.Usage.Unanswered()
-	if !unanswered || !sent || c.Usage.SinceSent() <= unserved.BlameAfter {
+	outcome, reason := writeUnknown, "the client canceled the request while it ran on the server"
+	switch {
+	case !unanswered:
+		return
+	case c.Usage.SentAt() < 0:
+		outcome, reason = writeSkipped, "the client canceled the request while it was set aside for a lock"
+	case !sent || c.Usage.SinceSent() <= unserved.BlameAfter:
 		return
 	}
 	if tables, writes := c.unansweredTables(text); writes {
-		c.logLostWrite(lostWrite{writeUnknown, tables}, "the client canceled the request while it ran on the server")
+		c.logLostWrite(lostWrite{outcome, tables}, reason)
 	}
 }
 

@@ -102,7 +102,10 @@ func (m *Meter) BeginStatement(next Statement, at time.Time, pinned bool) {
 // RequestSent records when the request was completely sent.
 func (m *Meter) RequestSent(at time.Time) { m.sentAt.Store(int64(m.age(at))) }
 
-// SentAt returns the time of the last RequestSent.
+// RequestUndone records that the request has been set aside, so that it counts as not sent.
+func (m *Meter) RequestUndone() { m.sentAt.Store(-1) }
+
+// SentAt returns the time of the last RequestSent. It is negative after RequestUndone.
 func (m *Meter) SentAt() time.Duration { return time.Duration(m.sentAt.Load()) }
 
 // EndStatement records the end of the running statement, if there is one. It does not call the

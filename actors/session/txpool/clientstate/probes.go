@@ -87,6 +87,9 @@ func (c *Conclusion) planTranCount() (queryNow bool) {
 		// transaction. So the node asks only once the transaction may have ended.
 		c.state.clearDoubt()
 	default:
+		if s := c.state; s.doubt == 0 {
+			s.server.Open.PrecedesDoubt = s.machine.Unannounced()
+		}
 		c.state.doubt = c.nextDoubt()
 		c.recordExpectation()
 		if !c.postponesTranCount() {

@@ -45,6 +45,8 @@ type Transaction struct {
 	QueryFailed, Aborted bool
 	// NotExpected means that the transaction is only assumed to be open, and that the client does not rely on it.
 	NotExpected bool
+	// PrecedesDoubt means that the transaction was certainly open before the request that first left it in doubt.
+	PrecedesDoubt bool
 	// OwedBegin is a BEGIN that has been acknowledged, but neither sent nor deferred, because a query has failed.
 	OwedBegin *ChainedBegin
 }

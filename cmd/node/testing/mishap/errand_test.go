@@ -89,6 +89,8 @@ var (
 		"CREATE TABLE ledger (job int, n int)",
 		"CREATE PROCEDURE dbo.quote AS " + hotRead + " RETURN 7",
 		"CREATE PROCEDURE dbo.report AS CREATE TABLE #lines (n int) INSERT #lines SELECT price " + hotRow + " " + show("n", "FROM #lines"),
+		"CREATE PROCEDURE dbo.palette AS CREATE TABLE #p (n int) INSERT #p SELECT n FROM colors " + show("n", "FROM #p"),
+		"CREATE PROCEDURE dbo.jot @job int AS INSERT ledger VALUES (@job, 2)",
 		"CREATE PROCEDURE dbo.sell @job int AS UPDATE stock SET sold = sold + @job WHERE id = 1 INSERT ledger VALUES (@job, 1)",
 		"CREATE PROCEDURE dbo.post @job int AS INSERT ledger VALUES (@job, 1) COMMIT BEGIN TRAN " + hotRead,
 	}
@@ -111,6 +113,7 @@ var errands = []errand{
 	{name: "writes under XACT_ABORT", only: manual, traits: undoable, setup: texts("SET XACT_ABORT ON"), actions: texts(sell, lastValues, note)},
 	{name: "calls a query", traits: undoable, actions: texts("EXEC dbo.quote", lastValues)},
 	{name: "calls a report", traits: undoable, actions: texts("EXEC dbo.report")},
+	{name: "writes after a report", only: manual, traits: undoable, actions: texts("EXEC dbo.palette", sell, lastValues, note)},
 	{name: "calls a write", only: manual, traits: undoable, actions: texts("EXEC dbo.sell {job}", lastValues)},
 	{name: "prepares and executes", traits: undoable, actions: []action{{text: hotRead, proc: tds.ProcPrepExec}, {proc: tds.ProcExecute}, {proc: tds.ProcUnprepare}}},
 	{
@@ -140,6 +143,7 @@ var errands = []errand{
 	},
 	{name: "has a savepoint", only: manual, opening: texts(threeRows, "SAVE TRAN s"), actions: texts(sell, "ROLLBACK TRAN s", note)},
 	{name: "is nested", only: manual, opening: texts(threeRows, "BEGIN TRAN"), actions: texts(hotRead, lastValues, "COMMIT", note)},
+	{name: "has called a write", only: manual, traits: holdsWriter, actions: texts("EXEC dbo.jot {job}", passGate)},
 	{name: "has written", only: manual, traits: holdsWriter, actions: texts(note, passGate)},
 	{
 		name: "has a lock", only: manual, opening: texts(show("COUNT(*)", "FROM orders{me} WITH (UPDLOCK)")),
