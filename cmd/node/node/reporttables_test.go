@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"database/sql"
 	"regexp"
 	"slices"
@@ -70,16 +69,13 @@ func TestObserveModeRunsTheSelfCheckOnce(t *testing.T) {
 
 func TestObservedSelfCheckOutwaitsALogin(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
-		o := observeTables(t, 5)
-		conn := o.Conn(t, "app1", "app name", "first")
-		o.server.SetFault(sandbox.Fault{Kind: sandbox.StallLogin, Connections: 1})
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		defer cancel()
-		db, ended := o.Open(t, "app1", "app name", "slow"), make(chan error, 1)
-		go func() { ended <- db.PingContext(ctx) }()
-		nodetest.Eventually(t, "a login waits", func() bool { return o.Gauges().Waiting.Load() == 1 })
-		mustRun(t, conn, "CREATE TABLE #t (a int)")
-		<-ended
+		s := nodetest.Server(t, sandbox.Options{LoginDelay: time.Second})
+		c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
+		c.Proxy.Pooling = configs.PoolingObserve
+		o := observedTables{nodetest.Start(t, c), t, s}
+		o.program("first")
+		testwait.Pause(t.Context(), time.Second/2)
+		o.Conn(t, "app1") // its login is in progress when that of the check ends
 		o.expect("first", "saved_tables: #t")
 	})
 }

@@ -19,7 +19,10 @@ import (
 const (
 	// attemptTimeout limits one attempt, including its login. The next attempt continues where it has ended.
 	attemptTimeout = 10 * time.Second
-	// RetryAfter is the pause after an attempt that has passed no step.
+	// After an attempt that has passed no step, the pause doubles from firstPause to RetryAfter. Another client's login
+	// can interrupt an attempt, so the first pause is short.
+	firstPause = time.Second
+	// RetryAfter is the longest pause between attempts.
 	RetryAfter = time.Minute
 )
 
@@ -29,6 +32,7 @@ type Bucket struct {
 
 	mu      sync.Mutex
 	running bool
+	pause   time.Duration // after the last attempt; 0 if it has passed a step
 	retryAt time.Time
 }
 
@@ -109,9 +113,11 @@ func (b *Bucket) attempt(s tablestore.Subject, l *Login) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.running = false
-		if !decided && b.checks.Progress(s) == before {
-			b.retryAt = time.Now().Add(RetryAfter)
+		b.pause = min(max(2*b.pause, firstPause), RetryAfter)
+		if decided || b.checks.Progress(s) != before {
+			b.pause = 0
 		}
+		b.retryAt = time.Now().Add(b.pause)
 		b.checks.Abandon(s)
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
