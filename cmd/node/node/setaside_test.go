@@ -25,7 +25,7 @@ const (
 
 func connectMany(t *testing.T, n *nodetest.Node, count int) (conns []*sql.Conn) {
 	for range count {
-		conns = append(conns, n.Conn(t, "app1"))
+		conns = append(conns, n.Conn(t, "app1", "connection timeout", "300")) // the driver applies it to every read
 	}
 	return conns
 }
@@ -109,7 +109,7 @@ func TestLargerPoolStopsSettingAside(t *testing.T) {
 		startAll(t, others[1:], readLocked)
 		testwait.Pause(t.Context(), time.Second)
 		expectSetAside(t, n, 10)
-		testwait.Pause(t.Context(), 15*time.Second)
+		testwait.Pause(t.Context(), time.Minute) // each request is repeated once
 		expectSetAside(t, n, 0)
 		finish()
 	})
@@ -128,13 +128,13 @@ func TestSetAsideRequestsWaitForTheServer(t *testing.T) {
 			t.Errorf("SHOW TIMEOUTS returns %v", row)
 		}
 
-		testwait.Pause(t.Context(), 9*time.Second) // each request is repeated once
+		testwait.Pause(t.Context(), time.Minute) // each request is repeated once
 		queue := nodetest.Rows(t, console, "SHOW QUEUE")
 		if total := n.Status().Buckets()[0].Sessions.SetAsideTotal(); len(queue) != 9 || total != 19 {
 			t.Errorf("%d requests are aside, and %d have been", len(queue), total)
 		}
 		for _, row := range queue {
-			if waited, _ := strconv.Atoi(row["waited_ms"]); waited < 16_000 {
+			if waited, _ := strconv.Atoi(row["waited_ms"]); waited < 67_000 {
 				t.Errorf("SHOW QUEUE returns %v", row)
 			}
 		}
