@@ -39,7 +39,8 @@ type mentionLister struct {
 	task    task
 	found   TableMentions
 	stamp   string // of the check that preceded the scan
-	readAt  time.Time
+	// notBefore limits the scans of a database whose code changes all the time. It is zero before the first scan.
+	notBefore time.Time
 }
 
 // MentionedTables returns the mentions in the client's database. If they are not known, it requests them and returns nil.
@@ -58,7 +59,7 @@ func MentionedTables(k *Client) TableMentions {
 		c.mentions.task.job, c.mentions.task.slow = c.mentions.run, true
 	}
 	l := c.mentions
-	if !l.readAt.IsZero() && l.stamp == d.stamp {
+	if l.covers(d) {
 		return l.found
 	}
 	if l.due() {
@@ -68,10 +69,9 @@ func MentionedTables(k *Client) TableMentions {
 	return nil
 }
 
-// due limits the scans of a database whose code changes all the time.
-func (l *mentionLister) due() bool {
-	return l.readAt.IsZero() || time.Since(l.readAt) >= uncheckedLifetime
-}
+func (l *mentionLister) covers(d *database) bool { return !l.notBefore.IsZero() && l.stamp == d.stamp }
+
+func (l *mentionLister) due() bool { return !time.Now().Before(l.notBefore) }
 
 // discard accepts a nil receiver, like size.
 func (l *mentionLister) discard() {
@@ -94,13 +94,14 @@ func (l *mentionLister) run(ctx context.Context, w *worker) error {
 	unlock := c.lib.lockOnce()
 	defer unlock()
 	d := c.databases[""]
-	if c.mentions != l || d == nil || !l.due() {
+	if c.mentions != l || d == nil || !l.due() || l.covers(d) {
 		return nil
 	}
 	stamp := d.stamp
 	unlock()
 	w.awaited = false
 	var found TableMentions
+	spent := w.queryTime
 	err := c.withReader(ctx, w, func(_ reader, ask queryFunc) (err error) {
 		found, err = readMentions(ask, c.key.Database)
 		return err
@@ -112,7 +113,7 @@ func (l *mentionLister) run(ctx context.Context, w *worker) error {
 	if c.mentions == l {
 		l.found = found
 		l.stamp = stamp
-		l.readAt = time.Now()
+		l.notBefore = time.Now().Add(c.lib.routinePause(w.queryTime - spent))
 		c.updateSize()
 	}
 	return nil
