@@ -61,7 +61,7 @@ func (s *State) Plan(r Request) (n Needs) {
 // MissedValue is called when a request is refused because it reads a lost value, such as
 // @@IDENTITY. It records that the client and its application read that value.
 func (s *State) MissedValue(e statement.Effects, substitutable bool) {
-	s.values.Missed(e)
+	s.values.NoteReads(e)
 	s.shareReads(lastvalues.Reads(e, substitutable))
 }
 

@@ -88,11 +88,9 @@ func (c *Client) Failed() {
 	c.setLast(lastStatement{failed: true, failure: refused})
 }
 
-// Missed records the effects of a request that was refused because it reads a lost value, so that
-// the value is kept next time.
-func (c *Client) Missed(e statement.Effects) { c.noteReads(e) }
-
-func (c *Client) noteReads(e statement.Effects) {
+// NoteReads records which earlier values a request reads, so that they are kept next time. Record includes it, so call it
+// only for a request that was refused because it reads a lost value.
+func (c *Client) NoteReads(e statement.Effects) {
 	if reads := e & statement.NeedsEarlier; reads != 0 {
 		c.pastEffects.add(reads | ownReads)
 	}
@@ -157,7 +155,7 @@ func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 		b.countExpected = o.expectsCount()
 	}
 	c.holdEndedEarly = false
-	c.noteReads(o.Effects)
+	c.NoteReads(o.Effects)
 	c.pastEffects.add(o.Effects & (ownReads | statement.MayNeedIdentity | statement.Inserts))
 	c.recordLasting(b, o)
 	return wrote

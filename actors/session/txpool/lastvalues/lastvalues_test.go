@@ -143,7 +143,7 @@ func (g *rig) run(s *server, st step) Lost {
 		has, err = g.c.RestoreRowCount(&s.Backend, r, s)
 	}
 	if lost, ok := errors.AsType[Lost](err); ok {
-		g.c.Missed(r.Effects)
+		g.c.NoteReads(r.Effects)
 		g.c.Failed()
 		g.refused = true
 		return lost
