@@ -26,9 +26,11 @@ func observeTables(t *testing.T, limit int) observedTables {
 	return observedTables{n, t, s}
 }
 
+const createObservedTable = "CREATE TABLE #t (a int IDENTITY(5, 1), b int) INSERT #t VALUES (1)"
+
 func (o observedTables) program(app string) *sql.Conn {
 	conn := o.Conn(o.t, "app1", "app name", app)
-	mustRun(o.t, conn, "CREATE TABLE #t (a int IDENTITY(5, 1), b int) INSERT #t VALUES (1)")
+	mustRun(o.t, conn, createObservedTable)
 	return conn
 }
 
@@ -52,8 +54,10 @@ func TestObserveModeRunsTheSelfCheckOnce(t *testing.T) {
 		mustRun(t, o.Conn(t, "app1"), "SELECT 1")
 		testwait.Pause(t.Context(), time.Second)
 		logins := o.server.TotalLogins()
-		first := o.program("first")
-		o.program("second")
+		first, second := o.Conn(t, "app1", "app name", "first"), o.Conn(t, "app1", "app name", "second")
+		testwait.Pause(t.Context(), time.Second) // a login in progress would interrupt the check
+		mustRun(t, first, createObservedTable)
+		mustRun(t, second, createObservedTable)
 		o.expect("first", "saved_tables: #t")
 		o.expect("second", "saved_tables: #t")
 		nodetest.Eventually(t, "the check's connection is closed", func() bool { return o.server.Sessions() == 3 })

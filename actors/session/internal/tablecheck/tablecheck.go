@@ -19,6 +19,9 @@ import (
 const (
 	// attemptTimeout limits one attempt, including its login. The next attempt continues where it has ended.
 	attemptTimeout = 10 * time.Second
+	// demandGrace is how long an attempt gives way only to clients of this node that wait. Any login in progress counts
+	// as demand, even the attempt's own, until the end of the governor's turn.
+	demandGrace = time.Second
 	// After an attempt that has passed no step, the pause doubles from firstPause to RetryAfter. Another client's login
 	// can interrupt an attempt, so the first pause is short.
 	firstPause = time.Second
@@ -124,7 +127,11 @@ func (b *Bucket) attempt(s tablestore.Subject, l *Login) {
 	defer cancel()
 	v, err := b.checks.Run(s, func(p *savedtables.Progress) error {
 		return catalogconn.UseOnce(ctx, l.governor, &bucket.Request{Key: l.key, Digest: l.digest, Trusted: true}, func(lease *bucket.Lease) error {
-			return savedtables.ContinueCheck(ctx, lease.Conn, p, lease.InDemand)
+			granted := time.Now()
+			return savedtables.ContinueCheck(ctx, lease.Conn, p, func() bool {
+				now := time.Now()
+				return lease.Contended(now) || now.Sub(granted) >= demandGrace && lease.InDemand()
+			})
 		})
 	})
 	decided = err == nil || v.Failure != nil
