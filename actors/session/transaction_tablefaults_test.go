@@ -262,10 +262,10 @@ func TestRequestIsSkippedRatherThanRunWithoutItsTables(t *testing.T) {
 }
 
 // startWithStandby returns a rig whose client has saved tables, and a function that fails over to the standby.
-func startWithStandby(t *testing.T, v tds.Version, fill func(*tableRig)) (r *tableRig, standby *sandbox.Server, failOver func()) {
+func startWithStandby(t *testing.T, v tds.Version, limit int, fill func(*tableRig)) (r *tableRig, standby *sandbox.Server, failOver func()) {
 	standby = startSandbox(t, sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
 	var failedOver atomic.Bool
-	r = startTables(t, v, 1, func(o *setup) {
+	r = startTables(t, v, limit, func(o *setup) {
 		dial := o.target.DialContext
 		o.target.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if failedOver.Load() {
@@ -289,7 +289,7 @@ func countSelfChecks(server *sandbox.Server) *sandbox.ActiveRequestFault {
 
 func TestSavedTablesSurviveAFailover(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
-		r, standby, failOver := startWithStandby(t, v, (*tableRig).fillSession)
+		r, standby, failOver := startWithStandby(t, v, 1, (*tableRig).fillSession)
 		checks := countSelfChecks(standby)
 		failOver()
 		expectTrue(t, r.c, sessionIntact)
@@ -301,10 +301,39 @@ func TestSavedTablesSurviveAFailover(t *testing.T) {
 	})
 }
 
+func TestTransactionsDoNotRepeatARunningSelfCheck(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, v tds.Version) {
+		r, standby, failOver := startWithStandby(t, v, 3, func(r *tableRig) {
+			query(t, r.c, "SELECT 1 AS n INTO #spare")
+			query(t, r.other, "SELECT 1 AS n INTO #spare")
+			pause(idlepolicy.QuietHold + time.Second)
+			r.expectCounts(2, 2, 0)
+		})
+		query(t, connectDirectly(t, standby), createStock)
+		failOver()
+		reader := r.connect(credentialsFor(v))
+		for range 2 { // the node reads the code of the new server
+			query(t, reader, "DELETE stock WHERE n = 9")
+			pause(time.Second)
+		}
+		check := standby.SetRequestFault(sandbox.RequestFault{Block: true, Match: func(text string) bool { return strings.Contains(text, "hierarchyid") }})
+		defer check.Release()
+		if err := r.other.Batch("BEGIN TRAN DELETE stock WHERE n = 8 COMMIT", 0); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		query(t, r.c, "BEGIN TRAN INSERT stock VALUES (9)")
+		expectTrue(t, r.c, "(SELECT n FROM #spare) = 1")
+		if check.Requests() != 1 {
+			t.Errorf("the new server got %d self-checks", check.Requests())
+		}
+	})
+}
+
 func TestRestoreInATransactionFollowsASelfCheck(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, v tds.Version) {
 		for _, passes := range []bool{true, false} {
-			r, standby, failOver := startWithStandby(t, v, func(r *tableRig) { query(t, r.c, "SELECT 1 AS n INTO #spare") })
+			r, standby, failOver := startWithStandby(t, v, 1, func(r *tableRig) { query(t, r.c, "SELECT 1 AS n INTO #spare") })
 			query(t, connectDirectly(t, standby), createStock)
 			failOver()
 			for range 2 { // the node reads the code of the new server

@@ -2,6 +2,7 @@ package session
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -153,5 +154,31 @@ func TestSkippedUseAfterARollbackSucceedsWhenItIsRepeated(t *testing.T) {
 		l.displace()
 		query(t, l.c, lateWrite)
 		expectErrors(t, l.c, text)
+	})
+}
+
+func TestRollbackInComputedSQLIsReported(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
+		text := []byte("SET NOCOUNT ON ROLLBACK BEGIN TRAN IF OBJECT_ID('tempdb..' + CHAR(35) + 'spare') IS NULL DELETE stock")
+		slices.Reverse(text)
+		computed := "DECLARE @q varchar(200) = REVERSE('" + strings.ReplaceAll(string(text), "'", "''") + "') EXEC (@q)"
+		l := start()
+		if response, err := l.c.Query(computed); err != nil || len(errorNumbers(response)) == 0 {
+			t.Fatalf("the request has no error: %v", err)
+		}
+		expectErrors(t, l.c, lateWrite, int32(refusal.IncompleteTransaction))
+		query(t, l.c, "ROLLBACK")
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM stock) AND EXISTS (SELECT * FROM #spare)")
+
+		l.c.Close() // computed SQL pins it
+		next := m.connect(t, l.node)
+		query(t, next, "SELECT 1 AS n INTO #spare")
+		m.end(t, next, tds.TMCommit)
+		l.displace()
+		query(t, next, lateWrite)
+		if response, err := next.Query(computed); err != nil || slices.Contains(errorNumbers(response), int32(refusal.ValueLost)) {
+			t.Fatalf("the second client: %v, %v", errorNumbers(response), err)
+		}
+		expectTrue(t, next, "EXISTS (SELECT * FROM stock)")
 	})
 }

@@ -91,12 +91,9 @@ func (w *conclusion) conclude() txstate.Decision {
 		r.markSent(sent)
 	}
 	c.nextStartsIdentityHold = false
-	if probes := w.PlanProbes(); probes.Any() || w.owesNestedBegin() {
-		if err := w.runProbes(probes); !query.Answered(err) {
-			c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
-			w.Event.OutOfSync, w.probeErr = true, fmt.Errorf("session state probe failed: %w", err)
-		}
-		w.Now = c.conn.Now()
+	if err := w.askServer(); !query.Answered(err) {
+		c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
+		w.Event.OutOfSync, w.probeErr = true, fmt.Errorf("session state probe failed: %w", err)
 	}
 	if !timedOut && r.attempt.wrongValue == nil { // otherwise a statement after the ROLLBACK may be missing
 		w.reviseMark(certainlyOpen)
@@ -211,8 +208,21 @@ func (w *conclusion) record() {
 	w.wrote = wrote
 }
 
-// runProbes first determines whether a transaction is open, because that decides what else the backend needs. If the
-// result is not query.Answered, the session must end.
+// askServer runs the queries for what the response has left unknown. If the result is not query.Answered, the session must end.
+func (w *conclusion) askServer() error {
+	if err := w.checkUnknownReach(); !query.Answered(err) {
+		return err
+	}
+	probes := w.PlanProbes()
+	if !probes.Any() && !w.owesNestedBegin() {
+		return nil
+	}
+	err := w.runProbes(probes)
+	w.Now = w.c.conn.Now()
+	return err
+}
+
+// runProbes first determines whether a transaction is open, because that decides what else the backend needs.
 func (w *conclusion) runProbes(probes clientstate.Probes) error {
 	owesBegin := w.owesNestedBegin() // before the query, which may change Open
 	if probes.TranCount {

@@ -125,14 +125,14 @@ func (w preparation) restoreTables(missing *savedtables.Copy) error {
 
 // checkServer runs the self-check on a server that has not passed it, as after a failover. The request has no other way
 // to run, so it neither waits for another client's check nor accepts an earlier failure. The check cannot run in a
-// transaction, where the verdict of checkBeforeTransaction counts.
+// transaction, where the last verdict counts.
 func (w preparation) checkServer(server savedtables.Server, needed savedtables.Features) error {
 	subject, checks := w.c.checkSubject(), &w.c.login.Policy.Server.TableChecks
 	if subject == w.c.state.Tables().ProvedFor {
 		return nil
 	}
 	if w.c.machine.Open() {
-		return checks.Allow(subject, needed)
+		return checks.Allow(subject, w.c.state.Tables().ProvedFor, needed)
 	}
 	standing, verdict := checks.Begin(subject, time.Now())
 	if standing == tablestore.Passed && verdict.Disabled&needed == 0 {
@@ -165,6 +165,9 @@ func (p *tablePlan) checkBeforeTransaction(w preparation) error {
 	case tablestore.Due:
 		defer checks.Abandon(subject)
 	case tablestore.Running:
+		if checks.Allow(subject, c.state.Tables().ProvedFor, 0) == nil {
+			return nil
+		}
 	}
 	if err := c.borrowSession(w.tableProber()); err != nil {
 		return err

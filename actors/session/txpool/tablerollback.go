@@ -15,13 +15,14 @@ import (
 // A ROLLBACK removes the tables that were restored in its transaction, and the node cannot act in the middle of a request.
 // If the request begins with that ROLLBACK, the node rolls back first, and restores the tables outside the transaction.
 // Any other ROLLBACK is usually in an error handler that does not run. So the request runs if the server would report the
-// missing table, and is refused only otherwise (refuseIfTablesMayVanish).
+// missing table, and is refused only otherwise (refuseIfTablesMayVanish). A request whose reach is unknown runs too, and the
+// node asks afterwards whether it has rolled back.
 
 // rollbackRisk is what a request that may use #tables after a ROLLBACK has put at stake.
 type rollbackRisk struct {
 	ahead   bool     // the node has rolled back the transaction, and the request's own ROLLBACK is to end an empty one
 	exposed []string // the tables that a ROLLBACK in the request would remove, before a possible use
-	missed  bool     // the server has reported one of them as missing
+	missed  bool     // the request has, or may have, missed one of them
 }
 
 // rollBackForTables rolls back the transaction ahead of a batch that begins with a ROLLBACK, if that would remove tables
@@ -83,17 +84,49 @@ func (f *relayedResponse) checkMissingTable() {
 	if risk.missed || !slices.ContainsFunc(risk.exposed, isMissing) {
 		return
 	}
-	risk.missed = true
+	f.reportMissedTable()
+}
+
+func (f *relayedResponse) reportMissedTable() {
+	f.r.rollback.missed = true
 	if f.forwardedBytes == 0 {
 		f.precedeWithError(rollbackRemovedTable(f.r.client))
 	}
+}
+
+// checkUnknownReach asks the server whether a request of unknown reach has rolled back the restore of its tables. Such a
+// request may have missed one without an error, as in a test of OBJECT_ID.
+func (w *conclusion) checkUnknownReach() error {
+	r, own := w.r, w.c.state.OwnTables()
+	risk := &r.rollback
+	if len(risk.exposed) == 0 || risk.missed || !r.analysis.tables.Unknown {
+		return nil
+	}
+	if w.Response.Cancelled || w.Event.OutOfSync || w.Unparsed || w.c.machine.Left() || !own.CanCheckFallbacks() {
+		return nil
+	}
+	if err := own.CheckFallbacks(r.prober()); err != nil {
+		return err
+	}
+	removed := own.Missing(statement.TablesNamed(risk.exposed...))
+	switch {
+	case removed.Len() == 0:
+		return nil
+	case w.Response.Failed: // the client has an error already, which probably explains the rollback
+		risk.missed = true
+	default:
+		r.response.reportMissedTable()
+	}
+	own.NoteUseAfterRollback(statement.TablesNamed(removed.Names()...))
+	w.AsksAtOnce = true
+	return nil
 }
 
 func isNameByte(b byte) bool { return b == '_' || '0' <= b && b <= '9' || 'a' <= b && b <= 'z' }
 
 func rollbackRemovedTable(c *Client) *refusal.Error {
 	why := c.conn.Error(refusal.ValueLost, nil, "they were restored inside the transaction, and are available again now")
-	why.Text = "the request has run only in part, because its rollback has removed saved temporary tables"
+	why.Text = "the request may have run only in part, because its rollback has removed saved temporary tables"
 	why.Remedy = "Roll back, and then repeat the whole transaction."
 	return why
 }

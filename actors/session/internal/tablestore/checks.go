@@ -37,7 +37,7 @@ type result struct {
 	running  bool
 	paused   bool // it has ended without a verdict
 	progress savedtables.Progress
-	verdict  Verdict
+	verdict  Verdict // the last one, which stands while the check is repeated
 	endedAt  time.Time
 }
 
@@ -65,14 +65,13 @@ func (c *Checks) Begin(s Subject, now time.Time) (Standing, Verdict) {
 	key := c.keyOf(s)
 	r, known := c.results.Get(key)
 	switch {
-	case !known, r.verdict != (Verdict{}) && now.Sub(r.endedAt) >= RecheckAfter:
-		c.results.Add(key, result{running: true})
-		return Due, Verdict{}
-	case r.paused:
-		c.results.Add(key, result{running: true, progress: r.progress})
-		return Due, Verdict{}
 	case r.running:
 		return Running, Verdict{}
+	case !known, r.paused, r.verdict != (Verdict{}) && now.Sub(r.endedAt) >= RecheckAfter:
+		r.running = true
+		r.paused = false
+		c.results.Add(key, r)
+		return Due, Verdict{}
 	case r.verdict.Failure != nil:
 		return Failed, r.verdict
 	}
@@ -80,11 +79,15 @@ func (c *Checks) Begin(s Subject, now time.Time) (Standing, Verdict) {
 }
 
 // Allow returns a *savedtables.Failure unless the subject has passed a self-check with the features, at whatever time.
-func (c *Checks) Allow(s Subject, needed savedtables.Features) error {
+// Until its first check has ended, a server with the same build as that of the subject provedFor counts as passed.
+func (c *Checks) Allow(s, provedFor Subject, needed savedtables.Features) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := c.keyOf(s)
+	provedFor.Address = s.Address
 	switch r, _ := c.results.Get(key); {
+	case r.endedAt.IsZero() && s == provedFor:
+		return nil
 	case r.endedAt.IsZero():
 		return &savedtables.Failure{Reason: savedtables.SelfCheckFailed, Detail: "it has not ended on this server, and cannot run in a transaction"}
 	case r.verdict.Failure != nil:
@@ -131,7 +134,8 @@ func (c *Checks) advance(s Subject, p savedtables.Progress) {
 	defer c.mu.Unlock()
 	key := c.keyOf(s)
 	if r, _ := c.results.Peek(key); r.running {
-		c.results.Add(key, result{running: true, progress: p})
+		r.progress = p
+		c.results.Add(key, r)
 	}
 }
 
@@ -141,7 +145,9 @@ func (c *Checks) Abandon(s Subject) {
 	defer c.mu.Unlock()
 	key := c.keyOf(s)
 	if r, _ := c.results.Peek(key); r.running {
-		c.results.Add(key, result{paused: true, progress: r.progress})
+		r.running = false
+		r.paused = true
+		c.results.Add(key, r)
 	}
 }
 

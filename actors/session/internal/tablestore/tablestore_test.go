@@ -89,3 +89,25 @@ func TestOneClientRunsEachSelfCheck(t *testing.T) {
 		t.Errorf("%d results are kept", n)
 	}
 }
+
+func TestTheLastVerdictStandsWhileACheckRuns(t *testing.T) {
+	var c Checks
+	now, primary := time.Now(), Subject{Address: "primary"}
+	standby, patched := Subject{Address: "standby"}, Subject{Address: "standby", Product: [4]byte{16}}
+	c.Begin(standby, now)
+	c.Begin(patched, now)
+	if err := c.Allow(standby, primary, 1); err != nil {
+		t.Errorf("a server with the same build: %v", err)
+	}
+	if c.Allow(patched, primary, 0) == nil {
+		t.Error("a server with another build is allowed before its check has ended")
+	}
+	c.end(patched, Verdict{Disabled: 1}, now)
+	if standing, _ := c.Begin(patched, now.Add(RecheckAfter)); standing != Due {
+		t.Fatalf("the standing is %d", standing)
+	}
+	c.advance(patched, savedtables.Progress{})
+	if other, disabled := c.Allow(patched, primary, 2), c.Allow(patched, primary, 1); other != nil || disabled == nil {
+		t.Errorf("during the second check: %v for another feature, and %v for the disabled one", other, disabled)
+	}
+}

@@ -23,8 +23,9 @@ type Habits struct {
 
 	ownNames        namehabits.Table
 	valuesReadByApp loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
-	// tablesAfterRollback has the #tables that an application may use after a ROLLBACK in the same request.
-	tablesAfterRollback loginvalues.Habits[applicationTable, uint8]
+	// tablesAfterRollback has the #tables, in lower case, that a request may use after a ROLLBACK. The name alone
+	// counts, because the tenants of one application may each have their own login.
+	tablesAfterRollback loginvalues.Habits[string, uint8]
 }
 
 func (h *Habits) names() *namehabits.Table { return cmp.Or(h.Names, &h.ownNames) }

@@ -99,18 +99,7 @@ func (o OwnTables) check(f *fallback, server *query.Prober) error {
 	return nil
 }
 
-// applicationTable is the name of a #table, in lower case, in the clients of one application.
-type applicationTable struct {
-	application
-	table string
-}
-
-func (o OwnTables) inApplication(table string) applicationTable {
-	key := &o.s.login.Key
-	return applicationTable{application{key.User, key.AppName}, strings.ToLower(table)}
-}
-
-// NoteUseAfterRollback records for the client's application that a request may use these tables after a ROLLBACK.
+// NoteUseAfterRollback records for all clients of the bucket that a request may use these tables after a ROLLBACK.
 func (o OwnTables) NoteUseAfterRollback(used statement.TableNames) {
 	if used.Empty() {
 		return
@@ -123,14 +112,14 @@ func (o OwnTables) NoteUseAfterRollback(used statement.TableNames) {
 	}
 	for _, name := range names {
 		if used.Has(name) {
-			o.s.login.Policy.Habits.tablesAfterRollback.Add(o.inApplication(name), 1)
+			o.s.login.Policy.Habits.tablesAfterRollback.Add(strings.ToLower(name), 1)
 		}
 	}
 }
 
-// UsedAfterRollback reports whether NoteUseAfterRollback has recorded the table for any client of the application.
+// UsedAfterRollback reports whether NoteUseAfterRollback has recorded the table for any client.
 func (o OwnTables) UsedAfterRollback(table string) bool {
-	return o.s.login.Policy.Habits.tablesAfterRollback.Of(o.inApplication(table)) != 0
+	return o.s.login.Policy.Habits.tablesAfterRollback.Of(strings.ToLower(table)) != 0
 }
 
 // Dropped reports whether the open transaction has dropped the table.

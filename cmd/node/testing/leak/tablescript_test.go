@@ -343,7 +343,7 @@ func (s *tableScript) lateRollback() {
 		s.batch(handler, 1, use)
 	case 6:
 		s.batch(handler, 0, use)
-		excused = "has run only in part, because its rollback has removed saved temporary tables"
+		excused = "may have run only in part, because its rollback has removed saved temporary tables"
 	case 7:
 		s.batch(handler, s.r.IntN(2), guardedUse)
 		excused = "was not run, because a rollback could remove or change the client's saved temporary tables"
