@@ -53,7 +53,6 @@ type catalog struct {
 	prefetch       prefetchState        // when to prefetch names used in other databases; reset by a code change
 	evicted        bool
 	checkDue       bool          // the read task's next run also checks for code changes
-	checkAfter     time.Time     // the same, unless a check has begun since this time; may be zero
 	checkAskedAt   time.Duration // when Client.Undo last set checkDue, since clockStart
 
 	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run
@@ -377,7 +376,11 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		e.result = n.result
 		size := 0
 		if n.module == nil {
-			e.retryAt = now.Add(backoff(firstRetry, int(e.failures), maxRetryDelay)).UnixNano()
+			first := firstRetry
+			if n.fetched && n.wantsFootprints() { // the object was too new for its date to identify it
+				first = dateResolution
+			}
+			e.retryAt = now.Add(backoff(first, int(e.failures), maxRetryDelay)).UnixNano()
 			e.failures = min(e.failures+1, maxDoublings)
 		} else {
 			e.module, size = c.lib.part.intern(n.module)

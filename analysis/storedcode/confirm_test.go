@@ -87,27 +87,38 @@ func TestHintInANewObjectIsNoticedInTwoSeconds(t *testing.T) {
 	}
 }
 
-func TestReadersOfADeployedViewShareOneCheck(t *testing.T) {
-	withReadRig(t, func(r *readRig) {
-		const read = "SELECT a FROM plain"
-		var listings atomic.Int32
-		r.onQuery = func(q Query) {
-			if q.Kind == roundtrip.CatalogStamp {
-				listings.Add(1)
-				<-time.After(30 * ms)
-			}
-		}
-		r.lib.Budget = func() float64 { return 0 } // no routine check may notice the change
-		r.read(read).expect("at first", readonly.None)
-		r.change("ALTER VIEW plain AS SELECT a FROM t")
-		advanceTime(time.Second)
-		listings.Store(0)
-		if got := r.read(read).settle(); got != readonly.None { // it asks again every 10 ms
-			t.Errorf("after the deployment: %q", got)
-		}
-		advanceTime(time.Second)
-		if got := listings.Load(); got != 2 {
-			t.Errorf("%d queries, want one for the stamp and one for the objects", got)
-		}
-	})
+func TestReadersOfADeployedViewWaitForNoCheck(t *testing.T) {
+	for name, tc := range map[string]struct {
+		changes []string
+		want    readonly.Obstacle
+	}{
+		"a table":            {[]string{"ALTER VIEW plain AS SELECT a FROM t"}, readonly.None},
+		"a new view":         {[]string{"CREATE VIEW inner1 AS SELECT a FROM t", "ALTER VIEW plain AS SELECT a FROM inner1"}, readonly.None},
+		"a hint in that one": {[]string{"CREATE VIEW inner1 AS SELECT a FROM t WITH (UPDLOCK)", "ALTER VIEW plain AS SELECT a FROM inner1"}, readonly.LockHint},
+		"a hint two levels down": {[]string{
+			"CREATE VIEW inner2 AS SELECT a FROM t WITH (UPDLOCK)", "CREATE VIEW inner1 AS SELECT a FROM inner2", "ALTER VIEW plain AS SELECT a FROM inner1",
+		}, readonly.LockHint},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withReadRig(t, func(r *readRig) {
+				const read = "SELECT a FROM plain"
+				var checks atomic.Int32
+				r.onQuery = func(q Query) {
+					if q.Kind == roundtrip.CatalogStamp {
+						checks.Add(1)
+					}
+				}
+				r.lib.Budget = func() float64 { return 0 } // no routine check may notice the change
+				r.read(read).expect("at first", readonly.None)
+				for _, change := range tc.changes {
+					r.change(change)
+				}
+				advanceTime(time.Second)
+				checks.Store(0)
+				if got := r.read(read).settle(); got != tc.want || checks.Load() != 0 {
+					t.Errorf("after the deployment: %q, with %d queries of a check", got, checks.Load())
+				}
+			})
+		})
+	}
 }

@@ -20,7 +20,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"sluice.internal/sluice.git/internal/panics"
 )
@@ -182,7 +181,6 @@ func (l *Library) Vacate(database string) {
 		}
 		c.recordChange(event)
 		c.checkDue = false
-		c.checkAfter = time.Time{}
 		c.used.Store(false)
 		l.rotation.remove(&c.turn)
 	})

@@ -37,6 +37,8 @@ type readWalk struct {
 	read nameRead
 	mode requestMode
 	seen []nameUse
+	// lookUpAfter, unless it is zero, means that every further name needs a lookup that was sent after this time.
+	lookUpAfter time.Time
 
 	firstObstacle
 	module          string   // the object that has the obstacle
@@ -82,9 +84,8 @@ func (w *readWalk) visit(name nameUse, database string) {
 	unlock := view.lib.lock()
 	objects, known := w.find(view, name)
 	c := view.current.Load()
-	if changed := lastChange(objects); !called && changed.After(c.turn.confirmed) {
-		w.requestCheckAfter(view, changed) // the new definition may name objects that the source list lacks
-		known = codeUnknown
+	if !called {
+		w.noteUnchecked(objects, c.turn.confirmed)
 	}
 	if w.awaitsCheckForUndo(view, name) && known == codeRead {
 		known = codeUnknown
@@ -123,23 +124,13 @@ func (w *readWalk) visit(name nameUse, database string) {
 	}
 }
 
-// lastChange returns a time after which one of the modules was changed, or the zero time.
-func lastChange(objects []footprint) (last time.Time) {
+// noteUnchecked records the modules that have changed since the last check. They may name objects that the source list
+// lacks. A lookup of those names is much quicker than a check, for which every reader of a deployed view would keep its backend.
+func (w *readWalk) noteUnchecked(objects []footprint, checked time.Time) {
 	for i := range objects {
-		if o := &objects[i]; o.kind != "U" && o.modifiedAfter.After(last) {
-			last = o.modifiedAfter
+		if o := &objects[i]; o.kind != "U" && o.modifiedAfter.After(checked) && o.modifiedBefore.After(w.lookUpAfter) {
+			w.lookUpAfter = o.modifiedBefore
 		}
-	}
-	return last
-}
-
-// requestCheckAfter requests a check that begins after the given time. One that is running may suffice, so the
-// readers of a deployed view share one check. The caller holds the library's lock.
-func (w *readWalk) requestCheckAfter(v *View, at time.Time) {
-	c := v.current.Load()
-	w.submit(v, &c.read)
-	if w.mode != requestNothing && at.After(c.checkAfter) {
-		c.checkAfter = at
 	}
 }
 
@@ -232,12 +223,15 @@ func (w *readWalk) find(v *View, name nameUse) ([]footprint, knowledge) {
 			return nil, codeUnknown
 		case list.refused:
 			return nil, codeHidden
-		case !listed && !s.changed.affect(names, math.MaxUint64):
+		case !listed && w.lookUpAfter.IsZero() && !s.changed.affect(names, math.MaxUint64):
 			return nil, codeRead
 		case last.at.Sub(c.turn.confirmed) >= uncheckedLifetime:
 			return nil, codeUnknown
 		}
 		l.kind = queryFootprints
+		if w.lookUpAfter.After(notBefore) {
+			notBefore = w.lookUpAfter
+		}
 		if list.tables.Has(encoded) && list.ended.After(notBefore) {
 			notBefore = list.ended // an earlier lookup may have left out security predicates
 		}

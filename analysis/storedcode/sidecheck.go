@@ -111,9 +111,8 @@ func (k *sideCheck) run(ctx context.Context, w *worker) error {
 // takeCheckDue reports whether the read task must now check the catalog. If a check was requested, it
 // drops the result of a sideCheck, whose queries may have begun before that request.
 func (c *catalog) takeCheckDue() bool {
-	due := c.checkDue || c.objectCheckDue() || c.checkAfter.After(c.turn.confirmed)
+	due := c.checkDue || c.objectCheckDue()
 	c.checkDue = false
-	c.checkAfter = time.Time{}
 	if due && c.side != nil {
 		c.side.result = nil
 	}
