@@ -2,6 +2,7 @@ package session
 
 import (
 	"slices"
+	"sync"
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session/resident"
@@ -10,6 +11,8 @@ import (
 func TestResidentsAreSelectedByAnyOfTheirDatabases(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n, _, _ := startPrepared(t, 2)
+		var reported sync.Map
+		n.srv.NamesUsed = func(n resident.Names) { reported.Store(n.Database, true) }
 		entering, staying := n.connect(credentials()), n.connect(credentials())
 		query(t, staying, "CREATE DATABASE entered")
 		query(t, entering, "USE entered")
@@ -19,6 +22,9 @@ func TestResidentsAreSelectedByAnyOfTheirDatabases(t *testing.T) {
 			hasEntered := slices.ContainsFunc(got, func(c resident.Client) bool { return slices.Contains(c.Entered, "entered") })
 			if len(got) != want || hasEntered != (want > 0) {
 				t.Errorf("%s: %+v", database, got)
+			}
+			if _, ok := reported.Load(database); ok != (want > 0) {
+				t.Errorf("%s was reported: %t", database, ok)
 			}
 		}
 	})

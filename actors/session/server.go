@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/upload"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/actors/session/resident"
 	"sluice.internal/sluice.git/auth/credential"
 	"sluice.internal/sluice.git/auth/throttle"
 	"sluice.internal/sluice.git/backend"
@@ -59,6 +60,8 @@ type Server struct {
 	// they are closed. ended is closed when the request that changes the database or login has ended. reuse lets the
 	// bucket briefly reuse busy connections until then; see bucket.Vacate.Reuse. The function may be nil.
 	Vacate func(bucket, database, login string, ended <-chan struct{}, reuse bool)
+	// NamesUsed gets the names of each client before ResidentsWith can list them. It may be nil, and must not block.
+	NamesUsed func(resident.Names)
 	// Alone reports whether no other node or process serves the buckets. It may be nil.
 	Alone func() bool
 
@@ -146,6 +149,7 @@ func (s *Server) clientHost() *client.Host {
 			Vacate: s.Vacate, CheckNewDatabases: s.checkNewDatabases, Gate: (*serverGate)(s), Uploads: &s.uploads, Stalls: &s.stalls,
 			OneClient:   func() bool { return s.Connections() == 1 && s.Alone != nil && s.Alone() },
 			TableMemory: &s.TableMemory,
+			NamesUsed:   s.reportNames,
 			Links:       liveness.NewWatchdog(s.KeepAlive),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()

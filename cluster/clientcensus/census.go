@@ -1,5 +1,5 @@
 // Package clientcensus finds the connected clients that a change of the routing may redirect, on one node or
-// on all. It reads the list of sessions only when a change is checked, so requests do no work for it.
+// on all. It reads the list of sessions only when a change of a used name is checked, so requests do no work for it.
 package clientcensus
 
 import (
@@ -44,6 +44,7 @@ type reply struct {
 // Counter implements routing.Clients.
 type Counter struct {
 	Sessions      *session.Server
+	Used          *UsedNames      // what Sessions.NamesUsed has reported
 	PausedBuckets func() []string // returns the ids of the buckets that this process has paused
 	CallAll       fleet.CallFunc
 	Alone         bool // the node has no fleet
@@ -74,6 +75,9 @@ func loginOf(n resident.Names) configs.Login {
 // local returns the clients of this process.
 func (c *Counter) local(scope routing.Scope) routing.AffectedClients {
 	census := routing.AffectedClients{ByBucket: map[string]int{}}
+	if scope.OnlyGroups && !c.Used.mayCover(scope) {
+		return census
+	}
 	groups := map[routing.ClientGroup]int{}
 	clients := c.Sessions.ResidentsWith(func(n resident.Names) bool { return !scope.OnlyGroups || scope.Covers(loginOf(n)) })
 	if scope.Unpaused {

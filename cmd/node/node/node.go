@@ -243,7 +243,10 @@ func (n *Node) assemble(o Options) error {
 	if !n.fleet.Alone() {
 		names, unlisted = n.fleet.Register("directory"), n.fleet.Register("unlisted")
 	}
-	census := &clientcensus.Counter{Sessions: n.sessions, PausedBuckets: n.pausedBuckets, CallAll: n.fleet.CallAll, Alone: n.fleet.Alone(), Log: n.log.Logger}
+	census := &clientcensus.Counter{
+		Sessions: n.sessions, Used: new(clientcensus.UsedNames), PausedBuckets: n.pausedBuckets, CallAll: n.fleet.CallAll, Alone: n.fleet.Alone(), Log: n.log.Logger,
+	}
+	n.sessions.NamesUsed = census.Used.Add
 	n.fleet.Handle(clientcensus.Topic, fleet.JSONHandler(census.Serve))
 	n.routing, err = routing.Open(n.runCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Clients: census, Log: n.log.Logger, Names: names, Unlisted: unlisted,

@@ -62,6 +62,8 @@ type Host struct {
 	// released later are closed too, until ended is closed. If reuse is set, the bucket may briefly reuse
 	// busy connections instead; see bucket.Vacate. The function waits for a bounded time, and may be nil.
 	Vacate func(bucket, database, login string, ended <-chan struct{}, reuse bool)
+	// NamesUsed is called before a client is routed, and before it enters another database. It may be nil.
+	NamesUsed func(Client)
 	// OneClient reports whether a single client is connected, and no other node or process can have any. It may be nil.
 	OneClient func() bool
 	// CheckNewDatabases returns an error unless the databases that a client creates belong on the client's server.
@@ -83,6 +85,12 @@ type Host struct {
 	changes              runningChanges
 
 	collector atomic.Pointer[Collector]
+}
+
+func (h *Host) reportNames(who Client) {
+	if h.NamesUsed != nil {
+		h.NamesUsed(who)
+	}
 }
 
 // Bucket is the bucket that a connection was routed to.

@@ -47,6 +47,9 @@ func (g *Pass) loadPlaces() places {
 
 // storePlaces replaces the client's list of databases, and forces a new check for pauses and moves.
 func (g *Pass) storePlaces(w places) {
+	for _, place := range w.all {
+		g.conn.host.reportNames(Client{Database: place.Name})
+	}
 	if len(w.all) == 0 && w.finishing == (finishingTransaction{}) {
 		g.places.Store(nil)
 	} else {

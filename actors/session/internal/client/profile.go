@@ -144,6 +144,8 @@ func (p *Profile) Age() time.Duration { return time.Since(p.acceptedAt) }
 
 // Route records the bucket that serves the client.
 func (p *Profile) Route(b *Bucket) {
+	who, _ := p.Login()
+	p.host.reportNames(who)
 	p.bucket.Store(b)
 	p.terms.Store(nil)
 }
