@@ -28,8 +28,8 @@ func (v Value) Text() (string, error) {
 // Values decodes a complete response, and returns one Value per row. Every result set must have
 // exactly one column. Set encryption if the server acknowledged FeatureColumnEncryption.
 //
-// If the response contains an ERROR token, Values returns that as a *ServerError. If it contains no
-// result set, the error wraps ErrNotScalar.
+// If the response contains an ERROR token, Values returns that as a *ServerError, with the rows before it.
+// If it contains no result set, the error wraps ErrNotScalar.
 //
 // Values is meant for short responses to the caller's own queries. Use a Walker for arbitrary
 // responses.
@@ -68,7 +68,7 @@ func Values(payload []byte, v Version, encryption bool) (rows []Value, err error
 				if err != nil {
 					return nil, err
 				}
-				return nil, e
+				return rows, e
 			}
 			b = rest
 		}

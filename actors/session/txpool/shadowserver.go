@@ -97,7 +97,7 @@ func (a *assumedServer) Value(kind roundtrip.Kind) (string, error) {
 			return "1", nil
 		}
 		return "0", nil
-	case roundtrip.SaveRowCount, roundtrip.PeekRowCount, roundtrip.EndReadOnly:
+	case roundtrip.SaveRowCount, roundtrip.PeekRowCount, roundtrip.EndReadOnly, roundtrip.SaveAndEnd:
 		return "1", nil
 	case roundtrip.SaveLast:
 		return "0|1", nil

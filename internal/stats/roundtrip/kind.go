@@ -27,6 +27,7 @@ const (
 	BeginBatch
 	BeginImplicit
 	EndReadOnly
+	SaveAndEnd
 	EnterDatabase
 	IsolationLevel
 	EmptyBatch
@@ -113,6 +114,7 @@ var kindTable = [kindLimit]struct {
 	BeginBatch:          {"begin-tds71", "A deferred BEGIN with TDS 7.1", BySession, Begin},
 	BeginImplicit:       {"begin-implicit", "A deferred BEGIN under IMPLICIT_TRANSACTIONS, and one commit of it", BySession, Begin},
 	EndReadOnly:         {"release-transaction", "The rollback of an idle transaction that has only read", BySession, Release},
+	SaveAndEnd:          {"release-values", "The same rollback, after saving @@ROWCOUNT and the identity values in its batch", BySession, Release},
 	EnterDatabase:       {"enter-database", "USE with the test for a primary replica", BySession, Setup},
 	IsolationLevel:      {"isolation-level", "The batch that restores the isolation level", BySession, Setup},
 	EmptyBatch:          {"empty-batch", "An empty batch", BySession, Probe},

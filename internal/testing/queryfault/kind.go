@@ -20,6 +20,7 @@ var batchKinds = []struct {
 	text *regexp.Regexp
 }{
 	{0, regexp.MustCompile(`CLOSE ALL SYMMETRIC KEYS`)}, // the cleanup of a connection that no client holds
+	{roundtrip.SaveAndEnd, regexp.MustCompile(`^/\* sluice: release read-only transaction \*/ DECLARE @rows`)},
 	{roundtrip.EndReadOnly, regexp.MustCompile(`^/\* sluice: (release read-only|roll back )`)},
 	{roundtrip.CatalogReads, regexp.MustCompile(`^EXEC sp_executesql N'.*SET NO_BROWSETABLE OFF EXEC sp_executesql`)},
 	{roundtrip.BeginAheadReported, regexp.MustCompile(`^BEGIN TRANSACTION.*\nIF @@TRANCOUNT = 1 PRINT`)},

@@ -74,7 +74,7 @@ func (s Script) permits(disconnect error, f Fault, site *Site) bool {
 		return false
 	}
 	if e, ok := errors.AsType[*tds.ServerError](disconnect); ok && e.Number == valueLost {
-		return slices.ContainsFunc(failed, func(k roundtrip.Kind) bool { return k.Purpose() == roundtrip.SaveValues })
+		return slices.ContainsFunc(failed, func(k roundtrip.Kind) bool { return k.Purpose() == roundtrip.SaveValues || k == roundtrip.SaveAndEnd })
 	}
 	return s.risk == always || f.RollsBack && (s.risk == atRollback || !site.VirtualTime)
 }

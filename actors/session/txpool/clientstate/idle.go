@@ -115,9 +115,8 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		if s.mayHaveCalledReader() {
 			c.Call = idlepolicy.UncheckedCall
 		}
-		onlyDoubted := s.doubt == inDoubt && s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt
-		if onlyDoubted && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {
-			c.Obstacle = readonly.None
+		if s.doubt == inDoubt {
+			s.leaveDoubtToRelease(&c)
 		}
 	default:
 		c.Due = s.untilRetry(age)
@@ -128,6 +127,14 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 	}
 	s.describeTables(&c, age)
 	return c
+}
+
+// leaveDoubtToRelease clears the obstacle of a reader that is only in doubt, because a release tests @@TRANCOUNT itself.
+func (s *State) leaveDoubtToRelease(c *idlepolicy.Client) {
+	onlyDoubted := s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt
+	if onlyDoubted && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {
+		c.Obstacle = readonly.None
+	}
 }
 
 // untilRetry returns the time until a lookup or a failed read-back is repeated, or 0.

@@ -211,6 +211,7 @@ func (s *State) CheckCode(c *idlepolicy.Client) (condition string) {
 	if c.Call == idlepolicy.UncheckedCall && s.HasOnlyRead() {
 		c.Call = idlepolicy.ReadingCall
 		s.readPauses.FoundRead()
+		s.leaveDoubtToRelease(c)
 	}
 	if c.Obstacle != readonly.None && c.Inspection == idlepolicy.NoInspection {
 		return ""
@@ -234,13 +235,13 @@ func (s *State) CheckCode(c *idlepolicy.Client) (condition string) {
 // EndTransaction saves the client's values, such as @@IDENTITY, and rolls back the transaction on the server.
 // The transaction must have no obstacle. condition is the result of CheckCode.
 func (s *State) EndTransaction(server *query.Prober, condition string) (ended bool, err error) {
-	saved, err := s.values.SaveAll(&s.server.Values, server, s.machine.Transaction())
-	if !saved || s.Aborted() || s.mustAskAgain() {
+	err = s.values.SaveLast(&s.server.Values, server, s.machine.Transaction())
+	if err != nil || s.Aborted() || s.mustAskAgain() {
 		return false, err
 	}
-	ended, err = server.EndReadOnly(s.machine.Transaction(), condition)
+	saved, ended, err := s.values.SaveAndEnd(&s.server.Values, server, s.machine.Transaction(), condition)
 	switch {
-	case ended || err != nil: // after an error, the caller tries again or has lost the backend
+	case ended, !saved, err != nil: // after an error, the caller tries again or has lost the backend
 	case s.doubt != 0: // there may be no transaction
 	case condition != "" && !s.foundEmpty():
 		s.Reads().Refuted()

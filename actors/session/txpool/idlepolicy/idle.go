@@ -132,8 +132,7 @@ func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	if demand != Quiet || idle < c.AskAfter.InDemand {
 		limit = min(limit, c.AskAfter.InDemand)
 	}
-	// A release tests @@TRANCOUNT itself, so it can replace the query. It must need no confirmation, because that
-	// could begin an implicit transaction.
+	// A release tests @@TRANCOUNT itself, so it can replace the query.
 	pauses := cause == Timer && demand >= Routine && c.ReadPauses.Usual()
 	releases := pauses && c.Obstacle == readonly.None
 	// The code is not checked at once, because the COMMIT that follows a write would wait for that.
@@ -145,7 +144,7 @@ func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	case cause == Request, cause == NeedsOther: // the request may read a value that the query would destroy
 	case releases && !c.Done.Has(CheckCode), checksCall && idle >= limit:
 		d.Step = CheckCode
-	case releases && c.SurvivesLoss && !c.Done.Has(EndTransaction):
+	case releases && (c.SurvivesLoss || c.Call == ReadingCall) && !c.Done.Has(EndTransaction):
 		d.Step = EndTransaction
 	case cause == Dependent, cause == NeedsTables, idle >= limit:
 		d.Step = AskTransaction

@@ -11,7 +11,7 @@ func (c *Client) SaveAll(b *Backend, server *query.Prober, transaction uint64) (
 	if err = c.SaveLast(b, server, transaction); err != nil {
 		return false, err
 	}
-	if c.last.rows == 0 && c.isCurrent(b) {
+	if c.lacksRowCount(b) {
 		c.probe(b, func() (kept bool) {
 			c.last.rows, kept, err = server.PeekRowCount(transaction)
 			return kept
@@ -27,13 +27,39 @@ func (c *Client) SaveAll(b *Backend, server *query.Prober, transaction uint64) (
 	return err == nil, err
 }
 
+// lacksRowCount reports whether only the backend knows the client's @@ROWCOUNT.
+func (c *Client) lacksRowCount(b *Backend) bool { return c.last.rows == 0 && c.isCurrent(b) }
+
+// SaveAndEnd is SaveAll and query.Prober.EndReadOnly in one batch. SaveLast must precede it. If saved is false, the
+// transaction has not ended either.
+func (c *Client) SaveAndEnd(b *Backend, server *query.Prober, transaction uint64, confirmation string) (saved, ended bool, err error) {
+	lacksRows := c.lacksRowCount(b)
+	if !lacksRows && !c.lasting.unsavedIn(&b.lasting) {
+		ended, err = server.EndReadOnly(transaction, confirmation)
+		return true, ended, err
+	}
+	var found query.SavedEnd
+	c.probe(b, func() bool {
+		found, err = server.SaveAndEnd(c.lasting.usesCursors(), transaction, confirmation)
+		return found.KeptRowCount
+	})
+	if found.Read && c.lasting != nil {
+		c.lasting.save(found.Values, &b.lasting)
+	}
+	if lacksRows {
+		c.last.rows = found.Rows
+		c.last.tooManyRows = found.Rows == 0 // if the backend still has the count, the next attempt saves it
+	}
+	return found.Rows != 0, found.Ended, err
+}
+
 // InTransaction asks whether a transaction is open. With keepRowCount, the client does not lose its @@ROWCOUNT.
 func (c *Client) InTransaction(b *Backend, server *query.Prober, keepRowCount bool) (open bool, err error) {
 	if err = c.SaveLast(b, server, 0); err != nil {
 		return true, err
 	}
 	var answer query.TransactionState
-	unsaved := c.last.rows == 0 && c.isCurrent(b)
+	unsaved := c.lacksRowCount(b)
 	c.probe(b, func() bool {
 		answer, err = server.InTransaction(keepRowCount)
 		return answer.KeptRowCount

@@ -22,27 +22,32 @@ const (
 	CursorRows             // @@CURSOR_ROWS
 )
 
-const (
-	// selectValues must be sent as a batch: an RPC has a scope of its own.
-	selectValues = "SELECT CONCAT(@@ROWCOUNT, '|', SCOPE_IDENTITY(), '|', @@IDENTITY)"
-	// selectAllValues is for clients that may have used a cursor.
-	selectAllValues = "SELECT CONCAT(@@ROWCOUNT, '|', SCOPE_IDENTITY(), '|', @@IDENTITY, '|', @@FETCH_STATUS, '|', @@CURSOR_ROWS)"
-)
-
 // valuesPattern admits only numbers, because they become part of a batch.
 var valuesPattern = regexp.MustCompile(`^(\d+)\|(-?\d{1,38})?\|(-?\d{1,38})?(?:\|(?:0|(-\d))\|(?:0|(-?\d{1,19})))?$`)
 
-func valuesQuery(cursors bool) string {
+// selectLasting returns a query for a row count and the identity values. cursors is for clients that may have used one.
+// The query must be sent as a batch: an RPC has a scope of its own.
+func selectLasting(rows string, cursors bool) string {
+	values := rows + ", '|', SCOPE_IDENTITY(), '|', @@IDENTITY"
 	if cursors {
-		return selectAllValues
+		values += ", '|', @@FETCH_STATUS, '|', @@CURSOR_ROWS"
 	}
-	return selectValues
+	return "SELECT CONCAT(" + values + ")"
+}
+
+func parseLasting(answer string) (read Lasting, rows uint64, ok bool) {
+	m := valuesPattern.FindStringSubmatch(answer)
+	if m == nil {
+		return read, 0, false
+	}
+	rows, _ = strconv.ParseUint(m[1], 10, 64) // the result of an overflow is also too large for a RowCount
+	return Lasting(m[2:]), rows, true
 }
 
 // Values reads the identity values and @@ROWCOUNT, and with cursors also the other lasting values. It overwrites
 // @@ROWCOUNT and @@ERROR.
 func (p Prober) Values(cursors bool, transaction uint64) (Lasting, RowCount, error) {
-	return p.values(roundtrip.SaveIdentity, transaction, valuesQuery(cursors))
+	return p.values(roundtrip.SaveIdentity, transaction, selectLasting("@@ROWCOUNT", cursors))
 }
 
 func (p Prober) values(kind roundtrip.Kind, transaction uint64, text string) (read Lasting, rows RowCount, err error) {
@@ -50,14 +55,11 @@ func (p Prober) values(kind roundtrip.Kind, transaction uint64, text string) (re
 	if err != nil {
 		return read, 0, err
 	}
-	m := valuesPattern.FindStringSubmatch(answer)
-	if m == nil {
+	read, count, ok := parseLasting(answer)
+	if !ok {
 		return read, 0, fmt.Errorf("%w: no identity values", tds.ErrNotScalar)
 	}
-	if n, err := strconv.ParseUint(m[1], 10, 64); err == nil {
-		rows = CountOf(n)
-	}
-	return Lasting(m[2:]), rows, nil
+	return read, CountOf(count), nil
 }
 
 // Restoration describes the values to give a session. @@CURSOR_ROWS cannot be set.
@@ -82,7 +84,7 @@ func (p Prober) Restore(r Restoration, s *statement.Settings, transaction uint64
 	if r.FetchStatus {
 		text += fetchOnce(v[FetchStatus] == "") + "\n"
 	}
-	got, _, err := p.values(roundtrip.RestoreIdentity, transaction, withImplicitCommit(text+valuesQuery(r.Cursors), s))
+	got, _, err := p.values(roundtrip.RestoreIdentity, transaction, withImplicitCommit(text+selectLasting("@@ROWCOUNT", r.Cursors), s))
 	return got, err
 }
 

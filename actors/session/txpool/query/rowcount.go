@@ -44,9 +44,10 @@ func (p Prober) SetRowCount(n RowCount, s *statement.Settings, transaction uint6
 }
 
 // Batch returns SQL that sets @@ROWCOUNT to this value and @@ERROR to 0.
-func (n RowCount) Batch() string { return rowCountBatch(int64(n) - 1) }
+func (n RowCount) Batch() string { return RowCountBatch(int64(n) - 1) }
 
-func rowCountBatch(rows int64) string {
+// RowCountBatch is Batch for any number of rows.
+func RowCountBatch(rows int64) string {
 	if rows == 0 {
 		return "DECLARE @n int SELECT @n = 1 WHERE 1 = 0"
 	}

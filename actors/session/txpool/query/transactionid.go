@@ -111,7 +111,7 @@ func (p Prober) isAzure() (bool, error) {
 // scope of its own, without XACT_ABORT, so that an error cannot end the transaction.
 func (p Prober) identify(id string, rows int64) (TransactionIdentity, error) {
 	ask := "SET XACT_ABORT OFF " + inOwnScope("SELECT CONCAT(@@TRANCOUNT, '|', "+id+")")
-	answer, err := p.queryValue(roundtrip.TransactionID, "IF @@TRANCOUNT = 0 SELECT '0|0' ELSE BEGIN "+inOwnScope(ask)+" "+rowCountBatch(rows)+" END")
+	answer, err := p.queryValue(roundtrip.TransactionID, "IF @@TRANCOUNT = 0 SELECT '0|0' ELSE BEGIN "+inOwnScope(ask)+" "+RowCountBatch(rows)+" END")
 	if err != nil {
 		return TransactionIdentity{}, err
 	}

@@ -1,6 +1,8 @@
 package trial
 
 import (
+	"strconv"
+
 	"sluice.internal/sluice.git/actors/session/txpool/deferred"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/storedcode"
@@ -22,6 +24,29 @@ func (t *trial) endReadOnly() {
 	end("1 = 0", false)
 	t.expectOpen("after a refused release", 1)
 	end("1 = 1", true)
+	t.transaction = 0
+	t.expectOpen("after the release", 0)
+}
+
+func (t *trial) saveAndEnd() {
+	t.skipUnlessReleases()
+	t.run(insertIdentitySeven)
+	_, t.transaction = t.beginDeferred(tds.TransMgr{}).Descriptors()
+	end := func(condition string, want query.SavedEnd) {
+		got, err := t.link.Prober().SaveAndEnd(true, t.transaction, storedcode.Confirmation(storedcode.Query{Text: condition}))
+		t.must(err)
+		want.Read = true
+		want.Values = query.Lasting{"7", "7"}
+		t.require(got == want, "with the condition %s, the result is %+v, expected %+v", condition, got, want)
+	}
+	t.run(query.RowCountBatch(query.MaxRows + 1))
+	end("1 = 1", query.SavedEnd{KeptRowCount: true})
+	t.expect("after a large row count", "SELECT @@ROWCOUNT", strconv.Itoa(query.MaxRows+1))
+	t.run(selectTwoRows)
+	end("1 = 0", query.SavedEnd{Rows: query.CountOf(2)})
+	t.expectOpen("after a refused release", 1)
+	t.run(selectTwoRows)
+	end("1 = 1", query.SavedEnd{Rows: query.CountOf(2), Ended: true})
 	t.transaction = 0
 	t.expectOpen("after the release", 0)
 }

@@ -14,8 +14,10 @@ const (
 	readRowCount  = "SELECT @@ROWCOUNT"
 )
 
+const insertIdentitySeven = "CREATE TABLE #sluice_verify (id int IDENTITY(7, 1), n int) INSERT #sluice_verify (n) VALUES (0)"
+
 func (t *trial) saveIdentity() {
-	t.run("CREATE TABLE #sluice_verify (id int IDENTITY(7, 1), n int) INSERT #sluice_verify (n) VALUES (0)")
+	t.run(insertIdentitySeven)
 	got, rows, err := t.link.Prober().Values(true, 0)
 	t.must(err)
 	t.require(got == query.Lasting{"7", "7"}, "the identity and cursor values are %q, expected 7 for both identities and no others", got)

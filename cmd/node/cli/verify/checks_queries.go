@@ -62,7 +62,7 @@ func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 		return "Databases cannot share connections.", separateDatabases
 	case roundtrip.SetupBegin, roundtrip.BeginAhead, roundtrip.SetupBeginReported, roundtrip.BeginAheadReported, roundtrip.RollBackSpare:
 		return "In transaction pooling, transactions that drivers begin can fail.", askTransactions
-	case roundtrip.BeginImplicit, roundtrip.EndReadOnly, roundtrip.PeekRowCount:
+	case roundtrip.BeginImplicit, roundtrip.EndReadOnly, roundtrip.SaveAndEnd, roundtrip.PeekRowCount:
 		return "In transaction pooling, a transaction that has only read can fail after Sluice has released it.", pinTransactions
 	case roundtrip.BeginNested:
 		return "In transaction pooling, a driver's commit can fail while a nested transaction is open.", featureInSessionPooling

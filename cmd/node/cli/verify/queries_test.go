@@ -77,6 +77,7 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 		roundtrip.BeginBatch:          both("BEGIN TRANSACTION"),
 		roundtrip.BeginImplicit:       append(both("@@TRANCOUNT > 1"), rewrite("@@TRANCOUNT > 1", "@@TRANCOUNT > 2")),
 		roundtrip.EndReadOnly:         both("release read-only"),
+		roundtrip.SaveAndEnd:          both("SELECT CONCAT(@rows"),
 		roundtrip.PeekRowCount:        both("@rows = @@ROWCOUNT"),
 		roundtrip.EnterDatabase:       both("Updateability"),
 		roundtrip.IsolationLevel:      both("UNCOMMITTED"),
