@@ -197,3 +197,16 @@ func TestParseAnswerRefusals(t *testing.T) {
 		})
 	}
 }
+
+func TestEqualLoginResponsesShareOnlyTheirTexts(t *testing.T) {
+	payload := serverLoginResponse(tds.Login7{Version: tds.V74, Database: "shared", PacketSize: 4096})
+	first, err := sharedAnswer(payload, tds.V74, 4096)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first.Shareable = true
+	second, err := sharedAnswer(payload, tds.V74, 4096)
+	if err != nil || second.Shareable || second.Infos[0] != first.Infos[0] {
+		t.Errorf("the second answer is %+v, %v", second, err)
+	}
+}

@@ -67,7 +67,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 			return nil, m, fmt.Errorf("unexpected %v packet in response to the login", m.Type)
 		}
 		// Parse even an incomplete message: after a refusal, the server may disconnect without a final packet.
-		a, outcome := parseLoginResponse(m.Payload, l.Version, l.PacketSize)
+		a, outcome := sharedAnswer(m.Payload, l.Version, l.PacketSize)
 		if err != nil && refusalOf(outcome) == nil {
 			return nil, m, err
 		}
