@@ -32,6 +32,7 @@ func symptomsByKind() map[string]status.Symptoms {
 		"witnesses":   health(status.Health{Fleet: &fleet.Health{MissingWitnesses: []string{"node-2", "node-3"}}, Ledger: "open"}),
 		"certificate": health(status.Health{CertificateExpired: time.Unix(1, 0)}),
 		"reload":      health(status.Health{ReloadRefused: true}),
+		"state":       health(status.Health{Unsaved: []string{"a pause is not saved"}}),
 		"directory":   health(status.Health{Directory: &status.DirectoryHealth{Warning: "a warning"}}),
 		"kerberos":    health(status.Health{Kerberos: []string{"no ticket"}}),
 		"moves":       health(status.Health{Moves: pause.MovesHealth{Held: 1}}),

@@ -41,7 +41,7 @@ const KindIdleHolders = "idle_holders"
 // ProblemKinds are the labels of the metric proxy_problems.
 var ProblemKinds = []string{
 	KindNode, "ledger", KindFleet, "certificate", "reload", "directory", "kerberos", KindMoves, "min_idle", "stored_code", KindServer, "client_errors", "cpu", "memory",
-	KindFailedNode, KindPause, KindQueue, KindPoolKeys, KindRequests, "bucket_login", kindCrash, "witnesses", "aliases",
+	KindFailedNode, KindPause, KindQueue, KindPoolKeys, KindRequests, "bucket_login", kindCrash, "witnesses", "aliases", "state",
 }
 
 // bucketErrorsPrefix is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
