@@ -57,12 +57,6 @@ func (s *Server) ResidentsWith(match func(resident.Names) bool) (all []resident.
 	return all
 }
 
-func (s *Server) reportNames(who Client) {
-	if s.NamesUsed != nil {
-		s.NamesUsed(residentNames(who))
-	}
-}
-
 func residentNames(who Client) resident.Names {
 	return resident.Names{User: who.User, UserAlias: who.UserAlias, Database: who.Database, App: who.App, Server: who.Server, ReadOnly: who.ReadOnly}
 }

@@ -149,8 +149,12 @@ func (s *Server) clientHost() *client.Host {
 			Vacate: s.Vacate, CheckNewDatabases: s.checkNewDatabases, Gate: (*serverGate)(s), Uploads: &s.uploads, Stalls: &s.stalls,
 			OneClient:   func() bool { return s.Connections() == 1 && s.Alone != nil && s.Alone() },
 			TableMemory: &s.TableMemory,
-			NamesUsed:   s.reportNames,
-			Links:       liveness.NewWatchdog(s.KeepAlive),
+			NamesUsed: func(who Client) {
+				if s.NamesUsed != nil {
+					s.NamesUsed(residentNames(who))
+				}
+			},
+			Links: liveness.NewWatchdog(s.KeepAlive),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

@@ -89,7 +89,7 @@ func TestCursorIsOpenedInTheBatchOfARollback(t *testing.T) {
 
 func TestRequestsThatDoNotRollBackAreServed(t *testing.T) {
 	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
-		for _, text := range []string{handlerIdles, "DECLARE @q char(9) = REVERSE('1 TNIRP') EXEC (@q) IF OBJECT_ID('tempdb..#spare') IS NULL DELETE stock"} {
+		for _, text := range []string{handlerIdles, "DECLARE @name sysname = 'stock' IF OBJECT_ID(@name) IS NULL ROLLBACK"} {
 			l := start()
 			expectErrors(t, l.c, text)
 			m.end(t, l.c, tds.TMCommit)
@@ -157,28 +157,56 @@ func TestSkippedUseAfterARollbackSucceedsWhenItIsRepeated(t *testing.T) {
 	})
 }
 
-func TestRollbackInComputedSQLIsReported(t *testing.T) {
+// computed returns a batch that runs SQL which the node cannot read.
+func computed(sql string) string {
+	text := []byte(sql)
+	slices.Reverse(text)
+	return "DECLARE @q varchar(200) = REVERSE('" + strings.ReplaceAll(string(text), "'", "''") + "') EXEC (@q)"
+}
+
+const missesSilently = "SET NOCOUNT ON IF 1 = 1 ROLLBACK BEGIN TRAN IF OBJECT_ID('tempdb..' + CHAR(35) + 'spare') IS NULL DELETE stock"
+
+func TestHiddenUseAfterARollbackIsSkippedOnce(t *testing.T) {
 	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
-		text := []byte("SET NOCOUNT ON ROLLBACK BEGIN TRAN IF OBJECT_ID('tempdb..' + CHAR(35) + 'spare') IS NULL DELETE stock")
-		slices.Reverse(text)
-		computed := "DECLARE @q varchar(200) = REVERSE('" + strings.ReplaceAll(string(text), "'", "''") + "') EXEC (@q)"
-		l := start()
-		if response, err := l.c.Query(computed); err != nil || len(errorNumbers(response)) == 0 {
-			t.Fatalf("the request has no error: %v", err)
+		for _, text := range []string{computed(missesSilently), missesSilently} {
+			l := start()
+			expectErrors(t, l.c, text, int32(refusal.ValueLost))
+			m.end(t, l.c, tds.TMRollback)
+			l.displace()
+			query(t, l.c, lateWrite)
+			if response, err := l.c.Query(text); err != nil || slices.Contains(errorNumbers(response), int32(refusal.ValueLost)) {
+				t.Fatalf("the second attempt: %v, %v", errorNumbers(response), err)
+			}
+			expectTrue(t, l.c, "EXISTS (SELECT * FROM stock) AND "+nothingStored)
+		}
+	})
+}
+
+func TestComputedSQLOfAnotherClientIsExpected(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		withoutTables := l.connect(credentialsFor(m.version))
+		query(t, withoutTables, computed("PRINT 1"))
+		_ = withoutTables.Close() // it is pinned
+		query(t, l.c, lateWrite)
+		expectErrors(t, l.c, computed("PRINT 1")+" IF OBJECT_ID('tempdb..#spare') IS NULL DELETE stock")
+		m.end(t, l.c, tds.TMCommit)
+		expectTrue(t, l.c, "(SELECT SUM(n) FROM #spare) = 1 AND NOT "+nothingStored)
+	}))
+}
+
+func TestRollbackInUnreadCodeIsReported(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		query(t, connectDirectly(t, l.server), "CREATE PROCEDURE deployed AS "+missesSilently)
+		query(t, l.c, lateWrite)
+		if response, err := l.c.Query("EXEC deployed"); err != nil || !slices.Contains(errorNumbers(response), int32(refusal.ValueLost)) {
+			t.Fatalf("%v, %v", errorNumbers(response), err)
 		}
 		expectErrors(t, l.c, lateWrite, int32(refusal.IncompleteTransaction))
 		query(t, l.c, "ROLLBACK")
 		expectTrue(t, l.c, "EXISTS (SELECT * FROM stock) AND EXISTS (SELECT * FROM #spare)")
-
-		l.c.Close() // computed SQL pins it
-		next := m.connect(t, l.node)
-		query(t, next, "SELECT 1 AS n INTO #spare")
-		m.end(t, next, tds.TMCommit)
-		l.displace()
-		query(t, next, lateWrite)
-		if response, err := next.Query(computed); err != nil || slices.Contains(errorNumbers(response), int32(refusal.ValueLost)) {
-			t.Fatalf("the second client: %v, %v", errorNumbers(response), err)
-		}
-		expectTrue(t, next, "EXISTS (SELECT * FROM stock)")
-	})
+	}))
 }

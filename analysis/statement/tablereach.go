@@ -31,7 +31,7 @@ type TableReach struct {
 	Emptied       TableNames // by DROP or TRUNCATE, which also discards an identity counter
 	AfterRollback TableNames // the tables that may be used after a ROLLBACK
 	// SilentAfterRollback has those of them whose absence there might not end the request with error 208, as in a test of
-	// OBJECT_ID or a DROP. It may also have TablesOfCursors.
+	// OBJECT_ID or a DROP. It may also have TablesOfCursors, and has all tables if such a use may not name its table.
 	SilentAfterRollback TableNames
 
 	silent    TableNames // like SilentAfterRollback, anywhere in the code
@@ -65,6 +65,9 @@ func tableKey(name string) (key string, isASCII bool) {
 
 // Empty reports whether the set has no name.
 func (n TableNames) Empty() bool { return !n.all && len(n.sorted) == 0 }
+
+// All reports whether the set has every name.
+func (n TableNames) All() bool { return n.all }
 
 // Has reports whether one of the names may mean the table.
 func (n TableNames) Has(table string) bool {
@@ -230,6 +233,9 @@ func ownReach(v *Verdict) (t TableReach) {
 	if v.tables == nil || !v.reads.complete || hasGap || runsOtherCode || v.Effects&(Resets|Bulk|Cut) != 0 {
 		t.setUnknown()
 	}
+	if RunsUnknownCode(v) {
+		t.SilentAfterRollback = AllTables()
+	}
 	if v.Settings.mayBeInTempdb() || v.initial.mayBeInTempdb() {
 		t.setUnknown()
 	}
@@ -269,6 +275,9 @@ func withSourcesOf(t *TableReach, triggers *Module) *Module {
 	with.tables = joinReaches(triggers.tables, &TableReach{sources: t.sources})
 	return &with
 }
+
+// RunsUnknownCode reports whether the request runs computed or unreadable code, which may roll back and then continue.
+func RunsUnknownCode(v *Verdict) bool { return v.tranNames.unknownCode }
 
 // MakesTables reports whether the request's own text creates or drops a temporary object.
 func MakesTables(v *Verdict) bool {

@@ -40,7 +40,7 @@ func (p *tableScan) step(sc *scope, t *token) {
 	switch {
 	case !t.isName(), sc.lex.unlisted && !hasShortPrefix(t):
 	case t.incomplete:
-		sc.v.tables.setUnknown()
+		p.noteUnknown(sc)
 	case t.hasPrefix("##"):
 	case t.hasPrefix("#"):
 		p.noteTable(sc, TablesNamed(t.value()))
@@ -49,7 +49,7 @@ func (p *tableScan) step(sc *scope, t *token) {
 	case metadataFunctions.find(t.text):
 		p.awaits = reachCall
 	case isMetadataName(t) && !isAmong(t.text, sessionViews...):
-		sc.v.tables.setUnknown()
+		p.noteUnknown(sc)
 	}
 }
 
@@ -75,7 +75,7 @@ func (p *tableScan) continues(sc *scope, t *token) bool {
 		return true
 	case part == reachArgument && (t.kw == kwObjectID || t.kind == tokVar && equalsWord(t.text, "@@PROCID")):
 	case part == reachArgument, part == reachArgumentEnd && !t.is(')') && !t.is(','):
-		sc.v.tables.setUnknown()
+		p.noteUnknown(sc)
 	}
 	return false
 }
@@ -86,7 +86,7 @@ func (p *tableScan) noteLiteral(sc *scope, value string) {
 	case strings.Count(value, "#") == 1 && strings.HasPrefix(name, "#"):
 		p.noteSilent(sc, TablesNamed(name))
 	case strings.Contains(value, "#") && !strings.HasPrefix(name, "##"):
-		sc.v.tables.setUnknown()
+		p.noteUnknown(sc)
 	}
 }
 
@@ -119,6 +119,12 @@ func (p *tableScan) noteSilent(sc *scope, names TableNames) {
 	p.markSilent(sc, names)
 }
 
+// noteUnknown records a use that may test any table for its existence.
+func (p *tableScan) noteUnknown(sc *scope) {
+	sc.v.tables.setUnknown()
+	p.markSilent(sc, AllTables())
+}
+
 func (p *tableScan) markSilent(sc *scope, names TableNames) {
 	t := sc.v.tables
 	t.silent = t.silent.With(names)
@@ -138,7 +144,7 @@ func (p *tableScan) followStatements(sc *scope, t *token) {
 	case kwOpen, kwFetch:
 		p.markSilent(sc, TablesNamed(TablesOfCursors))
 	case kwDBCC:
-		sc.v.tables.setUnknown()
+		p.noteUnknown(sc)
 	case kwRollback:
 		p.straight = p.straight || !p.rolledBack
 		p.noteRollback(sc)

@@ -1,5 +1,6 @@
 // Package namehabits records which applications have read a login value, such as HOST_NAME(), when their backend did
-// not have it and could not be changed. Their clients then take that value in advance.
+// not have it and could not be changed. Their clients then take that value in advance. It also records which
+// applications need their saved #tables in advance.
 //
 // A habit is learned from a refused request, so one Table serves all buckets, and package habitsync copies it to the
 // other processes. Habits only grow, so copies can be merged in any order.
@@ -9,6 +10,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -28,6 +30,9 @@ func OfApplication(user, app string) Group { return Group(fnvOffset).add(user).a
 // the login, because each tenant may have its own.
 func InUnreadableCode(app string) Group { return Group(fnvOffset).add("\x01").add(app) }
 
+// WithTables returns the group for an application's Habit.Tables. It omits the login too.
+func WithTables(app string) Group { return Group(fnvOffset).add("\x02").add(app) }
+
 // The parameters of FNV-1a. Package hash/fnv would allocate for each request.
 const fnvOffset, fnvPrime = 14695981039346656037, 1099511628211
 
@@ -38,16 +43,20 @@ func (g Group) add(s string) Group {
 	return g
 }
 
-// Habit says when the clients of a group take which login values.
+// Habit says what the clients of a group take in advance.
 type Habit struct {
 	// Ahead are taken before a pin, and before a transaction can no longer be released.
 	Ahead statement.LoginValues `json:"ahead"`
 	// Always are taken for every transaction, because the release of one that had only read has failed.
 	Always statement.LoginValues `json:"always,omitempty"`
+	// Tables means that all saved #tables are restored before a transaction can no longer be released.
+	Tables bool `json:"tables,omitempty"`
 }
 
 // Or returns the union of two habits.
-func (h Habit) Or(o Habit) Habit { return Habit{h.Ahead | o.Ahead, h.Always | o.Always} }
+func (h Habit) Or(o Habit) Habit {
+	return Habit{h.Ahead | o.Ahead, h.Always | o.Always, h.Tables || o.Tables}
+}
 
 // Entry is the habit of a group. Its JSON form is exchanged between releases.
 type Entry struct {
@@ -125,7 +134,7 @@ func newestFirst(entries map[Group]Entry) []Entry {
 // Digest returns a number that is equal for tables with the same habits.
 func (t *Table) Digest() (sum uint64) {
 	for g, e := range t.load() {
-		sum += uint64(g.add(string([]byte{byte(e.Ahead), byte(e.Always)})))
+		sum += uint64(g.add(string([]byte{byte(e.Ahead), byte(e.Always)})).add(strconv.FormatBool(e.Tables)))
 	}
 	return sum
 }

@@ -94,7 +94,8 @@ func (p *tablePlan) refuseIfTablesMayVanish(w preparation) error {
 	const insertsAndRollsBack = statement.Identity | statement.RollsBack
 	losesCounter := r.effects()&insertsAndRollsBack == insertsAndRollsBack && slices.ContainsFunc(atRisk.Counted(), p.Changed.Has)
 	losesCursor := underCursors && p.SilentAfterRollback.Has(statement.TablesOfCursors)
-	if losesCounter || losesCursor || slices.ContainsFunc(late, p.SilentAfterRollback.Has) {
+	if losesCounter || losesCursor || slices.ContainsFunc(atRisk.Names(), p.SilentAfterRollback.Has) {
+		c.state.OwnTables().ExpectHiddenUses() // the application may generate the names of its tables
 		return tablesMayVanish(c)
 	}
 	r.rollback.exposed = slices.DeleteFunc(atRisk.Names(), func(name string) bool {

@@ -33,6 +33,10 @@ const tableLookupWait = 50 * time.Millisecond
 // planTables returns the plan for an analyzed request, or nil if its client has no #tables.
 func planTables(r *request) *tablePlan {
 	c, v := r.client, &r.analysis.verdict
+	own := c.state.OwnTables()
+	if statement.RunsUnknownCode(v) { // in observe mode too, so that pooling need not refuse a request to learn this
+		own.ExpectHiddenUses()
+	}
 	if c.state.Tables() == nil || r.msg.reset {
 		return nil
 	}
@@ -44,8 +48,10 @@ func planTables(r *request) *tablePlan {
 		p.planTransactionRequest(r, &m)
 		return p
 	}
-	own := c.state.OwnTables()
 	p.TableReach, p.Makes = own.Reach(v), statement.MakesTables(v)
+	if p.SilentAfterRollback.All() {
+		own.ExpectHiddenUses()
+	}
 	p.Unknown = p.Unknown || !r.fullyAnalyzed() || r.analysis.unresolvedHandle || own.MayBeObstructed() || r.callsUnconfirmed
 	if !p.Unknown {
 		check := c.code.CheckTables(&p.TableReach, v)
@@ -99,11 +105,15 @@ func (p *tablePlan) planTransaction(r *request) {
 // counter is lost if its request rolls back, stored code often continues after a ROLLBACK, and the clients of an
 // application send the same error handlers.
 func earlyTables(c *Client) statement.TableNames {
-	early, saved := c.state.Tables().UsedLate, c.state.OwnTables().Copy()
-	if saved.Len() == 0 {
+	own := c.state.OwnTables()
+	early, saved := c.state.Tables().UsedLate, own.Copy()
+	switch {
+	case saved.Len() == 0:
 		return early
+	case own.HasHiddenUses():
+		return statement.AllTables()
 	}
-	inCode, own := storedcode.MentionedTables(&c.code), c.state.OwnTables()
+	inCode := storedcode.MentionedTables(&c.code)
 	likely, _ := saved.Split(func(name string) bool { return inCode.Has(name) || own.UsedAfterRollback(name) })
 	return early.With(statement.TablesNamed(likely.Names()...)).With(statement.TablesNamed(saved.Counted()...))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
@@ -15,8 +16,8 @@ import (
 // A ROLLBACK removes the tables that were restored in its transaction, and the node cannot act in the middle of a request.
 // If the request begins with that ROLLBACK, the node rolls back first, and restores the tables outside the transaction.
 // Any other ROLLBACK is usually in an error handler that does not run. So the request runs if the server would report the
-// missing table, and is refused only otherwise (refuseIfTablesMayVanish). A request whose reach is unknown runs too, and the
-// node asks afterwards whether it has rolled back.
+// missing table, and is refused only otherwise (refuseIfTablesMayVanish). If a part of the request has not been
+// read yet, it runs too, and the node asks afterwards whether it has rolled back.
 
 // rollbackRisk is what a request that may use #tables after a ROLLBACK has put at stake.
 type rollbackRisk struct {
@@ -87,8 +88,13 @@ func (f *relayedResponse) checkMissingTable() {
 	f.reportMissedTable()
 }
 
+func (risk *rollbackRisk) noteMissed(c *Client) {
+	risk.missed = true
+	c.state.OwnTables().ExpectHiddenUses()
+}
+
 func (f *relayedResponse) reportMissedTable() {
-	f.r.rollback.missed = true
+	f.r.rollback.noteMissed(f.r.client)
 	if f.forwardedBytes == 0 {
 		f.precedeWithError(rollbackRemovedTable(f.r.client))
 	}
@@ -108,16 +114,14 @@ func (w *conclusion) checkUnknownReach() error {
 	if err := own.CheckFallbacks(r.prober()); err != nil {
 		return err
 	}
-	removed := own.Missing(statement.TablesNamed(risk.exposed...))
 	switch {
-	case removed.Len() == 0:
+	case own.Missing(statement.TablesNamed(risk.exposed...)).Len() == 0:
 		return nil
-	case w.Response.Failed: // the client has an error already, which probably explains the rollback
-		risk.missed = true
+	case w.Response.Failed && w.Response.Number() != response.TranCountChanged: // that error probably explains the rollback
+		risk.noteMissed(w.c)
 	default:
 		r.response.reportMissedTable()
 	}
-	own.NoteUseAfterRollback(statement.TablesNamed(removed.Names()...))
 	w.AsksAtOnce = true
 	return nil
 }

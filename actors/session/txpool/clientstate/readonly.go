@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
+	"sluice.internal/sluice.git/actors/session/txpool/lastvalues"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/actors/session/txpool/serversession"
 	"sluice.internal/sluice.git/analysis/readonly"
@@ -239,7 +240,7 @@ func (s *State) EndTransaction(server *query.Prober, condition string) (ended bo
 	if err != nil || s.Aborted() || s.mustAskAgain() {
 		return false, err
 	}
-	saved, ended, err := s.values.SaveAndEnd(&s.server.Values, server, s.machine.Transaction(), condition)
+	saved, ended, err := lastvalues.SaveAndEnd(&s.values, &s.server.Values, server, s.machine.Transaction(), condition)
 	switch {
 	case ended, !saved, err != nil: // after an error, the caller tries again or has lost the backend
 	case s.doubt != 0: // there may be no transaction

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session/namehabits"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
 	"sluice.internal/sluice.git/backend/savedtables"
@@ -120,6 +121,17 @@ func (o OwnTables) NoteUseAfterRollback(used statement.TableNames) {
 // UsedAfterRollback reports whether NoteUseAfterRollback has recorded the table for any client.
 func (o OwnTables) UsedAfterRollback(table string) bool {
 	return o.s.login.Policy.Habits.tablesAfterRollback.Of(strings.ToLower(table)) != 0
+}
+
+// ExpectHiddenUses records for the whole fleet that the client's application may use any table after a ROLLBACK. The client
+// need not have tables.
+func (o OwnTables) ExpectHiddenUses() {
+	o.s.learn(namehabits.WithTables(o.s.login.Key.AppName), namehabits.Habit{Tables: true})
+}
+
+// HasHiddenUses reports whether ExpectHiddenUses has been called for any client of the application.
+func (o OwnTables) HasHiddenUses() bool {
+	return o.s.login.Policy.Habits.names().Of(namehabits.WithTables(o.s.login.Key.AppName)).Tables
 }
 
 // Dropped reports whether the open transaction has dropped the table.

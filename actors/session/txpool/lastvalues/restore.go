@@ -244,7 +244,7 @@ func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
 
 // SaveRowCount reads @@ROWCOUNT if only the backend has it. Call it only outside a transaction.
 func (c *Client) SaveRowCount(b *Backend, server Server) (err error) {
-	if err = c.SaveLast(b, server, 0); err == nil && c.lacksRowCount(b) {
+	if err = c.SaveLast(b, server, 0); err == nil && b.hasUnsavedRowCount(c) {
 		c.last.rows, err = server.RowCount()
 	}
 	return err

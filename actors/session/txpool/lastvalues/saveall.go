@@ -11,7 +11,7 @@ func (c *Client) SaveAll(b *Backend, server *query.Prober, transaction uint64) (
 	if err = c.SaveLast(b, server, transaction); err != nil {
 		return false, err
 	}
-	if c.lacksRowCount(b) {
+	if b.hasUnsavedRowCount(c) {
 		c.probe(b, func() (kept bool) {
 			c.last.rows, kept, err = server.PeekRowCount(transaction)
 			return kept
@@ -27,13 +27,13 @@ func (c *Client) SaveAll(b *Backend, server *query.Prober, transaction uint64) (
 	return err == nil, err
 }
 
-// lacksRowCount reports whether only the backend knows the client's @@ROWCOUNT.
-func (c *Client) lacksRowCount(b *Backend) bool { return c.last.rows == 0 && c.isCurrent(b) }
+// hasUnsavedRowCount reports whether only the backend knows the client's @@ROWCOUNT.
+func (b *Backend) hasUnsavedRowCount(c *Client) bool { return c.last.rows == 0 && c.isCurrent(b) }
 
-// SaveAndEnd is SaveAll and query.Prober.EndReadOnly in one batch. SaveLast must precede it. If saved is false, the
-// transaction has not ended either.
-func (c *Client) SaveAndEnd(b *Backend, server *query.Prober, transaction uint64, confirmation string) (saved, ended bool, err error) {
-	lacksRows := c.lacksRowCount(b)
+// SaveAndEnd is Client.SaveAll and query.Prober.EndReadOnly in one batch. Client.SaveLast must precede it. If saved is
+// false, the transaction has not ended either.
+func SaveAndEnd(c *Client, b *Backend, server *query.Prober, transaction uint64, confirmation string) (saved, ended bool, err error) {
+	lacksRows := b.hasUnsavedRowCount(c)
 	if !lacksRows && !c.lasting.unsavedIn(&b.lasting) {
 		ended, err = server.EndReadOnly(transaction, confirmation)
 		return true, ended, err
@@ -59,7 +59,7 @@ func (c *Client) InTransaction(b *Backend, server *query.Prober, keepRowCount bo
 		return true, err
 	}
 	var answer query.TransactionState
-	unsaved := c.lacksRowCount(b)
+	unsaved := b.hasUnsavedRowCount(c)
 	c.probe(b, func() bool {
 		answer, err = server.InTransaction(keepRowCount)
 		return answer.KeptRowCount

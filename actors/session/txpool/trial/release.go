@@ -28,7 +28,7 @@ func (t *trial) endReadOnly() {
 	t.expectOpen("after the release", 0)
 }
 
-func (t *trial) saveAndEnd() {
+func trySaveAndEnd(t *trial) {
 	t.skipUnlessReleases()
 	t.run(insertIdentitySeven)
 	_, t.transaction = t.beginDeferred(tds.TransMgr{}).Descriptors()

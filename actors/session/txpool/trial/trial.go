@@ -55,7 +55,7 @@ func trialOf(kind roundtrip.Kind) func(*trial) {
 		roundtrip.BeginBatch:          (*trial).beginByBatch,
 		roundtrip.BeginImplicit:       (*trial).beginImplicit,
 		roundtrip.EndReadOnly:         (*trial).endReadOnly,
-		roundtrip.SaveAndEnd:          (*trial).saveAndEnd,
+		roundtrip.SaveAndEnd:          trySaveAndEnd,
 		roundtrip.PeekRowCount:        (*trial).peekRowCount,
 		roundtrip.EnterDatabase:       (*trial).enterDatabase,
 		roundtrip.IsolationLevel:      (*trial).isolationLevel,

@@ -107,7 +107,9 @@ func (x *tableTrial) run(t *testing.T) {
 	c.Log.Level, c.Recovery.Key = "info", recoveryKey
 	x.node = nodetest.Start(t, c)
 	x.pooled, x.bypassTurn = pooled, make(chan struct{}, 1)
-	x.readIdentities()
+	for _, s := range scripts {
+		x.showHabits(s)
+	}
 	// Requests take time, so that others arrive in the middle of a save or a restore.
 	pooled.SetFault(sandbox.Fault{Kind: sandbox.LateAnswer, Delay: 2 * time.Millisecond})
 	faults := x.disturb(pooled)
@@ -123,15 +125,20 @@ func (x *tableTrial) run(t *testing.T) {
 	x.check(pooled, faults)
 }
 
-// readIdentities shows the node that the application reads identity values, so that it restores them before an insert.
-// Unlike SQL Server, the emulator keeps the earlier values after an insert into a table without an identity.
-func (x *tableTrial) readIdentities() {
-	c, err := x.connect(x.node.TDS(), nil, nil)
+// showHabits shows the node that a script's application reads identity values, so that it restores them before an insert.
+// Unlike SQL Server, the emulator keeps the earlier values after an insert into a table without an identity. It also shows
+// any computed SQL, as observe mode would.
+func (x *tableTrial) showHabits(s *tableScript) {
+	c, err := x.connect(x.node.TDS(), s, nil)
 	if err != nil {
 		x.t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	if _, err := c.Query("SELECT @@IDENTITY, SCOPE_IDENTITY()"); err != nil {
+	text := "SELECT @@IDENTITY, SCOPE_IDENTITY()"
+	if s.computes {
+		text += " DECLARE @text char(7) = REVERSE('1 TNIRP') EXEC (@text)"
+	}
+	if _, err := c.Query(text); err != nil {
 		x.t.Fatal(err)
 	}
 }
@@ -180,15 +187,20 @@ func (x *tableTrial) disturb(pooled *sandbox.Server) *sandbox.ActiveRequestFault
 	return nil
 }
 
-func (x *tableTrial) connect(addr net.Addr, mode *commitMode, recovery *tdstest.Recovery) (*tdstest.Client, error) {
+// connect logs in as the script's application; s may be nil. Each script is its own, so that it does not get all its
+// tables in advance because of another's requests.
+func (x *tableTrial) connect(addr net.Addr, s *tableScript, recovery *tdstest.Recovery) (*tdstest.Client, error) {
 	raw, err := testnet.DialHook(x.t)(x.t.Context(), "tcp", addr.String())
 	if err != nil {
 		return nil, err
 	}
 	_ = raw.SetDeadline(time.Now().Add(tableTimeout))
 	login := tds.Login7{Version: x.version, UserName: nodetest.User, Password: nodetest.Password, Database: "app1", OptionFlags2: tds.LoginODBC}
-	if mode != nil {
-		login.CltIntName = mode.library()
+	if s != nil {
+		login.AppName = s.orders
+	}
+	if s != nil && s.mode != nil {
+		login.CltIntName = s.mode.library()
 	}
 	c := tdstest.NewClient(raw)
 	c.Recovery = recovery
@@ -228,7 +240,7 @@ func (s *tableScript) send(c *tdstest.Client, step *tableStep, side int) (tdstes
 
 // record runs a script on a direct connection.
 func (x *tableTrial) record(server *sandbox.Server, s *tableScript) {
-	c, err := x.connect(server.Addr(), s.mode, nil)
+	c, err := x.connect(server.Addr(), s, nil)
 	if err != nil {
 		x.t.Fatal(err)
 	}
@@ -249,7 +261,7 @@ func (x *tableTrial) replay(s *tableScript) {
 	if x.version == tds.V74 {
 		recovery = new(tdstest.Recovery)
 	}
-	c, err := x.connect(x.node.TDS(), s.mode, recovery)
+	c, err := x.connect(x.node.TDS(), s, recovery)
 	if err != nil {
 		x.fail(s, 0, errors.Join(errConnectionLost, err))
 		return
@@ -278,7 +290,7 @@ func (x *tableTrial) replay(s *tableScript) {
 	}
 	// A recovery may be refused. If it succeeds, the tables must be there.
 	_ = c.Close()
-	recovered, err := x.connect(x.node.TDS(), s.mode, recovery)
+	recovered, err := x.connect(x.node.TDS(), s, recovery)
 	if err != nil {
 		return
 	}

@@ -65,6 +65,8 @@ type tableScript struct {
 	version tds.Version
 	mode    *commitMode // nil: autocommit
 	steps   []tableStep
+	// computes means that the script may run computed SQL. It then gets all its tables before each transaction.
+	computes bool
 
 	shapes   []*tableShape
 	prepared []int      // the slots of the prepared statements that are still valid
@@ -72,7 +74,7 @@ type tableScript struct {
 }
 
 func newTableScript(r *rand.Rand, number, actions int, version tds.Version) *tableScript {
-	s := &tableScript{r: r, orders: fmt.Sprint("app1.dbo.orders", number), version: version}
+	s := &tableScript{r: r, orders: fmt.Sprint("app1.dbo.orders", number), version: version, computes: number%3 == 0}
 	if number%2 == 1 {
 		modes := slices.DeleteFunc(slices.Clone(commitModes), func(m commitMode) bool { return m.version != version })
 		s.mode = new(pickRandom(r, modes...))
@@ -338,7 +340,7 @@ func (s *tableScript) lateRollback() {
 	guardedUse := "IF OBJECT_ID('tempdb.." + name + "') IS NOT NULL DELETE " + name
 	switch s.r.IntN(8) {
 	case 0, 1, 2:
-		s.batch(rollback+"%s", pickRandom(s.r, use, guardedUse, s.change(), "SELECT * FROM app1.dbo.logged", "EXEC app1.dbo.assembled 1"))
+		s.batch(rollback+"%s", pickRandom(s.r, use, guardedUse, s.change(), "SELECT * FROM app1.dbo.logged", "EXEC app1.dbo."+s.procedure("assembled")+" 1"))
 	case 3, 4, 5:
 		s.batch(handler, 1, use)
 	case 6:
@@ -372,8 +374,16 @@ func (s *tableScript) indirect() {
 	s.batch("%s", pickRandom(s.r, "SELECT * FROM app1.dbo.logged", "SELECT present FROM app1.dbo.logState", "SELECT app1.dbo.hasLog()"))
 }
 
+// procedure returns the name of a procedure that the script may call.
+func (s *tableScript) procedure(name string) string {
+	if name == "assembled" && !s.computes {
+		return "readLog"
+	}
+	return name
+}
+
 func (s *tableScript) call() {
-	name, n := "app1.dbo."+pickRandom(s.r, tableProcedures...), s.r.Int32N(50)
+	name, n := "app1.dbo."+s.procedure(pickRandom(s.r, tableProcedures...)), s.r.Int32N(50)
 	if s.r.IntN(2) == 0 {
 		s.batch("EXEC %s %d", name, n)
 		return
@@ -394,6 +404,9 @@ func (s *tableScript) dynamic() {
 	}
 	quoted := "N'" + strings.ReplaceAll(text, "'", "''") + "'"
 	form := pickRandom(s.r, "EXEC (%s)", "DECLARE @text nvarchar(max) = REPLACE(%s, '#', CHAR(35)) EXEC (@text)")
+	if !s.computes {
+		form = "EXEC (%s)"
+	}
 	s.batch(form, quoted)
 }
 
