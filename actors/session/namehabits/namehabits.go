@@ -11,8 +11,10 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode"
 
 	"sluice.internal/sluice.git/analysis/statement"
 )
@@ -30,8 +32,15 @@ func OfApplication(user, app string) Group { return Group(fnvOffset).add(user).a
 // the login, because each tenant may have its own.
 func InUnreadableCode(app string) Group { return Group(fnvOffset).add("\x01").add(app) }
 
-// WithTables returns the group for an application's Habit.Tables. It omits the login too.
-func WithTables(app string) Group { return Group(fnvOffset).add("\x02").add(app) }
+// WithTables returns the group for an application's Habit.Tables. It omits the login too, and the digits of the name, which
+// may be a version or a process ID.
+func WithTables(app string) Group {
+	g := Group(fnvOffset).add("\x02")
+	for part := range strings.FieldsFuncSeq(app, unicode.IsDigit) {
+		g = g.add(part)
+	}
+	return g
+}
 
 // The parameters of FNV-1a. Package hash/fnv would allocate for each request.
 const fnvOffset, fnvPrime = 14695981039346656037, 1099511628211

@@ -43,3 +43,16 @@ func TestFullTablesAgreeOnTheNewestHabits(t *testing.T) {
 		t.Errorf("the tables have %d and %d entries", len(a.Entries()), len(b.Entries()))
 	}
 }
+
+func TestProcessesOfOneApplicationShareTheHabitForTables(t *testing.T) {
+	if WithTables("ERP 4.1 [812]") != WithTables("ERP 4.2 [97]") || WithTables("ERP") == WithTables("CRM") {
+		t.Error("the group depends on digits, or not on letters")
+	}
+	var with, without Table
+	without.Learn(Entry{Group: 1, Habit: Habit{Ahead: 1}})
+	with.Merge(without.Entries())
+	with.Learn(Entry{Group: 1, Habit: Habit{Tables: true}})
+	if with.Of(1) != (Habit{Ahead: 1, Tables: true}) || with.Digest() == without.Digest() {
+		t.Errorf("the habit is %+v, or its digest is unchanged", with.Of(1))
+	}
+}

@@ -197,7 +197,7 @@ func (x *tableTrial) connect(addr net.Addr, s *tableScript, recovery *tdstest.Re
 	_ = raw.SetDeadline(time.Now().Add(tableTimeout))
 	login := tds.Login7{Version: x.version, UserName: nodetest.User, Password: nodetest.Password, Database: "app1", OptionFlags2: tds.LoginODBC}
 	if s != nil {
-		login.AppName = s.orders
+		login.AppName = strings.Map(func(r rune) rune { return 'a' + r%26 }, s.orders) // the node ignores digits
 	}
 	if s != nil && s.mode != nil {
 		login.CltIntName = s.mode.library()
