@@ -114,7 +114,7 @@ func scriptsFor(v tds.Version) []Script {
 		script("an implicit reader", v, atRollback, implicit, read, idle, write(1), write(2), commit).sends(roundtrip.BeginImplicit),
 		script("a reader without counts", v, atRollback, batch("SET NOCOUNT ON"), begin, batch("DECLARE @id int SELECT @id = id FROM prices"), idle, write(1), rollback).sends(roundtrip.SaveAndEnd),
 		script("a count after a release", v, atRollback, batch("SET NOCOUNT ON"), begin, batch("DECLARE @id int SELECT @id = id FROM prices"), idle, write("@@ROWCOUNT"), commit),
-		script("a lookup without counts", v, atRollback, batch("SET NOCOUNT ON"), begin, batch("DECLARE @id int SELECT @id = id FROM dbo.list"), handover, lookup, write(1), rollback).
+		script("a lookup without counts", v, atRollback, batch("SET NOCOUNT ON"), begin, read, batch("DECLARE @id int SELECT @id = id FROM dbo.list"), handover, lookup, write(1), rollback).
 			sends(roundtrip.PeekRowCount),
 		script("a search", v, atRollback, begin, batch("EXEC dbo.find 'id = 1'"), handover, write(1), rollback),
 		script("a lookup in a full pool", v, atRollback, begin, read, batch("SELECT id FROM dbo.list"), handover, lookup, write(1), rollback).sends(roundtrip.CatalogReads),
