@@ -89,7 +89,7 @@ func TestCursorIsOpenedInTheBatchOfARollback(t *testing.T) {
 
 func TestRequestsThatDoNotRollBackAreServed(t *testing.T) {
 	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
-		for _, text := range []string{handlerIdles, "DECLARE @name sysname = 'stock' IF OBJECT_ID(@name) IS NULL ROLLBACK"} {
+		for _, text := range []string{handlerIdles, "DECLARE @name sysname = 'stock' IF OBJECT_ID(@name) IS NULL ROLLBACK", built("PRINT 1")} {
 			l := start()
 			expectErrors(t, l.c, text)
 			m.end(t, l.c, tds.TMCommit)
@@ -164,11 +164,16 @@ func computed(sql string) string {
 	return "DECLARE @q varchar(200) = REVERSE('" + strings.ReplaceAll(string(text), "'", "''") + "') EXEC (@q)"
 }
 
+// built returns a batch that assembles SQL from literals, which the node can read.
+func built(sql string) string {
+	return "DECLARE @q varchar(200) = '" + strings.ReplaceAll(sql, "'", "''") + "' IF 1 = 1 SET @q = @q + ' PRINT 2' EXEC (@q)"
+}
+
 const missesSilently = "SET NOCOUNT ON IF 1 = 1 ROLLBACK BEGIN TRAN IF OBJECT_ID('tempdb..' + CHAR(35) + 'spare') IS NULL DELETE stock"
 
 func TestHiddenUseAfterARollbackIsSkippedOnce(t *testing.T) {
 	eachLateTransaction(t, func(t *testing.T, m manualCommit, start func() *leftovers) {
-		for _, text := range []string{computed(missesSilently), missesSilently} {
+		for _, text := range []string{computed(missesSilently), built(missesSilently), missesSilently} {
 			l := start()
 			expectErrors(t, l.c, text, int32(refusal.ValueLost))
 			m.end(t, l.c, tds.TMRollback)

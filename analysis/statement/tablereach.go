@@ -233,7 +233,7 @@ func ownReach(v *Verdict) (t TableReach) {
 	if v.tables == nil || !v.reads.complete || hasGap || runsOtherCode || v.Effects&(Resets|Bulk|Cut) != 0 {
 		t.setUnknown()
 	}
-	if RunsUnknownCode(v) {
+	if v.RunsUnreadableCode() { // it may roll back, and then continue
 		t.SilentAfterRollback = AllTables()
 	}
 	if v.Settings.mayBeInTempdb() || v.initial.mayBeInTempdb() {
@@ -275,9 +275,6 @@ func withSourcesOf(t *TableReach, triggers *Module) *Module {
 	with.tables = joinReaches(triggers.tables, &TableReach{sources: t.sources})
 	return &with
 }
-
-// RunsUnknownCode reports whether the request runs computed or unreadable code, which may roll back and then continue.
-func RunsUnknownCode(v *Verdict) bool { return v.tranNames.unknownCode }
 
 // MakesTables reports whether the request's own text creates or drops a temporary object.
 func MakesTables(v *Verdict) bool {

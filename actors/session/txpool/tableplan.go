@@ -34,7 +34,7 @@ const tableLookupWait = 50 * time.Millisecond
 func planTables(r *request) *tablePlan {
 	c, v := r.client, &r.analysis.verdict
 	own := c.state.OwnTables()
-	if statement.RunsUnknownCode(v) { // in observe mode too, so that pooling need not refuse a request to learn this
+	if v.RunsUnreadableCode() { // in observe mode too, so that pooling need not refuse a request to learn this
 		own.ExpectHiddenUses()
 	}
 	if c.state.Tables() == nil || r.msg.reset {
