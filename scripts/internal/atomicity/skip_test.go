@@ -87,7 +87,7 @@ type history struct {
 	mayHaveWritten   bool // in the current transaction
 	upgraded         bool // the program may have passed to another process, which cannot recognize the retry of a transaction's write
 	mayBeNested      bool
-	mayHideSavepoint bool      // the transaction has run code that the node cannot read, or its SAVE was skipped
+	mayHideSavepoint bool      // the transaction has run code that the node cannot read
 	mayHaveState     bool      // a change of session state may have run, so that a skipped one changes nothing
 	ended            bool      // a timeout under XACT_ABORT has ended the transaction, and no BEGIN has followed
 	lostWrite        bool      // that timeout may have rolled back a write
@@ -229,7 +229,6 @@ func (p *program) noteResult(q request, r result, sent time.Time) {
 		if (r.refusedForMark() || r.discardedRefusal) && e != reads {
 			h.refusals++
 		}
-		h.mayHideSavepoint = h.mayHideSavepoint || strings.HasPrefix(q.name, "SAVE")
 		p.noteSkip(skip{key: q.key, effect: e, cause: cause, sent: sent, certain: r.skipped()}, r)
 	default:
 		h.ran(q, e, r.succeeded(), retried)
