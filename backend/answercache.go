@@ -18,7 +18,7 @@ type loginResponse struct {
 	askedSize int
 }
 
-// recentAnswers lets connections with the same login response share its texts, which are a tenth of an idle client's memory.
+// recentAnswers lets connections with the same login response share its texts, which saves about 400 bytes for each.
 var recentAnswers, _ = lru.New[loginResponse, Answer](maxRecentAnswers) // fails only for sizes below 1
 
 // sharedAnswer is parseLoginResponse. The caller may set the fields of the result, but must not modify what they refer to.
