@@ -22,6 +22,10 @@ type Control struct {
 	Named     bool // that ROLLBACK has a name
 	Branches  bool // the test for an open transaction also decides whether other statements run
 
+	// RollbackName is that name, and Savepoints has the name of each SAVE TRANSACTION. A variable is "".
+	RollbackName string
+	Savepoints   []string
+
 	// Rest is the text with a PRINT in place of each of those statements, so that its analysis shows what else it does.
 	Rest []byte
 }
@@ -34,6 +38,9 @@ func ReadControl(utf16 []byte) (c Control) {
 	maySkip := false
 	for i := 0; i < len(toks); i++ {
 		maySkip = maySkip || toks[i].kw == kwIf || toks[i].kw == kwWhile || toks[i].kw == kwGoto
+		if toks[i].kw == kwSave && toks.kw(i+1) == kwTransaction {
+			c.Savepoints = append(c.Savepoints, toks.literalName(i+2))
+		}
 		s, ok := toks.transactionAt(i)
 		if !ok {
 			continue
@@ -58,6 +65,14 @@ func ReadControl(utf16 []byte) (c Control) {
 	return c
 }
 
+// literalName returns the identifier at index i, or "".
+func (toks tokenList) literalName(i int) string {
+	if i >= len(toks) || !toks[i].isName() {
+		return ""
+	}
+	return toks[i].value()
+}
+
 // alwaysReaches reports whether the statement at index i runs whenever a transaction is open.
 func (toks tokenList) alwaysReaches(i int) bool {
 	branch := slices.IndexFunc(toks[:i], func(t token) bool { return t.isWord("IF", "WHILE", "GOTO", "RETURN", "TRY") })
@@ -79,6 +94,9 @@ func (c *Control) readFirstRollback(toks tokenList) {
 		return
 	}
 	c.RollsBack, c.Named = true, s.named
+	if s.named {
+		c.RollbackName = toks.literalName(s.next - 1)
+	}
 	if at = toks.skipSemicolons(s.next); inBlock {
 		if toks.kw(at) != kwEnd {
 			c.Branches = guarded

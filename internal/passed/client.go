@@ -228,6 +228,8 @@ type Skipped struct {
 
 	Identity uint8         `json:",omitzero"` // 1 + the stage of a lost identity, unless Write or Autocommit implies it
 	Calls    []SkippedCall `json:",omitempty"`
+	// SavepointNames limits Incomplete.Savepoints to the names with these hashes.
+	SavepointNames []uint32 `json:",omitempty"`
 }
 
 // SkippedCall is a skipped call of procedures that have not been read yet.

@@ -36,7 +36,6 @@ type Action struct {
 
 	Rollback      Rollback
 	NamesRollback bool // a ROLLBACK may only return to a savepoint
-	Saves         bool // it may set a savepoint
 	Begins        bool // it has a BEGIN TRANSACTION
 	Opens         bool // it would leave that transaction open
 	Commits       bool // it may commit a transaction that it has not begun
@@ -53,9 +52,11 @@ type Action struct {
 	shape   uint64 // identifies its text without values; 0 if that is unknown
 	named   names
 	written names
-	inserts bool // it may generate an identity value
-	call    bool // it is an RPC
-	opaque  bool // it may write other tables than those in written
+	saves   names // the savepoints that it may set
+	returns names // the savepoints that a NamedRollback may mean
+	inserts bool  // it may generate an identity value
+	call    bool  // it is an RPC
+	opaque  bool  // it may write other tables than those in written
 }
 
 // HasRollback reports whether the request may roll back. a may be nil.
@@ -128,7 +129,7 @@ func (s *Source) Describe() *Action {
 	a.NeedsEarlier = v.Effects&statement.NeedsEarlier != 0
 	a.ReadsIdentity = v.Effects&(statement.NeedsIdentity|statement.NeedsScopeIdentity) != 0
 	a.inserts = v.Effects&statement.Identity != 0
-	a.Saves = v.Effects&statement.Saves != 0
+	a.saves.all = v.Effects&statement.Saves != 0
 	a.Opens = v.BeginsWithoutCommit()
 	a.Begins = a.Opens
 	switch {
@@ -157,11 +158,13 @@ func describeManager(m *tds.TransMgr) *Action {
 	case tds.TMRollback:
 		a.Rollback, a.NamesRollback = RollsBack, m.Name != ""
 		if a.NamesRollback {
-			a.Rollback = NamedRollback
+			a.Rollback, a.returns = NamedRollback, savepointsNamed(m.Name)
 		}
 	default:
 		a.Writes = true
-		a.Saves = m.Type == tds.TMSave
+		if m.Type == tds.TMSave {
+			a.saves = savepointsNamed(m.Name)
+		}
 		a.opaque = true
 	}
 	return a
@@ -185,12 +188,15 @@ func (s *Source) describeText(a *Action, text []byte) {
 	a.Begins = a.Begins || control.Begins
 	a.Commits = control.Commits
 	a.NamesRollback = control.AnyNamed
+	if len(control.Savepoints) > 0 && !access.Queries { // a call may set others
+		a.saves = savepointsNamed(control.Savepoints...)
+	}
 	switch {
 	case !control.HasRollback:
 	case !control.RollsBack:
 		a.Rollback = MayRollBack
 	case control.Named || control.Branches:
-		a.Rollback = NamedRollback
+		a.Rollback, a.returns = NamedRollback, savepointsNamed(control.RollbackName)
 	default:
 		a.Rollback = RollsBack
 	}

@@ -95,7 +95,8 @@ func (m *Mark) endedBy(a *Action, s Situation) (ended losses) {
 		ended |= lostResult
 	}
 	retries := a.repeats(m.retry) && (!m.inTransaction || s.Transaction != Autocommit || a.Begins)
-	rollsBack := !s.Open && (a.Rollback == RollsBack || a.Rollback == NamedRollback && !m.savepoints && !a.Writes)
+	mayMeanSavepoint := !m.savepoints.isEmpty() && m.savepoints.overlaps(a.returns)
+	rollsBack := !s.Open && (a.Rollback == RollsBack || a.Rollback == NamedRollback && !mayMeanSavepoint && !a.Writes)
 	startsAgain := m.abort == awaitsOuter && a.Begins && !a.Commits
 	switch {
 	case rollsBack:

@@ -53,9 +53,10 @@ type work struct {
 	named names
 	abort abortStage
 
+	savepoints names // those that the client may believe to exist
+
 	inTransaction bool // the first request was to run in a transaction, so its retry must too
 	opens         bool // a request was to begin a transaction
-	savepoints    bool // a named ROLLBACK may refer to a savepoint
 	nested        bool // a COMMIT statement may be meant for an inner transaction
 	assumesAbort  bool // a transaction is open that the client may believe to have ended, as under XACT_ABORT
 	over          bool // each transaction that lacks a request has ended under XACT_ABORT, so no rollback will come
@@ -151,7 +152,10 @@ func (m *Mark) addWork(s *Skip, lost losses) {
 		m.over = s.needsNoRollback()
 	}
 	m.opens = m.opens || s.Opens
-	m.savepoints = m.savepoints || s.Savepoints || s.Saves
+	m.savepoints.merge(s.saves)
+	if m.savepoints.all || s.Savepoints {
+		m.savepoints = names{all: true}
+	}
 	m.nested = m.nested || s.Nested || s.nests(s.Client)
 	m.assumesAbort = m.assumesAbort || s.leavesOpen() || s.XactAbort && s.Transaction >= Empty && !s.aborts()
 }

@@ -129,6 +129,11 @@ func TestMark(t *testing.T) {
 		"savepoint, retry":         {inTransaction, []string{"missed: " + debit + " ROLLBACK TRAN s", "refused: " + debit + " ROLLBACK TRAN s"}},
 		"savepoint, rollback":      {inTransaction, []string{"missed: ROLLBACK TRAN s", "runs: ROLLBACK", "runs: " + debit}},
 		"savepoint, abort":         {aborting, []string{"missed: ROLLBACK TRAN s", "runs: BEGIN TRAN", "fails: COMMIT", "refused: " + debit}},
+		"savepoint, other name":    {aborting, []string{"timeout: SAVE TRAN s", "runs: IF @@TRANCOUNT > 0 ROLLBACK TRAN t", "runs: " + debit}},
+		"savepoint, its name":      {aborting, []string{"timeout: SAVE TRAN s", "runs: IF @@TRANCOUNT > 0 ROLLBACK TRAN [s]", "refused: " + debit}},
+		"savepoint, variable":      {aborting, []string{"timeout: SAVE TRAN s", "runs: IF @@TRANCOUNT > 0 ROLLBACK TRAN @t", "refused: " + debit}},
+		"savepoint of a variable":  {aborting, []string{"timeout: SAVE TRAN @s", "runs: IF @@TRANCOUNT > 0 ROLLBACK TRAN t", "refused: " + debit}},
+		"savepoint, passed":        {aborting, []string{"timeout: SAVE TRAN s", "passed", "runs: IF @@TRANCOUNT > 0 ROLLBACK TRAN t", "runs: " + debit}},
 		"write, rollback":          {inTransaction, []string{"full: " + debit, "runs: ROLLBACK", "runs: " + credit, "runs: COMMIT"}},
 		"write, reset":             {inTransaction, []string{"full: " + debit, "reset", "runs: " + credit}},
 		"write, retries":           {inTransaction, []string{"full: " + debit, "timeout: " + debit, "runs: " + debit, "runs: " + credit, "runs: COMMIT"}},
@@ -284,7 +289,7 @@ func TestEarlierReleaseTakesEveryMarkThatItCanEnforce(t *testing.T) {
 	}
 	for m, passes := range map[*Mark]bool{
 		after("full: " + note): true, after("full: " + browse): true, after("full: " + use): true, after("full: BEGIN TRAN " + note): true,
-		after("full: "+note, "refused: "+lastID): false, skipCall(nil, "p"): false,
+		after("full: "+note, "refused: "+lastID): false, skipCall(nil, "p"): false, after("full: SAVE TRAN s"): false,
 	} {
 		text, err := json.Marshal(m.Export())
 		if err != nil {

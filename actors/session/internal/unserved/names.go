@@ -3,12 +3,13 @@ package unserved
 import (
 	"hash/crc32"
 	"slices"
+	"strings"
 )
 
 // maxNames bounds a set of names.
 const maxNames = 64
 
-// names is a set of tables and procedures. It keeps their hashes, so a rare collision refuses an unrelated write.
+// names is a set of tables and procedures, or of savepoints. It keeps their hashes, so a rare collision refuses an unrelated write.
 type names struct {
 	hashes []uint32
 	all    bool // some names are unknown, or there were too many
@@ -19,6 +20,19 @@ func (n *names) add(more ...string) {
 		n.addHash(crc32.ChecksumIEEE([]byte(name)))
 	}
 }
+
+// savepointsNamed returns the savepoints that the names may mean. "" is an unknown name.
+func savepointsNamed(given ...string) (n names) {
+	const significant = 32 // the server ignores further characters
+	for _, name := range given {
+		key := []rune(strings.ToLower(name))
+		n.add(strings.TrimRight(string(key[:min(len(key), significant)]), " "))
+		n.all = n.all || name == ""
+	}
+	return n
+}
+
+func (n *names) isEmpty() bool { return !n.all && len(n.hashes) == 0 }
 
 func (n *names) addHash(h uint32) {
 	switch {

@@ -9,7 +9,7 @@ import (
 
 // Export returns the mark for another process of the node, or nil.
 //
-// Version 0.20.0 declines a client with a field that it does not know. So only the marks that it could not enforce have
+// Version 0.20.0 declines a client with a field that it does not know. So only the marks that it could not enforce exactly have
 // such fields. Import infers the other details, and refuses more writes if it is in doubt.
 func (m *Mark) Export() *passed.Incomplete {
 	if m == nil {
@@ -30,8 +30,11 @@ func (m *Mark) Export() *passed.Incomplete {
 	for _, c := range m.calls {
 		d.Calls = append(d.Calls, passed.SkippedCall{Text: c.text, Retry: c.retry})
 	}
+	if !m.savepoints.all {
+		d.SavepointNames = m.savepoints.hashes
+	}
 	keepsConnection := !m.nested && !m.inherited && m.abort == notAborted
-	return &passed.Incomplete{Cause: int32(m.cause), Savepoints: m.savepoints, KeepsConnection: keepsConnection, Details: d}
+	return &passed.Incomplete{Cause: int32(m.cause), Savepoints: !m.savepoints.isEmpty(), KeepsConnection: keepsConnection, Details: d}
 }
 
 // Import is the reverse of Export. A cause or a loss that this version does not know still marks the client.
@@ -39,7 +42,7 @@ func Import(p *passed.Incomplete) *Mark {
 	if p == nil {
 		return nil
 	}
-	m := &Mark{lost: lostWrite | lostIdentity, work: work{savepoints: p.Savepoints, inherited: !p.KeepsConnection && !p.NothingToStore}}
+	m := &Mark{lost: lostWrite | lostIdentity, work: work{savepoints: names{all: p.Savepoints}, inherited: !p.KeepsConnection && !p.NothingToStore}}
 	if cause := refusal.Cause(p.Cause); slices.Contains(refusal.All(), cause) || cause == unknownSavepoint {
 		m.cause = cause
 	}
@@ -56,10 +59,11 @@ func Import(p *passed.Incomplete) *Mark {
 		m.idle = GiveUpAfter
 	}
 	m.work = work{
-		retry: d.Retry, shape: d.Shape, inTransaction: d.InTransaction, opens: d.Opens, savepoints: p.Savepoints, nested: d.Nested,
+		retry: d.Retry, shape: d.Shape, inTransaction: d.InTransaction, opens: d.Opens, nested: d.Nested,
 		assumesAbort: d.AssumesAbort, inherited: d.Inherited, refused: d.Refused, abort: min(abortStage(d.Abort), awaitsOuter),
 	}
 	m.over = (m.abort == aborted || m.abort == begunAgain) && !m.refused && !m.opens && !m.assumesAbort
+	m.savepoints.merge(names{d.SavepointNames, p.Savepoints && len(d.SavepointNames) == 0})
 	m.named.merge(names{d.Names, d.AllNames})
 	for _, c := range d.Calls {
 		m.addCall(call{c.Text, c.Retry})
