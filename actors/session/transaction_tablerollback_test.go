@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/internal/refusal"
+	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -201,17 +202,85 @@ func TestComputedSQLOfAnotherClientIsExpected(t *testing.T) {
 	}))
 }
 
-func TestRollbackInUnreadCodeIsReported(t *testing.T) {
+// commitsWrongly stores a wrong result if its ROLLBACK removes #spare.
+const commitsWrongly = missesSilently + " IF @@TRANCOUNT > 0 COMMIT"
+
+// longComment makes a batch too long for the node's buffer.
+var longComment = "/*" + strings.Repeat(" ", 100_000) + "*/ "
+
+// eachRecentCode calls test with a request that runs the given code, which the node has not read, or has read in an earlier version.
+func eachRecentCode(t *testing.T, code string, test func(t *testing.T, m manualCommit, l *leftovers, request string)) {
 	t.Parallel()
-	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
-		l := startManualLeftovers(t, m)
-		query(t, connectDirectly(t, l.server), "CREATE PROCEDURE deployed AS "+missesSilently)
-		query(t, l.c, lateWrite)
-		if response, err := l.c.Query("EXEC deployed"); err != nil || !slices.Contains(errorNumbers(response), int32(refusal.ValueLost)) {
-			t.Fatalf("%v, %v", errorNumbers(response), err)
+	for name, c := range map[string]struct{ before, deployment, request string }{
+		"new procedure":      {"", "CREATE PROCEDURE deployed AS " + code, "EXEC deployed"},
+		"altered procedure":  {"", "ALTER PROCEDURE known AS " + code, "EXEC known"},
+		"after a late use":   {"SELECT * FROM #spare, #cart, #list, #notes", "ALTER PROCEDURE known AS " + code, "EXEC known"},
+		"with DDL":           {"", "ALTER PROCEDURE known AS " + code, "CREATE TABLE other (n int) EXEC known"},
+		"long batch":         {"", "PRINT 1", longComment + code},
+		"call in long batch": {"", "ALTER PROCEDURE known AS " + code, longComment + "EXEC known"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+				l := startManualLeftovers(t, m)
+				direct := connectDirectly(t, l.server)
+				query(t, direct, "CREATE PROCEDURE known AS PRINT 1")
+				pause(3 * time.Second)
+				query(t, l.c, "EXEC known")
+				m.end(t, l.c, tds.TMCommit)
+				pause(time.Second)
+				l.displace()
+				query(t, direct, c.deployment)
+				query(t, l.c, lateWrite)
+				if c.before != "" {
+					query(t, l.c, c.before)
+				}
+				test(t, m, l, c.request)
+			}))
+		})
+	}
+}
+
+func TestHiddenUseInRecentCodeIsSkipped(t *testing.T) {
+	eachRecentCode(t, commitsWrongly, func(t *testing.T, _ manualCommit, l *leftovers, request string) {
+		if response, err := l.c.Query(request); err != nil || !slices.Equal(errorNumbers(response), []int32{int32(refusal.ValueLost)}) {
+			t.Errorf("%v, %v", errorNumbers(response), err)
 		}
 		expectErrors(t, l.c, lateWrite, int32(refusal.IncompleteTransaction))
 		query(t, l.c, "ROLLBACK")
 		expectTrue(t, l.c, "EXISTS (SELECT * FROM stock) AND EXISTS (SELECT * FROM #spare)")
+	})
+}
+
+func TestHarmlessRecentCodeIsServed(t *testing.T) {
+	eachRecentCode(t, "INSERT stock VALUES (77) IF @@ERROR <> 0 ROLLBACK", func(t *testing.T, m manualCommit, l *leftovers, request string) {
+		query(t, l.c, request)
+		m.end(t, l.c, tds.TMCommit)
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM stock WHERE n = 77) AND NOT "+nothingStored)
+	})
+}
+
+func TestRecentCodeIsSkippedOnceIfItCannotBeRead(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		query(t, connectDirectly(t, l.server), "ALTER PROCEDURE restock AS "+commitsWrongly)
+		query(t, l.c, lateWrite)
+		readsCatalog := func(text string) bool { return strings.Contains(text, "modify_date") }
+		l.server.SetRequestFault(sandbox.RequestFault{Match: readsCatalog, Error: 50000})
+		expectErrors(t, l.c, "EXEC restock", int32(refusal.ValueLost))
+		m.end(t, l.c, tds.TMRollback)
+		query(t, l.c, lateWrite)
+		if response, err := l.c.Query("EXEC restock"); err != nil || slices.Contains(errorNumbers(response), int32(refusal.ValueLost)) {
+			t.Fatalf("the second attempt: %v, %v", errorNumbers(response), err)
+		}
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM stock) AND "+nothingStored)
 	}))
+}
+
+func TestRequestThatGetsAllTablesMayRollBack(t *testing.T) {
+	eachLateTransaction(t, func(t *testing.T, _ manualCommit, start func() *leftovers) {
+		l := start()
+		expectErrors(t, l.c, "CREATE TABLE other (n int) ROLLBACK")
+		expectTrue(t, l.c, "EXISTS (SELECT * FROM #spare) AND "+nothingStored)
+	})
 }

@@ -84,7 +84,8 @@ func Unreadable(name string) *Module {
 // Trusted returns a module whose text the server does not show, and which is assumed to leave no
 // state that its client needs.
 func Trusted() *Module {
-	return &Module{effects: Identity | Writes | Remembered | Unseen, tranNames: controlNames{unknownCode: true}}
+	reach := &TableReach{Unknown: true, SilentAfterRollback: AllTables()}
+	return &Module{effects: Identity | Writes | Remembered | Unseen, tranNames: controlNames{unknownCode: true}, tables: reach}
 }
 
 // Join returns the effect of running either module or both, in any order and any number of times. It

@@ -228,12 +228,15 @@ func (t *TableReach) size() int {
 // ownReach returns what the request may do to #tables. Without Judge.FollowsTables, that is unknown.
 func ownReach(v *Verdict) (t TableReach) {
 	t.add(v.tables)
-	hasGap := slices.ContainsFunc(v.events, func(e event) bool { return SetOf(UnseenCode, NotUnderstood, TooLong).Has(e.reason) })
+	has := func(reasons ...Reason) bool {
+		return slices.ContainsFunc(v.events, func(e event) bool { return slices.Contains(reasons, e.reason) })
+	}
+	hasGap := has(UnseenCode, NotUnderstood, TooLong)
 	runsOtherCode := v.tranNames.unknownCode || len(v.unread) > 0 || v.Effects&Private != 0 || !v.reads.withCode && v.Effects&Writes != 0
 	if v.tables == nil || !v.reads.complete || hasGap || runsOtherCode || v.Effects&(Resets|Bulk|Cut) != 0 {
 		t.setUnknown()
 	}
-	if v.RunsUnreadableCode() { // it may roll back, and then continue
+	if v.RunsUnreadableCode() || has(NotUnderstood, TooLong) { // it may roll back, and then continue
 		t.SilentAfterRollback = AllTables()
 	}
 	if v.Settings.mayBeInTempdb() || v.initial.mayBeInTempdb() {
@@ -256,6 +259,26 @@ func ReachOf(v *Verdict, st *State) TableReach {
 		}
 	}
 	return t
+}
+
+// MayMissSilently returns TableReach.SilentAfterRollback for a request that cannot be analyzed again. code supplies the
+// modules that have been read since the analysis, and returns nil for others. They may run in any order.
+func MayMissSilently(v *Verdict, code func(Reference) *Module) TableNames {
+	t := ownReach(v)
+	for _, ref := range v.unread {
+		m := code(ref)
+		if m == nil || m.tranNames.unknownCode || len(m.unread) > 0 {
+			return AllTables()
+		}
+		t.add(m.tables)
+		if m.tables != nil {
+			t.silent = t.silent.With(m.tables.Named)
+		}
+	}
+	if len(v.unread) > 0 && t.rollsBack {
+		return t.SilentAfterRollback.With(t.silent)
+	}
+	return t.SilentAfterRollback
 }
 
 // MayFireTriggers reports whether the request may write. A cursor on a plain query writes only in a later request.

@@ -33,6 +33,7 @@ type holder struct {
 	since       time.Time
 	attemptDone <-chan struct{} // closed when the attempt to read the code ends
 	wake        func()          // wakes the client; nil until its request has run
+	stages      int             // see AwaitCheck
 }
 
 // set adds or updates a holder. mu is held.

@@ -66,3 +66,34 @@ func (k *Client) CheckTables(reach *statement.TableReach, v *statement.Verdict) 
 	}
 	return TableCheck{Unknown: true, Lookup: &Lookup{view: k.view, event: k.event, pending: pending, footprint: unread, read: read, mode: requestAll}}
 }
+
+// AwaitCheck is like Precede, for a check that begins after the given time. It covers the client's database, and the others
+// in the footprint of v. current means that each has had such a check. If neither result is true, a check has failed.
+func AwaitCheck(k *Client, v *statement.Verdict, after time.Time, wake func()) (current, checking bool) {
+	if k.view == nil {
+		return true, false
+	}
+	footprint, _ := v.Footprint()
+	views := []*View{k.view}
+	for o := range footprint.Objects() {
+		if other := k.view.forDatabase(o.Database); !slices.Contains(views, other) {
+			views = append(views, other)
+		}
+	}
+	next := holder{view: k.view, wake: wake}
+	unlock := k.view.lib.lock()
+	for _, view := range views {
+		if c := view.use(nil); c.needsCheckAfter(after) {
+			next.attemptDone = c.lib.submit(&c.read, blocking).or(progress{done: next.attemptDone}).done
+			next.databases = append(next.databases, view.place.Database)
+		}
+	}
+	unlock()
+	if h := k.holder; h != nil {
+		next.stages = h.stages + 1
+	}
+	if next.stages > maxStages { // attempts that end without a check must not cause a busy loop, so the caller polls
+		next.wake = func() {}
+	}
+	return len(next.databases) == 0, k.follow(next)
+}

@@ -67,6 +67,18 @@ func (c *catalog) submitRoutineCheck() progress {
 	return c.lib.submit(&c.side.task, routine)
 }
 
+// needsCheckAfter reports whether no successful check has begun since the given time. If so, the next read includes one,
+// which all such callers share. The caller holds the library's lock.
+func (c *catalog) needsCheckAfter(t time.Time) bool {
+	if c.turn.confirmed.After(t) {
+		return false
+	}
+	if !c.read.running() || !clockStart.Add(c.checkAskedAt).After(t) {
+		c.checkDue, c.checkAskedAt = true, time.Since(clockStart)
+	}
+	return true
+}
+
 func (c *catalog) submitCheck(p priority) progress {
 	c.checkDue = true
 	return c.lib.submit(&c.read, p)

@@ -206,11 +206,8 @@ func (w *readWalk) awaitsCheckForUndo(v *View, name nameUse) bool {
 	if w.read.ended.After(used) {
 		used = w.read.ended
 	}
-	if c.turn.confirmed.After(used) {
+	if !c.needsCheckAfter(used) {
 		return false
-	}
-	if !c.read.running() || !clockStart.Add(c.checkAskedAt).After(used) { // the requests of one stall share a check
-		c.checkDue, c.checkAskedAt = true, time.Since(clockStart)
 	}
 	w.submit(v, &c.read)
 	return true

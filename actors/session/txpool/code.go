@@ -101,14 +101,14 @@ func (r *request) analysisGaps() (d storedcode.Doubt) {
 // the verdict for the whole request.
 //
 // It is too late to change backends. So if unread code might use a login value that is wrong on
-// this backend, such as HOST_NAME(), the method first waits up to storedcode.MaxWait for the
-// definitions.
+// this backend, such as HOST_NAME(), or might roll back the restore of #tables, the method first waits up to
+// storedcode.MaxWait for the definitions.
 func (r *request) analysisGapsInRest(v *statement.Verdict) storedcode.Doubt {
 	c := r.client
 	if !r.mayRunCode() {
 		return storedcode.Doubt{}
 	}
-	if d := c.code.Doubt(v, true); d.Unread && c.state.AwaitsLookup(d) {
+	if d := c.code.Doubt(v, true); d.Unread && (c.state.AwaitsLookup(d) || len(r.rollback.exposed) > 0) {
 		if lookup := c.code.Request(v, true); lookup != nil {
 			_ = r.wait(lookupDelay(lookup, time.Now().Add(storedcode.MaxWait))) // the result shows what is still unread
 		}

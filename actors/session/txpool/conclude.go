@@ -210,9 +210,6 @@ func (w *conclusion) record() {
 
 // askServer runs the queries for what the response has left unknown. If the result is not query.Answered, the session must end.
 func (w *conclusion) askServer() error {
-	if err := w.checkUnknownReach(); !query.Answered(err) {
-		return err
-	}
 	probes := w.PlanProbes()
 	if !probes.Any() && !w.owesNestedBegin() {
 		return nil

@@ -88,14 +88,16 @@ func (r *request) readRest(payload []byte, last bool) {
 	}
 }
 
-// checkRest refuses a long request if its streamed part reads a value that the backend lacks. The last packet
-// has not been sent yet, so setting its IGNORE bit makes the server discard the request (MS-TDS 2.2.1.7).
+// checkRest refuses a long request if its streamed part needs a value or table that the backend may lack. The last
+// packet has not been sent yet, so setting its IGNORE bit makes the server discard the request (MS-TDS 2.2.1.7).
 func (r *request) checkRest() {
 	c, v := r.client, r.scan.End()
 	r.attempt.analysisGaps = r.analysisGapsInRest(&v)
 	if lost := r.lostValueInRemainder(&v); lost != "" {
 		r.refuseRest(r.lostValueError(lost, &v), &v)
 	} else if why := r.aliasError(&v); why != nil {
+		r.refuseRest(why, &v)
+	} else if why := r.rollback.errorInRest(r, &v); why != nil {
 		r.refuseRest(why, &v)
 	} else if r.countsUsers(&v) { // it is too late to ask for the login's permission
 		r.refuseRest(c.conn.Error(refusal.SessionList, nil, ""), &v)

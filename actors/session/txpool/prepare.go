@@ -122,6 +122,7 @@ func (w preparation) makeReady() error {
 		preparation.restoreSession,
 		preparation.awaitSkippedCalls,
 		preparation.readBeforeRunning,
+		preparation.readCodeForTables,
 		preparation.checkMarkedCode,
 		preparation.refuseUserCount,
 		preparation.requireLoginValues,

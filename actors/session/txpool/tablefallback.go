@@ -93,8 +93,9 @@ func (p *tablePlan) refuseIfTablesMayVanish(w preparation) error {
 	// An identity counter can be read only between requests, and a rollback does not undo it.
 	const insertsAndRollsBack = statement.Identity | statement.RollsBack
 	losesCounter := r.effects()&insertsAndRollsBack == insertsAndRollsBack && slices.ContainsFunc(atRisk.Counted(), p.Changed.Has)
-	losesCursor := underCursors && p.SilentAfterRollback.Has(statement.TablesOfCursors)
-	if losesCounter || losesCursor || slices.ContainsFunc(atRisk.Names(), p.SilentAfterRollback.Has) {
+	silent := p.silentAfterRollback(r)
+	losesCursor := underCursors && silent.Has(statement.TablesOfCursors)
+	if losesCounter || losesCursor || slices.ContainsFunc(atRisk.Names(), silent.Has) {
 		c.state.OwnTables().ExpectHiddenUses() // the application may generate the names of its tables
 		return tablesMayVanish(c)
 	}
@@ -110,7 +111,7 @@ func (p *tablePlan) atRisk(c *Client) *savedtables.Copy {
 	return needed.With(p.missing(c, true))
 }
 
-func tablesMayVanish(c *Client) error {
+func tablesMayVanish(c *Client) refusedError {
 	why := c.conn.Error(refusal.ValueLost, nil, "the transaction could not be released before they were restored")
 	why.Text = "the request was not run, because a rollback could remove or change the client's saved temporary tables"
 	why.Remedy = "Roll back, and then repeat the whole transaction."

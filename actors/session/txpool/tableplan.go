@@ -155,7 +155,8 @@ func (p *tablePlan) awaitLookup(r *request) error {
 // confirmCalls asks the server whether the request's procedures or triggers have changed since they were read, as in a
 // deployment that has bypassed the node. If so, they may use any table.
 func (p *tablePlan) confirmCalls(w preparation) error {
-	if p.Unknown || p.confirm == "" || w.c.state.SavedTables() == nil {
+	mayLackTables := w.c.state.SavedTables() != nil || w.c.machine.Open() && w.c.state.OwnTables().CanCheckFallbacks()
+	if p.Unknown || p.confirm == "" || !mayLackTables {
 		return nil
 	}
 	if w.r.needs.Any(clientstate.NeedsEarlierValues) {

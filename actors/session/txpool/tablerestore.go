@@ -60,10 +60,12 @@ func (w preparation) provideTables() error {
 	if p == nil || c.state.Tables() == nil {
 		return nil
 	}
-	if err := p.confirmCalls(w); err != nil {
-		return w.retryAfter(err)
+	if !c.machine.Open() { // otherwise readCodeForTables has done it
+		if err := p.confirmCalls(w); err != nil {
+			return w.retryAfter(err)
+		}
+		p = w.r.analysis.tables
 	}
-	p = w.r.analysis.tables
 	if err := p.refuseIfTablesMayVanish(w); err != nil {
 		return err
 	}

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
 	"sluice.internal/sluice.git/actors/session/txpool/query"
 	"sluice.internal/sluice.git/analysis/statement"
+	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/internal/refusal"
 	"sluice.internal/sluice.git/tds"
 )
@@ -16,14 +16,16 @@ import (
 // A ROLLBACK removes the tables that were restored in its transaction, and the node cannot act in the middle of a request.
 // If the request begins with that ROLLBACK, the node rolls back first, and restores the tables outside the transaction.
 // Any other ROLLBACK is usually in an error handler that does not run. So the request runs if the server would report the
-// missing table, and is refused only otherwise (refuseIfTablesMayVanish). If a part of the request has not been
-// read yet, it runs too, and the node asks afterwards whether it has rolled back.
+// missing table, and is refused only otherwise (refuseIfTablesMayVanish). That decision needs the current version of
+// all the request's code, so the request waits for it.
 
 // rollbackRisk is what a request that may use #tables after a ROLLBACK has put at stake.
 type rollbackRisk struct {
 	ahead   bool     // the node has rolled back the transaction, and the request's own ROLLBACK is to end an empty one
 	exposed []string // the tables that a ROLLBACK in the request would remove, before a possible use
-	missed  bool     // the request has, or may have, missed one of them
+	missed  bool     // the request has missed one of them
+	// outdated means that the request's stored code may have changed, and that the check for changes has failed.
+	outdated bool
 }
 
 // rollBackForTables rolls back the transaction ahead of a batch that begins with a ROLLBACK, if that would remove tables
@@ -85,45 +87,58 @@ func (f *relayedResponse) checkMissingTable() {
 	if risk.missed || !slices.ContainsFunc(risk.exposed, isMissing) {
 		return
 	}
-	f.reportMissedTable()
-}
-
-func (risk *rollbackRisk) noteMissed(c *Client) {
 	risk.missed = true
-	c.state.OwnTables().ExpectHiddenUses()
-}
-
-func (f *relayedResponse) reportMissedTable() {
-	f.r.rollback.noteMissed(f.r.client)
+	f.r.client.state.OwnTables().ExpectHiddenUses()
 	if f.forwardedBytes == 0 {
 		f.precedeWithError(rollbackRemovedTable(f.r.client))
 	}
 }
 
-// checkUnknownReach asks the server whether a request of unknown reach has rolled back the restore of its tables. Such a
-// request may have missed one without an error, as in a test of OBJECT_ID.
-func (w *conclusion) checkUnknownReach() error {
-	r, own := w.r, w.c.state.OwnTables()
-	risk := &r.rollback
-	if len(risk.exposed) == 0 || risk.missed || !r.analysis.tables.Unknown {
+// readCodeForTables brings the stored code of a request up to date, if a ROLLBACK in it would remove tables. Either the
+// server confirms the code, or a check begins after the request has arrived.
+func (w preparation) readCodeForTables() error {
+	c, r := w.c, w.r
+	if r.analysis.tables == nil || !c.machine.Open() || !r.analysis.want.Executes() {
 		return nil
 	}
-	if w.Response.Cancelled || w.Event.OutOfSync || w.Unparsed || w.c.machine.Left() || !own.CanCheckFallbacks() {
+	if err := r.analysis.tables.confirmCalls(w); err != nil {
+		return w.retryAfter(err)
+	}
+	p := r.analysis.tables
+	runsCode := !r.fullyAnalyzed() || r.effects()&(statement.Writes|statement.Unseen) != 0
+	if !p.Unknown || !runsCode || p.SilentAfterRollback.All() || p.atRisk(c).Len() == 0 {
 		return nil
 	}
-	if err := own.CheckFallbacks(r.prober()); err != nil {
-		return err
+	current := false
+	err := w.lendBackendWhile(func(wake func()) (waits bool, _ error) {
+		current, waits = storedcode.AwaitCheck(&c.code, r.verdictSoFar(), r.msg.start, wake)
+		if !current {
+			return waits, nil
+		}
+		r.analyze()
+		return c.code.Precede(r.verdictSoFar().Unread(), wake), nil
+	})
+	r.rollback.outdated = !current
+	return err
+}
+
+// silentAfterRollback returns the tables that a request may miss without an error, after a ROLLBACK. Code that the node
+// has failed to read may use any table that way.
+func (p *tablePlan) silentAfterRollback(r *request) statement.TableNames {
+	if r.rollback.outdated || len(r.analysis.verdict.Unread()) > 0 {
+		return statement.AllTables()
 	}
-	switch {
-	case own.Missing(statement.TablesNamed(risk.exposed...)).Len() == 0:
+	return p.SilentAfterRollback
+}
+
+// errorInRest is refuseIfTablesMayVanish for a long request with verdict v, just before its last packet is sent.
+func (risk *rollbackRisk) errorInRest(r *request, v *statement.Verdict) error {
+	c := r.client
+	if len(risk.exposed) == 0 || !slices.ContainsFunc(risk.exposed, statement.MayMissSilently(v, c.code.Known).Has) {
 		return nil
-	case w.Response.Failed && w.Response.Number() != response.TranCountChanged: // that error probably explains the rollback
-		risk.noteMissed(w.c)
-	default:
-		r.response.reportMissedTable()
 	}
-	w.AsksAtOnce = true
-	return nil
+	c.state.OwnTables().ExpectHiddenUses()
+	return tablesMayVanish(c).why
 }
 
 func isNameByte(b byte) bool { return b == '_' || '0' <= b && b <= '9' || 'a' <= b && b <= 'z' }
