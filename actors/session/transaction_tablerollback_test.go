@@ -277,6 +277,23 @@ func TestRecentCodeIsSkippedOnceIfItCannotBeRead(t *testing.T) {
 	}))
 }
 
+func TestUncommittedCodeOfAnotherClientIsExpected(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		l := startManualLeftovers(t, m)
+		defineAndCall := func(c *tdstest.Client) {
+			for _, text := range []string{lateWrite, "CREATE PROCEDURE own AS PRINT 1", "EXEC own"} {
+				query(t, c, text)
+			}
+			m.end(t, c, tds.TMRollback)
+		}
+		withoutTables := m.connect(t, l.node)
+		defineAndCall(withoutTables)
+		_ = withoutTables.Close() // it is pinned
+		defineAndCall(l.c)
+	}))
+}
+
 func TestRequestThatGetsAllTablesMayRollBack(t *testing.T) {
 	eachLateTransaction(t, func(t *testing.T, _ manualCommit, start func() *leftovers) {
 		l := start()

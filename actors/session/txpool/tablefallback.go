@@ -112,7 +112,7 @@ func (p *tablePlan) atRisk(c *Client) *savedtables.Copy {
 }
 
 func tablesMayVanish(c *Client) refusedError {
-	why := c.conn.Error(refusal.ValueLost, nil, "the transaction could not be released before they were restored")
+	why := c.conn.Error(refusal.ValueLost, nil, "they must be restored inside this transaction, and the request may use them after a ROLLBACK, or runs code that Sluice cannot read")
 	why.Text = "the request was not run, because a rollback could remove or change the client's saved temporary tables"
 	why.Remedy = "Roll back, and then repeat the whole transaction."
 	return refusedError{why}

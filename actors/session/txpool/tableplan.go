@@ -34,7 +34,8 @@ const tableLookupWait = 50 * time.Millisecond
 func planTables(r *request) *tablePlan {
 	c, v := r.client, &r.analysis.verdict
 	own := c.state.OwnTables()
-	if v.RunsUnreadableCode() { // in observe mode too, so that pooling need not refuse a request to learn this
+	// Uncommitted code is unreadable too. Observe mode learns this, so that pooling need not refuse a request for it.
+	if v.RunsUnreadableCode() || len(v.Unread()) > 0 && c.code.UncommittedCode() {
 		own.ExpectHiddenUses()
 	}
 	if c.state.Tables() == nil || r.msg.reset {
