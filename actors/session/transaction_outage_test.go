@@ -99,6 +99,29 @@ func TestWaitThatExpiresInAnOutage(t *testing.T) {
 	}
 }
 
+func TestCallOfAnUnreadProcedureSurvivesAnOutage(t *testing.T) {
+	t.Parallel()
+	for body, want := range map[string][]int32{"PRINT 1": nil, "SET CONTEXT_INFO 0x01": {int32(refusal.IncompleteTransaction)}} {
+		t.Run(body, virtual(func(t *testing.T) {
+			const resolving = 983
+			n, srv, _ := startPrepared(t, 2)
+			direct := connectDirectly(t, srv)
+			query(t, direct, "CREATE TABLE t (a int)")
+			query(t, direct, "CREATE PROCEDURE unread AS "+body)
+			c := n.connect(credentials())
+			pause(time.Second)
+			srv.SetRole(sandbox.RoleResolving)
+			srv.KillAll()
+			n.awaitGauges(0, 0, 0)
+			n.failsInOutage(c, "EXEC unread", resolving, false)
+			srv.SetRole(sandbox.RolePrimary)
+			pause(5 * time.Second)
+			query(t, c, "SELECT a FROM t")
+			expectErrors(t, c, "INSERT t VALUES (1)", want...)
+		}))
+	}
+}
+
 func TestClientIsServedAfterALongOutage(t *testing.T) {
 	inVirtualTime(t, testClientIsServedAfterALongOutage)
 }

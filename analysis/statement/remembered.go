@@ -37,8 +37,11 @@ const (
 // RunsUnknownCode reports whether the request runs a procedure or dynamic SQL whose text is
 // neither known nor trusted. Such code may read any value of an earlier request.
 func (v *Verdict) RunsUnknownCode() bool {
-	return slices.ContainsFunc(v.unread, func(ref Reference) bool { return !ref.Triggers }) ||
-		slices.ContainsFunc(v.events, func(e event) bool { return e.reason == UnseenCode })
+	return slices.ContainsFunc(v.unread, func(ref Reference) bool { return !ref.Triggers }) || v.runsUnseenCode()
+}
+
+func (v *Verdict) runsUnseenCode() bool {
+	return slices.ContainsFunc(v.events, func(e event) bool { return e.reason == UnseenCode })
 }
 
 // LeavesValue reports whether the client's next request is likely to read a value that this request

@@ -139,10 +139,10 @@ func (v *Verdict) Harmless() bool {
 }
 
 // ChangesSession reports whether the request changes settings or other state that later requests may
-// rely on. Unknown procedures count, but triggers that are not read yet do not.
-func (v *Verdict) ChangesSession() bool { return v.ChangesKnownState() || v.RunsUnknownCode() }
+// rely on. Unreadable code counts, but code that is not read yet does not.
+func (v *Verdict) ChangesSession() bool { return v.ChangesKnownState() || v.runsUnseenCode() }
 
-// ChangesKnownState is ChangesSession without the unknown procedures.
+// ChangesKnownState is ChangesSession without the unreadable code.
 func (v *Verdict) ChangesKnownState() bool {
 	for i := range v.events {
 		e := &v.events[i]

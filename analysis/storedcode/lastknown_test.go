@@ -17,7 +17,7 @@ func TestLastKnownCodeAppliesUntilItChanges(t *testing.T) {
 		changes := func(code statement.Code, text string) bool {
 			k.Begin(r.lib, k.place, k.login)
 			v := statement.Judge{Code: code}.Batch(utf16Of(text), true, statement.Settings{})
-			return v.ChangesSession()
+			return v.ChangesKnownState() || v.RunsUnknownCode()
 		}
 		last := LastKnown{&k.Client}
 		r.equal("with an overdue check", changes(&k.Client, "EXEC calm"), true)
