@@ -2,10 +2,13 @@ package session
 
 import (
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
+	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -127,5 +130,36 @@ func TestBusyPoolReleasesAFailedReadAheadOfDemand(t *testing.T) {
 				expectTrue(t, reader, fmt.Sprint("@@ERROR = ", c.number, " AND @@TRANCOUNT = 1"))
 			})
 		})
+	}
+}
+
+// The release of a failed read replaces the query for @@TRANCOUNT. It must still notice that the error has ended the
+// transaction, which the node does not expect if it has not seen XACT_ABORT.
+func TestReleaseOfAFailedReadTestsItsTransaction(t *testing.T) {
+	t.Parallel()
+	for hidden, open := range map[string]int{"": 1, "SET XACT_ABORT ON ": 0} {
+		t.Run(fmt.Sprint("open=", open), virtual(func(t *testing.T) {
+			const failing = "SELECT n / 0 FROM stock"
+			n, srv, _ := startPrepared(t, 1)
+			query(t, connectDirectly(t, srv), createStock)
+			reader, other := manualCommit{version: tds.V71, begin: "BEGIN TRAN"}.connect(t, n), n.connect(credentials())
+			for range 3 {
+				query(t, reader, readStock)
+				pause(2 * time.Second)
+			}
+			var probes atomic.Int32
+			srv.SetRequestFault(sandbox.RequestFault{Rewrite: func(text string) string {
+				if strings.Contains(text, "SELECT @@TRANCOUNT") {
+					probes.Add(1)
+				}
+				return strings.Replace(text, failing, hidden+failing, 1)
+			}})
+			expectServerError(t, reader, failing, 8134)
+			query(t, other, "SELECT 1")
+			if got := int(probes.Load()); got != 1-open {
+				t.Errorf("%d queries for @@TRANCOUNT, want %d", got, 1-open)
+			}
+			expectTrue(t, reader, fmt.Sprint("@@ERROR = 8134 AND @@TRANCOUNT = ", open))
+		}))
 	}
 }

@@ -26,6 +26,8 @@ const (
 	constraintViolated       // the error was a constraint violation, which ends only its statement, except in a trigger
 	mayHaveRolledBack        // a request has failed or rolled back since the state was last certain
 	noCount                  // the query has returned no count, as under FMTONLY; it is repeated after the next request
+
+	afterFailure = inDoubt | probablyOpen | mayHaveRolledBack // after an error that usually ends only its statement or batch
 )
 
 // leavesDoubt reports whether a transaction may have begun or ended without an announcement.

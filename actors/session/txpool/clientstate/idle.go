@@ -115,7 +115,7 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		if s.mayHaveCalledReader() {
 			c.Call = idlepolicy.UncheckedCall
 		}
-		if s.doubt == inDoubt {
+		if s.doubt == inDoubt || s.doubt == afterFailure && s.isFailedRead() {
 			s.leaveDoubtToRelease(&c)
 		}
 	default:
@@ -132,7 +132,8 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 // leaveDoubtToRelease clears the obstacle of a reader that is only in doubt, because a release tests @@TRANCOUNT itself.
 func (s *State) leaveDoubtToRelease(c *idlepolicy.Client) {
 	onlyDoubted := s.obstacle == readonly.None && c.Obstacle == readonly.Failed && c.InDoubt
-	if onlyDoubted && !c.QueryFailed && !c.Aborted && c.LastValue == idlepolicy.NoLastValue {
+	keepsValues := c.LastValue == idlepolicy.NoLastValue || c.LastValue == idlepolicy.UnsavedLastValue && s.isFailedRead()
+	if onlyDoubted && !c.QueryFailed && !c.Aborted && keepsValues {
 		c.Obstacle = readonly.None
 	}
 }

@@ -134,7 +134,7 @@ func decideInDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) De
 	}
 	// A release tests @@TRANCOUNT itself, so it can replace the query.
 	pauses := cause == Timer && demand >= Routine && c.ReadPauses.Usual()
-	releases := pauses && c.Obstacle == readonly.None
+	releases := pauses && c.Obstacle == readonly.None && (c.LastValue == NoLastValue || idle >= limit) // both remove @@ERROR
 	// The code is not checked at once, because the COMMIT that follows a write would wait for that.
 	checksCall := pauses && c.Call == UncheckedCall && !c.Done.Has(CheckCode)
 	if checksCall || pauses && c.Call == ReadingCall {
