@@ -138,4 +138,4 @@ func (k Key) meaning() string {
 var firstWord = regexp.MustCompile(`^[a-z-]+`)
 
 // inCode matches the keys and paths in a usage, which the reference formats as code.
-var inCode = regexp.MustCompile(`/[a-z]+|@@[A-Z]+|host:port|\b[a-z]+([._][a-z]+)+`)
+var inCode = regexp.MustCompile(`~/[a-z./]+|/[a-z]+|@@[A-Z]+|host:port|\b[a-z]+([._][a-z]+)+`)

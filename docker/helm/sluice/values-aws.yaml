@@ -9,7 +9,7 @@ manualReload: true      # a restart disconnects clients, and a reload does not
 # namespace, and list each server in only one.
 replicas: 3
 resources:
-  requests: { cpu: "15", memory: 12Gi }   # a machine with 16 cores keeps some for itself
+  requests: { cpu: "7", memory: 12Gi }   # a machine with 8 cores keeps some for itself
   limits: { memory: 12Gi }
 
 config:
