@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +20,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// testFleet is a fleet with a register, in which nothing runs concurrently.
+// testFleet is a fleet with a register, whose rounds the test runs itself.
 type testFleet struct {
 	t          *testing.T
 	members    []*member
@@ -32,7 +34,7 @@ type member struct {
 	Leaser
 	bucket           *spidalias.Bucket
 	aliases          []*spidalias.Alias
-	silent           bool
+	silent           atomic.Bool
 	inRound, removed bool
 }
 
@@ -40,6 +42,7 @@ var errDown = errors.New("no connection to Redis")
 
 type testRegister struct {
 	down  *bool
+	mu    sync.Mutex // Leave updates the register during a round
 	value []byte
 }
 
@@ -47,10 +50,14 @@ func (r *testRegister) Load(context.Context) ([]byte, error) {
 	if *r.down {
 		return nil, errDown
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.value, nil
 }
 
 func (r *testRegister) Swap(_ context.Context, old, next []byte) (bool, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	same := bytes.Equal(old, r.value)
 	if same {
 		r.value = next
@@ -103,7 +110,7 @@ func (f *testFleet) start(node string) *member {
 			switch {
 			case to.removed:
 				continue
-			case to.silent || m.silent:
+			case to.silent.Load() || m.silent.Load():
 				r.Err = fleet.ErrUnreachable
 			default:
 				r.Reply, r.Err = fleet.JSONHandler(to.Serve)(ctx, m.Self.Name(), payload)
@@ -173,7 +180,7 @@ func TestAliasesStayUniqueThroughFaults(t *testing.T) {
 			case 1:
 				f.redisDown = !f.redisDown
 			case 2:
-				m.silent = !m.silent
+				m.silent.Store(!m.silent.Load())
 			case 3: // an upgrade, after which the old process exits
 				f.lease(f.upgrade(m, 0), 10)
 				fallthrough
@@ -202,9 +209,9 @@ func TestLeaseNeedsEveryProcess(t *testing.T) {
 	}{
 		"Redis is down":          {func(f *testFleet, _ *member) { f.redisDown = true }, true},
 		"Redis is empty":         {func(f *testFleet, _ *member) { f.emptyRedis() }, true},
-		"the node is silent":     {func(_ *testFleet, m *member) { m.silent = true }, true},
-		"silent, Redis is empty": {func(f *testFleet, m *member) { f.emptyRedis(); m.silent = true }, false},
-		"silent, Redis is down":  {func(f *testFleet, m *member) { f.redisDown, m.silent = true, true }, false},
+		"the node is silent":     {func(_ *testFleet, m *member) { m.silent.Store(true) }, true},
+		"silent, Redis is empty": {func(f *testFleet, m *member) { f.emptyRedis(); m.silent.Store(true) }, false},
+		"silent, Redis is down":  {func(f *testFleet, m *member) { f.redisDown = true; m.silent.Store(true) }, false},
 	} {
 		f := &testFleet{t: t}
 		first := f.start("a")

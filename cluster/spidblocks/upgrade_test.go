@@ -117,7 +117,7 @@ func TestOlderNodeHidesNoBlockOfASilentNode(t *testing.T) {
 	f := &testFleet{t: t}
 	silent := f.start("a")
 	f.lease(silent, 3000)
-	silent.silent = true
+	silent.silent.Store(true)
 	var stripped map[string]struct {
 		Sequence uint64 `json:"sequence"`
 		Held     []byte `json:"held"`
@@ -140,7 +140,7 @@ func TestShortageEndsWithItsCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &testFleet{t: t, redisDown: true}
 		m, silent := f.start("a"), f.start("b")
-		silent.silent = true
+		silent.silent.Store(true)
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		defer running.Wait()
@@ -156,7 +156,7 @@ func TestShortageEndsWithItsCause(t *testing.T) {
 		expect(false, "before any fetch")
 		m.bucket.Take()
 		expect(true, "after a fetch without an alias")
-		silent.silent = false
+		silent.silent.Store(false)
 		expect(false, "after a lease")
 	})
 }
