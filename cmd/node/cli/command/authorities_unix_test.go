@@ -4,6 +4,7 @@ package command
 
 import (
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/testing/nodetest"
@@ -25,7 +26,13 @@ func TestProgramReloadsAReplacedCAFile(t *testing.T) {
 
 	unrelated, _ := nodetest.CertificateFiles(t)
 	o.write(serverCAFile, fileText(t, unrelated))
-	o.do(0, []string{"reload"}, "backend_tls changed", "unknown authority")
+	out, exit := o.tryFor(1, []string{"reload"})
+	consent := regexp.MustCompile(`backend_tls=\w+`).FindString(out)
+	if exit != 1 || consent == "" {
+		t.Fatalf("a reload with an unrelated CA exits with %d:\n%s", exit, out)
+	}
+	sites[0].write()
+	o.do(0, []string{"reload", "--redirect", consent}, "backend_tls changed", "unknown authority")
 
 	o.write(serverCAFile, fileText(t, caFile))
 	o.do(0, []string{"reload"}, "backend_tls changed")
