@@ -63,10 +63,33 @@ func TestKnownReaderKeepsItsLastValue(t *testing.T) {
 		query(t, connectDirectly(t, srv), createStock)
 		c, other := m.connect(t, n), n.connect(credentials())
 		query(t, c, readsOnServer)
-		expectServerError(t, c, "SELECT n / 0 FROM stock", 8134)
+		query(t, c, readStock)
+		expectServerError(t, c, "SELECT no_function(n) FROM stock", 195)
 		n.timesOutInQueue(other, "SELECT 1", 30*time.Second)
-		expectTrue(t, c, "@@ERROR = 8134")
+		expectTrue(t, c, "@@ERROR = 195")
 	}))
+}
+
+// While a deployment replaces a view, all its readers fail. Most of them then stay idle.
+func TestKnownReaderKeepsAUsualErrorOnlyForItsHold(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]string{"transaction": "", "tables": "SELECT n INTO #list FROM stock"} {
+		t.Run(name, func(t *testing.T) {
+			eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+				r := startTables(t, m.version, 1)
+				query(t, r.other, "CREATE PROCEDURE note AS INSERT stock VALUES (@@ERROR)")
+				c := m.connect(t, r.node)
+				query(t, c, readsOnServer+" "+before)
+				m.end(t, c, tds.TMCommit)
+				query(t, c, readStock)
+				expectServerError(t, c, "SELECT n FROM missing", 208)
+				r.timesOutInQueue(r.other, "SELECT 1", 200*time.Millisecond)
+				r.withQueueTimeout(2*time.Second, func() { query(t, r.other, "SELECT 1") })
+				query(t, c, "EXEC note")
+				expectTrue(t, c, "@@TRANCOUNT = 1 AND EXISTS (SELECT * FROM stock WHERE n = 208)")
+			}))
+		})
+	}
 }
 
 func TestPinThatAFailedRequestEndsDelaysNoOtherClient(t *testing.T) {

@@ -164,11 +164,11 @@ func TestProcedureThatReadsTheErrorNumberGetsTheServers(t *testing.T) {
 			query(t, r.c, "EXEC note 0")
 			pause(time.Second)
 		}
-		outcomeOf(t, r.c, v, "SELECT 1 / 0 FROM #cart")
+		outcomeOf(t, r.c, v, "SELECT no_function(1) FROM #cart")
 		r.timesOutInQueue(r.other, "SELECT 1", 5*time.Second)
 		r.expectPinnedFor("other_state")
 		query(t, r.c, "EXEC note @@ERROR")
-		expectTrue(t, r.c, "EXISTS (SELECT * FROM stock WHERE n = 2 * 8134)")
+		expectTrue(t, r.c, "EXISTS (SELECT * FROM stock WHERE n = 2 * 195)")
 	})
 }
 

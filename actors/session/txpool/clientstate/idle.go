@@ -81,12 +81,28 @@ func (s *State) Reason() idlepolicy.Reason {
 }
 
 // Refresh applies the results of lookups that have ended while the client was idle. If the back-off after a
-// failed read-back has expired, it allows another read-back.
+// failed read-back has expired, it allows another read-back. It also ends an expired errorHold.
 func (s *State) Refresh(now time.Time, age time.Duration) {
 	s.CodeRead(now)
 	if s.server.ReadBackPause.Expire(age) {
 		s.revision = pinsRevised
 	}
+	if left, ends := s.errorHold(age); ends && left <= 0 {
+		s.values.EndErrorHold()
+	}
+}
+
+// errorHold returns how much longer an @@ERROR that the application may read on the server keeps the backend. Without
+// a limit, the idle readers of a dropped view would fill the pool. There is none if the error cannot be raised again,
+// or if saving it would not free the backend.
+func (s *State) errorHold(age time.Duration) (left time.Duration, ends bool) {
+	if !s.values.NeedsServer() || !s.values.CanRaiseAgain() || s.login.Traits.Leaves() {
+		return 0, false
+	}
+	if s.server == nil || s.server.Open.Edited || slices.ContainsFunc(s.Pins(), outlastsProbes) {
+		return 0, false
+	}
+	return s.idleSince + s.values.HoldTime(s.login.Policy.IdentityHold) - age, true
 }
 
 // Idle describes the client for idlepolicy.Next.
@@ -124,6 +140,9 @@ func (s *State) Idle(age time.Duration) idlepolicy.Client {
 		c.NeedsReadBack = s.revision == pinsRevised && mayQuery && s.needsReadBack()
 		c.PinsOutdated = s.revision != pinsUpToDate
 		c.Reclaimable = s.Reclaimable()
+	}
+	if left, ends := s.errorHold(age); ends && c.Reason != idlepolicy.AwaitsNextRead && (c.Due == 0 || left < c.Due) {
+		c.Due = max(left, 1)
 	}
 	s.describeTables(&c, age)
 	return c

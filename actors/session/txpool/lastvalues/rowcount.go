@@ -19,10 +19,11 @@ type lastStatement struct {
 type failure uint8
 
 const (
-	serverError failure = iota
-	usualError          // see query.IsUsualError
-	canceled            // without an error, so both values can probably be restored
-	refused             // the node has answered the request, and does not know its @@ERROR
+	serverError  failure = iota
+	usualError           // see query.IsUsualError
+	overdueError         // a usualError that the client has not read within its hold; see Client.EndErrorHold
+	canceled             // without an error, so both values can probably be restored
+	refused              // the node has answered the request, and does not know its @@ERROR
 )
 
 // hasError reports whether the server's @@ERROR may be nonzero. Only 0 can be restored on a server.

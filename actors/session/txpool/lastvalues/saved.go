@@ -11,7 +11,7 @@ import (
 // A nonzero @@ERROR or a large @@ROWCOUNT cannot simply be set on a server. The node reads them before it runs anything
 // else in the session, and puts the numbers in the text of a request that reads them (statement.FirstStatement).
 // For other reads, it tries to set @@ERROR (Client.restoreError). That can fail, so an application that has made such a
-// read keeps the server's own values.
+// read keeps the server's own values. If the error can be raised again, it keeps them only for the time of a hold.
 
 // These bits of Client.pastEffects record reads in which no number could take the place of the value.
 const (
@@ -41,7 +41,16 @@ func (c *Client) Unsaved(b *Backend) bool { return !c.SurvivesQuery() && c.isCur
 func (c *Client) AtRisk(b *Backend) bool { return c.Unsaved(b) && c.last.failure != canceled }
 
 // CanRaiseAgain reports whether the last request has left an @@ERROR that every kind of read can still get after a save.
-func (c *Client) CanRaiseAgain() bool { return c.last.failure == usualError }
+func (c *Client) CanRaiseAgain() bool {
+	return c.last.failure == usualError || c.last.failure == overdueError
+}
+
+// EndErrorHold lets an @@ERROR that can be raised again be saved, even if NeedsServer has reported it so far.
+func (c *Client) EndErrorHold() {
+	if c.CanRaiseAgain() {
+		c.last.failure = overdueError
+	}
+}
 
 // OnlyLastAtRisk is AtRisk for a client that is not expected to read an identity value, which would have to be saved.
 func (c *Client) OnlyLastAtRisk(b *Backend) bool {
@@ -51,7 +60,7 @@ func (c *Client) OnlyLastAtRisk(b *Backend) bool {
 // NeedsServer reports whether the client has an unsaved @@ERROR or @@ROWCOUNT that its application may read
 // where no number can take its place.
 func (c *Client) NeedsServer() bool {
-	needsError := c.last.hasError() && c.pastEffects.among(errorOnServer) != 0
+	needsError := c.last.hasError() && c.last.failure != overdueError && c.pastEffects.among(errorOnServer) != 0
 	return c.saved == 0 && (needsError || c.last.tooManyRows && c.pastEffects.among(rowCountOnServer) != 0)
 }
 
