@@ -47,10 +47,10 @@ func guideResultOf(t *testing.T, name string) guideResult {
 
 func TestGuideTargets(t *testing.T) {
 	for name, want := range map[string]string{
-		"guide":       "| 2500 / 50 / 25 | 1000 | 10.0 / 5.0 | 2.00 (target missed) | 10 / 5 | 2.00 (target missed) | 3 / 2 (target missed) | 5.0 (target missed) | 0 | passed |",
-		"guide-third": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target met) | 10 / 5 | 2.00 | 3 / 2 (target met) | 5.0 (target met) | 0 | passed |",
-		"guide-share": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target missed) | 10 / 5 | 2.00 (target missed) | 3 / 2 (target missed) | 5.0 (target missed) | 0 | passed |",
-		"guide-built": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target met) | 10 / 5 | 2.00 | 3 / 2 | 5.0 | 0 | passed |",
+		"guide":       "| 2500 / 50 / 25 | 1000 | 10.0 / 5.0 | 2.00 (target missed) | 10 / 5 | 2.00 (target missed) | 0.0 / 0.0 | 3 / 2 (target missed) | 5.0 (target missed) | 0 | passed |",
+		"guide-third": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target met) | 10 / 5 | 2.00 | 0.0 / 0.0 | 3 / 2 (target met) | 5.0 (target met) | 0 | passed |",
+		"guide-share": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target missed) | 10 / 5 | 2.00 (target missed) | 0.0 / 0.0 | 3 / 2 (target missed) | 5.0 (target missed) | 0 | passed |",
+		"guide-built": "| 833 / 17 / 8 | 1000 | 10.0 / 5.0 | 2.00 (target met) | 10 / 5 | 2.00 | 0.0 / 0.0 | 3 / 2 | 5.0 | 0 | passed |",
 	} {
 		r := guideResultOf(t, name)
 		if page := guideSection(r.options, []guideResult{r}); !strings.Contains(page, "| `"+name+"` "+want) {

@@ -43,6 +43,10 @@ func (r guideResult) speed() []figure {
 		relativeP99 = r.againstTarget(p99(all)/p99(direct), targets.p99, true)
 		slowVerdict = r.verdict(1000*(slow(all)-slow(direct))/float64(max(len(all), 1)), targets.slowCalls)
 	}
+	inDeployments := "no deployment"
+	if len(r.deploymentStarts()) > 0 {
+		inDeployments = r.comparedRuns("%.1f", legacyResult.deploymentMedian)
+	}
 	logins := r.perThousandCalls(r.last.logins - r.first.logins)
 	return []figure{
 		{"Calls", strconv.Itoa(len(all))},
@@ -50,6 +54,7 @@ func (r guideResult) speed() []figure {
 		{"Median relative to direct", relative},
 		{"p99 (ms): Sluice / direct", r.compared("%.0f", p99)},
 		{"p99 relative to direct", relativeP99},
+		{"During deployments: median (ms), Sluice / direct", inDeployments},
 		{"Calls over 1 s: Sluice / direct", r.compared("%.0f", slow) + slowVerdict},
 		{"Server logins per 1,000 calls", fmt.Sprintf("%.1f", logins) + r.verdict(logins, targets.logins)},
 		{"Disconnects", strconv.Itoa(r.disconnects.total())},
@@ -78,7 +83,6 @@ func (r guideResult) details() []figure {
 		{"Inspected transactions", r.increases("proxy_inspected_transactions_total", "result")},
 		{"p90 (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 0.9) })},
 		{"Max (ms): Sluice / direct", r.compared("%.0f", func(sorted []time.Duration) float64 { return milliseconds(sorted, 1) })},
-		{"Median during deployments (ms)", r.comparedRuns("%.1f", legacyResult.deploymentMedian)},
 		{"The slowest 1% of the calls", r.slowestCalls()},
 		{"Waiting requests on average", r.waits.String()},
 		{"The same during deployments", r.duringDeployments.waits.String()},

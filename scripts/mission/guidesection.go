@@ -20,7 +20,7 @@ func guideSection(o options, results []guideResult) string {
 	}
 	if len(steady) > 0 {
 		text = append(text,
-			"Each row is one run, with its own direct run of the same calls. On two slow cores, the calls of `guide` also wait for CPU time. "+
+			"Each row is one run, with its own direct run of the same calls. A deployment replaces a view and six procedures, and counts as lasting 1.5 s. On two slow cores, the calls of `guide` also wait for CPU time. "+
 				"`guide-slow` avoids that by running the programs and the server at a third of their speed. Sluice's own timers are not slowed, which favors it slightly. "+
 				"`guide-share` is one node with its share of the connections and the load, so no slots move between nodes. "+
 				"`guide-room` is that share with a generous limit and more edits, to show how many connections stay open; it has no direct run. "+
