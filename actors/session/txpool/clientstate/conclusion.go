@@ -82,7 +82,8 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	unsaved := s.values.Unsaved(&s.server.Values) && !c.Branch
 	setsValue := !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
 	mayBeRead := unsaved || setsValue || c.Holds
-	e.AwaitsNext = !c.inWrongDatabase() && (c.Dropped || s.login.Policy.IdentityHold > 0 && s.values.Holds(mayBeRead))
+	holds := s.login.Policy.IdentityHold > 0 && (mayBeRead || s.values.IsReader())
+	e.AwaitsNext = !c.inWrongDatabase() && (c.Dropped || holds)
 	return wrote
 }
 

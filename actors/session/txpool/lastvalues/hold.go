@@ -20,10 +20,6 @@ const serverHoldFactor = 25
 // client must queue again.
 const maxQueueSkips = 4
 
-// Holds reports whether an identity hold follows a request. leftValue means that the request may
-// have left a value that clients commonly read next, such as an identity or an error number.
-func (c *Client) Holds(leftValue bool) bool { return leftValue || c.IsReader() }
-
 // HoldTime returns the duration of the identity hold, given pool.identity_hold.
 func (c *Client) HoldTime(configured time.Duration) time.Duration {
 	if c.NeedsServer() {
