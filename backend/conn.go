@@ -25,16 +25,16 @@ type Conn struct {
 	SPID    uint16      // the server's session ID (@@SPID)
 	Place   PlaceID     // where the connection leads
 	Born    time.Time
-	// ProcessID is the process ID that the connection logged in with, which HOST_ID() returns.
-	ProcessID uint32
 	// IdleSince is when the last lease ended, and CheckedAt is when the server
 	// last responded. The governor owns both.
 	IdleSince, CheckedAt time.Time
-	// Dead means that Watch has reported a disconnect. The governor owns it.
-	Dead bool
 	// Session is owned by the session that leases the connection, and otherwise
 	// by the governor.
 	Session Session
+	// ProcessID is the process ID that the connection logged in with, which HOST_ID() returns.
+	ProcessID uint32
+	// Dead means that Watch has reported a disconnect. The governor owns it.
+	Dead bool
 	// Kept means that the server session has state that no reset clears. Clean then fails, and no
 	// other client may use the connection. Kept is never unset. The session that leases the connection
 	// owns this field, and otherwise the governor does.
@@ -43,6 +43,9 @@ type Conn struct {
 	// which a few servers keep at a reset. Clean checks for that. Only the owner of
 	// the Session field may access it.
 	Keys bool
+	// resetProven means that a test has shown that the server's reset clears all
+	// session state without a cleanup batch.
+	resetProven bool
 	// Surveyor, if set, is consulted by the next Clean. Only the owner of the Session field may access it.
 	Surveyor Surveyor
 	// Failures tracks consecutive errors. It is owned by the session that leases the connection.
@@ -50,9 +53,6 @@ type Conn struct {
 	// ResetCheck says whether the server's reset clears session state. It is set at login and never
 	// changes.
 	ResetCheck ResetCheck
-	// resetProven means that a test has shown that the server's reset clears all
-	// session state without a cleanup batch.
-	resetProven bool
 	// loginState has the results of loginStateQuery after the login; "" if resets are not verified.
 	loginState string
 

@@ -105,7 +105,10 @@ func (f families) has(k backend.Key, a *backend.Answer) bool {
 // families returns those of the open connections.
 func (cs *connections) families() families {
 	open := families{}
-	for _, c := range slices.AppendSeq(cs.idle.oldestFirst(), cs.inUse()) {
+	for _, c := range cs.idle.oldestFirst() {
+		open[familyOf(c)] = true
+	}
+	for c := range cs.inUse() {
 		open[familyOf(c)] = true
 	}
 	return open

@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/txpool"
 	"sluice.internal/sluice.git/actors/session/txpool/clientrecovery"
+	"sluice.internal/sluice.git/backend"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -169,6 +170,7 @@ func TestClientsFitTheirMemory(t *testing.T) {
 		"client.Conn":            {unsafe.Sizeof(client.Conn{}), 704 - 8},
 		"sessionpool.Pool":       {unsafe.Sizeof(sessionpool.Pool{}), 256},
 		"txpool.Client":          {unsafe.Sizeof(txpool.Client{}), 640 - 8},
+		"backend.Conn":           {unsafe.Sizeof(backend.Conn{}), 704 - 8},
 		"mars.Conn":              {unsafe.Sizeof(mars.Conn{}), 512},
 		"clientrecovery.Session": {unsafe.Sizeof(clientrecovery.Session{}), 48},
 	} {

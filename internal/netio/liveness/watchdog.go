@@ -25,11 +25,16 @@ type Watchdog struct {
 	timeout   time.Duration
 	silenceOf func(net.Conn) (Silence, bool) // Of, except in tests
 
-	mu       sync.Mutex
-	timer    *time.Timer
-	armed    bool // a round of visits is scheduled or running
-	listed   []Visit
-	visiting []Visit // used only by visitAll
+	mu     sync.Mutex
+	timer  *time.Timer
+	armed  bool // a round of visits is scheduled or running
+	listed []listing
+}
+
+// listing is a client on a Watchdog's list.
+type listing struct {
+	client Client
+	due    time.Time // when to examine the socket next
 }
 
 // NewWatchdog returns a Watchdog that takes as long as the given keep-alive probes, or nil if the system allows
@@ -87,7 +92,7 @@ func (w *Watchdog) Watch(c Client, m *WatchState) {
 	*m |= listed
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.listed = append(w.listed, Visit{watchdog: w, client: c})
+	w.listed = append(w.listed, listing{client: c})
 	w.arm()
 }
 
@@ -106,23 +111,24 @@ func (w *Watchdog) arm() {
 
 func (w *Watchdog) visitAll() {
 	w.mu.Lock()
-	w.listed, w.visiting = w.visiting[:0], w.listed
+	visiting := w.listed
+	w.listed = nil
 	w.mu.Unlock()
-	again, now := w.visiting[:0], time.Now()
-	for i := range w.visiting {
-		v := &w.visiting[i]
-		v.now = now
-		switch v.client.CheckLink(v) {
+	again := visiting[:0]
+	v := &Visit{watchdog: w, now: time.Now()}
+	for _, l := range visiting {
+		v.due = l.due
+		switch l.client.CheckLink(v) {
 		case Again:
-			again = append(again, *v)
+			again = append(again, listing{l.client, v.due})
 		case Vanished:
-			v.client.Vanished()
+			l.client.Vanished()
 		}
 	}
+	clear(visiting[len(again):])
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.listed = append(w.listed, again...)
-	clear(w.visiting)
+	w.listed = append(again, w.listed...)
 	w.armed = false
 	w.arm()
 }
@@ -150,9 +156,8 @@ const (
 // Visit is a Watchdog's visit to one client.
 type Visit struct {
 	watchdog *Watchdog
-	client   Client
 	now      time.Time
-	due      time.Time // when to examine the socket next
+	due      time.Time // see listing
 }
 
 // Check examines the client's socket if that is due. The caller must hold the lock of m. need may be outdated
