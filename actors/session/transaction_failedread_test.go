@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/txpool/idlepolicy"
+	"sluice.internal/sluice.git/internal/stats/roundtrip"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
@@ -90,6 +91,57 @@ func TestKnownReaderKeepsAUsualErrorOnlyForItsHold(t *testing.T) {
 			}))
 		})
 	}
+}
+
+// A transaction that has written keeps its backend anyway. If the node knows that, it leaves the error on the server.
+func TestKnownReaderKeepsItsErrorAndItsWrite(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		before, write string
+		known         bool
+	}{
+		"own SQL":       {write: "INSERT stock VALUES (7)", known: true},
+		"procedure":     {write: "EXEC add_seven"},
+		"beside tables": {before: "SELECT n INTO #list FROM stock", write: "INSERT stock VALUES (7)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+				r := startTables(t, m.version, 1)
+				query(t, r.other, "CREATE PROCEDURE note AS INSERT stock VALUES (@@ERROR)")
+				query(t, r.other, "CREATE PROCEDURE add_seven AS INSERT stock VALUES (7)")
+				c := m.connect(t, r.node)
+				query(t, c, readsOnServer+" "+tc.before)
+				m.end(t, c, tds.TMCommit)
+				query(t, c, tc.write)
+				expectServerError(t, c, "SELECT n FROM missing", 208)
+				before := r.trips.get(roundtrip.SaveValues.String())
+				r.timesOutInQueue(r.other, "SELECT 1", 30*time.Second)
+				if saves := r.trips.get(roundtrip.SaveValues.String()) - before; tc.known && saves != 0 {
+					t.Errorf("the node has saved the error %d times", saves)
+				}
+				query(t, c, "EXEC note")
+				m.end(t, c, tds.TMCommit)
+				expectTrue(t, r.other, "(SELECT COUNT(*) FROM stock WHERE n IN (7, 208)) = 2")
+			}))
+		})
+	}
+}
+
+// In TDS 7.1, an error leaves the transaction in doubt, and the query that resolves the doubt clears @@ERROR.
+func TestUnreadableProcedureGetsTheErrorOfItsTransaction(t *testing.T) {
+	t.Parallel()
+	eachManualCommit(t, virtualWith(func(t *testing.T, m manualCommit) {
+		r := startTables(t, m.version, 1)
+		query(t, r.other, "CREATE PROCEDURE note WITH ENCRYPTION AS INSERT stock VALUES (@@ERROR)")
+		c := m.connect(t, r.node)
+		query(t, c, "EXEC note")
+		m.end(t, c, tds.TMCommit)
+		pause(time.Second) // the node finds out that it cannot read the procedure
+		query(t, c, "INSERT stock VALUES (7)")
+		expectServerError(t, c, "SELECT no_function(n) FROM stock", 195)
+		query(t, c, "EXEC note")
+		expectTrue(t, c, "(SELECT COUNT(*) FROM stock WHERE n IN (7, 195)) = 2")
+	}))
 }
 
 func TestPinThatAFailedRequestEndsDelaysNoOtherClient(t *testing.T) {

@@ -59,7 +59,14 @@ func (r arrival) dependsOnTransaction() bool {
 		return true
 	case !c.state.Values().SurvivesQuery():
 		return r.mayLoseUnsavedValue()
-	case c.conn.Mark() != nil: // whether a BEGIN or ROLLBACK clears the mark depends on the transaction
+	}
+	return r.needsTranCount()
+}
+
+// needsTranCount reports whether the request cannot simply run as if the transaction were still open.
+func (r arrival) needsTranCount() bool {
+	c := r.client
+	if c.conn.Mark() != nil { // whether a BEGIN or ROLLBACK clears the mark depends on the transaction
 		return true
 	}
 	m, _ := r.transactionRequest()
@@ -68,13 +75,22 @@ func (r arrival) dependsOnTransaction() bool {
 
 // mayLoseUnsavedValue reports whether the request may lose a value such as @@ERROR to the query. It may if it does not read
 // that value, or if it could write on a former server, where only the query shows which transaction is open.
+// Unknown code might read the value, and so keeps it unless the request needs the answer.
 func (r arrival) mayLoseUnsavedValue() bool {
-	former := r.client.conn.Pass.OnFormerServer()
+	c := r.client
+	former := c.conn.Pass.OnFormerServer()
 	if !r.msg.complete {
 		return former
 	}
 	r.analyze()
-	return !r.queryWouldInterfere() || former && query.MustIdentifyBefore(r.verdictSoFar())
+	v := r.verdictSoFar()
+	switch {
+	case r.queryWouldInterfere():
+		return former && query.MustIdentifyBefore(v)
+	case r.valuesRequest(v).Unknown && c.state.Values().AtRisk(&c.session().Values):
+		return former || r.needsTranCount()
+	}
+	return true
 }
 
 // releaseTransaction releases the open transaction, unless it has a lasting obstacle.

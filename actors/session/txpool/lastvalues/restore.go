@@ -166,7 +166,7 @@ func (c *Client) copyLasting(b *Backend, r *Request, wants statement.Effects, se
 func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has bool, err error) {
 	reads := r.needs() & needsRowCountOrError
 	switch {
-	case c.lacksError(b, reads):
+	case c.lacksError(b, reads), reads == 0 && c.raisesAsPrecaution(b, r):
 		return c.restoreError(r, server)
 	case c.isCurrent(b):
 		return true, nil
@@ -191,6 +191,15 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 		return false, LostError
 	}
 	return false, LostRowCount
+}
+
+// raisesAsPrecaution reports whether to raise a saved @@ERROR again for unknown code. A failed attempt ends the session,
+// so that is done only for an application that is known to read the value on the server.
+func (c *Client) raisesAsPrecaution(b *Backend, r *Request) bool {
+	if c.saved == 0 || r.Fragile || c.pastEffects.among(errorOnServer) == 0 || !c.lacksError(b, c.mayNeed(b, r)) {
+		return false
+	}
+	return query.ErrorBatch(int32(c.saved), r.Settings, r.Open) != ""
 }
 
 // restoreError gives the backend the saved @@ERROR, or its marker. The results are those of RestoreRowCount. A failed
