@@ -63,7 +63,7 @@ func (l *lockedText) count(s string) int {
 	return strings.Count(l.text.String(), s)
 }
 
-func startErring(t *testing.T, limit int) *erring {
+func startErring(t *testing.T, limit int, change ...func(*setup)) *erring {
 	e, l := &erring{t: t, events: new(lockedText)}, testnet.Listen(t)
 	var relays sync.WaitGroup
 	t.Cleanup(func() {
@@ -83,6 +83,9 @@ func startErring(t *testing.T, limit int) *erring {
 		o.transaction.StoredCode = nil
 		o.bucket = func(c *bucket.Config) {
 			c.Log = slog.New(slog.NewTextHandler(e.events, nil))
+		}
+		for _, f := range change {
+			f(o)
 		}
 	})
 	e.log.to(e.events)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/analysis/storedcode"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -152,4 +153,53 @@ func TestConcatenatedSQLSeesAnErrorInATransaction(t *testing.T) {
 		m.end(t, c, tds.TMCommit)
 		expectTrue(t, direct, "NOT EXISTS (SELECT 1 FROM orders)")
 	}))
+}
+
+// In a pool of one, the other client or the lookup of the new procedure takes the connection that has the error.
+func TestUsualErrorIsRaisedAgainForUnknownCode(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		option   string
+		displace bool
+	}{
+		"new":       {},
+		"encrypted": {option: "WITH ENCRYPTION", displace: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachCommitMode(t, func(t *testing.T, m manualCommit) {
+				r := startTables(t, m.version, 1)
+				c := m.connect(t, r.node)
+				query(t, c, readStock)
+				pause(time.Second)
+				query(t, r.other, "CREATE PROCEDURE note "+tc.option+" AS INSERT stock VALUES (@@ERROR)")
+				expectServerError(t, c, "SELECT n / 0 FROM stock", 8134)
+				if tc.displace {
+					query(t, r.other, "SELECT 1")
+				}
+				query(t, c, "EXEC note")
+				expectTrue(t, c, "EXISTS (SELECT * FROM stock WHERE n = 8134)")
+			})
+		})
+	}
+}
+
+func TestUnknownCodeRunsIfItsErrorCannotBeRaisedAgain(t *testing.T) {
+	t.Parallel()
+	for name, failing := range map[string]string{"first read": "CONCAT(@@TRANCOUNT", "wrong number": "EXEC (N'SET"} {
+		t.Run(name, virtual(func(t *testing.T) {
+			e := startErring(t, 1, func(o *setup) { o.transaction.StoredCode = new(storedcode.Library) })
+			direct := connectDirectly(t, e.srv)
+			query(t, direct, createStock)
+			query(t, direct, "CREATE PROCEDURE add_seven WITH ENCRYPTION AS INSERT stock VALUES (7)")
+			all := e.clients(2)
+			expectServerError(t, all[0], "SELECT n / 0 FROM stock", 8134)
+			query(t, all[1], "SELECT 1")
+			e.fail(failBatches(failing))
+			query(t, all[0], "EXEC add_seven")
+			if e.failed.Load() == 0 {
+				t.Error("the node has not tried to raise the error")
+			}
+			expectTrue(t, all[0], "(SELECT COUNT(*) FROM stock WHERE n = 7) = 1")
+		}))
+	}
 }

@@ -75,7 +75,7 @@ func (r arrival) needsTranCount() bool {
 
 // mayLoseUnsavedValue reports whether the request may lose a value such as @@ERROR to the query. It may if it does not read
 // that value, or if it could write on a former server, where only the query shows which transaction is open.
-// Unknown code might read the value, and so keeps it unless the request needs the answer.
+// Unknown code might read the value, and so keeps it unless the request needs the answer, or may need another backend.
 func (r arrival) mayLoseUnsavedValue() bool {
 	c := r.client
 	former := c.conn.Pass.OnFormerServer()
@@ -88,7 +88,7 @@ func (r arrival) mayLoseUnsavedValue() bool {
 	case r.queryWouldInterfere():
 		return former && query.MustIdentifyBefore(v)
 	case r.valuesRequest(v).Unknown && c.state.Values().AtRisk(&c.session().Values):
-		return former || r.needsTranCount()
+		return former || r.needsTranCount() || c.state.LacksValuesFor(r.planned())
 	}
 	return true
 }
@@ -142,12 +142,12 @@ func (r *request) needsOtherBackend() bool {
 	}
 }
 
-// leavesValuesOnBackend reports whether to end the identity hold without saving @@ERROR. Unread code may need the
-// server's own value, and while nothing waits the request will probably get the same backend again. A restore of tables
-// would destroy that value.
+// leavesValuesOnBackend reports whether to end the identity hold without saving an @@ERROR that cannot be raised again.
+// Unread code may need the server's own value, and while nothing waits the request will probably get the same backend
+// again. A restore of tables would destroy that value.
 func (r *request) leavesValuesOnBackend() bool {
 	c := r.client
-	mayNeedServer := r.verdictSoFar().RunsUnknownCode() && !r.substitutable()
+	mayNeedServer := r.verdictSoFar().RunsUnknownCode() && !r.substitutable() && !c.state.Values().CanRaiseAgain()
 	return c.state.Reason() == idlepolicy.AwaitsNextRead && mayNeedServer && c.state.SavedTables() == nil && c.state.Values().OnlyLastAtRisk(&c.session().Values)
 }
 

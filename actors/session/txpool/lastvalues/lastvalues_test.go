@@ -67,9 +67,9 @@ func (s *server) SetRowCount(n query.RowCount, _ *statement.Settings, _ uint64) 
 }
 
 // SetError fails, for the same reason as Last.
-func (s *server) SetError(string, int32, uint64) (bool, error) {
+func (s *server) SetError(string, int32, uint64) (query.Raised, error) {
 	s.query(true)
-	return false, nil
+	return query.RaiseHarmed, nil
 }
 
 // step is a request: it first reads earlier values, then runs one statement.

@@ -15,7 +15,7 @@ type Server interface {
 	RowCount() (query.RowCount, error)
 	Restore(r query.Restoration, s *statement.Settings, transaction uint64) (query.Lasting, error)
 	SetRowCount(n query.RowCount, s *statement.Settings, transaction uint64) (ok bool, err error)
-	SetError(batch string, number int32, transaction uint64) (ok bool, err error)
+	SetError(batch string, number int32, transaction uint64) (query.Raised, error)
 }
 
 // Request describes a request that is about to run.
@@ -193,17 +193,17 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 	return false, LostRowCount
 }
 
-// raisesAsPrecaution reports whether to raise a saved @@ERROR again for unknown code. A failed attempt ends the session,
-// so that is done only for an application that is known to read the value on the server.
+// raisesAsPrecaution reports whether to raise a saved @@ERROR again for unknown code, which might read it.
 func (c *Client) raisesAsPrecaution(b *Backend, r *Request) bool {
-	if c.saved == 0 || r.Fragile || c.pastEffects.among(errorOnServer) == 0 || !c.lacksError(b, c.mayNeed(b, r)) {
+	if c.saved == 0 || r.Fragile || !c.lacksError(b, c.mayNeed(b, r)) {
 		return false
 	}
 	return query.ErrorBatch(int32(c.saved), r.Settings, r.Open) != ""
 }
 
 // restoreError gives the backend the saved @@ERROR, or its marker. The results are those of RestoreRowCount. A failed
-// attempt may have harmed the session, which is acceptable only because LostError ends it.
+// attempt may have harmed the session, which is acceptable only because LostError ends it. After a harmless failure, a
+// request that is not known to read the value still runs.
 func (c *Client) restoreError(r *Request, server Server) (hasRowCount bool, err error) {
 	number := int32(c.saved)
 	if r.Marked {
@@ -214,10 +214,12 @@ func (c *Client) restoreError(r *Request, server Server) (hasRowCount bool, err 
 	if batch == "" || r.Fragile || !hasRowCount && r.needs()&statement.NeedsRowCount != 0 {
 		return false, LostError
 	}
-	switch ok, err := server.SetError(batch, number, r.Transaction); {
+	switch raised, err := server.SetError(batch, number, r.Transaction); {
 	case errors.Is(err, query.ErrCancelled), !query.Answered(err):
 		return false, err
-	case !ok:
+	case raised == query.RaiseMissed && r.needs()&statement.NeedsError == 0:
+		return false, nil
+	case raised != query.RaiseDone:
 		return false, LostError
 	}
 	return hasRowCount, nil

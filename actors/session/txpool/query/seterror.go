@@ -77,24 +77,40 @@ func ErrorBatch(number int32, s *statement.Settings, inTransaction bool) string 
 	return "EXEC (" + sqlquote.Unicode(failureOptions+"EXEC ("+sqlquote.Unicode(failing.text)+")") + ")"
 }
 
+// Raised is the result of SetError.
+type Raised uint8
+
+// The values of Raised.
+const (
+	RaiseHarmed Raised = iota // the transaction or @@IDENTITY may have changed
+	RaiseMissed               // only @@ERROR and @@ROWCOUNT have changed, but not as intended
+	RaiseDone
+)
+
 // SetError runs an ErrorBatch. A trial run must leave the given number and a @@ROWCOUNT of 0, and change neither the
-// transaction nor @@IDENTITY. If ok is false, it may have changed them.
-func (p Prober) SetError(batch string, number int32, transaction uint64) (ok bool, err error) {
+// transaction nor @@IDENTITY.
+func (p Prober) SetError(batch string, number int32, transaction uint64) (Raised, error) {
 	const read = "SELECT CONCAT(@@TRANCOUNT, ' ', @@IDENTITY, '|', @@ERROR, '|', @@ROWCOUNT)"
 	before, err := p.queryValueIn(roundtrip.RestoreRowCount, transaction, read)
 	if err != nil {
-		return false, err
+		return RaiseMissed, err
 	}
 	raise := p.batchIn(roundtrip.RestoreError, transaction, batch, 0)
 	trial, err := p.Server.Run(raise)
 	if err != nil || trial.Transaction.RolledBack {
-		return false, err
+		return RaiseHarmed, err
 	}
 	after, err := p.queryValueIn(roundtrip.RestoreRowCount, transaction, read)
 	kept, _, _ := strings.Cut(before, "|")
-	if err != nil || after != fmt.Sprintf("%s|%d|0", kept, number) {
-		return false, err
+	switch {
+	case err != nil, !strings.HasPrefix(after, kept+"|"):
+		return RaiseHarmed, err
+	case after != fmt.Sprintf("%s|%d|0", kept, number):
+		return RaiseMissed, nil
 	}
 	final, err := p.Server.Run(raise)
-	return err == nil && final.Number() == trial.Number() && !final.Transaction.RolledBack, err
+	if err != nil || final.Number() != trial.Number() || final.Transaction.RolledBack {
+		return RaiseHarmed, err
+	}
+	return RaiseDone, nil
 }

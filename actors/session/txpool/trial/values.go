@@ -62,9 +62,9 @@ func (t *trial) saveLast() {
 // restoreError sets one number of each kind, and the marker that stands for any other.
 func (t *trial) restoreError() {
 	set := func(number int32) {
-		ok, err := t.link.Prober().SetError(query.ErrorBatch(number, new(statement.Settings), false), number, 0)
+		raised, err := t.link.Prober().SetError(query.ErrorBatch(number, new(statement.Settings), false), number, 0)
 		t.must(err)
-		t.require(ok, "the server has not set @@ERROR to %d", number)
+		t.require(raised == query.RaiseDone, "the server has not set @@ERROR to %d", number)
 	}
 	for _, number := range []int32{208, 245, 2627, 8134, 50000, 50001} {
 		set(number)
