@@ -138,6 +138,35 @@ func TestNamesAreTakenInTime(t *testing.T) {
 	}
 }
 
+// The node has not yet found the procedure, so the write runs on a connection with other names.
+func TestNamesAreTakenAfterAnErrorHasEndedTheTransaction(t *testing.T) {
+	t.Parallel()
+	for _, version := range []tds.Version{tds.V71, tds.V74} {
+		t.Run(fmt.Sprint(version), nodetest.Virtual(func(t *testing.T) {
+			s := nodetest.Server(t, sandbox.Options{})
+			direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
+			executeAll(t, direct, "CREATE TABLE audit (desk nvarchar(128))", "CREATE TABLE keyed (a int PRIMARY KEY)")
+			cfg := withoutChecks(readerConfig(s, 4, ""))
+			cfg.Pool.IdentityHold = 10 * time.Millisecond // without a hold, the node asks for @@TRANCOUNT right after the error
+			n := nodetest.Start(t, cfg)
+			awaitSearch(t, n, "app1")
+			program := desk(t, n, "DESK-1", version)
+			run(t, program, "SET XACT_ABORT ON")
+			run(t, program, "INSERT keyed VALUES (0) COMMIT") // so that the next write needs no lookup
+			mustExec(t, direct, encryptedRecorder)
+			run(t, program, "INSERT keyed VALUES (1)")
+			if r, err := program.Query("INSERT keyed VALUES (1)"); err != nil || r.Err() == nil {
+				t.Fatal("the write has not failed", err)
+			}
+			run(t, program, "EXEC secret")
+			run(t, program, "COMMIT")
+			if got := nodetest.One[string](t, direct, "SELECT desk FROM audit"); got != "DESK-1" {
+				t.Errorf("stored %q", got)
+			}
+		}))
+	}
+}
+
 func TestPlainRequestsCauseNoLogin(t *testing.T) {
 	t.Parallel()
 	reads := []string{"SET IMPLICIT_TRANSACTIONS ON", "SELECT a FROM plain", "SELECT a FROM orders", "IF @@TRANCOUNT > 0 COMMIT", "SET IMPLICIT_TRANSACTIONS OFF", "SELECT a FROM plain"}
