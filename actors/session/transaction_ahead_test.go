@@ -273,7 +273,7 @@ func TestCancelBehindSetupAhead(t *testing.T) {
 		acknowledged = done.Status&tds.DoneAttention != 0
 	}
 	query(t, b, "EXEC p") // no setup is sent ahead after a procedure call, so queuing cannot change the expected batches
-	s.expect(t, "!cleaning", arithAbort, "EXEC p")
+	s.expect(t, "!cleaning", arithAbort, "EXEC p", saveAllValues)
 }
 
 // With setups sent ahead, clients get the same results as on a dedicated connection.
