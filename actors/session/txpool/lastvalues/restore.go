@@ -166,7 +166,9 @@ func (c *Client) copyLasting(b *Backend, r *Request, wants statement.Effects, se
 func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has bool, err error) {
 	reads := r.needs() & needsRowCountOrError
 	switch {
-	case c.lacksError(b, reads), reads == 0 && c.raisesAsPrecaution(b, r):
+	case c.lacksError(b, reads):
+		return c.restoreError(r, server)
+	case reads == 0 && c.lacksError(b, c.mayNeed(b, r)) && r.canRaise(int32(c.saved)): // unknown code might read it
 		return c.restoreError(r, server)
 	case c.isCurrent(b):
 		return true, nil
@@ -193,12 +195,9 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 	return false, LostRowCount
 }
 
-// raisesAsPrecaution reports whether to raise a saved @@ERROR again for unknown code, which might read it.
-func (c *Client) raisesAsPrecaution(b *Backend, r *Request) bool {
-	if c.saved == 0 || r.Fragile || !c.lacksError(b, c.mayNeed(b, r)) {
-		return false
-	}
-	return query.ErrorBatch(int32(c.saved), r.Settings, r.Open) != ""
+// canRaise reports whether the node knows how to raise a saved error in the request's session.
+func (r *Request) canRaise(number int32) bool {
+	return number != 0 && !r.Fragile && query.ErrorBatch(number, r.Settings, r.Open) != ""
 }
 
 // restoreError gives the backend the saved @@ERROR, or its marker. The results are those of RestoreRowCount. A failed
