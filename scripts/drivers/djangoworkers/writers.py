@@ -39,7 +39,6 @@ def describe(error: Exception) -> str:
 
 def result(call_id: int, alias: str, mode: str, timeout: int, statements: list[str]) -> str:
     connection = connections[alias]
-    connection.run_commit_hooks_on_set_autocommit_on = False  # a successful commit sets it
     try:
         connection.ensure_connection()
         connection.connection.timeout = timeout
@@ -49,8 +48,7 @@ def result(call_id: int, alias: str, mode: str, timeout: int, statements: list[s
                     cursor.execute(text.replace("@id", "%s"), [call_id])
         return "ok"
     except (Error, pyodbc.Error) as error:
-        # The driver queries @@TRANCOUNT after its commit, and that request can fail too.
-        return "failed after its commit" if connection.run_commit_hooks_on_set_autocommit_on else describe(error)
+        return describe(error)
     finally:
         connection.close_if_unusable_or_obsolete()  # as at the end of a web request
 

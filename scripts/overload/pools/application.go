@@ -74,8 +74,6 @@ const (
 	succeeded    = "ok"
 	timedOut     = "timeout"
 	queueTimeout = "error 50004"
-	// failedAfterCommit means that the commit was acknowledged, and a later request of the driver has failed.
-	failedAfterCommit = "failed after its commit"
 )
 
 // An application is the process of one driver. It is safe for concurrent use.

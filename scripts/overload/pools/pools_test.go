@@ -113,7 +113,7 @@ func overloadAndRecover(t *testing.T, tr *trial) {
 		for len(results) <= threadsPerPool && !slices.Contains(results, succeeded) {
 			result, err := tr.write(ctx, pool, 0)
 			must(t, err)
-			if result != queueTimeout && result != failedAfterCommit { // a busy machine can still cause one
+			if result != queueTimeout { // a busy machine can still cause one
 				results = append(results, result)
 			}
 		}

@@ -163,8 +163,7 @@ func (t *trial) audit() error {
 	whole := len(t.statements())
 	for id, result := range t.results {
 		refused := strings.HasPrefix(result, "error 500")
-		acknowledged := result == succeeded || result == failedAfterCommit
-		if n := rows[id]; n != 0 && n != whole || n == 0 && acknowledged || n != 0 && refused {
+		if n := rows[id]; n != 0 && n != whole || n == 0 && result == succeeded || n != 0 && refused {
 			return fmt.Errorf("%v: call %d has the result %q, and %d of its %d rows are stored", t, id, result, n, whole)
 		}
 	}
